@@ -566,3 +566,40 @@ def test_a_service_that_a_full_store_has_dropped_is_reported(lab: Any) -> None:
     becomes(unpublished, ["web"])
     node.request("DELETE", "kv/100000?recurse").expect(200)
     becomes(lambda: (unpublished(), node.instances("web")), ([], ["web"]))
+
+
+@discovery({"another_check_id": {"is_removed": False}, "a_deregistration": {"is_removed": True}})
+def test_a_predecessor_is_known_as_one_after(lab: Any, is_removed: bool) -> None:
+    node, first, second = Node(lab), sleeper(lab), sleeper(lab)
+
+    def register(name: str, process: Any) -> None:
+        checks = [{"CheckID": "ttl", "TTL": "1h"}, {"CheckID": name, "Pid": process.pid}]
+        node.put("agent/service/register?replace-existing-checks", {"Name": "web", "Checks": checks})
+
+    register("old", first)
+    node.put("agent/check/pass/ttl")
+    if is_removed:
+        node.put("agent/service/deregister/web")
+    register("new", second)
+    same(states(node), {"process": "passing", "ttl": "critical"})
+    node.put("agent/check/pass/ttl")    # as the first would
+    end(first)
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+
+
+@discovery()
+def test_the_deadline_of_a_process_check_outlasts_a_restart(lab: Any) -> None:
+    data, process = folder(lab), sleeper(lab)
+    node = Node(lab, flags=["-data-dir=" + data])
+    node.register("web", Check={"Pid": process.pid, "DeregisterCriticalServiceAfter": "1h"})
+    end(process)
+    becomes(lambda: states(node), {"process": "critical"})
+    for left in (60000, None):      # the first round moves the deadline near
+        node.agent.stop(signal.SIGTERM)
+        with open(data + "/checks.state", encoding="utf-8") as file:
+            saved = json.load(file)
+        state = saved["checks"]["service:web"]
+        state["deregister_ms"] = left or state["deregister_ms"]
+        write(data + "/checks.state", json.dumps(saved))
+        node.start()
+    same(state["deregister_ms"] <= 60000, True)

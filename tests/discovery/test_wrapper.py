@@ -381,3 +381,20 @@ def test_the_echo_of_a_signal_does_not_end_the_drain(lab: Any) -> None:
         if web.wrapper.poll() is None:
             return
     raise Failure("the echo has ended the drain")
+
+
+@discovery({"client": {"is_filed": False}, "file": {"is_filed": True}})
+def test_the_report_of_a_dead_command_does_not_count_after_a_restart_for_a(lab: Any, is_filed: bool) -> None:
+    path = write_file(lab, "services.json", "{}")
+    node = Node(lab, flags=["-data-dir=" + folder(lab), "-config-file=" + path])
+    web = Wrapped(lab, node, "-ttl=1h")
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+    node.put("agent/check/pass/service:web")
+    node.agent.stop(signal.SIGTERM)
+    web.wrapper.kill()
+    if is_filed:
+        write(path, json.dumps({"service": {"name": "web", "check": {"ttl": "1h"}}}))
+    node.start()
+    if not is_filed:
+        node.register("web", Check={"TTL": "1h"})
+    same(states(node), {"ttl": "critical"})

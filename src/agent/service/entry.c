@@ -273,8 +273,7 @@ void br_local_drop_check(struct br_local_check *check)
     note_unsaved(local, check->origin);
     br_runner_stop(check->runner);
     br_local_end_process(check);
-    if (br_local_is_wrapped(check)) /* its command serves on during the drain */
-        br_local_succeed_process(check, 0, "");
+    br_local_untie(check);
     json_decref(check->definition);
     br_blob_release(&check->saved_text);
     free(check->output);

@@ -15,6 +15,8 @@
 /* In the place of an identity. A wrapper has one command, and br_local_wrap() tells one wrapper from the next. */
 #define WRAPPED_PROCESS "wrapped"
 
+#define NO_RESULT_YET "No result for the new process yet"
+
 bool br_local_is_process(const struct br_local_check *check)
 {
     return strcmp(br_local_check_view(check)->type, "process") == 0;
@@ -29,14 +31,13 @@ static struct br_local_check *check_at(struct br_local *local, const struct br_l
 /* ------------------------------------------------------------------ results */
 
 /* Voids the results that the agent has fetched itself, and the reports from before `reports_since`. */
-static void void_other_results(struct br_local_check *process, bruit_time reports_since)
+static void void_results(struct br_local *local, const struct br_local_service *service, bruit_time reports_since,
+                         const char *output)
 {
-    const char *output = process->process[0] != 0 ? "No result for the new process yet"
-                                                  : "No result since the process has ended";
-    if (process->service->view.id[0] == 0) /* the checks of the node are not about one process */
+    if (service->view.id[0] == 0) /* the checks of the node are not about one process */
         return;
-    for (size_t i = 0; i < process->service->view.check_count; i++) {
-        struct br_local_check *other = check_at(process->local, process->service, i);
+    for (size_t i = 0; i < service->view.check_count; i++) {
+        struct br_local_check *other = check_at(local, service, i);
         if (other->runner == NULL &&
             (other->reported_at >= reports_since || !br_schema_has(other->definition, "ttl")))
             continue;
@@ -44,6 +45,12 @@ static void void_other_results(struct br_local_check *process, bruit_time report
         br_local_set_health(other, BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
         br_local_start_check(other); /* in a hurry, if a process runs */
     }
+}
+
+static void void_other_results(struct br_local_check *process, bruit_time reports_since)
+{
+    void_results(process->local, process->service, reports_since,
+                 process->process[0] != 0 ? NO_RESULT_YET : "No result since the process has ended");
 }
 
 void br_local_hurry_checks(struct br_local *local, const struct br_local_service *service)
@@ -61,7 +68,12 @@ void br_local_hurry_checks(struct br_local *local, const struct br_local_service
 static void set_process(struct br_local_check *check, const char *identity, const char *output)
 {
     BR_ASSERT(br_local_is_process(check));
+    char *former = check->service->untied_process;
     bool has_run = check->process[0] != 0, is_same = strcmp(identity, check->process) == 0;
+    if (identity[0] != 0 && former[0] != 0) { /* this check takes the place of one with another ID */
+        has_run |= strcmp(identity, former) != 0;
+        former[0] = 0;
+    }
     (void)snprintf(check->process, sizeof check->process, "%s", identity);
     check->is_pending = false;
     br_local_set_health(check, identity[0] != 0 ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_CRITICAL,
@@ -79,14 +91,23 @@ void br_local_report_process(struct br_local_check *check, bool runs, const char
     set_process(check, runs ? WRAPPED_PROCESS : "", output);
 }
 
-void br_local_void_results(struct br_local_check *check)
+void br_local_void_results(struct br_local *local, const struct br_local_service *service)
 {
-    void_other_results(check, BRUIT_NEVER);
+    void_results(local, service, BRUIT_NEVER, NO_RESULT_YET);
+}
+
+void br_local_untie(struct br_local_check *check)
+{
+    if (check->process[0] != 0)
+        memcpy(check->service->untied_process, check->process, sizeof check->process);
+    br_local_succeed_process(check, 0, "");
 }
 
 void br_local_compare_process(struct br_local_check *check, const char *identity)
 {
-    if (strcmp(identity, check->process) != 0)
+    if (br_local_is_wrapped(check)) /* as after a broken connection: the command may still run */
+        (void)snprintf(check->process, sizeof check->process, "%s", identity[0] != 0 ? WRAPPED_PROCESS : "");
+    else if (strcmp(identity, check->process) != 0)
         void_other_results(check, BRUIT_NEVER);
 }
 
@@ -98,6 +119,7 @@ struct br_local_predecessor {
     struct br_local *local;
     struct br_tie *tie; /* owned; NULL during its start */
     bool has_ended;
+    char identity[BR_PID_IDENTITY_MAX];
     char service_id[];
 };
 
@@ -110,9 +132,12 @@ static void on_predecessor_result(void *context, int number, const char *identit
     old->has_ended = number == 0;
     if (!old->has_ended || old->tie == NULL)
         return;
-    for (size_t i = 0; service != NULL && i < service->view.check_count; i++)
-        if (br_local_is_process(check_at(old->local, service, i)))
-            void_other_results(check_at(old->local, service, i), BRUIT_NEVER); /* it may have reported too */
+    for (size_t i = 0; service != NULL && i < service->view.check_count; i++) {
+        struct br_local_check *check = check_at(old->local, service, i);
+        /* It may have reported too. If it is the service again, its own tie has seen the end. */
+        if (br_local_is_process(check) && strcmp(check->process_identity, old->identity) != 0)
+            void_other_results(check, BRUIT_NEVER);
+    }
 }
 
 /* Keeps the newest `count` of those that still run. */
@@ -141,6 +166,7 @@ static void watch_predecessor(const struct br_local_check *check)
     if (old == NULL)
         return;
     *old = (struct br_local_predecessor){.next = local->predecessors, .local = local};
+    memcpy(old->identity, check->process_identity, sizeof old->identity);
     memcpy(old->service_id, check->service->view.id, size);
     local->predecessors = old;
     old->tie = br_tie_start(&local->agent->loop, &config, on_predecessor_result, old);

@@ -3,7 +3,7 @@
  *
  *     {"version": 1, "wall_ms": N, "uptime_ms": N,
  *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms"}},
- *      "processes": {ID of a check: the identity of its process, or "" if none runs},
+ *      "processes": {ID of a check: the identity of its process, "wrapped", or "" if none runs},
  *      "ended": {ID of a check with "pid": the identity of its process, which has ended},
  *      "pid_files": {ID of a check with a tie: the PID file that it followed, or ""},
  *      "writes": {ID of a check with "pid_file": "NUMBER@TIME" of the last write of that file},
@@ -23,7 +23,9 @@
 #include "codec/service.h"
 #include "text/json.h"
 
+#include <limits.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define FILE_NAME "checks.state"
 #define FILE_VERSION 1
@@ -103,12 +105,12 @@ static void save_states(struct br_local_states *states)
     br_json_uint(&json, "uptime_ms", uptime / BRUIT_MILLISECOND);
     br_json_object(&json, "checks");
     for (size_t i = 0; i < local->check_count; i++)
-        if (local->checks[i]->valid_until != 0)
+        if (local->checks[i]->valid_until != 0 || br_local_is_process(local->checks[i]))
             print_check_state(&json, local->checks[i], now);
     br_json_close(&json);
     br_json_object(&json, "processes");
     for (size_t i = 0; i < local->check_count; i++)
-        if (local->checks[i]->tie != NULL)
+        if (br_local_is_process(local->checks[i]))
             br_json_string(&json, local->checks[i]->id, local->checks[i]->process);
     br_json_close(&json);
     br_json_object(&json, "pid_files");
@@ -278,7 +280,7 @@ static void recall_process(struct br_local_check *check, const json_t *root)
         br_tie_recall(check->tie, identity, write);
 }
 
-/* Returns the identities of the processes that the states are about, or NULL. The caller frees them. */
+/* Returns the content of the file, or NULL. The caller frees it. */
 static json_t *restore_saved_states(struct br_local *local, const char *path)
 {
     struct br_json_file file;
@@ -290,7 +292,7 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
     if (error == 0 && json_number_value(json_object_get(file.root, "version")) != FILE_VERSION)
         error = br_why(why, BRUIT_EFORMAT, "it is not of version %d", FILE_VERSION);
     bruit_time age = time_since_save(file.root);
-    json_t *processes = error == 0 ? json_incref(json_object_get(file.root, "processes")) : NULL;
+    json_t *saved = error == 0 ? json_incref(file.root) : NULL;
     for (size_t i = 0; error == 0 && i < local->check_count; i++)
         recall_process(local->checks[i], file.root);
     for (size_t i = 0; error == 0 && i < local->check_count; i++) {
@@ -302,16 +304,43 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
     if (error != 0 && error != BRUIT_ENOENT)
         BR_LOG(local->agent, WARN, "Ignoring %s, so the checks start anew: %s", path, why);
     br_json_file_release(&file);
-    return processes;
+    return saved;
+}
+
+/* For a saved process whose check is gone. A service that was merely untied keeps its results while that runs. */
+static bool runs_process(struct br_local *local, const struct br_local_service *service, const char *identity)
+{
+    struct br_pid pid;
+    bool is_tied = false;
+    for (size_t i = 0; i < service->view.check_count; i++) {
+        const struct br_local_check *check = br_local_check(local, service->checks[i].id);
+        if (strcmp(check->process, identity) == 0 && identity[0] != 0)
+            return true;
+        is_tied |= br_local_is_process(check);
+    }
+    long number = strtol(identity, NULL, 10); /* an identity begins with the number */
+    if (is_tied || number <= 0 || number > INT_MAX || br_pid_open(&pid, (int)number, (char[BR_WHY_MAX]){0}) != 0)
+        return false;
+    (void)close(pid.fd);
+    return strcmp(pid.identity, identity) == 0;
 }
 
 /* A process may have ended, or been replaced, while the agent was down. */
-static void compare_with_processes(struct br_local *local, const json_t *processes)
+static void compare_with_processes(struct br_local *local, const json_t *saved)
 {
-    for (size_t i = 0; i < local->check_count; i++) {
-        const char *identity = json_string_value(json_object_get(processes, local->checks[i]->id));
-        if (local->checks[i]->tie != NULL && identity != NULL)
-            br_local_compare_process(local->checks[i], identity);
+    const char *id;
+    json_t *identity;
+    json_object_foreach(json_object_get(saved, "processes"), id, identity)
+    {
+        struct br_local_check *check = br_local_check(local, id);
+        const json_t *state = json_object_get(json_object_get(saved, "checks"), id);
+        struct br_local_service *service = br_local_service(local, br_schema_text(state, "service"));
+        if (!json_is_string(identity))
+            continue;
+        if (check != NULL && br_local_is_process(check))
+            br_local_compare_process(check, json_string_value(identity));
+        else if (service != NULL && !runs_process(local, service, json_string_value(identity)))
+            br_local_void_results(local, service);
     }
 }
 
@@ -361,10 +390,10 @@ int br_local_resume(struct br_local *local, char why[BR_WHY_MAX])
     states->local = local;
     states->due_at = BRUIT_NEVER;
     (void)snprintf(states->path, size, "%s/" FILE_NAME, agent->options.data_dir);
-    json_t *processes = restore_saved_states(local, states->path);
+    json_t *saved = restore_saved_states(local, states->path);
     compare_with_records(local);
-    compare_with_processes(local, processes);
-    json_decref(processes);
+    compare_with_processes(local, saved);
+    json_decref(saved);
     local->states = states;
     if (local->check_count > 0)
         br_local_note_state(local, false);

@@ -49,6 +49,7 @@ struct br_local_service {
     struct bruit_check *checks; /* owned; of `view`, sorted by ID */
     bruit_time publish_at;      /* BRUIT_NEVER: the cluster has all of it */
     uint8_t miss_count;         /* attempts in a row after which the store lacked it; see entry.c */
+    char untied_process[BR_PID_IDENTITY_MAX]; /* whom the results are about since its check has gone, or "" */
     bool is_restored;           /* it comes from -data-dir, and nobody has registered it since */
     bool is_starting;           /* a wrapper's new service is published only once it is healthy */
 };
@@ -209,8 +210,11 @@ void br_local_forget_predecessors(struct br_local *local);
 /* After a restart: voids the restored results of the service unless `identity` is still the process of this check. */
 void br_local_compare_process(struct br_local_check *check, const char *identity);
 
-/* Voids the results of the other checks of this process check's service. */
-void br_local_void_results(struct br_local_check *check);
+/* Voids the results of the service's checks, because it has another process now. */
+void br_local_void_results(struct br_local *local, const struct br_local_service *service);
+
+/* The check goes, and its process may serve on. The results stay until another process comes. Accepts any check. */
+void br_local_untie(struct br_local_check *check);
 
 /* Takes the report of a wrapper. */
 void br_local_report_process(struct br_local_check *check, bool runs, const char *output);

@@ -159,7 +159,7 @@ static int register_wrapped(struct br_local *local, json_t *set, const char *ser
     set_starting(local, (*out)->service, is_unlisted);
     br_local_succeed_process(*out, 0, "");
     if (!is_new)
-        br_local_void_results(*out);
+        br_local_void_results(local, (*out)->service);
     return 0;
 }
 
