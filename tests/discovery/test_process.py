@@ -603,3 +603,17 @@ def test_the_deadline_of_a_process_check_outlasts_a_restart(lab: Any) -> None:
         write(data + "/checks.state", json.dumps(saved))
         node.start()
     same(state["deregister_ms"] <= 60000, True)
+
+
+@discovery()
+def test_a_process_that_its_file_has_replaced_does_not_return(lab: Any) -> None:
+    node, first, second = Node(lab), sleeper(lab), sleeper(lab)
+    path = write_file(lab, "web.pid", str(first.pid))
+    node.register("web", Check={"PidFile": path})
+    await_passing(node)
+    end(second)
+    write(path, second.pid)
+    becomes(lambda: states(node), {"process": "critical"})
+    os.remove(path)
+    node.register("web", Check={"PidFile": path, "Notes": "changed"})
+    same(states(node), {"process": "critical"})

@@ -239,8 +239,10 @@ static int follow_pid_file(struct br_tie *tie, char *why)
     (void)snprintf(write, sizeof write, "%d@%" PRIu64, number, written_at);
     if (number != tie->number)
         error = adopt_process(tie, number, strcmp(write, tie->write) == 0 ? 0 : written_at, why);
-    if (error == BRUIT_ENOENT) /* the successor has ended before we met it */
+    if (error == BRUIT_ENOENT && tie->poll != NULL) { /* the successor has ended before we met it */
         release_process(tie);
+        (void)snprintf(tie->identity, sizeof tie->identity, "%d/ended", number);
+    }
     if (error == 0 || error == BRUIT_ENOENT)
         memcpy(tie->write, write, sizeof write);
     return watch_error != 0 ? watch_error : error;
