@@ -13,7 +13,7 @@ from processes import (PORT, Wrapped, await_passing, command, need_pid_namespace
                        tie, write)
 from programs import start
 from rig.rpc import Rpc
-from support import Failure, Skip
+from support import Failure, Skip, until
 
 
 def ports(node: Node) -> list[int]:
@@ -292,9 +292,11 @@ def test_a_restarted_agent_keeps_the_id_for_its_wrapper(lab: Any) -> None:
     web.await_log("is registered")
     freeze(lab, web)
     restart(node)
-    subprocess.run([*command(node, "run"), "-name=web", "--", "false"], capture_output=True, timeout=SECONDS,
-                   check=False)
+    accepted = len(node.log_since(0, "Accepted client"))
+    rival = start(lab, *command(node, "run"), "-name=web", "--", "touch", web.path("started"))
+    until(lambda: len(node.log_since(0, "Accepted client")) > accepted + 1, SECONDS, "the rival tries again")
     web.wrapper.send_signal(signal.SIGCONT)
+    same((rival.wait(SECONDS), os.path.exists(web.path("started"))), (1, False))
     becomes(lambda: (states(node), ports(node)), ({"process": "passing"}, [PORT]))
 
 
@@ -398,3 +400,11 @@ def test_the_report_of_a_dead_command_does_not_count_after_a_restart_for_a(lab: 
     if not is_filed:
         node.register("web", Check={"TTL": "1h"})
     same(states(node), {"ttl": "critical"})
+
+
+@discovery()
+def test_a_missing_interpreter_is_named(lab: Any) -> None:
+    node, script = Node(lab), write_file(lab, "script", "#!/no/such/shell\n")
+    os.chmod(script, 0o700)
+    refused([*command(node, "run"), "-name=web", "--", script], "its interpreter is missing", 127)
+    same("Cannot start" in node.read("agent/checks")["service:web:process"]["Output"], True)

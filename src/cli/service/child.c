@@ -158,6 +158,11 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     (void)close(report[1]);
     bool has_failed = child->pid < 0 || read(report[0], &error, sizeof error) > 0;
     (void)close(report[0]);
+    if (has_failed && error == ENOENT && br_child_find(argv[0], why) == 0) {
+        (void)snprintf(why, BR_WHY_MAX, "Cannot start '%.300s': its interpreter is missing; see its first line",
+                       argv[0]);
+        return 127;
+    }
     return has_failed ? refuse_start(argv[0], error, why) : 0;
 }
 

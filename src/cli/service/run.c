@@ -21,6 +21,7 @@
 
 #include <bruit/cipher.h>
 
+#include <poll.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -39,6 +40,8 @@
  * cluster, after which the others drop the instance themselves. With the default drain it fits into `docker stop`.
  */
 #define REMOVAL_PATIENCE (4 * BRUIT_SECOND)
+
+#define RESERVED_PAUSE_MS 50
 
 struct options {
     struct br_service_flags service;
@@ -322,9 +325,21 @@ static void supervise(struct wrapper *w)
     }
 }
 
+/* A restarted agent keeps the ID for 2 s. A command that started meanwhile would report to its predecessor's checks. */
+static int claim_id(struct wrapper *w)
+{
+    for (;;) {
+        int error = connect_to_agent(w);
+        if (!is_refused_with(w, error, BR_DEFINITION_RESERVED) || br_child_early_stop() != 0)
+            return error;
+        br_session_close(&w->cli->session);
+        (void)poll(NULL, 0, RESERVED_PAUSE_MS);
+    }
+}
+
 /*
  * A mistake in the command ends the run before a registration is replaced, and one that the agent finds before the
- * command has started. An absent, stopping or restarting agent does not.
+ * command has started. An absent or stopping agent does not.
  */
 static int run_command(struct wrapper *w)
 {
@@ -336,15 +351,15 @@ static int run_command(struct wrapper *w)
         (void)br_cli_error(cli, "%s", why);
         return code;
     }
-    int error = connect_to_agent(w), stop_signal = br_child_early_stop();
+    int error = claim_id(w), stop_signal = br_child_early_stop();
     if (stop_signal != 0)
         return br_end_by_signal(stop_signal);
-    bool may_pass = is_refused_with(w, error, BR_DEFINITION_AGENT_STOPS) ||
-                    is_refused_with(w, error, BR_DEFINITION_RESERVED);
-    if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !may_pass))
+    if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !is_refused_with(w, error, BR_DEFINITION_AGENT_STOPS)))
         return br_cli_session_error(cli);
     code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {
+        if (error == 0)
+            (void)report_process(w, false, why); /* the service is critical in any case */
         (void)br_cli_error(cli, "%s", why);
         return code;
     }
