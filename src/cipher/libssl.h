@@ -131,8 +131,12 @@ struct br_ssl {
 
 /* Fills in the functions. */
 bool br_ssl_load(struct br_ssl *ssl);
+#ifdef BRUIT_STATIC
+#define BR_SSL_MISSING "the static program has no TLS between members: use a package of bruit"
+#else
 #define BR_SSL_MISSING \
     "TLS needs OpenSSL's libssl, version 3 or 4, which was not found (on Debian: apt-get install libssl3)"
+#endif
 
 /* ---- x509.c ---- */
 

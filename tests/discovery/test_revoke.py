@@ -1,5 +1,4 @@
 """`bruit revoke` among real agents. The revoked one keeps running with all that it had."""
-import signal
 from typing import Any
 
 from harness import SECONDS, becomes, discovery, same, write_file
@@ -43,7 +42,7 @@ def test_the_revoked_agent_learns_nothing_also_through_a_member_that_was_down(la
     same(len(result["keys"]), 1)
     write_secret(beta, 2, "after")
     expect_shut_out(thief, [alpha, beta], "after")
-    until(lambda: "has been revoked" in thief.findings().get("tls-shut-out", ""), SECONDS, thief.findings)
+    until(lambda: "this member has been revoked" in str(thief.findings()), SECONDS, thief.findings)
     alpha.logs("it has been revoked")
 
     thief.pause()       # whom gamma meets first is a race, and until then it trusts the thief
@@ -58,6 +57,25 @@ def test_the_revoked_agent_learns_nothing_also_through_a_member_that_was_down(la
 
 
 @discovery()
+def test_a_member_that_meets_the_thief_first_has_nothing_to_give_it(lab: Any) -> None:
+    """It can get a later write only from a member that knows, and that one tells it the note first."""
+    root = Pair(lab)
+    alpha, beta, thief = trusting_cluster(lab, root, 3)
+    beta.kill()
+    becomes(alpha.alive, ["alpha", "gamma"])
+    same(alpha.revoke(root, "gamma")["down"], ["beta"])
+    write_secret(alpha, 1, "after")
+    alpha.kill()
+    beta.start()
+    thief.says(0, "", "join", beta.gossip_address)
+    thief.says(0, "", "kv put", "-ack=2", "meanwhile", "1")
+    alpha.start()
+    alpha.says(0, "", "join", beta.gossip_address)
+    until(lambda: beta.get("kv/after").status == 200, SECONDS, "beta has the write")
+    expect_shut_out(thief, [beta, alpha], "after")
+
+
+@discovery()
 def test_a_revocation_survives_a_restart_of_all(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta, thief = trusting_cluster(lab, root, 3)
@@ -68,7 +86,8 @@ def test_a_revocation_survives_a_restart_of_all(lab: Any) -> None:
     for peer in (beta, alpha):
         peer.start()
         expect_shut_out(thief, [peer], "after")
-    thief.stop(signal.SIGTERM)
+    thief.kill()
+    thief.write_settings(data_dir=None)     # with a disk, it would first wait 30 s for its seeds
     thief.start()
     until(lambda: "revoked" in thief.get("bruit/ready").expect(503).json.get("Why", ""), SECONDS, "the reason")
 
@@ -102,6 +121,7 @@ def test_a_mistake_is_undone_and_a_name_is_readmitted(lab: Any) -> None:
     gamma.says(1, "this member has been revoked", "join", beta.gossip_address)
     gamma.show(root.issue("gamma"))
     gamma.reload()
+    gamma.says(0, "", "join", beta.gossip_address)      # or it waits for its next sync
     await_cluster(peers)
     same(states(gamma), [("gamma", "readmitted"), ("gamma", "undone")])
 
@@ -116,6 +136,9 @@ def test_the_key_of_a_host_that_is_off_is_banned_under_any_name(lab: Any) -> Non
     same(alpha.revoke(root, "beta")["complete"], True)
     Peer(lab, "mallory", [root], beta.own, alpha, tls_name="any.test").logs("this member has been revoked")
     unused = root.issue("any")
+    text = alpha.says(2, "also seen it with the key", "revoke", "-signer=" + root.certificate, "beta",
+                      "-cert=" + root.issue("any").certificate)
+    same(text.count(" and the key "), 1)
     same(alpha.revoke(root, "-cert=" + unused.certificate, "spare")["complete"], True)
     Peer(lab, "eve", [root], unused, alpha, tls_name="any.test").logs("this member has been revoked")
 

@@ -6,8 +6,8 @@
 
 static const struct br_flag flags[] = {
     {"cert", BR_FLAG_TEXT, offsetof(struct options, cert_file), "path", NULL,
-     "The member's certificate, whose key is banned too. Without it, the other members are asked which keys "
-     "they have seen."},
+     "The member's certificate, whose key is banned. Without it, all keys are banned that the members have "
+     "seen under this name."},
     {"crl", BR_FLAG_TEXT, offsetof(struct options, crl_file), "path", NULL,
      "Revoke all certificates of this CRL instead of a name. It needs no key. An issuer's newest CRL replaces "
      "its older ones."},
@@ -137,6 +137,7 @@ static int run_revoke(struct br_cli *cli)
     br_blob_release(&job.state_bytes);
     br_blob_release(&job.keys);
     br_blob_release(&job.spared);
+    br_blob_release(&job.reported);
     br_blob_release(&job.lifted);
     return code;
 }

@@ -165,14 +165,18 @@ static bool tell_about_keys(const struct outcome *outcome)
     if (list_members(outcome, has_spared_key, "shares_key", "Its key is also that of: ", shared_advice) == 0 &&
         job->spared.size > 0)
         br_cli_line(job->cli, "Its key has also been seen under other names.%s", shared_advice);
+    bool is_open = admits_any_name(br_reply_text(job->state, "Pattern"));
+    if (job->reported.size > 0)
+        br_cli_line(job->cli, "Members have also seen it with the key %s, which is not banned.\n"
+                              "  To ban all that they have seen, repeat this without -cert.",
+                    BR_MARK_TEXT(job->reported.data));
     if (job->crl.size > 0 || job->keys.size + job->spared.size > 0)
-        return job->spared.size > 0;
+        return job->spared.size > 0 || (is_open && job->reported.size > 0);
     if (br_members_find(&outcome->after.members, br_bytes_string(job->name), NULL) == NULL) {
         br_cli_line(job->cli, "No member has this name, and nobody knows a key of it.\n"
                               "  Check the spelling. To ban a key too, give its certificate with -cert.");
         return true;
     }
-    bool is_open = admits_any_name(br_reply_text(job->state, "Pattern"));
     br_cli_line(job->cli, "Nobody knows its key, so the host can return under %s.\n  Give its certificate with -cert.",
                 is_open ? "any other name" : "another name that its certificate has");
     return is_open;

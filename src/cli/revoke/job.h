@@ -44,6 +44,7 @@ struct br_revoke {
     struct br_reports before;  /* the members before the note */
     struct br_blob keys;       /* that the note bans */
     struct br_blob spared;     /* keys of the member that it does not ban, because others have them too */
+    struct br_blob reported;   /* with -cert: further keys that members have seen, which it does not ban either */
     struct br_blob lifted;     /* the IDs of the notes that it lifts */
     uint8_t id[BRUIT_TLS_MARK_SIZE];
 };
@@ -57,7 +58,7 @@ static inline bool br_revoke_is_lift(const struct br_revoke *job)
 const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);
 #define BR_MARK_TEXT(mark) br_mark_shown(mark, (char[BR_MARK_SHOWN + 1]){0})
 
-/* target.c: fill `keys` and `spared`, or `lifted`. */
+/* target.c: fill `keys`, `spared` and `reported`, or `lifted`. */
 bool br_revoke_find_keys(struct br_revoke *job);
 bool br_revoke_find_lifted(struct br_revoke *job);
 /* Sets `id` and returns true if a note in force bans the name and all these keys already. */

@@ -2,7 +2,7 @@
  * bruit revoke: finds the keys that a note shall ban, or the notes that it shall lift; see job.h.
  *
  * A stolen member may lie about its key, and name that of a healthy one. So the others are asked too, and a key that
- * another member has is spared unless the operator insists.
+ * another member has is spared unless the operator insists. With -cert, no key is banned on the word of members.
  */
 #include "cli/revoke/job.h"
 
@@ -41,7 +41,8 @@ static void add_reported_keys(const struct br_revoke *job, struct br_blob *found
         const struct br_tls_report *report = br_reports_at(&job->before, i);
         for (size_t at = 0; report != NULL && report != own && at < report->seen.size; at += BR_REPORT_SEEN_SIZE) {
             add_mark(found, report->seen.data + at);
-            if (report->seen.data[at + BRUIT_TLS_MARK_SIZE] != 0)
+            if (report->seen.data[at + BRUIT_TLS_MARK_SIZE] != 0 &&
+                br_marks_have(br_blob_bytes(found), report->seen.data + at))
                 add_mark(shared, report->seen.data + at);
         }
     }
@@ -61,9 +62,11 @@ bool br_revoke_find_keys(struct br_revoke *job)
     add_reported_keys(job, &found, &shared);
     for (size_t at = 0; at < found.size; at += BRUIT_TLS_MARK_SIZE) {
         bool is_spared = !job->options->shared && br_marks_have(br_blob_bytes(&shared), found.data + at);
-        add_mark(is_spared ? &job->spared : &job->keys, found.data + at);
+        bool is_hearsay = job->options->cert_file != NULL && at > 0; /* the key of the file is the first */
+        add_mark(is_hearsay ? &job->reported : is_spared ? &job->spared : &job->keys, found.data + at);
     }
-    bool has_memory = !found.failed && !shared.failed && !job->keys.failed && !job->spared.failed;
+    bool has_memory = !found.failed && !shared.failed && !job->keys.failed && !job->spared.failed &&
+                      !job->reported.failed;
     br_blob_release(&found);
     br_blob_release(&shared);
     /* The others would stop listening to it before all had heard. */
