@@ -7,8 +7,8 @@
 
 #include <stdlib.h>
 
-/* A look starts a thread and reads three small files. */
-#define LOOK_INTERVAL (5 * BRUIT_SECOND)
+/* A look starts a thread and reads three small files, which shows in the CPU time of an idle agent. */
+#define LOOK_INTERVAL (10 * BRUIT_SECOND)
 #define SECOND_LOOK_DELAY (500 * BRUIT_MILLISECOND)
 
 struct look {
