@@ -7,6 +7,7 @@
 #include "codec/tls/note.h"
 #include "codec/tls/pattern.h"
 #include "codec/tls/replay.h"
+#include "codec/tls/report.h"
 
 #define INPUT_MAX 8192
 
@@ -23,6 +24,7 @@ static void fuzz_frames(struct bruit_bytes input)
     struct br_tls_hello hello;
     struct br_tls_update update;
     struct br_tls_note note;
+    struct br_tls_report report;
     struct br_envelope envelope;
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);
@@ -36,6 +38,10 @@ static void fuzz_frames(struct bruit_bytes input)
     br_writer_rewind(&w, 0);
     if (br_tls_update_decode(&update, input) == 0)
         br_tls_update_encode(&w, &update);
+    expect_start_of(input, &w);
+    br_writer_rewind(&w, 0);
+    if (br_tls_report_decode(&report, input) == 0)
+        br_tls_report_encode(&w, &report);
     expect_start_of(input, &w);
     if (br_tls_note_decode(&note, input) == 0)
         BR_ASSERT(note.text.size + 2 + note.proof.signature.size + note.proof.chain.size == input.size);
