@@ -74,9 +74,9 @@ class Section:
 
 def steps_of(block: str, do_numbers_vary: bool) -> list[Step]:
     steps = []
-    for example in re.split(r"^\$ ", block.replace("\\\n", ""), flags=re.MULTILINE)[1:]:
-        command, *output = example.splitlines()
-        steps.append(Step(command, output, do_numbers_vary))
+    for example in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
+        command, output = re.split(r"(?<!\\)\n", example, maxsplit=1)   # only a command goes on after a backslash
+        steps.append(Step(command.replace("\\\n", ""), output.splitlines(), do_numbers_vary))
     return steps
 
 
