@@ -52,6 +52,7 @@ package engine
 // #include "engine/tls/keys.c"
 // #include "engine/tls/notes.c"
 // #include "engine/tls/opening.c"
+// #include "engine/tls/report.c"
 // #include "engine/tls/settings.c"
 // #include "engine/tls/tunnel.c"
 // #include "engine/verify/walk.c"

@@ -48,6 +48,7 @@ package engine
 // #include "codec/tls/note.c"
 // #include "codec/tls/pattern.c"
 // #include "codec/tls/replay.c"
+// #include "codec/tls/report.c"
 // #include "codec/wire.c"
 // #include "member/cause.c"
 // #include "member/core.c"
