@@ -76,6 +76,14 @@ def test_a_member_that_meets_the_thief_first_has_nothing_to_give_it(lab: Any) ->
 
 
 @discovery()
+def test_doctor_tells_a_revoked_agent_that_has_no_links(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _, thief = trusting_cluster(lab, root, 3, detector="heartbeat", retry_join_once=True)
+    same(alpha.revoke(root, "gamma")["complete"], True)
+    thief.says(2, "has been revoked): no other member answers this agent", "doctor")
+
+
+@discovery()
 def test_a_revocation_survives_a_restart_of_all(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta, thief = trusting_cluster(lab, root, 3)

@@ -132,6 +132,8 @@ void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_tls(struct br_diagnosis *diagnosis, struct br_reply stats);
 void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why);
 void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat);
+/* The part of br_diagnose_tls() about the latest refusal. It replaces the result of an earlier call. */
+void br_diagnose_refusal(struct br_diagnosis *diagnosis, struct br_reply stats);
 /* Judges the time until the certificate of a member expires. */
 void br_diagnose_expiry(struct br_diagnosis *diagnosis, struct bruit_bytes name, uint64_t seconds_left);
 /* Does this answer to `kv-stat` show a store that is fetching keys? A full store is behind too, but for good. */

@@ -24,17 +24,27 @@ static uint64_t number_of_text(struct bruit_bytes digits)
     return number;
 }
 
+void br_diagnose_refusal(struct br_diagnosis *diagnosis, struct br_reply stats)
+{
+    struct br_reply tls = br_reply_field(stats, "tls");
+    struct bruit_bytes refusal = br_reply_text(tls, "refusal");
+    struct br_doctor_finding *finding = &diagnosis->findings[BR_FAULT_TLS_REFUSAL];
+    br_blob_release(&finding->subjects);
+    finding->count = 0;
+    if (refusal.size > 0)
+        br_diagnosis_add(diagnosis, BR_FAULT_TLS_REFUSAL, "%.*s (%.*s)",
+                         BR_PRINT_BYTES(br_reply_text(tls, "refusal_addr")), BR_PRINT_BYTES(refusal));
+}
+
 void br_diagnose_tls(struct br_diagnosis *diagnosis, struct br_reply stats)
 {
     struct br_reply tls = br_reply_field(stats, "tls");
-    struct bruit_bytes refusal = br_reply_text(tls, "refusal"), files_error = br_reply_text(tls, "files_error");
+    struct bruit_bytes files_error = br_reply_text(tls, "files_error");
     diagnosis->has_tls = br_reply_text(tls, "mode").size > 0;
     if (!diagnosis->has_tls)
         return;
     br_diagnose_expiry(diagnosis, diagnosis->self->name, number_of_text(br_reply_text(tls, "expires_in_seconds")));
-    if (refusal.size > 0)
-        br_diagnosis_add(diagnosis, BR_FAULT_TLS_REFUSAL, "%.*s (%.*s)",
-                         BR_PRINT_BYTES(br_reply_text(tls, "refusal_addr")), BR_PRINT_BYTES(refusal));
+    br_diagnose_refusal(diagnosis, stats);
     if (files_error.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_TLS_FILES, "%.*s", BR_PRINT_BYTES(files_error));
     if (!br_reply_is(tls, "notes", "0") && br_reply_is(tls, "notes_stored", "false"))

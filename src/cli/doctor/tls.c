@@ -201,6 +201,16 @@ static bool diagnose_certificates(struct br_doctor *doctor, const struct br_repo
     return true;
 }
 
+/* The test of TCP may have been the agent's first connection since the others began to refuse it. */
+static bool check_isolated_agent(struct br_doctor *doctor)
+{
+    struct br_reply stats;
+    if (br_session_request(doctor->session, "stats", NULL, &stats) != 0)
+        return false;
+    br_diagnose_refusal(doctor->diagnosis, stats);
+    return br_doctor_report_check(doctor, "tls", BR_CHECK_SKIPPED, "no other member answers");
+}
+
 /* An agent without TLS asks nobody, because Serf agents and older releases would log the question. */
 bool br_doctor_check_tls(struct br_doctor *doctor)
 {
@@ -209,7 +219,7 @@ bool br_doctor_check_tls(struct br_doctor *doctor)
     if (!doctor->diagnosis->has_tls)
         return true;
     if (doctor->diagnosis->is_isolated && doctor->members.count > 1)
-        return br_doctor_report_check(doctor, "tls", BR_CHECK_SKIPPED, "no other member answers");
+        return check_isolated_agent(doctor);
     bool is_done = survey_members(doctor, &reports, &tally);
     if (is_done) {
         diagnose_steps(doctor, &reports, &tally);
