@@ -28,7 +28,7 @@ def proofs() -> set[tuple[str, str]]:
         prefix = "state/" if path.parent == ROOT / "tests/sim/state" else ""
         found |= {(prefix + check, bug) for bug, check in re.findall(r'expect_found\(([A-Z_]+), "(\w+)"', text)}
         found |= {("topics", bug) for bug in re.findall(r"expect_found_in_topics\(([A-Z_]+),", text)}
-        found |= {(test, bug) for bug, test in re.findall(r"expect_test_finds\(([A-Z_]+), (\w+),", text)}
+        found |= {(test, bug) for bug, test in re.findall(r"expect_test_finds\(([A-Z_]+),\s+(\w+),", text)}
         if path.name == "test_truth_bugs.c":
             found |= {(check, bug) for bug, check in re.findall(r'^    {([A-Z_]+), "(\w+)",', text, re.MULTILINE)}
     return found
@@ -52,8 +52,12 @@ class Promises(unittest.TestCase):
         self.assertTrue(checks)
         self.assertEqual(checks - {checker for _, _, checker, _ in self.rows}, set())
 
+    def test_each_page_of_concepts_has_a_row(self) -> None:
+        listed = {(PAGE.parent / page).resolve() for page, _, _, _ in self.rows}
+        self.assertEqual([path.name for path in CONCEPTS if path not in listed], ["glossary.md"])
+
     def test_each_bold_promise_and_each_guarantee_has_a_row(self) -> None:
-        pages = "\n".join(path.read_text() for path in ROOT.glob("docs/concepts/*.md"))
+        pages = "\n".join(path.read_text() for path in CONCEPTS)
         bold = re.findall(r"\n\n\*\*([^*]+)\*\*\n\n", pages)
         table = pages.partition("| guarantee | meaning |\n|---|---|\n")[2].partition("\n\n")[0]
         guarantees = [line.split(" | ")[0].lstrip("| ") for line in table.splitlines()]

@@ -5,6 +5,7 @@
 #include "codec/serf.h"
 #include "module/aggregate/state.h"
 #include "support/peer.h"
+#include "support/planted.h"
 
 #include <bruit/aggregate.h>
 
@@ -961,6 +962,66 @@ static void test_a_newcomer_goes_the_way_of_the_others(void **state)
     world_free(w);
 }
 
+/* ---- these tests can fail: docs/internals/promises.md ---- */
+
+enum bug {
+    NO_BUG,
+    TELLS_NOBODY,    /* the values of other members are dropped */
+    SUMS_ROUGHLY,    /* exact answers have the precision of a float */
+    COUNTS_THE_DEAD, /* a member that has failed keeps its values */
+    NEVER_COMPARES,  /* what gossip has missed stays missing */
+    LOSES_MASS,      /* only one of two partners takes its half */
+    STAYS_EXACT,     /* readers take every name for exact */
+};
+
+PLANT(void, br_aggregate_on_tell, struct br_aggregate *a, const struct br_aggregate_message *message,
+      bruit_node sender, const struct bruit_addr *from)
+{
+    if (planted_bug != TELLS_NOBODY)
+        __real_br_aggregate_on_tell(a, message, sender, from);
+}
+
+PLANT(double, br_figure_mean, const double *numbers, uint32_t count)
+{
+    double mean = __real_br_figure_mean(numbers, count);
+    return planted_bug == SUMS_ROUGHLY ? (double)(float)mean : mean;
+}
+
+PLANT(void, br_aggregate_leave, struct br_aggregate_store *s, bruit_node node)
+{
+    if (planted_bug != COUNTS_THE_DEAD)
+        __real_br_aggregate_leave(s, node);
+}
+
+PLANT(void, br_aggregate_on_summary, struct br_aggregate *a, const struct br_aggregate_message *message,
+      bruit_node sender)
+{
+    if (planted_bug != NEVER_COMPARES)
+        __real_br_aggregate_on_summary(a, message, sender);
+}
+
+PLANT(void, br_mass_add, struct br_mass *mine, struct br_mass *gift, size_t room)
+{
+    if (planted_bug != LOSES_MASS)
+        __real_br_mass_add(mine, gift, room);
+}
+
+PLANT(enum bruit_aggregate_mode, br_aggregate_mode_of, const struct br_aggregate *a, struct bruit_bytes name)
+{
+    return planted_bug == STAYS_EXACT ? BRUIT_AGGREGATE_EXACT : __real_br_aggregate_mode_of(a, name);
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    (void)state;
+    expect_test_finds(TELLS_NOBODY, test_everybody_answers_for_all, "answer.value");
+    expect_test_finds(SUMS_ROUGHLY, test_everybody_answers_for_all, "answer.value");
+    expect_test_finds(COUNTS_THE_DEAD, test_a_new_life_wins_and_the_dead_do_not_count, "BRUIT_AGGREGATE_SUM");
+    expect_test_finds(NEVER_COMPARES, test_loss_and_partitions_leave_no_difference, "answer.");
+    expect_test_finds(LOSES_MASS, test_estimates_come_close_under_loss_and_deaths, "is_within");
+    expect_test_finds(STAYS_EXACT, test_a_growing_cluster_goes_over_to_estimates, "is_exact");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -994,6 +1055,7 @@ int main(void)
         cmocka_unit_test(test_newcomers_take_part_and_old_names_go),
         cmocka_unit_test(test_a_growing_cluster_goes_over_to_estimates),
         cmocka_unit_test(test_a_newcomer_goes_the_way_of_the_others),
+        cmocka_unit_test(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

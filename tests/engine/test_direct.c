@@ -1,4 +1,5 @@
 /* Direct messages, through the public headers: each send ends once, and its result is true. */
+#include "module/direct/state.h"
 #include "support/world.h"
 #include "support/planted.h"
 
@@ -427,20 +428,58 @@ static void test_a_refusal_from_before_a_restart_fails_no_send(void **state)
 
 /* ---- these tests can fail ---- */
 
-enum bug { RESET_IS_SUCCESS = 1 /* a call whose connection ends is said to have arrived */ };
-
-struct br_direct;
-struct br_direct_peer;
-struct br_list;
+enum bug {
+    NO_BUG,
+    RESET_IS_SUCCESS, /* a call whose connection ends is said to have arrived */
+    CONFIRMS_AT_ONCE, /* a message is confirmed when it enters the inbox */
+    REORDERS,         /* the newest message of an inbox is taken first */
+    TAKES_TWICE,      /* the program gets each message a second time */
+    FULL_FOR_DEAF,    /* a member that does not listen says that its inbox is full */
+};
 
 PLANT(void, br_direct_calls_end, struct br_direct *d, struct br_direct_peer *peer, struct br_list *calls, int error)
 {
     __real_br_direct_calls_end(d, peer, calls, planted_bug == RESET_IS_SUCCESS ? 0 : error);
 }
 
+PLANT(void, br_direct_call_complete, struct br_direct *d, struct br_direct_peer *peer)
+{
+    struct br_parcel *call = peer->call_in;
+    if (planted_bug == CONFIRMS_AT_ONCE && call->type == BR_DIRECT_MESSAGE)
+        (void)br_direct_reply(d, peer, call->id, BR_DIRECT_TAKEN, world_bytes(""));
+    __real_br_direct_call_complete(d, peer);
+    if (planted_bug == REORDERS && d->inbox.next != &call->link) {
+        br_list_remove(&call->link);
+        br_list_insert_before(d->inbox.next, &call->link);
+    }
+}
+
+PLANT(bool, br_native_direct_next, struct bruit_engine *engine, struct bruit_direct_message *out, bruit_time now)
+{
+    static bool is_again;
+    if (is_again) {
+        is_again = false;
+        return true; /* `out` still has the last one */
+    }
+    bool has_message = __real_br_native_direct_next(engine, out, now);
+    is_again = has_message && planted_bug == TAKES_TWICE;
+    return has_message;
+}
+
+PLANT(int, br_direct_reply, struct br_direct *d, struct br_direct_peer *peer, uint32_t id,
+      enum br_direct_status status, struct bruit_bytes answer)
+{
+    bool is_wrong = planted_bug == FULL_FOR_DEAF && status == BR_DIRECT_NOT_LISTENING;
+    return __real_br_direct_reply(d, peer, id, is_wrong ? BR_DIRECT_FULL : status, answer);
+}
+
 static void test_planted_bugs_are_found(void **state)
 {
     (void)state;
+    expect_test_finds(CONFIRMS_AT_ONCE, test_each_failure_has_its_error, "0 != ");
+    expect_test_finds(REORDERS, test_messages_and_answers_of_all_sizes_arrive_in_order, "last_number");
+    expect_test_finds(TAKES_TWICE, test_results_stay_true_under_faults, "last_number");
+    expect_test_finds(FULL_FOR_DEAF, test_each_failure_has_its_error, " != ");
     expect_test_finds(RESET_IS_SUCCESS, test_results_stay_true_under_faults, "0 is not within the range 1-1");
 }
 

@@ -6,6 +6,7 @@
 #include "codec/addr.h"
 #include "codec/serf.h"
 #include "support/peer.h"
+#include "support/planted.h"
 
 #include <bruit/event.h>
 
@@ -749,6 +750,38 @@ static void test_an_event_is_passed_on_after_a_sync_brought_it(void **state)
     world_free(w);
 }
 
+/* ---- these tests can fail: docs/internals/promises.md ---- */
+
+enum bug {
+    NO_BUG,
+    FORGETS_EVENTS,  /* a copy of an event is not recognised */
+    SYNCS_NO_EVENTS, /* the events of a sync are not read */
+    ALWAYS_REPLAYS,  /* the flags of a join are lost */
+};
+
+PLANT(bool, br_serf_next_slot_event, struct br_mp_list *events, struct bruit_bytes *name, struct bruit_bytes *payload)
+{
+    return planted_bug != FORGETS_EVENTS && __real_br_serf_next_slot_event(events, name, payload);
+}
+
+PLANT(bool, br_serf_next_slot, struct br_mp_list *events, struct br_serf_slot *slot)
+{
+    return planted_bug != SYNCS_NO_EVENTS && __real_br_serf_next_slot(events, slot);
+}
+
+PLANT(uint32_t, bruit_host_join_flags, const struct bruit_host *host)
+{
+    return planted_bug == ALWAYS_REPLAYS ? 0 : __real_bruit_host_join_flags(host);
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    (void)state;
+    expect_test_finds(FORGETS_EVENTS, test_an_event_reaches_everybody_once, "heard_count < HEARD_MAX");
+    expect_test_finds(SYNCS_NO_EVENTS, test_joining_replays_old_events, "0 != 0x2");
+    expect_test_finds(ALWAYS_REPLAYS, test_joining_can_ignore_old_events, "0x2 != 0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -779,6 +812,7 @@ int main(void)
         cmocka_unit_test(test_a_refused_event_makes_no_older_one_news),
         cmocka_unit_test(test_a_program_that_fires_and_never_sends),
         cmocka_unit_test(test_an_event_is_passed_on_after_a_sync_brought_it),
+        cmocka_unit_test(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

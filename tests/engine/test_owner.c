@@ -3,7 +3,10 @@
  * view checksums give equal answers, whatever way each came to its view.
  */
 #include "codec/serf.h"
+#include "engine/engine.h"
+#include "module/owner/map.h"
 #include "support/peer.h"
+#include "support/planted.h"
 
 #include <bruit/owner.h>
 
@@ -342,6 +345,51 @@ static void test_without_memory_nobody_is_named(void **state)
     world_free(w);
 }
 
+/* ---- these tests can fail: docs/internals/promises.md ---- */
+
+enum bug {
+    NO_BUG,
+    HASHES_THE_NUMBER, /* a member's own numbering of the others enters the hash */
+    KEEPS_THE_DEAD,    /* modules are not told of a failure */
+    DROPS_SUSPECTS,    /* a suspect owns nothing */
+    IGNORES_WEIGHTS,   /* each member weighs 1 */
+    IGNORES_ZONES,     /* all members are in one zone */
+};
+
+PLANT(struct br_owner_entry, br_owner_entry, struct bruit_bytes name, bruit_node node, uint32_t weight,
+      struct bruit_bytes zone)
+{
+    struct br_owner_entry entry = __real_br_owner_entry(name, node, planted_bug == IGNORES_WEIGHTS ? 1 : weight,
+                                                        planted_bug == IGNORES_ZONES ? br_bytes(NULL, 0) : zone);
+    entry.id += planted_bug == HASHES_THE_NUMBER ? node : 0;
+    return entry;
+}
+
+PLANT(void, br_hosts_changed, struct bruit_engine *engine, uint32_t slot, uint32_t changes)
+{
+    if (planted_bug != KEEPS_THE_DEAD || changes != BRUIT_CHANGE_FAILED)
+        __real_br_hosts_changed(engine, slot, changes | (planted_bug == DROPS_SUSPECTS ? BRUIT_CHANGE_UPDATED : 0));
+}
+
+PLANT(bruit_node, bruit_member_next, const struct bruit_engine *engine, bruit_node node)
+{
+    do
+        node = __real_bruit_member_next(engine, node);
+    while (planted_bug == DROPS_SUSPECTS && node != 0 && engine->core.view.state[node] == BRUIT_SUSPECT);
+    return node;
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    (void)state;
+    expect_test_finds(HASHES_THE_NUMBER, test_equal_checksums_mean_equal_owners, "disagree");
+    expect_test_finds(KEEPS_THE_DEAD, test_suspicion_moves_nothing_and_death_the_dead_ones_keys, " != 0");
+    expect_test_finds(DROPS_SUSPECTS, test_suspicion_moves_nothing_and_death_the_dead_ones_keys,
+                      "difference at offset");
+    expect_test_finds(IGNORES_WEIGHTS, test_tags_decide_weight_and_zone, "info.share");
+    expect_test_finds(IGNORES_ZONES, test_tags_decide_weight_and_zone, "owners[0] == n2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -353,6 +401,7 @@ int main(void)
         cmocka_unit_test(test_weights_that_are_none_count_as_one),
         cmocka_unit_test(test_errors_say_what_is_missing),
         cmocka_unit_test(test_without_memory_nobody_is_named),
+        cmocka_unit_test(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,7 +6,11 @@
  */
 #include "codec/addr.h"
 #include "codec/serf.h"
+#include "module/host.h"
+#include "module/serf/query/collect.h"
+#include "module/serf/query/filter.h"
 #include "support/peer.h"
+#include "support/planted.h"
 
 #include <bruit/conflict.h>
 #include <bruit/event.h>
@@ -1466,6 +1470,44 @@ static void test_the_query_clock_follows_syncs(void **state)
     world_free(w);
 }
 
+/* ---- these tests can fail: docs/internals/promises.md ---- */
+
+enum bug {
+    NO_BUG,
+    IGNORES_FILTERS, /* every member passes every filter */
+    DROPS_ACKS,      /* acknowledgements count as copies */
+    RELAYS_NOTHING,  /* no answer is sent to a relay */
+    ALWAYS_WAITS,    /* a query ends only at its timeout */
+};
+
+PLANT(bool, br_filters_pass, struct br_filters *filters, struct bruit_bytes name, struct bruit_bytes meta)
+{
+    return __real_br_filters_pass(filters, name, meta) || planted_bug == IGNORES_FILTERS;
+}
+
+PLANT(int, br_collector_hear, struct br_collectors *cs, struct br_collector *c, struct bruit_bytes from, bool is_ack,
+      bruit_time now)
+{
+    if (planted_bug == ALWAYS_WAITS)
+        c->until = BRUIT_QUERY_UNTIL_TIMEOUT;
+    return planted_bug == DROPS_ACKS && is_ack ? BRUIT_EEXIST : __real_br_collector_hear(cs, c, from, is_ack, now);
+}
+
+PLANT(int, br_host_send_datagram, struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message)
+{
+    bool is_dropped = planted_bug == RELAYS_NOTHING && message.data[0] == BR_SERF_RELAY;
+    return is_dropped ? 0 : __real_br_host_send_datagram(host, to, message);
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    (void)state;
+    expect_test_finds(IGNORES_FILTERS, test_filters_let_through_whom_they_name, "0x7 != 0x2");
+    expect_test_finds(DROPS_ACKS, test_a_query_is_answered_by_everybody, "0 != 0x1");
+    expect_test_finds(RELAYS_NOTHING, test_relays_each_answer_and_counts_it_once, "0 != 0x14");
+    expect_test_finds(ALWAYS_WAITS, test_ends_early_when_everybody_answered, "0 != 0x1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1511,6 +1553,7 @@ int main(void)
         cmocka_unit_test(test_structs_of_another_size_are_refused),
         cmocka_unit_test(test_truncated_messages_do_no_harm),
         cmocka_unit_test(test_the_query_clock_follows_syncs),
+        cmocka_unit_test(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,9 @@
 /* The orderly stop: what a member has accepted reaches one that stays, or the stop says what does not. */
+#include "module/direct/state.h"
 #include "module/kv/core.h"
 #include "module/remembered.h"
+#include "module/serf/heir.h"
+#include "support/planted.h"
 #include "support/world.h"
 
 #include <setjmp.h>
@@ -609,6 +612,43 @@ static void test_stop_waits_for_the_answer_to_a_request_that_was_taken(void **st
     assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_DIRECT_DONE)->error, 0);
 }
 
+/* ---- these tests can fail: docs/internals/promises.md ---- */
+
+enum bug {
+    NO_BUG,
+    GOES_ON_SENDING,    /* a direct message may be sent during a stop */
+    FORGETS_REQUESTS,   /* a stop does not know of the requests that the program has taken */
+    FORGETS_ITS_EVENTS, /* a stop does not ask who holds its events */
+};
+
+PLANT(struct br_direct *, br_direct_enter, struct bruit_engine *engine, bruit_time now)
+{
+    struct br_direct *d = __real_br_direct_enter(engine, now);
+    if (planted_bug == GOES_ON_SENDING)
+        d->is_stopping = false;
+    return d;
+}
+
+PLANT(void, br_direct_note_request, struct br_direct *d, struct br_direct_peer *peer, const struct br_parcel *call)
+{
+    if (planted_bug != FORGETS_REQUESTS)
+        __real_br_direct_note_request(d, peer, call);
+}
+
+PLANT(void, br_unseen_add, struct br_unseen *unseen, struct bruit_host *host, uint64_t ltime)
+{
+    if (planted_bug != FORGETS_ITS_EVENTS)
+        __real_br_unseen_add(unseen, host, ltime);
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    planted_state = *state;
+    expect_test_finds(GOES_ON_SENDING, test_idle_member_stops_at_once_and_accepts_nothing, " != ");
+    expect_test_finds(FORGETS_REQUESTS, test_stop_waits_for_the_answer_to_a_request_that_was_taken, "0 != 0x1");
+    expect_test_finds(FORGETS_ITS_EVENTS, test_event_that_every_heir_refuses_is_reported, "0 != ");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -639,6 +679,7 @@ int main(void)
         TEST(test_members_that_all_stop_do_not_wait_for_each_other),
         TEST(test_stop_waits_for_no_neighbour_that_restarts),
         TEST(test_stop_waits_for_the_answer_to_a_request_that_was_taken),
+        TEST(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,6 @@
 /* Topics among whole engines. Every reader checks the promise: each message once and in order, or a gap. */
+#include "module/topic/state.h"
+#include "support/planted.h"
 #include "support/world.h"
 
 #include <bruit/direct.h>
@@ -721,6 +723,45 @@ static void test_a_leave_right_after_the_join_hands_the_messages_over(void **sta
     assert_int_equal(readers[0].messages, 2);
 }
 
+/* ---- these tests can fail: docs/internals/promises.md ---- */
+
+enum bug {
+    NO_BUG,
+    ALWAYS_REPLAYS_TOPICS, /* each reader gets a replay */
+    SKIPS_THE_CHECK,       /* no message waits for a verdict */
+    KEEPS_ITS_PARENT,      /* the timer that ends the patience with a parent does nothing */
+};
+
+PLANT(int, bruit_topic_subscribe, struct bruit_engine *engine, struct bruit_topic_reader *reader,
+      struct bruit_bytes name, uint32_t flags, bruit_time now)
+{
+    return __real_bruit_topic_subscribe(engine, reader, name,
+                                        planted_bug == ALWAYS_REPLAYS_TOPICS ? BRUIT_TOPIC_REPLAY : flags, now);
+}
+
+PLANT(int, bruit_topic_check, struct bruit_engine *engine, struct bruit_bytes prefix, bool is_checked, bruit_time now)
+{
+    return planted_bug == SKIPS_THE_CHECK ? 0 : __real_bruit_topic_check(engine, prefix, is_checked, now);
+}
+
+PLANT(void, br_topic_review_due, struct br_topic *t)
+{
+    if (planted_bug != KEEPS_ITS_PARENT)
+        __real_br_topic_review_due(t);
+    else
+        br_topic_set_timer(t, BR_TOPIC_TIMER_REVIEW, br_topic_now(t) + BR_TOPIC_SECOND);
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    planted_state = *state;
+    expect_test_finds(ALWAYS_REPLAYS_TOPICS,
+                      test_reader_gets_all_that_is_published_after_it_subscribed_and_nothing_older, " != ");
+    expect_test_finds(SKIPS_THE_CHECK, test_checked_messages_wait_for_their_verdicts_in_order,
+                      "bruit_topic_next_unchecked");
+    expect_test_finds(KEEPS_ITS_PARENT, test_stopped_member_delays_nobody_for_a_second, " != ");
+}
+
 int main(void)
 {
     uint32_t word = 1;
@@ -756,6 +797,7 @@ int main(void)
         TEST(test_mistakes_name_their_limit),
         TEST(test_cost_is_linear_in_topics_and_nothing_at_rest),
         TEST(test_a_leave_right_after_the_join_hands_the_messages_over),
+        TEST(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

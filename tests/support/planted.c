@@ -14,10 +14,11 @@
 #include <cmocka.h>
 
 int planted_bug;
+void *planted_state;
 
 static _Noreturn void run_with_bug(int bug, void (*test)(void **state), int output)
 {
-    void *state = NULL;
+    void *state = planted_state;
     (void)dup2(output, STDOUT_FILENO);
     (void)dup2(output, STDERR_FILENO);
     (void)setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});

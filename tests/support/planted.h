@@ -15,6 +15,9 @@
 /* The bug that is planted now, from an enum of the test program; 0 for none. */
 extern int planted_bug;
 
+/* What the test gets as *state: that of the setup of the calling test, if it has one. */
+extern void *planted_state;
+
 /* Runs a test of cmocka with the bug, in a child process. It must fail, with a message that contains `words`. */
 void expect_test_finds(int bug, void (*test)(void **state), const char *words);
 

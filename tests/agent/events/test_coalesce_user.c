@@ -8,6 +8,7 @@
 
 #include "agent/events/coalesce.h"
 #include "base/bytes.h"
+#include "support/planted.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -110,6 +111,27 @@ static void test_a_flood_is_delivered_early(void **state)
     br_user_coalescer_flush(&c);
 }
 
+/* ---- these tests can fail: docs/internals/promises.md ---- */
+
+enum bug {
+    NO_BUG,
+    TAKES_ALL_FOR_NEWEST, /* all events get the same Lamport time */
+};
+
+PLANT(int, br_user_coalescer_add, struct br_user_coalescer *c, const struct bruit_user_event *event, bruit_time now)
+{
+    struct bruit_user_event added = *event;
+    if (planted_bug == TAKES_ALL_FOR_NEWEST)
+        added.ltime = 7;
+    return __real_br_user_coalescer_add(c, &added, now);
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    (void)state;
+    expect_test_finds(TAKES_ALL_FOR_NEWEST, test_of_three_events_the_newest_is_delivered, "deploy/7/a");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +139,7 @@ int main(void)
         cmocka_unit_test(test_events_of_one_time_are_all_delivered),
         cmocka_unit_test(test_waits_no_longer_than_the_period),
         cmocka_unit_test(test_a_flood_is_delivered_early),
+        cmocka_unit_test(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

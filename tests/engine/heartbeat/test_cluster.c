@@ -3,6 +3,8 @@
  * believe who comes back, say goodbye, and keep the other detector out. Members of ours alone, on a network that delays
  * and loses.
  */
+#include "engine/heartbeat/core.h"
+#include "support/planted.h"
 #include "support/world.h"
 
 #include "codec/heartbeat.h"
@@ -997,6 +999,58 @@ static void test_nobody_makes_us_count_for_ever(void **state)
     world_free(w);
 }
 
+/* ---- these tests can fail: docs/internals/promises.md ---- */
+
+enum bug {
+    NO_BUG,
+    NOBODY_IS_SILENT,    /* phi never reaches the threshold */
+    HAS_NO_PATIENCE,     /* each silence seems five seconds longer */
+    IGNORES_GENERATIONS, /* the heartbeats of a new start are old news */
+    REFUSES_IN_SILENCE,  /* a member with the other detector is neither counted nor logged */
+    DROPS_STATE,         /* the keys of other members are not stored */
+    NOBODY_GIVES_WAY,    /* no member takes itself for the second of its name */
+};
+
+PLANT(bool, br_accrual_is_over, const struct br_accrual *pair, const struct br_accrual_rule *rule, bruit_time now)
+{
+    return planted_bug != NOBODY_IS_SILENT &&
+           __real_br_accrual_is_over(pair, rule, now + (planted_bug == HAS_NO_PATIENCE ? 5 * S : 0));
+}
+
+PLANT(enum br_heartbeat_relation, br_heartbeat_relation, const struct br_heartbeat *hb, uint32_t slot,
+      const struct br_heartbeat_entry *claim)
+{
+    enum br_heartbeat_relation relation = __real_br_heartbeat_relation(hb, slot, claim);
+    return planted_bug == IGNORES_GENERATIONS && relation == BR_HEARTBEAT_REBORN ? BR_HEARTBEAT_SAME : relation;
+}
+
+PLANT(void, br_engine_other_detector, struct bruit_engine *engine, const struct bruit_addr *from, bool is_stream)
+{
+    if (planted_bug != REFUSES_IN_SILENCE)
+        __real_br_engine_other_detector(engine, from, is_stream);
+}
+
+PLANT(int, br_heartbeat_take_items, struct bruit_engine *engine, uint32_t slot, const struct br_heartbeat_entry *entry)
+{
+    return planted_bug == DROPS_STATE ? 0 : __real_br_heartbeat_take_items(engine, slot, entry);
+}
+
+PLANT(bool, br_heartbeat_is_young, const struct br_heartbeat *hb)
+{
+    return planted_bug != NOBODY_GIVES_WAY && __real_br_heartbeat_is_young(hb);
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    (void)state;
+    expect_test_finds(NOBODY_IS_SILENT, test_a_crash_is_found_by_everybody, "0 != 0x1");
+    expect_test_finds(HAS_NO_PATIENCE, test_loss_convicts_nobody, " != 0");
+    expect_test_finds(IGNORES_GENERATIONS, test_a_new_generation_wins_at_once, "0x1 != 0x2");
+    expect_test_finds(REFUSES_IN_SILENCE, test_the_other_detector_is_refused, "0 != 0x1");
+    expect_test_finds(DROPS_STATE, test_state_of_its_own_travels, "knows(");
+    expect_test_finds(NOBODY_GIVES_WAY, test_a_second_of_one_name_gives_way, " != ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1032,6 +1086,7 @@ int main(void)
         cmocka_unit_test(test_too_much_state_is_asked_for_anew),
         cmocka_unit_test(test_a_forged_reset_takes_nothing_away),
         cmocka_unit_test(test_nobody_makes_us_count_for_ever),
+        cmocka_unit_test(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

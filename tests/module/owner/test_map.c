@@ -11,6 +11,7 @@
 
 #include "base/rng.h"
 #include "module/owner/map.h"
+#include "support/planted.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -399,6 +400,27 @@ static void test_nobody_owns_anything_in_an_empty_cluster(void **state)
     assert_int_equal(owner, 99);
 }
 
+/* ---- these tests can fail: docs/internals/promises.md ---- */
+
+enum bug {
+    NO_BUG,
+    HASHES_THE_COUNT, /* the number of members enters the hash, as with a modulo */
+};
+
+PLANT(void, br_owner_map_finish, struct br_owner_map *map)
+{
+    for (uint32_t i = 0; planted_bug == HASHES_THE_COUNT && i < map->count; i++)
+        map->entries[i].id += map->count;
+    __real_br_owner_map_finish(map);
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    (void)state;
+    expect_test_finds(HASHES_THE_COUNT, test_keys_move_only_to_a_member_that_joins, " != ");
+    expect_test_finds(HASHES_THE_COUNT, test_one_owner_at_most_makes_room_for_a_newcomer, "is_among");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +436,7 @@ int main(void)
         cmocka_unit_test(test_equal_hashes_are_told_apart),
         cmocka_unit_test(test_placement_never_changes),
         cmocka_unit_test(test_nobody_owns_anything_in_an_empty_cluster),
+        cmocka_unit_test(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,6 +28,8 @@ enum bug {
     SILENCE_IS_RESTART,  /* or "restarted" */
     FORGETS_THE_STALL,   /* a suspicion drops the finding that connections open */
     STALL_IS_SILENCE,    /* programs read "unreachable" for "stalled" */
+    CRASH_IS_SILENCE,    /* the evidence of a crash gives the cause "unreachable" */
+    FORGETS_RESTARTS,    /* an announced restart is taken for a crash */
     BELIEVES_HEARSAY,    /* a stale view brings back a member that has failed long ago */
     COUNTS_THE_STOPPED,  /* members that left or announced a restart count as out of reach */
     ALWAYS_IN_MAJORITY,  /* every member believes that it has a majority */
@@ -76,6 +78,8 @@ PLANT(bool, br_watch_act, struct br_watch *w, struct br_watch_act act)
                                      [SILENCE_IS_RESTART] = BRUIT_CAUSE_RESTARTED};
     if (act.kind == BR_WATCH_DECLARE && planted_bug >= SILENCE_IS_CRASH && planted_bug <= SILENCE_IS_RESTART)
         act.cause = causes[planted_bug];
+    if (act.kind == BR_WATCH_DECLARE && planted_bug == CRASH_IS_SILENCE)
+        act.cause = BRUIT_CAUSE_UNREACHABLE;
     return __real_br_watch_act(w, act);
 }
 
@@ -93,6 +97,13 @@ PLANT(int, br_native_status_event, const struct bruit_event *event, struct bruit
     if (planted_bug == STALL_IS_SILENCE && status == 0 && out->cause == BRUIT_CAUSE_STALLED)
         out->cause = BRUIT_CAUSE_UNREACHABLE;
     return status;
+}
+
+PLANT(void, br_engine_watch_link_down, struct bruit_engine *engine, const struct br_link_report *report)
+{
+    __real_br_engine_watch_link_down(engine, report);
+    if (planted_bug == FORGETS_RESTARTS && report->end == BR_LINK_END_RESTART)
+        (void)br_claim_verdict(engine, report->slot, BRUIT_CAUSE_CRASHED, BR_TELL_NOTHING);
 }
 
 PLANT(bool, br_hearsay_is_stale, struct bruit_engine *engine, struct br_alive *alive)
@@ -214,6 +225,9 @@ static const struct proof proofs[] = {
     {SILENCE_IS_RESTART, "causes", "at 12s partition n0 for 30s"},
     {FORGETS_THE_STALL, "causes", "at 12s pause n0 for 30s"},
     {STALL_IS_SILENCE, "causes", "at 12s pause n0 for 30s"},
+    {CRASH_IS_SILENCE, "causes", "at 12s kill n0"},
+    {FORGETS_RESTARTS, "accuracy", "at 12s stop n0\nat 14s restart n0"},
+    {ALWAYS_IN_MAJORITY, "answers", "at 12s partition n0 for 30s"},
     {BELIEVES_HEARSAY, "revival", "at 12s pause n0 for 140s\nat 82s kill n1"},
     {HIDES_FAILURES, "restarts", "at 12s restart n0"},
     {HIDES_FAILURES, "restarts", "at 12s restart n0\nat 20s cpu n2 1us"},

@@ -1,5 +1,7 @@
 /* The service module among real engines: ownership, failures, restarts, and its distance from the users of kv. */
+#include "module/service/core.h"
 #include "sim/world/services.h"
+#include "support/planted.h"
 /* All that a node lists, as "member/ID:port=health ...". */
 static const char *view_of(uint32_t node)
 {
@@ -557,6 +559,51 @@ static void test_all_agree_after_random_faults(void **state)
     }
 }
 
+/* ---- these tests can fail: docs/internals/promises.md ---- */
+
+enum bug {
+    NO_BUG,
+    GIVES_NO_GRACE, /* the services of a crashed agent are critical at once */
+    IGNORES_TIES,   /* a tied service has the grace too */
+    KEEPS_TIED,     /* a restart removes no service */
+    REPAIRS_LATE,   /* an owner leaves foreign records for a minute */
+};
+
+PLANT(void, br_service_follow_member, struct br_services *services, bruit_node node, uint32_t changes)
+{
+    if (planted_bug == GIVES_NO_GRACE)
+        services->grace = 0;
+    __real_br_service_follow_member(services, node, changes);
+}
+
+PLANT(void, br_service_judge_tie, struct br_services *services, struct bruit_bytes name)
+{
+    if (planted_bug != IGNORES_TIES)
+        __real_br_service_judge_tie(services, name);
+}
+
+PLANT(void, br_service_end_own_process, struct br_services *services)
+{
+    if (planted_bug != KEEPS_TIED)
+        __real_br_service_end_own_process(services);
+}
+
+PLANT(void, br_service_repair_soon, struct br_services *services)
+{
+    __real_br_service_repair_soon(services);
+    if (planted_bug == REPAIRS_LATE)
+        services->repair_at = bruit_host_now(services->host) + 60 * BRUIT_SECOND;
+}
+
+static void test_planted_bugs_are_found(void **state)
+{
+    planted_state = *state;
+    expect_test_finds(GIVES_NO_GRACE, test_a_tied_service_gets_no_grace_and_waits_for_its_new_process, "n1/1:80=c");
+    expect_test_finds(IGNORES_TIES, test_a_tied_service_gets_no_grace_and_waits_for_its_new_process, "n1/2:81=p");
+    expect_test_finds(KEEPS_TIED, test_a_restart_removes_only_the_tied_services, "0 != ");
+    expect_test_finds(REPAIRS_LATE, test_copied_records_are_void_and_the_owner_overrules_all, "n1/1:80=p");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start_three, end_world)
 
 int main(void)
@@ -586,6 +633,7 @@ int main(void)
         TEST(test_largest_service_arrives_and_invalid_ones_are_refused),
         TEST(test_services_put_before_the_join_spread_with_it),
         TEST(test_all_agree_after_random_faults),
+        TEST(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
