@@ -230,6 +230,10 @@ static void test_a_later_alive_tells_the_life_of_a_returning_member(void **state
     assert_int_equal(bruit_set_meta(engine_of(1), bruit_text("new"), bruit_sim_clock(w.sim, 1)), 0);
     bruit_sim_kick(w.sim, 1);
     bruit_sim_run(w.sim, 50 * BRUIT_MILLISECOND);
+    struct bruit_member member;
+    assert_int_equal(bruit_member_get(engine_of(0), bruit_member_find(engine_of(0), bruit_text("n1")), &member), 0);
+    assert_int_not_equal(member.life, 0);
+    pass_seconds(3); /* for its records */
     assert_string_equal(view_of(0), "n1/1:80=p ");
 }
 
