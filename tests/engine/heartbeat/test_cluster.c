@@ -3,6 +3,7 @@
  * believe who comes back, say goodbye, and keep the other detector out. Members of ours alone, on a network that delays
  * and loses.
  */
+#include "codec/addr.h"
 #include "engine/heartbeat/core.h"
 #include "support/planted.h"
 #include "support/world.h"
@@ -559,7 +560,7 @@ static bool lives_at(const struct world *w, uint32_t node, const char *name, uin
     struct bruit_member member;
     const struct bruit_engine *engine = w->nodes[node].engine;
     return bruit_member_get(engine, bruit_member_find(engine, world_bytes(name)), &member) == 0 &&
-           member.state == BRUIT_ALIVE && memcmp(&member.addr, &w->nodes[home].addr, sizeof member.addr) == 0;
+           member.state == BRUIT_ALIVE && br_addr_equal(&member.addr, &w->nodes[home].addr);
 }
 
 /* A container is killed and started again on another machine, with its counter or without. The others still take its
