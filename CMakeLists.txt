@@ -342,7 +342,7 @@ if(BRUIT_AGENT)
     # The program has at most 2 MiB. In code that runs once or rarely, or waits for others, size counts for more.
     file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
         src/agent/check/*.c src/agent/disk/*.c src/agent/mdns/*.c src/agent/metrics/*.c src/agent/service/*.c
-        src/codec/tls/*.c src/engine/tls/*.c)
+        src/agent/trust/*.c src/codec/tls/*.c src/engine/tls/*.c)
     set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
     # Tables for unwinding are a sixth of that code. A debugger needs none for commands and for reading the settings,
     # whose faults can be repeated; a build with -g has its own.
