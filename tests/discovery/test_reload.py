@@ -260,3 +260,15 @@ def test_one_seed_that_refuses_does_not_let_the_key_change_in_one_step(lab: Any)
     becomes(lambda: node.get("bruit/ready").status, 200)
     volume.update(key_json=settings_of(random_key(32)))
     same("only after a restart" in warnings_of_reload(node), True)
+
+
+@discovery()
+def test_an_agent_whose_peers_are_silent_keeps_its_key(lab: Any) -> None:
+    volume = Volume(lab, key_json=settings_of(OLD))
+    peer = Node(lab, "peer", config={"encrypt_key": OLD})
+    node = Node(lab, flags=["-config-dir=" + volume.path], join=peer)
+    lab.agree()
+    peer.kill()
+    becomes(lambda: sorted(member["Status"] for member in node.read("agent/members")), [1, 4])
+    volume.update(key_json=settings_of(NEW))
+    same("only after a restart" in warnings_of_reload(node), True)

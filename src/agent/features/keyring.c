@@ -9,6 +9,7 @@
 #include "agent/disk/saved.h"
 #include "agent/features/reload.h"
 #include "base/siphash.h"
+#include "module/search.h"
 #include "text/libc.h"
 
 #include <stdio.h>
@@ -258,6 +259,16 @@ static uint64_t digest_of_file(const struct br_keyring_file *file)
     return digest;
 }
 
+/* Members that are only silent may be behind a cut, with our present key. Those that refuse us have another. */
+static bool has_nobody_to_lose(struct br_agent *agent)
+{
+    struct bruit_status_counts counts;
+    bruit_status_counts(agent->engine, &counts);
+    if (bruit_member_alive_count(agent->engine) > 1)
+        return br_readiness_is_shut_out(agent); /* its company has the same wrong key */
+    return counts.failed == 0 || br_search_obstacle(agent->engine).is_certain;
+}
+
 /* Returns why the ring cannot become that of the file now, or NULL. */
 static const char *refusal_of_keys(struct br_agent *agent, const struct br_keyring_file *file)
 {
@@ -267,8 +278,7 @@ static const char *refusal_of_keys(struct br_agent *agent, const struct br_keyri
     for (size_t i = 0; bruit_key_get(engine, i).size > 0; i++)
         if (find_in_file(file, bruit_key_get(engine, i)) < file->count)
             return NULL;
-    /* An agent that is alone has nothing to lose. One that is shut out has a wrong key, and so has its company. */
-    if (bruit_member_alive_count(engine) <= 1 || br_readiness_is_shut_out(agent))
+    if (has_nobody_to_lose(agent))
         return NULL;
     return "the files have none of the present keys, so the other members would be lost. To change the key, "
            "first add the new one on all members, then encrypt with it, and then remove the old one";
