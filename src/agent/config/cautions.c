@@ -62,6 +62,8 @@ void br_options_note_ineffective(struct br_options *options)
     } rules[] = {
         {beats && !is_watch_off && is_watch_given(options), "-watch", no_watching},
         {beats && options->watch_window != 0, "-watch-window", no_watching},
+        {beats && options->service_grace != NULL, "-service-grace",
+         "Heartbeats cannot tell a crash or a restart from a dead host."},
         {is_swim && is_watch_off && options->watch_window != 0, "-watch-window", "Watching is off."},
         {is_swim && options->generation_file != NULL, "-generation-file", no_heartbeats},
         {is_swim && options->heartbeat.count > 0, "-heartbeat", no_heartbeats},

@@ -218,6 +218,8 @@ static void test_options_without_effect_are_told(void **state)
     char watch_on[] = "-watch=on"; /* a copy, since the linker may give a literal's "on" the address of the default */
     assert_int_equal(check(WORDS("-node=n", "-detector=heartbeat", watch_on)), 0);
     assert_non_null(strstr(notes, "-watch has no effect"));
+    assert_int_equal(check(WORDS("-node=n", "-detector=heartbeat", "-service-grace=2m")), 0);
+    assert_non_null(strstr(notes, "-service-grace has no effect"));
     assert_int_equal(check(WORDS("-node=n", "-watch=off", "-watch-window=1s")), 0);
     assert_non_null(strstr(notes, "-watch-window has no effect"));
     assert_int_equal(
