@@ -175,7 +175,9 @@ def test_preflight_holds_the_store_against_the_limits_of_the_files(lab: Any) -> 
         answers["agent/self"]["DebugConfig"]["Services"] = [{"Name": "db"}]
         code, out, _ = preflight(write_file(lab, "db.json", {"service": {"name": "db"}}))
         same((code, "lets others set its tags" in out), (0, True))
-        same([preflight(path)[0] for path in (folder(lab), "/no/such/folder")], [1, 1])
+        answers["agent/self"]["DebugConfig"]["Services"].append({"Name": "web"})
+        part = write_file(lab, "db.json", {"service": {"name": "db"}})
+        same([preflight(path)[0] for path in (part, folder(lab), "/no/such/folder")], [1, 1, 1])
         server.shutdown()
 
 

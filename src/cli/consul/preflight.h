@@ -26,7 +26,7 @@ struct br_preflight {
     unsigned blocker_count, unknown_count;
     bool uses[BR_USES_COUNT];
     bool may_see_part; /* ACLs may hide entries from the checks */
-    bool has_read_definitions; /* the files that were tried have a service, a check or a watch */
+    size_t definition_counts[3]; /* the services, checks and watches in the files that were tried */
     uint64_t kv_memory; /* with the agent's files */
 
     /* The check that is running. */

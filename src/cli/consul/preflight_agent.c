@@ -107,12 +107,15 @@ static void keep_start_warning(void *preflight, const char *sentence)
     keep_start_error(preflight, sentence);
 }
 
-static void count_definitions(void *preflight, const struct br_options *options)
+/* For has_unread_definitions(). */
+static void count_definitions(void *context, const struct br_options *options)
 {
+    struct br_preflight *preflight = context;
     const json_t *set = options->files.definitions;
-    ((struct br_preflight *)preflight)->has_read_definitions =
-        json_object_size(json_object_get(set, "services")) + json_object_size(json_object_get(set, "checks")) +
-            json_array_size(br_setting(options->consul, "watches")) > 0;
+    const size_t counts[] = {json_object_size(json_object_get(set, "services")),
+                             json_object_size(json_object_get(set, "checks")),
+                             json_array_size(br_setting(options->consul, "watches"))};
+    memcpy(preflight->definition_counts, counts, sizeof counts);
 }
 
 /* Without paths, it judges all that the agent runs with. */
@@ -133,12 +136,14 @@ static void try_start(struct br_preflight *preflight, const json_t *self, struct
     br_blob_release(&hcl);
 }
 
-static bool has_file_definitions(const json_t *self)
+static bool has_unread_definitions(const struct br_preflight *preflight, const json_t *self)
 {
+    static const char kinds[][9] = {"Services", "Checks", "Watches"};
     const json_t *config = json_object_get(self, "DebugConfig");
-    return json_array_size(json_object_get(config, "Services")) > 0 ||
-           json_array_size(json_object_get(config, "Checks")) > 0 ||
-           json_array_size(json_object_get(config, "Watches")) > 0;
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
+        if (json_array_size(json_object_get(config, kinds[i])) > preflight->definition_counts[i])
+            return true;
+    return false;
 }
 
 static void check_files(struct br_preflight *preflight, const json_t *self, struct br_values paths)
@@ -154,8 +159,7 @@ static void check_files(struct br_preflight *preflight, const json_t *self, stru
         br_preflight_note(preflight, "none were read: give the agent's files or folders as arguments");
     else if (!preflight->is_unknown)
         try_start(preflight, self, paths);
-    if (!preflight->is_unknown && !preflight->is_blocked && !preflight->has_read_definitions &&
-        has_file_definitions(self)) {
+    if (!preflight->is_unknown && !preflight->is_blocked && has_unread_definitions(preflight, self)) {
         br_preflight_note(preflight, "the agent has services, checks or watches from files that were not read");
         preflight->is_unknown = true;
     }
