@@ -344,9 +344,10 @@ if(BRUIT_AGENT)
         src/agent/check/*.c src/agent/disk/*.c src/agent/mdns/*.c src/agent/metrics/*.c src/agent/service/*.c
         src/agent/trust/*.c src/codec/tls/*.c src/engine/tls/*.c)
     set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
-    # Tables for unwinding are a sixth of that code. A debugger needs none for commands and for reading the settings,
+    # Tables for unwinding are a sixth of that code. A debugger needs none for commands, settings and reports,
     # whose faults can be repeated; a build with -g has its own.
-    file(GLOB_RECURSE repeatable src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c)
+    file(GLOB_RECURSE repeatable src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
+        src/agent/api/*.c src/agent/metrics/*.c)
     set_property(SOURCE ${repeatable} APPEND PROPERTY COMPILE_OPTIONS
         $<$<CONFIG:Release>:-fno-asynchronous-unwind-tables>)
     # The page is part of the program.
