@@ -370,6 +370,26 @@ static void test_a_dropped_authority_loses_the_key(void **state)
     expect_nobody(2, BRUIT_CHANGE_SUSPECTED);
 }
 
+/* The key of n1 names a note that only n0 could verify, and n0 is gone when n1 begins to trust its authority. */
+static void test_replaces_a_key_whose_notes_are_lost(void **state)
+{
+    (void)state;
+    provide(world_add(w), "both", "new0");
+    provide(world_add(w), "ca2", "new1");
+    start(0, BRUIT_TLS_REQUIRE);
+    start(1, BRUIT_TLS_REQUIRE);
+    assert_int_equal(world_join(w, 1, 0), 0);
+    assert_int_equal(revoke_member(0, "ca", "gone"), 0);
+    world_run(w, 65 * BRUIT_SECOND);
+    world_kill(w, 0);
+    provide(1, "both", "new1");
+    configure(1, BRUIT_TLS_REQUIRE, PATTERN, true);
+    start(0, BRUIT_TLS_REQUIRE);
+    assert_int_equal(world_join(w, 0, 1), 0);
+    world_run(w, 25 * BRUIT_SECOND);
+    expect_one_key(2);
+}
+
 /* Two clusters meet. The one with the lesser key is about to replace it, and the other keeps its own until then. */
 static void test_reads_a_key_while_its_successor_settles(void **state)
 {
@@ -540,6 +560,7 @@ int main(void)
         TEST(test_accepts_no_recorded_datagram),
         TEST(test_accepts_no_datagram_of_its_predecessor),
         TEST(test_a_dropped_authority_loses_the_key),
+        TEST(test_replaces_a_key_whose_notes_are_lost),
         TEST(test_reads_a_key_while_its_successor_settles),
         TEST(test_moves_from_a_shared_key_and_back),
         TEST(test_changes_the_authority),

@@ -160,7 +160,9 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
         tls->key_lifetime = options->key_lifetime != 0 ? options->key_lifetime : 3600 * BRUIT_SECOND;
         br_notes_review(tls);
         br_notes_settle(tls, arrivals);
-        if (is_narrowing)
+        /* The key may name notes of a new authority that nobody has any more. Then no newcomer would take it. */
+        if (is_narrowing ||
+            (tls->newest != NULL && !br_notes_match(tls, br_buf_bytes(tls->newest->ledger), br_bytes(NULL, 0))))
             begin_narrowing(tls);
     }
     tls->epoch += is_outdating;
