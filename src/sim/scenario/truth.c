@@ -498,6 +498,14 @@ void br_truth_stopped(struct br_run *run, uint32_t node)
             nodes[i].is_crash_alone = nodes[node].is_crash_alone = false;
 }
 
+/* Of a crash that is being examined: "A watcher that is revoked at that moment has ended too." */
+void br_truth_revoked(struct br_run *run)
+{
+    for (uint32_t i = 0; run->truth != NULL && i < run->count; i++)
+        if (!br_truth_runs(run, i) && !br_truth_has_lasted(run, run->nodes[i].stopped, BRUIT_SECOND))
+            run->truth->nodes[i].is_crash_alone = false;
+}
+
 /* The runner has not yet forgotten how the process before this one ended. */
 void br_truth_started(struct br_run *run, uint32_t node)
 {

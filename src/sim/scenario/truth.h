@@ -84,6 +84,7 @@ void br_truth_update(struct br_run *run); /* after each action, and before each 
 void br_truth_preloaded(struct br_run *run);
 void br_truth_started(struct br_run *run, uint32_t node);
 void br_truth_stopped(struct br_run *run, uint32_t node);
+void br_truth_revoked(struct br_run *run);
 void br_truth_told(struct br_run *run, uint32_t node, uint32_t about);
 void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t change);
 

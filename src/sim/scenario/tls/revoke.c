@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "engine/tls/state.h"
 #include "sim/scenario/tls/state.h"
+#include "sim/scenario/truth.h"
 
 #define NOTE_SIZE_MAX 2048
 
@@ -179,6 +180,7 @@ void br_tls_revoke(struct br_run_statement *st, uint32_t node)
     if (give_note(run, index, taker)) {
         st->has_effect = run->nodes[node].is_odd = true;
         tls->hosts[node].revoked_at = run->changed = br_run_now(run);
+        br_truth_revoked(run);
     } else {
         tls->revocation_count--;
     }
