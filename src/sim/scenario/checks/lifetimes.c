@@ -54,6 +54,9 @@ static bool is_given_up(const struct br_run *run, const struct ledger *ledger, u
 /* A process that has not shown the value yet may get it hidden, from its disk or from a peer. */
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value)
 {
+    /* A node may hide it during its own stop, when no look asks it. */
+    value->was_hidden |= lifetime_of(value) == BRUIT_KV_OWNED &&
+                         br_truth_has_lasted(run, run->nodes[value->owner].stopped, OWNER_GRACE_MIN);
     for (uint32_t node = 0; node < run->count && lifetime_of(value) == BRUIT_KV_OWNED; node++) {
         struct copy *copy = &value->copies[node];
         bool hides = has_missed_for(run, ledger, node, value->owner, grace_min(ledger));
