@@ -343,13 +343,9 @@ if(BRUIT_AGENT)
     file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
         src/agent/check/*.c src/agent/disk/*.c src/agent/mdns/*.c src/agent/metrics/*.c src/agent/service/*.c
         src/agent/trust/*.c src/codec/tls/*.c src/engine/tls/*.c)
-    set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
-    # Tables for unwinding are a sixth of that code. A debugger needs none for commands, settings and reports,
-    # whose faults can be repeated; a build with -g has its own.
-    file(GLOB_RECURSE repeatable src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
-        src/agent/api/*.c src/agent/metrics/*.c)
-    set_property(SOURCE ${repeatable} APPEND PROPERTY COMPILE_OPTIONS
-        $<$<CONFIG:Release>:-fno-asynchronous-unwind-tables>)
+    # Tables for unwinding would be a sixth of that code. For a backtrace through it, build with -g.
+    set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS
+        $<$<CONFIG:Release>:-Os> $<$<CONFIG:Release>:-fno-asynchronous-unwind-tables>)
     # The page is part of the program.
     file(GLOB page CONFIGURE_DEPENDS src/agent/page/*)
     set(page_table ${CMAKE_CURRENT_BINARY_DIR}/generated/page_files.inc)
