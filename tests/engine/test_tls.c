@@ -70,6 +70,7 @@ static void configure(uint32_t node, enum bruit_tls_mode mode, const char *patte
 
 static void start(uint32_t node, enum bruit_tls_mode mode)
 {
+    w->nodes[node].nonce[3] = (uint8_t)node; /* Entropy is a counter here, so all first keys would have one ID. */
     assert_int_equal(world_start(w, node), 0);
     configure(node, mode, PATTERN, false);
 }
