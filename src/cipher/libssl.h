@@ -22,8 +22,16 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void, OPENSSL_sk_pop_free, (void *, br_ssl_free_fn *))                                       \
     X(void *, BIO_new_mem_buf, (const void *, int))                                                \
     X(void *, BIO_new, (const void *))                                                             \
-    X(const void *, BIO_s_mem, (void))                                                             \
-    X(long, BIO_ctrl, (void *, int, long, void *))                                                 \
+    X(void *, BIO_meth_new, (int, const char *))                                                   \
+    X(void, BIO_meth_free, (void *))                                                               \
+    X(int, BIO_meth_set_read, (void *, int (*)(void *, char *, int)))                              \
+    X(int, BIO_meth_set_write, (void *, int (*)(void *, const char *, int)))                       \
+    X(int, BIO_meth_set_ctrl, (void *, long (*)(void *, int, long, void *)))                       \
+    X(void, BIO_set_data, (void *, void *))                                                        \
+    X(void *, BIO_get_data, (void *))                                                              \
+    X(void, BIO_set_init, (void *, int))                                                           \
+    X(void, BIO_set_flags, (void *, int))                                                          \
+    X(void, BIO_clear_flags, (void *, int))                                                        \
     X(int, BIO_free, (void *))                                                                     \
     X(void *, PEM_read_bio_X509, (void *, void *, br_ssl_password_fn *, void *))                   \
     X(void *, PEM_read_bio_PrivateKey, (void *, void *, br_ssl_password_fn *, void *))             \
@@ -85,8 +93,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(int, SSL_CTX_use_cert_and_key, (void *, void *, void *, void *, int))                        \
     X(void *, SSL_new, (void *))                                                                   \
     X(void, SSL_free, (void *))                                                                    \
-    X(void, SSL_set0_rbio, (void *, void *))                                                       \
-    X(void, SSL_set0_wbio, (void *, void *))                                                       \
+    X(void, SSL_set_bio, (void *, void *, void *))                                                 \
     X(void, SSL_set_connect_state, (void *))                                                       \
     X(void, SSL_set_accept_state, (void *))                                                        \
     X(int, SSL_read, (void *, void *, int))                                                        \
@@ -123,6 +130,7 @@ struct br_ssl {
 #undef BR_SSL_MEMBER
     struct bruit_cipher cipher;
     struct br_ssl_files files;
+    void *transport;  /* the BIO_METHOD of sessions */
     void *epoch;      /* 1970, as an ASN1_TIME */
     uint8_t *serials; /* of the last CRL */
 };

@@ -10,56 +10,65 @@
 
 /* Constants of OpenSSL's headers, which are part of its ABI. */
 #define INIT_WITHOUT_ERROR_STRINGS UINT64_C(0x100001)
-enum { BIO_RESET = 1, BIO_CONTENTS = 3, BIO_UNREAD = 10, BIO_EOF_RETURN = 130 };
+enum { BIO_FLUSH = 11, BIO_SOURCE_AND_SINK = 0x400, BIO_RETRY_READ = 0x9 };
 #define ERROR_WANT_READ 2
 #define ERROR_REASON_MASK 0x7fffffUL
 #define REASON_NO_CERTIFICATE 199
 #define REASON_ALERT 1000
-
-#define IDLE_BUFFER_MAX 4096
 
 struct ssl_session {
     const struct br_ssl *ssl;
     void *connection;
     bruit_tls_send_fn send;
     void *owner;
-    void *in; /* two BIOs, which `connection` owns. Each read sets a new `in` */
-    void *out;
+    struct bruit_bytes input; /* what OpenSSL has not read yet; empty outside read_session() */
     struct br_ssl_identity peer;
     const char *failure;
     bool is_verified;
 };
 
+/* ---- the transport: a BIO on the engine's own buffers ---- */
+
+/* A BIO's functions get nothing but the BIO. The library is never unloaded, so all providers find the same address. */
+static void *(*_Atomic data_of_bio)(void *);
+
+static int read_transport(void *bio, char *buffer, int capacity)
+{
+    struct ssl_session *session = data_of_bio(bio);
+    size_t size = session->input.size < (size_t)capacity ? session->input.size : (size_t)capacity;
+    if (size == 0) {
+        session->ssl->BIO_set_flags(bio, BIO_RETRY_READ);
+        return -1;
+    }
+    session->ssl->BIO_clear_flags(bio, BIO_RETRY_READ);
+    memcpy(buffer, session->input.data, size);
+    session->input = br_bytes(session->input.data + size, session->input.size - size);
+    return (int)size;
+}
+
+static int write_transport(void *bio, const char *bytes, int size)
+{
+    const struct ssl_session *session = data_of_bio(bio);
+    session->ssl->BIO_clear_flags(bio, BIO_RETRY_READ);
+    return session->send(session->owner, br_bytes(bytes, (size_t)size)) == 0 ? size : -1;
+}
+
+static long control_transport(void *bio, int command, long number, void *pointer)
+{
+    (void)bio, (void)number, (void)pointer;
+    return command == BIO_FLUSH;
+}
+
+static bool define_transport(struct br_ssl *ssl)
+{
+    data_of_bio = ssl->BIO_get_data;
+    ssl->transport = ssl->BIO_meth_new(BIO_SOURCE_AND_SINK, "bruit");
+    return ssl->transport != NULL && ssl->BIO_meth_set_read(ssl->transport, read_transport) == 1 &&
+           ssl->BIO_meth_set_write(ssl->transport, write_transport) == 1 &&
+           ssl->BIO_meth_set_ctrl(ssl->transport, control_transport) == 1;
+}
+
 /* ---- sessions ---- */
-
-/* Passes on what OpenSSL has written. A buffer that a burst has made large is replaced, so idle sessions stay small. */
-static bool flush_session(struct ssl_session *session)
-{
-    const struct br_ssl *ssl = session->ssl;
-    uint8_t *data = NULL;
-    long size = ssl->BIO_ctrl(session->out, BIO_CONTENTS, 0, (void *)&data);
-    if (size <= 0)
-        return true;
-    if (session->send(session->owner, br_bytes(data, (size_t)size)) != 0)
-        return false;
-    void *fresh = size > IDLE_BUFFER_MAX && session->is_verified ? ssl->BIO_new(ssl->BIO_s_mem()) : NULL;
-    if (fresh == NULL)
-        return ssl->BIO_ctrl(session->out, BIO_RESET, 0, NULL) == 1;
-    ssl->SSL_set0_wbio(session->connection, session->out = fresh);
-    return true;
-}
-
-/* OpenSSL reads the driver's bytes where they are. */
-static bool lend_input(struct ssl_session *session, struct bruit_bytes input)
-{
-    const struct br_ssl *ssl = session->ssl;
-    session->in = ssl->BIO_new_mem_buf(input.size > 0 ? (const void *)input.data : "", (int)input.size);
-    if (session->in == NULL)
-        return false;
-    (void)ssl->BIO_ctrl(session->in, BIO_EOF_RETURN, -1, NULL); /* its end means "later", and this cannot fail */
-    ssl->SSL_set0_rbio(session->connection, session->in);
-    return true;
-}
 
 static const char *explain_session(const struct ssl_session *session)
 {
@@ -105,8 +114,7 @@ static int read_session(void *opaque, struct bruit_bytes *input, uint8_t *plain,
         return BRUIT_EKEY;
     if (session->is_verified && input->size == 0 && ssl->SSL_has_pending(session->connection) != 1)
         return 0;
-    if (!lend_input(session, *input))
-        return fail_session(session);
+    session->input = *input;
     ssl->ERR_clear_error(); /* those of other users of OpenSSL on this thread would count as ours */
     while (session->failure == NULL && got > 0 && size < (int)capacity) {
         got = ssl->SSL_read(session->connection, plain + size, (int)capacity - size);
@@ -115,10 +123,8 @@ static int read_session(void *opaque, struct bruit_bytes *input, uint8_t *plain,
         else if (got > 0)
             size += got;
     }
-    size_t left = (size_t)ssl->BIO_ctrl(session->in, BIO_UNREAD, 0, NULL);
-    *input = br_bytes(left > 0 ? input->data + input->size - left : NULL, left);
-    if (!flush_session(session))
-        (void)fail_session(session);
+    *input = session->input;
+    session->input = br_bytes(NULL, 0);
     return size == 0 && session->failure != NULL ? BRUIT_EKEY : size;
 }
 
@@ -127,8 +133,7 @@ static int write_session(void *opaque, struct bruit_bytes plain)
     struct ssl_session *session = opaque;
     BR_ASSERT(session->is_verified);
     BR_ASSERT(plain.size <= INT_MAX);
-    if (session->failure != NULL || session->ssl->SSL_write(session->connection, plain.data, (int)plain.size) <= 0 ||
-        !flush_session(session))
+    if (session->failure != NULL || session->ssl->SSL_write(session->connection, plain.data, (int)plain.size) <= 0)
         return fail_session(session);
     return 0;
 }
@@ -162,12 +167,14 @@ static void *open_ssl_session(void *context, bool is_dialler, bruit_tls_send_fn 
         return NULL;
     *session = (struct ssl_session){.ssl = ssl, .send = send_bytes, .owner = owner};
     session->connection = ssl->SSL_new(ssl->files.context);
-    session->out = session->connection == NULL ? NULL : ssl->BIO_new(ssl->BIO_s_mem());
-    if (session->out == NULL) {
+    void *bio = session->connection == NULL ? NULL : ssl->BIO_new(ssl->transport);
+    if (bio == NULL) {
         close_ssl_session(session);
         return NULL;
     }
-    ssl->SSL_set0_wbio(session->connection, session->out);
+    ssl->BIO_set_data(bio, session);
+    ssl->BIO_set_init(bio, 1);
+    ssl->SSL_set_bio(session->connection, bio, bio);
     (is_dialler ? ssl->SSL_set_connect_state : ssl->SSL_set_accept_state)(session->connection);
     return session;
 }
@@ -243,7 +250,7 @@ int bruit_tls_openssl(struct bruit_tls_provider *out, const struct bruit_tls_pem
                                        .peer = describe_peer,
                                        .failure = failure_of_session};
     ssl->epoch = ssl->ASN1_TIME_set(NULL, 0);
-    int error = ssl->epoch == NULL ? BRUIT_ENOMEM : bruit_cipher_openssl(&ssl->cipher);
+    int error = ssl->epoch == NULL || !define_transport(ssl) ? BRUIT_ENOMEM : bruit_cipher_openssl(&ssl->cipher);
     if (error == 0)
         error = bruit_tls_openssl_renew(out, pem, why);
     if (error != 0)
@@ -272,6 +279,7 @@ void bruit_tls_openssl_close(struct bruit_tls_provider *provider)
         return;
     br_ssl_free_files(ssl, &ssl->files);
     bruit_cipher_openssl_close(&ssl->cipher);
+    ssl->BIO_meth_free(ssl->transport);
     ssl->ASN1_TIME_free(ssl->epoch);
     ssl->CRYPTO_free(ssl->serials, "", 0);
     ssl->CRYPTO_free(ssl, "", 0);

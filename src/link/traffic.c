@@ -11,6 +11,9 @@
 #include "base/check.h"
 #include "link/parts.h"
 
+/* TLS adds less than this to a record, which must still fit into one write of the driver. */
+#define TLS_OVERHEAD 128
+
 #define LINK_PIECE_MAX 16384
 /* 10 MB a second at a round trip of 100 ms. Part of the wire: each side starts with it. */
 #define CREDIT_FIRST 1048576
@@ -382,7 +385,8 @@ static size_t owed_size(const struct br_links *links, const struct br_link *link
         if (can_send_run(link, i))
             size += link->channels[i].queued;
     }
-    return owes ? least_of(size, BR_LINK_FRAMES_MAX) : 0;
+    bool has_tls = link->wire != links->wire;
+    return owes ? least_of(size, BR_LINK_FRAMES_MAX - (has_tls ? TLS_OVERHEAD : 0)) : 0;
 }
 
 int br_link_write_record(struct br_links *links, struct br_link *link)
