@@ -6,6 +6,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import time
 from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
@@ -408,3 +409,17 @@ def test_a_missing_interpreter_is_named(lab: Any) -> None:
     os.chmod(script, 0o700)
     refused([*command(node, "run"), "-name=web", "--", script], "its interpreter is missing", 127)
     same("Cannot start" in node.read("agent/checks")["service:web:process"]["Output"], True)
+
+
+@discovery()
+def test_two_signals_count_while_the_wrapper_dials_a_silent_agent(lab: Any) -> None:
+    """The pause keeps the second signal from being an echo."""
+    node = Node(lab)
+    web = Wrapped(lab, node, "-drain=1h")
+    web.await_log("is registered")
+    node.agent.kill()
+    with socket.create_server(node.rpc_address) as silent, silent.accept()[0]:
+        web.wrapper.send_signal(signal.SIGTERM)
+        time.sleep(0.5)
+        web.wrapper.send_signal(signal.SIGTERM)
+        same(web.wrapper.wait(SECONDS), 7)

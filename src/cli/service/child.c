@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,14 +32,20 @@ static const int caught_signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, 
 /* `timeout` and others signal a process and then its group. The same stop within this time is no second one. */
 #define ECHO_TIME (100 * BRUIT_MILLISECOND)
 
-/* The handler writes the number of each signal into this pipe. */
+struct caught_signal {
+    bruit_time at;
+    int number;
+};
+
+/* The handler writes each signal into this pipe. */
 static int signal_pipe[2];
 static sigset_t caught_set, original_mask;
 
 static void on_signal(int number)
 {
     int saved = errno;
-    ssize_t size = write(signal_pipe[1], &(uint8_t){(uint8_t)number}, 1);
+    struct caught_signal caught = {br_clock_now(), number};
+    ssize_t size = write(signal_pipe[1], &caught, sizeof caught);
     (void)size; /* a full pipe wakes the reader anyway */
     errno = saved;
 }
@@ -142,6 +149,15 @@ int br_child_find(const char *program, char why[BR_WHY_MAX])
     return error == 0 ? 0 : refuse_start(program, error, why);
 }
 
+/* The main thread blocks signals while it talks to the agent. The kernel would merge those that come meanwhile. */
+static void *take_signals(void *unused)
+{
+    (void)pthread_sigmask(SIG_UNBLOCK, &caught_set, NULL);
+    while (pause() != 0)
+        continue;
+    return unused;
+}
+
 int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MAX])
 {
     int report[2], error = 0;
@@ -158,6 +174,9 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     (void)close(report[1]);
     bool has_failed = child->pid < 0 || read(report[0], &error, sizeof error) > 0;
     (void)close(report[0]);
+    pthread_t thread;
+    if (!has_failed && pthread_create(&thread, NULL, take_signals, NULL) == 0) /* else br_child_wait() takes them */
+        (void)pthread_detach(thread);
     if (has_failed && error == ENOENT && br_child_find(argv[0], why) == 0) {
         (void)snprintf(why, BR_WHY_MAX, "Cannot start '%.300s': its interpreter is missing; see its first line",
                        argv[0]);
@@ -179,29 +198,29 @@ static void collect_children(struct br_child *child)
     }
 }
 
-static void count_stop(struct br_child *child, int number)
+static void count_stop(struct br_child *child, struct caught_signal stop)
 {
-    if (number == child->stop_signal && br_clock_now() < child->stopped_at + ECHO_TIME)
+    if (stop.number == child->stop_signal && stop.at < child->stopped_at + ECHO_TIME)
         return;
     child->stop_count++;
-    child->stop_signal = number;
-    child->stopped_at = br_clock_now();
+    child->stop_signal = stop.number;
+    child->stopped_at = stop.at;
 }
 
 bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
 {
     struct pollfd ready[] = {{.fd = fd, .events = POLLIN}, {.fd = signal_pipe[0], .events = POLLIN}};
     BR_ASSERT(!child->has_ended);
-    (void)sigprocmask(SIG_UNBLOCK, &caught_set, NULL);
+    (void)pthread_sigmask(SIG_UNBLOCK, &caught_set, NULL);
     int count = poll(ready, 2, br_clock_poll_timeout(deadline));
-    (void)sigprocmask(SIG_BLOCK, &caught_set, NULL);
-    for (uint8_t number; !child->has_ended && read(signal_pipe[0], &number, 1) == 1;) {
-        if (number == SIGCHLD) {
+    (void)pthread_sigmask(SIG_BLOCK, &caught_set, NULL);
+    for (struct caught_signal caught; !child->has_ended && read(signal_pipe[0], &caught, sizeof caught) > 0;) {
+        if (caught.number == SIGCHLD) {
             collect_children(child);
-        } else if (number == SIGTERM || number == SIGINT) {
-            count_stop(child, number);
+        } else if (caught.number == SIGTERM || caught.number == SIGINT) {
+            count_stop(child, caught);
         } else {
-            (void)kill(child->pid, number);
+            (void)kill(child->pid, caught.number);
         }
     }
     return count > 0 && ready[0].revents != 0;
