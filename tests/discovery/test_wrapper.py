@@ -423,3 +423,21 @@ def test_two_signals_count_while_the_wrapper_dials_a_silent_agent(lab: Any) -> N
         time.sleep(0.5)
         web.wrapper.send_signal(signal.SIGTERM)
         same(web.wrapper.wait(SECONDS), 7)
+
+
+@discovery()
+def test_a_wrapper_that_is_stopped_while_it_dials_replaces_nothing(lab: Any) -> None:
+    node = Node(lab)
+    node.register("web", Port=80)
+    node.pause()
+    wrapper = start(lab, *command(node, "run"), "-name=web", "-port=81", "--", "true")
+
+    def is_dialling() -> bool:
+        with contextlib.suppress(FileNotFoundError):
+            return any("socket" in os.readlink(entry.path) for entry in os.scandir(f"/proc/{wrapper.pid}/fd")
+                       if int(entry.name) > 2)
+        return False
+    until(is_dialling, SECONDS, "the wrapper dials")
+    wrapper.terminate()
+    node.resume()
+    same((wrapper.wait(SECONDS), ports(node)), (-signal.SIGTERM, [80]))

@@ -149,6 +149,8 @@ static int connect_to_agent(struct wrapper *w)
     cli->session.context = w;
     if (w->phase >= DRAINING)
         return 0;
+    if (w->child.pid == 0 && br_child_early_stop() != 0) /* no registration is replaced for nothing */
+        return BRUIT_ECLOSED;
     w->agent_knows = w->was_known && w->phase == SERVING;
     br_pack_map(&cli->request, NULL, 4);
     br_pack_text(&cli->request, "Definitions", br_blob_bytes(&w->definitions));
@@ -352,6 +354,10 @@ static int run_command(struct wrapper *w)
         return code;
     }
     int error = claim_id(w), stop_signal = br_child_early_stop();
+    if (stop_signal != 0 && error == 0) {
+        w->phase = STOPPING;
+        (void)remove_service(w); /* or it stays, critical */
+    }
     if (stop_signal != 0)
         return br_end_by_signal(stop_signal);
     if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !is_refused_with(w, error, BR_DEFINITION_AGENT_STOPS)))
