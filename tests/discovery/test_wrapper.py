@@ -286,11 +286,11 @@ def test_a_full_stderr_does_not_stop_the_wrapper(lab: Any) -> None:
     same((wrapper.wait(SECONDS), ports(node)), (-signal.SIGTERM, []))
 
 
-@discovery()
-def test_a_restarted_agent_keeps_the_id_for_its_wrapper(lab: Any) -> None:
+@discovery({"serves": {"flags": []}, "starts": {"flags": ["-ttl=1h"]}})
+def test_a_restarted_agent_keeps_the_id_for_a_wrapper_that(lab: Any, flags: list[str]) -> None:
     node = Node(lab, flags=["-data-dir=" + folder(lab)])
-    web = Wrapped(lab, node, "-drain=50ms")
-    web.await_log("is registered")
+    web = Wrapped(lab, node, "-drain=50ms", *flags)
+    becomes(lambda: states(node)["process"], "passing")
     freeze(lab, web)
     restart(node)
     accepted = len(node.log_since(0, "Accepted client"))
@@ -298,7 +298,7 @@ def test_a_restarted_agent_keeps_the_id_for_its_wrapper(lab: Any) -> None:
     until(lambda: len(node.log_since(0, "Accepted client")) > accepted + 1, SECONDS, "the rival tries again")
     web.wrapper.send_signal(signal.SIGCONT)
     same((rival.wait(SECONDS), os.path.exists(web.path("started"))), (1, False))
-    becomes(lambda: (states(node), ports(node)), ({"process": "passing"}, [PORT]))
+    becomes(lambda: (states(node)["process"], ports(node)), ("passing", [PORT]))
 
 
 @discovery()

@@ -299,7 +299,8 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
         struct br_local_check *check = local->checks[i];
         restore_check_state(check, json_object_get(json_object_get(file.root, "checks"), check->id), age);
         if (br_local_is_wrapped(check))
-            check->service->is_starting = br_schema_has(json_object_get(file.root, "starting"), check->id);
+            check->is_pending = check->service->is_starting =
+                br_schema_has(json_object_get(file.root, "starting"), check->id);
     }
     if (error != 0 && error != BRUIT_ENOENT)
         BR_LOG(local->agent, WARN, "Ignoring %s, so the checks start anew: %s", path, why);
