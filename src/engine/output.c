@@ -98,6 +98,12 @@ static void write_ack(struct bruit_engine *engine, const struct br_send *send, s
                                       .payload = payload});
 }
 
+static void write_own_alive(const struct br_core *core, struct br_writer *w)
+{
+    br_fragment_write_alive(w, br_core_fragment(core, core->self), core->view.incarnation[core->self],
+                            core->capabilities, br_core_life(core, core->self));
+}
+
 static void write_send(struct bruit_engine *engine, const struct br_send *send, struct br_writer *w)
 {
     switch (send->kind) {
@@ -107,6 +113,7 @@ static void write_send(struct bruit_engine *engine, const struct br_send *send, 
     case BR_SEND_WATCH_NOTE:
         br_watch_write(&engine->watch, send, w, br_packet_budget(&engine->wire, engine->path.size));
         break;
+    case BR_SEND_REFUTATION: write_own_alive(&engine->core, w); break;
     case BR_SEND_INVITATION: br_links_write_invitation(&engine->links, send, w); break;
     case BR_SEND_INDIRECT: write_indirect(engine, send, w); break;
     case BR_SEND_RELAYED: write_relayed(engine, send, w); break;
@@ -202,7 +209,7 @@ static bool wants_checksum(const struct bruit_engine *engine, uint32_t slot)
 static bool needs_addressee(const struct br_packet_builder *builder, const struct br_send *send)
 {
     return builder->count > 1 || send->kind == BR_SEND_GOSSIP || send->kind == BR_SEND_HEARTBEAT ||
-           send->kind == BR_SEND_INDIRECT;
+           send->kind == BR_SEND_INDIRECT || send->kind == BR_SEND_REFUTATION;
 }
 
 static size_t finish_packet(struct bruit_engine *engine, struct br_packet_builder *builder,
@@ -241,7 +248,7 @@ static size_t encode_message(struct bruit_engine *engine, const struct br_send *
     if (is_accused)
         add_accusation(engine, send, &builder);
     else if (budget > builder.used && send->kind != BR_SEND_WATCH_PING && send->kind != BR_SEND_WATCH_NOTE &&
-             send->kind != BR_SEND_INVITATION)
+             send->kind != BR_SEND_INVITATION && send->kind != BR_SEND_REFUTATION)
         fill(engine, send, &builder, budget - builder.used);
     return finish_packet(engine, &builder, send, out);
 }

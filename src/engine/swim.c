@@ -146,7 +146,11 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
 static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_suspect suspect;
-    return br_suspect_decode(&suspect, body) != 0 ? malformed(engine) : br_claim_suspect(engine, &suspect);
+    if (br_suspect_decode(&suspect, body) != 0)
+        return malformed(engine);
+    if (br_bytes_equal(suspect.node, engine->core.config.name))
+        br_watch_accused(&engine->watch, engine->packet_from);
+    return br_claim_suspect(engine, &suspect);
 }
 
 static int take_dead(struct bruit_engine *engine, struct bruit_bytes body)
@@ -215,6 +219,18 @@ static bool is_suspicion_extended(struct bruit_engine *engine, uint32_t slot)
            br_suspicion_extend(&engine->suspicion, slot, br_time_add(engine->core.now, engine->watch.step));
 }
 
+/* We may have missed the refutation because our lines to others are broken. The suspect then repeats it to us. */
+static bool ask_suspect_last_time(struct bruit_engine *engine, uint32_t slot)
+{
+    const struct br_core *core = &engine->core;
+    if (!br_watch_is_on(&engine->watch) || !br_has_trait(core, slot, BRUIT_TRAIT_WATCHING) ||
+        !br_suspicion_adjourn(&engine->suspicion, slot, br_time_add(core->now, engine->watch.step)))
+        return false;
+    struct bruit_addr addr = br_core_addr(core, slot);
+    br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
+    return true;
+}
+
 /*
  * Declares suspects dead that have not refuted in time (section 6.4). In bad local health we may have missed the
  * refutation, so the verdict is quiet. With watching it is also quiet if nobody has confirmed the suspicion: our
@@ -226,7 +242,7 @@ static void tick_suspicion(struct bruit_engine *engine)
     uint32_t slot;
     uint32_t confirmations;
     while ((slot = br_suspicion_first_due(&engine->suspicion, core->now)) != 0) {
-        if (is_suspicion_extended(engine, slot) ||
+        if (is_suspicion_extended(engine, slot) || ask_suspect_last_time(engine, slot) ||
             !br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations))
             continue;
         if (br_watch_is_absent(&engine->watch, slot)) { /* the absent fail together */

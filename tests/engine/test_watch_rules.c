@@ -358,7 +358,7 @@ static void test_a_majority_judges_all_of_the_absent_together(void **state)
     assert_int_equal(count_members(BRUIT_DEAD, 0), 1);
     play(STEP + 10 * MS);
     assert_int_equal(count_members(BRUIT_DEAD, BRUIT_EVIDENCE_WITNESSED), 4);
-    assert_true(asker->pings == 1 && asker->notes[BR_NOTE_CALL].flag == 0);
+    assert_true(asker->pings == 2 && asker->notes[BR_NOTE_CALL].flag == 0);
 }
 
 static void test_a_minority_accuses_nobody_and_tells_the_present(void **state)
@@ -423,7 +423,7 @@ static void test_the_call_of_a_minority_is_followed_without_accusations(void **s
     silence(subject, HANGS);
     say(asker, (struct br_note){.kind = BR_NOTE_CALL, .flag = 1});
     play(2 * WINDOW);
-    assert_true(asker->pings == 1 && asker->dials == 0 && subject->pings == 4 && subject->dials == 1);
+    assert_true(asker->pings == 2 && asker->dials == 0 && subject->pings == 5 && subject->dials == 1);
     assert_int_equal(notes_of(BR_NOTE_CALL, NULL) + notes_of(BR_NOTE_ASK, NULL), 0);
 }
 

@@ -213,6 +213,17 @@ bool br_suspicion_extend(struct br_suspicion *s, uint32_t slot, bruit_time until
     return true;
 }
 
+bool br_suspicion_adjourn(struct br_suspicion *s, uint32_t slot, bruit_time until)
+{
+    uint32_t index = s->core->view.suspicion[slot];
+    BR_ASSERT(index != 0);
+    if (s->entries[index].is_adjourned)
+        return false;
+    s->entries[index].is_adjourned = true;
+    br_heap_set(&s->deadlines, index, until);
+    return true;
+}
+
 void br_suspicion_delay(struct br_suspicion *s, bruit_time gap)
 {
     br_heap_delay(&s->deadlines, gap);

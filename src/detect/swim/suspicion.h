@@ -22,6 +22,7 @@ struct br_suspicion_entry {
     uint32_t k;    /* how many further accusers shorten the timeout to `min`; 0: it begins there */
     uint32_t confirmations;
     uint32_t next_free;
+    bool is_adjourned;
 };
 
 struct br_suspicion {
@@ -73,6 +74,9 @@ uint32_t br_suspicion_first_due(const struct br_suspicion *s, bruit_time now);
 
 /* Lets the suspicion of `slot` run until `until`. False, without a change, if that is beyond its longest timeout. */
 bool br_suspicion_extend(struct br_suspicion *s, uint32_t slot, bruit_time until);
+
+/* The same beyond that timeout, but only once for each suspicion. */
+bool br_suspicion_adjourn(struct br_suspicion *s, uint32_t slot, bruit_time until);
 
 /* We were stalled for `gap`: every suspect has that much more time. */
 void br_suspicion_delay(struct br_suspicion *s, bruit_time gap);

@@ -203,13 +203,20 @@ static bool fits_witness(const void *context, uint32_t slot)
            w->core->view.state[slot] == BRUIT_ALIVE && br_roll_call_admits_witness(w, slot);
 }
 
-/* Keeps the witnesses that have reported, and replaces the others. */
+/* A witness that has not reported since then is missing. */
+static bruit_time reports_due_since(const struct br_watch *w)
+{
+    return br_time_since(br_time_max(w->window / 4, 3 * w->step), w->core->now);
+}
+
+/* Keeps the witnesses that still report, and replaces the others. */
 static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
 {
     uint32_t slots[BR_WITNESSES];
     uint8_t kept = 0;
     for (unsigned i = 0; i < exam->witness_count; i++)
-        if (exam->witnesses[i].finding != BR_FOUND_NO_REPORT)
+        if (exam->witnesses[i].finding != BR_FOUND_NO_REPORT &&
+            exam->witnesses[i].reported_at >= reports_due_since(w))
             exam->witnesses[kept++] = exam->witnesses[i];
     exam->witness_count = kept;
     uint32_t count = kept == BR_WITNESSES ? 0
@@ -287,15 +294,22 @@ static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
            do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
 }
 
-/* If all of five random members answer, we are hardly in a minority. They must still answer: a cut may have begun. */
-static bool have_all_reported(const struct br_watch *w, const struct br_exam *exam)
+/* The witnesses that have reported at or after `since`, and then found at least `finding` for at least `silence`. */
+static unsigned count_recent(const struct br_exam *exam, bruit_time since, enum br_testimony finding,
+                             bruit_time silence)
 {
-    uint32_t others = br_view_live_count(&w->core->view) - 2;
-    bruit_time age_max = br_time_max(w->window / 4, 3 * w->step);
     unsigned count = 0;
     for (unsigned i = 0; i < exam->witness_count; i++)
-        count += exam->witnesses[i].finding != BR_FOUND_NO_REPORT &&
-                 br_time_since(exam->witnesses[i].reported_at, w->core->now) <= age_max;
+        count += exam->witnesses[i].reported_at >= since && exam->witnesses[i].finding >= finding &&
+                 exam->witnesses[i].silence >= silence;
+    return count;
+}
+
+/* If all of five random members answer, we are hardly in a minority. They must still answer: a cut may have begun. */
+static bool have_all_reported(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
+{
+    uint32_t others = br_view_live_count(&w->core->view) - 2;
+    unsigned count = count_recent(exam, since, BR_FOUND_NOTHING_YET, 0);
     return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES);
 }
 
@@ -305,24 +319,38 @@ static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *ex
     return w->core->now < w->roll.deferred_until && w->roll.caller != exam->slot;
 }
 
-static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam)
+/* When the silence has lasted long enough. Without a witness, that of a roll call is too little: we may be slow. */
+static bruit_time window_end(const struct br_watch *w, const struct br_exam *exam)
+{
+    bruit_time least = exam->witness_count == 0 ? w->window : w->window / 4;
+    return br_time_max(br_time_add(exam->silent_since, exam_window(w, exam->slot)),
+                       br_time_add(exam->started, least));
+}
+
+/* The majority of the roll call stands if it was counted at or after `since`, or if all our witnesses report. */
+static bool is_roll_call_recent(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
+{
+    return w->roll.counted_at >= since || count_recent(exam, since, BR_FOUND_NOTHING_YET, 0) == exam->witness_count;
+}
+
+static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
 {
     if (br_roll_call_is_cut_off(w))
         return false;
     /* The majority may come from a partition that heals just now, so the subject gets another step to answer. */
     if (w->roll.stage == BR_ROLL_CALL_MAJORITY)
-        return exam->roll == w->roll.number && br_time_since(exam->asked_at, w->core->now) >= w->step;
-    return w->roll.stage == BR_ROLL_CALL_IDLE && !is_left_to_caller(w, exam) && have_all_reported(w, exam);
+        return exam->roll == w->roll.number && br_time_since(exam->asked_at, w->core->now) >= w->step &&
+               is_roll_call_recent(w, exam, since);
+    return w->roll.stage == BR_ROLL_CALL_IDLE && !is_left_to_caller(w, exam) && have_all_reported(w, exam, since);
 }
 
+/* Only answers from after the window count. Earlier ones may be from before we were cut off ourselves. */
 static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
 {
-    bruit_time now = w->core->now;
-    /* Without a witness, the silence of a roll call alone is too little: our own network may be slow. */
-    bruit_time least = exam->witness_count == 0 ? w->window : w->window / 4;
-    return exam->has_dialled && br_time_since(exam->silent_since, now) >= exam_window(w, exam->slot) &&
-           br_time_since(exam->started, now) >= least && is_in_majority(w, exam) &&
-           do_most_confirm(exam, BR_FOUND_SILENT, w->window / 4);
+    bruit_time since = br_time_max(window_end(w, exam), reports_due_since(w));
+    unsigned confirming = count_recent(exam, since, BR_FOUND_SILENT, w->window / 4);
+    return exam->has_dialled && w->core->now >= since && is_in_majority(w, exam, since) &&
+           (exam->witness_count == 0 || 2 * confirming > exam->witness_count);
 }
 
 static void judge(struct br_watch *w, struct br_exam *exam)
@@ -521,8 +549,13 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
     if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
         w->core->view.state[exam->slot] == BRUIT_ALIVE && count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SUSPECT, .slot = exam->slot});
-    if (lateness <= w->step && br_time_since(exam->asked_at, now) >= w->window / 4 &&
-        !have_all_reported(w, exam) && !exam->is_open)
+    if (lateness > w->step || br_time_since(exam->asked_at, now) < w->window / 4 || exam->is_open)
+        return;
+    /* Witnesses from the majority have fallen silent. A call that begins now ends just after the window. */
+    if (w->roll.stage == BR_ROLL_CALL_MAJORITY && br_time_add(now, 3 * w->step) >= window_end(w, exam) &&
+        !is_roll_call_recent(w, exam, reports_due_since(w)))
+        br_roll_call_stop(w);
+    if (!have_all_reported(w, exam, reports_due_since(w)))
         br_roll_call_doubt(w, exam->slot, exam->started);
 }
 

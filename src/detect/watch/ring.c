@@ -1,6 +1,7 @@
 /* Whom we watch, the way in for all inputs, and the way out for what is sent; see watch.h. */
 #include "base/check.h"
 #include "base/num.h"
+#include "codec/addr.h"
 #include "detect/watch/parts.h"
 
 #define WINDOW_MIN (2 * BRUIT_SECOND)
@@ -208,6 +209,17 @@ void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const c
 {
     if (br_watch_is_on(w) && br_watch_takes_part(w, slot) && !br_watch_is_absent(w, slot))
         (void)br_exam_begin(w, slot, w->core->now, evidence, why); /* without room, SWIM decides */
+}
+
+void br_watch_accused(struct br_watch *w, const struct bruit_addr *from)
+{
+    for (uint32_t slot = 1; br_watch_is_on(w) && slot < w->core->view.used; slot++) {
+        if (!br_watch_takes_part(w, slot))
+            continue;
+        struct bruit_addr addr = br_core_addr(w->core, slot);
+        if (br_addr_equal(&addr, from))
+            br_watch_send(w, (struct br_send){.kind = BR_SEND_REFUTATION, .slot = slot});
+    }
 }
 
 uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)

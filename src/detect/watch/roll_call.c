@@ -4,6 +4,9 @@
  *     IDLE -> [SAMPLE ->] ALL -> MAJORITY -> IDLE     we examine the absent, with witnesses among the present
  *                             -> IDLE, cut off        we accuse nobody; after a while the absent fail
  *
+ * The answers of a call may come from both sides of a cut that moves meanwhile. So a majority with absent members
+ * must answer a second time.
+ *
  * A member whose kernel accepts a connection counts as present, so a stalled machine is no cut. One that refuses has
  * either ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall closes none.
  *
@@ -20,6 +23,7 @@
 
 enum mark {
     UNCALLED, /* also a member that has joined or refuted since */
+    RECALLED, /* it was present, and has not answered the recount yet */
     CALLED,
     DIALLING,
     DIALLED, /* without an answer */
@@ -57,7 +61,7 @@ static enum mark mark_of(const struct br_watch *w, uint32_t slot)
 static bool is_silent(const struct br_watch *w, uint32_t slot)
 {
     if (mark_of(w, slot) != REFUSED)
-        return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= DIALLED;
+        return mark_of(w, slot) >= RECALLED && mark_of(w, slot) <= DIALLED;
     return w->roll.stage == BR_ROLL_CALL_SAMPLE || !br_process_is_restarting(w->core, slot);
 }
 
@@ -87,7 +91,7 @@ bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot)
 {
     if (br_roll_call_is_cut_off(w))
         return !br_watch_is_absent(w, slot);
-    return is_calling(w) && mark_of(w, slot) == PRESENT &&
+    return is_calling(w) && (mark_of(w, slot) == PRESENT || mark_of(w, slot) == RECALLED) &&
            br_time_since(w->roll.started, w->core->now) < w->window;
 }
 
@@ -111,6 +115,7 @@ static void begin_passes(struct br_watch *w, enum br_roll_call_stage stage)
     struct br_roll_call *roll = &w->roll;
     roll->stage = (uint8_t)stage;
     roll->started = w->core->now;
+    roll->is_recount = false;
     roll->passes = roll->cursor = roll->dial_cursor = 0;
     br_watch_set_timer(w, &roll->step_at, 0);
 }
@@ -189,7 +194,7 @@ static bool ping_batch(struct br_watch *w)
     for (unsigned sent = 0; roll->cursor < roll->mark_capacity && sent < CALL_BATCH; roll->cursor++) {
         if (is_silent(w, roll->cursor)) {
             br_watch_ping(w, roll->cursor);
-            if (roll->passes < PASSES_MIN)
+            if (roll->passes < PASSES_MIN && !roll->is_recount)
                 tell_call(w, roll->cursor, false);
             sent++;
         } else if (roll->passes >= PASSES_MIN && mark_of(w, roll->cursor) == PRESENT) {
@@ -222,12 +227,15 @@ void br_roll_call_ack(struct br_watch *w, uint32_t slot)
         br_roll_call_begin(w, true);
 }
 
-/* Refutations can end a cut without any ack, so count again when a member changes. */
+/*
+ * Refutations can end a cut without any ack, so count again when a member changes. One may also return because the cut
+ * has moved, and we have lost others in its place.
+ */
 void br_roll_call_review_cut(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
     uint32_t absent = 0;
-    if (!br_roll_call_is_cut_off(w) || w->roll.marks != NULL)
+    if (!(br_roll_call_is_cut_off(w) || w->roll.has_lost) || w->roll.marks != NULL)
         return;
     for (uint32_t place = 0; place < view->count; place++)
         absent += br_view_is_live(view, view->order[place]) && br_watch_is_absent(w, view->order[place]);
@@ -278,14 +286,17 @@ static void explain_refusals(struct br_watch *w)
 
 /* ---- counting ---- */
 
-/* Members that were lost in this incident still count, or a minority would shrink the cluster until it is none. */
+/*
+ * Members that were lost in this incident still count, and so do those that we have failed as a minority. Otherwise a
+ * minority would shrink the cluster until it is none.
+ */
 static enum br_standing standing_in_call(const struct br_watch *w, uint32_t slot)
 {
     const struct br_view *view = &w->core->view;
     bool is_live = br_view_is_live(view, slot);
+    bool is_old = !br_watch_is_absent(w, slot) && br_time_since(view->since[slot], w->core->now) >= 3 * w->window;
     bool is_settled = br_process_is_restarting(w->core, slot) || mark_of(w, slot) == ENDED ||
-                      (!is_live && (w->roll.stage != BR_ROLL_CALL_ALL || br_watch_is_absent(w, slot) ||
-                                    br_time_since(view->since[slot], w->core->now) >= 3 * w->window));
+                      (!is_live && (w->roll.stage != BR_ROLL_CALL_ALL || is_old));
     uint8_t cause = !is_live ? view->cause[slot] : is_silent(w, slot) ? ABSENT_MARK : 0;
     return br_standing_of((enum bruit_state)view->state[slot], cause, is_settled);
 }
@@ -347,13 +358,31 @@ static void become_cut_off(struct br_watch *w, bruit_time fail_after)
     br_watch_recall(w);
 }
 
+static void change_marks(struct br_roll_call *roll, enum mark from, enum mark to)
+{
+    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++)
+        if (roll->marks[slot] == from)
+            roll->marks[slot] = (uint8_t)to;
+}
+
+static void begin_recount(struct br_roll_call *roll)
+{
+    BR_ASSERT(roll->stage == BR_ROLL_CALL_ALL && roll->cursor == 0);
+    change_marks(roll, PRESENT, RECALLED);
+    roll->is_recount = true;
+    roll->passes = 0;
+}
+
 static void become_majority(struct br_watch *w)
 {
     BR_ASSERT(is_calling(w));
     if (br_roll_call_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
+    change_marks(&w->roll, RECALLED, PRESENT);
     w->roll.fail_at = BRUIT_NEVER;
     w->roll.stage = BR_ROLL_CALL_MAJORITY;
+    w->roll.counted_at = w->core->now;
+    w->roll.has_lost = false;
     w->roll.cursor = w->roll.is_follower ? w->roll.mark_capacity : 0;
 }
 
@@ -365,7 +394,11 @@ static void end_pass(struct br_watch *w)
     count_roll(w, &present, &total);
     bool is_sample = roll->stage == BR_ROLL_CALL_SAMPLE;
     bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : br_is_majority(present, total);
-    bool is_over = br_time_since(roll->started, w->core->now) >= w->window;
+    bool is_over = roll->passes >= PASSES_MIN && br_time_since(roll->started, w->core->now) >= w->window;
+    if (is_majority && !is_sample && !roll->is_recount && present < total) {
+        begin_recount(roll);
+        return;
+    }
     if (!is_sample && (is_majority || is_over))
         BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
     if (is_majority)
@@ -406,7 +439,7 @@ static void step_call(struct br_watch *w)
     roll->step_at = br_time_add(w->core->now, w->step);
     if (is_calling(w) && lateness > w->step) /* we were stalled, and could hear no answer */
         roll->started = br_time_add(roll->started, lateness);
-    else if (is_calling(w) && roll->cursor == 0 && roll->passes >= PASSES_MIN)
+    else if (is_calling(w) && roll->cursor == 0 && roll->passes >= (roll->is_recount ? 1 : PASSES_MIN))
         end_pass(w);
     if (roll->stage == BR_ROLL_CALL_MAJORITY)
         examine_absent(w);
@@ -432,6 +465,7 @@ bruit_time br_roll_call_tick(struct br_watch *w)
         step_call(w);
     if (roll->fail_at <= w->core->now) {
         roll->fail_at = BRUIT_NEVER;
+        roll->has_lost = true;
         if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_FAIL_ABSENT}))
             br_watch_set_timer(w, &roll->fail_at, w->step);
         br_watch_recall(w);

@@ -66,6 +66,7 @@ enum br_roll_call_stage { BR_ROLL_CALL_IDLE, BR_ROLL_CALL_SAMPLE, BR_ROLL_CALL_A
 struct br_roll_call {
     bruit_time started;
     bruit_time step_at;
+    bruit_time counted_at;     /* when it found a majority */
     bruit_time deferred_until; /* another member is calling */
     bruit_time rest_until;     /* no new call before this */
     bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
@@ -79,6 +80,8 @@ struct br_roll_call {
     uint32_t cursor;      /* the slot at which this pass goes on */
     uint32_t dial_cursor; /* the same for connections */
     uint8_t stage;        /* enum br_roll_call_stage */
+    bool has_lost;        /* the absent have failed, and we have counted no majority since */
+    bool is_recount;      /* a majority has answered, and is called once more */
     bool is_follower;     /* we call only to learn whether we are cut off */
 };
 
@@ -179,6 +182,11 @@ void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const c
 /* A watch link has ended without a bye: the member's kernel has closed it, or it broke after it was up for `age`. */
 void br_watch_link_closed(struct br_watch *w);
 void br_watch_link_broken(struct br_watch *w, bruit_time age);
+/*
+ * A datagram from this address says that we are suspect. The sender has a line to us, which the targets of our gossip
+ * may all lack, so it gets our refutation directly. That holds for an old suspicion too: it has missed the refutation.
+ */
+void br_watch_accused(struct br_watch *w, const struct bruit_addr *from);
 /* Returns the member that has answered, or 0 if the ack is for no ping of ours. */
 uint32_t br_watch_ack(struct br_watch *w, uint32_t seq);
 /* Our ping `seq` has come back with "port unreachable". */
@@ -195,7 +203,7 @@ void br_watch_tick(struct br_watch *w);
 bool br_watch_next_act(struct br_watch *w, struct br_watch_act *out);
 /* Makes the view's absence of the member after `previous` agree with the roll call. Returns the member, or 0. */
 uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous);
-/* BR_SEND_WATCH_PING, BR_SEND_INDIRECT or BR_SEND_WATCH_NOTE; br_watch_write() writes the last in `room` bytes. */
+/* A ping, an indirect one, a refutation, or a BR_SEND_WATCH_NOTE, which br_watch_write() writes in `room` bytes. */
 bool br_watch_next_send(struct br_watch *w, struct br_send *out);
 void br_watch_write(struct br_watch *w, const struct br_send *send, struct br_writer *writer, size_t room);
 

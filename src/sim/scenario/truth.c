@@ -328,7 +328,6 @@ static bool has_missed_refutation(const struct br_run *run, uint32_t accuser, ui
 
 /*
  * "A broken line between two parts of the network fails nobody, as long as other members reach both." One is too few.
- * A refutation may also be late "if the suspect has lost its lines to several members".
  */
 static bool is_bridged(const struct br_run *run, uint32_t a, uint32_t b)
 {
@@ -339,8 +338,6 @@ static bool is_bridged(const struct br_run *run, uint32_t a, uint32_t b)
     for (uint32_t i = 0; i < run->count; i++) {
         if (i == a || i == b)
             continue;
-        if (br_truth_pair(run, i, b)->path != BRUIT_SIM_PATH_CLEAR)
-            return false;
         bridges += nodes[i].watches && br_run_is_member(run, i) && br_truth_known_since(run, a, i) != BRUIT_NEVER &&
                    br_truth_known_since(run, i, b) != BRUIT_NEVER;
     }

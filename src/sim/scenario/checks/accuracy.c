@@ -3,9 +3,9 @@
  *
  * No detector is accurate in every network, so a verdict is right while its subject is *exposed* (truth.h): it is not
  * sound, or a node that may speak for a majority has trouble to reach it, or a node that is too slow has failed it, or
- * one of these was so a suspicion ago. A minority that watches exposes nobody. Neither does the subject's only
- * broken line if two members bridge it, nor an announced restart whose successor comes in time. An observer whose own
- * path to the subject has a fault may believe what it likes.
+ * one of these was so a suspicion ago. A minority that watches exposes nobody. Neither do broken lines that two
+ * members bridge, nor an announced restart whose successor comes in time. An observer whose own path to the subject
+ * has a fault may believe what it likes.
  *
  * A run that is too large for a truth is judged only while nothing at all has been wrong for a long time.
  */

@@ -50,13 +50,24 @@ static bool is_sound(const struct br_run *run, const struct debts *debts, uint32
 
 /* ------------------------------------------------------------------ debts end */
 
+/* Members count differently after an earlier cut. A node believes the verdicts of a neighbour that has a majority. */
+static bool has_neighbour_in_majority(const struct br_run *run, uint32_t observer)
+{
+    for (uint32_t i = 0; i < run->count; i++)
+        if (br_truth_runs(run, i) && run->truth->nodes[i].standing == BR_STANDING_MAJORITY &&
+            run->truth->nodes[i].side == run->truth->nodes[observer].side)
+            return true;
+    return false;
+}
+
 static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     return run->truth != NULL && br_truth_is_cut_off(run, observer) && run->truth->nodes[observer].watches &&
            run->truth->nodes[subject].watches &&
            br_truth_pair(run, observer, subject)->must_count && br_run_is_member(run, subject) &&
            br_truth_known_since(run, observer, subject) == BRUIT_NEVER &&
-           br_truth_pair(run, observer, subject)->path != BRUIT_SIM_PATH_IMPAIRED;
+           br_truth_pair(run, observer, subject)->path != BRUIT_SIM_PATH_IMPAIRED &&
+           !has_neighbour_in_majority(run, observer);
 }
 
 static bool does_debt_last(const struct br_run *run, const struct debts *debts, uint32_t observer, uint32_t subject)

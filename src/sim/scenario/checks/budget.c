@@ -2,6 +2,8 @@
  * Budgets: no datagram is longer than packet_size_max allows, and no engine sends a rumour about a member more often
  * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
  *
+ * A member may also answer each suspicion about itself with its alive, to the sender alone.
+ *
  * Encrypted packets are measured but not decoded. If the same news returns because the member was forgotten or dead
  * meanwhile, it has a new limit.
  */
@@ -12,7 +14,6 @@
 #include "codec/packet.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 /* A checksum is not in the budget (codec/packet.h), and a driver's buffer is 8 bytes longer. */
 #define EXTRA 8
@@ -22,6 +23,7 @@ struct told_count {
     uint32_t incarnation;
     uint16_t alive;
     uint16_t dead;
+    uint16_t unanswered; /* suspicions about the subject that the sender has sent to the subject itself */
 };
 
 struct budget {
@@ -29,7 +31,7 @@ struct budget {
     struct br_alloc alloc;
     struct br_scratch scratch;
     uint32_t limit;             /* of transmissions */
-    uint32_t from;              /* of the packet at hand */
+    uint32_t from, to;          /* of the packet at hand */
     struct told_count counts[]; /* by sender and subject */
 };
 
@@ -54,10 +56,22 @@ static void end(void *state)
         br_scratch_fini(&budget->scratch);
 }
 
+static uint16_t *unanswered(struct budget *budget, uint32_t accuser, uint32_t subject)
+{
+    return &budget->counts[(size_t)accuser * budget->run->capacity + subject].unanswered;
+}
+
+static void forget_told(struct budget *budget, uint32_t node, uint32_t about)
+{
+    struct told_count *told = &budget->counts[(size_t)node * budget->run->capacity + about];
+    *told = (struct told_count){.unanswered = told->unanswered};
+}
+
 static void on_start(struct br_run *run, void *state, uint32_t node)
 {
     struct budget *budget = state;
-    memset(&budget->counts[(size_t)node * run->capacity], 0, run->capacity * sizeof budget->counts[0]);
+    for (uint32_t about = 0; about < run->capacity; about++)
+        forget_told(budget, node, about);
 }
 
 static void count(struct budget *budget, struct bruit_bytes name, uint32_t incarnation, bool is_dead)
@@ -66,9 +80,13 @@ static void count(struct budget *budget, struct bruit_bytes name, uint32_t incar
     uint32_t about = bruit_sim_named(run->sim, name);
     if (about == BRUIT_SIM_NOBODY || run->nodes[about].is_odd || run->nodes[about].has_moved)
         return; /* another address is other news of the same incarnation */
+    if (about == budget->from && !is_dead && budget->to < run->capacity && *unanswered(budget, budget->to, about) > 0) {
+        --*unanswered(budget, budget->to, about);
+        return;
+    }
     struct told_count *told = &budget->counts[(size_t)budget->from * run->capacity + about];
     if (told->incarnation != incarnation)
-        *told = (struct told_count){.incarnation = incarnation};
+        *told = (struct told_count){.incarnation = incarnation, .unanswered = told->unanswered};
     uint32_t times = is_dead ? ++told->dead : ++told->alive;
     if (times > 1)
         br_run_applies(run, &br_check_budget);
@@ -82,9 +100,10 @@ static void count(struct budget *budget, struct bruit_bytes name, uint32_t incar
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
     struct budget *budget = state;
+    (void)run;
     uint32_t anew = BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FORGOTTEN;
     if (told->about != BRUIT_SIM_NOBODY && told->changes & anew)
-        budget->counts[(size_t)node * run->capacity + told->about] = (struct told_count){0};
+        forget_told(budget, node, told->about);
 }
 
 static int leaf(void *context, enum br_message_type type, struct bruit_bytes body)
@@ -92,10 +111,14 @@ static int leaf(void *context, enum br_message_type type, struct bruit_bytes bod
     struct budget *budget = context;
     struct br_alive alive;
     struct br_dead dead;
+    struct br_suspect suspect;
     if (type == BR_ALIVE && br_alive_decode(&alive, body) == 0)
         count(budget, alive.node, alive.incarnation, false);
     else if (type == BR_DEAD && br_dead_decode(&dead, body) == 0)
         count(budget, dead.node, dead.incarnation, true);
+    else if (type == BR_SUSPECT && br_suspect_decode(&suspect, body) == 0 && budget->to < budget->run->capacity &&
+             bruit_sim_named(budget->run->sim, suspect.node) == budget->to)
+        *unanswered(budget, budget->from, budget->to) += 2; /* the network may duplicate it */
     return 0;
 }
 
@@ -117,6 +140,7 @@ static void on_packet(struct br_run *run, void *state, const struct bruit_sim_pa
     struct br_wire wire = {0};
     struct br_packet_sink sink = {.context = budget, .leaf = leaf, .drop = drop};
     budget->from = packet->from;
+    budget->to = packet->to;
     struct br_reader r;
     br_reader_init(&r, packet->bytes);
     if (packet->bytes.size > CRC_SIZE && packet->bytes.data[0] == BR_HAS_CRC)

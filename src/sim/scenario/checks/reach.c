@@ -106,6 +106,16 @@ static bruit_time time_to_notice(const struct br_run *run, uint32_t node, bruit_
            3 * (bruit_time)run->count * (run->limits.awareness_max + 1) * run->limits.probe_interval;
 }
 
+/* A member that returns may seem to end the cut. If others are lost in that moment, that is a new cut to notice. */
+static bruit_time last_return(const struct br_run *run, uint32_t node)
+{
+    bruit_time last = 0;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (i != node && br_truth_pair(run, node, i)->clear_since != BRUIT_NEVER)
+            last = br_time_max(last, br_truth_pair(run, node, i)->clear_since);
+    return last;
+}
+
 static void look_at_minority(struct br_run *run, void *state)
 {
     const struct bruit_config *config = &run->scenario->config.engine;
@@ -115,7 +125,7 @@ static void look_at_minority(struct br_run *run, void *state)
     for (uint32_t node = 0; node < run->count; node++) {
         const struct br_truth_node *truth = &run->truth->nodes[node];
         const struct bruit_engine *engine = judged_engine(run, node);
-        bruit_time since = br_time_max(truth->standing_since, truth->sound_since);
+        bruit_time since = br_time_max(br_time_max(truth->standing_since, truth->sound_since), last_return(run, node));
         note_healing(run, node, &healed_at[node]);
         if (engine == NULL || !br_truth_is_cut_off(run, node) ||
             !br_truth_has_lasted(run, since, time_to_notice(run, node, healed_at[node])))
