@@ -352,6 +352,23 @@ def test_a_restarted_agent_does_not_wait_for_other_checks_if_a_wrapper_is(lab: A
 
 
 @discovery()
+def test_an_agent_that_keeps_restarting_does_not_wait_for_a_wrapper_each_time(lab: Any) -> None:
+    peer = Node(lab, "peer", flags=["-service-grace=1h"])
+    node = Node(lab, flags=["-data-dir=" + folder(lab)], join=peer)
+    web = Wrapped(lab, node)
+    becomes(lambda: peer.instances("web?passing"), ["web"])
+    node.agent.stop(signal.SIGTERM)
+    web.wrapper.kill()
+    node.start()
+    node.agent.stop(signal.SIGTERM)
+    time.sleep(2)  # at least as long as the agent waits for wrappers
+    node.start()
+    node.register("barrier")
+    becomes(lambda: peer.instances("barrier?passing"), ["barrier"])
+    same(peer.instances("web?passing"), [])
+
+
+@discovery()
 def test_a_wrapper_ties_its_service_again_after_a_rollback(lab: Any) -> None:
     """Release 0.3 saves the file without the keys that it does not know."""
     data = folder(lab)

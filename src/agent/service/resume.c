@@ -7,15 +7,17 @@
  *      "ended": {ID of a check with "pid": the identity of its process, which has ended},
  *      "pid_files": {ID of a check with a tie: the PID file that it followed, or ""},
  *      "writes": {ID of a check with "pid_file": "NUMBER@TIME" of the last write of that file},
- *      "starting": {ID of the check of a wrapper: ID of its service, which has not been published yet}}
+ *      "starting": {ID of the check of a wrapper: ID of its service, which has not been published yet},
+ *      "hold_ms": what is left of HOLD_TIME, only while a check is pending}
  *
- * The two times count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
+ * The durations count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
  * restored check never passes for longer than it would have, and an outdated file does no harm. Our record in
  * replicated state is a second source: others have seen nothing that it lacks, so the worse of the two states counts.
  *
  * A check that runs, and has no valid state, is *pending*: release 0.2 saved none, or the restart took long. It runs
  * at once. Until its result, and for HOLD_TIME at most, the cluster keeps the record of the earlier life. The check
- * of a wrapper is pending too, until that has connected again.
+ * of a wrapper is pending too, until that has connected again. A start during that time does not renew it, or an agent
+ * that keeps crashing would keep a dead service passing.
  */
 #include "agent/service/state.h"
 
@@ -103,6 +105,8 @@ static void save_states(struct br_local_states *states)
     br_json_uint(&json, "version", FILE_VERSION);
     br_json_uint(&json, "wall_ms", wall / BRUIT_MILLISECOND);
     br_json_uint(&json, "uptime_ms", uptime / BRUIT_MILLISECOND);
+    if (local->hold_until != BRUIT_NEVER)
+        br_json_uint(&json, "hold_ms", br_time_since(now, local->hold_until) / BRUIT_MILLISECOND);
     br_json_object(&json, "checks");
     for (size_t i = 0; i < local->check_count; i++)
         if (local->checks[i]->valid_until != 0 || br_local_is_process(local->checks[i]))
@@ -198,6 +202,8 @@ void br_local_review_hold(struct br_local *local)
         if (local->checks[i]->is_pending)
             return;
     local->hold_until = BRUIT_NEVER;
+    if (local->check_count > 0)
+        br_local_note_state(local, true);
     (void)bruit_service_hold(local->agent->engine, 0, now); /* the agent has the module */
 }
 
@@ -394,11 +400,14 @@ int br_local_resume(struct br_local *local, char why[BR_WHY_MAX])
     json_t *saved = restore_saved_states(local, states->path);
     compare_with_records(local);
     compare_with_processes(local, saved);
+    bruit_time hold = HOLD_TIME;
+    if (br_schema_has(saved, "hold_ms"))
+        hold = br_time_min(hold, br_time_since(time_since_save(saved), read_duration(saved, "hold_ms")));
     json_decref(saved);
     local->states = states;
     if (local->check_count > 0)
         br_local_note_state(local, false);
-    local->hold_until = br_agent_now(agent) + HOLD_TIME;
+    local->hold_until = br_agent_now(agent) + hold;
     br_local_wake(local, 0);
-    return bruit_service_hold(agent->engine, HOLD_TIME + BRUIT_SECOND, br_agent_now(agent));
+    return bruit_service_hold(agent->engine, hold + BRUIT_SECOND, br_agent_now(agent));
 }
