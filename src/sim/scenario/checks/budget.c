@@ -2,7 +2,7 @@
  * Budgets: no datagram is longer than packet_size_max allows, and no engine sends a rumour about a member more often
  * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
  *
- * A member may also answer each suspicion about itself with its alive, to the sender alone.
+ * A member may also answer each suspicion about itself with its alive.
  *
  * Encrypted packets are measured but not decoded. If the same news returns because the member was forgotten or dead
  * meanwhile, it has a new limit.
@@ -23,7 +23,7 @@ struct told_count {
     uint32_t incarnation;
     uint16_t alive;
     uint16_t dead;
-    uint16_t unanswered; /* suspicions about the subject that the sender has sent to the subject itself */
+    uint16_t unanswered; /* only where sender and subject are one: the suspicions about it that it was sent */
 };
 
 struct budget {
@@ -56,11 +56,6 @@ static void end(void *state)
         br_scratch_fini(&budget->scratch);
 }
 
-static uint16_t *unanswered(struct budget *budget, uint32_t accuser, uint32_t subject)
-{
-    return &budget->counts[(size_t)accuser * budget->run->capacity + subject].unanswered;
-}
-
 static void forget_told(struct budget *budget, uint32_t node, uint32_t about)
 {
     struct told_count *told = &budget->counts[(size_t)node * budget->run->capacity + about];
@@ -80,13 +75,13 @@ static void count(struct budget *budget, struct bruit_bytes name, uint32_t incar
     uint32_t about = bruit_sim_named(run->sim, name);
     if (about == BRUIT_SIM_NOBODY || run->nodes[about].is_odd || run->nodes[about].has_moved)
         return; /* another address is other news of the same incarnation */
-    if (about == budget->from && !is_dead && budget->to < run->capacity && *unanswered(budget, budget->to, about) > 0) {
-        --*unanswered(budget, budget->to, about);
-        return;
-    }
     struct told_count *told = &budget->counts[(size_t)budget->from * run->capacity + about];
     if (told->incarnation != incarnation)
         *told = (struct told_count){.incarnation = incarnation, .unanswered = told->unanswered};
+    if (!is_dead && told->alive == budget->limit && told->unanswered > 0) {
+        told->unanswered--;
+        return;
+    }
     uint32_t times = is_dead ? ++told->dead : ++told->alive;
     if (times > 1)
         br_run_applies(run, &br_check_budget);
@@ -118,7 +113,7 @@ static int leaf(void *context, enum br_message_type type, struct bruit_bytes bod
         count(budget, dead.node, dead.incarnation, true);
     else if (type == BR_SUSPECT && br_suspect_decode(&suspect, body) == 0 && budget->to < budget->run->capacity &&
              bruit_sim_named(budget->run->sim, suspect.node) == budget->to)
-        *unanswered(budget, budget->from, budget->to) += 2; /* the network may duplicate it */
+        budget->counts[(size_t)budget->to * (budget->run->capacity + 1)].unanswered += 2; /* it may arrive twice */
     return 0;
 }
 
