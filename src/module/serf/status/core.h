@@ -43,6 +43,7 @@ struct br_reach {
     bruit_time company_since; /* when we first listed another member, or BRUIT_NEVER */
     bruit_time
         strangers_until;    /* until then, members that we do not know may be behind a cut (unreached.c) */
+    uint32_t total_with_strangers; /* how many count if they are */
     uint32_t answers_owed;  /* before the tally is counted again; 0: there is no tally */
     bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
     bool is_cut_off;

@@ -219,6 +219,17 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
     return true;
 }
 
+/* A minority has told us of members that we do not know. They matter only while we have no majority with them. */
+static bool may_strangers_outnumber_us(const struct br_status *s)
+{
+    struct bruit_reach count;
+    if (bruit_host_now(s->host) >= s->reach.strangers_until)
+        return false;
+    (void)count_reach(s, &count);
+    return count.reached < s->reach.total_with_strangers &&
+           !br_is_majority(count.reached, s->reach.total_with_strangers);
+}
+
 /* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
 bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_bytes name)
 {
@@ -227,7 +238,7 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
     if (s == NULL)
         return false;
     if (bruit_status_find(engine, name, &member) != 0)
-        return s->reach.is_minority || (name.size > 0 && bruit_host_now(s->host) < s->reach.strangers_until);
+        return s->reach.is_minority || (name.size > 0 && may_strangers_outnumber_us(s));
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
     if (s->reach.is_minority || !has_acks(s) || member.evidence & BRUIT_EVIDENCE_WITNESSED)

@@ -99,6 +99,7 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
     if (!have_we_come_through(s, sender,
                               is_our_join)) { /* it may be right, so the values of those must stay */
         s->reach.strangers_until = br_time_add(bruit_host_now(s->host), s->options.cut_off_timeout);
+        s->reach.total_with_strangers = reach.total + unknown;
         return;
     }
     while (next_unknown(s, &records, &member))
