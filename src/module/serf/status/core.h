@@ -44,6 +44,7 @@ struct br_reach {
     bruit_time
         strangers_until;    /* until then, members that we do not know may be behind a cut (unreached.c) */
     uint32_t total_with_strangers; /* how many count if they are */
+    uint32_t minority_size; /* how many we reached when we last were a minority */
     uint32_t answers_owed;  /* before the tally is counted again; 0: there is no tally */
     bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
     bool is_cut_off;

@@ -142,14 +142,15 @@ static void set_cut_off(struct br_status *s, bool is_cut_off, const struct bruit
 
 /*
  * Members return from a cut one by one, and those that were alone wait for a reconnect. Answers from before they had
- * their chance say nothing of them.
+ * their chance say nothing of them. Only those whose cut ends with ours share the calls, and none makes many.
  */
-static void call_stragglers(struct br_status *s, uint32_t reached)
+static void call_stragglers(struct br_status *s, uint32_t stragglers)
 {
-    BR_ASSERT(reached > 0);
+    BR_ASSERT(stragglers > 0);
+    uint32_t shares = s->reach.minority_size > stragglers ? s->reach.minority_size : stragglers;
     for (uint32_t entry = 0; entry < s->roll.used; entry++)
         if (s->roll.entries[entry].status == BRUIT_STATUS_FAILED && standing_of(s, entry) == BR_OUT_OF_REACH &&
-            bruit_host_random_below(s->host, reached) < STRAGGLER_CALLS)
+            bruit_host_random_below(s->host, shares) < STRAGGLER_CALLS)
             br_status_reconnect(s, entry);
     begin_tally(s);
     s->reach.tally_since = br_time_add(s->reach.tally_since, STRAGGLER_TIME);
@@ -165,7 +166,9 @@ void br_reach_review(struct br_status *s)
     if (is_minority && !reach->is_minority)
         reach->since = now;
     if (!is_minority && reach->is_minority && count.reached < count.total && !s->leaving)
-        call_stragglers(s, count.reached);
+        call_stragglers(s, count.total - count.reached);
+    if (is_minority)
+        reach->minority_size = count.reached;
     reach->is_minority = is_minority;
     reach->may_have_absent &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
     bruit_time end = br_time_add(reach->since, s->options.cut_off_timeout);
