@@ -108,7 +108,9 @@ static const char *refute(const struct br_run *run, enum bruit_cause cause, uint
     case BRUIT_CAUSE_STALLED: return facts & (HUNG | HALF_HEARD) ? NULL : "its process has not hung";
     case BRUIT_CAUSE_UNREACHABLE:
         return facts & (CUT_OFF | ENDED | HALF_HEARD) ? NULL : "its host has accepted connections all the time";
-    case BRUIT_CAUSE_SILENT: return facts == HUNG ? "it hangs, and all watch" : NULL;
+    case BRUIT_CAUSE_SILENT:
+        /* "In a program that turns stream_pings off, a process that hangs is silent too." */
+        return facts == HUNG && run->scenario->config.engine.stream_pings ? "it hangs, and all watch" : NULL;
     case BRUIT_CAUSE_NONE: break;
     }
     return "each failure has a cause";
@@ -143,6 +145,23 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
 
 /* ------------------------------------------------------------------ how a process has ended */
 
+/*
+ * Unlike the verdict of a crash, a goodbye has no receipts. Gossip can miss somebody "if packets are lost, if a round
+ * tells fewer than two members, or if several members are out of reach".
+ */
+static bool must_hear_goodbye(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_config *config = &run->scenario->config.engine;
+    bruit_time ended = run->nodes[subject].stopped;
+    uint32_t out_of_reach = 0;
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, observer, i);
+        if (i != observer && i != subject)
+            out_of_reach += (pair->lists ? br_truth_known_since(run, observer, i) : pair->lists_since) > ended;
+    }
+    return run->truth->is_lossless && config->gossip_nodes >= 2 && out_of_reach < 2;
+}
+
 static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
 {
     (void)state;
@@ -153,7 +172,7 @@ static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_
         br_run_find(run, &br_check_causes, "n%u reports that n%u left, which it never did", (unsigned)node,
                     (unsigned)about);
     if (change == BRUIT_MEMBER_FAILED && run->nodes[about].has_left && !br_truth_runs(run, about) &&
-        br_truth_saw_end(run, node, about) && run->truth->is_lossless)
+        br_truth_saw_end(run, node, about) && must_hear_goodbye(run, node, about))
         br_run_find(run, &br_check_causes, "n%u reports that n%u failed, although it saw it leave", (unsigned)node,
                     (unsigned)about);
 }
@@ -172,7 +191,8 @@ static const char *contradict(const struct br_run *run, uint32_t observer, uint3
     bool is_seen = br_truth_saw_end(run, observer, subject) && does_gossip_reach_all(run) &&
                    br_truth_has_lasted(run, process->stopped, CRASH_KNOWN_WITHIN);
     if (process->has_left)
-        return is_seen && member->status != BRUIT_STATUS_LEFT ? "left" : NULL;
+        return is_seen && member->status != BRUIT_STATUS_LEFT && must_hear_goodbye(run, observer, subject) ? "left"
+                                                                                                           : NULL;
     if (member->status == BRUIT_STATUS_LEFT)
         return process->forced_out != 0 ? NULL : "ended without a leave";
     if (process->has_announced || !is_seen)
