@@ -467,10 +467,23 @@ void br_truth_told(struct br_run *run, uint32_t node, uint32_t about)
     update_standing(run, node);
 }
 
+/* "A member that has forgotten another altogether cannot tell old news of it from a join." */
+static bool may_have_forgotten(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    return br_truth_pair(run, observer, subject)->is_erased &&
+           br_truth_has_lasted(run, run->nodes[subject].stopped, run->scenario->config.engine.gossip_to_the_dead);
+}
+
 void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t change)
 {
-    if (run->truth != NULL && (change == BRUIT_MEMBER_LEAVE || change == BRUIT_MEMBER_REAP))
-        br_truth_pair(run, node, about)->must_count = false;
+    if (run->truth == NULL)
+        return;
+    struct br_truth_pair *pair = br_truth_pair(run, node, about);
+    if (change == BRUIT_MEMBER_LEAVE || change == BRUIT_MEMBER_REAP)
+        pair->must_count = false;
+    if (change == BRUIT_MEMBER_JOIN && may_have_forgotten(run, node, about))
+        pair->is_witness = false;
+    pair->is_erased = change == BRUIT_MEMBER_REAP;
 }
 
 void br_truth_preloaded(struct br_run *run)

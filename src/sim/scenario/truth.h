@@ -60,6 +60,7 @@ struct br_truth_pair {
     bruit_time lists_since;   /* when either last changed */
     bool must_count;          /* nothing has happened that would let the observer write the subject off */
     bool may_count;           /* nothing has happened that would force it to */
+    bool is_erased;           /* the observer has erased the subject from its list of members */
     /* The observer knows the subject's last process well. If that has ended, they were in touch meanwhile. */
     bool is_witness;
 };

@@ -4,7 +4,8 @@
  * Revival: it is not shown as alive again while no process runs under its name. But "after the network was split,
  * a member accepts anybody's word that those it has lost are alive".
  * Restarts: a restart that was not announced is one failure and one join. "Without watching, a restart that is over
- * before a verdict goes unnoticed."
+ * before a verdict goes unnoticed." And "after a force-leave, the old process may be reported as left
+ * instead of failed".
  */
 #include "base/time.h"
 #include "sim/scenario/checks/ends.h"
@@ -70,10 +71,13 @@ static void note_crash(struct br_run *run, void *state, uint32_t node)
 
 static void count_change(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
 {
-    if (state != NULL && change == BRUIT_MEMBER_FAILED)
-        restart_of(run, state, node, about)->failures++;
-    if (state != NULL && change == BRUIT_MEMBER_JOIN)
-        restart_of(run, state, node, about)->joins++;
+    if (state == NULL)
+        return;
+    struct restart *restart = restart_of(run, state, node, about);
+    bool stands_for_failure =
+        change == BRUIT_MEMBER_LEAVE && run->nodes[about].forced_out != 0 && restart->failures == 0;
+    restart->failures += change == BRUIT_MEMBER_FAILED || stands_for_failure;
+    restart->joins += change == BRUIT_MEMBER_JOIN;
 }
 
 /* Whether no fault since the crash may have made another verdict about the subject. */
