@@ -378,7 +378,7 @@ static bool was_announcement_heard(const struct br_run *run, uint32_t node)
     bruit_time announced = br_time_since(BRUIT_RESTART_LEAD, run->nodes[node].stopped);
     for (uint32_t i = 0; i < run->count; i++) {
         const struct br_truth_pair *pair = br_truth_pair(run, node, i);
-        if (i != node && pair->lists &&
+        if (i != node && pair->lists && !pair->lists_old_address &&
             br_time_max(pair->clear_since, run->truth->nodes[i].sound_since) <= announced)
             return true;
     }
