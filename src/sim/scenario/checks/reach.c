@@ -86,6 +86,16 @@ static void note_healing(const struct br_run *run, uint32_t node, bruit_time *he
     }
 }
 
+/* "If a member on its own side is slow, because the others wait for the roll call that this one has begun." */
+static bool has_slow_neighbour(const struct br_run *run, uint32_t node)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (i != node && nodes[i].side == nodes[node].side && nodes[i].slow_until > br_run_now(run))
+            return true;
+    return false;
+}
+
 /*
  * "A minority knows within 5 s that it is cut off, or within 6 s if there was another cut in the last 30 s." That is
  * for the default window. Probes have to fail one member after the other, also "if the others stand behind TCP proxies
@@ -94,7 +104,7 @@ static void note_healing(const struct br_run *run, uint32_t node, bruit_time *he
 static bruit_time time_to_notice(const struct br_run *run, uint32_t node, bruit_time healed_at)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
-    bool is_watched = run->truth->is_lossless &&
+    bool is_watched = run->truth->is_lossless && !has_slow_neighbour(run, node) &&
                       br_time_since(run->nodes[node].started, truth->cut_since) >= BR_TRUTH_STEADY;
     for (uint32_t i = 0; i < run->count; i++)
         if (i == node || br_truth_pair(run, node, i)->must_count)
