@@ -145,13 +145,18 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
 
 /* ------------------------------------------------------------------ how a process has ended */
 
+/* Without rounds of gossip, news travels only with probes. */
+static bool does_gossip_reach_all(const struct br_run *run)
+{
+    return run->truth->is_lossless && run->scenario->config.engine.gossip_interval > 0;
+}
+
 /*
  * Unlike the verdict of a crash, a goodbye has no receipts. Gossip can miss somebody "if packets are lost, if a round
  * tells fewer than two members, or if several members are out of reach".
  */
 static bool must_hear_goodbye(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    const struct bruit_config *config = &run->scenario->config.engine;
     bruit_time ended = run->nodes[subject].stopped;
     uint32_t out_of_reach = 0;
     for (uint32_t i = 0; i < run->count; i++) {
@@ -159,7 +164,7 @@ static bool must_hear_goodbye(const struct br_run *run, uint32_t observer, uint3
         if (i != observer && i != subject)
             out_of_reach += (pair->lists ? br_truth_known_since(run, observer, i) : pair->lists_since) > ended;
     }
-    return run->truth->is_lossless && config->gossip_nodes >= 2 && out_of_reach < 2;
+    return does_gossip_reach_all(run) && run->scenario->config.engine.gossip_nodes >= 2 && out_of_reach < 2;
 }
 
 static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
@@ -175,12 +180,6 @@ static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_
         br_truth_saw_end(run, node, about) && must_hear_goodbye(run, node, about))
         br_run_find(run, &br_check_causes, "n%u reports that n%u failed, although it saw it leave", (unsigned)node,
                     (unsigned)about);
-}
-
-/* Without rounds of gossip, news travels only with probes. */
-static bool does_gossip_reach_all(const struct br_run *run)
-{
-    return run->truth->is_lossless && run->scenario->config.engine.gossip_interval > 0;
 }
 
 /* NULL if the status is right, otherwise what really happened. */
