@@ -116,13 +116,20 @@ static bruit_time time_to_notice(const struct br_run *run, uint32_t node, bruit_
            3 * (bruit_time)run->count * (run->limits.awareness_max + 1) * run->limits.probe_interval;
 }
 
-/* A member that returns may seem to end the cut. If others are lost in that moment, that is a new cut to notice. */
+/*
+ * "A member that returns to a minority, or wakes there, may bring old word of the lost ones. The cut may then seem to
+ * end, and has to be noticed anew."
+ */
 static bruit_time last_return(const struct br_run *run, uint32_t node)
 {
     bruit_time last = 0;
-    for (uint32_t i = 0; i < run->count; i++)
+    for (uint32_t i = 0; i < run->count; i++) {
+        bruit_time sound_since = run->truth->nodes[i].sound_since;
+        bool has_woken = sound_since != BRUIT_NEVER && sound_since > run->nodes[i].started;
         if (i != node && br_truth_pair(run, node, i)->clear_since != BRUIT_NEVER)
-            last = br_time_max(last, br_truth_pair(run, node, i)->clear_since);
+            last = br_time_max(br_time_max(last, has_woken ? sound_since : 0),
+                               br_truth_pair(run, node, i)->clear_since);
+    }
     return last;
 }
 
