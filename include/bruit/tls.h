@@ -44,10 +44,13 @@ struct bruit_tls_proof {
     struct bruit_bytes chain;     /* certificates in DER, the signer's first */
 };
 
+#define BRUIT_TLS_CRL_NUMBER_SIZE 20
+
 struct bruit_tls_crl {
     uint8_t issuer[BRUIT_TLS_MARK_SIZE];
     uint64_t issued;          /* in seconds: an issuer's newest CRL replaces the others */
     struct bruit_bytes marks; /* of the revoked serial numbers; valid until the next call of the provider */
+    uint8_t number[BRUIT_TLS_CRL_NUMBER_SIZE]; /* big-endian, or zeros: it decides within one second */
 };
 
 /* Takes bytes for the network. Returns 0, or BRUIT_ENOMEM, which fails the session. */
@@ -65,7 +68,8 @@ struct bruit_tls_provider {
     struct bruit_bytes (*authorities)(void *context);
     /*
      * Returns 0 if an authority or an administrator has signed the note, and for a CRL fills `crl`. Otherwise
-     * BRUIT_EKEY, or BRUIT_ENOMEM. The result must not depend on the date, or members would disagree.
+     * BRUIT_EKEY, or BRUIT_ENOMEM. The result must depend only on the note and on its authority's key: not on the
+     * date, on that authority's certificate, or on other authorities. Members that disagree refuse each other.
      */
     int (*verify)(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl);
 
@@ -178,6 +182,7 @@ BRUIT_API void bruit_tls_status_get(const struct bruit_engine *engine, struct br
  * Puts a note in force, stores it, and spreads it with a new datagram key. A note
  * that is known already, or a CRL older than a known one, changes nothing. Returns 0, or
  *   BRUIT_ENOSYS   TLS is off
+ *   BRUIT_ECLOSED  the member is stopping. An orderly stop hands earlier notes over, or reports them
  *   BRUIT_EFORMAT  it is no note
  *   BRUIT_EKEY     no authority that we trust, and no administrator of one, has signed it
  *   BRUIT_EFULL    there are too many notes

@@ -45,10 +45,12 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(int, EVP_DigestVerify, (void *, const uint8_t *, size_t, const uint8_t *, size_t))           \
     X(const uint8_t *, ASN1_STRING_get0_data, (const void *))                                      \
     X(int, ASN1_STRING_length, (const void *))                                                     \
+    X(void, ASN1_STRING_free, (void *))                                                            \
     X(int, ASN1_TIME_diff, (int *, int *, const void *, const void *))                             \
     X(void *, d2i_X509, (void *, const uint8_t **, long))                                          \
     X(void, X509_free, (void *))                                                                   \
     X(int, X509_check_ca, (void *))                                                                \
+    X(int, X509_verify, (void *, void *))                                                          \
     X(int, X509_pubkey_digest, (const void *, const void *, uint8_t *, unsigned *))                \
     X(void *, X509_get0_pubkey, (const void *))                                                    \
     X(const void *, X509_get0_serialNumber, (const void *))                                        \
@@ -61,12 +63,12 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void, X509_STORE_CTX_free, (void *))                                                         \
     X(int, X509_STORE_CTX_init, (void *, void *, void *, void *))                                  \
     X(int, X509_STORE_CTX_set_purpose, (void *, int))                                              \
-    X(void, X509_STORE_CTX_set_flags, (void *, unsigned long))                                     \
     X(int, X509_STORE_CTX_get_error, (const void *))                                               \
     X(void *, X509_STORE_CTX_get0_chain, (const void *))                                           \
     X(int, X509_verify_cert, (void *))                                                             \
     X(void *, d2i_X509_CRL, (void *, const uint8_t **, long))                                      \
     X(void, X509_CRL_free, (void *))                                                               \
+    X(void *, X509_CRL_get_ext_d2i, (const void *, int, int *, int *))                             \
     X(int, X509_CRL_verify, (void *, void *))                                                      \
     X(int, X509_CRL_get_ext_by_critical, (const void *, int, int))                                 \
     X(const void *, X509_CRL_get0_lastUpdate, (const void *))                                      \
@@ -119,6 +121,7 @@ struct br_ssl_identity {
 /* What three files give. */
 struct br_ssl_files {
     void *context; /* the one SSL_CTX */
+    void *roots;   /* a stack of the authorities' certificates */
     struct br_ssl_identity self;
     uint8_t authorities[BRUIT_TLS_AUTHORITIES_MAX * BRUIT_TLS_MARK_SIZE];
     size_t authorities_size;
@@ -156,7 +159,7 @@ const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key);
 
 int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struct br_ssl_files *out, const char **why);
 void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files);
-/* `chain` is verified. The caller frees out->names, also after false. */
+/* It verifies nothing. The caller frees out->names, also after false. */
 bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, struct br_ssl_identity *out);
 struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct br_ssl_identity *identity);
 int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl);

@@ -5,13 +5,12 @@
 #include <limits.h>
 
 /* Constants of OpenSSL's headers, which are part of its ABI. */
-enum { NID_ALT_NAME = 85, NAME_DNS = 2, NAME_URI = 6, PURPOSE_CLIENT = 1, PURPOSE_SERVER = 2 };
+enum { NID_ALT_NAME = 85, NID_CRL_NUMBER = 88, NAME_DNS = 2, NAME_URI = 6, PURPOSE_CLIENT = 1, PURPOSE_SERVER = 2 };
 enum { CTRL_MODE = 33, CTRL_READ_AHEAD = 41, CTRL_CACHE = 44, CTRL_CERT_LIST = 51 };
 enum { CTRL_GROUPS = 92, CTRL_OLDEST = 123 };
 #define MODE_NO_AUTO_CHAIN 0x8
 #define MODE_RELEASE_BUFFERS 0x10
 #define VERIFY_BOTH_SIDES 3
-#define FLAG_NO_CHECK_TIME 0x200000
 #define TLS_1_3 0x304
 
 /* OpenSSL's memory escapes the engine's accounting, so what a stranger can make it hold is bounded here. */
@@ -113,7 +112,7 @@ struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct
         .lasts = left <= 0 ? 0 : left > UINT32_MAX ? BRUIT_NEVER : (bruit_time)left * BRUIT_SECOND};
 }
 
-/* Verifies the first of `certificates` for a purpose; with 0 for any, and at any date. Returns 0, or an X509_V_ERR. */
+/* Verifies the first of `certificates` for a purpose. Returns 0, or an X509_V_ERR. */
 static int verify_chain(const struct br_ssl *ssl, void *context, void *certificates, int purpose,
                         struct br_ssl_identity *out)
 {
@@ -122,8 +121,7 @@ static int verify_chain(const struct br_ssl *ssl, void *context, void *certifica
     if (check != NULL && ssl->OPENSSL_sk_num(certificates) > 0 &&
         ssl->X509_STORE_CTX_init(check, ssl->SSL_CTX_get_cert_store(context), ssl->OPENSSL_sk_value(certificates, 0),
                                  certificates) == 1 &&
-        (purpose == 0 || ssl->X509_STORE_CTX_set_purpose(check, purpose) == 1)) {
-        ssl->X509_STORE_CTX_set_flags(check, purpose == 0 ? FLAG_NO_CHECK_TIME : 0);
+        ssl->X509_STORE_CTX_set_purpose(check, purpose) == 1) {
         if (ssl->X509_verify_cert(check) == 1)
             error = out != NULL && !br_ssl_identify(ssl, ssl->X509_STORE_CTX_get0_chain(check), out);
         else if (ssl->X509_STORE_CTX_get_error(check) != 0)
@@ -174,16 +172,22 @@ static bool set_up_context(const struct br_ssl *ssl, void *context)
            ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
 }
 
-static const char *trust_authorities(const struct br_ssl *ssl, const void *list, struct br_ssl_files *files)
+/* An authority is its key. While its certificate is being extended, the file may have both. */
+static const char *trust_authorities(const struct br_ssl *ssl, struct br_ssl_files *files)
 {
-    int count = ssl->OPENSSL_sk_num(list);
+    int count = ssl->OPENSSL_sk_num(files->roots);
     void *store = ssl->SSL_CTX_get_cert_store(files->context);
     if (count < 1 || count > BRUIT_TLS_AUTHORITIES_MAX)
         return "the file of authorities needs 1 to 16 certificates in PEM";
-    for (int i = 0; i < count; i++, files->authorities_size += BRUIT_TLS_MARK_SIZE)
-        if (ssl->X509_STORE_add_cert(store, ssl->OPENSSL_sk_value(list, i)) != 1 ||
-            !mark_key(ssl, ssl->OPENSSL_sk_value(list, i), files->authorities + files->authorities_size))
+    for (int i = 0; i < count; i++) {
+        void *root = ssl->OPENSSL_sk_value(files->roots, i);
+        uint8_t *mark = files->authorities + files->authorities_size, *first = files->authorities;
+        if (ssl->X509_STORE_add_cert(store, root) != 1 || !mark_key(ssl, root, mark))
             return "OpenSSL refuses a certificate in the file of authorities";
+        while (memcmp(first, mark, BRUIT_TLS_MARK_SIZE) != 0)
+            first += BRUIT_TLS_MARK_SIZE;
+        files->authorities_size += first == mark ? BRUIT_TLS_MARK_SIZE : 0;
+    }
     return NULL;
 }
 
@@ -210,18 +214,17 @@ static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, v
 
 int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struct br_ssl_files *out, const char **why)
 {
-    void *authorities = br_ssl_read_certificates(ssl, pem->authorities);
     void *chain = br_ssl_read_certificates(ssl, pem->certificate);
     void *bio = br_ssl_open_pem(ssl, pem->key);
     void *key = bio == NULL ? NULL : ssl->PEM_read_bio_PrivateKey(bio, NULL, refuse_password, NULL);
-    *out = (struct br_ssl_files){.context = ssl->SSL_CTX_new(ssl->TLS_method())};
-    *why = out->context != NULL && set_up_context(ssl, out->context) ? trust_authorities(ssl, authorities, out)
+    *out = (struct br_ssl_files){.context = ssl->SSL_CTX_new(ssl->TLS_method()),
+                                 .roots = br_ssl_read_certificates(ssl, pem->authorities)};
+    *why = out->context != NULL && set_up_context(ssl, out->context) ? trust_authorities(ssl, out)
                                                                      : "this OpenSSL cannot set up TLS 1.3";
     if (*why == NULL)
         *why = take_own_certificate(ssl, chain, key, out);
     (void)ssl->BIO_free(bio);
     ssl->EVP_PKEY_free(key);
-    ssl->OPENSSL_sk_pop_free(authorities, ssl->X509_free);
     ssl->OPENSSL_sk_pop_free(chain, ssl->X509_free);
     ssl->ERR_clear_error();
     if (*why == NULL)
@@ -233,6 +236,7 @@ int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struc
 void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files)
 {
     ssl->SSL_CTX_free(files->context);
+    ssl->OPENSSL_sk_pop_free(files->roots, ssl->X509_free);
     ssl->CRYPTO_free(files->self.names, "", 0);
     *files = (struct br_ssl_files){0};
 }
@@ -266,6 +270,16 @@ static bool is_signed_by(const struct br_ssl *ssl, void *key, const struct bruit
     return is_signed;
 }
 
+static void read_crl_number(const struct br_ssl *ssl, const void *crl, uint8_t out[BRUIT_TLS_CRL_NUMBER_SIZE])
+{
+    void *number = ssl->X509_CRL_get_ext_d2i(crl, NID_CRL_NUMBER, NULL, NULL);
+    struct bruit_bytes digits = number != NULL ? bytes_of_string(ssl, number) : br_bytes(NULL, 0);
+    memset(out, 0, BRUIT_TLS_CRL_NUMBER_SIZE);
+    if (digits.size > 0 && digits.size <= BRUIT_TLS_CRL_NUMBER_SIZE)
+        memcpy(out + BRUIT_TLS_CRL_NUMBER_SIZE - digits.size, digits.data, digits.size);
+    ssl->ASN1_STRING_free(number);
+}
+
 /* A critical extension makes a CRL a delta or a part, which must not replace the whole. */
 static bool read_crl(struct br_ssl *ssl, void *key, struct bruit_bytes der, struct bruit_tls_crl *out)
 {
@@ -284,9 +298,59 @@ static bool read_crl(struct br_ssl *ssl, void *key, struct bruit_bytes der, stru
                               ssl->serials + (size_t)i * BRUIT_TLS_MARK_SIZE);
     }
     out->issued = is_good ? (uint64_t)seconds_of(ssl, ssl->X509_CRL_get0_lastUpdate(crl)) : 0;
+    if (is_good)
+        read_crl_number(ssl, crl, out->number);
     out->marks = br_bytes(ssl->serials, size);
     ssl->X509_CRL_free(crl);
     return is_good;
+}
+
+/* Returns NULL unless we trust this key, and it may issue certificates. */
+static void *key_of_authority(const struct br_ssl *ssl, const uint8_t *authority)
+{
+    for (int i = 0; i < ssl->OPENSSL_sk_num(ssl->files.roots); i++) {
+        void *root = ssl->OPENSSL_sk_value(ssl->files.roots, i);
+        uint8_t mark[BRUIT_TLS_MARK_SIZE];
+        if (mark_key(ssl, root, mark) && memcmp(mark, authority, sizeof mark) == 0 && ssl->X509_check_ca(root) != 0)
+            return ssl->X509_get0_pubkey(root);
+    }
+    return NULL;
+}
+
+/* Other results than 1 are guesses, such as from the key usage of a certificate that is no authority. */
+static bool is_intermediate(const struct br_ssl *ssl, void *certificate)
+{
+    return ssl->X509_check_ca(certificate) == 1;
+}
+
+/*
+ * Do signatures lead from the first certificate, through intermediates, to this key? X509_verify_cert() would also
+ * weigh the root's certificate and the other roots, which differ between members and change. Its limits on names and
+ * on the length of a path would add nothing: every intermediate may sign notes itself.
+ */
+static bool descends_from(const struct br_ssl *ssl, const void *chain, void *key)
+{
+    void *last = ssl->OPENSSL_sk_value(chain, 0);
+    for (int i = 1; ssl->X509_verify(last, key) != 1; i++) {
+        if (i == ssl->OPENSSL_sk_num(chain))
+            return false;
+        void *next = ssl->OPENSSL_sk_value(chain, i), *next_key = ssl->X509_get0_pubkey(next);
+        if (next_key != NULL && is_intermediate(ssl, next) && ssl->X509_verify(last, next_key) == 1)
+            last = next;
+    }
+    return true;
+}
+
+/* Returns the key that must have signed the note, or NULL. Nothing counts but the note and its authority's key. */
+static void *key_of_signer(const struct br_ssl *ssl, const void *chain, const struct br_ssl_identity *signer,
+                           const struct bruit_tls_proof *proof)
+{
+    void *root = key_of_authority(ssl, proof->authority), *certificate = ssl->OPENSSL_sk_value(chain, 0);
+    /* Our copy of the key: a mark does not cover the curve, which a made-up certificate could choose. */
+    if (root == NULL || memcmp(signer->marks, proof->authority, BRUIT_TLS_MARK_SIZE) == 0)
+        return root;
+    bool may_sign = is_intermediate(ssl, certificate) || (!proof->is_crl && is_administrator(signer));
+    return may_sign && descends_from(ssl, chain, root) ? ssl->X509_get0_pubkey(certificate) : NULL;
 }
 
 int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl)
@@ -300,17 +364,10 @@ int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struc
          i++)
         if (ssl->OPENSSL_sk_push(chain, one) <= 0)
             ssl->X509_free(one);
-    bool is_good = verify_chain(ssl, ssl->files.context, chain, 0, &signer) == 0 &&
-                   memcmp(signer.marks + signer.marks_size - 2 * (size_t)BRUIT_TLS_MARK_SIZE, proof->authority,
-                          BRUIT_TLS_MARK_SIZE) == 0;
-    if (is_good) {
-        void *certificate = ssl->OPENSSL_sk_value(chain, 0), *key = ssl->X509_get0_pubkey(certificate);
-        /* Other results than 1 are guesses, such as from the key usage of a certificate that is no authority. */
-        bool is_authority = ssl->X509_check_ca(certificate) == 1;
-        memcpy(crl->issuer, signer.marks, sizeof crl->issuer);
-        is_good = proof->is_crl ? is_authority && read_crl(ssl, key, proof->text, crl)
-                                : (is_authority || is_administrator(&signer)) && is_signed_by(ssl, key, proof);
-    }
+    void *key = br_ssl_identify(ssl, chain, &signer) ? key_of_signer(ssl, chain, &signer, proof) : NULL;
+    memcpy(crl->issuer, signer.marks, sizeof crl->issuer);
+    bool is_good =
+        key != NULL && (proof->is_crl ? read_crl(ssl, key, proof->text, crl) : is_signed_by(ssl, key, proof));
     ssl->CRYPTO_free(signer.names, "", 0);
     ssl->OPENSSL_sk_pop_free(chain, ssl->X509_free);
     ssl->ERR_clear_error();

@@ -90,10 +90,19 @@ static int verify_note(struct br_tls *tls, struct br_kept_note *note)
     if (status != 0 || !note->parts.proof.is_crl)
         return status;
     memcpy(note->issuer, crl.issuer, sizeof note->issuer);
+    memcpy(note->number, crl.number, sizeof note->number);
     note->issued = crl.issued;
     br_buf_drop(&tls->core->alloc, note->serials);
     note->serials = br_buf_new(&tls->core->alloc, crl.marks);
     return note->serials == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static bool is_newer_crl(const struct br_kept_note *one, const struct br_kept_note *other)
+{
+    int order = memcmp(one->number, other->number, sizeof one->number);
+    if (one->issued != other->issued)
+        return one->issued > other->issued;
+    return (order != 0 ? order : memcmp(one->id, other->id, sizeof one->id)) > 0;
 }
 
 static bool is_outdated_crl(const struct br_tls *tls, const struct br_kept_note *note)
@@ -103,8 +112,7 @@ static bool is_outdated_crl(const struct br_tls *tls, const struct br_kept_note 
         if (other->arrival != 0 && other->parts.proof.is_crl &&
             memcmp(other->issuer, note->issuer, sizeof note->issuer) == 0 &&
             memcmp(other->parts.proof.authority, note->parts.proof.authority, BRUIT_TLS_MARK_SIZE) == 0 &&
-            (other->issued != note->issued ? other->issued > note->issued
-                                           : memcmp(other->id, note->id, sizeof note->id) > 0))
+            is_newer_crl(other, note))
             return true;
     }
     return false;
@@ -232,6 +240,17 @@ bool br_notes_match(const struct br_tls *tls, struct bruit_bytes ledger, struct 
             return false;
     }
     return true;
+}
+
+void br_notes_confirm(struct br_tls *tls, struct bruit_bytes ledger)
+{
+    for (struct br_kept_note *note = tls->notes; note != NULL && note < tls->notes + tls->note_count; note++) {
+        if (!note->is_only_here)
+            continue;
+        const uint8_t *ours = br_ledger_find(tls->ledger, note->parts.proof.authority);
+        const uint8_t *theirs = br_ledger_find(ledger, note->parts.proof.authority);
+        note->is_only_here = ours == NULL || theirs == NULL || memcmp(ours, theirs, BRUIT_TLS_MARK_SIZE) != 0;
+    }
 }
 
 /* ---- bans ---- */

@@ -34,10 +34,12 @@ struct br_kept_note {
     struct br_tls_note parts; /* points into `bytes` */
     struct br_buf *serials;   /* the marks of a CRL */
     uint8_t id[BRUIT_TLS_MARK_SIZE];
-    uint8_t issuer[BRUIT_TLS_MARK_SIZE]; /* of a CRL, with `issued` */
+    uint8_t issuer[BRUIT_TLS_MARK_SIZE]; /* of a CRL, with the next two */
+    uint8_t number[BRUIT_TLS_CRL_NUMBER_SIZE];
     uint64_t issued;
     uint32_t arrival; /* br_tls.arrivals when it came in force; 0 while we do not trust its authority */
     uint8_t lift;     /* enum br_lift, by other notes */
+    bool is_only_here; /* the program has given it to us, and no peer has shown that it has it */
 };
 
 struct br_datagram_key {
@@ -137,7 +139,8 @@ struct br_tls {
     struct bruit_addr refusal_addr;
     bruit_time refused_at;
     struct br_seen_peer seen[BR_TLS_SEEN_MAX];
-    bruit_time quiet_until; /* of the log about refusals */
+    bruit_time quiet_until;  /* of the log about refusals */
+    bruit_time hand_over_at; /* the next visit of a stop may begin then */
 
     uint32_t epoch;         /* grows when all tunnels are out of date */
     uint32_t narrow_epoch;  /* the first since we last dropped an authority or a part of the pattern */
@@ -162,6 +165,8 @@ static inline int64_t br_tls_now_ms(const struct br_tls *tls)
 void br_notes_fini(struct br_tls *tls);
 /* Takes a note without putting it in force yet: br_notes_settle() must follow. BRUIT_ENOENT: another authority. */
 int br_notes_take(struct br_tls *tls, struct bruit_bytes bytes);
+/* A peer that is not banned has this ledger, or a key with it. */
+void br_notes_confirm(struct br_tls *tls, struct bruit_bytes ledger);
 int br_notes_load(struct br_tls *tls, struct bruit_bytes id, struct bruit_bytes bytes);
 /* The trusted authorities may have changed. br_notes_settle() must follow. */
 void br_notes_review(struct br_tls *tls);
