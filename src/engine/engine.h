@@ -117,6 +117,7 @@ struct br_stop {
 
     uint64_t remains;  /* the sum of the modules' counts at the last look */
     uint64_t progress; /* likewise */
+    uint32_t notes;    /* of TLS, among `remains` */
     uint64_t link_bytes;
     bruit_time began_at;
     bruit_time progress_at;

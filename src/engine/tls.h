@@ -12,6 +12,8 @@ struct br_tls;
 void br_tls_free(struct br_tls *tls);
 bruit_time br_tls_deadline(const struct br_tls *tls);
 void br_tls_tick(struct br_tls *tls);
+/* At each look of a stop. Returns how many notes the program has given us that no peer is known to have. */
+uint32_t br_tls_hand_over(struct br_tls *tls);
 void br_tls_store_failed(struct br_tls *tls);
 bool br_tls_bans_name(const struct br_tls *tls, struct bruit_bytes name);
 /* Answers the question of codec/tls/report.h, also if TLS is off. False: it is another question. */

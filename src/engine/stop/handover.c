@@ -172,6 +172,13 @@ static struct bruit_bytes remains_text(const struct bruit_engine *engine, char b
     return br_bytes_string(buffer);
 }
 
+/* An engine with notes may have no module, and these questions need only the engine of their host. */
+static bool may_anybody_take_over(struct bruit_engine *engine)
+{
+    const struct bruit_host host = {.engine = engine};
+    return br_host_does_anybody_stay(&host) || br_host_awaits_members(&host);
+}
+
 bool br_handover_look(struct bruit_engine *engine)
 {
     BR_ASSERT(engine->leave_stage == BR_LEAVE_HANDOVER);
@@ -199,6 +206,9 @@ bool br_handover_look(struct bruit_engine *engine)
         /* A job may publish and stop before its join has brought it anybody to hand over to. */
         is_waiting |= host->handover.count > 0 && br_host_awaits_members(host);
     }
+    stop->notes = engine->tls != NULL ? br_tls_hand_over(engine->tls) : 0;
+    stop->remains += stop->notes;
+    is_waiting |= stop->notes > 0 && may_anybody_take_over(engine);
     is_waiting |= has_unsent_messages(engine, &progress);
     if (!is_waiting && stop->remains > 0)
         is_waiting = br_ended_dial(engine);
@@ -221,11 +231,10 @@ bool br_handover_look(struct bruit_engine *engine)
 /* ---- the end ---- */
 
 /* We are alone only if we know that nobody stays. A silent member may well run, and one that restarts will be back. */
-static bool is_alone_at_stop(const struct bruit_engine *engine)
+static bool is_alone_at_stop(struct bruit_engine *engine)
 {
-    const struct bruit_host *host = &engine->hosts[0];
-    return !br_host_does_anybody_stay(host) && unreached_since(engine) == BRUIT_NEVER &&
-           engine->stop.away_since == BRUIT_NEVER && !br_host_awaits_members(host);
+    return !may_anybody_take_over(engine) && unreached_since(engine) == BRUIT_NEVER &&
+           engine->stop.away_since == BRUIT_NEVER;
 }
 
 void br_handover_end(struct bruit_engine *engine)
@@ -238,6 +247,10 @@ void br_handover_end(struct bruit_engine *engine)
             continue;
         stop->remains -= host->handover.count;
         host->handover.count = 0;
+    }
+    if (is_alone) {
+        stop->remains -= stop->notes;
+        stop->notes = 0;
     }
     if (stop->remains > 0)
         BR_TRACE(&engine->core.tracer, stays_behind,
@@ -258,6 +271,10 @@ uint64_t bruit_stop_remains(const struct bruit_engine *engine, char *text, size_
         br_text_string(&t, handover->what != NULL ? handover->what : engine->hosts[i].module->name);
         br_text_string(&t, ": ");
         br_text_u64(&t, handover->count);
+    }
+    if (engine->stop.notes > 0) {
+        br_text_string(&t, t.size > 0 ? "; revocations: " : "revocations: ");
+        br_text_u64(&t, engine->stop.notes);
     }
     (void)br_text_end(&t); /* cut is fine: it is for people */
     return engine->stop.remains;

@@ -114,7 +114,10 @@ static void take_tls_hello(struct br_tunnel *tunnel, struct bruit_bytes body)
     enum br_tls_refusal refusal = judge_tls_hello(tunnel, body);
     if (refusal != BR_REFUSAL_COUNT) {
         br_opening_refuse(tunnel, refusal);
-    } else if (!tunnel->is_dialled) {
+        return;
+    }
+    br_notes_confirm(tunnel->tls, br_buf_bytes(tunnel->ledger));
+    if (!tunnel->is_dialled) {
         send_tls_hello(tunnel);
         br_opening_send_update(tunnel);
     }
@@ -144,6 +147,8 @@ static void take_update(struct br_tunnel *tunnel, struct bruit_bytes body)
     }
     if (take_notes_of(tls, &update) != 0)
         br_opening_refuse(tunnel, BR_REFUSAL_NOTES);
+    if (tunnel->stage != BR_TUNNEL_ENDING && update.key_count > 0)
+        br_notes_confirm(tls, update.keys[0].ledger);
     if (tunnel->stage != BR_TUNNEL_ENDING && br_keys_take(tls, &update, br_buf_bytes(tunnel->ledger)))
         tunnel->told_version = 0;
     br_keys_ensure(tls, 1);

@@ -14,6 +14,7 @@
 /* The age in a datagram wraps around after 49 days, and a recording would then be new again. */
 #define KEY_LIFETIME_MAX (7 * 86400 * BRUIT_SECOND)
 #define SPREAD_VISITS 3
+#define HAND_OVER_PAUSE (250 * BRUIT_MILLISECOND)
 /* Up to this many members, the ring of watch links alone carries a new key to all within 16 steps. */
 #define RING_MEMBERS_MAX 64
 
@@ -193,9 +194,13 @@ int bruit_tls_add_note(struct bruit_engine *engine, struct bruit_bytes note, bru
     br_engine_input(engine, now);
     if (tls == NULL || tls->mode == BRUIT_TLS_OFF)
         return BRUIT_ENOSYS;
+    if (bruit_is_stopping(engine))
+        return BRUIT_ECLOSED;
     uint32_t arrivals = tls->arrivals;
     int status = br_notes_take(tls, note);
     br_notes_settle(tls, arrivals);
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        tls->notes[i].is_only_here |= tls->notes[i].arrival > arrivals;
     if (tls->arrivals != arrivals)
         br_keys_ensure(tls, 1);
     return status == BRUIT_ENOENT ? BRUIT_EKEY : status;
@@ -240,6 +245,20 @@ static void spread_key(struct br_tls *tls)
         return; /* a visit that is under way tells the key that we have then */
     for (uint32_t n = br_pick(&tls->core->view, &tls->rng, SPREAD_VISITS, is_worth_a_visit, tls->core, slots); n > 0;)
         br_tunnel_visit(tls, slots[--n]);
+}
+
+/* One visit gives the notes to a member, and the hello of the next shows that it has them. */
+uint32_t br_tls_hand_over(struct br_tls *tls)
+{
+    uint32_t count = 0, slot;
+    for (uint32_t i = 0; i < tls->note_count && tls->mode != BRUIT_TLS_OFF; i++)
+        count += tls->notes[i].is_only_here && tls->notes[i].arrival != 0;
+    if (count > 0 && tls->hand_over_at <= tls->core->now &&
+        br_pick(&tls->core->view, &tls->rng, 1, is_worth_a_visit, tls->core, &slot) == 1) {
+        tls->hand_over_at = br_time_add(tls->core->now, HAND_OVER_PAUSE);
+        br_tunnel_visit(tls, slot);
+    }
+    return count;
 }
 
 /* A link without TLS that came after our change of mode is the other side's choice. */

@@ -1,0 +1,167 @@
+/* Revocations between whole engines. */
+#include "engine/tls_cluster.h"
+
+static void test_revokes_at_once_and_undoes_it(void **state)
+{
+    (void)state;
+    cluster(NODES, BRUIT_TLS_REQUIRE);
+    assert_int_equal(revoke_member(0, "n0", "n7"), BRUIT_EKEY);
+    assert_int_equal(revoke_member(0, "ca2", "n7"), BRUIT_EKEY);
+    assert_int_equal(revoke_member(0, "admin", "n7"), 0);
+    world_run(w, 100 * BRUIT_MILLISECOND);
+    expect_one_key(7);
+    for (uint32_t i = 0; i < 7; i++)
+        assert_int_equal(world_state(w, i, 7), BRUIT_LEFT);
+    world_run(w, 40 * BRUIT_SECOND);
+    expect_one_key(7);
+    assert_true(world_expect_trace(w, 7, "this member has been revoked"));
+    expect_nobody(7, BRUIT_CHANGE_FAILED);
+    uint8_t ban[BRUIT_TLS_MARK_SIZE];
+    memcpy(ban, last_note, sizeof ban);
+    assert_int_equal(give_order(2, "ca", (struct br_order){.lift = BR_LIFT_ALL, .lifted = {ban, sizeof ban}}), 0);
+    world_run(w, BRUIT_SECOND);
+    assert_int_equal(world_join(w, 7, 4), 0);
+    assert_true(world_wait_all_alive(w, 60 * BRUIT_SECOND));
+    expect_one_key(NODES);
+}
+
+static void test_follows_a_signers_chain_only_through_intermediates(void **state)
+{
+    (void)state;
+    cluster(1, BRUIT_TLS_REQUIRE);
+    assert_int_equal(revoke_member(0, "below", "gone"), BRUIT_EKEY);  /* a member has issued it */
+    assert_int_equal(revoke_member(0, "bare", "gone"), BRUIT_EKEY);   /* its intermediate is missing */
+    assert_int_equal(revoke_member(0, "posing", "gone"), BRUIT_EKEY); /* the root's certificate, another key */
+    assert_int_equal(revoke_member(0, "deep", "gone"), 0);
+}
+
+static uint64_t remains_after_stop(uint32_t node, char text[64])
+{
+    struct bruit_engine *engine = w->nodes[node].engine;
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 30 * BRUIT_SECOND, BRUIT_SECOND, w->now), 0);
+    assert_int_equal(revoke_member(node, "ca", "late"), BRUIT_ECLOSED);
+    world_run(w, 12 * BRUIT_SECOND);
+    return bruit_stop_remains(engine, text, 64);
+}
+
+static void test_a_stop_hands_a_note_over_or_reports_it(void **state)
+{
+    char text[64];
+    (void)state;
+    w->config.watch = BRUIT_WATCH_OFF;
+    cluster(4, BRUIT_TLS_REQUIRE);
+    assert_int_equal(revoke_member(3, "ca", "gone"), 0);
+    assert_int_equal(remains_after_stop(3, text), 0);
+    assert_int_equal(status_of(1).notes, 1);
+    world_partition(w, 1, true);
+    assert_int_equal(revoke_member(0, "ca", "n2"), 0);
+    assert_int_equal(remains_after_stop(0, text), 1);
+    assert_string_equal(text, "revocations: 1");
+}
+
+/* Most hosts are revoked after they were taken off the network. Nobody shall dial them for a day. */
+static void test_a_failed_member_has_left_once_it_is_revoked(void **state)
+{
+    struct bruit_status_member member;
+    (void)state;
+    bruit_config_standard_modules(&w->config);
+    cluster(3, BRUIT_TLS_REQUIRE);
+    world_kill(w, 2);
+    world_run(w, 40 * BRUIT_SECOND);
+    assert_int_equal(revoke_member(0, "ca", "n2"), 0);
+    world_run(w, 100 * BRUIT_MILLISECOND);
+    assert_int_equal(bruit_status_find(w->nodes[1].engine, bruit_text("n2"), &member), 0);
+    assert_int_equal(member.status, BRUIT_STATUS_LEFT);
+}
+
+/* Each side of a cut revokes a member of the other. */
+static void test_unites_concurrent_revocations(void **state)
+{
+    (void)state;
+    cluster(NODES, BRUIT_TLS_REQUIRE);
+    world_partition(w, 3, true);
+    assert_int_equal(revoke_member(0, "ca", "n7"), 0);
+    assert_int_equal(revoke_member(4, "ca", "n6"), 0);
+    world_run(w, 500 * BRUIT_MILLISECOND);
+    world_partition(w, 3, false);
+    world_run(w, 15 * BRUIT_SECOND);
+    expect_one_key(6);
+    assert_int_equal(status_of(5).notes, 2);
+    expect_nobody(6, BRUIT_CHANGE_FAILED);
+}
+
+static void test_bans_a_key_under_any_name(void **state)
+{
+    struct bruit_tls_identity thief;
+    (void)state;
+    cluster(3, BRUIT_TLS_REQUIRE);
+    for (uint32_t i = 0; i < 3; i++)
+        configure(i, BRUIT_TLS_REQUIRE, PATTERN ",any.test", false);
+    provide(world_add(w), "ca", "shared");
+    providers[3].self(providers[3].context, &thief);
+    assert_int_equal(give_order(1, "ca", (struct br_order){.marks = {thief.marks.data, BRUIT_TLS_MARK_SIZE}}), 0);
+    world_run(w, BRUIT_SECOND);
+    assert_int_equal(world_start(w, 3), 0);
+    configure(3, BRUIT_TLS_REQUIRE, PATTERN ",any.test", false);
+    assert_int_equal(world_join(w, 3, 0), 0);
+    world_run(w, BRUIT_SECOND);
+    assert_false(status_of(3).has_key);
+    assert_string_equal(status_of(0).refusal, "it has been revoked");
+}
+
+static void test_a_crl_bans_all_below_an_intermediate(void **state)
+{
+    uint8_t buffer[4096];
+    struct br_writer note;
+    (void)state;
+    cluster(NODES, BRUIT_TLS_REQUIRE);
+    br_writer_init(&note, buffer, sizeof buffer);
+    br_tls_note_write_crl(&note, providers[0].authorities(providers[0].context).data, file("crl", "der"));
+    br_tls_note_finish(&note, br_bytes(NULL, 0), file("ca", "der"));
+    assert_int_equal(add_note(3, br_writer_bytes(&note)), 0);
+    world_run(w, 2 * BRUIT_SECOND);
+    expect_one_key(7);
+    assert_int_equal(world_state(w, 3, 7), BRUIT_LEFT);
+}
+
+static void test_a_revocation_survives_a_restart(void **state)
+{
+    (void)state;
+    w->has_disks = w->config.has_store = true;
+    cluster(3, BRUIT_TLS_REQUIRE);
+    assert_int_equal(revoke_member(1, "ca", "n2"), 0);
+    world_run(w, BRUIT_SECOND);
+    world_kill(w, 0);
+    world_kill(w, 1);
+    assert_int_equal(w->nodes[0].record_count, 1);
+    struct world_record record = w->nodes[0].records[0];
+    w->nodes[0].record_count = 0; /* the world gives records to the module kv only */
+    assert_int_equal(world_start(w, 0), 0);
+    w->nodes[0].record_count = 1;
+    assert_int_equal(bruit_tls_load(w->nodes[0].engine, br_bytes(record.bytes, record.key_size),
+                                    br_bytes(record.bytes + record.key_size, record.value_size)),
+                     0);
+    configure(0, BRUIT_TLS_REQUIRE, PATTERN, false);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    world_run(w, BRUIT_SECOND);
+    assert_int_equal(world_state(w, 0, 2), WORLD_UNKNOWN);
+    assert_string_equal(status_of(0).refusal, "it has been revoked");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_revokes_at_once_and_undoes_it),
+        TEST(test_follows_a_signers_chain_only_through_intermediates),
+        TEST(test_a_stop_hands_a_note_over_or_reports_it),
+        TEST(test_a_failed_member_has_left_once_it_is_revoked),
+        TEST(test_unites_concurrent_revocations),
+        TEST(test_bans_a_key_under_any_name),
+        TEST(test_a_crl_bans_all_below_an_intermediate),
+        TEST(test_a_revocation_survives_a_restart),
+    };
+#ifdef BRUIT_STATIC
+    return 0; /* its OpenSSL is built without TLS */
+#endif
+    return cmocka_run_group_tests(tests, make_files, remove_files);
+}
