@@ -64,6 +64,8 @@ static const struct br_mp_field join_fields[] = {
 static const char *failure_detail(const struct bruit_uv_join_result *result)
 {
     const char *name = bruit_strerror(result->error), *at = strstr(result->text, name);
+    if (at == NULL && result->error == BRUIT_EKEY && (at = strstr(result->text, "TLS has failed: ")) != NULL)
+        return strchr(at, ':') + 2;
     return at != NULL && strncmp(at + strlen(name), ": ", 2) == 0 ? at + strlen(name) + 2 : name;
 }
 

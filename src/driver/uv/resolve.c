@@ -155,7 +155,9 @@ static void set_failure(struct br_uv_join *join, struct bruit_uv_join_result *re
 static void set_unjoined(struct br_uv_join *join, uint32_t asked, int error, struct bruit_bytes detail)
 {
     BR_ASSERT(asked < join->asked_count);
-    set_failure(join, &join->results[join->asked[asked]], "join", error, bruit_strerror(error), detail);
+    /* The name of that error speaks of gossip keys, and only TLS gives it a detail. */
+    const char *reason = error == BRUIT_EKEY && detail.size > 0 ? "TLS has failed" : bruit_strerror(error);
+    set_failure(join, &join->results[join->asked[asked]], "join", error, reason, detail);
 }
 
 /* Of two addresses that have answered, one may be our own. */

@@ -88,6 +88,7 @@ static bool is_refused(struct bruit_thread *member, const struct bruit_thread *s
 {
     int error = bruit_thread_join(member, bruit_thread_address(seed), 200 * BRUIT_MILLISECOND, why, sizeof why);
     assert_int_equal(error, BRUIT_ETIMEOUT);
+    assert_null(strstr(why, "keys do not match"));
     return strstr(why, cause) != NULL;
 }
 
