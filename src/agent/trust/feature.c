@@ -1,13 +1,20 @@
 /* The provider of the agent's TLS, and its settings; see feature.h. */
 #include "agent/trust/state.h"
 
+#include "agent/disk/file.h"
 #include "codec/addr.h"
 #include "engine/tls/view.h"
 
+#include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* A member that is refused tries again at each -retry-interval, by default 30 s. */
 #define REFUSAL_SHOWN_FOR (130 * BRUIT_SECOND)
+
+/* An empty file in the data directory, while the mode is above `accept`. */
+#define IN_USE_FILE "tls-in-use"
 
 const struct br_trust_settings *br_trust_settings_of(const struct br_agent *agent)
 {
@@ -40,6 +47,23 @@ static int check_implied_step(const struct br_agent *agent, enum bruit_tls_mode 
                       "without -tls-mode this agent would require it at once, and lose the other members. Set it to "
                       "%s, the next step",
                       br_tls_mode_word(from + 1));
+    return 0;
+}
+
+/* The same rule holds for a start, which must know how the agent ran before. */
+static int remember_mode(struct br_agent *agent, enum bruit_tls_mode mode, bool is_given, char *why)
+{
+    char path[PATH_MAX];
+    if (!br_options_has_data(&agent->options))
+        return 0;
+    (void)snprintf(path, sizeof path, "%s/" IN_USE_FILE, agent->options.data_dir);
+    bool was_in_use = access(path, F_OK) == 0, is_in_use = mode > BRUIT_TLS_ACCEPT;
+    if (was_in_use && mode == BRUIT_TLS_OFF && !is_given)
+        return br_why(why, BRUIT_EINVAL,
+                      "this agent last ran with it, and the configuration no longer has it. Restore the settings. To "
+                      "run without, and admit revoked members again, start once with -tls-mode=off");
+    if (was_in_use != is_in_use && !(is_in_use ? br_file_commit(path, br_bytes(NULL, 0), 0600) : unlink(path) == 0))
+        BR_LOG(agent, WARN, "Cannot record the mode of TLS in %s: %s", path, strerror(errno));
     return 0;
 }
 
@@ -94,6 +118,7 @@ int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, c
     error = has_changed ? bruit_tls_configure(agent->engine, &options, br_agent_now(agent)) : 0;
     if (error != 0)
         return br_why(why, error, "%s", br_agent_strerror(error));
+    (void)remember_mode(agent, fresh->mode, true, why); /* it refuses only a mode that is not given */
     *trust->settings = *fresh;
     trust->revision++;
     trust->failure[0] = 0;
@@ -137,7 +162,7 @@ void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out)
 static int open_trust(struct br_agent *agent)
 {
     if (agent->options.tls_step == BRUIT_TLS_OFF)
-        return 0;
+        return remember_mode(agent, BRUIT_TLS_OFF, agent->options.tls_mode != NULL, agent->why);
     struct br_trust_files *files = calloc(1, sizeof *files);
     if (files == NULL)
         return BRUIT_ENOMEM;
