@@ -15,6 +15,7 @@ struct br_signer {
     uint8_t chain[SIGNER_CHAIN_SIZE_MAX];
     size_t chain_size;
     uint8_t *crl; /* in DER */
+    struct br_ssl_identity member;
 };
 
 const char *br_signer_open(struct br_signer **out)
@@ -36,6 +37,7 @@ void br_signer_close(struct br_signer *signer)
         return;
     signer->ssl.EVP_PKEY_free(signer->key);
     signer->ssl.CRYPTO_free(signer->crl, "", 0);
+    signer->ssl.CRYPTO_free(signer->member.names, "", 0);
     signer->ssl.CRYPTO_free(signer, "", 0);
 }
 
@@ -126,16 +128,18 @@ const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes te
     return is_signed ? NULL : "OpenSSL cannot sign with this key";
 }
 
-const char *br_signer_mark_key(const struct br_signer *signer, struct bruit_bytes pem, uint8_t out[BRUIT_TLS_MARK_SIZE])
+const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out)
 {
     const struct br_ssl *ssl = &signer->ssl;
     void *list = br_ssl_read_certificates(ssl, pem);
-    void *first = ssl->OPENSSL_sk_num(list) > 0 ? ssl->OPENSSL_sk_value(list, 0) : NULL;
     const char *wrong = NULL;
-    if (first == NULL || ssl->X509_pubkey_digest(first, ssl->EVP_sha256(), out, NULL) != 1)
-        wrong = "it has no certificate in PEM";
-    else if (ssl->X509_check_ca(first) == 1)
+    BR_ASSERT(signer->member.names == NULL);
+    if (!br_ssl_identify(ssl, list, &signer->member))
+        wrong = "it needs 1 to 6 certificates in PEM";
+    else if (ssl->X509_check_ca(ssl->OPENSSL_sk_value(list, 0)) == 1)
         wrong = "it is an authority's, so all of that authority's members would be out: give the member's own";
+    *out = (struct bruit_tls_identity){.names = br_bytes(signer->member.names, signer->member.names_size),
+                                       .marks = br_bytes(signer->member.marks, signer->member.marks_size)};
     ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
     return wrong;
 }

@@ -29,8 +29,7 @@ struct bruit_bytes br_signer_chain(const struct br_signer *signer);
 const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes text,
                            uint8_t signature[BR_SIGNATURE_SIZE_MAX], size_t *size);
 
-/* The mark of the public key in the first certificate of `pem`, which must be no authority's. */
-const char *br_signer_mark_key(const struct br_signer *signer, struct bruit_bytes pem,
-                               uint8_t out[BRUIT_TLS_MARK_SIZE]);
+/* The names and marks of the first certificate in `pem`, which must be no authority's. The signer owns them. */
+const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out);
 
 #endif

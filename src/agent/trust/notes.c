@@ -1,26 +1,44 @@
 /*
  * The RPC commands for revocations. The client signs a note, so that no agent ever has the key of an authority.
  *
- *     tls-notes           -> {Authorities, Name, Notes: [{ID, Keys, Kind, Name, Serials, State}], Pattern}
- *     tls-note {Note}     -> {ID, InForce}
+ *     tls-notes              -> {Authorities, Name, Notes: [{Authority, ID, Keys, Kind, Name, Serials, State}],
+ *                                Pattern}
+ *     tls-note {Note, Check} -> {ID, State}
  */
 #include "agent/trust/state.h"
 
+#include "codec/tls/pattern.h"
 #include "engine/tls/view.h"
 
 #define TLS_IS_OFF "TLS between members is off on this agent: see docs/operating/certificates.md"
 
 struct note_args {
     struct bruit_bytes note;
+    bool is_check;
 };
 
-static const struct br_mp_field note_fields[] = {BR_RPC_FIELD(note_args, note, "Note", BYTES, 0)};
+static const struct br_mp_field note_fields[] = {BR_RPC_FIELD(note_args, note, "Note", BYTES, 0),
+                                                 BR_RPC_FIELD(note_args, is_check, "Check", FLAG, 1)};
 
-static const char *state_of_note(const struct br_tls_note_view *note)
+static const char *state_of_note(const struct br_agent *agent, const struct br_tls_note_view *note)
 {
+    const struct br_order *order = &note->parts->order;
     if (!note->is_in_force)
         return "untrusted";
-    return note->lift == BR_LIFT_ALL ? "undone" : note->lift == BR_LIFT_NAME ? "readmitted" : "revoked";
+    if (note->lift != 0)
+        return note->lift == BR_LIFT_ALL ? "undone" : "readmitted";
+    bool is_ours = br_tls_patterns_meet(br_bytes_string(br_trust_settings_of(agent)->pattern), order->pattern);
+    return is_ours || order->name.size == 0 ? "revoked" : "lapsed";
+}
+
+/* A note that was accepted, and is not kept, is an older CRL or was only checked. */
+static const char *state_by_id(const struct br_agent *agent, const uint8_t *id)
+{
+    struct br_tls_note_view note;
+    for (size_t i = 0; br_tls_note_at(agent->engine, i, &note); i++)
+        if (memcmp(note.id, id, BRUIT_TLS_MARK_SIZE) == 0)
+            return state_of_note(agent, &note);
+    return "absent";
 }
 
 static const char *execute_tls_notes(struct br_request *request)
@@ -35,13 +53,14 @@ static const char *execute_tls_notes(struct br_request *request)
     br_pack_string(out, "Name", request->agent->options.name);
     size_t notes = br_rpc_begin(out, "Notes");
     for (size_t i = 0; br_tls_note_at(request->agent->engine, i, &note); i++) {
-        br_pack_map(out, NULL, 6);
+        br_pack_map(out, NULL, 7);
+        br_rpc_write_bytes(out, "Authority", br_bytes(note.parts->proof.authority, BRUIT_TLS_MARK_SIZE));
         br_rpc_write_bytes(out, "ID", br_bytes(note.id, BRUIT_TLS_MARK_SIZE));
         br_rpc_write_bytes(out, "Keys", note.parts->order.marks);
         br_pack_string(out, "Kind", note.parts->proof.is_crl ? "crl" : note.parts->order.lift != 0 ? "lift" : "ban");
         br_pack_text(out, "Name", note.parts->order.name);
         br_pack_uint(out, "Serials", note.serial_count);
-        br_pack_string(out, "State", state_of_note(&note));
+        br_pack_string(out, "State", state_of_note(request->agent, &note));
     }
     br_rpc_end_array(out, notes);
     br_pack_string(out, "Pattern", br_trust_settings_of(request->agent)->pattern);
@@ -58,6 +77,22 @@ static const char *explain_note_error(int error)
     }
 }
 
+/* The others would stop listening to this agent before all had heard. The client cannot see its serial numbers. */
+static bool is_in_crl(const struct bruit_tls_provider *provider, const struct bruit_tls_proof *proof)
+{
+    struct bruit_tls_identity self;
+    struct bruit_tls_crl crl = {0};
+    struct br_blob own = BR_BLOB_EMPTY;
+    bool is_listed = false;
+    provider->self(provider->context, &self);
+    br_blob_add(&own, self.marks); /* the next call of the provider may overwrite them */
+    if (provider->verify(provider->context, proof, &crl) == 0)
+        for (size_t at = 0; at < own.size; at += BRUIT_TLS_MARK_SIZE)
+            is_listed |= br_marks_have(crl.marks, own.data + at);
+    br_blob_release(&own);
+    return is_listed;
+}
+
 static const char *execute_tls_note(struct br_request *request)
 {
     struct br_agent *agent = request->agent;
@@ -68,18 +103,21 @@ static const char *execute_tls_note(struct br_request *request)
     if (provider == NULL)
         return TLS_IS_OFF;
     int error = br_tls_note_decode(&parts, args->note);
+    if (error == 0 && parts.proof.is_crl && is_in_crl(provider, &parts.proof))
+        return "This CRL would revoke the asked agent itself. Ask a member that stays";
     if (error == 0)
-        error = bruit_tls_add_note(agent->engine, args->note, br_agent_now(agent));
+        error = args->is_check ? provider->verify(provider->context, &parts.proof, &(struct bruit_tls_crl){0})
+                               : bruit_tls_add_note(agent->engine, args->note, br_agent_now(agent));
     if (error != 0)
         return explain_note_error(error);
     provider->sha256(provider->context, parts.text, id);
-    if (parts.order.name.size > 0)
+    if (!args->is_check && parts.order.name.size > 0)
         BR_LOG(agent, INFO, "A client has revoked '%s'", BR_ESCAPED(parts.order.name));
-    else
+    else if (!args->is_check)
         BR_LOG(agent, INFO, "A client has %s", parts.proof.is_crl ? "given a CRL" : "changed the revocations");
     br_pack_map(request->out, NULL, 2);
     br_rpc_write_bytes(request->out, "ID", br_bytes(id, sizeof id));
-    br_pack_bool(request->out, "InForce", br_tls_has_note(agent->engine, id));
+    br_pack_string(request->out, "State", state_by_id(agent, id));
     return NULL;
 }
 

@@ -1,6 +1,8 @@
 /* bruit revoke: shuts a member out of a cluster with TLS, lists who is out, and takes that back; see job.h. */
 #include "cli/revoke/job.h"
 
+#include "codec/tls/pattern.h"
+
 /* A healthy member answers at once. The one that is to be revoked must not delay it for long by its silence. */
 #define FIRST_SURVEY_TIME (400 * BRUIT_MILLISECOND)
 
@@ -91,6 +93,29 @@ static int list_notes(struct br_revoke *job)
     return 0;
 }
 
+/* A revocation goes ahead even if the agent cannot ask now. */
+static bool survey_before(struct br_revoke *job)
+{
+    struct br_session *session = &job->cli->session;
+    return br_reports_gather(&job->before, session, NULL, job->name, FIRST_SURVEY_TIME) == 0 ||
+           session->state == BR_SESSION_OPEN;
+}
+
+/* A ban ignores capitals, but members remember a key under the exact name. Returns whether the name has changed. */
+static bool correct_spelling(struct br_revoke *job)
+{
+    const struct br_members *members = &job->before.members;
+    if (br_members_find(members, br_bytes_string(job->name), NULL) != NULL)
+        return false;
+    for (size_t i = 0; i < members->count; i++)
+        if (br_tls_names_equal(members->items[i].name, br_bytes_string(job->name))) {
+            (void)snprintf(job->spelling, sizeof job->spelling, "%.*s", BR_PRINT_BYTES(members->items[i].name));
+            job->name = job->spelling;
+            return true;
+        }
+    return false;
+}
+
 static int change_notes(struct br_revoke *job)
 {
     struct br_cli *cli = job->cli;
@@ -98,14 +123,13 @@ static int change_notes(struct br_revoke *job)
         return 1;
     if (br_revoke_is_lift(job))
         return br_revoke_find_lifted(job) && br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
-    /* A revocation goes ahead even if the agent cannot ask now. */
-    if (br_reports_gather(&job->before, &cli->session, NULL, job->name, FIRST_SURVEY_TIME) != 0 &&
-        cli->session.state != BR_SESSION_OPEN)
+    if (!survey_before(job) || (correct_spelling(job) && !survey_before(job)))
         return br_cli_session_error(cli);
     if (job->crl.size == 0 && !br_revoke_find_keys(job))
         return 1;
-    bool is_known = job->crl.size == 0 && job->options->out_file == NULL && br_revoke_find_twin(job);
-    return is_known || br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
+    br_revoke_add_lapsed_keys(job);
+    job->has_twin = job->crl.size == 0 && job->options->out_file == NULL && br_revoke_find_twin(job);
+    return br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
 }
 
 /* Returns NULL, or what is wrong with the command line. */

@@ -179,7 +179,7 @@ static bool tell_about_keys(const struct outcome *outcome)
     }
     br_cli_line(job->cli, "Nobody knows its key, so the host can return under %s.\n  Give its certificate with -cert.",
                 is_open ? "any other name" : "another name that its certificate has");
-    return is_open;
+    return true;
 }
 
 /* Returns whether the host may still get in. */
@@ -192,10 +192,21 @@ static bool tell_about_ban(const struct outcome *outcome)
     is_open |= tell_about_keys(outcome);
     (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
                        "\n  They forget this at a restart, until another member tells them again.");
-    if (br_reply_text(outcome->job->state, "Authorities").size > BRUIT_TLS_MARK_SIZE)
-        br_cli_line(cli, "This lasts while the signer's authority is trusted: sign with the one that stays.");
     br_cli_line(cli, "Replace the HTTP and RPC tokens that the host had: they still work.");
     return is_open;
+}
+
+/* An agent that is cut off, revoked, or has not joined yet, confirms its own note. That must not look like success. */
+static bool tell_if_alone(const struct outcome *outcome, size_t confirmed)
+{
+    size_t missing = count_members(outcome, is_unconfirmed) + count_members(outcome, is_down);
+    bool is_alone = confirmed <= 1 && (missing > 0 || outcome->after.members.count == 1);
+    br_json_bool(&outcome->job->cli->json, "alone", is_alone);
+    if (is_alone)
+        br_cli_line(outcome->job->cli,
+                    "Only this agent has it. It may be cut off or revoked, or not have joined yet.\n"
+                    "  Repeat this at another member. This agent passes it on whenever it gets back in.");
+    return is_alone;
 }
 
 static int tell_outcome(const struct outcome *outcome)
@@ -210,8 +221,14 @@ static int tell_outcome(const struct outcome *outcome)
                                       "have not.") > 0;
     (void)list_members(outcome, is_down, "down", "Not confirmed, because they have failed: ",
                        "\n  Each learns it when it meets a member that knows. Until then it acts as before.");
+    is_incomplete |= tell_if_alone(outcome, confirmed);
     if (!br_revoke_is_lift(outcome->job))
         is_incomplete |= tell_about_ban(outcome);
+    if (outcome->job->lifts_crl)
+        br_cli_line(cli, "All certificates of the CRL are free, also those that earlier CRLs had.\n"
+                         "  To ban some again, give a newer CRL, or revoke them by name with -cert.");
+    if (br_reply_text(outcome->job->state, "Authorities").size > BRUIT_TLS_MARK_SIZE)
+        br_cli_line(cli, "This lasts while the signer's authority is trusted: sign with the one that stays.");
     br_json_bool(&cli->json, "complete", !is_incomplete);
     return is_incomplete ? BR_EXIT_INCOMPLETE : 0;
 }

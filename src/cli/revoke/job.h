@@ -35,6 +35,7 @@ struct br_revoke {
     struct br_cli *cli;
     const struct options *options;
     const char *name; /* of the member; empty for a CRL */
+    char spelling[BRUIT_NAME_MAX + 1]; /* `name` points here if the member has other capitals than were typed */
     struct br_signer *signer;
     struct bruit_bytes crl;
 
@@ -46,6 +47,8 @@ struct br_revoke {
     struct br_blob spared;     /* keys of the member that it does not ban, because others have them too */
     struct br_blob reported;   /* with -cert: further keys that members have seen, which it does not ban either */
     struct br_blob lifted;     /* the IDs of the notes that it lifts */
+    bool lifts_crl;
+    bool has_twin; /* the ban is in force already. The agent only checks the signer, by a note that bans nothing */
     uint8_t id[BRUIT_TLS_MARK_SIZE];
 };
 
@@ -61,6 +64,8 @@ const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);
 /* target.c: fill `keys`, `spared` and `reported`, or `lifted`. */
 bool br_revoke_find_keys(struct br_revoke *job);
 bool br_revoke_find_lifted(struct br_revoke *job);
+/* Adds to `keys` those of the name's notes from under another pattern, which the new note succeeds. */
+void br_revoke_add_lapsed_keys(struct br_revoke *job);
 /* Sets `id` and returns true if a note in force bans the name and all these keys already. */
 bool br_revoke_find_twin(struct br_revoke *job);
 

@@ -19,15 +19,19 @@ static bool add_key_of_file(struct br_revoke *job, struct br_blob *found)
 {
     const char *path = job->options->cert_file;
     struct br_json_file file;
-    uint8_t key[BRUIT_TLS_MARK_SIZE];
+    struct bruit_tls_identity member = {0};
+    struct bruit_bytes pattern = br_reply_text(job->state, "Pattern");
     char why[BR_WHY_MAX];
     const char *wrong = br_json_file_read(&file, path, why) != 0
                             ? why
-                            : br_signer_mark_key(job->signer, br_blob_bytes(&file.text), key);
+                            : br_signer_identify(job->signer, br_blob_bytes(&file.text), &member);
     br_json_file_release(&file);
     if (wrong != NULL)
         return !br_cli_error(job->cli, "Error in -cert %s: %s", path, wrong);
-    add_mark(found, key);
+    if (!br_tls_pattern_admits(pattern, member.names, br_bytes_string(job->name)))
+        return !br_cli_error(job->cli, "Error in -cert %s: it is no certificate of %s, by the pattern %.*s", path,
+                             job->name, BR_PRINT_BYTES(pattern));
+    add_mark(found, member.marks.data);
     return true;
 }
 
@@ -85,6 +89,21 @@ static bool is_ban_of_name(const struct br_revoke *job, struct br_reply note)
     return br_tls_names_equal(br_reply_text(note, "Name"), br_bytes_string(job->name));
 }
 
+static void add_keys_of_note(struct br_revoke *job, struct br_reply note)
+{
+    struct bruit_bytes banned = br_reply_text(note, "Keys");
+    for (size_t at = 0; at < banned.size; at += BRUIT_TLS_MARK_SIZE)
+        add_mark(&job->keys, banned.data + at);
+}
+
+void br_revoke_add_lapsed_keys(struct br_revoke *job)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    for (size_t i = 0; i < notes.count; i++)
+        if (is_ban_of_name(job, notes.items[i]) && br_reply_is(notes.items[i], "State", "lapsed"))
+            add_keys_of_note(job, notes.items[i]);
+}
+
 /* With two authorities, the same ban is signed again on purpose, by the one that stays. */
 bool br_revoke_find_twin(struct br_revoke *job)
 {
@@ -99,8 +118,7 @@ bool br_revoke_find_twin(struct br_revoke *job)
         if (!is_twin)
             continue;
         memcpy(job->id, br_reply_text(notes.items[i], "ID").data, sizeof job->id);
-        for (size_t at = 0; at < banned.size; at += BRUIT_TLS_MARK_SIZE)
-            add_mark(&job->keys, banned.data + at);
+        add_keys_of_note(job, notes.items[i]);
         return true;
     }
     return false;
@@ -109,17 +127,25 @@ bool br_revoke_find_twin(struct br_revoke *job)
 bool br_revoke_find_lifted(struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
+    bool has_keys = false;
     for (size_t i = 0; i < notes.count; i++) {
         struct br_reply note = notes.items[i];
         const uint8_t *id = br_reply_text(note, "ID").data;
         bool is_named = is_ban_of_name(job, note) || (job->options->undo && strcmp(BR_MARK_TEXT(id), job->name) == 0);
         /* The keys of a name that was readmitted are a thief's, so only its ID frees them. */
-        bool is_in_force = br_reply_is(note, "State", "revoked") ||
+        bool is_in_force = br_reply_is(note, "State", "revoked") || br_reply_is(note, "State", "lapsed") ||
                            (br_reply_is(note, "State", "readmitted") && !is_ban_of_name(job, note));
-        if (is_named && is_in_force && !br_reply_is(note, "Kind", "lift"))
-            br_blob_add(&job->lifted, br_bytes(id, BRUIT_TLS_MARK_SIZE));
+        if (!is_named || !is_in_force || br_reply_is(note, "Kind", "lift"))
+            continue;
+        br_blob_add(&job->lifted, br_bytes(id, BRUIT_TLS_MARK_SIZE));
+        has_keys |= br_reply_text(note, "Keys").size > 0;
+        job->lifts_crl |= br_reply_is(note, "Kind", "crl");
     }
-    if (job->lifted.size > 0 && !job->lifted.failed)
-        return true;
-    return !br_cli_error(job->cli, "Error: %s is not revoked: \"bruit revoke -list\" shows what is", job->name);
+    if (job->lifted.size == 0 || job->lifted.failed)
+        return !br_cli_error(job->cli, "Error: %s is not revoked: \"bruit revoke -list\" shows what is", job->name);
+    return has_keys || job->options->undo ||
+           !br_cli_error(job->cli,
+                         "Error: no key of %s is banned, so its old certificate would admit it again. First revoke it "
+                         "with -cert. If nobody can have that certificate's key any more, use -undo",
+                         job->name);
 }
