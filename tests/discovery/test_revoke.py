@@ -1,9 +1,10 @@
 """`bruit revoke` among real agents. The revoked one keeps running with all that it had."""
 from typing import Any
 
+from certificates import openssl
 from harness import SECONDS, becomes, discovery, same, write_file
 from support import random_key, until
-from trust import Pair, Peer, await_cluster, trusting_cluster
+from trust import PATTERN, Pair, Peer, await_cluster, replace, text_of, trusting_cluster
 
 
 def write_secret(writer: Peer, holders: int, key: str) -> None:
@@ -80,7 +81,7 @@ def test_doctor_tells_a_revoked_agent_that_has_no_links(lab: Any) -> None:
     root = Pair(lab)
     alpha, _, thief = trusting_cluster(lab, root, 3, detector="heartbeat", retry_join_once=True)
     same(alpha.revoke(root, "gamma")["complete"], True)
-    thief.says(2, "has been revoked): no other member answers this agent", "doctor")
+    thief.says(2, "has been revoked): other members do not answer this agent", "doctor")
 
 
 @discovery()
@@ -109,18 +110,21 @@ def test_only_an_authority_or_an_administrator_revokes(lab: Any) -> None:
     assert "belongs to the key" in alpha.revoke(root, "-signer-key=" + beta.own.key, "beta")["error"]
     assert "itself" in alpha.revoke(root, "alpha")["error"]
     assert "an authority's" in alpha.revoke(root, "-cert=" + root.certificate, "beta")["error"]
+    assert "no certificate of betta" in alpha.revoke(root, "-cert=" + beta.own.certificate, "betta")["error"]
     assert "not revoked" in alpha.revoke(root, "-undo", "beta")["error"]
     alpha.says(0, "Nothing is revoked", "revoke", "-list")
     alpha.says(2, "Check the spelling", "revoke", "-signer=" + root.certificate, "betta")
     result = alpha.revoke(Pair(lab, root, "URI:urn:bruit:admin"), "beta")
     same((result["complete"], result["without_data_dir"], "tls-unstored" in alpha.findings()), (True, ["alpha"], True))
+    assert "neither an authority" in alpha.revoke(Pair(lab), "beta")["error"]
+    same((alpha.revoke(root, "beta")["id"], alpha.tls()["notes"]), (result["id"], "2"))
 
 
 @discovery()
 def test_a_mistake_is_undone_and_a_name_is_readmitted(lab: Any) -> None:
     root = Pair(lab)
     peers = alpha, beta, gamma = trusting_cluster(lab, root, 3)
-    alpha.revoke(root, "gamma")
+    same(len(alpha.revoke(root, "GAMMA")["keys"]), 1)
     gamma.logs("this member has been revoked")
     same(beta.revoke(root, "-undo", "gamma")["complete"], True)
     await_cluster(peers)
@@ -176,12 +180,130 @@ def test_a_crl_revokes_and_its_successor_replaces_it(lab: Any) -> None:
     root.run_ca("-revoke", gamma.own.certificate)
     crl = write_file(lab, "it.crl", root.run_ca("-gencrl").decode())
     assert "has signed the CRL" in alpha.revoke(Pair(lab), "-crl=" + crl)["error"]
+    assert "the asked agent itself" in gamma.revoke(root, "-crl=" + crl)["error"]
     result = alpha.revoke(root, "-crl=" + crl)
     same([result[key] for key in ("complete", "confirmed", "also_out")], [True, 2, ["gamma"]])
     write_secret(beta, 2, "after")
     expect_shut_out(gamma, [alpha, beta], "after")
     assert "a newer CRL" in beta.revoke(root, "-crl=" + empty)["error"]
     same(states(beta), [("(CRL)", "revoked")])
+    alpha.says(0, "also those that earlier CRLs had", "revoke", "-signer=" + root.certificate, "-undo", result["id"])
+    assert "this CRL was undone" in beta.revoke(root, "-crl=" + crl)["error"]
+
+
+@discovery()
+def test_of_crls_from_one_second_the_greater_number_wins(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _ = trusting_cluster(lab, root, 2)
+    replace(root.folder + "/number", "FD\n")
+    crls = [write_file(lab, f"{i}.crl", root.run_ca("-gencrl", "-crl_lastupdate", "20200101000000Z").decode())
+            for i in range(6)]
+    same([alpha.revoke(root, "-crl=" + crl).get("complete") for crl in [*crls, crls[4]]], [True] * 6 + [None])
+
+
+@discovery()
+def test_a_root_that_is_issued_again_keeps_its_revocations(lab: Any) -> None:
+    root, extended = Pair(lab), Pair(lab)
+    replace(extended.key, text_of(root.key))
+    openssl("x509", "-in", root.certificate, "-signkey", root.key, "-days", "7300", "-out", extended.certificate)
+    alpha, beta, gamma, delta = trusting_cluster(lab, root, 4)
+    same(alpha.revoke(root, "delta")["complete"], True)
+    alpha.trust(extended)
+    alpha.reload()
+    same(alpha.revoke(extended, "gamma")["confirmed"], 2)
+    beta.trust(root, extended)
+    for peer in (alpha, beta):
+        peer.kill()
+    for peer in (alpha, beta):
+        peer.start()
+        same(states(peer), [("delta", "revoked"), ("gamma", "revoked")])
+    becomes(alpha.alive, ["alpha", "beta"])
+    for thief in (gamma, delta):
+        for peer in (alpha, beta):
+            thief.says(1, "this member has been revoked", "join", peer.gossip_address)
+    assert "2 authorities" not in beta.run("doctor")[1]
+
+
+@discovery()
+def test_a_note_stays_in_force_when_an_intermediate_becomes_a_root(lab: Any) -> None:
+    root = Pair(lab)
+    middle, alone = Pair(lab, root), Pair(lab)
+    openssl("x509", "-in", middle.certificate, "-signkey", middle.key, "-out", alone.certificate)
+    alpha, _ = trusting_cluster(lab, root, 2)
+    alpha.revoke(Pair(lab, middle, "URI:urn:bruit:admin"), "beta")
+    alpha.trust(root, alone)
+    alpha.kill()
+    alpha.start()
+    same(states(alpha), [("beta", "revoked")])
+
+
+@discovery()
+def test_a_name_without_a_banned_key_is_not_readmitted(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta, gamma = trusting_cluster(lab, root, 3)
+    until(lambda: "gamma" in text_of(alpha.files + "/data/members.state"), SECONDS, "alpha stores its members")
+    for peer in (gamma, beta, alpha):
+        peer.kill()
+    for peer in (alpha, beta):
+        peer.start()
+    until(lambda: "gamma" in alpha.members() and "beta" in alpha.alive(), SECONDS, "alpha knows its members again")
+    text = alpha.says(2, "Nobody knows its key", "revoke", "-signer=" + root.certificate, "gamma")
+    assert "2 of 2 live members" in text, text
+    assert "no key of gamma is banned" in alpha.revoke(root, "-readmit", "gamma")["error"]
+    alpha.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
+    same(alpha.revoke(root, "-readmit", "gamma")["complete"], True)
+
+
+@discovery()
+def test_a_name_lapses_with_its_pattern_and_is_revoked_again(lab: Any) -> None:
+    root = Pair(lab)
+    alpha = Peer(lab, "alpha", [root], Pair(lab, root, "DNS:alpha.test,URI:spiffe://prod/alpha"))
+    first = alpha.revoke(root, "-cert=" + root.issue("beta").certificate, "beta")
+    alpha.reload(tls_name="spiffe://prod/{name}")
+    same(states(alpha), [("beta", "lapsed")])
+    same(alpha.revoke(root, "beta")["keys"], first["keys"])
+    same(states(alpha), [("beta", "lapsed"), ("beta", "revoked")])
+    alpha.revoke(root, "-undo", "beta")
+    alpha.reload(tls_name=PATTERN)
+    same(states(alpha), [("beta", "undone")] * 2)
+
+
+@discovery()
+def test_what_ends_with_an_authority_is_announced(lab: Any) -> None:
+    old, new = Pair(lab), Pair(lab)
+    alpha = Peer(lab, "alpha", [old, new], new.issue("alpha"))
+    await_cluster([alpha, Peer(lab, "beta", [old, new], new.issue("beta"), alpha)])
+    alpha.revoke(old, "gamma")
+    alpha.says(0, "gamma: it is revoked only by an authority", "doctor")
+    alpha.revoke(new, "gamma")
+    assert "revoked only by" not in alpha.run("doctor")[1]
+    alpha.says(0, "sign with the one that stays", "revoke", "-signer=" + old.certificate, "-undo", "gamma")
+
+
+@discovery()
+def test_a_note_that_only_one_agent_has_is_no_success(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta, gamma, delta = trusting_cluster(lab, root, 4)
+    same(alpha.revoke(root, "delta")["alone"], False)
+    delta.says(2, "Only this agent has it", "revoke", "-signer=" + root.certificate, "-timeout=200ms", "beta")
+    newcomer = Peer(lab, "epsilon", [root], root.issue("epsilon"))
+    result = newcomer.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
+    same((result["alone"], result["complete"]), (True, False))
+    alpha.says(0, "", "leave")
+    same(states(beta), [("delta", "revoked")])
+
+
+@discovery()
+def test_doctor_tells_members_that_were_revoked_together(lab: Any) -> None:
+    root = Pair(lab)
+    shared = root.issue("any")
+    alpha = Peer(lab, "alpha", [root], root.issue("any"), tls_name="any.test")
+    beta, gamma = (Peer(lab, name, [root], shared, alpha, tls_name="any.test") for name in ("beta", "gamma"))
+    await_cluster([alpha, beta, gamma])
+    alpha.revoke(root, "-shared", "gamma")
+    beta.logs("this member has been revoked")
+    text = beta.says(2, "has been revoked): other members do not answer this agent", "doctor")
+    assert "Allow TCP" not in text and "stopped or starved" not in text
 
 
 @discovery()

@@ -1,5 +1,6 @@
 """TLS between members: the start, refusals, renewal, and the moves to it and to another authority."""
 import contextlib
+import json
 import re
 import socket
 import ssl
@@ -119,6 +120,7 @@ def test_an_expiry_is_announced_refused_and_mended_without_a_signal(lab: Any) ->
     for peer in (alpha, beta):
         peer.logs("no connection with .* certificate has expired")
     assert "tls-expired" in beta.findings()
+    assert "Allow TCP" not in beta.run("doctor")[1]
     beta.show(root.issue("beta"))
     until(lambda: int(beta.tls()["expires_in_seconds"]) > 86400, SECONDS, "the renewal")
     await_cluster([alpha, beta])
@@ -146,6 +148,21 @@ def test_bad_files_and_lost_settings_leave_the_old_ones(lab: Any) -> None:
     beta.reload()
     same(beta.findings(), {})
     lab.nobody_reported("failed")
+
+
+@discovery()
+def test_lost_settings_do_not_open_the_cluster_at_a_start(lab: Any) -> None:
+    [alpha] = trusting_cluster(lab, Pair(lab), 1)
+    alpha.kill()
+    bare = {"node_name": "alpha", "bind": alpha.gossip_address, "rpc_addr": alpha.rpc_text,
+            "data_dir": alpha.settings["data_dir"]}
+    code, out, error = lab.command("ours", "agent", "-config-file=" + write_file(lab, "bare.json", bare))
+    assert code == 1 and "start once with -tls-mode=off" in out + error, out + error
+    for settings in ({"tls_mode": "off"}, {}):
+        replace(alpha.files + "/settings.json", json.dumps({"data_dir": bare["data_dir"], **settings}))
+        alpha.start()
+        same(alpha.tls(), {})
+        alpha.kill()
 
 
 @discovery()

@@ -181,10 +181,14 @@ void br_diagnose_topics(struct br_diagnosis *diagnosis, struct br_reply stats)
 static void diagnose_exclusion(struct br_diagnosis *diagnosis)
 {
     static const enum br_fault symptoms[] = {BR_FAULT_ALONE, BR_FAULT_CUT_OFF, BR_FAULT_MINORITY,
-                                             BR_FAULT_ADDRESS, BR_FAULT_SILENT, BR_FAULT_FAILED};
+                                             BR_FAULT_ADDRESS, BR_FAULT_SILENT, BR_FAULT_FAILED, BR_FAULT_NO_LINK};
     struct br_doctor_finding *findings = diagnosis->findings, *refusal = &findings[BR_FAULT_TLS_REFUSAL];
     unsigned count = 0;
-    if (!diagnosis->is_isolated || (!diagnosis->has_unreadable_input && refusal->count == 0))
+    if (findings[BR_FAULT_TLS_EXPIRED].count > 0) /* that is why connections fail, and no firewall */
+        findings[BR_FAULT_NO_LINK].count = 0;
+    /* Members that were revoked together still answer each other. */
+    bool is_revoked = refusal->count > 0 && strstr(br_blob_string(&refusal->subjects), "this member has been revoked");
+    if (!(diagnosis->is_isolated || is_revoked) || (!diagnosis->has_unreadable_input && refusal->count == 0))
         return;
     for (size_t i = 0; i < sizeof symptoms / sizeof symptoms[0]; i++) {
         count += findings[symptoms[i]].count;

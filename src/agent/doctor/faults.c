@@ -15,7 +15,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "No new connection with it succeeds, so it drops out of the cluster.",
          "Replace its files: it takes them within seconds, and returns. If they are valid, check its clock."},
     [BR_FAULT_TLS_SHUT_OUT] =
-        {"tls-shut-out", "no other member answers this agent, and TLS with this address fails",
+        {"tls-shut-out", "other members do not answer this agent, and TLS with this address fails",
          "If the other members still see each other, they refuse this agent's certificate, or it refuses theirs.",
          "Compare its -tls-ca-file and -tls-name with a healthy member's. `bruit revoke -list` there shows who is "
          "revoked."},
@@ -39,6 +39,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"tls-authorities", "it trusts other authorities than this agent",
          "A change of authority is under way. A member refuses certificates of an authority that it lacks.",
          "Give all members the same -tls-ca-file before you issue certificates of a new authority."},
+    [BR_FAULT_TLS_OUTGOING] =
+        {"tls-outgoing", "it is revoked only by an authority that no member's certificate is from",
+         "The revocation ends when you drop that authority. A certificate of the other one then admits the host.",
+         "If it has such a certificate, revoke it again with the authority that stays."},
     [BR_FAULT_TLS_SHARED] =
         {"tls-shared", "it has the same private key as another member",
          "If one of them is stolen, its key cannot be banned without the others.",

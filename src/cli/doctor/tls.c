@@ -138,6 +138,31 @@ static size_t count_issued(const struct br_reports *reports, const struct br_tls
     return in_use;
 }
 
+static bool is_ban_by(struct br_reply note, const uint8_t *authority)
+{
+    struct bruit_bytes its = br_reply_text(note, "Authority");
+    return br_reply_is(note, "State", "revoked") && its.size >= BR_REPORT_AUTHORITY_SIZE &&
+           memcmp(its.data, authority, BR_REPORT_AUTHORITY_SIZE) == 0;
+}
+
+/* All certificates are from `in_use`, so the next step may drop the others, and their notes with them. */
+static void diagnose_outgoing_notes(struct br_doctor *doctor, const uint8_t *in_use)
+{
+    struct br_reply state;
+    if (br_session_request(doctor->session, "tls-notes", NULL, &state) != 0)
+        return;
+    struct br_replies notes = br_reply_list(state, "Notes");
+    for (size_t i = 0; i < notes.count; i++) {
+        struct bruit_bytes name = br_reply_text(notes.items[i], "Name");
+        bool would_end = name.size > 0 && br_reply_is(notes.items[i], "State", "revoked");
+        for (size_t j = 0; j < notes.count && would_end; j++)
+            would_end =
+                !is_ban_by(notes.items[j], in_use) || !br_bytes_equal(br_reply_text(notes.items[j], "Name"), name);
+        if (would_end)
+            br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_OUTGOING, "%.*s", BR_PRINT_BYTES(name));
+    }
+}
+
 static void check_authorities(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally)
 {
     const struct br_tls_report *own = br_reports_find(reports, doctor->diagnosis->self->name);
@@ -152,8 +177,11 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
                                      "not all members trust the same authorities: do not go on yet");
     } else if (own != NULL && own->authorities.size > BR_REPORT_AUTHORITY_SIZE) {
-        bool is_unfinished = count_issued(reports, own, &issued) > 1 || tally->silent + tally->settling > 0 ||
-                             br_members_count(&reports->members, "failed") > 0;
+        bool is_mixed = count_issued(reports, own, &issued) > 1;
+        bool is_unfinished =
+            is_mixed || tally->silent + tally->settling > 0 || br_members_count(&reports->members, "failed") > 0;
+        if (!is_mixed)
+            diagnose_outgoing_notes(doctor, own->authority);
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
                                      "all trust the same %zu authorities; certificates: %s: %s",
                                      own->authorities.size / BR_REPORT_AUTHORITY_SIZE, br_blob_string(&issued),
