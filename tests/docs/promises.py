@@ -66,7 +66,7 @@ class Promises(unittest.TestCase):
         self.assertEqual([words for words in bold + guarantees if plain(words).rstrip(".") not in listed], [])
 
     def test_checks_quote_their_exceptions_from_the_manual(self) -> None:
-        pages = [*CONCEPTS, *ROOT.glob("docs/operating/*.md"), ROOT / "docs/internals/wire/tls.md"]
+        pages = [*CONCEPTS, *ROOT.glob("docs/operating/*.md")]
         manual = spoken(" ".join(path.read_text() for path in pages))
         sources = [*ROOT.glob("src/sim/scenario/checks/*"), ROOT / "src/sim/scenario/truth.c"]
         quotes = [(path.name, spoken(quote).rstrip(". ")) for path in sources

@@ -6,7 +6,7 @@
  * to be revoked. It writes nothing to that member but a hello and a refusal. And while it requires TLS, it sends no
  * datagram without its own seal.
  *
- * The exception is that of docs/internals/wire/tls.md: the rules about keys hold "as long as all members trust the
+ * The exception is that of docs/operating/certificates.md: the rules about keys hold "as long as all members trust the
  * authority that signed the note".
  */
 #include "codec/tls/control.h"
