@@ -342,7 +342,10 @@ if(BRUIT_AGENT)
     # The program has at most 2 MiB. In code that runs once or rarely, or waits for others, size counts for more.
     file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
         src/agent/check/*.c src/agent/disk/*.c src/agent/mdns/*.c src/agent/metrics/*.c src/agent/service/*.c
-        src/agent/trust/*.c src/codec/tls/*.c src/engine/tls/notes.c)
+        src/agent/trust/*.c src/agent/api/*.c src/codec/tls/*.c src/engine/tls/notes.c)
+    foreach(name auto_reload discover keyring leave memory orphans reload stats stop systemd tags why)
+        list(APPEND cold src/agent/features/${name}.c)
+    endforeach()
     # Tables for unwinding would be a sixth of that code. For a backtrace through it, build with -g.
     set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS
         $<$<CONFIG:Release>:-Os> $<$<CONFIG:Release>:-fno-asynchronous-unwind-tables>)
