@@ -97,7 +97,8 @@ struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struc
 void br_kv_write_context_head(const struct br_kv *kv, struct br_writer *w, struct br_kv_trailer question);
 /* Reads both into the current comparison. */
 void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r);
-void br_kv_skip_context_head(struct br_reader *r);
+/* Reads the head outside a comparison. Returns whether it has the sum of an archive. */
+bool br_kv_read_archive_of_head(struct br_reader *r, uint64_t *sum);
 /* A digest with its trailer, or with the head of a context. */
 #define BR_KV_DIGEST_MAX 96
 

@@ -106,6 +106,39 @@ static void test_a_peer_need_not_list_an_actor_without_values_but_one_that_it_li
     assert_true(stop_done() != NULL && stop_done()->error == 0);
 }
 
+/* The peer lists only our own three deletes. */
+static void answer_with_archive(uint64_t sum)
+{
+    (void)count_of(1, BR_KV_DIGEST);
+    begin_session(1, BR_KV_CONTEXT, heard[1][BR_KV_DIGEST].session.id, ANSWER);
+    br_kv_write_digest(&out, &(struct br_kv_digest){.context = 1});
+    br_write_u8(&out, BR_KV_WITH_ARCHIVE);
+    br_write_u64(&out, sum);
+    br_write_u8(&out, BR_KV_VERSION);
+    br_write_u8(&out, 1);
+    br_kv_write_actor(&out, true, &(struct br_kv_actor_item){kv_stat(w, 0).actor, 3, false, false});
+    say(1);
+    world_run(w, 50 * MS);
+}
+
+static void test_a_peer_with_an_empty_archive_lacks_the_actors_that_it_does_not_list(void **state)
+{
+    (void)state;
+    begin(1);
+    for (uint64_t counter = 1; counter <= 3; counter++) {
+        tell_write(1, counter, 0);
+        kv_delete(w, 0, key_name(counter));
+    }
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 60 * S, 3 * S, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 5 * MS);
+    answer_with_archive(0);
+    assert_null(stop_done());
+    assert_int_equal(remains(), 3);
+    answer_with_archive(77);
+    assert_true(stop_done() != NULL && stop_done()->error == 0);
+}
+
 static void test_a_digest_instead_of_a_context_confirms_only_if_it_is_equal(void **state)
 {
     (void)state;
@@ -221,6 +254,7 @@ int main(void)
         TEST(test_the_question_is_a_digest_that_asks_for_names_and_is_repeated_four_times_a_second),
         TEST(test_the_report_has_the_writes_that_the_best_peer_lacks),
         TEST(test_a_peer_need_not_list_an_actor_without_values_but_one_that_it_lists_counts),
+        TEST(test_a_peer_with_an_empty_archive_lacks_the_actors_that_it_does_not_list),
         TEST(test_a_digest_instead_of_a_context_confirms_only_if_it_is_equal),
         TEST(test_the_heir_alone_may_fetch_until_it_has_taken_nothing_for_three_seconds),
         TEST(test_four_fetches_count_as_work_before_one_must_show_an_effect),

@@ -155,20 +155,37 @@ static const struct br_kv_actor *find_actor_of_context(const struct br_kv_contex
     return slot == BR_KV_ACTOR_NONE ? NULL : &context->actors[slot];
 }
 
-static uint64_t count_unseen_of(const struct br_kv *kv, const struct br_kv_context *theirs,
-                                struct br_kv_dot last)
+/* What a peer has shown of its store. */
+struct peer_context {
+    struct br_kv_context listed;
+    bool has_archive; /* releases before 0.3 forget an actor without values instead */
+    uint64_t archive; /* the sum; 0: it is empty */
+};
+
+/* The peer does not list the actor. Either it has archived it, or it has never heard of it and lacks its deletes. */
+static bool may_have_archived(const struct br_kv *kv, const struct peer_context *theirs,
+                              const struct br_kv_actor *ours)
+{
+    if (ours != NULL && (ours->sibling_count > 0 || ours->id == kv->store.actor))
+        return false;
+    if (!theirs->has_archive)
+        return true;
+    bool have_we_archived = ours == NULL || ours->is_archived;
+    return theirs->archive != 0 && (theirs->archive != kv->store.context.archive.sum || have_we_archived);
+}
+
+static uint64_t count_unseen_of(const struct br_kv *kv, const struct peer_context *theirs, struct br_kv_dot last)
 {
     const struct br_kv_context *context = &kv->store.context;
     const struct br_kv_actor *ours = find_actor_of_context(context, last.actor),
-                             *other = find_actor_of_context(theirs, last.actor);
+                             *other = find_actor_of_context(&theirs->listed, last.actor);
     struct br_kv_actor archived = {.base = br_kv_context_base(context, last.actor)};
-    /* A peer does not list the actors that it has archived, which are those without values. */
-    if (other == NULL && last.actor != kv->store.actor && (ours == NULL || ours->sibling_count == 0))
+    if (other == NULL && (last.actor == BR_KV_ATTRIBUTE_ACTOR || may_have_archived(kv, theirs, ours)))
         return 0;
     return count_lacking_dots(ours != NULL ? ours : &archived, other, last.counter);
 }
 
-static uint64_t count_unseen(const struct br_kv *kv, const struct br_kv_context *theirs)
+static uint64_t count_unseen(const struct br_kv *kv, const struct peer_context *theirs)
 {
     const struct br_kv_handover *h = &kv->handover;
     uint64_t missing = h->owed == NULL ? count_unseen_of(kv, theirs, h->written) : 0; /* without memory */
@@ -308,19 +325,19 @@ static bool read_missing(struct br_kv *kv, enum br_kv_kind kind, struct br_reade
                          struct br_kv_digest *digest, uint64_t *missing)
 {
     const struct br_kv_store *s = &kv->store;
-    struct br_kv_context theirs;
+    struct peer_context theirs;
     br_kv_read_digest(r, digest);
     *missing = 0;
     if (kind == BR_KV_DIGEST)
         return !r->failed && digest->context == br_kv_context_digest(&s->context);
-    br_kv_skip_context_head(r);
-    br_kv_context_init(&theirs, kv->alloc, s->limits.actors_max, s->limits.runs_max,
+    theirs.has_archive = br_kv_read_archive_of_head(r, &theirs.archive);
+    br_kv_context_init(&theirs.listed, kv->alloc, s->limits.actors_max, s->limits.runs_max,
                        bruit_host_random(kv->host));
     bool is_read =
-        kind == BR_KV_CONTEXT && !r->failed && br_kv_context_decode(&theirs, br_reader_rest(r), NULL) == 0;
+        kind == BR_KV_CONTEXT && !r->failed && br_kv_context_decode(&theirs.listed, br_reader_rest(r), NULL) == 0;
     if (is_read)
         *missing = count_unseen(kv, &theirs);
-    br_kv_context_fini(&theirs);
+    br_kv_context_fini(&theirs.listed);
     return is_read;
 }
 

@@ -158,15 +158,16 @@ void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r)
     sync->heard.hlc = br_read_u64(r);
 }
 
-void br_kv_skip_context_head(struct br_reader *r)
+bool br_kv_read_archive_of_head(struct br_reader *r, uint64_t *sum)
 {
     struct br_kv_dot heard;
-    if (take_context_tag(r, BR_KV_WITH_ARCHIVE))
+    bool has_archive = take_context_tag(r, BR_KV_WITH_ARCHIVE);
+    *sum = has_archive ? br_read_u64(r) : 0;
+    if (take_context_tag(r, BR_KV_WITH_HEARD)) {
+        br_kv_read_dot(r, &heard);
         (void)br_read_u64(r);
-    if (!take_context_tag(r, BR_KV_WITH_HEARD))
-        return;
-    br_kv_read_dot(r, &heard);
-    (void)br_read_u64(r);
+    }
+    return has_archive;
 }
 
 bruit_handle br_kv_broadcast(struct br_kv *kv, struct bruit_bytes message)
