@@ -89,15 +89,33 @@ struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uin
 }
 
 #define HIDDEN (UINT64_C(1) << 56) /* between the indexes and the lives */
+#define REPRIEVE_MAX ((UINT32_C(1) << 24) - 1)
 
 struct br_kv_past br_kv_hidden_attribute(struct br_kv_dot dot)
 {
     return (struct br_kv_past){.dot = {BR_KV_ATTRIBUTE_ACTOR, HIDDEN | (uint32_t)(dot.actor + dot.counter)}};
 }
 
-bool br_kv_is_hidden_attribute(const struct br_kv_past *past)
+struct br_kv_past br_kv_reprieve_attribute(uint64_t seconds, struct br_kv_dot dot)
 {
-    return br_kv_is_attribute(past) && past->dot.counter >> 32 == HIDDEN >> 32;
+    struct br_kv_past past = br_kv_hidden_attribute(dot);
+    past.dot.counter |= (seconds < REPRIEVE_MAX ? seconds : REPRIEVE_MAX) << 32;
+    return past;
+}
+
+bool br_kv_is_attribute_of_copy(const struct br_kv_past *past)
+{
+    return br_kv_is_attribute(past) && past->dot.counter >> 56 == HIDDEN >> 56;
+}
+
+uint32_t br_kv_read_reprieve(const struct br_kv_write *write)
+{
+    for (uint32_t i = 0; write->life == BR_KV_EXPIRES && i < write->past_count; i++) {
+        uint32_t seconds = (uint32_t)(write->past[i].dot.counter >> 32) & REPRIEVE_MAX;
+        if (br_kv_dot_equal(write->past[i].dot, br_kv_reprieve_attribute(seconds, write->dot).dot))
+            return seconds;
+    }
+    return 0;
 }
 
 bool br_kv_is_hidden(const struct br_kv_write *write)

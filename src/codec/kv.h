@@ -133,8 +133,14 @@ struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uin
 
 /* This copy of an owned value is hidden, because its holder takes the owner for gone. */
 struct br_kv_past br_kv_hidden_attribute(struct br_kv_dot dot);
-bool br_kv_is_hidden_attribute(const struct br_kv_past *past);
 bool br_kv_is_hidden(const struct br_kv_write *write);
+
+/* A wall clock has shortened the ttl of this copy, so it may be deleted only so many seconds after its end. */
+struct br_kv_past br_kv_reprieve_attribute(uint64_t seconds, struct br_kv_dot dot);
+uint32_t br_kv_read_reprieve(const struct br_kv_write *write); /* 0: it has none */
+
+/* Is it one of these two, which describe a copy and not the write? */
+bool br_kv_is_attribute_of_copy(const struct br_kv_past *past);
 
 /* ---- primitives ---------------------------------------------------------------------------------------- */
 

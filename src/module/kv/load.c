@@ -56,7 +56,7 @@ static int load_siblings(struct br_kv *kv, struct bruit_bytes key, struct br_rea
     uint64_t ttls[BR_KV_SIBLINGS_MAX];
     for (uint32_t i = 0; i < record->sibling_count; i++) {
         br_kv_read_item(r, key, &writes[i], past + (size_t)i * BR_KV_PAST_MAX);
-        ttls[i] = writes[i].ttl_ms;
+        ttls[i] = writes[i].ttl_ms + UINT64_C(1000) * br_kv_read_reprieve(&writes[i]);
         shorten_ttl(kv, &writes[i], record->saved_ms);
     }
     if (r->failed || br_reader_left(r) != 0)

@@ -843,9 +843,13 @@ static void test_a_wrong_clock_at_a_restart_expires_nothing(void **state)
         struct bruit_bytes key = {r->bytes, r->key_size}, value = {r->bytes + r->key_size, r->value_size};
         assert_int_equal(bruit_kv_load(node->engine, key, value), 0);
     }
+    kv_start(w, world_add(w)); /* a newcomer gets the value from it, and must not delete it either */
+    assert_int_equal(world_join(w, 3, 0), 0);
+    world_run(w, 2 * S);
     assert_int_equal(world_join(w, 0, 1), 0);
     world_run(w, 60 * S);
     assert_true(kv_has(w, 1, "k", "v"));
+    assert_null(kv_get(w, 3, "k"));
     assert_null(kv_get(w, 0, "k")); /* as far as it knows */
     world_run(w, 3600 * S);
     assert_null(kv_get(w, 1, "k"));

@@ -189,7 +189,9 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     if (write->life == BR_KV_EXPIRES) {
         bruit_time expires = br_time_add(now, br_time_mul(BRUIT_MILLISECOND, write->ttl_ms));
         br_store_u64(data + write->value.size, expires);
-        br_kv_store_defer_removal(s, at, expires);
+        uint32_t reprieve = br_kv_read_reprieve(write);
+        s->has_new_attributes |= reprieve > 0;
+        br_kv_store_defer_removal(s, at, br_time_add(expires, reprieve * BRUIT_SECOND));
         br_heap_push(&s->alarms, at, expires);
     }
     return at;

@@ -10,6 +10,9 @@
 
 #include <string.h>
 
+/* A shorter wait for a removal is only the random delay after a load, and is not worth an attribute. */
+#define REPRIEVE_MIN (30 * BRUIT_SECOND)
+
 /* Members must agree on it: a fixed key. */
 static const uint8_t hash_key[16] = "bruit kv keyhash";
 
@@ -210,6 +213,15 @@ uint32_t br_kv_store_find_dot(const struct br_kv_store *s, uint32_t key, struct 
     return at;
 }
 
+/* The seconds by which the removal must wait for longer than the exported ttl, or 0. */
+static uint64_t reprieve_of(const struct br_kv_sibling *sibling, bruit_time now)
+{
+    if (sibling->life != BR_KV_EXPIRES)
+        return 0;
+    bruit_time wait = br_time_since(br_time_max(now, br_kv_sibling_expires(sibling)), br_kv_sibling_removable(sibling));
+    return wait < REPRIEVE_MIN ? 0 : wait / BRUIT_SECOND + 1;
+}
+
 void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_time now,
                         struct br_kv_write *write, struct br_kv_past *past)
 {
@@ -235,6 +247,9 @@ void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_tim
     }
     if (at->life == BR_KV_OWNED && at->is_expired && write->past_count < BR_KV_PAST_MAX)
         past[write->past_count++] = br_kv_hidden_attribute(write->dot);
+    uint64_t reprieve = reprieve_of(at, now);
+    if (reprieve > 0 && write->past_count < BR_KV_PAST_MAX)
+        past[write->past_count++] = br_kv_reprieve_attribute(reprieve, write->dot);
 }
 
 uint64_t br_kv_store_version(const struct br_kv_store *s, uint32_t key)

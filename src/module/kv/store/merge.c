@@ -70,12 +70,12 @@ int br_kv_merge_apply(struct br_kv_store *s, enum br_kv_origin origin, uint32_t 
 
 /* ---- the memory ---------------------------------------------------------------------------------------- */
 
-/* A sibling has a bit for that, which may change. Returns how many entries stay. */
-static uint32_t drop_hidden_attributes(struct br_kv_past *list, uint32_t count)
+/* A sibling has fields for them, which may change. Returns how many entries stay. */
+static uint32_t drop_attributes_of_copy(struct br_kv_past *list, uint32_t count)
 {
     uint32_t kept = 0;
     for (uint32_t i = 0; i < count; i++)
-        if (!br_kv_is_hidden_attribute(&list[i]))
+        if (!br_kv_is_attribute_of_copy(&list[i]))
             list[kept++] = list[i];
     return kept;
 }
@@ -98,7 +98,7 @@ static enum br_kv_refusal make_pending(struct br_kv_merge *m, const struct br_kv
     }
     if (!m->is_tight)
         br_kv_plan_settled(list, &listed, past, count);
-    listed = drop_hidden_attributes(list, listed);
+    listed = drop_attributes_of_copy(list, listed);
     if (listed == 0)
         return BR_KV_ACCEPTED;
     *pending = br_alloc_resize(m->s->alloc, NULL, 0, br_kv_pending_size(listed));
