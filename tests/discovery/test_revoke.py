@@ -148,11 +148,36 @@ def test_the_key_of_a_host_that_is_off_is_banned_under_any_name(lab: Any) -> Non
     same(alpha.revoke(root, "beta")["complete"], True)
     Peer(lab, "mallory", [root], beta.own, alpha, tls_name="any.test").logs("this member has been revoked")
     unused = root.issue("any")
-    text = alpha.says(2, "also seen it with the key", "revoke", "-signer=" + root.certificate, "beta",
-                      "-cert=" + root.issue("any").certificate)
-    same(text.count(" and the key "), 1)
     same(alpha.revoke(root, "-cert=" + unused.certificate, "spare")["complete"], True)
     Peer(lab, "eve", [root], unused, alpha, tls_name="any.test").logs("this member has been revoked")
+
+
+@discovery()
+def test_an_outdated_certificate_does_not_pass_for_the_key_in_use(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _, _ = trusting_cluster(lab, root, 3)
+    outdated = "-cert=" + root.issue("gamma").certificate
+    text = alpha.says(2, "also seen it with the key", "revoke", "-signer=" + root.certificate, outdated, "gamma")
+    same(text.count(" and the key "), 1)
+    same(len(alpha.revoke(root, "gamma")["keys"]), 2)
+    same(alpha.revoke(root, outdated, "gamma")["complete"], True)
+
+
+@discovery()
+def test_an_undo_that_a_member_has_missed_does_not_end_its_new_revocation(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta, gamma = trusting_cluster(lab, root, 3)
+    alpha.revoke(root, "gamma")
+    gamma.kill()
+    beta.kill()
+    alpha.revoke(root, "-timeout=100ms", "-undo", "gamma")
+    alpha.kill()
+    beta.start()
+    for _ in range(10):
+        beta.revoke(root, "-timeout=1ms", "gamma")
+    same(len(states(beta)), 8)
+    alpha.start()
+    becomes(lambda: states(beta), [("gamma", "revoked")] * 7 + [("gamma", "undone")])
 
 
 @discovery()

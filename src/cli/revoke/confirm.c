@@ -166,12 +166,16 @@ static bool tell_about_keys(const struct outcome *outcome)
         job->spared.size > 0)
         br_cli_line(job->cli, "Its key has also been seen under other names.%s", shared_advice);
     bool is_open = admits_any_name(br_reply_text(job->state, "Pattern"));
-    if (job->reported.size > 0)
+    const uint8_t *unbanned = NULL;
+    for (size_t at = 0; at < job->reported.size; at += BRUIT_TLS_MARK_SIZE)
+        if (!br_marks_have(br_blob_bytes(&job->keys), job->reported.data + at))
+            unbanned = job->reported.data + at;
+    if (unbanned != NULL)
         br_cli_line(job->cli, "Members have also seen it with the key %s, which is not banned.\n"
                               "  To ban all that they have seen, repeat this without -cert.",
-                    BR_MARK_TEXT(job->reported.data));
+                    BR_MARK_TEXT(unbanned));
     if (job->crl.size > 0 || job->keys.size + job->spared.size > 0)
-        return job->spared.size > 0 || (is_open && job->reported.size > 0);
+        return job->spared.size > 0 || unbanned != NULL;
     if (br_members_find(&outcome->after.members, br_bytes_string(job->name), NULL) == NULL) {
         br_cli_line(job->cli, "No member has this name, and nobody knows a key of it.\n"
                               "  Check the spelling. To ban a key too, give its certificate with -cert.");

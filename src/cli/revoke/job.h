@@ -64,9 +64,9 @@ const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);
 /* target.c: fill `keys`, `spared` and `reported`, or `lifted`. */
 bool br_revoke_find_keys(struct br_revoke *job);
 bool br_revoke_find_lifted(struct br_revoke *job);
-/* Adds to `keys` those of the name's notes from under another pattern, which the new note succeeds. */
-void br_revoke_add_lapsed_keys(struct br_revoke *job);
-/* Sets `id` and returns true if a note in force bans the name and all these keys already. */
+/* Adds to `keys` those of the name's earlier notes, also from under another pattern, which the new note succeeds. */
+void br_revoke_add_banned_keys(struct br_revoke *job);
+/* Sets `id` and returns true if a note in force bans the name and all these keys already, and suffices. */
 bool br_revoke_find_twin(struct br_revoke *job);
 
 /* submit.c */

@@ -9,6 +9,9 @@
 #include "agent/config/json.h"
 #include "codec/tls/pattern.h"
 
+/* Notes are kept for ever, so a script that repeats the command while a member is down must not fill the table. */
+#define TWINS_MAX 8
+
 static void add_mark(struct br_blob *marks, const uint8_t *mark)
 {
     if (!br_marks_have(br_blob_bytes(marks), mark) && marks->size < (size_t)BR_REVOKE_KEYS_MAX * BRUIT_TLS_MARK_SIZE)
@@ -96,32 +99,45 @@ static void add_keys_of_note(struct br_revoke *job, struct br_reply note)
         add_mark(&job->keys, banned.data + at);
 }
 
-void br_revoke_add_lapsed_keys(struct br_revoke *job)
+void br_revoke_add_banned_keys(struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
     for (size_t i = 0; i < notes.count; i++)
-        if (is_ban_of_name(job, notes.items[i]) && br_reply_is(notes.items[i], "State", "lapsed"))
+        if (is_ban_of_name(job, notes.items[i]) &&
+            (br_reply_is(notes.items[i], "State", "lapsed") || br_reply_is(notes.items[i], "State", "revoked")))
             add_keys_of_note(job, notes.items[i]);
 }
 
-/* With two authorities, the same ban is signed again on purpose, by the one that stays. */
+static bool have_all_others_reported(const struct br_revoke *job)
+{
+    const struct br_members *members = &job->before.members;
+    for (size_t i = 0; i < members->count; i++)
+        if (br_reports_at(&job->before, i) == NULL &&
+            !br_tls_names_equal(members->items[i].name, br_bytes_string(job->name)))
+            return false;
+    return true;
+}
+
+/*
+ * The same ban is signed again if a member that is away may hold an -undo of the old note. With two authorities it is
+ * signed again on purpose, by the one that stays.
+ */
 bool br_revoke_find_twin(struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
-    if (br_reply_text(job->state, "Authorities").size > BRUIT_TLS_MARK_SIZE)
-        return false;
+    size_t twins = 0;
     for (size_t i = 0; i < notes.count; i++) {
         struct bruit_bytes banned = br_reply_text(notes.items[i], "Keys");
         bool is_twin = is_ban_of_name(job, notes.items[i]) && br_reply_is(notes.items[i], "State", "revoked");
         for (size_t at = 0; is_twin && at < job->keys.size; at += BRUIT_TLS_MARK_SIZE)
             is_twin = br_marks_have(banned, job->keys.data + at);
-        if (!is_twin)
-            continue;
-        memcpy(job->id, br_reply_text(notes.items[i], "ID").data, sizeof job->id);
-        add_keys_of_note(job, notes.items[i]);
-        return true;
+        if (is_twin)
+            memcpy(job->id, br_reply_text(notes.items[i], "ID").data, sizeof job->id);
+        twins += is_twin;
     }
-    return false;
+    if (br_reply_text(job->state, "Authorities").size > BRUIT_TLS_MARK_SIZE)
+        return false;
+    return twins >= (have_all_others_reported(job) ? 1 : TWINS_MAX);
 }
 
 bool br_revoke_find_lifted(struct br_revoke *job)
