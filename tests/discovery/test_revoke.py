@@ -1,4 +1,5 @@
 """`bruit revoke` among real agents. The revoked one keeps running with all that it had."""
+import resource
 from typing import Any
 
 from certificates import openssl
@@ -316,6 +317,17 @@ def test_a_note_that_only_one_agent_has_is_no_success(lab: Any) -> None:
     same((result["alone"], result["complete"]), (True, False))
     alpha.says(0, "", "leave")
     same(states(beta), [("delta", "revoked")])
+
+
+@discovery()
+def test_members_that_have_left_or_cannot_write_do_not_pass_for_holders(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta, _ = trusting_cluster(lab, root, 3)
+    beta.says(0, "", "leave")
+    becomes(alpha.alive, ["alpha", "gamma"])
+    resource.prlimit(alpha.process.pid, resource.RLIMIT_FSIZE, (0, 0))
+    same(alpha.revoke(root, "gamma")["alone"], True)
+    becomes(lambda: alpha.revoke(root, "gamma")["without_data_dir"], ["alpha"])
 
 
 @discovery()

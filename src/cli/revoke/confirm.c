@@ -51,6 +51,17 @@ static bool is_down(const struct outcome *outcome, const struct br_member *membe
     return is_staying(outcome, member, "failed");
 }
 
+/* By itself, so that it may return. */
+static bool has_left(const struct outcome *outcome, const struct br_member *member)
+{
+    struct br_replies notes = br_reply_list(outcome->job->state, "Notes");
+    for (size_t i = 0; i < notes.count; i++)
+        if (br_tls_names_equal(br_reply_text(notes.items[i], "Name"), member->name) &&
+            br_reply_is(notes.items[i], "State", "revoked"))
+            return false;
+    return is_staying(outcome, member, "left");
+}
+
 static bool lacks_require(const struct outcome *outcome, const struct br_member *member)
 {
     const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
@@ -72,8 +83,8 @@ static bool has_spared_key(const struct outcome *outcome, const struct br_member
 static bool is_also_out(const struct outcome *outcome, const struct br_member *member)
 {
     const struct br_revoke *job = outcome->job;
-    bool has_left = br_member_is(member, "left") && br_reports_find(&job->before, member->name) != NULL;
-    return !is_named(job, member) && (job->crl.size > 0 ? has_left : had_key_among(job, member, &job->keys));
+    bool went_now = br_member_is(member, "left") && br_reports_find(&job->before, member->name) != NULL;
+    return !is_named(job, member) && (job->crl.size > 0 ? went_now : had_key_among(job, member, &job->keys));
 }
 
 static size_t count_members(const struct outcome *outcome, member_test *test)
@@ -194,7 +205,7 @@ static bool tell_about_ban(const struct outcome *outcome)
     bool is_open = list_members(outcome, lacks_require, "not_requiring", "Without -tls-mode=require: ",
                                 "\n  They still admit whoever has the gossip key, or everybody if there is none.") > 0;
     is_open |= tell_about_keys(outcome);
-    (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
+    (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory that works: ",
                        "\n  They forget this at a restart, until another member tells them again.");
     br_cli_line(cli, "Replace the HTTP and RPC tokens that the host had: they still work.");
     return is_open;
@@ -203,7 +214,8 @@ static bool tell_about_ban(const struct outcome *outcome)
 /* An agent that is cut off, revoked, or has not joined yet, confirms its own note. That must not look like success. */
 static bool tell_if_alone(const struct outcome *outcome, size_t confirmed)
 {
-    size_t missing = count_members(outcome, is_unconfirmed) + count_members(outcome, is_down);
+    size_t missing = count_members(outcome, is_unconfirmed) + count_members(outcome, is_down) +
+                     count_members(outcome, has_left);
     bool is_alone = confirmed <= 1 && (missing > 0 || outcome->after.members.count == 1);
     br_json_bool(&outcome->job->cli->json, "alone", is_alone);
     if (is_alone)
