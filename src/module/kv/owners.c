@@ -18,6 +18,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/check.h"
+#include "module/hearsay.h"
 #include "module/kv/core.h"
 
 #include <bruit/status.h>
@@ -41,6 +42,7 @@ struct br_kv_absent_owner {
     enum owner_phase phase;
     bool has_failed; /* or left, before our eyes */
     bool was_listed; /* it has had a status during this absence */
+    bool has_left;   /* that was its status at the last look */
     bool has_news;   /* a value has come since it went, so our knowledge of its end may be outdated */
     bool has_values; /* the present walk has met one */
 };
@@ -133,7 +135,7 @@ static enum bruit_status status_of_owner(const struct br_kv *kv, struct bruit_by
     struct bruit_status_member listed;
     struct bruit_member member;
     if (bruit_status_find(engine, name, &listed) == 0)
-        return listed.status;
+        return br_status_is_left_by_hearsay(engine, name) ? BRUIT_STATUS_FAILED : listed.status;
     bool has_left = bruit_member_get(engine, bruit_member_find(engine, name), &member) == 0 &&
                     member.state == BRUIT_LEFT;
     return has_left ? BRUIT_STATUS_LEFT : BRUIT_STATUS_NONE;
@@ -174,6 +176,9 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
                        (kv->catchup.is_active || !br_kv_has_peer(kv));
     bool is_in_doubt = is_stranger || bruit_status_is_in_doubt(engine, name);
     owner->was_listed |= is_listed;
+    if (status == BRUIT_STATUS_LEFT && !owner->has_left) /* a leave covers the values that we have by then */
+        owner->has_news = false;
+    owner->has_left = status == BRUIT_STATUS_LEFT;
     /* In a majority the grace runs on while we wait for the answers that end the doubt. */
     if (is_stranger || (is_in_doubt && br_kv_is_in_minority(kv)))
         owner->since = br_kv_now(kv);
@@ -320,16 +325,18 @@ static void continue_walk(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ inputs */
 
-/* A value that still shows at its source may be newer than our verdict, so it begins another grace. */
+/* The value may be of a life that we have missed. If it still shows at its source, it also begins another grace. */
 void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
 {
     struct br_kv_absent_owner *owner = follow_owner_of(kv, sibling);
     if (owner == NULL)
         return;
-    if (owner->phase < OWNER_RETURNED && !br_kv_store_sibling(&kv->store, sibling)->is_expired) {
+    if (owner->phase < OWNER_RETURNED) {
+        bool is_hidden = br_kv_store_sibling(&kv->store, sibling)->is_expired;
         owner->has_news = true;
+        owner->has_left = status_of_owner(kv, br_buf_bytes(owner->name)) == BRUIT_STATUS_LEFT;
         if (owner->phase != OWNER_GRACE)
-            enter_owner_phase(kv, owner, OWNER_GRACE);
+            enter_owner_phase(kv, owner, is_hidden ? OWNER_ENDED : OWNER_GRACE);
     }
     (void)apply_owner_phase(kv, owner, sibling);
 }

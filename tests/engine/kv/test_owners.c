@@ -160,6 +160,35 @@ static void test_hidden_values_go_when_their_owner_is_forgotten(void **state)
     }
 }
 
+/* n3 sees the owner leave, and misses its next life. It returns while the owner is out of reach. */
+static void test_an_old_leave_deletes_no_value_of_the_next_life(void **state)
+{
+    (void)state;
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
+    struct world *w = kv_cluster(1, 4);
+    world_leave(w, OWNER, 5 * S);
+    world_run(w, 10 * S);
+    world_kill(w, OWNER);
+    world_partition(w, 3, true);
+    world_run(w, 20 * S);
+    kv_start(w, OWNER);
+    world_run(w, 10 * S);
+    assert_int_equal(kv_put_how(w, OWNER, "job", "x", &how, NULL), 0);
+    world_run(w, 5 * S);
+    isolate_owner(w, true);
+    world_run(w, 60 * S);
+    assert_null(kv_get(w, 0, "job"));
+    world_cut(w, 3, 0, false);
+    world_cut(w, 3, 1, false);
+    world_run(w, 400 * S);
+    assert_true(kv_stat(w, 0).keys == 1 && kv_stat(w, 3).keys == 1);
+    world_cut(w, 3, OWNER, false);
+    heal(w);
+    world_run(w, 35 * S);
+    assert_true(kv_has(w, 0, "job", "x") && kv_has(w, OWNER, "job", "x"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +198,7 @@ int main(void)
         cmocka_unit_test(test_a_new_life_brings_no_hidden_value_back),
         cmocka_unit_test(test_a_force_leave_frees_the_room_of_hidden_values),
         cmocka_unit_test(test_hidden_values_go_when_their_owner_is_forgotten),
+        cmocka_unit_test(test_an_old_leave_deletes_no_value_of_the_next_life),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/serf.h"
+#include "module/hearsay.h"
 #include "module/serf/status/core.h"
 
 enum route { BY_MESSAGE, BY_SYNC };
@@ -112,7 +113,7 @@ void br_status_set_leaving(struct br_status *s, uint32_t entry)
 }
 
 /* Section 5.7, step 6. */
-static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
+static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too, enum route route)
 {
     enum bruit_status status = (enum bruit_status)s->roll.entries[entry].status;
     if (status == BRUIT_STATUS_NONE)
@@ -121,8 +122,11 @@ static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
         br_status_set_leaving(s, entry);
     if (status == BRUIT_STATUS_FAILED) {
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEFT);
+        s->roll.entries[entry].is_hearsay = true;
         br_status_report_leave(s, entry, true);
     }
+    if (route == BY_MESSAGE)
+        s->roll.entries[entry].is_hearsay = false;
     if (prune_too)
         br_status_prune(s, entry);
     return true;
@@ -134,7 +138,14 @@ void br_status_dismiss_revoked(void *self)
     for (uint32_t i = 0; i < s->roll.used && s->roll.count[BRUIT_STATUS_FAILED] > 0; i++)
         if (s->roll.entries[i].used && s->roll.entries[i].status == BRUIT_STATUS_FAILED &&
             br_host_is_revoked(s->host, br_roll_name(&s->roll, i)))
-            (void)apply_leave(s, i, false);
+            (void)apply_leave(s, i, false, BY_MESSAGE);
+}
+
+bool br_status_is_left_by_hearsay(const struct bruit_engine *engine, struct bruit_bytes name)
+{
+    const struct br_status *s = br_status_of(engine);
+    uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    return entry != BR_ROLL_NONE && s->roll.entries[entry].is_hearsay;
 }
 
 static bool is_new_leave(const struct br_roll_entry *e, uint64_t time, bool prune_too, enum route route)
@@ -183,7 +194,7 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
     if (time > e->status_time)
         e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
-    return apply_leave(s, entry, prune_too);
+    return apply_leave(s, entry, prune_too, route);
 }
 
 /* Then a join intent revokes no leave, and little is lost if it misses somebody until the next sync. */

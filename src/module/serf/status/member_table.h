@@ -43,6 +43,7 @@ struct br_roll_entry {
     bool is_saved_discounted : 1;
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */
     uint8_t last_cause : 3;    /* enum bruit_cause of its last failure, which may be told after its return */
+    bool is_hearsay : 1;       /* only a sync has turned its failure into a leave (module/hearsay.h) */
     bool used : 1;
 };
 

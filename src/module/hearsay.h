@@ -1,0 +1,13 @@
+/* How well a leave is known, for modules that delete because of it. module/serf/status/ has the function. */
+#ifndef BR_MODULE_HEARSAY_H
+#define BR_MODULE_HEARSAY_H
+
+#include <bruit/status.h>
+
+/*
+ * Is the member listed as left only because a sync said so after it had failed? Each sync raises the time of a leave,
+ * so that of an earlier life can overtake the join of the present one. Only the message of a leave has its true time.
+ */
+bool br_status_is_left_by_hearsay(const struct bruit_engine *engine, struct bruit_bytes name);
+
+#endif
