@@ -3,7 +3,7 @@
  * name was never gone, and only the owner knows whether it has found its disk. No clock takes part.
  *
  *     a value that we own and that                  has ended
- *     is on our disk                                if it is hidden there, or the record "r" is missing
+ *     is on our disk                                if the record "r" is missing, or our predecessor has hidden it
  *     arrives, and its owner wrote it itself        always: we have all that we or our predecessor have written
  *     arrives, and names a life                     unless that life is ours
  *     arrives, and names none                       if our first comparison brings it, and there was no record "r"
@@ -59,6 +59,28 @@ void br_kv_lives_on_restart(struct br_kv *kv)
     br_kv_lives_save(kv);
 }
 
+static struct br_kv_owner_life read_named_life(const struct br_kv *kv, uint32_t sibling)
+{
+    const struct br_kv_pending *pending = br_kv_sibling_pending(br_kv_store_sibling(&kv->store, sibling));
+    if (pending == NULL)
+        return (struct br_kv_owner_life){0};
+    return br_kv_read_owner_life(pending->past, pending->count, br_kv_store_dot(&kv->store, sibling));
+}
+
+/* Release 0.3 notes no life, and stores the attribute "hidden" of a value that it fetches from a peer. */
+static bool has_predecessor_ended(const struct br_kv *kv, uint32_t sibling)
+{
+    return br_kv_store_sibling(&kv->store, sibling)->is_expired &&
+           (kv->lives.predecessor != 0 || read_named_life(kv, sibling).is_writer);
+}
+
+/* A peer took us for failed. Without room, the disk stays behind. */
+static void reveal_own(struct br_kv *kv, uint32_t sibling)
+{
+    if (br_kv_store_sibling(&kv->store, sibling)->is_expired && !br_kv_set_hidden(kv, sibling, false))
+        (void)br_kv_store_reveal(&kv->store, sibling); /* without memory it stays hidden */
+}
+
 /* Releases 0.1 and 0.2 announced no restart, and kept what they owned. An upgrade must not take it away. */
 void br_kv_lives_start(struct br_kv *kv)
 {
@@ -69,18 +91,17 @@ void br_kv_lives_start(struct br_kv *kv)
     uint32_t cursor = 0;
     for (uint32_t at;
          (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
-        if (!kv->lives.is_continued || br_kv_store_sibling(s, at)->is_expired)
+        if (!kv->lives.is_continued || has_predecessor_ended(kv, at))
             br_kv_expiry_end_own(kv, at);
+        else
+            reveal_own(kv, at);
 }
 
 /* ------------------------------------------------------------------ writes */
 
 uint32_t br_kv_named_life(const struct br_kv *kv, uint32_t sibling)
 {
-    const struct br_kv_pending *pending = br_kv_sibling_pending(br_kv_store_sibling(&kv->store, sibling));
-    if (pending == NULL)
-        return 0;
-    return br_kv_read_owner_life(pending->past, pending->count, br_kv_store_dot(&kv->store, sibling)).number;
+    return read_named_life(kv, sibling).number;
 }
 
 /* A write for a member that has failed is meant for whichever process comes back, so it names no life. */
@@ -125,6 +146,6 @@ void br_kv_lives_on_write(struct br_kv *kv, const struct br_kv_write *write, boo
         return;
     if (is_of_earlier_life(kv, write, is_fresh))
         br_kv_expiry_end_own(kv, at);
-    else if (br_kv_store_sibling(s, at)->is_expired && !br_kv_set_hidden(kv, at, false))
-        (void)br_kv_store_reveal(&kv->store, at); /* the peer took us for failed; the disk may stay behind */
+    else
+        reveal_own(kv, at);
 }
