@@ -157,7 +157,9 @@ static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owne
 {
     BR_ASSERT(owner->phase == OWNER_ENDED || owner->phase == OWNER_GIVEN_UP);
     bool is_unlisted = status == BRUIT_STATUS_NONE;
-    bool is_written_off = status == BRUIT_STATUS_LEFT || (is_unlisted && owner->was_listed);
+    /* The age of a failure from before our start comes from the wall clock, so then we count the time ourselves. */
+    bool is_forgotten = is_unlisted && owner->was_listed && owner->has_failed;
+    bool is_written_off = status == BRUIT_STATUS_LEFT || is_forgotten;
     bool is_overdue = owner->phase == OWNER_GIVEN_UP || has_phase_lasted(kv, owner, forgetting_time(kv));
     bool is_given_up =
         !br_kv_is_in_minority(kv) && ((is_written_off && !owner->has_news) || (is_unlisted && is_overdue));

@@ -1,4 +1,5 @@
 /* A verdict only hides the values of an owner. A write ends them for good, or its leave, or its being forgotten. */
+#include "module/remembered.h"
 #include "support/kv.h"
 
 #include <bruit/status.h>
@@ -189,6 +190,32 @@ static void test_an_old_leave_deletes_no_value_of_the_next_life(void **state)
     world_free(w);
 }
 
+/* n1 restarts with a wall clock that is far ahead, so the failure that it remembers seems long past. */
+static void test_a_failure_that_is_remembered_as_old_deletes_nothing(void **state)
+{
+    (void)state;
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
+    struct world *w = kv_cluster_with(1, 3, NULL, true);
+    assert_int_equal(kv_put_how(w, OWNER, "job", "x", &how, NULL), 0);
+    world_run(w, 400 * S);
+    isolate_owner(w, true);
+    world_run(w, 50 * S);
+    world_kill(w, 1);
+    kv_restart(w, 1, 0);
+    shorten_memory(w, 1);
+    struct br_remembered owner = {.name = bruit_text(w->nodes[OWNER].name),
+                                  .addr = w->nodes[OWNER].addr,
+                                  .has_failed = true,
+                                  .age = 400 * S,
+                                  .fate = {.cause = BRUIT_CAUSE_UNREACHABLE}};
+    assert_int_equal(br_remembered_begin(w->nodes[1].engine, 0, w->now), 0);
+    assert_int_equal(br_remembered_add(w->nodes[1].engine, &owner), 0);
+    world_settle(w, 1);
+    world_run(w, 250 * S);
+    assert_int_equal(kv_stat(w, 0).keys, 1);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +226,7 @@ int main(void)
         cmocka_unit_test(test_a_force_leave_frees_the_room_of_hidden_values),
         cmocka_unit_test(test_hidden_values_go_when_their_owner_is_forgotten),
         cmocka_unit_test(test_an_old_leave_deletes_no_value_of_the_next_life),
+        cmocka_unit_test(test_a_failure_that_is_remembered_as_old_deletes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
