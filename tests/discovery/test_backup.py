@@ -162,6 +162,23 @@ def test_a_restore_with_ack_confirms_every_key(lab):
     same(call(other, "kv-get", Key=b"key")["Entries"][0]["Counter"], 2)
 
 
+# An agent hides the keys of an owner 30 s after its failure.
+@discovery(long=True)
+def test_hidden_keys_can_be_deleted(lab):
+    node = Node(lab)
+    owner, _ = (Node(lab, name=name, join=node.agent) for name in ("owner", "third"))
+    for key in (b"one", b"tree/a", b"tree/b", b"stays"):
+        put(owner, key, b"1", Lifetime="owned")
+    until(lambda: len(contents(node)) == 4, 40, "the keys arrive")
+    owner.agent.pause()
+    until(lambda: not contents(node), 90, "the keys are hidden")
+    same(consul(lab, node, "delete", "one")[0], 0)
+    same(consul(lab, node, "delete", "-recurse", "tree/")[0], 0)
+    same(call(node, "kv-stat")["keys"], 1)
+    owner.agent.resume()
+    until(lambda: list(contents(node)) == list(contents(owner)) == [b"stays"], 60, "only one key is back")
+
+
 # An agent waits 30 s for its seeds.
 @discovery(long=True)
 def test_an_agent_that_gave_up_on_its_seeds_needs_stale(lab):

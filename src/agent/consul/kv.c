@@ -7,6 +7,7 @@
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
+#include "module/kv_hidden.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -244,10 +245,9 @@ static int change_key(struct br_http_request *request, struct bruit_bytes key,
     struct bruit_kv_write how = {.struct_size = sizeof how, .ack_timeout = BR_CONSUL_DISK_TIMEOUT};
     struct bruit_engine *engine = request->agent->engine;
     struct kv_write *write = request->context;
-    struct bruit_kv_entry entry;
     bruit_time now = br_agent_now(request->agent);
     uint32_t id;
-    if (value == NULL && bruit_kv_get(engine, key, 0, &entry) != 0)
+    if (value == NULL && !br_kv_is_deletable(engine, key))
         return 0;
     int error = value == NULL ? bruit_kv_delete(engine, key, &how, &id, now)
                               : bruit_kv_put(engine, key, *value, &how, &id, now);
@@ -286,17 +286,17 @@ static int delete_key(struct br_http_request *request, struct bruit_bytes key)
 static int delete_next_keys(struct br_http_request *request)
 {
     struct kv_write *write = request->context;
-    struct bruit_kv_entry entry;
     int error = 0;
     BR_ASSERT(write->id == 0);
     for (size_t count = 0; error == 0 && (count < DELETES_AT_ONCE || write->id == 0); count++) {
-        write->has_more = bruit_kv_list(request->agent->engine, br_bytes_string(request->rest),
-                                        br_bytes(write->last, write->last_size), &entry);
+        struct bruit_bytes key = br_kv_next_deletable(request->agent->engine, br_bytes_string(request->rest),
+                                                      br_bytes(write->last, write->last_size));
+        write->has_more = key.size > 0;
         if (!write->has_more)
             break;
-        memcpy(write->last, entry.key.data, entry.key.size);
-        write->last_size = entry.key.size;
-        if (!br_kv_is_flags_key(entry.key))
+        memcpy(write->last, key.data, key.size);
+        write->last_size = key.size;
+        if (!br_kv_is_flags_key(key))
             error = delete_key(request, br_bytes(write->last, write->last_size));
     }
     return error;

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "module/kv/core.h"
+#include "module/kv_hidden.h"
 #include "module/kv_version.h"
 
 #define DOT_SIZE 16
@@ -136,6 +137,16 @@ static bool begins_with(struct bruit_bytes name, struct bruit_bytes prefix)
     return name.size >= prefix.size && br_bytes_equal(br_bytes(name.data, prefix.size), prefix);
 }
 
+/* The first key of programs that begins with `prefix` and is greater than `after`, or BR_KV_NONE. */
+static uint32_t next_key_below(const struct br_kv_store *s, struct bruit_bytes prefix, struct bruit_bytes after)
+{
+    bool from_start = br_bytes_compare(after, prefix) < 0;
+    uint32_t key = br_kv_store_walk(s, from_start ? prefix : after, from_start);
+    if (key != BR_KV_NONE && br_kv_is_reserved(br_kv_store_name(s, key)))
+        key = br_kv_store_walk(s, br_bytes_text(BR_KV_RESERVED_END), true);
+    return key != BR_KV_NONE && begins_with(br_kv_store_name(s, key), prefix) ? key : BR_KV_NONE;
+}
+
 bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix, struct bruit_bytes after,
                    struct bruit_kv_entry *out)
 {
@@ -143,19 +154,13 @@ bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix,
     if (kv == NULL)
         return false;
     const struct br_kv_store *s = &kv->store;
-    bool from_start = br_bytes_compare(after, prefix) < 0;
-    uint32_t key = br_kv_store_walk(s, from_start ? prefix : after, from_start);
-    while (key != BR_KV_NONE && begins_with(br_kv_store_name(s, key), prefix)) {
-        if (br_kv_is_reserved(br_kv_store_name(s, key))) {
-            key = br_kv_store_walk(s, br_bytes_text(BR_KV_RESERVED_END), true);
-            continue;
-        }
+    for (uint32_t key; (key = next_key_below(s, prefix, after)) != BR_KV_NONE;) {
         uint32_t winner = shown_sibling(kv, key, 0);
         if (winner != BR_KV_NONE && fits_program(kv, winner)) {
             fill_entry(kv, key, winner, 0, out);
             return true;
         }
-        key = br_kv_store_walk(s, br_kv_store_name(s, key), false);
+        after = br_kv_store_name(s, key);
     }
     return false;
 }
@@ -282,6 +287,30 @@ static bool has_hidden_owned_value(const struct br_kv_store *s, uint32_t key)
     return at != BR_KV_NONE;
 }
 
+static bool is_deletable(const struct br_kv *kv, uint32_t key)
+{
+    return key != BR_KV_NONE &&
+           (shown_sibling(kv, key, 0) != BR_KV_NONE || has_hidden_owned_value(&kv->store, key));
+}
+
+bool br_kv_is_deletable(const struct bruit_engine *engine, struct bruit_bytes key)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    return is_deletable(kv, find_shown_key(kv, key));
+}
+
+struct bruit_bytes br_kv_next_deletable(const struct bruit_engine *engine, struct bruit_bytes prefix,
+                                        struct bruit_bytes after)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    for (uint32_t key; kv != NULL && (key = next_key_below(&kv->store, prefix, after)) != BR_KV_NONE;) {
+        after = br_kv_store_name(&kv->store, key);
+        if (is_deletable(kv, key))
+            return after;
+    }
+    return br_bytes(NULL, 0);
+}
+
 static int compare_version(const struct br_kv *kv, struct bruit_bytes key, const struct bruit_kv_write *how,
                            bool is_delete)
 {
@@ -293,7 +322,7 @@ static int compare_version(const struct br_kv *kv, struct bruit_bytes key, const
         return BRUIT_EBUSY;
     if (how->mode == BRUIT_KV_COMPARE && how->version != version)
         return BRUIT_ECHANGED;
-    if (is_delete && how->mode != BRUIT_KV_SEEN && count == 0 && !has_hidden_owned_value(&kv->store, slot))
+    if (is_delete && how->mode != BRUIT_KV_SEEN && !is_deletable(kv, slot))
         return BRUIT_ENOENT;
     return 0;
 }

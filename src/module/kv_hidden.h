@@ -1,0 +1,13 @@
+/* For the agent, which must not pass over the values that are hidden while their owner is away. */
+#ifndef BR_MODULE_KV_HIDDEN_H
+#define BR_MODULE_KV_HIDDEN_H
+
+#include <bruit/kv.h>
+
+/* Has the key a value that shows, or that may show again? */
+bool br_kv_is_deletable(const struct bruit_engine *engine, struct bruit_bytes key);
+/* The first such key that begins with `prefix` and is greater than `after`, until the next input. Empty: none. */
+struct bruit_bytes br_kv_next_deletable(const struct bruit_engine *engine, struct bruit_bytes prefix,
+                                        struct bruit_bytes after);
+
+#endif
