@@ -8,7 +8,7 @@
  *     GRACE       fails or leaves, or a value finds it unlisted     stay as they are
  *     ENDED       has been in GRACE for owner_grace                 are hidden
  *     GIVEN_UP    has ENDED, and has left or has been forgotten     are deleted in turn (expiry.c)
- *     RETURNED    is alive again                                    show if they name its life
+ *     RETURNED    is alive again                                    show if they belong to its life
  *     BACK        has RETURNED for owner_grace                      show; a new life has deleted the old ones by now
  *
  * The grace begins anew in a minority and after a stall, so that a member does not deny what it merely cannot know.
@@ -40,6 +40,7 @@ struct br_kv_absent_owner {
     struct br_buf *name; /* held */
     bruit_time since;    /* the start of the phase */
     enum owner_phase phase;
+    uint32_t life;   /* the last that we have known, or 0; a value that names none belongs to it */
     bool has_failed; /* or left, before our eyes */
     bool was_listed; /* it has had a status during this absence */
     bool has_left;   /* that was its status at the last look */
@@ -257,8 +258,9 @@ static bool must_hide(const struct br_kv *kv, const struct br_kv_absent_owner *o
     case OWNER_BACK: return false;
     case OWNER_RETURNED: break;
     }
+    uint32_t named = br_kv_named_life(kv, sibling);
     return is_hidden && bruit_member_succession(engine, bruit_member_find(engine, br_buf_bytes(owner->name)),
-                                                br_kv_named_life(kv, sibling)) != BRUIT_PROCESS_SAME;
+                                                named != 0 ? named : owner->life) != BRUIT_PROCESS_SAME;
 }
 
 /* The entry of the value's owner. It is added unless the owner is alive and the value shows. */
@@ -272,7 +274,10 @@ static struct br_kv_absent_owner *follow_owner_of(struct br_kv *kv, uint32_t sib
     bool is_alive = is_owner_alive(kv, name);
     if (is_alive && !br_kv_store_sibling(&kv->store, sibling)->is_expired)
         return NULL;
-    return add_absent_owner(kv, name, index, is_alive ? OWNER_RETURNED : OWNER_GRACE);
+    owner = add_absent_owner(kv, name, index, is_alive ? OWNER_RETURNED : OWNER_GRACE);
+    if (owner != NULL && kv->sync.equal_at != 0) /* before that, we may have met only its successor */
+        owner->life = br_kv_life_of_owner(kv, name).number;
+    return owner;
 }
 
 /* Returns whether the value had to change. */
@@ -358,6 +363,7 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
         owner = add_absent_owner(kv, name, index, OWNER_GRACE);
     if (owner == NULL)
         return;
+    owner->life = br_host_life(kv->host, node);
     owner->has_news = false;
     owner->has_failed = owner->has_values = true;
     if (owner->phase != OWNER_ENDED)

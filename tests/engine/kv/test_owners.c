@@ -216,6 +216,35 @@ static void test_a_failure_that_is_remembered_as_old_deletes_nothing(void **stat
     world_free(w);
 }
 
+/* n3 stays with the owner. n0 writes the key while it takes the owner for failed, so the value names no life. */
+static void test_a_value_written_during_a_failure_shows_at_once_if_the_process_is_the_same(void **state)
+{
+    (void)state;
+    struct world *w = kv_world(1);
+    w->config.watch = BRUIT_WATCH_ON;
+    for (uint32_t i = 0; i < 5; i++)
+        kv_start(w, world_add(w));
+    world_run(w, 10 * S);
+    struct bruit_kv_write how = {
+        .struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED, .owner = bruit_text(w->nodes[4].name)};
+    assert_int_equal(kv_put_how(w, 4, "job", "x", &how, NULL), 0);
+    world_run(w, S);
+    world_partition(w, 3, true);
+    world_run(w, 15 * S);
+    assert_int_equal(kv_put_how(w, 0, "job", "y", &how, NULL), 0);
+    world_run(w, 45 * S);
+    assert_null(kv_get(w, 0, "job"));
+    world_partition(w, 3, false);
+    for (unsigned i = 0; i < 1200 && !(world_all_alive(w) && kv_all_equal(w)); i++) {
+        world_run(w, 100 * MS);
+        assert_non_null(kv_get(w, 3, "job"));
+    }
+    world_run(w, 2 * S);
+    for (uint32_t node = 0; node < 5; node++)
+        assert_true(kv_has(w, node, "job", "y"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +256,7 @@ int main(void)
         cmocka_unit_test(test_hidden_values_go_when_their_owner_is_forgotten),
         cmocka_unit_test(test_an_old_leave_deletes_no_value_of_the_next_life),
         cmocka_unit_test(test_a_failure_that_is_remembered_as_old_deletes_nothing),
+        cmocka_unit_test(test_a_value_written_during_a_failure_shows_at_once_if_the_process_is_the_same),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
