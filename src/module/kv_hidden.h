@@ -9,5 +9,7 @@ bool br_kv_is_deletable(const struct bruit_engine *engine, struct bruit_bytes ke
 /* The first such key that begins with `prefix` and is greater than `after`, until the next input. Empty: none. */
 struct bruit_bytes br_kv_next_deletable(const struct bruit_engine *engine, struct bruit_bytes prefix,
                                         struct bruit_bytes after);
+/* The number of hidden values of other owners. Cost: a walk over all values, if any is owned. */
+uint64_t br_kv_count_hidden(const struct bruit_engine *engine);
 
 #endif

@@ -164,7 +164,7 @@ def test_a_restore_with_ack_confirms_every_key(lab):
 
 # An agent hides the keys of an owner 30 s after its failure.
 @discovery(long=True)
-def test_hidden_keys_can_be_deleted(lab):
+def test_hidden_keys_are_counted_by_a_backup_and_can_be_deleted(lab):
     node = Node(lab)
     owner, _ = (Node(lab, name=name, join=node.agent) for name in ("owner", "third"))
     for key in (b"one", b"tree/a", b"tree/b", b"stays"):
@@ -172,6 +172,7 @@ def test_hidden_keys_can_be_deleted(lab):
     until(lambda: len(contents(node)) == 4, 40, "the keys arrive")
     owner.agent.pause()
     until(lambda: not contents(node), 90, "the keys are hidden")
+    assert "hidden while their owner is away: 4" in run(lab, "backup", "-rpc-addr=" + node.rpc_text, "-")[2]
     same(consul(lab, node, "delete", "one")[0], 0)
     same(consul(lab, node, "delete", "-recurse", "tree/")[0], 0)
     same(call(node, "kv-stat")["keys"], 1)

@@ -5,6 +5,7 @@
 #include "agent/core/gate.h"
 #include "agent/service/feature.h"
 #include "agent/service/local.h"
+#include "module/kv_hidden.h"
 #include "module/kv_version.h"
 
 #include <inttypes.h>
@@ -391,6 +392,9 @@ static const char *execute_kv_stat(struct br_request *request)
     br_rpc_write_hex(out, "root", stat.root);
     br_pack_uint(out, "keys", stat.keys);
     br_pack_uint(out, "values", stat.values);
+    uint64_t hidden = br_kv_count_hidden(request->agent->engine);
+    if (hidden > 0)
+        br_pack_uint(out, "hidden", hidden);
     br_pack_uint(out, "tombstones", stat.tombstones);
     br_pack_uint(out, "bytes", stat.bytes);
     br_pack_uint(out, "actors", stat.actors);

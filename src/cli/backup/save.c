@@ -192,12 +192,19 @@ static int save_backup(struct br_cli *cli)
     else if (saving.source.was_fetching)
         br_cli_warn(
             cli, "this agent was catching up with other members, so the backup may lack their newest writes");
+    if (saving.source.hidden_count > 0)
+        br_cli_warn(cli,
+                    "the backup lacks values that are hidden while their owner is away: %" PRIu64
+                    ". Take another when the owner is back, or \"restore -prune\" deletes them",
+                    saving.source.hidden_count);
     if (takes_stdout)
         return 0;
     br_cli_line(cli, "Saved %" PRIu64 " key%s with %" PRIu64 " bytes in %s", saving.keys,
                 saving.keys == 1 ? "" : "s", saving.bytes, cli->words[0]);
     br_json_uint(&cli->json, "keys", saving.keys);
     br_json_uint(&cli->json, "bytes", saving.bytes);
+    if (saving.source.hidden_count > 0)
+        br_json_uint(&cli->json, "hidden", saving.source.hidden_count);
     return 0;
 }
 

@@ -113,6 +113,8 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
     if (error != 0)
         return error;
     source->key_count = br_reply_uint(stat, "keys");
+    uint64_t hidden = br_reply_type(stat, "hidden") == BR_MP_INVALID ? 0 : br_reply_uint(stat, "hidden");
+    source->hidden_count = hidden > source->hidden_count ? hidden : source->hidden_count;
     source->store_count = 1 + br_reply_uint(stat, "peers");
     source->was_fetching |= br_store_is_fetching(stat);
     source->has_given_up = br_reply_is(stat, "seeds", "silent");

@@ -25,6 +25,7 @@ struct br_backup_source {
     bool has_flags;              /* the store has a key of flags */
     uint64_t page_ms, values_ms; /* the wall time at which each was read */
     uint64_t key_count;          /* in the whole store, for progress */
+    uint64_t hidden_count;       /* values of absent owners, which no read shows; the most at any check */
     uint64_t store_count;        /* alive members that hold keys, with this agent */
     struct bruit_bytes key;      /* the current key; empty at the end */
     char why[BR_WHY_MAX];

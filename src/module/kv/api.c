@@ -165,6 +165,18 @@ bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix,
     return false;
 }
 
+uint64_t br_kv_count_hidden(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    uint64_t count = 0;
+    for (uint32_t i = 0; kv != NULL && kv->store.owned_count > 0 && i < kv->store.siblings.used; i++) {
+        const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, i);
+        count += value->key != BR_KV_NONE && value->life == BR_KV_OWNED && value->is_expired &&
+                 !br_bytes_equal(br_kv_store_owner(&kv->store, i), br_kv_own_name(kv));
+    }
+    return count;
+}
+
 /* ------------------------------------------------------------------ checking a write */
 
 static int refuse(int error, char *text, size_t size, const char *before, uint64_t number, const char *after)
