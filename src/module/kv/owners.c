@@ -168,6 +168,16 @@ static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owne
         enter_owner_phase(kv, owner, is_given_up ? OWNER_GIVEN_UP : OWNER_ENDED);
 }
 
+/* A crash that we saw before our restart was never in doubt, so its grace runs on. A wrong wall clock only hides. */
+static void resume_grace(const struct br_kv *kv, struct br_kv_absent_owner *owner)
+{
+    struct bruit_status_member listed;
+    if (owner->phase == OWNER_GRACE && !owner->has_failed && !owner->has_news &&
+        bruit_status_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name), &listed) == 0 &&
+        listed.status == BRUIT_STATUS_FAILED && listed.cause == BRUIT_CAUSE_CRASHED)
+        owner->since = br_time_min(owner->since, listed.leave_time);
+}
+
 static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *owner)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
@@ -178,6 +188,8 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     bool is_stranger = !is_listed && !owner->was_listed && !owner->has_failed &&
                        (kv->catchup.is_active || !br_kv_has_peer(kv));
     bool is_in_doubt = is_stranger || bruit_status_is_in_doubt(engine, name);
+    if (is_listed && !owner->was_listed)
+        resume_grace(kv, owner);
     owner->was_listed |= is_listed;
     if (status == BRUIT_STATUS_LEFT && !owner->has_left) /* a leave covers the values that we have by then */
         owner->has_news = false;

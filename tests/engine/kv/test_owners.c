@@ -190,6 +190,19 @@ static void test_an_old_leave_deletes_no_value_of_the_next_life(void **state)
     world_free(w);
 }
 
+/* n1 has just started, and finds the failure of the owner among its remembered members. */
+static void remember_owner(struct world *w, bruit_time age, enum bruit_cause cause)
+{
+    struct br_remembered owner = {.name = bruit_text(w->nodes[OWNER].name),
+                                  .addr = w->nodes[OWNER].addr,
+                                  .has_failed = true,
+                                  .age = age,
+                                  .fate = {.cause = (uint8_t)cause}};
+    assert_int_equal(br_remembered_begin(w->nodes[1].engine, 0, w->now), 0);
+    assert_int_equal(br_remembered_add(w->nodes[1].engine, &owner), 0);
+    world_settle(w, 1);
+}
+
 /* n1 restarts with a wall clock that is far ahead, so the failure that it remembers seems long past. */
 static void test_a_failure_that_is_remembered_as_old_deletes_nothing(void **state)
 {
@@ -203,14 +216,7 @@ static void test_a_failure_that_is_remembered_as_old_deletes_nothing(void **stat
     world_kill(w, 1);
     kv_restart(w, 1, 0);
     shorten_memory(w, 1);
-    struct br_remembered owner = {.name = bruit_text(w->nodes[OWNER].name),
-                                  .addr = w->nodes[OWNER].addr,
-                                  .has_failed = true,
-                                  .age = 400 * S,
-                                  .fate = {.cause = BRUIT_CAUSE_UNREACHABLE}};
-    assert_int_equal(br_remembered_begin(w->nodes[1].engine, 0, w->now), 0);
-    assert_int_equal(br_remembered_add(w->nodes[1].engine, &owner), 0);
-    world_settle(w, 1);
+    remember_owner(w, 400 * S, BRUIT_CAUSE_UNREACHABLE);
     world_run(w, 250 * S);
     assert_int_equal(kv_stat(w, 0).keys, 1);
     world_free(w);
@@ -245,6 +251,26 @@ static void test_a_value_written_during_a_failure_shows_at_once_if_the_process_i
     world_free(w);
 }
 
+static void test_a_restart_does_not_postpone_the_end_after_a_crash(void **state)
+{
+    (void)state;
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
+    struct world *w = kv_cluster_with(1, 3, NULL, true);
+    assert_int_equal(kv_put_how(w, OWNER, "job", "x", &how, NULL), 0);
+    world_run(w, 10 * S);
+    world_kill(w, OWNER);
+    assert_true(world_wait_state(w, 1, OWNER, BRUIT_DEAD, 60 * S));
+    world_run(w, 20 * S);
+    world_kill(w, 1);
+    kv_restart(w, 1, 0);
+    remember_owner(w, 20 * S, BRUIT_CAUSE_CRASHED);
+    world_run(w, 9 * S);
+    assert_true(kv_has(w, 1, "job", "x"));
+    world_run(w, 2 * S);
+    assert_null(kv_get(w, 1, "job"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -257,6 +283,7 @@ int main(void)
         cmocka_unit_test(test_an_old_leave_deletes_no_value_of_the_next_life),
         cmocka_unit_test(test_a_failure_that_is_remembered_as_old_deletes_nothing),
         cmocka_unit_test(test_a_value_written_during_a_failure_shows_at_once_if_the_process_is_the_same),
+        cmocka_unit_test(test_a_restart_does_not_postpone_the_end_after_a_crash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
