@@ -9,7 +9,7 @@ import time
 from typing import Any
 
 from certificates import openssl
-from harness import SECONDS, discovery, folder, same, write_file
+from harness import SECONDS, becomes, discovery, folder, same, write_file
 from stories import Site, real_consul
 from support import random_key, until
 from trust import (PATTERN, Pair, Peer, Traffic, await_cluster, replace, s_client, settings_for, text_of,
@@ -119,6 +119,8 @@ def test_an_expiry_is_announced_refused_and_mended_without_a_signal(lab: Any) ->
     beta.reload()
     for peer in (alpha, beta):
         peer.logs("no connection with .* certificate has expired")
+    alpha.revoke(root, "-timeout=1ms", "nobody")       # a new datagram key, while the last link is still open
+    becomes(alpha.alive, ["alpha"], 2 * SECONDS)
     assert "tls-expired" in beta.findings()
     assert "Allow TCP" not in beta.run("doctor")[1]
     beta.show(root.issue("beta"))

@@ -55,6 +55,12 @@ void br_opening_begin(struct br_tunnel *tunnel)
     }
 }
 
+/* Its link lasts some seconds more, while it is replaced. A new key on it would keep an expired member in. */
+static bool has_outlived_certificates(const struct br_tunnel *tunnel)
+{
+    return tunnel->stage == BR_TUNNEL_OPEN && tunnel->expires_at <= tunnel->tls->core->now;
+}
+
 void br_opening_send_update(struct br_tunnel *tunnel)
 {
     struct br_tls *tls = tunnel->tls;
@@ -74,6 +80,8 @@ void br_opening_send_update(struct br_tunnel *tunnel)
         return;
     }
     br_keys_describe(tls, &update);
+    if (has_outlived_certificates(tunnel))
+        update.key_count = 0;
     br_writer_init(&w, buffer, size);
     br_tls_update_encode(&w, &update);
     for (uint32_t i = 0; i < tls->note_count; i++)
@@ -145,6 +153,8 @@ static void take_update(struct br_tunnel *tunnel, struct bruit_bytes body)
         br_opening_refuse(tunnel, BR_REFUSAL_OTHER);
         return;
     }
+    if (has_outlived_certificates(tunnel))
+        update.key_count = 0;
     if (take_notes_of(tls, &update) != 0)
         br_opening_refuse(tunnel, BR_REFUSAL_NOTES);
     if (tunnel->stage != BR_TUNNEL_ENDING && update.key_count > 0)
