@@ -15,6 +15,8 @@ void br_tls_tick(struct br_tls *tls);
 /* At each look of a stop. Returns how many notes the program has given us that no peer is known to have. */
 uint32_t br_tls_hand_over(struct br_tls *tls);
 void br_tls_store_failed(struct br_tls *tls);
+/* The text of BRUIT_EKEY when we refuse a peer by our notes. */
+#define BR_TLS_PEER_IS_REVOKED "it has been revoked"
 bool br_tls_bans_name(const struct br_tls *tls, struct bruit_bytes name);
 /* Answers the question of codec/tls/report.h, also if TLS is off. False: it is another question. */
 struct bruit_host;

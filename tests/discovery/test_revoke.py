@@ -103,6 +103,17 @@ def test_a_revocation_survives_a_restart_of_all(lab: Any) -> None:
 
 
 @discovery()
+def test_a_revoked_seed_that_still_runs_holds_no_restart_back(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    alpha.revoke(root, "beta")
+    alpha.kill()
+    alpha.write_settings(retry_join=[beta.gossip_address])
+    alpha.start()
+    until(lambda: alpha.get("bruit/ready").status == 200, 2 * SECONDS, "it is ready")
+
+
+@discovery()
 def test_only_an_authority_or_an_administrator_revokes(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta = trusting_cluster(lab, root, 2, data_dir=None)

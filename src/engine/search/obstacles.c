@@ -87,7 +87,9 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
     char buffer[OBSTACLE_WHY_MAX];
     struct br_text why;
     BR_ASSERT(stream->purpose == BR_STREAM_JOIN || stream->purpose == BR_STREAM_LOOK);
-    bool is_refused = is_refusal(stream, error);
+    /* A seed that we have revoked is in no cluster of ours, so it counts as silent. */
+    bool is_revoked = error == BRUIT_EKEY && br_bytes_equal(text, br_bytes_text(BR_TLS_PEER_IS_REVOKED));
+    bool is_refused = !is_revoked && is_refusal(stream, error);
     if (!is_refused && engine->search.obstacles == NULL)
         return;
     uint64_t subject = hash_subject(br_bytes(stream->peer.ip, stream->peer.size)) + stream->peer.port;

@@ -13,7 +13,7 @@
 static const char *const refusal_texts[BR_REFUSAL_COUNT][2] = {
     {"it does not follow the protocol of members", "it has refused us without a reason that we know"},
     {"its certificate has the wrong name for our pattern", "it says that our certificate has the wrong name"},
-    {"it has been revoked", "it says that this member has been revoked"},
+    {BR_TLS_PEER_IS_REVOKED, "it says that this member has been revoked"},
     {"it has the label of another cluster", "it has the label of another cluster"},
     {"another member answers at that address", "it wanted another member"},
     {"one of its revocations is forged, or finds no room", "it cannot take our revocations"},
