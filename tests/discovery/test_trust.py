@@ -101,6 +101,14 @@ def test_a_refused_newcomer_stays_unready_and_both_sides_say_why(lab: Any, cause
 
 
 @discovery()
+def test_doctor_lets_an_unused_gossip_key_go(lab: Any) -> None:
+    root = Pair(lab)
+    alpha = Peer(lab, "alpha", [root], root.issue("alpha"), tls_mode="require", encrypt_key=random_key(32))
+    await_cluster([alpha, Peer(lab, "beta", [root], root.issue("beta"), alpha)])
+    alpha.says(0, "the gossip key is not used", "doctor")
+
+
+@discovery()
 def test_an_expiry_is_announced_refused_and_mended_without_a_signal(lab: Any) -> None:
     root = Pair(lab)
     [alpha] = trusting_cluster(lab, root, 1)

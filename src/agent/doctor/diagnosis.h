@@ -100,6 +100,7 @@ struct br_diagnosis {
     bool is_isolated;            /* no other member answers */
     bool has_unreadable_input;   /* the agent recently got messages that none of its keys opens */
     bool has_tls;                /* between members, at any step */
+    bool requires_tls;           /* so the gossip key is not used */
     struct br_doctor_finding {
         struct br_blob subjects; /* the first few affected members, keys or messages */
         struct br_blob details;  /* lines about single subjects, each with its newline */

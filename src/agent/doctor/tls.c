@@ -41,6 +41,7 @@ void br_diagnose_tls(struct br_diagnosis *diagnosis, struct br_reply stats)
     struct br_reply tls = br_reply_field(stats, "tls");
     struct bruit_bytes files_error = br_reply_text(tls, "files_error");
     diagnosis->has_tls = br_reply_text(tls, "mode").size > 0;
+    diagnosis->requires_tls = br_reply_is(tls, "mode", "require");
     if (!diagnosis->has_tls)
         return;
     br_diagnose_expiry(diagnosis, diagnosis->self->name, number_of_text(br_reply_text(tls, "expires_in_seconds")));

@@ -12,6 +12,8 @@ bool br_doctor_check_keys(struct br_doctor *doctor)
     struct br_reply reply;
     if (doctor->diagnosis->is_isolated)
         return br_doctor_report_check(doctor, "keys", BR_CHECK_SKIPPED, "no other member answers");
+    if (doctor->is_encrypted && doctor->diagnosis->requires_tls)
+        return br_doctor_report_check(doctor, "keys", BR_CHECK_SKIPPED, "the gossip key is not used");
     if (!doctor->is_encrypted || doctor->has_silent)
         return br_doctor_report_check(doctor, "keys", BR_CHECK_SKIPPED,
                                       doctor->has_silent           ? "not all members answer"
