@@ -148,6 +148,8 @@ def test_a_mistake_is_undone_and_a_name_is_readmitted(lab: Any) -> None:
     gamma.says(0, "", "join", beta.gossip_address)      # or it waits for its next sync
     await_cluster(peers)
     same(states(gamma), [("gamma", "readmitted"), ("gamma", "undone")])
+    assert "not banned" not in alpha.says(0, "", "revoke", "-signer=" + root.certificate,
+                                          "-cert=" + gamma.own.certificate, "gamma")
 
 
 @discovery()
@@ -337,7 +339,8 @@ def test_members_that_have_left_or_cannot_write_do_not_pass_for_holders(lab: Any
     beta.says(0, "", "leave")
     becomes(alpha.alive, ["alpha", "gamma"])
     resource.prlimit(alpha.process.pid, resource.RLIMIT_FSIZE, (0, 0))
-    same(alpha.revoke(root, "gamma")["alone"], True)
+    result = alpha.revoke(root, "gamma")
+    same((result["alone"], result["left"]), (True, ["beta"]))
     becomes(lambda: alpha.revoke(root, "gamma")["without_data_dir"], ["alpha"])
 
 

@@ -166,6 +166,16 @@ static bool admits_any_name(struct bruit_bytes pattern)
     return places < alternatives;
 }
 
+static bool is_key_banned(const struct br_revoke *job, const uint8_t *key)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    for (size_t i = 0; i < notes.count; i++)
+        if (br_marks_have(br_reply_text(notes.items[i], "Keys"), key) &&
+            !br_reply_is(notes.items[i], "State", "undone") && !br_reply_is(notes.items[i], "State", "untrusted"))
+            return true;
+    return false;
+}
+
 /* Returns whether the host may still have a key that admits it. */
 static bool tell_about_keys(const struct outcome *outcome)
 {
@@ -179,7 +189,7 @@ static bool tell_about_keys(const struct outcome *outcome)
     bool is_open = admits_any_name(br_reply_text(job->state, "Pattern"));
     const uint8_t *unbanned = NULL;
     for (size_t at = 0; at < job->reported.size; at += BRUIT_TLS_MARK_SIZE)
-        if (!br_marks_have(br_blob_bytes(&job->keys), job->reported.data + at))
+        if (!is_key_banned(job, job->reported.data + at))
             unbanned = job->reported.data + at;
     if (unbanned != NULL)
         br_cli_line(job->cli, "Members have also seen it with the key %s, which is not banned.\n"
@@ -237,6 +247,8 @@ static int tell_outcome(const struct outcome *outcome)
                                       "have not.") > 0;
     (void)list_members(outcome, is_down, "down", "Not confirmed, because they have failed: ",
                        "\n  Each learns it when it meets a member that knows. Until then it acts as before.");
+    (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left: ",
+                       "\n  One that returns acts as before, until it meets a member that knows.");
     is_incomplete |= tell_if_alone(outcome, confirmed);
     if (!br_revoke_is_lift(outcome->job))
         is_incomplete |= tell_about_ban(outcome);
