@@ -102,7 +102,8 @@ int br_host_set_trait(struct bruit_host *host, enum bruit_trait trait, bool is_s
 uint32_t br_host_life(const struct bruit_host *host, bruit_node node)
 {
     const struct br_core *core = &host->engine->core;
-    return br_view_is_known(&core->view, node) ? br_process_number(core, node) : 0;
+    bool is_self = node == core->self; /* modules start before the view has our entry */
+    return is_self || br_view_is_known(&core->view, node) ? br_process_number(core, node) : 0;
 }
 
 bool br_host_is_restarting(const struct bruit_host *host, bruit_node node)

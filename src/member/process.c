@@ -138,7 +138,7 @@ bool br_process_follow_version(struct br_core *core, uint32_t slot)
 
 uint32_t br_process_number(const struct br_core *core, uint32_t slot)
 {
-    BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
+    BR_ASSERT_SLOW(slot == core->self || br_view_is_known(&core->view, slot));
     return br_core_watches(core) ? br_life_number(br_core_life(core, slot).word) : 0;
 }
 

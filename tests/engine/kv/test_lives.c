@@ -110,6 +110,35 @@ static void test_a_late_value_of_an_earlier_life_ends(void **state)
     world_free(w);
 }
 
+static uint32_t life_seen_by(struct world *w, uint32_t observer, uint32_t node)
+{
+    const struct bruit_engine *engine = w->nodes[observer].engine;
+    return br_kv_life_of_owner(br_kv_of(engine), world_bytes(w->nodes[node].name)).number;
+}
+
+/* n0 knows the new process of n1, and writes for it. The rumour is lost, so the first sync brings the value. */
+static void test_a_value_for_the_new_life_stays_if_the_first_sync_brings_it(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, false);
+    put_for(w, 0, 1, "old");
+    world_run(w, S);
+    world_kill(w, 1);
+    kv_restart(w, 1, 0);
+    while (life_seen_by(w, 0, 1) != life_seen_by(w, 1, 1))
+        world_run(w, MS / 10);
+    world_cut(w, 1, 0, true);
+    world_cut(w, 1, 2, true);
+    put_for(w, 0, 1, "new");
+    world_run(w, 2 * S);
+    world_cut(w, 1, 0, false);
+    world_cut(w, 1, 2, false);
+    world_run(w, 30 * S);
+    for (uint32_t node = 0; node < NODES; node++)
+        assert_true(kv_has(w, node, "new", "x") && kv_get(w, node, "old") == NULL);
+    world_free(w);
+}
+
 /* A second process starts from a copy of the disk of n1, which lives on, and tries to join under its name. */
 static void test_a_twin_ends_no_value_of_the_holder_of_its_name(void **state)
 {
@@ -191,6 +220,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_values_end_with_their_life_under_any_clocks),
         cmocka_unit_test(test_a_late_value_of_an_earlier_life_ends),
+        cmocka_unit_test(test_a_value_for_the_new_life_stays_if_the_first_sync_brings_it),
         cmocka_unit_test(test_a_twin_ends_no_value_of_the_holder_of_its_name),
         cmocka_unit_test(test_a_restart_before_the_first_sync_continues_no_earlier_life),
         cmocka_unit_test(test_an_upgrade_keeps_a_value_that_release_0_3_has_stored_as_hidden),
