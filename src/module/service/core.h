@@ -124,8 +124,10 @@ struct bruit_bytes br_service_key_split(struct bruit_bytes key, struct bruit_byt
 bool br_service_key_next(const struct br_services *services, struct bruit_bytes member,
                          struct br_service_key *key);
 
-/* The encoded service in the newest sealed value of a key; empty if there is none. */
+/* The encoded service in the newest sealed value of a key, preferably of the member's life; empty if there is none. */
 struct bruit_bytes br_service_record(const struct br_services *services, struct bruit_bytes key);
+/* Whether a key of the member has several values, so that its life may decide which one is read. */
+bool br_service_has_concurrent(const struct br_services *services, struct bruit_bytes name);
 
 /* Deletes a record, if it exists. Returns whether it is gone. */
 bool br_service_delete(struct br_services *services, struct bruit_bytes key);

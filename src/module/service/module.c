@@ -100,7 +100,7 @@ static void on_service_process(void *self, bruit_node node)
 {
     struct br_services *services = self;
     struct bruit_bytes name = bruit_member_name(bruit_host_engine(services->host), node);
-    if (br_service_has_tied(services, name))
+    if (br_service_has_tied(services, name) || br_service_has_concurrent(services, name))
         br_service_note_change(services, name);
     if (node == bruit_member_self(bruit_host_engine(services->host)))
         br_service_follow_own_life(services);

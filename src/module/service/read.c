@@ -55,16 +55,44 @@ bool br_service_key_next(const struct br_services *services, struct bruit_bytes 
     return true;
 }
 
+static bool names_present_life(const struct br_services *services, struct bruit_bytes key,
+                               struct bruit_bytes record)
+{
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    struct bruit_bytes id;
+    bruit_node node = bruit_member_find(engine, br_service_key_split(key, &id));
+    return bruit_member_succession(engine, node, br_service_decode_life(record)) == BRUIT_PROCESS_SAME;
+}
+
+/*
+ * A process that has started empty writes beside the records of its predecessor, and its clock may be behind theirs.
+ * So the life decides between concurrent records, and the stamp only where that does not.
+ */
 struct bruit_bytes br_service_record(const struct br_services *services, struct bruit_bytes key)
 {
     struct br_kv_reserved_value value;
+    struct bruit_bytes best = br_bytes(NULL, 0);
     for (uint32_t rank = 0; br_kv_reserved_get(services->kv, key, rank, &value); rank++) {
         struct br_reader r;
         br_reader_init(&r, value.bytes);
-        if (br_read_u8(&r) == BR_SERVICE_VERSION && br_read_u64(&r) == value.seal)
-            return br_reader_rest(&r);
+        if (br_read_u8(&r) != BR_SERVICE_VERSION || br_read_u64(&r) != value.seal)
+            continue;
+        struct bruit_bytes record = br_reader_rest(&r);
+        if (best.size == 0 ||
+            (names_present_life(services, key, record) && !names_present_life(services, key, best)))
+            best = record;
     }
-    return br_bytes(NULL, 0);
+    return best;
+}
+
+bool br_service_has_concurrent(const struct br_services *services, struct bruit_bytes name)
+{
+    struct br_service_key key;
+    key.size = 0;
+    while (name.size > 0 && br_service_key_next(services, name, &key))
+        if (br_kv_reserved_count_values(services->kv, br_service_key_bytes(&key)) > 1)
+            return true;
+    return false;
 }
 
 /* ------------------------------------------------------------------ instances */
