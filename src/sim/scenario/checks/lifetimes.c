@@ -51,6 +51,14 @@ static bool is_given_up(const struct br_run *run, const struct ledger *ledger, u
     return false;
 }
 
+/* "One that restarts before it has hidden the value counts on after a crash of the owner". */
+static bool may_count_on(const struct br_run *run, const struct ledger *ledger, uint32_t node, uint32_t owner)
+{
+    bruit_time stopped = run->nodes[owner].stopped;
+    return !br_truth_runs(run, owner) && !br_truth_pair(run, node, owner)->lists &&
+           run->nodes[node].started >= stopped && br_truth_has_lasted(run, stopped, grace_min(ledger));
+}
+
 /* A process that has not shown the value yet may get it hidden, from its disk or from a peer. */
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value)
 {
@@ -59,7 +67,8 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
                          br_truth_has_lasted(run, run->nodes[value->owner].stopped, OWNER_GRACE_MIN);
     for (uint32_t node = 0; node < run->count && lifetime_of(value) == BRUIT_KV_OWNED; node++) {
         struct copy *copy = &value->copies[node];
-        bool hides = has_missed_for(run, ledger, node, value->owner, grace_min(ledger));
+        bool hides = has_missed_for(run, ledger, node, value->owner, grace_min(ledger)) ||
+                     may_count_on(run, ledger, node, value->owner);
         bool is_back = br_truth_has_lasted(run, br_truth_known_since(run, node, value->owner),
                                            copy->has_shown ? OWNER_GRACE_MAX : REPAIR_MAX + OWNER_GRACE_MAX);
         value->was_hidden |= hides;
