@@ -132,7 +132,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         /* A process that is "synced at once if it has nobody to join" may be the source of the others. */
         for (uint32_t other = 0; other < run->count && !copy->is_owed && !copy->is_owed_when_synced; other++)
             value->copies[other].is_owed_when_synced = false;
-        /* "A wrong clock changes which sibling wins, and when an expiring value ends after a restart." */
+        /* A wrong clock changes "when an expiring value ends on a member that has restarted". */
         value->may_end |= lifetime_of(value) == BRUIT_KV_EXPIRES && has_disk && ledger->has_wrong_wall_clock;
         if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node ||
             (has_disk && ledger->keeps_its_values[node]))
