@@ -21,7 +21,7 @@
 #include "engine/engine.h"
 
 #define BR_TLS_KEYS_MAX 8
-/* Each member is then remembered by about as many others, whatever the size of the cluster. */
+/* A member keeps the keys of so many peers. So about as many peers know its key, in a cluster of any size. */
 #define BR_TLS_SEEN_MAX 64
 
 struct br_seen_peer {
@@ -146,7 +146,7 @@ struct br_tls {
     uint32_t narrow_epoch;  /* the first since we last dropped an authority or a part of the pattern */
     uint32_t last_plain;    /* the number of the last stream before the change of mode */
     bruit_time changed_at;  /* of mode or epoch */
-    bruit_time shut_at;     /* then the tunnels from before narrow_epoch end, whatever they are doing */
+    bruit_time shut_at;     /* when we close all tunnels that are older than narrow_epoch */
     bruit_time replace_at;  /* timers: the next key */
     bruit_time spread_at;   /* visits with a new key */
     bruit_time renew_at;    /* a look for links that are out of date */
