@@ -179,8 +179,10 @@ static bool is_buddy(const struct bruit_engine *engine, const struct br_send *se
     const struct br_core *core = &engine->core;
     if (send->slot == 0 || !core->config.buddy_pings)
         return false;
-    return (send->kind == BR_SEND_PING && core->view.state[send->slot] == BRUIT_SUSPECT) ||
-           (send->kind == BR_SEND_WATCH_PING && core->view.state[send->slot] == BRUIT_DEAD) ||
+    uint8_t state = core->view.state[send->slot];
+    if (send->kind == BR_SEND_WATCH_PING)
+        return state == BRUIT_DEAD || (state == BRUIT_SUSPECT && br_process_is_restarting(core, send->slot));
+    return (send->kind == BR_SEND_PING && state == BRUIT_SUSPECT) ||
            (send->kind == BR_SEND_ACK && is_long_dead(core, send->slot));
 }
 

@@ -219,15 +219,22 @@ static bool is_suspicion_extended(struct bruit_engine *engine, uint32_t slot)
            br_suspicion_extend(&engine->suspicion, slot, br_time_add(engine->core.now, engine->watch.step));
 }
 
-/* We may have missed the refutation because our lines to others are broken. The suspect then repeats it to us. */
+/*
+ * We may have missed the refutation because our lines to others are broken. The suspect then repeats it to us. The
+ * successor of an announced restart may know nobody yet, so its refutation has to travel with an ack.
+ */
 static bool ask_suspect_last_time(struct bruit_engine *engine, uint32_t slot)
 {
     const struct br_core *core = &engine->core;
-    if (!br_watch_is_on(&engine->watch) || !br_has_trait(core, slot, BRUIT_TRAIT_WATCHING) ||
+    bool is_restarting = br_process_is_restarting(core, slot);
+    if (!br_watch_is_on(&engine->watch) || !(is_restarting || br_has_trait(core, slot, BRUIT_TRAIT_WATCHING)) ||
         !br_suspicion_adjourn(&engine->suspicion, slot, br_time_add(core->now, engine->watch.step)))
         return false;
     struct bruit_addr addr = br_core_addr(core, slot);
-    br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
+    if (is_restarting)
+        br_watch_ping(&engine->watch, slot); /* output.c adds the accusation */
+    else
+        br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
     return true;
 }
 

@@ -23,9 +23,8 @@ static inline bruit_time br_watch_dial_time(const struct br_watch *w)
 bool br_watch_takes_part(const struct br_watch *w, uint32_t slot);
 /* Is `slot` ahead of us on the ring before `other`, which may be nobody? */
 bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other);
-/* These drop what finds no room: every step repeats it. */
+/* Drops what finds no room: every step repeats it. */
 void br_watch_send(struct br_watch *w, struct br_send send);
-void br_watch_ping(struct br_watch *w, uint32_t slot);
 /* In a BR_SEND_WATCH_NOTE, `token` is this, `seq` the number, `about` the subject, and `silence_ms` for a report. */
 static inline uint32_t br_note_token(enum br_note_kind kind, unsigned flag)
 {

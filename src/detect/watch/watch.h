@@ -177,6 +177,8 @@ bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot);
 /* Is a roll call under way, ours or another's, that will decide about this member? */
 bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot);
 
+/* Pings another member, unless the queue is full. Its ack comes to br_watch_ack(). */
+void br_watch_ping(struct br_watch *w, uint32_t slot);
 /* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
 /* A watch link has ended without a bye: the member's kernel has closed it, or it broke after it was up for `age`. */
