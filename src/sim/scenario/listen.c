@@ -58,7 +58,7 @@ static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct 
     (void)br_run_incarnation(run, node);
     br_run_note_stop(run, node);
     br_run_tls_stopped(run, node);
-    br_truth_stopped(run, node);
+    br_truth_stopped(run, node, engine);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->on_stop != NULL)
             br_checks[i]->on_stop(run, run->check_state[i], node);

@@ -20,75 +20,8 @@
 #define FAIR_LOSS 10000u
 /* The watchers of a process that has ended have examined it by then. */
 #define EXAMINATION (10 * BRUIT_SECOND)
-/* A little less than cut_off_timeout, which counts from a verdict. */
-#define CUT_MAX (14 * 60 * BRUIT_SECOND)
 /* Among so few, each member watches all others. */
 #define ALL_WATCH_ALL 5
-
-/* ------------------------------------------------------------------ reading */
-
-bruit_time br_truth_touch_since(const struct br_run *run, uint32_t a, uint32_t b)
-{
-    const struct br_truth_node *nodes = run->truth->nodes;
-    return br_time_max(br_truth_pair(run, a, b)->clear_since,
-                       br_time_max(nodes[a].sound_since, nodes[b].sound_since));
-}
-
-static bool is_in_touch(const struct br_run *run, uint32_t a, uint32_t b)
-{
-    return br_truth_touch_since(run, a, b) != BRUIT_NEVER;
-}
-
-bruit_time br_truth_known_since(const struct br_run *run, uint32_t observer, uint32_t subject)
-{
-    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
-    if (!pair->lists || pair->lists_old_address)
-        return BRUIT_NEVER;
-    return br_time_max(pair->lists_since, br_truth_touch_since(run, observer, subject));
-}
-
-bruit_time br_truth_at_peace_since(const struct br_run *run, uint32_t observer)
-{
-    bruit_time since = run->truth->nodes[observer].sound_since;
-    for (uint32_t i = 0; i < run->count; i++) {
-        const struct br_truth_pair *pair = br_truth_pair(run, observer, i);
-        if (i != observer)
-            since = br_time_max(since, pair->lists ? br_truth_known_since(run, observer, i) : pair->lists_since);
-    }
-    return since;
-}
-
-bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject)
-{
-    const struct br_run_node *process = &run->nodes[subject];
-    const struct br_truth_node *nodes = run->truth->nodes;
-    if (br_run_is_member(run, subject) || !br_truth_pair(run, observer, subject)->is_witness)
-        return false;
-    bool is_orderly = br_truth_runs(run, subject) || process->has_ended_in_order;
-    bool do_both_watch = nodes[observer].watches && nodes[subject].watches;
-    if (process->has_left)
-        return is_orderly;
-    if (process->has_announced)
-        return is_orderly && do_both_watch;
-    return do_both_watch && !nodes[subject].has_proxy && nodes[subject].is_crash_alone;
-}
-
-bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
-{
-    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
-    return br_truth_saw_end(run, observer, subject) || (pair->is_witness && !pair->may_count);
-}
-
-bool br_truth_is_cut_off(const struct br_run *run, uint32_t node)
-{
-    const struct br_truth_node *truth = &run->truth->nodes[node];
-    return truth->standing == BR_STANDING_MINORITY && !br_truth_has_lasted(run, truth->cut_since, CUT_MAX);
-}
-
-bool br_truth_is_exposed(const struct br_run *run, uint32_t node)
-{
-    return br_run_now(run) < run->truth->nodes[node].exposed_until;
-}
 
 /* ------------------------------------------------------------------ machines and paths */
 
@@ -198,6 +131,11 @@ static bool is_machine_in_reach(const struct br_run *run, uint32_t observer, uin
 }
 
 /* ------------------------------------------------------------------ who counts for whom */
+
+static bool is_in_touch(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    return br_truth_touch_since(run, a, b) != BRUIT_NEVER;
+}
 
 static void update_witness(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
@@ -495,11 +433,28 @@ void br_truth_preloaded(struct br_run *run)
     br_truth_update(run);
 }
 
-void br_truth_stopped(struct br_run *run, uint32_t node)
+static bool has_watch_link(const struct br_run *run, const struct bruit_engine *engine, uint32_t peer)
+{
+    uint32_t slot = engine == NULL ? 0 : bruit_member_find(engine, bruit_sim_name(run->sim, peer));
+    return slot != 0 && br_links_find_up(&engine->links, slot, BR_LINK_WATCH) != NULL;
+}
+
+/* A watcher that ends within a second of a crash may take its evidence along. */
+static void note_links(const struct br_run *run, uint32_t node, const struct bruit_engine *engine)
+{
+    for (uint32_t i = 0; i < run->count; i++) {
+        br_truth_pair(run, i, node)->was_linked = i != node && has_watch_link(run, engine, i) &&
+                                                  has_watch_link(run, bruit_sim_engine(run->sim, i), node);
+        br_truth_pair(run, node, i)->was_linked &= br_truth_has_lasted(run, run->nodes[i].stopped, BRUIT_SECOND);
+    }
+}
+
+void br_truth_stopped(struct br_run *run, uint32_t node, const struct bruit_engine *engine)
 {
     if (run->truth == NULL)
         return;
     struct br_truth_node *nodes = run->truth->nodes;
+    note_links(run, node, engine);
     br_truth_update(run);
     nodes[node].is_crash_alone = true;
     for (uint32_t i = 0; i < run->count && run->count > ALL_WATCH_ALL; i++)

@@ -61,6 +61,7 @@ struct br_truth_pair {
     bool must_count;          /* nothing has happened that would let the observer write the subject off */
     bool may_count;           /* nothing has happened that would force it to */
     bool is_erased;           /* the observer has erased the subject from its list of members */
+    bool was_linked;          /* a watch link between them stood when the subject's last process ended */
     /* The observer knows the subject's last process well. If that has ended, they were in touch meanwhile. */
     bool is_witness;
 };
@@ -84,7 +85,7 @@ bool br_truth_is_fair(const struct br_run *run);
 void br_truth_update(struct br_run *run); /* after each action, and before each look */
 void br_truth_preloaded(struct br_run *run);
 void br_truth_started(struct br_run *run, uint32_t node);
-void br_truth_stopped(struct br_run *run, uint32_t node);
+void br_truth_stopped(struct br_run *run, uint32_t node, const struct bruit_engine *engine);
 void br_truth_revoked(struct br_run *run);
 void br_truth_told(struct br_run *run, uint32_t node, uint32_t about);
 void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t change);

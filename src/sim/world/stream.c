@@ -346,6 +346,23 @@ void br_sim_stream_queue(struct br_sim_node *node, const struct br_sim_packet *p
         answer_for_kernel(node, packet, BR_SIM_OPENED, 0, 0);
 }
 
+static void end_at_peer(struct br_sim_node *node, const struct br_sim_line *line, int error)
+{
+    struct br_sim_effect effect;
+    if (line->peer == BRUIT_SIM_NOBODY || line->passage != BR_SIM_PASSES)
+        return;
+    br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
+    struct br_sim_packet *packet =
+        effect.block || effect.lose ? NULL : packet_of(node, line, BR_SIM_END, (struct bruit_bytes){0});
+    if (packet == NULL)
+        return;
+    node->shard->stats.streams_reset++;
+    packet->error = error;
+    bruit_time at = node->shard->now +
+                    br_sim_latency(node, line->peer, br_sim_way_of(node->sim, node->index, line->peer));
+    br_sim_launch(node, packet, line->peer, br_time_max(at, line->last_arrival + 1));
+}
+
 /* The probe and its answer may each be lost. Rules count in our own direction only: the peer probes the other. */
 void br_sim_stream_keep_alive(struct br_sim_node *node, struct br_sim_packet *packet)
 {
@@ -357,6 +374,8 @@ void br_sim_stream_keep_alive(struct br_sim_node *node, struct br_sim_packet *pa
     }
     br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
     if (line->is_probe_lost || (effect.block && effect.refuse) || line->passage == BR_SIM_IS_RESET) {
+        if (line->is_probe_lost) /* Linux resets a connection whose keepalive has failed. */
+            end_at_peer(node, line, BRUIT_ERESET);
         give_up(node, line, line->is_probe_lost ? BRUIT_ETIMEOUT : BRUIT_ERESET);
         br_sim_packet_free(node->shard, packet);
         return;
@@ -447,21 +466,10 @@ void br_sim_stream_arrive(struct br_sim_node *node, struct br_sim_packet *packet
 
 /* ---- processes that end ---- */
 
-static void end_at_peer(struct br_sim_node *node, const struct br_sim_line *line)
+/* Only an idle connection has no unread bytes, and ends with a FIN. */
+static void close_for_process(struct br_sim_node *node, const struct br_sim_line *line)
 {
-    struct br_sim_effect effect;
-    if (line->peer == BRUIT_SIM_NOBODY || line->passage != BR_SIM_PASSES)
-        return;
-    br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
-    struct br_sim_packet *packet =
-        effect.block || effect.lose ? NULL : packet_of(node, line, BR_SIM_END, (struct bruit_bytes){0});
-    if (packet == NULL)
-        return;
-    node->shard->stats.streams_reset++;
-    packet->error = line->is_watched ? 0 : BRUIT_ERESET; /* only an idle connection has no unread bytes */
-    bruit_time at = node->shard->now +
-                    br_sim_latency(node, line->peer, br_sim_way_of(node->sim, node->index, line->peer));
-    br_sim_launch(node, packet, line->peer, br_time_max(at, line->last_arrival + 1));
+    end_at_peer(node, line, line->is_watched ? 0 : BRUIT_ERESET);
 }
 
 void br_sim_streams_reset(struct br_sim_node *node)
@@ -470,7 +478,7 @@ void br_sim_streams_reset(struct br_sim_node *node)
         if (packet->kind == BR_SIM_CONNECT)
             br_sim_stream_refuse(node, packet);
     for (uint32_t i = 0; i < node->line_count; i++)
-        end_at_peer(node, &node->lines[i]);
+        close_for_process(node, &node->lines[i]);
     node->line_count = 0;
 }
 
@@ -513,7 +521,7 @@ void bruit_sim_set_proxy(struct bruit_sim *sim, uint32_t index, enum bruit_sim_p
         const struct br_sim_line *line = &node->lines[i];
         if (line->is_dialler)
             continue;
-        end_at_peer(node, line);
+        close_for_process(node, line);
         tell_ourselves(node, line->number, BR_SIM_END, 0, node->shard->now + 1);
     }
 }

@@ -1,0 +1,75 @@
+/* Answers the questions that checks ask of the truth of a run; see truth.h. */
+#include "base/time.h"
+#include "sim/scenario/truth.h"
+
+/* A little less than cut_off_timeout, which counts from a verdict. */
+#define CUT_MAX (14 * 60 * BRUIT_SECOND)
+
+bruit_time br_truth_touch_since(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    return br_time_max(br_truth_pair(run, a, b)->clear_since,
+                       br_time_max(nodes[a].sound_since, nodes[b].sound_since));
+}
+
+bruit_time br_truth_known_since(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    if (!pair->lists || pair->lists_old_address)
+        return BRUIT_NEVER;
+    return br_time_max(pair->lists_since, br_truth_touch_since(run, observer, subject));
+}
+
+bruit_time br_truth_at_peace_since(const struct br_run *run, uint32_t observer)
+{
+    bruit_time since = run->truth->nodes[observer].sound_since;
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, observer, i);
+        if (i != observer)
+            since = br_time_max(since, pair->lists ? br_truth_known_since(run, observer, i) : pair->lists_since);
+    }
+    return since;
+}
+
+/* "If packet loss has just broken the links of a process, no kernel closes them, and its crash is silence". */
+static bool was_link_closed(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    for (uint32_t i = 0; i < run->count; i++)
+        if (br_truth_pair(run, i, subject)->was_linked &&
+            (i == observer || br_truth_pair(run, i, observer)->path == BRUIT_SIM_PATH_CLEAR))
+            return true;
+    return false;
+}
+
+bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_run_node *process = &run->nodes[subject];
+    const struct br_truth_node *nodes = run->truth->nodes;
+    if (br_run_is_member(run, subject) || !br_truth_pair(run, observer, subject)->is_witness)
+        return false;
+    bool is_orderly = br_truth_runs(run, subject) || process->has_ended_in_order;
+    bool do_both_watch = nodes[observer].watches && nodes[subject].watches;
+    if (process->has_left)
+        return is_orderly;
+    if (process->has_announced)
+        return is_orderly && do_both_watch;
+    return do_both_watch && !nodes[subject].has_proxy && nodes[subject].is_crash_alone &&
+           (run->truth->is_lossless || was_link_closed(run, observer, subject));
+}
+
+bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    return br_truth_saw_end(run, observer, subject) || (pair->is_witness && !pair->may_count);
+}
+
+bool br_truth_is_cut_off(const struct br_run *run, uint32_t node)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    return truth->standing == BR_STANDING_MINORITY && !br_truth_has_lasted(run, truth->cut_since, CUT_MAX);
+}
+
+bool br_truth_is_exposed(const struct br_run *run, uint32_t node)
+{
+    return br_run_now(run) < run->truth->nodes[node].exposed_until;
+}
