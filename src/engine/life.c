@@ -111,6 +111,19 @@ bool br_host_is_restarting(const struct bruit_host *host, bruit_node node)
     return br_process_is_restarting(&host->engine->core, node);
 }
 
+bool br_host_awaits_answer(const struct bruit_host *host, bruit_node node)
+{
+    const struct br_core *core = &host->engine->core;
+    return br_watch_is_on(&host->engine->watch) && br_view_is_known(&core->view, node) && node != core->self &&
+           br_view_is_live(&core->view, node) && !core->view.has_answered[node];
+}
+
+void br_host_ask_for_answer(struct bruit_host *host, bruit_node node)
+{
+    if (br_host_awaits_answer(host, node))
+        br_watch_ping(&host->engine->watch, node);
+}
+
 bool bruit_member_has_trait(const struct bruit_engine *engine, bruit_node node, enum bruit_trait trait)
 {
     return br_view_is_known(&engine->core.view, node) && br_has_trait(&engine->core, node, trait);

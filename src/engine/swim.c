@@ -78,15 +78,20 @@ static bool take_census_ack(struct bruit_engine *engine, const struct br_ack *ac
 }
 
 /* A suspect that answers has not heard of the suspicion, whose gossip may have been lost in a short cut. */
-static bool take_watch_ack(struct bruit_engine *engine, uint32_t seq)
+static bool take_watch_ack(struct bruit_engine *engine, const struct br_ack *ack)
 {
     const struct br_core *core = &engine->core;
-    uint32_t slot = br_watch_ack(&engine->watch, seq);
-    if (slot != 0 && core->view.state[slot] == BRUIT_SUSPECT) {
-        struct bruit_addr addr = br_core_addr(core, slot);
+    uint32_t slot = br_watch_ack(&engine->watch, ack->seq);
+    if (slot == 0)
+        return false;
+    struct bruit_addr addr = br_core_addr(core, slot);
+    if (core->view.state[slot] == BRUIT_SUSPECT)
         br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
+    if (br_view_is_live(&core->view, slot) && br_addr_equal(&addr, engine->packet_from)) {
+        learn_from_sender(engine, slot, ack->capabilities, (struct br_life){ack->life, ack->more});
+        br_life_answered(engine, slot);
     }
-    return slot != 0;
+    return true;
 }
 
 static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
@@ -97,7 +102,7 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
     if (br_ack_decode(&ack, body) != 0)
         return malformed(engine);
     if (!br_probe_ack(&engine->probe, ack.seq, engine->core.now, &slot, &rtt)) {
-        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) && !take_watch_ack(engine, ack.seq) &&
+        if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) && !take_watch_ack(engine, &ack) &&
             !br_path_ack(&engine->path, ack.seq) && !take_census_ack(engine, &ack))
             br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
         br_engine_watch_settle(engine);

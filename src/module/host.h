@@ -61,6 +61,10 @@ void br_host_member_returned(struct bruit_host *host);
 uint32_t br_host_life(const struct bruit_host *host, bruit_node node);
 /* Has the member announced a restart, from which it has not returned yet? */
 bool br_host_is_restarting(const struct bruit_host *host, bruit_node node);
+/* Has this live member acked no ping of ours since its latest alive? Always false unless we watch. */
+bool br_host_awaits_answer(const struct bruit_host *host, bruit_node node);
+/* Pings such a member. Its ack tells its life, and calls on_process(). */
+void br_host_ask_for_answer(struct bruit_host *host, bruit_node node);
 /* Announces a trait of ours, or its end (member/traits.h). Returns 0, or BRUIT_ENOMEM. Does nothing with heartbeats. */
 int br_host_set_trait(struct bruit_host *host, enum bruit_trait trait, bool is_set);
 

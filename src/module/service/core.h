@@ -91,6 +91,7 @@ struct br_services {
     bruit_time cut_since;   /* BRUIT_NEVER: we are not cut off */
     bruit_time cut_until;   /* BRUIT_NEVER while the status module says that we are */
     bruit_time repair_at, repair_allowed_at, sweep_at, review_at;
+    bruit_time ask_at;      /* no member is asked for its life before this */
     bruit_time stale_since; /* no STALE absence began earlier; BRUIT_NEVER: there is none */
     bruit_time hold_until; /* of bruit_service_hold(), or 0 */
     uint32_t write_count;  /* may wrap */

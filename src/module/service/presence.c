@@ -28,6 +28,9 @@
 /* A comparison begins within a second of a member's return. This bounds the wait if it fails, or if there are none. */
 #define STALE_MAX (3 * BRUIT_SECOND)
 
+/* A member whose life is unknown is pinged this often. Its probe may be a whole round away. */
+#define ASK_INTERVAL BRUIT_SECOND
+
 /* Members return one by one. So a cut still counts for this time after half of them are back. */
 #define HEALING_TIME (5 * BRUIT_SECOND)
 
@@ -194,6 +197,8 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
     struct br_absence *absence = find_absence(services, member->name, NULL);
     if (absence == NULL)
         return;
+    if (is_life_unknown(services, absence, member->node))
+        services->review_at = 0; /* for ask_for_lives() */
     absence->is_back_from_cut = services->cut_since != BRUIT_NEVER;
     if (absence->phase == BR_ABSENCE_DOWN && may_be_new_life(services, absence, member) &&
         has_old_records(services, absence))
@@ -278,6 +283,23 @@ static bool are_records_current(const struct br_services *services, const struct
            absence->until - STALE_MAX <= br_kv_reserved_fresh_since(services->kv);
 }
 
+static void ask_for_lives(struct br_services *services)
+{
+    bruit_time now = bruit_host_now(services->host);
+    bool is_due = services->ask_at <= now;
+    for (uint32_t i = 0; i < services->absence_count; i++) {
+        const struct br_absence *absence = &services->absences[i];
+        bruit_node node = bruit_member_find(bruit_host_engine(services->host), br_buf_bytes(absence->name));
+        if (!br_host_awaits_answer(services->host, node) || !is_life_unknown(services, absence, node))
+            continue;
+        if (is_due) {
+            br_host_ask_for_answer(services->host, node);
+            services->ask_at = br_time_add(now, ASK_INTERVAL);
+        }
+        services->review_at = br_time_min(services->review_at, services->ask_at);
+    }
+}
+
 void br_service_review_presence(struct br_services *services)
 {
     bruit_time now = bruit_host_now(services->host);
@@ -307,6 +329,7 @@ void br_service_review_presence(struct br_services *services)
                 services->stale_since = br_time_min(services->stale_since, absence->until - STALE_MAX);
         }
     }
+    ask_for_lives(services);
 }
 
 /* ------------------------------------------------------------------ sweeps */
