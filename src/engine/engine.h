@@ -359,6 +359,8 @@ bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, c
 /* Sends a member a suspicion of itself. */
 void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes name,
                               const struct bruit_addr *to, uint32_t incarnation);
+/* If the subject of this suspicion has left, tells the sender of the present packet. */
+void br_hearsay_answer_with_goodbye(struct bruit_engine *engine, const struct br_suspect *suspect);
 
 /* ---- output.c ---- */
 

@@ -40,6 +40,23 @@ void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes na
     br_engine_send_raw(engine, to, br_writer_bytes(&w));
 }
 
+/* A goodbye has no receipts. But a member that has missed it suspects the leaver before it fails it. */
+void br_hearsay_answer_with_goodbye(struct bruit_engine *engine, const struct br_suspect *suspect)
+{
+    const struct br_view *view = &engine->core.view;
+    uint32_t slot = br_view_find_text(view, suspect->node);
+    uint8_t buffer[SUSPECT_SIZE_MAX];
+    struct br_writer w;
+    BR_ASSERT(engine->packet_from != NULL);
+    if (slot == 0 || view->state[slot] != BRUIT_LEFT || view->incarnation[slot] != suspect->incarnation)
+        return;
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_dead_encode(
+        &w, &(struct br_dead){.incarnation = suspect->incarnation, .node = suspect->node, .from = suspect->node});
+    BR_ASSERT(!w.failed);
+    br_engine_send_raw(engine, engine->packet_from, br_writer_bytes(&w));
+}
+
 bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
 {
     const struct br_core *core = &engine->core;

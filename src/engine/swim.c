@@ -155,6 +155,7 @@ static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)
         return malformed(engine);
     if (br_bytes_equal(suspect.node, engine->core.config.name))
         br_watch_accused(&engine->watch, engine->packet_from);
+    br_hearsay_answer_with_goodbye(engine, &suspect);
     return br_claim_suspect(engine, &suspect);
 }
 

@@ -2,7 +2,7 @@
  * Budgets: no datagram is longer than packet_size_max allows, and no engine sends a rumour about a member more often
  * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
  *
- * A member may also answer each suspicion about itself with its alive.
+ * A member may also answer each suspicion about itself with its alive, and each about a leaver with the goodbye.
  *
  * Encrypted packets are measured but not decoded. If the same news returns because the member was forgotten or dead
  * meanwhile, it has a new limit.
@@ -10,6 +10,7 @@
 #include "sim/scenario/run.h"
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/num.h"
 #include "codec/packet.h"
 
@@ -23,7 +24,7 @@ struct told_count {
     uint32_t incarnation;
     uint16_t alive;
     uint16_t dead;
-    uint16_t unanswered; /* only where sender and subject are one: the suspicions about it that it was sent */
+    uint16_t unanswered; /* the suspicions about the subject that the sender was sent */
 };
 
 struct budget {
@@ -69,7 +70,8 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         forget_told(budget, node, about);
 }
 
-static void count(struct budget *budget, struct bruit_bytes name, uint32_t incarnation, bool is_dead)
+static void count(struct budget *budget, struct bruit_bytes name, uint32_t incarnation, bool is_dead,
+                  bool may_answer)
 {
     struct br_run *run = budget->run;
     uint32_t about = bruit_sim_named(run->sim, name);
@@ -78,7 +80,7 @@ static void count(struct budget *budget, struct bruit_bytes name, uint32_t incar
     struct told_count *told = &budget->counts[(size_t)budget->from * run->capacity + about];
     if (told->incarnation != incarnation)
         *told = (struct told_count){.incarnation = incarnation, .unanswered = told->unanswered};
-    if (!is_dead && told->alive == budget->limit && told->unanswered > 0) {
+    if (may_answer && (is_dead ? told->dead : told->alive) == budget->limit && told->unanswered > 0) {
         told->unanswered--;
         return;
     }
@@ -104,16 +106,18 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
 static int leaf(void *context, enum br_message_type type, struct bruit_bytes body)
 {
     struct budget *budget = context;
+    const struct bruit_sim *sim = budget->run->sim;
+    uint32_t about;
     struct br_alive alive;
     struct br_dead dead;
     struct br_suspect suspect;
     if (type == BR_ALIVE && br_alive_decode(&alive, body) == 0)
-        count(budget, alive.node, alive.incarnation, false);
+        count(budget, alive.node, alive.incarnation, false, bruit_sim_named(sim, alive.node) == budget->from);
     else if (type == BR_DEAD && br_dead_decode(&dead, body) == 0)
-        count(budget, dead.node, dead.incarnation, true);
+        count(budget, dead.node, dead.incarnation, true, br_bytes_equal(dead.node, dead.from));
     else if (type == BR_SUSPECT && br_suspect_decode(&suspect, body) == 0 && budget->to < budget->run->capacity &&
-             bruit_sim_named(budget->run->sim, suspect.node) == budget->to)
-        budget->counts[(size_t)budget->to * (budget->run->capacity + 1)].unanswered += 2; /* it may arrive twice */
+             (about = bruit_sim_named(sim, suspect.node)) != BRUIT_SIM_NOBODY)
+        budget->counts[(size_t)budget->to * budget->run->capacity + about].unanswered += 2; /* it may arrive twice */
     return 0;
 }
 

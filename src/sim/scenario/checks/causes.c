@@ -152,10 +152,10 @@ static bool does_gossip_reach_all(const struct br_run *run)
 }
 
 /*
- * Unlike the verdict of a crash, a goodbye has no receipts. Gossip can miss somebody "if packets are lost, if a round
- * tells fewer than two members, or if several members are out of reach".
+ * Gossip can miss somebody "if packets are lost, if a round tells fewer than two members, or if several members are out
+ * of reach". The goodbye then comes later, as the answer to a suspicion.
  */
-static bool must_hear_goodbye(const struct br_run *run, uint32_t observer, uint32_t subject)
+static bool must_hear_goodbye_at_once(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     bruit_time ended = run->nodes[subject].stopped;
     uint32_t out_of_reach = 0;
@@ -177,7 +177,7 @@ static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_
         br_run_find(run, &br_check_causes, "n%u reports that n%u left, which it never did", (unsigned)node,
                     (unsigned)about);
     if (change == BRUIT_MEMBER_FAILED && run->nodes[about].has_left && !br_truth_runs(run, about) &&
-        br_truth_saw_end(run, node, about) && must_hear_goodbye(run, node, about))
+        br_truth_saw_end(run, node, about))
         br_run_find(run, &br_check_causes, "n%u reports that n%u failed, although it saw it leave", (unsigned)node,
                     (unsigned)about);
 }
@@ -189,9 +189,10 @@ static const char *contradict(const struct br_run *run, uint32_t observer, uint3
     const struct br_run_node *process = &run->nodes[subject];
     bool is_seen = br_truth_saw_end(run, observer, subject) && does_gossip_reach_all(run) &&
                    br_truth_has_lasted(run, process->stopped, CRASH_KNOWN_WITHIN);
-    if (process->has_left)
-        return is_seen && member->status != BRUIT_STATUS_LEFT && must_hear_goodbye(run, observer, subject) ? "left"
-                                                                                                           : NULL;
+    if (process->has_left) {
+        bool is_due = is_seen && must_hear_goodbye_at_once(run, observer, subject);
+        return is_due && member->status != BRUIT_STATUS_LEFT ? "left" : NULL;
+    }
     if (member->status == BRUIT_STATUS_LEFT)
         return process->forced_out != 0 ? NULL : "ended without a leave";
     if (process->has_announced || !is_seen)
