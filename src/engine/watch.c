@@ -22,11 +22,15 @@ static void tell_absence(struct bruit_engine *engine)
 static void fail_absent(struct bruit_engine *engine)
 {
     const struct br_view *view = &engine->core.view;
-    uint8_t cause = br_cause_make(BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_ABSENT);
-    for (uint32_t slot = 1; slot < view->used; slot++)
-        if (br_view_is_listed(view, slot) && br_view_is_live(view, slot) &&
-            br_watch_is_absent(&engine->watch, slot))
-            (void)br_claim_verdict(engine, slot, cause, BR_TELL_NOTHING); /* which cannot fail */
+    for (uint32_t slot = 1; slot < view->used; slot++) {
+        if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||
+            !br_watch_is_absent(&engine->watch, slot))
+            continue;
+        bool is_stalled = br_cause_kind(view->cause[slot]) == BRUIT_CAUSE_STALLED;
+        uint8_t cause =
+            br_cause_make(is_stalled ? BRUIT_CAUSE_STALLED : BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_ABSENT);
+        (void)br_claim_verdict(engine, slot, cause, BR_TELL_NOTHING); /* which cannot fail */
+    }
 }
 
 /* What fails for want of memory is repeated at the next step. */

@@ -83,7 +83,7 @@ static void test_a_sample_with_many_absent_leads_to_a_call_of_all_in_batches_of_
     assert_in_range(engine->watch.dials - BR_WATCH_DIALS_MAX / 2, 0, 1); /* the others are for examinations */
 }
 
-static void test_a_member_whose_kernel_accepts_a_connection_is_present(void **state)
+static void test_a_member_that_only_accepts_a_connection_is_absent(void **state)
 {
     (void)state;
     w->config.probe_interval = RARELY;
@@ -97,7 +97,7 @@ static void test_a_member_whose_kernel_accepts_a_connection_is_present(void **st
                 world_line_close(w, &w->lines[i], BRUIT_ETIMEOUT);
     }
     play(WINDOW);
-    assert_int_equal(count_absent(), 0);
+    assert_int_equal(count_absent(), MEMBERS - 1);
 }
 
 static void close_links(int error)
@@ -422,7 +422,7 @@ int main(void)
         TEST(test_above_128_members_a_sample_that_answers_spares_the_call_of_all),
         TEST(test_up_to_128_members_all_are_called),
         TEST(test_a_sample_with_many_absent_leads_to_a_call_of_all_in_batches_of_128),
-        TEST(test_a_member_whose_kernel_accepts_a_connection_is_present),
+        TEST(test_a_member_that_only_accepts_a_connection_is_absent),
         TEST(test_refusals_after_closed_links_are_a_mass_crash_and_no_cut),
         TEST(test_refusals_beside_a_link_that_is_still_open_are_a_firewall),
         TEST(test_refusals_within_three_windows_after_a_broken_link_are_a_firewall),

@@ -7,8 +7,8 @@
  * The answers of a call may come from both sides of a cut that moves meanwhile. So a majority with absent members
  * must answer a second time.
  *
- * A member whose kernel accepts a connection counts as present, so a stalled machine is no cut. One that refuses has
- * either ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall closes none.
+ * Only an answer makes a member present, because a proxy accepts connections across a cut. One that refuses has either
+ * ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall closes none.
  *
  * One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself, because
  * only its own evidence can show that it is cut off.
@@ -26,10 +26,11 @@ enum mark {
     RECALLED, /* it was present, and has not answered the recount yet */
     CALLED,
     DIALLING,
-    DIALLED, /* without an answer */
+    HELD,    /* a connection opens, and brings no answer */
+    DIALLED, /* none opens */
     REFUSED,
     ENDED, /* it refuses, and our links show that this is a crash */
-    ACCEPTS,
+    ANSWERS_BY_STREAM,
     PRESENT,
 };
 
@@ -248,7 +249,10 @@ void br_roll_call_review_cut(struct br_watch *w)
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
 {
     if (mark_of(w, slot) == DIALLING)
-        w->roll.marks[slot] = was_open ? ACCEPTS : error == BRUIT_EREFUSED ? REFUSED : DIALLED;
+        w->roll.marks[slot] = error == 0                ? ANSWERS_BY_STREAM
+                              : was_open                ? HELD
+                              : error == BRUIT_EREFUSED ? REFUSED
+                                                        : DIALLED;
     if (is_calling(w) && w->roll.passes > 0)
         dial_silent(w);
 }
@@ -320,6 +324,10 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
             br_watch_is_absent(w, slot) == (br_roll_call_is_cut_off(w) && is_silent(w, slot)))
             continue;
         view->cause[slot] ^= ABSENT_MARK;
+        if (mark_of(w, slot) == HELD && br_watch_is_absent(w, slot))
+            view->cause[slot] |= BRUIT_CAUSE_STALLED;
+        else if (view->state[slot] == BRUIT_ALIVE)
+            view->cause[slot] &= ABSENT_MARK;
         return slot;
     }
     if (w->roll.stage == BR_ROLL_CALL_IDLE)

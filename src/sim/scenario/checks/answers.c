@@ -60,16 +60,6 @@ static bool has_neighbour_in_majority(const struct br_run *run, uint32_t observe
     return false;
 }
 
-/* A cut is noticed later "if the others stand behind TCP proxies that go on accepting connections". */
-static bool is_cut_hidden_by_proxy(const struct br_run *run, uint32_t observer)
-{
-    for (uint32_t i = 0; i < run->count; i++)
-        if (run->truth->nodes[i].has_proxy && br_truth_pair(run, observer, i)->must_count &&
-            br_truth_pair(run, observer, i)->path == BRUIT_SIM_PATH_BLOCKED)
-            return true;
-    return false;
-}
-
 static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     return run->truth != NULL && br_truth_is_cut_off(run, observer) && run->truth->nodes[observer].watches &&
@@ -77,7 +67,7 @@ static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t 
            br_truth_pair(run, observer, subject)->must_count && br_run_is_member(run, subject) &&
            br_truth_known_since(run, observer, subject) == BRUIT_NEVER &&
            br_truth_pair(run, observer, subject)->path != BRUIT_SIM_PATH_IMPAIRED &&
-           !has_neighbour_in_majority(run, observer) && !is_cut_hidden_by_proxy(run, observer);
+           !has_neighbour_in_majority(run, observer);
 }
 
 static bool does_debt_last(const struct br_run *run, const struct debts *debts, uint32_t observer, uint32_t subject)
