@@ -11,7 +11,7 @@
  * ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall closes none.
  *
  * One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself, because
- * only its own evidence can show that it is cut off.
+ * only its own evidence can show that it is cut off. In a small cluster it does so at once, as the caller may be slow.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -38,6 +38,8 @@ enum mark {
 
 /* At 30 % loss, a member misses four pings once in fifteen calls. */
 #define PASSES_MIN 4
+/* Up to this many members, all may call at once: that costs each some 200 pings. */
+#define ALL_CALL_MAX 32
 #define SAMPLE_FROM 128 /* members */
 #define SAMPLE_ABSENT_MAX (BR_PICK_MAX / 8)
 /* The acks of a batch fit into a socket's default buffer. */
@@ -121,6 +123,11 @@ static void begin_passes(struct br_watch *w, enum br_roll_call_stage stage)
     br_watch_set_timer(w, &roll->step_at, 0);
 }
 
+static bool may_all_call(const struct br_watch *w)
+{
+    return br_view_live_count(&w->core->view) <= ALL_CALL_MAX;
+}
+
 static void call_all(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
@@ -134,6 +141,7 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
 {
     struct br_roll_call *roll = &w->roll;
     struct br_core *core = w->core;
+    is_follower |= core->now < roll->deferred_until && may_all_call(w) && !br_roll_call_is_cut_off(w);
     if (roll->stage != BR_ROLL_CALL_IDLE || core->now < roll->rest_until ||
         (!is_follower && (core->now < roll->deferred_until || br_roll_call_is_cut_off(w))))
         return;
@@ -171,7 +179,10 @@ void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
         bool do_we_win = br_bytes_compare(br_core_name(core, core->self), br_core_name(core, caller)) < 0;
         if (roll->stage == BR_ROLL_CALL_ALL && (do_we_win || is_minority))
             return;
-        br_roll_call_stop(w);
+        if (roll->stage == BR_ROLL_CALL_ALL && may_all_call(w))
+            roll->is_follower = true;
+        else
+            br_roll_call_stop(w);
     }
     roll->caller = core->now >= roll->deferred_until || roll->caller == caller ? caller : 0;
     roll->deferred_until = br_time_add(core->now, w->window + w->window / 2);

@@ -86,11 +86,11 @@ static void note_healing(const struct br_run *run, uint32_t node, bruit_time *he
     }
 }
 
-/* "If a member on its own side is slow, because the others wait for the roll call that this one has begun." */
+/* "Among more than 32 members if one on its own side is slow, because the others wait for its roll call." */
 static bool has_slow_neighbour(const struct br_run *run, uint32_t node)
 {
     const struct br_truth_node *nodes = run->truth->nodes;
-    for (uint32_t i = 0; i < run->count; i++)
+    for (uint32_t i = 0; i < run->count && run->count > 32; i++)
         if (i != node && nodes[i].side == nodes[node].side && nodes[i].slow_until > br_run_now(run))
             return true;
     return false;
