@@ -15,6 +15,9 @@
 /* At the end of a cut, about this many members call each one that is still away, and give it this time to answer. */
 #define STRAGGLER_CALLS 8
 #define STRAGGLER_TIME (2 * BRUIT_SECOND)
+/* Members that return to a minority are pinged in batches whose acks fit into a socket's default buffer. */
+#define PROOF_BATCH 128
+#define PROOF_INTERVAL (100 * BRUIT_MILLISECOND)
 
 static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
 {
@@ -156,6 +159,33 @@ static void call_stragglers(struct br_status *s, uint32_t stragglers)
     s->reach.tally_since = br_time_add(s->reach.tally_since, STRAGGLER_TIME);
 }
 
+/*
+ * A minority takes anybody's word that the lost are alive, and that may be old. So a cut ends only when a majority has
+ * answered. Some may answer only through relays: if a round of probes has found no absence, they count too.
+ */
+static bool awaits_proof(struct br_status *s, const struct bruit_reach *count)
+{
+    const struct bruit_config *config = bruit_host_config(s->host);
+    struct br_reach *reach = &s->reach;
+    bruit_time now = bruit_host_now(s->host);
+    bool is_due = reach->ask_at <= now;
+    uint32_t unproven = 0;
+    BR_ASSERT(reach->is_minority);
+    bruit_time round = br_time_mul(config->probe_interval, count->total + config->awareness_max);
+    if (reach->proof_until == 0)
+        reach->proof_until = br_time_add(now, round);
+    if (is_due)
+        reach->ask_at = br_time_add(now, PROOF_INTERVAL);
+    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
+        bruit_node node = s->roll.entries[entry].node;
+        if (standing_of(s, entry) != BR_REACHED || !br_host_awaits_answer(s->host, node))
+            continue;
+        if (unproven++ < PROOF_BATCH && is_due)
+            br_host_ask_for_answer(s->host, node);
+    }
+    return now < reach->proof_until && !br_is_majority(count->reached - unproven, count->total);
+}
+
 void br_reach_review(struct br_status *s)
 {
     struct br_reach *reach = &s->reach;
@@ -163,17 +193,23 @@ void br_reach_review(struct br_status *s)
     bruit_time now = bruit_host_now(s->host);
     (void)count_reach(s, &count);
     bool is_minority = count.total > 0 && !br_is_majority(count.reached, count.total) && !s->leaving;
+    bool is_unproven = !is_minority && reach->is_minority && count.total > 0 && !s->leaving && awaits_proof(s, &count);
+    if (!is_unproven)
+        reach->proof_until = 0;
+    if (is_minority)
+        reach->minority_size = count.reached;
+    is_minority |= is_unproven;
     if (is_minority && !reach->is_minority)
         reach->since = now;
     if (!is_minority && reach->is_minority && count.reached < count.total && !s->leaving)
         call_stragglers(s, count.total - count.reached);
-    if (is_minority)
-        reach->minority_size = count.reached;
     reach->is_minority = is_minority;
     reach->may_have_absent &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
     bruit_time end = br_time_add(reach->since, s->options.cut_off_timeout);
     bool is_cut_off = is_minority && now < end;
     reach->review_at = is_cut_off ? end : BRUIT_NEVER;
+    if (is_unproven)
+        reach->review_at = br_time_min(reach->review_at, reach->ask_at);
     set_cut_off(s, is_cut_off, &count);
 }
 

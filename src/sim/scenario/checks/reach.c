@@ -117,15 +117,16 @@ static bruit_time time_to_notice(const struct br_run *run, uint32_t node, bruit_
 }
 
 /*
- * "A member that returns to a minority, or wakes there, may bring old word of the lost ones. The cut may then seem to
- * end, and has to be noticed anew."
+ * A cut that moves "has to be noticed anew". A member that wakes in a minority "may bring old word of the lost ones",
+ * which misleads only "without watching".
  */
 static bruit_time last_return(const struct br_run *run, uint32_t node)
 {
     bruit_time last = 0;
     for (uint32_t i = 0; i < run->count; i++) {
         bruit_time sound_since = run->truth->nodes[i].sound_since;
-        bool has_woken = sound_since != BRUIT_NEVER && sound_since > run->nodes[i].started;
+        bool has_woken = sound_since != BRUIT_NEVER && sound_since > run->nodes[i].started &&
+                         !run->truth->nodes[node].watches;
         if (i != node && br_truth_pair(run, node, i)->clear_since != BRUIT_NEVER)
             last = br_time_max(br_time_max(last, has_woken ? sound_since : 0),
                                br_truth_pair(run, node, i)->clear_since);
