@@ -70,6 +70,7 @@ struct br_status {
     struct br_rejoin *rejoin; /* owned; NULL unless remembered members are being joined */
     struct br_stored stored;
     struct br_intents intents;
+    struct br_intents pruned; /* for tombstone_timeout; the time of each is the last incarnation of its member */
     struct br_namelist left; /* the left list of the document that is being merged */
     struct br_status_removal removals[BR_STATUS_REMOVALS_MAX];
     uint32_t request_last;
@@ -120,6 +121,8 @@ void br_reach_member_failed(struct br_status *s, uint32_t entry);
 void br_reach_member_answered(struct br_status *s, uint32_t entry);
 /* Does this member stay on the roll beyond reconnect_timeout? */
 bool br_reach_must_remember(const struct br_status *s, uint32_t entry);
+/* This entry is about to be erased by a prune. Old news must not bring its member back. */
+void br_reach_note_pruned(struct br_status *s, uint32_t entry);
 /* For br_host_set_recall(). */
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out);
 /* At each reap: settles old failures if the detector has no acks, and begins a tally for remembered ones. */

@@ -148,7 +148,7 @@ void br_status_arm_timers(struct br_status *s)
     if (count[BRUIT_STATUS_FAILED] > 0)
         arm(&s->reconnect_at, bruit_host_now(s->host), s->options.reconnect_interval);
     if (count[BRUIT_STATUS_FAILED] > 0 || count[BRUIT_STATUS_LEFT] > 0 || s->intents.count > 0 ||
-        s->is_behind || s->has_untold)
+        s->pruned.count > 0 || s->is_behind || s->has_untold)
         arm(&s->reap_at, bruit_host_now(s->host), s->options.reap_interval);
 }
 
@@ -167,10 +167,12 @@ static void set_prune(struct br_status *s, uint32_t entry, bruit_time at)
 static void erase(struct br_status *s, uint32_t entry, bool forced)
 {
     struct bruit_status_member member = describe_status(s, entry);
-    if (forced)
+    if (forced) {
         BR_TRACE(s->tracer, member_reap_forced, .name = member.name, .ip = member.addr);
-    else
+        br_reach_note_pruned(s, entry);
+    } else {
         BR_TRACE(s->tracer, member_reap, .name = member.name);
+    }
     emit_status(s, entry, BRUIT_MEMBER_REAP);
     set_prune(s, entry, BRUIT_NEVER);
     br_stored_forget(s, member.name);
@@ -525,6 +527,7 @@ static void reap(struct br_status *s)
             erase(s, i, false);
     if (bruit_host_now(s->host) > s->options.intent_timeout)
         br_intents_expire(&s->intents, bruit_host_now(s->host) - s->options.intent_timeout);
+    br_intents_expire(&s->pruned, br_time_since(s->options.tombstone_timeout, bruit_host_now(s->host)));
 }
 
 void br_status_reconnect(struct br_status *s, uint32_t entry)
@@ -625,6 +628,7 @@ static int status_init(void *self, struct bruit_host *host)
     br_lamport_init(&s->clock);
     br_roll_init(&s->roll, alloc, bruit_host_engine(host), key);
     br_intents_init(&s->intents, alloc, key);
+    br_intents_init(&s->pruned, alloc, key);
     br_namelist_init(&s->left, alloc, key);
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
     s->stored.save_at = s->reach.company_since = BRUIT_NEVER;
@@ -641,6 +645,7 @@ static void status_fini(void *self)
     br_rejoin_fini(s);
     br_roll_fini(&s->roll);
     br_intents_fini(&s->intents);
+    br_intents_fini(&s->pruned);
     br_namelist_fini(&s->left);
 }
 

@@ -246,10 +246,27 @@ bool br_reach_must_remember(const struct br_status *s, uint32_t entry)
     return br_host_has_capabilities(s->host) && s->reach.is_minority && standing_of(s, entry) == BR_OUT_OF_REACH;
 }
 
+/* Without room the member is forgotten altogether, as in Serf. */
+void br_reach_note_pruned(struct br_status *s, uint32_t entry)
+{
+    const struct br_roll_entry *e = &s->roll.entries[entry];
+    struct bruit_member member = {.incarnation = e->copy == NULL ? 0 : e->copy->incarnation};
+    BR_ASSERT(e->used);
+    if (e->copy != NULL || bruit_member_get(s->roll.engine, e->node, &member) == 0)
+        (void)br_intents_put(&s->pruned, br_roll_name(&s->roll, entry), true, member.incarnation,
+                             bruit_host_now(s->host));
+    br_status_arm_timers(s);
+}
+
 /* Of those that we have lost together with the majority, the others know more than we do. */
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out)
 {
     const struct br_status *s = self;
+    const struct br_intent *pruned = s->pruned.count == 0 ? NULL : br_intents_find(&s->pruned, name);
+    if (pruned != NULL && br_roll_find(&s->roll, name) == BR_ROLL_NONE) {
+        *out = (struct br_former){.incarnation = (uint32_t)pruned->time};
+        return true;
+    }
     uint32_t entry = br_roll_kept(&s->roll) == 0 ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
     if (entry == BR_ROLL_NONE || !br_roll_is_kept(&s->roll, entry) || standing_of(s, entry) != BR_UNCOUNTED)
         return false;

@@ -2,8 +2,8 @@
  * Resurrection: if an engine has declared a member dead or left, it considers it alive again only with a newer
  * incarnation, which only the member itself can create.
  *
- * "A member that has forgotten another altogether cannot tell old news of it from a join." The protocol allows nothing
- * better (docs/simulator/scenarios.md, known gaps).
+ * "A member that has forgotten another altogether cannot tell old news of it from a join." Nothing is remembered for
+ * ever.
  */
 #include "sim/scenario/checks/pairs.h"
 
