@@ -8,6 +8,8 @@
  */
 #include "codec/kv.h"
 
+#include "base/check.h"
+
 #define ITEM_DELETE 1u
 #define ITEM_LIFE_SHIFT 1
 #define ITEM_LIFE_MASK 3u
@@ -88,42 +90,50 @@ struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uin
     return matches == 1 ? found : (struct br_kv_owner_life){0};
 }
 
-#define HIDDEN (UINT64_C(1) << 56) /* between the indexes and the lives */
-#define REPRIEVE_MAX ((UINT32_C(1) << 24) - 1)
+#define OF_COPY (UINT64_C(1) << 56) /* between the indexes and the lives */
+#define OF_COPY_MAX ((UINT32_C(1) << 24) - 1)
 
-struct br_kv_past br_kv_hidden_attribute(struct br_kv_dot dot)
+/* The lifetime of the write tells an absence from a reprieve. */
+static struct br_kv_past attribute_of_copy(uint64_t content, struct br_kv_dot dot)
 {
-    return (struct br_kv_past){.dot = {BR_KV_ATTRIBUTE_ACTOR, HIDDEN | (uint32_t)(dot.actor + dot.counter)}};
+    BR_ASSERT(content <= OF_COPY_MAX);
+    uint64_t counter = OF_COPY | content << 32 | (uint32_t)(dot.actor + dot.counter);
+    return (struct br_kv_past){.dot = {BR_KV_ATTRIBUTE_ACTOR, counter}};
+}
+
+static uint32_t read_attribute_of_copy(const struct br_kv_write *write, uint32_t otherwise)
+{
+    for (uint32_t i = 0; i < write->past_count; i++) {
+        uint32_t content = (uint32_t)(write->past[i].dot.counter >> 32) & OF_COPY_MAX;
+        if (br_kv_dot_equal(write->past[i].dot, attribute_of_copy(content, write->dot).dot))
+            return content;
+    }
+    return otherwise;
+}
+
+struct br_kv_past br_kv_absence_attribute(uint32_t absence, struct br_kv_dot dot)
+{
+    return attribute_of_copy(absence ^ BR_KV_HIDDEN, dot);
+}
+
+uint32_t br_kv_read_absence(const struct br_kv_write *write)
+{
+    return write->life == BR_KV_OWNED ? read_attribute_of_copy(write, BR_KV_HIDDEN) ^ BR_KV_HIDDEN : 0;
 }
 
 struct br_kv_past br_kv_reprieve_attribute(uint64_t seconds, struct br_kv_dot dot)
 {
-    struct br_kv_past past = br_kv_hidden_attribute(dot);
-    past.dot.counter |= (seconds < REPRIEVE_MAX ? seconds : REPRIEVE_MAX) << 32;
-    return past;
-}
-
-bool br_kv_is_attribute_of_copy(const struct br_kv_past *past)
-{
-    return br_kv_is_attribute(past) && past->dot.counter >> 56 == HIDDEN >> 56;
+    return attribute_of_copy(seconds < OF_COPY_MAX ? seconds : OF_COPY_MAX, dot);
 }
 
 uint32_t br_kv_read_reprieve(const struct br_kv_write *write)
 {
-    for (uint32_t i = 0; write->life == BR_KV_EXPIRES && i < write->past_count; i++) {
-        uint32_t seconds = (uint32_t)(write->past[i].dot.counter >> 32) & REPRIEVE_MAX;
-        if (br_kv_dot_equal(write->past[i].dot, br_kv_reprieve_attribute(seconds, write->dot).dot))
-            return seconds;
-    }
-    return 0;
+    return write->life == BR_KV_EXPIRES ? read_attribute_of_copy(write, 0) : 0;
 }
 
-bool br_kv_is_hidden(const struct br_kv_write *write)
+bool br_kv_is_attribute_of_copy(const struct br_kv_past *past)
 {
-    for (uint32_t i = 0; write->life == BR_KV_OWNED && i < write->past_count; i++)
-        if (br_kv_dot_equal(write->past[i].dot, br_kv_hidden_attribute(write->dot).dot))
-            return true;
-    return false;
+    return br_kv_is_attribute(past) && past->dot.counter >> 56 == OF_COPY >> 56;
 }
 
 /* ---- paths --------------------------------------------------------------------------------------------- */

@@ -131,9 +131,13 @@ struct br_kv_past br_kv_owner_life_attribute(struct br_kv_owner_life named, stru
 struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uint32_t count,
                                               struct br_kv_dot dot);
 
-/* This copy of an owned value is hidden, because its holder takes the owner for gone. */
-struct br_kv_past br_kv_hidden_attribute(struct br_kv_dot dot);
-bool br_kv_is_hidden(const struct br_kv_write *write);
+/* An *absence* says what the holder of one copy of an owned value knows of the owner's end. 0: nothing. */
+#define BR_KV_HIDDEN (1u << 23)                /* the holder takes the owner for gone */
+#define BR_KV_LEFT (1u << 22)                  /* it had the value when it heard the owner leave */
+#define BR_KV_ENDED (1u << 21)                 /* it is the owner, and the value belongs to an earlier life */
+#define BR_KV_ABSENT_SECONDS (BR_KV_ENDED - 1) /* so long it has hidden the value, or else missed the owner */
+struct br_kv_past br_kv_absence_attribute(uint32_t absence, struct br_kv_dot dot);
+uint32_t br_kv_read_absence(const struct br_kv_write *write);
 
 /* A wall clock has shortened the ttl of this copy, so it may be deleted only so many seconds after its end. */
 struct br_kv_past br_kv_reprieve_attribute(uint64_t seconds, struct br_kv_dot dot);

@@ -3,7 +3,7 @@
  * name was never gone, and only the owner knows whether it has found its disk. No clock takes part.
  *
  *     a value that we own and that                  has ended
- *     is on our disk                                if the record "r" is missing, or our predecessor has hidden it
+ *     is on our disk                                if the record "r" is missing, or a predecessor has ended it
  *     arrives, and its owner wrote it itself        always: we have all that we or our predecessor have written
  *     arrives, and names a life                     unless that life is ours
  *     arrives, and names none                       if our first comparison brings it, and there was no record "r"
@@ -11,7 +11,8 @@
  * bruit_announce_restart() writes the record "r", and the next start deletes it. A write names no life if its writer is
  * of an older release or knew none, or if it has come through the store of an older member.
  *
- * A process may stop while it has ended values that it has only hidden. It then stores them as hidden, before "r".
+ * A process may stop while it has ended values that it has only hidden. It stores them with BR_KV_ENDED, before
+ * "r". BR_KV_HIDDEN alone proves nothing, because release 0.3 stores what a peer has sent with the value.
  */
 #include "base/check.h"
 #include "module/kv/core.h"
@@ -54,7 +55,7 @@ void br_kv_lives_on_restart(struct br_kv *kv)
     for (uint32_t at;
          (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
         if (br_kv_store_sibling(s, at)->is_expired)
-            (void)br_kv_set_hidden(kv, at, true); /* without room it shows again, which is the lesser harm */
+            (void)br_kv_set_absence(kv, at, BR_KV_HIDDEN | BR_KV_ENDED); /* without room it shows again */
     kv->lives.is_restarting = true;
     br_kv_lives_save(kv);
 }
@@ -67,17 +68,16 @@ static struct br_kv_owner_life read_named_life(const struct br_kv *kv, uint32_t 
     return br_kv_read_owner_life(pending->past, pending->count, br_kv_store_dot(&kv->store, sibling));
 }
 
-/* Release 0.3 notes no life, and stores the attribute "hidden" of a value that it fetches from a peer. */
-static bool has_predecessor_ended(const struct br_kv *kv, uint32_t sibling)
+static uint32_t absence_of_own(const struct br_kv *kv, uint32_t sibling)
 {
-    return br_kv_store_sibling(&kv->store, sibling)->is_expired &&
-           (kv->lives.predecessor != 0 || read_named_life(kv, sibling).is_writer);
+    return br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
 }
 
 /* A peer took us for failed. Without room, the disk stays behind. */
 static void reveal_own(struct br_kv *kv, uint32_t sibling)
 {
-    if (br_kv_store_sibling(&kv->store, sibling)->is_expired && !br_kv_set_hidden(kv, sibling, false))
+    uint32_t absence = absence_of_own(kv, sibling);
+    if (absence != 0 && !br_kv_set_absence(kv, sibling, 0) && absence & BR_KV_HIDDEN)
         (void)br_kv_store_reveal(&kv->store, sibling); /* without memory it stays hidden */
 }
 
@@ -91,7 +91,7 @@ void br_kv_lives_start(struct br_kv *kv)
     uint32_t cursor = 0;
     for (uint32_t at;
          (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
-        if (!kv->lives.is_continued || has_predecessor_ended(kv, at))
+        if (!kv->lives.is_continued || absence_of_own(kv, at) & BR_KV_ENDED)
             br_kv_expiry_end_own(kv, at);
         else
             reveal_own(kv, at);

@@ -101,6 +101,7 @@ static void kv_on_restart(void *self)
 {
     struct br_kv *kv = self;
     br_kv_start(kv);
+    br_kv_owners_on_restart(kv);
     br_kv_lives_on_restart(kv);
 }
 

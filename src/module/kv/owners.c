@@ -12,8 +12,12 @@
  *     BACK        has RETURNED for owner_grace                      show; a new life has deleted the old ones by now
  *
  * The grace begins anew in a minority and after a stall, so that a member does not deny what it merely cannot know.
- * A hidden value stays so on the disk and for a peer that gets it from us. Otherwise each restart and each newcomer
- * would show it for another grace. lives.c decides about the values that we own.
+ *
+ * Each copy of a value carries its *absence* (codec/kv.h): whether it is hidden, how long its phase has lasted, and
+ * whether its owner has left. So the next process goes on from the disk, and a peer from a hidden value that it gets
+ * from us. Only time in which a process has missed the owner counts, so no wall clock is needed.
+ *
+ * lives.c decides about the values that we own.
  */
 #include "base/array.h"
 #include "base/bytes.h"
@@ -34,16 +38,23 @@
 /* Without room on the disk or in memory, a walk is repeated after this time. */
 #define WALK_AGAIN (200 * BRUIT_MILLISECOND)
 
+/* The values note the time of their phase whenever our own count has doubled, within these bounds in seconds. */
+#define NOTE_MIN 2
+#define NOTE_MAX 3600
+
 enum owner_phase { OWNER_GRACE, OWNER_ENDED, OWNER_GIVEN_UP, OWNER_RETURNED, OWNER_BACK };
 
 struct br_kv_absent_owner {
     struct br_buf *name; /* held */
-    bruit_time since;    /* the start of the phase */
+    bruit_time since;    /* we count the time of the phase from here */
+    uint32_t carried;    /* seconds of the phase before that */
+    uint32_t noted;      /* the seconds that the values are to carry */
     enum owner_phase phase;
     uint32_t life;   /* the last that we have known, or 0; a value that names none belongs to it */
     bool has_failed; /* or left, before our eyes */
     bool was_listed; /* it has had a status during this absence */
     bool has_left;   /* that was its status at the last look */
+    bool had_left;   /* so the disk says of all its values */
     bool has_news;   /* a value has come since it went, so our knowledge of its end may be outdated */
     bool has_values; /* the present walk has met one */
 };
@@ -78,6 +89,7 @@ static void enter_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
 {
     owner->phase = phase;
     owner->since = br_kv_now(kv);
+    owner->carried = owner->noted = 0;
     kv->owners.review_at = 0;
     walk_by(kv, phase == OWNER_GRACE ? TIDY_EVERY : 0);
 }
@@ -142,9 +154,39 @@ static enum bruit_status status_of_owner(const struct br_kv *kv, struct bruit_by
     return has_left ? BRUIT_STATUS_LEFT : BRUIT_STATUS_NONE;
 }
 
+static bruit_time time_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
+{
+    return br_time_add(owner->carried * BRUIT_SECOND, br_time_since(owner->since, br_kv_now(kv)));
+}
+
 static bool has_phase_lasted(const struct br_kv *kv, const struct br_kv_absent_owner *owner, bruit_time duration)
 {
-    return br_time_since(owner->since, br_kv_now(kv)) >= duration;
+    return time_in_phase(kv, owner) >= duration;
+}
+
+static uint32_t seconds_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
+{
+    return (uint32_t)br_time_min(time_in_phase(kv, owner) / BRUIT_SECOND, BR_KV_ABSENT_SECONDS);
+}
+
+/* Counts on from `seconds`, which the values then carry. */
+static void count_from(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds)
+{
+    if (seconds != owner->noted)
+        walk_by(kv, 0);
+    owner->carried = owner->noted = seconds;
+    owner->since = br_kv_now(kv);
+}
+
+/* Each note writes all values of the owner again. With these steps, a crash loses at most half of our count. */
+static void note_time_in_phase(struct br_kv *kv, struct br_kv_absent_owner *owner)
+{
+    BR_ASSERT(owner->carried <= owner->noted);
+    uint32_t step = owner->noted - owner->carried, seconds = seconds_in_phase(kv, owner);
+    if (seconds < owner->noted + (step < NOTE_MIN ? NOTE_MIN : step < NOTE_MAX ? step : NOTE_MAX))
+        return;
+    owner->noted = seconds;
+    walk_by(kv, 0);
 }
 
 /* Without the status module nobody remembers a member, so the time is that of its default. */
@@ -154,7 +196,8 @@ static bruit_time forgetting_time(const struct br_kv *kv)
     return timeout != 0 ? timeout : BRUIT_SECOND * 24 * 3600;
 }
 
-static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owner, enum bruit_status status)
+static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owner, enum bruit_status status,
+                               bool is_stranger)
 {
     BR_ASSERT(owner->phase == OWNER_ENDED || owner->phase == OWNER_GIVEN_UP);
     bool is_unlisted = status == BRUIT_STATUS_NONE;
@@ -162,52 +205,43 @@ static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owne
     bool is_forgotten = is_unlisted && owner->was_listed && owner->has_failed;
     bool is_written_off = status == BRUIT_STATUS_LEFT || is_forgotten;
     bool is_overdue = owner->phase == OWNER_GIVEN_UP || has_phase_lasted(kv, owner, forgetting_time(kv));
-    bool is_given_up =
-        !br_kv_is_in_minority(kv) && ((is_written_off && !owner->has_news) || (is_unlisted && is_overdue));
+    bool may_judge = !is_stranger && !kv->catchup.is_awaited && !br_kv_is_in_minority(kv);
+    bool is_given_up = may_judge && ((is_written_off && !owner->has_news) || (is_unlisted && is_overdue));
     if (is_given_up != (owner->phase == OWNER_GIVEN_UP))
         enter_owner_phase(kv, owner, is_given_up ? OWNER_GIVEN_UP : OWNER_ENDED);
-}
-
-/* A crash that we saw before our restart was never in doubt, so its grace runs on. A wrong wall clock only hides. */
-static void resume_grace(const struct br_kv *kv, struct br_kv_absent_owner *owner)
-{
-    struct bruit_status_member listed;
-    if (owner->phase == OWNER_GRACE && !owner->has_failed && !owner->has_news &&
-        bruit_status_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name), &listed) == 0 &&
-        listed.status == BRUIT_STATUS_FAILED && listed.cause == BRUIT_CAUSE_CRASHED)
-        owner->since = br_time_min(owner->since, listed.leave_time);
 }
 
 static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *owner)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     struct bruit_bytes name = br_buf_bytes(owner->name);
-    enum bruit_status status = status_of_owner(kv, name);
+    enum bruit_status status = owner->had_left ? BRUIT_STATUS_LEFT : status_of_owner(kv, name);
     bool is_listed = status != BRUIT_STATUS_NONE;
     /* Until we know the cluster, an owner that we have never heard of may well be alive. */
     bool is_stranger = !is_listed && !owner->was_listed && !owner->has_failed &&
                        (kv->catchup.is_active || !br_kv_has_peer(kv));
-    bool is_in_doubt = is_stranger || bruit_status_is_in_doubt(engine, name);
-    if (is_listed && !owner->was_listed)
-        resume_grace(kv, owner);
+    bool is_in_doubt = is_stranger || (!owner->had_left && bruit_status_is_in_doubt(engine, name));
     owner->was_listed |= is_listed;
-    if (status == BRUIT_STATUS_LEFT && !owner->has_left) /* a leave covers the values that we have by then */
+    if (status == BRUIT_STATUS_LEFT && !owner->has_left) { /* a leave covers the values that we have by then */
         owner->has_news = false;
+        walk_by(kv, 0);
+    }
     owner->has_left = status == BRUIT_STATUS_LEFT;
     /* In a majority the grace runs on while we wait for the answers that end the doubt. */
     if (is_stranger || (is_in_doubt && br_kv_is_in_minority(kv)))
-        owner->since = br_kv_now(kv);
+        count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
     if (owner->phase == OWNER_GRACE && !is_in_doubt && has_phase_lasted(kv, owner, kv->options.owner_grace))
         enter_owner_phase(kv, owner, OWNER_ENDED);
     if (owner->phase != OWNER_GRACE)
-        review_ended_owner(kv, owner, status);
+        review_ended_owner(kv, owner, status, is_stranger);
+    note_time_in_phase(kv, owner);
 }
 
 static void review_owner(struct br_kv *kv, struct br_kv_absent_owner *owner)
 {
     bool is_alive = is_owner_alive(kv, br_buf_bytes(owner->name));
     if (is_alive != (owner->phase >= OWNER_RETURNED)) {
-        owner->was_listed = owner->has_news = false;
+        owner->was_listed = owner->has_news = owner->had_left = false;
         enter_owner_phase(kv, owner, is_alive ? OWNER_RETURNED : OWNER_GRACE);
     }
     if (!is_alive)
@@ -242,15 +276,19 @@ bruit_time br_kv_owners_given_up_since(struct br_kv *kv, struct bruit_bytes name
 
 /* ------------------------------------------------------------------ values */
 
-bool br_kv_set_hidden(struct br_kv *kv, uint32_t sibling, bool is_hidden)
+bool br_kv_set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence)
 {
     struct br_kv_store *s = &kv->store;
     struct br_kv_before before;
     BR_ASSERT(kv->is_started && br_kv_store_sibling(s, sibling)->life == BR_KV_OWNED);
     struct bruit_bytes key = br_kv_store_name(s, br_kv_store_sibling(s, sibling)->key);
-    if (!br_kv_disk_has_room(&kv->disk, key, BR_KV_RECORD_MORE) ||
-        (is_hidden ? br_kv_store_expire(s, sibling) : br_kv_store_reveal(s, sibling)) != 0)
+    uint32_t changes = absence ^ br_kv_sibling_absence(br_kv_store_sibling(s, sibling));
+    if (!br_kv_disk_has_room(&kv->disk, key, BR_KV_RECORD_MORE))
         return false;
+    if (changes & BR_KV_HIDDEN &&
+        (absence & BR_KV_HIDDEN ? br_kv_store_expire(s, sibling) : br_kv_store_reveal(s, sibling)) != 0)
+        return false;
+    br_kv_store_note_absence(s, sibling, absence);
     br_kv_disk_before_change(&kv->disk, key, &before);
     br_kv_disk_after_change(&kv->disk, key, &before);
     if (br_kv_store_cover_attributes(s))
@@ -259,46 +297,81 @@ bool br_kv_set_hidden(struct br_kv *kv, uint32_t sibling, bool is_hidden)
     return true;
 }
 
-static bool must_hide(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
+static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    bool is_hidden = br_kv_store_sibling(&kv->store, sibling)->is_expired;
-    switch (owner->phase) {
-    case OWNER_GRACE: return is_hidden;
-    case OWNER_ENDED:
-    case OWNER_GIVEN_UP: return true;
-    case OWNER_BACK: return false;
-    case OWNER_RETURNED: break;
-    }
     uint32_t named = br_kv_named_life(kv, sibling);
-    return is_hidden && bruit_member_succession(engine, bruit_member_find(engine, br_buf_bytes(owner->name)),
-                                                named != 0 ? named : owner->life) != BRUIT_PROCESS_SAME;
+    return owner->phase == OWNER_RETURNED &&
+           bruit_member_succession(engine, bruit_member_find(engine, br_buf_bytes(owner->name)),
+                                   named != 0 ? named : owner->life) != BRUIT_PROCESS_SAME;
 }
 
-/* The entry of the value's owner. It is added unless the owner is alive and the value shows. */
+/* The absence that the value must have in the phase of its owner. */
+static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
+{
+    uint32_t held = br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
+    uint32_t left = owner->has_left && !owner->has_news ? BR_KV_LEFT : 0;
+    uint32_t hidden = held & BR_KV_HIDDEN ? held & (BR_KV_HIDDEN | BR_KV_ABSENT_SECONDS) : 0;
+    switch (owner->phase) {
+    case OWNER_GRACE: return left | (hidden != 0 ? hidden : owner->noted);
+    case OWNER_ENDED: return left | BR_KV_HIDDEN | owner->noted;
+    case OWNER_GIVEN_UP: return left | BR_KV_HIDDEN | hidden;
+    case OWNER_RETURNED:
+    case OWNER_BACK: break;
+    }
+    return hidden != 0 && stays_hidden(kv, owner, sibling) ? BR_KV_HIDDEN : 0;
+}
+
+/* The entry of the value's owner. It is added, with the absence of the value, unless both are in order. */
 static struct br_kv_absent_owner *follow_owner_of(struct br_kv *kv, uint32_t sibling)
 {
     struct bruit_bytes name = br_kv_store_owner(&kv->store, sibling);
-    uint32_t index;
+    uint32_t index, absence = br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
     struct br_kv_absent_owner *owner = find_absent_owner(kv, name, &index);
     if (owner != NULL || br_bytes_equal(name, br_kv_own_name(kv)))
         return owner;
     bool is_alive = is_owner_alive(kv, name);
-    if (is_alive && !br_kv_store_sibling(&kv->store, sibling)->is_expired)
+    if (is_alive && absence == 0)
         return NULL;
-    owner = add_absent_owner(kv, name, index, is_alive ? OWNER_RETURNED : OWNER_GRACE);
+    owner = add_absent_owner(kv, name, index,
+                             is_alive ? OWNER_RETURNED : absence & BR_KV_HIDDEN ? OWNER_ENDED : OWNER_GRACE);
+    if (owner != NULL && !is_alive) {
+        owner->carried = owner->noted = absence & BR_KV_ABSENT_SECONDS;
+        owner->has_left = owner->had_left = (absence & BR_KV_LEFT) != 0;
+    }
     if (owner != NULL && kv->sync.equal_at != 0) /* before that, we may have met only its successor */
         owner->life = br_kv_life_of_owner(kv, name).number;
     return owner;
 }
 
+/* The same for any slot of a sibling. */
+static struct br_kv_absent_owner *owner_in_slot(struct br_kv *kv, uint32_t slot)
+{
+    const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, slot);
+    return value->key != BR_KV_NONE && value->life == BR_KV_OWNED ? follow_owner_of(kv, slot) : NULL;
+}
+
+/* All values of an owner share its phase, so the one with the shortest absence decides. */
+static void limit_to_absence(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t absence)
+{
+    BR_ASSERT(owner->phase < OWNER_RETURNED);
+    enum owner_phase phase = absence & BR_KV_HIDDEN ? OWNER_ENDED : OWNER_GRACE;
+    uint32_t seconds = absence & BR_KV_ABSENT_SECONDS;
+    owner->had_left &= (absence & BR_KV_LEFT) != 0;
+    if (phase < owner->phase) {
+        enter_owner_phase(kv, owner, phase);
+    } else if (phase == owner->phase && seconds < (phase == OWNER_GRACE ? owner->carried : owner->noted)) {
+        count_from(kv, owner, seconds); /* a write for a failed owner does not prolong a grace that we have seen begin */
+    }
+}
+
 /* Returns whether the value had to change. */
 static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t sibling)
 {
-    bool is_hidden = must_hide(kv, owner, sibling);
-    bool changes = is_hidden != br_kv_store_sibling(&kv->store, sibling)->is_expired;
+    uint32_t absence = absence_in_phase(kv, owner, sibling);
+    bool changes = absence != br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
     owner->has_values = true;
-    if (changes && !br_kv_set_hidden(kv, sibling, is_hidden))
+    if (changes && !br_kv_set_absence(kv, sibling, absence))
         walk_by(kv, WALK_AGAIN);
     if (owner->phase == OWNER_GIVEN_UP)
         br_kv_expiry_plan_removal(kv, sibling, owner->since);
@@ -334,28 +407,29 @@ static void continue_walk(struct br_kv *kv)
             return;
         }
         uint32_t sibling = o->cursor++;
-        const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, sibling);
-        struct br_kv_absent_owner *owner =
-            value->key != BR_KV_NONE && value->life == BR_KV_OWNED ? follow_owner_of(kv, sibling) : NULL;
-        if (owner != NULL && (owner->phase != OWNER_BACK || value->is_expired))
+        struct br_kv_absent_owner *owner = owner_in_slot(kv, sibling);
+        if (owner != NULL &&
+            (owner->phase != OWNER_BACK || br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling)) != 0))
             changes += apply_owner_phase(kv, owner, sibling);
     }
 }
 
 /* ------------------------------------------------------------------ inputs */
 
-/* The value may be of a life that we have missed. If it still shows at its source, it also begins another grace. */
+/*
+ * The value may be of a life that we have missed. If it still shows at its source, it also begins another grace. Of a
+ * peer's absence we take only that the value is hidden, and for how long.
+ */
 void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
 {
     struct br_kv_absent_owner *owner = follow_owner_of(kv, sibling);
+    uint32_t absence = br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
     if (owner == NULL)
         return;
     if (owner->phase < OWNER_RETURNED) {
-        bool is_hidden = br_kv_store_sibling(&kv->store, sibling)->is_expired;
         owner->has_news = true;
         owner->has_left = status_of_owner(kv, br_buf_bytes(owner->name)) == BRUIT_STATUS_LEFT;
-        if (owner->phase != OWNER_GRACE)
-            enter_owner_phase(kv, owner, is_hidden ? OWNER_ENDED : OWNER_GRACE);
+        limit_to_absence(kv, owner, absence & BR_KV_HIDDEN ? absence & ~BR_KV_LEFT : 0);
     }
     (void)apply_owner_phase(kv, owner, sibling);
 }
@@ -376,7 +450,7 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     if (owner == NULL)
         return;
     owner->life = br_host_life(kv->host, node);
-    owner->has_news = false;
+    owner->has_news = owner->had_left = false;
     owner->has_failed = owner->has_values = true;
     if (owner->phase != OWNER_ENDED)
         enter_owner_phase(kv, owner, OWNER_GRACE);
@@ -395,13 +469,29 @@ void br_kv_owners_on_stall(struct br_kv *kv)
 {
     for (uint32_t i = 0; i < kv->owners.count; i++)
         if (kv->owners.absent[i].phase != OWNER_ENDED)
-            kv->owners.absent[i].since = br_kv_now(kv);
+            count_from(kv, &kv->owners.absent[i], 0);
 }
 
 void br_kv_owners_start(struct br_kv *kv)
 {
-    if (kv->store.owned_count > 0)
-        walk_by(kv, 0);
+    for (uint32_t slot = 0; slot < kv->store.siblings.used && kv->store.owned_count > 0; slot++) {
+        struct br_kv_absent_owner *owner = owner_in_slot(kv, slot);
+        if (owner != NULL && owner->phase < OWNER_RETURNED)
+            limit_to_absence(kv, owner, br_kv_sibling_absence(br_kv_store_sibling(&kv->store, slot)));
+    }
+}
+
+/* No tick may follow, so this walks over all values at once. */
+void br_kv_owners_on_restart(struct br_kv *kv)
+{
+    review_owners(kv);
+    for (uint32_t slot = 0; slot < kv->store.siblings.used && kv->owners.count > 0; slot++) {
+        struct br_kv_absent_owner *owner = owner_in_slot(kv, slot);
+        if (owner == NULL)
+            continue;
+        owner->noted = seconds_in_phase(kv, owner);
+        (void)apply_owner_phase(kv, owner, slot);
+    }
 }
 
 bruit_time br_kv_owners_deadline(const struct br_kv *kv)

@@ -18,8 +18,8 @@ struct br_kv_owners {
 void br_kv_owners_init(struct br_kv *kv);
 void br_kv_owners_fini(struct br_kv *kv);
 
-/* Hides an owned value, or shows it again, also on the disk. False: the disk or the memory has no room for that now. */
-bool br_kv_set_hidden(struct br_kv *kv, uint32_t sibling, bool is_hidden);
+/* Sets the absence (codec/kv.h) of an owned value, also on the disk. False: the disk or the memory has no room now. */
+bool br_kv_set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence);
 /* Since when the values of this owner may be deleted for all members, or BRUIT_NEVER. */
 bruit_time br_kv_owners_given_up_since(struct br_kv *kv, struct bruit_bytes name);
 
@@ -31,6 +31,8 @@ void br_kv_owners_on_stall(struct br_kv *kv);
 void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling);
 /* All records are loaded. */
 void br_kv_owners_start(struct br_kv *kv);
+/* We announce a restart. */
+void br_kv_owners_on_restart(struct br_kv *kv);
 
 bruit_time br_kv_owners_deadline(const struct br_kv *kv);
 void br_kv_owners_tick(struct br_kv *kv);

@@ -188,31 +188,33 @@ static void test_a_restart_before_the_first_sync_continues_no_earlier_life(void 
     world_free(w);
 }
 
-/* Release 0.3 stores a peer's attribute "hidden" with the value, and has a time in its record "r". */
+/* Release 0.3 stores a peer's attribute "hidden". Its record "r" has a time, or after a rollback the life that it found. */
 static void test_an_upgrade_keeps_a_value_that_release_0_3_has_stored_as_hidden(void **state)
 {
     (void)state;
-    struct world *w = start_cluster(1, true, true);
-    struct world_node *owner = &w->nodes[1];
-    put_for(w, 0, 1, "late");
-    world_run(w, S);
-    struct br_kv *kv = br_kv_of(owner->engine);
-    uint32_t key = br_kv_store_find(&kv->store, world_bytes("late"));
-    assert_true(br_kv_set_hidden(kv, br_kv_store_first(&kv->store, key), true));
-    assert_int_equal(bruit_announce_restart(owner->engine, w->now), 0);
-    world_settle(w, 1);
-    world_run(w, BRUIT_RESTART_LEAD);
-    world_kill(w, 1);
-    for (size_t i = 0; i < owner->record_count; i++)
-        if (owner->records[i].key_size == 1 && owner->records[i].bytes[0] == 'r')
-            br_store_u64(owner->records[i].bytes + 2, 1700000000 * S);
-    kv_restart(w, 1, 0);
-    world_run(w, 15 * S);
-    restart(w, 1, true);
-    world_run(w, 15 * S);
-    for (uint32_t node = 0; node < NODES; node++)
-        assert_true(kv_has(w, node, "late", "x"));
-    world_free(w);
+    for (int was_rolled_back = 0; was_rolled_back <= 1; was_rolled_back++) {
+        struct world *w = start_cluster(1, true, true);
+        struct world_node *owner = &w->nodes[1];
+        put_for(w, 0, 1, "late");
+        world_run(w, S);
+        struct br_kv *kv = br_kv_of(owner->engine);
+        uint32_t key = br_kv_store_find(&kv->store, world_bytes("late"));
+        assert_int_equal(bruit_announce_restart(owner->engine, w->now), 0);
+        assert_true(br_kv_set_absence(kv, br_kv_store_first(&kv->store, key), BR_KV_HIDDEN));
+        world_settle(w, 1);
+        world_run(w, BRUIT_RESTART_LEAD);
+        world_kill(w, 1);
+        for (size_t i = 0; i < owner->record_count && !was_rolled_back; i++)
+            if (owner->records[i].key_size == 1 && owner->records[i].bytes[0] == 'r')
+                br_store_u64(owner->records[i].bytes + 2, 1700000000 * S);
+        kv_restart(w, 1, 0);
+        world_run(w, 15 * S);
+        restart(w, 1, true);
+        world_run(w, 15 * S);
+        for (uint32_t node = 0; node < NODES; node++)
+            assert_true(kv_has(w, node, "late", "x"));
+        world_free(w);
+    }
 }
 
 int main(void)

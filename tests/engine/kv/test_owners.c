@@ -251,24 +251,105 @@ static void test_a_value_written_during_a_failure_shows_at_once_if_the_process_i
     world_free(w);
 }
 
-static void test_a_restart_does_not_postpone_the_end_after_a_crash(void **state)
+static struct world *start_with_stored_value(void)
 {
-    (void)state;
     struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
     struct world *w = kv_cluster_with(1, 3, NULL, true);
     assert_int_equal(kv_put_how(w, OWNER, "job", "x", &how, NULL), 0);
-    world_run(w, 10 * S);
+    world_run(w, 100 * S);
+    return w;
+}
+
+static struct world *start_with_failed_owner(void)
+{
+    struct world *w = start_with_stored_value();
     world_kill(w, OWNER);
     assert_true(world_wait_state(w, 1, OWNER, BRUIT_DEAD, 60 * S));
-    world_run(w, 20 * S);
-    world_kill(w, 1);
-    kv_restart(w, 1, 0);
-    remember_owner(w, 20 * S, BRUIT_CAUSE_CRASHED);
-    world_run(w, 9 * S);
-    assert_true(kv_has(w, 1, "job", "x"));
-    world_run(w, 2 * S);
+    return w;
+}
+
+static void restart_observer(struct world *w, uint32_t node, uint32_t seed_node, bool is_announced)
+{
+    if (is_announced)
+        assert_int_equal(bruit_announce_restart(w->nodes[node].engine, w->now), 0);
+    world_settle(w, node);
+    world_run(w, BRUIT_RESTART_LEAD);
+    world_kill(w, node);
+    kv_restart(w, node, seed_node);
+}
+
+/* The wall clock of the new process gives the remembered failure any age. */
+static void test_a_grace_goes_on_after_a_restart_under_any_clock(void **state)
+{
+    (void)state;
+    for (unsigned kind = 0; kind < 4; kind++) {
+        struct world *w = start_with_failed_owner();
+        world_run(w, 14 * S);
+        restart_observer(w, 1, 0, true);
+        struct br_remembered other = {.name = bruit_text(w->nodes[0].name), .addr = w->nodes[0].addr};
+        assert_int_equal(br_remembered_add(w->nodes[1].engine, &other), 0);
+        remember_owner(w, kind & 1 ? 90 * S : 0, kind & 2 ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE);
+        world_run(w, 15 * S);
+        assert_true(kv_has(w, 1, "job", "x"));
+        world_run(w, 3 * S);
+        assert_null(kv_get(w, 1, "job"));
+        world_free(w);
+    }
+}
+
+static void test_a_member_that_crashes_again_and_again_still_hides_a_value(void **state)
+{
+    (void)state;
+    struct world *w = start_with_failed_owner();
+    for (unsigned i = 0; i < 6; i++) {
+        world_run(w, 12 * S);
+        restart_observer(w, 1, 0, false);
+    }
     assert_null(kv_get(w, 1, "job"));
     world_free(w);
+}
+
+/* n1 is the only member after its restart, so nobody can tell it of the leave again. */
+static void test_a_restart_does_not_forget_the_leave_of_an_owner(void **state)
+{
+    (void)state;
+    for (bruit_time before = 5 * S; before <= 40 * S; before += 35 * S) {
+        struct world *w = start_with_stored_value();
+        world_leave(w, OWNER, 5 * S);
+        world_run(w, before);
+        world_kill(w, OWNER);
+        world_kill(w, 0);
+        restart_observer(w, 1, 1, false);
+        world_run(w, 30 * S);
+        assert_null(kv_get(w, 1, "job"));
+        world_run(w, 120 * S);
+        assert_int_equal(kv_stat(w, 1).keys, 0);
+        world_free(w);
+    }
+}
+
+/* No process lasts for the 300 s after which an owner is forgotten. Members come back with their disk, or empty. */
+static void test_hidden_values_go_although_all_members_restart(void **state)
+{
+    (void)state;
+    for (int keeps_disk = 0; keeps_disk <= 1; keeps_disk++) {
+        struct world *w = start_with_failed_owner();
+        for (uint32_t turn = 0; turn < 10; turn++) {
+            uint32_t node = turn % 2;
+            world_run(w, 70 * S);
+            assert_true(turn > 3 || kv_stat(w, node).keys == 1);
+            world_kill(w, node);
+            if (keeps_disk) {
+                kv_restart(w, node, 1 - node);
+            } else {
+                assert_int_equal(world_start(w, node), 0);
+                assert_int_equal(world_join(w, node, 1 - node), 0);
+            }
+            shorten_memory(w, node);
+        }
+        assert_int_equal(kv_stat(w, 0).keys, 0);
+        world_free(w);
+    }
 }
 
 int main(void)
@@ -283,7 +364,10 @@ int main(void)
         cmocka_unit_test(test_an_old_leave_deletes_no_value_of_the_next_life),
         cmocka_unit_test(test_a_failure_that_is_remembered_as_old_deletes_nothing),
         cmocka_unit_test(test_a_value_written_during_a_failure_shows_at_once_if_the_process_is_the_same),
-        cmocka_unit_test(test_a_restart_does_not_postpone_the_end_after_a_crash),
+        cmocka_unit_test(test_a_grace_goes_on_after_a_restart_under_any_clock),
+        cmocka_unit_test(test_a_member_that_crashes_again_and_again_still_hides_a_value),
+        cmocka_unit_test(test_a_restart_does_not_forget_the_leave_of_an_owner),
+        cmocka_unit_test(test_hidden_values_go_although_all_members_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

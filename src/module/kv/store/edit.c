@@ -170,8 +170,7 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     sibling->owner_size = (uint32_t)write->owner.size & 0xff;
     sibling->is_delete = write->is_delete;
     sibling->life = (uint32_t)write->life & 3;
-    sibling->is_expired = br_kv_is_hidden(write);
-    s->has_new_attributes |= sibling->is_expired;
+    sibling->is_expired = (br_kv_read_absence(write) & BR_KV_HIDDEN) != 0;
     sibling->counter = write->dot.counter;
     sibling->hlc = write->hlc;
     set_block(sibling, data, pending);
@@ -186,6 +185,8 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     } else {
         count_live(s, sibling, at, 1);
     }
+    if (write->life == BR_KV_OWNED)
+        br_kv_store_note_absence(s, at, br_kv_read_absence(write));
     if (write->life == BR_KV_EXPIRES) {
         bruit_time expires = br_time_add(now, br_time_mul(BRUIT_MILLISECOND, write->ttl_ms));
         br_store_u64(data + write->value.size, expires);

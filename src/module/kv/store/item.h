@@ -48,10 +48,11 @@ struct br_kv_sibling {
     void *block; /* a struct br_kv_pending if it has one, otherwise its data; use the functions below */
 };
 
-/* The data of a sibling is its value, followed by its owner, or by its time of expiry and the time of its removal. */
+/* The data of a sibling is its value, followed by its owner and its absence, or by its times of expiry and removal. */
 static inline size_t br_kv_data_size(size_t value_size, size_t owner_size, unsigned life)
 {
-    return value_size + owner_size + (life == BR_KV_EXPIRES ? 2 * sizeof(bruit_time) : 0);
+    size_t more = life == BR_KV_EXPIRES ? 2 * sizeof(bruit_time) : life == BR_KV_OWNED ? sizeof(uint32_t) : 0;
+    return value_size + owner_size + more;
 }
 
 /* NULL: nothing is pending. */
@@ -77,6 +78,15 @@ static inline bruit_time br_kv_sibling_expires(const struct br_kv_sibling *sibli
 static inline bruit_time br_kv_sibling_removable(const struct br_kv_sibling *sibling)
 {
     return br_load_u64(br_kv_sibling_data(sibling) + sibling->value_size + sizeof(bruit_time));
+}
+
+/* The absence (codec/kv.h) of an owned sibling, and 0 for others. */
+static inline uint32_t br_kv_sibling_absence(const struct br_kv_sibling *sibling)
+{
+    if (sibling->life != BR_KV_OWNED)
+        return 0;
+    return br_load_u32(br_kv_sibling_data(sibling) + sibling->value_size + sibling->owner_size) |
+           (sibling->is_expired ? BR_KV_HIDDEN : 0);
 }
 
 /* A name of up to so many bytes lies in its key, which saves an allocation and a cache miss in each comparison. */

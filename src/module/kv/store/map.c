@@ -245,8 +245,8 @@ void br_kv_store_export(const struct br_kv_store *s, uint32_t sibling, bruit_tim
         if (!br_kv_past_is_settled(s, &one) || !is_shared || br_kv_is_attribute(&one))
             past[write->past_count++] = one;
     }
-    if (at->life == BR_KV_OWNED && at->is_expired && write->past_count < BR_KV_PAST_MAX)
-        past[write->past_count++] = br_kv_hidden_attribute(write->dot);
+    if (br_kv_sibling_absence(at) != 0 && write->past_count < BR_KV_PAST_MAX)
+        past[write->past_count++] = br_kv_absence_attribute(br_kv_sibling_absence(at), write->dot);
     uint64_t reprieve = reprieve_of(at, now);
     if (reprieve > 0 && write->past_count < BR_KV_PAST_MAX)
         past[write->past_count++] = br_kv_reprieve_attribute(reprieve, write->dot);
@@ -471,6 +471,14 @@ int br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling)
     at->is_expired = false;
     br_kv_change_record(s, at->key, BR_KV_CHANGE_WRITE, br_kv_store_dot(s, sibling));
     return 0;
+}
+
+void br_kv_store_note_absence(struct br_kv_store *s, uint32_t sibling, uint32_t absence)
+{
+    const struct br_kv_sibling *at = br_kv_sibling_at(&s->siblings, sibling);
+    BR_ASSERT(at->life == BR_KV_OWNED);
+    br_store_u32(br_kv_sibling_data(at) + at->value_size + at->owner_size, absence & ~BR_KV_HIDDEN);
+    s->has_new_attributes |= absence != 0;
 }
 
 void br_kv_store_defer_removal(struct br_kv_store *s, uint32_t sibling, bruit_time time)

@@ -332,11 +332,13 @@ bruit_time br_kv_store_next_alarm(const struct br_kv_store *s);
 
 /*
  * A lifetime is over. Records that as a change, once; its later removal is then no change, because readers
- * have lost the value already. An owned value is then exported with the attribute "hidden". 0, BRUIT_ENOMEM.
+ * have lost the value already. An owned value is then exported with BR_KV_HIDDEN. 0, BRUIT_ENOMEM.
  */
 int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling);
 /* Shows an owned value again after br_kv_store_expire(), and records that as a change. 0, BRUIT_ENOMEM. */
 int br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling);
+/* Sets br_kv_sibling_absence(), except for BR_KV_HIDDEN, which the two functions above change. */
+void br_kv_store_note_absence(struct br_kv_store *s, uint32_t sibling, uint32_t absence);
 /* Sets br_kv_sibling_removable(), which begins as the time of expiry. */
 void br_kv_store_defer_removal(struct br_kv_store *s, uint32_t sibling, bruit_time time);
 

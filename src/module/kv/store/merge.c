@@ -286,7 +286,7 @@ static void note_change(struct br_kv_merge *m, const struct br_kv_merged *merged
     for (uint32_t i = m->count; i-- > 0;) {
         if (m->fates[i] != BR_KV_SKIP)
             dot = m->writes[i].dot;
-        shown -= m->fates[i] == BR_KV_ADD && br_kv_is_hidden(&m->writes[i]);
+        shown -= m->fates[i] == BR_KV_ADD && (br_kv_read_absence(&m->writes[i]) & BR_KV_HIDDEN);
     }
     if (m->origin != BR_KV_FROM_DISK && (shown > 0 || m->removed > m->expired))
         br_kv_change_record(m->s, m->key, shown > 0 ? BR_KV_CHANGE_WRITE : BR_KV_CHANGE_REMOVE, dot);

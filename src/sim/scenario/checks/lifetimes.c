@@ -25,7 +25,9 @@ static bool has_missed_for(const struct br_run *run, const struct ledger *ledger
 {
     const struct br_truth_pair *pair = br_truth_pair(run, node, owner);
     bool has_come_true = !br_run_is_member(run, owner) && node != owner && has_store(run, node) && !pair->lists;
-    bruit_time since = has_come_true ? pair->lists_since : ledger->gone_since[(size_t)node * run->capacity + owner];
+    bruit_time since = ledger->gone_since[(size_t)node * run->capacity + owner];
+    if (has_come_true)
+        since = br_time_min(pair->lists_since, since == 0 ? BRUIT_NEVER : since);
     return br_truth_has_lasted(run, since, duration);
 }
 
@@ -51,14 +53,6 @@ static bool is_given_up(const struct br_run *run, const struct ledger *ledger, u
     return false;
 }
 
-/* "One that restarts before it has hidden the value counts on after a crash of the owner". */
-static bool may_count_on(const struct br_run *run, const struct ledger *ledger, uint32_t node, uint32_t owner)
-{
-    bruit_time stopped = run->nodes[owner].stopped;
-    return !br_truth_runs(run, owner) && !br_truth_pair(run, node, owner)->lists &&
-           run->nodes[node].started >= stopped && br_truth_has_lasted(run, stopped, grace_min(ledger));
-}
-
 /* A process that has not shown the value yet may get it hidden, from its disk or from a peer. */
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value)
 {
@@ -67,8 +61,7 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
                          br_truth_has_lasted(run, run->nodes[value->owner].stopped, OWNER_GRACE_MIN);
     for (uint32_t node = 0; node < run->count && lifetime_of(value) == BRUIT_KV_OWNED; node++) {
         struct copy *copy = &value->copies[node];
-        bool hides = has_missed_for(run, ledger, node, value->owner, grace_min(ledger)) ||
-                     may_count_on(run, ledger, node, value->owner);
+        bool hides = has_missed_for(run, ledger, node, value->owner, grace_min(ledger));
         bool is_back = br_truth_has_lasted(run, br_truth_known_since(run, node, value->owner),
                                            copy->has_shown ? OWNER_GRACE_MAX : REPAIR_MAX + OWNER_GRACE_MAX);
         value->was_hidden |= hides;
@@ -83,6 +76,8 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
         for (uint32_t subject = 0; subject < run->count; subject++) {
             const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
             bruit_time *since = &ledger->gone_since[(size_t)observer * run->capacity + subject];
+            if (!has_store(run, observer) && *since != 0) /* "A restart goes on counting." */
+                continue;
             bool is_minority = run->truth->nodes[observer].standing == BR_STANDING_MINORITY;
             bool is_asleep = run->limits.stall_guard &&
                              br_truth_has_lasted(run, run->truth->nodes[observer].paused_since, SLEEP_MIN);
