@@ -60,7 +60,7 @@ void br_kv_lives_on_restart(struct br_kv *kv)
     br_kv_lives_save(kv);
 }
 
-static struct br_kv_owner_life read_named_life(const struct br_kv *kv, uint32_t sibling)
+struct br_kv_owner_life br_kv_named_life(const struct br_kv *kv, uint32_t sibling)
 {
     const struct br_kv_pending *pending = br_kv_sibling_pending(br_kv_store_sibling(&kv->store, sibling));
     if (pending == NULL)
@@ -98,11 +98,6 @@ void br_kv_lives_start(struct br_kv *kv)
 }
 
 /* ------------------------------------------------------------------ writes */
-
-uint32_t br_kv_named_life(const struct br_kv *kv, uint32_t sibling)
-{
-    return read_named_life(kv, sibling).number;
-}
 
 /* A write for a member that has failed is meant for whichever process comes back, so it names no life. */
 struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner)

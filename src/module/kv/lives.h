@@ -23,8 +23,8 @@ void br_kv_lives_on_restart(struct br_kv *kv);
 /* Writes the record "r" if we have announced a restart, and otherwise deletes it. */
 void br_kv_lives_save(struct br_kv *kv);
 
-/* The life that a value names, or 0. */
-uint32_t br_kv_named_life(const struct br_kv *kv, uint32_t sibling);
+/* The life that a value names. */
+struct br_kv_owner_life br_kv_named_life(const struct br_kv *kv, uint32_t sibling);
 /* The life that our write for the member `owner` names. */
 struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner);
 /* A peer's write has been merged. `is_fresh`: it came as a new write, and not by a comparison. */

@@ -9,7 +9,7 @@
  *     ENDED       has been in GRACE for owner_grace                 are hidden
  *     GIVEN_UP    has ENDED, and has left or has been forgotten     are deleted in turn (expiry.c)
  *     RETURNED    is alive again                                    show if they belong to its life
- *     BACK        has RETURNED for owner_grace                      show; a new life has deleted the old ones by now
+ *     BACK        has RETURNED for owner_grace                      show, if it is synced and so has deleted the old ones
  *
  * The grace begins anew in a minority and after a stall, so that a member does not deny what it merely cannot know.
  *
@@ -35,6 +35,8 @@
 #define REVIEW_EVERY BRUIT_SECOND
 /* Afterwards nothing is urgent. A walk this often also drops the owners whose values are gone. */
 #define TIDY_EVERY (30 * BRUIT_SECOND)
+/* All members ask an owner that has returned whether it is synced, so they do it rarely. */
+#define ASK_EVERY (5 * BRUIT_SECOND)
 /* Without room on the disk or in memory, a walk is repeated after this time. */
 #define WALK_AGAIN (200 * BRUIT_MILLISECOND)
 
@@ -56,6 +58,8 @@ struct br_kv_absent_owner {
     bool has_left;   /* that was its status at the last look */
     bool had_left;   /* so the disk says of all its values */
     bool has_news;   /* a value has come since it went, so our knowledge of its end may be outdated */
+    bool is_synced;  /* it has told us so since its return */
+    bool is_awaited; /* a value stays hidden until then */
     bool has_values; /* the present walk has met one */
 };
 
@@ -90,6 +94,8 @@ static void enter_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
     owner->phase = phase;
     owner->since = br_kv_now(kv);
     owner->carried = owner->noted = 0;
+    if (phase < OWNER_RETURNED)
+        owner->is_synced = owner->is_awaited = false;
     kv->owners.review_at = 0;
     walk_by(kv, phase == OWNER_GRACE ? TIDY_EVERY : 0);
 }
@@ -248,6 +254,9 @@ static void review_owner(struct br_kv *kv, struct br_kv_absent_owner *owner)
         review_missing_owner(kv, owner);
     else if (owner->phase == OWNER_RETURNED && has_phase_lasted(kv, owner, kv->options.owner_grace))
         enter_owner_phase(kv, owner, OWNER_BACK);
+    bruit_node node = owner->is_awaited ? bruit_member_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name)) : 0;
+    if (node != 0 && bruit_host_is_peer(kv->host, node))
+        br_kv_ping(kv, node);
 }
 
 static void review_owners(struct br_kv *kv)
@@ -258,7 +267,8 @@ static void review_owners(struct br_kv *kv)
         review_owner(kv, owner);
         bruit_time end = br_time_add(owner->since, kv->options.owner_grace);
         bool is_waiting = owner->phase == OWNER_GRACE || owner->phase == OWNER_RETURNED;
-        next = br_time_min(next, br_time_add(now, owner->phase == OWNER_GRACE ? REVIEW_EVERY : TIDY_EVERY));
+        bruit_time pause = owner->phase == OWNER_GRACE ? REVIEW_EVERY : owner->is_awaited ? ASK_EVERY : TIDY_EVERY;
+        next = br_time_min(next, br_time_add(now, pause));
         next = is_waiting && end > now ? br_time_min(next, end) : next;
     }
     kv->owners.review_at = next;
@@ -297,13 +307,17 @@ bool br_kv_set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence)
     return true;
 }
 
+/* An owner without a store deletes nothing. Then only the value can tell that it was meant for another process. */
 static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    uint32_t named = br_kv_named_life(kv, sibling);
-    return owner->phase == OWNER_RETURNED &&
-           bruit_member_succession(engine, bruit_member_find(engine, br_buf_bytes(owner->name)),
-                                   named != 0 ? named : owner->life) != BRUIT_PROCESS_SAME;
+    bruit_node node = bruit_member_find(engine, br_buf_bytes(owner->name));
+    struct br_kv_owner_life named = br_kv_named_life(kv, sibling);
+    if (bruit_member_succession(engine, node, named.number != 0 ? named.number : owner->life) == BRUIT_PROCESS_SAME)
+        return false;
+    bool names_process = named.is_writer || (named.number != 0 && kv->lives.first != 0);
+    return owner->phase == OWNER_RETURNED ||
+           (!owner->is_synced && (names_process || bruit_host_is_peer(kv->host, node)));
 }
 
 /* The absence that the value must have in the phase of its owner. */
@@ -371,6 +385,10 @@ static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
     uint32_t absence = absence_in_phase(kv, owner, sibling);
     bool changes = absence != br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
     owner->has_values = true;
+    if (absence != 0 && owner->phase >= OWNER_RETURNED && !owner->is_synced && !owner->is_awaited) {
+        owner->is_awaited = true;
+        kv->owners.review_at = 0;
+    }
     if (changes && !br_kv_set_absence(kv, sibling, absence))
         walk_by(kv, WALK_AGAIN);
     if (owner->phase == OWNER_GIVEN_UP)
@@ -462,6 +480,19 @@ void br_kv_owners_on_process(void *self, bruit_node node)
     uint32_t index;
     if (find_absent_owner(kv, bruit_member_name(bruit_host_engine(kv->host), node), &index) != NULL)
         walk_by(kv, 0);
+}
+
+/* Now the owner deletes what its earlier lives have owned. A full store never says that it is synced. */
+void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags)
+{
+    uint32_t index;
+    struct br_kv_absent_owner *owner =
+        find_absent_owner(kv, bruit_member_name(bruit_host_engine(kv->host), from), &index);
+    if (owner == NULL || !owner->is_awaited || (flags & BR_KV_UNSYNCED && br_kv_health_full_peer(kv) != from))
+        return;
+    owner->is_synced = true;
+    owner->is_awaited = false;
+    enter_owner_phase(kv, owner, OWNER_RETURNED);
 }
 
 /* A host that stalls often must still forget, so the long phase goes on. */

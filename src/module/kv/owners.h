@@ -26,6 +26,7 @@ bruit_time br_kv_owners_given_up_since(struct br_kv *kv, struct bruit_bytes name
 void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 /* A hook of the module. */
 void br_kv_owners_on_process(void *self, bruit_node node);
+void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags);
 void br_kv_owners_on_stall(struct br_kv *kv);
 /* The store has got this value of another owner, by a write of ours or of a peer. */
 void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling);

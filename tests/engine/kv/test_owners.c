@@ -352,6 +352,51 @@ static void test_hidden_values_go_although_all_members_restart(void **state)
     }
 }
 
+static void kill_owner_until_hidden(struct world *w)
+{
+    world_kill(w, OWNER);
+    world_run(w, 50 * S);
+    assert_null(kv_get(w, 0, "job"));
+}
+
+static void test_a_successor_without_a_store_brings_no_value_back(void **state)
+{
+    (void)state;
+    for (int watches = 0; watches <= 1; watches++) {
+        struct world *w = start_with_value(watches);
+        kill_owner_until_hidden(w);
+        uint64_t cursor = kv_stat(w, 0).change;
+        w->nodes[OWNER].config.module_count = 0;
+        assert_int_equal(world_start(w, OWNER), 0);
+        assert_int_equal(world_join(w, OWNER, 0), 0);
+        world_run(w, 200 * S);
+        assert_int_equal(world_state(w, 0, OWNER), BRUIT_ALIVE);
+        assert_int_equal(count_changes(w, 0, cursor), 0);
+        world_free(w);
+    }
+}
+
+/* The store of the new process may send one byte a second, so it gets nowhere in a comparison. */
+static void test_a_successor_that_cannot_sync_brings_no_value_back(void **state)
+{
+    (void)state;
+    for (int watches = 0; watches <= 1; watches++) {
+        struct bruit_kv_options options;
+        struct world *w = start_with_value(watches);
+        kill_owner_until_hidden(w);
+        uint64_t cursor = kv_stat(w, 0).change;
+        bruit_kv_options_default(&options);
+        options.sync_budget = 1;
+        assert_int_equal(world_start(w, OWNER), 0);
+        assert_int_equal(bruit_kv_configure(w->nodes[OWNER].engine, &options), 0);
+        assert_int_equal(world_join(w, OWNER, 0), 0);
+        world_run(w, 100 * S);
+        assert_int_equal(kv_stat(w, 0).keys, 1);
+        assert_int_equal(count_changes(w, 0, cursor), 0);
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -368,6 +413,8 @@ int main(void)
         cmocka_unit_test(test_a_member_that_crashes_again_and_again_still_hides_a_value),
         cmocka_unit_test(test_a_restart_does_not_forget_the_leave_of_an_owner),
         cmocka_unit_test(test_hidden_values_go_although_all_members_restart),
+        cmocka_unit_test(test_a_successor_without_a_store_brings_no_value_back),
+        cmocka_unit_test(test_a_successor_that_cannot_sync_brings_no_value_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

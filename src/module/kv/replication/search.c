@@ -40,6 +40,7 @@ void br_kv_search_peer(struct br_kv *kv)
 
 void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags)
 {
+    br_kv_owners_on_pong(kv, from, flags);
     if (kv->catchup.is_active)
         br_kv_catchup_on_answer(kv, from, flags);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)
