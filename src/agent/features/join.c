@@ -370,6 +370,8 @@ static void on_startup_join_done(struct br_agent *agent, const struct br_join_re
         return;
     if (result->error != NULL) {
         br_log_note(&agent->log, "%s", result->error);
+        if (br_options_has_data(&agent->options)) /* remembered members may have synced us meanwhile */
+            (void)bruit_announce_restart(agent->engine, br_agent_now(agent)); /* else it counts as a crash */
         br_agent_stop(agent, 1);
         return;
     }

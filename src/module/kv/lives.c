@@ -8,8 +8,9 @@
  *     arrives, and names a life                     unless that life is ours
  *     arrives, and names none                       if our first comparison brings it, and there was no record "r"
  *
- * bruit_announce_restart() writes the record "r", and the next start deletes it. A write names no life if its writer is
- * of an older release or knew none, or if it has come through the store of an older member.
+ * bruit_announce_restart() writes the record "r". The next process deletes it when it begins to serve: when it is
+ * synced, or writes a value that it owns. So a start that fails leaves "r" to the next one. A write names no life if its
+ * writer is of an older release or knew none, or if it has come through the store of an older member.
  *
  * A process may stop while it has ended values that it has only hidden. It stores them with BR_KV_ENDED, before
  * "r". BR_KV_HIDDEN alone proves nothing, because release 0.3 stores what a peer has sent with the value.
@@ -36,27 +37,43 @@ int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value)
         return BRUIT_EFORMAT;
     uint64_t number = br_load_u64(value.data + 1);
     kv->lives.predecessor = number <= UINT32_MAX ? (uint32_t)number : 0;
-    kv->lives.is_continued = true;
+    kv->lives.is_continued = kv->lives.is_unused = true;
     return 0;
 }
 
 void br_kv_lives_save(struct br_kv *kv)
 {
     uint8_t bytes[9] = {BR_KV_VERSION};
+    if (kv->lives.is_unused)
+        return;
     br_store_u64(bytes + 1, br_host_life(kv->host, own_node(kv)));
     br_kv_disk_save_note(&kv->disk, 'r',
                          kv->lives.is_restarting ? br_bytes(bytes, sizeof bytes) : br_bytes(NULL, 0));
 }
 
+void br_kv_lives_on_serving(struct br_kv *kv)
+{
+    if (!kv->lives.is_unused)
+        return;
+    kv->lives.is_unused = false;
+    br_kv_lives_save(kv);
+}
+
+/* Before its first sync, a new life does not know all that has ended. It writes "r" only if a value may be its own. */
 void br_kv_lives_on_restart(struct br_kv *kv)
 {
     const struct br_kv_store *s = &kv->store;
+    bool may_be_named = kv->lives.first != 0 && (kv->has_joined || br_kv_has_peer(kv));
+    bool may_own = kv->lives.is_continued || !kv->catchup.is_awaited || may_be_named;
     uint32_t cursor = 0;
     for (uint32_t at;
          (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
         if (br_kv_store_sibling(s, at)->is_expired)
             (void)br_kv_set_absence(kv, at, BR_KV_HIDDEN | BR_KV_ENDED); /* without room it shows again */
-    kv->lives.is_restarting = true;
+        else
+            may_own = true;
+    kv->lives.is_restarting = may_own;
+    kv->lives.is_unused = false;
     br_kv_lives_save(kv);
 }
 
@@ -85,8 +102,6 @@ static void reveal_own(struct br_kv *kv, uint32_t sibling)
 void br_kv_lives_start(struct br_kv *kv)
 {
     const struct br_kv_store *s = &kv->store;
-    if (kv->lives.is_continued) /* so far only by the record */
-        br_kv_lives_save(kv);
     kv->lives.is_continued |= kv->upgrade.old_record != NULL;
     uint32_t cursor = 0;
     for (uint32_t at;
@@ -139,8 +154,11 @@ void br_kv_lives_on_write(struct br_kv *kv, const struct br_kv_write *write, boo
     uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(s, key, write->dot);
     if (at == BR_KV_NONE || !br_bytes_equal(br_kv_store_owner(s, at), br_kv_own_name(kv)))
         return;
-    if (is_of_earlier_life(kv, write, is_fresh))
-        br_kv_expiry_end_own(kv, at);
-    else
+    if (!is_of_earlier_life(kv, write, is_fresh)) {
         reveal_own(kv, at);
+        return;
+    }
+    br_kv_expiry_end_own(kv, at);
+    if (kv->lives.is_unused) /* the next process would keep it; without room it does */
+        (void)br_kv_set_absence(kv, at, BR_KV_HIDDEN | BR_KV_ENDED);
 }

@@ -10,6 +10,7 @@ struct br_kv_lives {
     uint32_t first;       /* the life with which this process has started; 0: it does not watch */
     uint32_t predecessor; /* the life of the process that wrote the record "r"; 0: unknown */
     bool is_continued;    /* this process keeps all values of the one that wrote the disk */
+    bool is_unused;       /* the disk still has the record "r" of that one */
     bool is_restarting;   /* the next one is to keep ours */
 };
 
@@ -18,9 +19,11 @@ void br_kv_lives_init(struct br_kv *kv);
 int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value);
 /* All records are loaded. */
 void br_kv_lives_start(struct br_kv *kv);
+/* This process serves, so its crash ends the values that it has continued. */
+void br_kv_lives_on_serving(struct br_kv *kv);
 /* We announce a restart. */
 void br_kv_lives_on_restart(struct br_kv *kv);
-/* Writes the record "r" if we have announced a restart, and otherwise deletes it. */
+/* Writes the record "r" if we have announced a restart, and otherwise deletes it once it is used. */
 void br_kv_lives_save(struct br_kv *kv);
 
 /* The life that a value names. */

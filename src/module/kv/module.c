@@ -130,7 +130,8 @@ static void on_stored(void *self, uint64_t token, int status)
 static bruit_time kv_deadline(const void *self)
 {
     const struct br_kv *kv = self;
-    if ((kv->is_loaded && !kv->is_started) || br_kv_actors_have_grown(kv))
+    if ((kv->is_loaded && !kv->is_started) || (kv->lives.is_unused && !kv->catchup.is_awaited) ||
+        br_kv_actors_have_grown(kv))
         return 0;
     bruit_time next = br_time_min(br_kv_sync_deadline(kv), br_kv_serve_deadline(kv));
     next = br_time_min(next, br_time_min(kv->requests.due_at, br_kv_disk_deadline(&kv->disk)));
@@ -162,6 +163,8 @@ static void kv_on_time(void *self)
     release_burst_memory(kv);
     if (kv->is_loaded)
         br_kv_start(kv);
+    if (!kv->catchup.is_awaited)
+        br_kv_lives_on_serving(kv);
     struct br_kv_disk_news news = br_kv_disk_tick(&kv->disk);
     if (news.error != 0)
         on_disk_news(kv, news);

@@ -217,6 +217,94 @@ static void test_an_upgrade_keeps_a_value_that_release_0_3_has_stored_as_hidden(
     }
 }
 
+static void isolate(struct world *w, uint32_t node, bool is_cut)
+{
+    for (uint32_t other = 0; other < NODES; other++)
+        if (other != node)
+            world_cut(w, node, other, is_cut);
+}
+
+/* n1 starts where it reaches nobody, and waits for its seed. */
+static void start_in_vain(struct world *w)
+{
+    isolate(w, 1, true);
+    kv_restart(w, 1, 1);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[1].engine, true, w->now), 0);
+    world_settle(w, 1);
+    world_run(w, 2 * S);
+}
+
+static void stop(struct world *w, uint32_t node)
+{
+    assert_int_equal(bruit_announce_restart(w->nodes[node].engine, w->now), 0);
+    world_settle(w, node);
+    world_run(w, BRUIT_RESTART_LEAD);
+    world_kill(w, node);
+}
+
+static void expect_after_start(struct world *w, const char *key, bool is_kept)
+{
+    isolate(w, 1, false);
+    kv_restart(w, 1, 0);
+    world_run(w, 15 * S);
+    for (uint32_t node = 0; node < NODES; node++)
+        assert_int_equal(kv_has(w, node, key, "x"), is_kept);
+}
+
+static void test_only_a_process_that_has_served_uses_an_announcement_up(void **state)
+{
+    (void)state;
+    enum { FAILS, GIVES_UP, WRITES };
+    for (int course = FAILS; course <= WRITES; course++) {
+        struct world *w = start_cluster(1, true, true);
+        put_for(w, 1, 1, "job");
+        world_run(w, S);
+        stop(w, 1);
+        start_in_vain(w);
+        if (course == WRITES)
+            put_for(w, 1, 1, "other");
+        world_run(w, course == GIVES_UP ? 35 * S : S);
+        world_kill(w, 1);
+        expect_after_start(w, "job", course == FAILS);
+        world_free(w);
+    }
+}
+
+/* The disk of n1 has the value, or lacks it. Without the record "r", release 0.3 would end it too. */
+static void test_a_process_that_never_met_its_cluster_passes_no_crashed_life_on(void **state)
+{
+    (void)state;
+    for (int is_on_disk = 0; is_on_disk <= 1; is_on_disk++) {
+        struct world *w = start_cluster(1, is_on_disk, true);
+        put_for(w, 0, is_on_disk ? 1 : 0, "first");
+        world_run(w, S);
+        world_kill(w, 1);
+        put_for(w, 0, 1, "job");
+        world_run(w, S);
+        start_in_vain(w);
+        stop(w, 1);
+        for (size_t i = 0; i < w->nodes[1].record_count; i++)
+            assert_int_not_equal(w->nodes[1].records[i].bytes[0], 'r');
+        expect_after_start(w, "job", false);
+        world_free(w);
+    }
+}
+
+static void test_an_unsynced_process_passes_on_what_it_has_written(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, true);
+    put_for(w, 0, 1, "old");
+    world_run(w, S);
+    world_kill(w, 1);
+    start_in_vain(w);
+    put_for(w, 1, 1, "new");
+    stop(w, 1);
+    expect_after_start(w, "new", true);
+    assert_null(kv_get(w, 0, "old"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +314,9 @@ int main(void)
         cmocka_unit_test(test_a_twin_ends_no_value_of_the_holder_of_its_name),
         cmocka_unit_test(test_a_restart_before_the_first_sync_continues_no_earlier_life),
         cmocka_unit_test(test_an_upgrade_keeps_a_value_that_release_0_3_has_stored_as_hidden),
+        cmocka_unit_test(test_only_a_process_that_has_served_uses_an_announcement_up),
+        cmocka_unit_test(test_a_process_that_never_met_its_cluster_passes_no_crashed_life_on),
+        cmocka_unit_test(test_an_unsynced_process_passes_on_what_it_has_written),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

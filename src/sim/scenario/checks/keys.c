@@ -91,7 +91,8 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
-    ledger->was_stopping[node] = run->nodes[node].has_announced;
+    /* "A process uses the announcement up when it is synced". */
+    ledger->was_stopping[node] = run->nodes[node].has_announced || (ledger->was_stopping[node] && !ledger->has_served[node]);
     ledger->keeps_its_values[node] = run->nodes[node].has_announced && run->nodes[node].has_ended_in_order;
     br_note_heirs(run, ledger, node);
 }
@@ -115,7 +116,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
-    ledger->has_stopped[node] = false;
+    ledger->has_stopped[node] = ledger->has_served[node] = false;
     ledger->stop_began[node] = br_run_now(run);
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
     bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_service_module);
@@ -237,6 +238,8 @@ static void look(struct br_run *run, void *state)
     if (ledger == NULL)
         return;
     br_follow_verdicts(run, ledger);
+    for (uint32_t node = 0; node < run->count; node++)
+        ledger->has_served[node] |= has_store(run, node) && bruit_kv_is_synced(bruit_sim_engine(run->sim, node));
     for (uint32_t node = 0; node < run->count; node++)
         if (br_truth_runs(run, node) && !bruit_is_stopping(bruit_sim_engine(run->sim, node)))
             ledger->stop_began[node] = br_run_now(run);

@@ -45,6 +45,7 @@ struct ledger {
     bool has_wrong_clock, has_wrong_wall_clock, has_rejections;
     bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its last process ended with an announced restart */
     bool was_stopping[BR_TRUTH_NODES_MAX];     /* it ended in or after a SIGTERM, so it may have announced that */
+    bool has_served[BR_TRUTH_NODES_MAX];       /* its process has been synced */
     bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its last stop said that something stayed behind */
     bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
