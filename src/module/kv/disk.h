@@ -47,6 +47,7 @@ struct br_kv_disk {
     bool has_dropped_op; /* the host did not take an operation: the next tick treats that as a failure */
     bool needs_restart;  /* a pending deletion was lost for lack of memory, so recovery would be unsafe */
     bool is_marked;      /* the records say that the store is incomplete */
+    uint8_t marked_limit; /* and that it has lacked room at this enum bruit_kv_limit; or 0 */
 
     uint64_t token;    /* the last operation */
     uint64_t stored;   /* the last durable operation */

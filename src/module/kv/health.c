@@ -91,19 +91,32 @@ static void note_refused_write(struct br_kv *kv, struct br_kv_dot dot)
         *place = dot;
 }
 
+/* The limit of an earlier process may have been raised, so it counts only if no peer has completed the store. */
+static enum bruit_kv_limit limit_of_store(const struct br_kv *kv)
+{
+    bool is_inherited = kv->health.limit == BRUIT_KV_LIMIT_NONE && kv->catchup.has_given_up;
+    return is_inherited ? (enum bruit_kv_limit)kv->disk.marked_limit : kv->health.limit;
+}
+
 /* A slow disk or a crowded key only delays a write of others. */
 bool br_kv_lacks_room(const struct br_kv *kv)
 {
-    enum bruit_kv_limit limit = kv->health.limit;
+    enum bruit_kv_limit limit = limit_of_store(kv);
     return limit == BRUIT_KV_LIMIT_MEMORY || limit == BRUIT_KV_LIMIT_KEYS || limit == BRUIT_KV_LIMIT_WRITERS;
+}
+
+void br_kv_health_review_room(struct br_kv *kv)
+{
+    bool lacked_room = kv->health.lacks_room;
+    kv->health.lacks_room = br_kv_lacks_room(kv);
+    if (kv->health.lacks_room != lacked_room && kv->store.reserved.on_change != NULL)
+        kv->store.reserved.on_change(kv->store.reserved.context, br_bytes(NULL, 0));
 }
 
 static void set_reached_limit(struct br_kv *kv, enum bruit_kv_limit limit)
 {
-    bool lacked_room = br_kv_lacks_room(kv);
     kv->health.limit = limit;
-    if (br_kv_lacks_room(kv) != lacked_room && kv->store.reserved.on_change != NULL)
-        kv->store.reserved.on_change(kv->store.reserved.context, br_bytes(NULL, 0));
+    br_kv_health_review_room(kv);
 }
 
 void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const struct br_kv_write *writes,
@@ -117,6 +130,10 @@ void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const str
         kv->health.refused_since = br_kv_now(kv);
     set_reached_limit(kv, limit);
     kv->health.compared_up_to = 0;
+    if (br_kv_lacks_room(kv) && kv->disk.marked_limit == 0) {
+        kv->disk.marked_limit = (uint8_t)limit;
+        kv->disk.is_marked = false; /* a mark without the limit is not enough */
+    }
     br_kv_disk_mark_incomplete(&kv->disk);
     bruit_host_drop(kv->host, BRUIT_DROP_KV_FULL);
 }
@@ -353,8 +370,8 @@ void br_kv_health_tick(struct br_kv *kv)
 void br_kv_health_report(const struct br_kv *kv, struct bruit_kv_stat *out)
 {
     const struct br_kv_health *health = &kv->health;
-    out->limit = health->limit;
-    out->is_incomplete = health->limit != BRUIT_KV_LIMIT_NONE;
+    out->limit = limit_of_store(kv);
+    out->is_incomplete = out->limit != BRUIT_KV_LIMIT_NONE;
     out->full_member = br_kv_health_full_peer(kv);
     out->full_limit = out->full_member != 0 ? health->full_limit : BRUIT_KV_LIMIT_NONE;
     out->sync =

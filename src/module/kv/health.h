@@ -13,6 +13,7 @@ struct br_kv;
 
 struct br_kv_health {
     enum bruit_kv_limit limit; /* why we have refused a write that we may still lack */
+    bool lacks_room;           /* as module/service has last been told */
     bruit_time refused_since;  /* with a limit: the first refusal */
     struct br_kv_dot refused[BR_KV_REFUSED_MAX]; /* the newest refused write of some actors; {0, 0}: free */
     bool has_refused_more;                       /* than these stand for */
@@ -40,6 +41,8 @@ enum bruit_kv_limit br_kv_limit_of(enum br_kv_refusal refusal);
 /* We have refused `count` writes of a peer, or other data if that is 0. Counts and logs that, and tells the others. */
 void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const struct br_kv_write *writes,
                           uint32_t count);
+/* Tells module/service if br_kv_lacks_room() has changed. */
+void br_kv_health_review_room(struct br_kv *kv);
 /* A peer lacks a large value, and cannot hold it. It counts as a member that refuses writes. */
 void br_kv_health_withheld(struct br_kv *kv, bruit_node peer);
 /* A comparison with `node` is complete, and its context is merged. */

@@ -111,6 +111,10 @@ static int load_gone(struct br_kv *kv, uint32_t index, struct br_reader *r)
         br_kv_read_dot(r, &dots[count++]);
     if (status != 0 || r->failed || br_reader_left(r) > 0)
         return BRUIT_EFORMAT;
+    if (count == 1 && dots[0].actor == BR_KV_ATTRIBUTE_ACTOR && dots[0].counter < BRUIT_KV_LIMIT_DISK) {
+        kv->disk.marked_limit = (uint8_t)dots[0].counter;
+        count = 0;
+    }
     enum br_kv_refusal refusal = br_kv_context_reserve(&kv->store.context, dots, count);
     if (refusal != BR_KV_ACCEPTED)
         return refusal == BR_KV_NO_MEMORY ? BRUIT_ENOMEM : BRUIT_EFULL;

@@ -180,6 +180,7 @@ static void kv_on_time(void *self)
     br_kv_log_expire(kv);
     br_kv_expire_broadcasts(kv);
     br_kv_feeds_tick(kv);
+    br_kv_health_review_room(kv);
     br_kv_health_tick(kv);
 }
 

@@ -705,6 +705,29 @@ static void test_a_restarted_member_without_seeds_joins_those_who_ping_it(void *
     world_free(w);
 }
 
+static void test_a_full_store_that_restarts_alone_still_says_that_it_is_full(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 2, NULL, true);
+    assert_int_equal(bruit_kv_set_limits(w->nodes[1].engine, 10, 1 << 20), 0);
+    kv_put_many(w, 0, 0, 20, 10);
+    world_run(w, 5 * S);
+    world_kill(w, 0);
+    for (unsigned i = 0; i < 2; i++) {
+        world_kill(w, 1);
+        kv_restart(w, 1, 1);
+        remember(w, 1, "n0", 0);
+        world_settle(w, 1);
+        world_run(w, 60 * S);
+        assert_true(is_synced(w, 1) && kv_stat(w, 1).is_incomplete);
+        assert_int_equal(kv_stat(w, 1).limit, BRUIT_KV_LIMIT_KEYS);
+    }
+    force_leave(w, 1, "n0");
+    world_run(w, 5 * S);
+    assert_true(is_complete(w, 1));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -738,6 +761,7 @@ int main(void)
         cmocka_unit_test(test_a_seed_that_is_still_fetching_is_not_silent),
         cmocka_unit_test(test_a_seed_may_restart_while_newcomers_fetch),
         cmocka_unit_test(test_a_newcomer_asks_another_peer_if_its_source_falls_silent),
+        cmocka_unit_test(test_a_full_store_that_restarts_alone_still_says_that_it_is_full),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,7 +14,8 @@
  * all writes in records of keys are added to the context. So a new write needs only the record of its key.
  *
  * A record d without dots is the *mark* of an incomplete store. Release 0.3 refuses a record with a new name, but loads
- * this one, and deletes it with its next c.
+ * this one, and deletes it with its next c. The mark of a store that lacked room has one dot, of the actor of attributes,
+ * whose counter is the limit.
  *
  * module/kv/load.c reads the records, and outage.c handles disk errors.
  */
@@ -173,11 +174,22 @@ static struct bruit_bytes delta_key(uint8_t key[3], uint32_t index)
     return br_bytes(key, 3);
 }
 
-static const uint8_t incomplete_mark[] = {BR_KV_VERSION};
+#define MARK_SIZE_MAX 10
+
+static struct bruit_bytes write_mark(const struct br_kv_disk *disk, uint8_t bytes[MARK_SIZE_MAX])
+{
+    struct br_writer w;
+    br_writer_init(&w, bytes, MARK_SIZE_MAX);
+    br_write_u8(&w, BR_KV_VERSION);
+    if (disk->marked_limit != 0)
+        br_kv_write_dot(&w, (struct br_kv_dot){BR_KV_ATTRIBUTE_ACTOR, disk->marked_limit});
+    BR_ASSERT(!w.failed);
+    return br_writer_bytes(&w);
+}
 
 void br_kv_disk_save_context(struct br_kv_disk *disk)
 {
-    uint8_t key[3];
+    uint8_t key[3], mark[MARK_SIZE_MAX];
     if (disk->state != BR_KV_DISK_WORKING)
         return;
     struct record record = begin_record(disk, br_kv_context_size_max(&disk->store->context));
@@ -188,7 +200,7 @@ void br_kv_disk_save_context(struct br_kv_disk *disk)
     br_kv_context_saved(&disk->store->context);
     uint32_t kept = disk->is_marked ? 1 : 0;
     if (disk->is_marked) /* before the old mark goes */
-        queue_op(disk, delta_key(key, 0), br_bytes(incomplete_mark, sizeof incomplete_mark));
+        queue_op(disk, delta_key(key, 0), write_mark(disk, mark));
     while (disk->deltas > kept)
         queue_op(disk, delta_key(key, --disk->deltas), br_bytes(NULL, 0));
     disk->deltas = kept;
@@ -197,8 +209,8 @@ void br_kv_disk_save_context(struct br_kv_disk *disk)
 /* The store may be incomplete for lack of memory, which must not pass for a failed disk here. */
 void br_kv_disk_mark_incomplete(struct br_kv_disk *disk)
 {
-    uint8_t key[3];
-    struct bruit_bytes mark = br_bytes(incomplete_mark, sizeof incomplete_mark);
+    uint8_t key[3], bytes[MARK_SIZE_MAX];
+    struct bruit_bytes mark = write_mark(disk, bytes);
     if (disk->is_marked || disk->state == BR_KV_DISK_NONE)
         return;
     if (disk->state == BR_KV_DISK_WORKING && takes_ops(disk)) { /* else the recovery writes it */
@@ -215,6 +227,7 @@ void br_kv_disk_mark_complete(struct br_kv_disk *disk)
     if (!disk->is_marked)
         return;
     disk->is_marked = false;
+    disk->marked_limit = 0;
     br_kv_disk_save_context(disk);
     disk->is_marked = disk->state == BR_KV_DISK_WORKING && disk->deltas > 0; /* no memory for the context */
 }
