@@ -9,8 +9,8 @@
  *     arrives, and names none                       if our first comparison brings it, and there was no record "r"
  *
  * bruit_announce_restart() writes the record "r". The next process deletes it when it begins to serve: when it is
- * synced, or writes a value that it owns. So a start that fails leaves "r" to the next one. A write names no life if its
- * writer is of an older release or knew none, or if it has come through the store of an older member.
+ * synced, or writes a value that it owns. So a start that fails leaves "r" to the next one. A write names no life if
+ * its writer is of an older release or knew none, or if it has come through the store of an older member.
  *
  * A process may stop while it has ended values that it has only hidden. It stores them with BR_KV_ENDED, before
  * "r". BR_KV_HIDDEN alone proves nothing, because release 0.3 stores what a peer has sent with the value.

@@ -9,7 +9,7 @@
  *     ENDED       has been in GRACE for owner_grace                 are hidden
  *     GIVEN_UP    has ENDED, and has left or has been forgotten     are deleted in turn (expiry.c)
  *     RETURNED    is alive again                                    show if they belong to its life
- *     BACK        has RETURNED for owner_grace                      show, if it is synced and so has deleted the old ones
+ *     BACK        has RETURNED for owner_grace                      show if it is synced, having deleted old ones
  *
  * The grace begins anew in a minority and after a stall, so that a member does not deny what it merely cannot know.
  *
@@ -375,7 +375,7 @@ static void limit_to_absence(struct br_kv *kv, struct br_kv_absent_owner *owner,
     if (phase < owner->phase) {
         enter_owner_phase(kv, owner, phase);
     } else if (phase == owner->phase && seconds < (phase == OWNER_GRACE ? owner->carried : owner->noted)) {
-        count_from(kv, owner, seconds); /* a write for a failed owner does not prolong a grace that we have seen begin */
+        count_from(kv, owner, seconds); /* no value prolongs a grace that we have seen begin */
     }
 }
 

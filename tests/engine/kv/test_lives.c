@@ -188,7 +188,7 @@ static void test_a_restart_before_the_first_sync_continues_no_earlier_life(void 
     world_free(w);
 }
 
-/* Release 0.3 stores a peer's attribute "hidden". Its record "r" has a time, or after a rollback the life that it found. */
+/* Release 0.3 stores a peer's attribute "hidden". Its record "r" has a time, or after a rollback a life. */
 static void test_an_upgrade_keeps_a_value_that_release_0_3_has_stored_as_hidden(void **state)
 {
     (void)state;

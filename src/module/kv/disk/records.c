@@ -14,8 +14,8 @@
  * all writes in records of keys are added to the context. So a new write needs only the record of its key.
  *
  * A record d without dots is the *mark* of an incomplete store. Release 0.3 refuses a record with a new name, but loads
- * this one, and deletes it with its next c. The mark of a store that lacked room has one dot, of the actor of attributes,
- * whose counter is the limit.
+ * this one, and deletes it with its next c. The mark of a store that lacked room has one dot, of the actor of
+ * attributes, whose counter is the limit.
  *
  * module/kv/load.c reads the records, and outage.c handles disk errors.
  */

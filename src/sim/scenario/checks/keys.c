@@ -92,7 +92,8 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     if (ledger == NULL)
         return;
     /* "A process uses the announcement up when it is synced". */
-    ledger->was_stopping[node] = run->nodes[node].has_announced || (ledger->was_stopping[node] && !ledger->has_served[node]);
+    ledger->was_stopping[node] =
+        run->nodes[node].has_announced || (ledger->was_stopping[node] && !ledger->has_served[node]);
     ledger->keeps_its_values[node] = run->nodes[node].has_announced && run->nodes[node].has_ended_in_order;
     br_note_heirs(run, ledger, node);
 }
