@@ -113,6 +113,51 @@ box$ {API}/health/service/web?pretty | grep -o '"ID": "web-.*"\\|_node_maintenan
 """)
 
 
+@discovery({name: {"lost": lost} for name, lost in (("store", "state.db*"), ("keyring", "local.keyring"),
+                                                    ("states", "state.db* data/bruit/[mc]*.state"))})
+def test_a_file_that_is_moved_away_brings_nothing_of_consul_back(lab: Any, lost: str) -> None:
+    """Since the move, the key has changed, a service has gone, and another maintenance has begun."""
+    recorded_site(lab).play(f"""
+box$ mkdir -p data/serf && echo '["{OLD_KEY}"]' > data/serf/local.keyring
+box& consul {SERVER} > first
+box$ consul maint -enable -service=web-1 -reason=ours > /dev/null && consul services deregister -id=web-2 > /dev/null
+box$ for change in install={NEW_KEY} use={NEW_KEY} remove={OLD_KEY}; do consul keyring -$change > /dev/null; done
+box$ test ! -e data/bruit/take-over && kill "$(cat pid)"
+box$ test ! -e pid && rm data/bruit/{lost}
+box& consul {SERVER} -encrypt={NEW_KEY} > log
+box$ {API}/agent/services | grep -o '"ID":"web-."'; consul maint | grep -o ours; grep -o '"[^"]*"' data/bruit/local.keyring
+"ID":"web-1"
+ours
+"{NEW_KEY}"
+""")
+
+
+@discovery()
+def test_a_request_in_a_new_folder_is_a_first_takeover(lab: Any) -> None:
+    recorded_site(lab).play(f"""
+box$ mkdir data/bruit && touch data/bruit/take-over
+box& consul {SERVER} > log
+box$ consul maint | grep -o 'broken disk'
+broken disk
+""")
+
+
+@discovery()
+def test_consuls_keyring_counts_until_a_start_succeeds_and_then_gets_a_warning(lab: Any) -> None:
+    """Consul's node has its ID from a setting, and no registration. So serf/ is all that it has left."""
+    Site(lab, lab.binaries["ours"]).play(f"""
+box$ mkdir -p data/serf && echo '["{OLD_KEY}"]' > data/serf/local.keyring && ! consul {SERVER} -dns-port=8301 > first
+box$ echo '["{NEW_KEY}"]' > data/serf/local.keyring
+box& consul {SERVER} > second
+box$ consul members > /dev/null && test ! -e data/bruit/take-over && cat data/bruit/local.keyring && kill "$(cat pid)"
+["{NEW_KEY}"]
+box$ test ! -e pid && rm data/bruit/local.keyring && ! grep 'is missing' second
+box& consul {SERVER} > third
+box$ grep -o 'local.keyring is missing' third
+local.keyring is missing
+""")
+
+
 @discovery()
 def test_a_further_takeover_revives_no_report_and_no_maintenance(lab: Any) -> None:
     recorded_site(lab).play(f"""

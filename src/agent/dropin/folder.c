@@ -30,20 +30,29 @@ static int create_folders(struct br_agent *agent, const char *name, char *path)
     return 0;
 }
 
-/* The first keyring is a copy of Consul's, whose keys may have changed since `encrypt` was written. */
+/*
+ * The first keyring is a copy of Consul's, whose keys may have changed since `encrypt` was written. Later Consul's
+ * keyring is out of date, so `encrypt` replaces a lost one.
+ */
 static int create_keyring(struct br_agent *agent)
 {
     char path[PATH_MAX];
     struct br_json_file file = {.root = NULL};
     const char *ours = agent->options.keyring_file, *key = br_setting_text(agent->options.consul, "encrypt");
-    bool exists = access(ours, F_OK) == 0 && !br_takeover_is_first(agent); /* a failed start may have left it */
-    const char *source = exists ? ours : br_dropin_path(agent, BR_DROPIN_THEIR_KEYRING, path);
+    bool is_first = br_takeover_is_first(agent);
     int error = 0;
-    if (access(source, F_OK) == 0)
-        error = br_json_file_read(&file, source, agent->why);
+    if (!is_first && access(ours, F_OK) == 0) /* that of a failed first start does not count */
+        return 0;
+    if (access(br_dropin_path(agent, BR_DROPIN_THEIR_KEYRING, path), F_OK) == 0 && (is_first || key[0] == 0))
+        error = br_json_file_read(&file, path, agent->why);
     else
         br_blob_printf(&file.text, "[\"%.*s\"]\n", (int)strcspn(key, "\r\n"), key);
-    if (error == 0 && !exists && !br_file_commit(ours, br_blob_bytes(&file.text), 0600))
+    if (!is_first && key[0] == 0)
+        br_log_note(&agent->log,
+                    "Warning: %s is missing, so Consul's keyring replaces it, with any key that was removed since "
+                    "the move. If the key has changed, write it into 'encrypt', remove that file, and restart",
+                    ours);
+    if (error == 0 && !br_file_commit(ours, br_blob_bytes(&file.text), 0600))
         error = br_why_errno(agent->why, "write", ours);
     br_json_file_release(&file);
     return error;

@@ -21,6 +21,13 @@
 /* The IDs that first starts have taken over: {"services": {ID: true}, "checks": {ID: true}} */
 #define TAKEN_FILE BR_DROPIN_FOLDER "/taken.json"
 
+/* Each of these shows an earlier start. No single one can, because an operator moves a damaged file away. */
+#define OUR_FILES                                                                                         \
+    BR_DROPIN_FOLDER "/state.db " BR_DROPIN_FOLDER "/members.state " BR_DROPIN_FOLDER "/services.state " \
+        TAKEN_FILE " " BR_DROPIN_OUR_KEYRING
+
+#define THEIR_FILES "serf node-id services checks"
+
 /* The request has this text until a take-over is saved. An empty one asks for a further take-over. */
 #define FIRST_REQUEST "first start\n"
 
@@ -35,30 +42,36 @@
 #endif
 
 /* The time of the last change of a file or folder in data_dir, or 0 if there is none. */
-static bruit_time changed_at(const struct br_agent *agent, const char *name)
+static bruit_time changed_at(const char *data_dir, const char *name)
 {
     char path[PATH_MAX];
     struct stat status;
-    if (stat(br_dropin_path(agent, name, path), &status) != 0)
+    (void)snprintf(path, sizeof path, "%s/%s", data_dir, name);
+    if (stat(path, &status) != 0)
         return 0;
     return status.st_mtime > 0 ? (bruit_time)status.st_mtime * BRUIT_SECOND + (bruit_time)status.st_mtim.tv_nsec : 1;
+}
+
+static bool has_any_file(const char *data_dir, const char *names)
+{
+    char name[BR_CONSUL_NAME_MAX];
+    while (br_consul_next_name(&names, name))
+        if (changed_at(data_dir, name) != 0)
+            return true;
+    return false;
 }
 
 int br_takeover_plan(struct br_agent *agent)
 {
     char path[PATH_MAX];
-    bruit_time theirs_at = br_time_max(changed_at(agent, "services"), changed_at(agent, "checks"));
-    bool is_first_start = changed_at(agent, BR_DROPIN_FOLDER "/state.db") == 0;
-    if (is_first_start && theirs_at == 0 && changed_at(agent, "node-id") == 0)
-        return 0;
-    if (changed_at(agent, REQUEST_FILE) != 0)
-        return 0;
+    const char *data_dir = br_setting_text(agent->options.consul, "data_dir");
+    bruit_time theirs_at = br_time_max(changed_at(data_dir, "services"), changed_at(data_dir, "checks"));
     (void)br_dropin_path(agent, REQUEST_FILE, path);
-    if (is_first_start)
-        return br_file_commit(path, br_bytes_text(FIRST_REQUEST), 0600)
+    if (!has_any_file(data_dir, OUR_FILES))
+        return !has_any_file(data_dir, THEIR_FILES) || br_file_commit(path, br_bytes_text(FIRST_REQUEST), 0600)
                    ? 0
                    : br_why_errno(agent->why, "write", path);
-    if (theirs_at > changed_at(agent, BR_DROPIN_FOLDER))
+    if (changed_at(data_dir, REQUEST_FILE) == 0 && theirs_at > changed_at(data_dir, BR_DROPIN_FOLDER))
         br_log_note(
             &agent->log,
             "Warning: Consul has changed registrations or maintenance in data_dir since bruit last ran "
@@ -336,10 +349,9 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
     struct br_registrations found;
     struct tally tally = {
         .agent = agent, .local = br_agent_local(agent), .warn = warn_of_takeover, .context = agent};
-    if (agent->options.consul == NULL || agent->options.data_dir == NULL ||
-        changed_at(agent, REQUEST_FILE) == 0)
-        return;
     const char *data_dir = br_setting_text(agent->options.consul, "data_dir");
+    if (agent->options.consul == NULL || agent->options.data_dir == NULL || changed_at(data_dir, REQUEST_FILE) == 0)
+        return;
     br_registrations_init(&found);
     bool is_complete = br_registrations_read(&found, data_dir, warn_of_takeover, agent);
     if (br_takeover_is_first(agent))
@@ -381,17 +393,6 @@ static struct tally begin_rehearsal(const struct br_options *options)
                           .options = options};
 }
 
-/* An agent that has run in `data_dir` before takes nothing over, unless it is asked to. */
-static bool would_skip_takeover(const char *data_dir)
-{
-    char path[PATH_MAX];
-    struct stat status;
-    (void)snprintf(path, sizeof path, "%s/" REQUEST_FILE, data_dir);
-    bool is_requested = stat(path, &status) == 0;
-    (void)snprintf(path, sizeof path, "%s/" BR_DROPIN_FOLDER "/state.db", data_dir);
-    return !is_requested && stat(path, &status) == 0;
-}
-
 bool br_takeover_rehearse(const struct br_options *options, const char *data_dir, br_options_note_fn warn,
                           void *context)
 {
@@ -400,7 +401,7 @@ bool br_takeover_rehearse(const struct br_options *options, const char *data_dir
     struct tally tally = begin_rehearsal(options);
     tally.warn = warn;
     tally.context = context;
-    if (would_skip_takeover(data_dir))
+    if (has_any_file(data_dir, OUR_FILES) && changed_at(data_dir, REQUEST_FILE) == 0)
         warn(context, "Nothing is taken over, because bruit has run in data_dir before. Remove its folder "
                       "\"" BR_DROPIN_FOLDER "\" there, or create the empty file " REQUEST_FILE);
     br_registrations_init(&found);
