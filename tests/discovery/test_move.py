@@ -4,6 +4,7 @@ import http.server
 import json
 import os
 import threading
+import unittest.mock
 from typing import Any
 
 from harness import SECONDS, VECTORS, Node, discovery, folder, same, write_file
@@ -125,7 +126,8 @@ box$ for change in install={NEW_KEY} use={NEW_KEY} remove={OLD_KEY}; do consul k
 box$ test ! -e data/bruit/take-over && kill "$(cat pid)"
 box$ test ! -e pid && rm data/bruit/{lost}
 box& consul {SERVER} -encrypt={NEW_KEY} > log
-box$ {API}/agent/services | grep -o '"ID":"web-."'; consul maint | grep -o ours; grep -o '"[^"]*"' data/bruit/local.keyring
+box$ {API}/agent/services | grep -o '"ID":"web-."'; consul maint | grep -o ours; \
+grep -o '"[^"]*"' data/bruit/local.keyring
 "ID":"web-1"
 ours
 "{NEW_KEY}"
@@ -192,8 +194,9 @@ overrides
 def test_preflight_holds_the_store_against_the_limits_of_the_files(lab: Any) -> None:
     """A stand-in answers for Consul, so that no 13 MiB must go through Raft."""
     answers: Any = {
-        "agent/self": {"Config": {"NodeName": "a", "Datacenter": "dc1"}, "DebugConfig": {"DevMode": True}},
-        "catalog/services": {}, "catalog/datacenters": ["dc1"],
+        "agent/self": {"Config": {"NodeName": "a", "Datacenter": "dc1"},
+                       "DebugConfig": {"DevMode": True, "ACLsEnabled": False}},
+        "catalog/services": {}, "catalog/datacenters": ["dc1"], "peerings": [{"Name": "far"}],
         "kv/": [{"Key": f"app/{i}", "Flags": 0, "Value": "eHh4" * 170000} for i in range(26)]}
 
     class Consul(http.server.BaseHTTPRequestHandler):
@@ -217,6 +220,13 @@ def test_preflight_holds_the_store_against_the_limits_of_the_files(lab: Any) -> 
 
         answers.update({"kv/": [], "catalog/services": {"db": []}, "health/service/db": [
             {"Node": {"Node": "a"}, "Service": {"ID": "db", "Service": "db", "EnableTagOverride": True}}]})
+        same(preflight("/dev/null")[0], 0)
+        for where, name, value, wanted in ((answers, "session/list", {"error": "none of yours"}, 1),
+                                           (answers["agent/self"], "DebugConfig", {}, 1),
+                                           (answers["agent/self"]["Config"], "Version", "1.7.3+ent", 1),
+                                           (answers["agent/self"]["DebugConfig"], "PeeringEnabled", True, 2)):
+            with unittest.mock.patch.dict(where, {name: value}):
+                same((name, preflight("/dev/null")[0]), (name, wanted))
         answers["agent/self"]["DebugConfig"]["Services"] = [{"Name": "db"}]
         code, out, _ = preflight(write_file(lab, "db.json", {"service": {"name": "db"}}))
         same((code, "lets others set its tags" in out), (0, True))
@@ -273,10 +283,17 @@ def test_preflight_gives_no_verdict_without_consul(lab: Any) -> None:
 def test_preflight_lets_services_and_keys_move_and_names_all_else(lab: Any) -> None:
     note = "RabbitMQ Consul-based peer discovery plugin TTL check"
     Site(lab, real_consul()).play(f"""
-old$ mkdir conf && echo 'service {{ name = "web" port = 80 }} verify_outgoing = false' > conf/web.hcl
+old$ mkdir conf && echo 'service {{ name = "web" port = 80 check {{ ttl = "1h" }} }} \
+verify_outgoing = false' > conf/web.hcl
 old& consul {SERVER} -config-dir=conf -enable-script-checks -log-level=debug > log
 old$ consul kv put -flags=7 config/shop red && consul services register -name=db > /dev/null
 Success! Data written to: config/shop
+old$ echo 'check {{ name = "late" ttl = "1h" }}' > conf/late.hcl && consul reload && consul maint -enable
+Configuration reload triggered
+Node maintenance is now enabled
+old$ bruit consul preflight conf/web.hcl | grep -o '^unknown *[a-z_]*\\|"late"'
+unknown  data_dir
+"late"
 old$ wc -l < log > lines
 old$ {VERDICT % "conf"}
 0
@@ -338,6 +355,11 @@ asks no cloud
 old$ bruit consul {SERVER} {flags} 2>&1 | {refused}
 no federation
 asks no cloud
+bare& consul agent -dev > log
+bare$ consul kv put a b > /dev/null && {VERDICT % ""}; {VERDICT % "/dev/null"}
+1
+0
+move:
 dev& consul agent -dev -hcl='service {{ name = "web" }}' > log
 dev$ echo 'service {{ name = "web" }}' > web.hcl; {VERDICT % "web.hcl"}
 0

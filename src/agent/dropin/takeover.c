@@ -394,7 +394,7 @@ static struct tally begin_rehearsal(const struct br_options *options)
 }
 
 bool br_takeover_rehearse(const struct br_options *options, const char *data_dir, br_options_note_fn warn,
-                          void *context)
+                          void *context, json_t **known)
 {
     char why[BR_WHY_MAX];
     struct br_registrations found;
@@ -411,7 +411,7 @@ bool br_takeover_rehearse(const struct br_options *options, const char *data_dir
     if (br_local_rehearse_limits(tally.known, why) != 0)
         warn(context, why);
     br_registrations_fini(&found);
-    json_decref(tally.known);
+    *known = tally.known;
     return is_complete;
 }
 

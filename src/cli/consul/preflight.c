@@ -57,15 +57,25 @@ void br_preflight_block(struct br_preflight *preflight, const char *format, ...)
     preflight->is_blocked = true;
 }
 
-json_t *br_preflight_ask(struct br_preflight *preflight, const char *path, const char *name)
+void br_preflight_doubt(struct br_preflight *preflight, const char *format, ...)
+{
+    struct br_blob text = BR_BLOB_EMPTY;
+    BR_BLOB_FORMAT(&text, format);
+    add_line(preflight, &text);
+    preflight->is_unknown = true;
+}
+
+json_t *br_preflight_ask(struct br_preflight *preflight, const char *path, const char *name, json_type type)
 {
     struct br_invocation *call = preflight->call;
     br_invocation_begin(call, path, name);
     call->allows_404 = strncmp(path, "kv/", 3) == 0;
-    if (br_invocation_try(call, "GET"))
+    if (!br_invocation_try(call, "GET"))
+        br_preflight_doubt(preflight, "%s", call->why);
+    else if (call->reply == NULL ? call->index[0] != 0 : json_is_null(call->reply) || json_typeof(call->reply) == type)
         return json_incref(call->reply);
-    br_preflight_note(preflight, "%s", call->why);
-    preflight->is_unknown = true;
+    else /* a proxy may answer 404 for a path that it does not pass, but Consul's has an index */
+        br_preflight_doubt(preflight, "the answer to %s is not Consul's: ask the agent itself", path);
     return NULL;
 }
 
@@ -105,6 +115,8 @@ static void check_acls(struct br_preflight *preflight, const json_t *self)
     const json_t *settings = json_object_get(self, "DebugConfig");
     if (self == NULL || json_is_true(json_object_get(settings, "ACLsEnabled")))
         br_preflight_block(preflight, "ACLs are on. The checks below use the token in CONSUL_HTTP_TOKEN");
+    else if (!json_is_false(json_object_get(settings, "ACLsEnabled")))
+        br_preflight_doubt(preflight, "the agent does not show whether ACLs are on");
     br_preflight_report(
         preflight, "acls", "off",
         "bruit has one kind of token to read and one to write (http_token_file), and no policies. If "
@@ -114,12 +126,18 @@ static void check_acls(struct br_preflight *preflight, const json_t *self)
 static void check_federation(struct br_preflight *preflight, const json_t *self)
 {
     const char *own = br_schema_text(json_object_get(self, "Config"), "Datacenter");
-    json_t *names = br_preflight_ask(preflight, "catalog/datacenters", "");
+    json_t *names = br_preflight_ask(preflight, "catalog/datacenters", "", JSON_ARRAY);
     for (size_t i = 0; json_array_size(names) > 1 && i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
         if (name != NULL && strcmp(name, own) != 0)
             br_preflight_block(preflight, "federated with the datacenter %s", name);
     }
+    json_decref(names);
+    names = json_is_true(json_object_get(json_object_get(self, "DebugConfig"), "PeeringEnabled"))
+                ? br_preflight_ask(preflight, "peerings", "", JSON_ARRAY)
+                : NULL;
+    for (size_t i = 0; i < json_array_size(names); i++)
+        br_preflight_block(preflight, "peered with the cluster %s", br_schema_text(json_array_get(names, i), "Name"));
     json_decref(names);
     br_preflight_report(
         preflight, "wan", "one datacenter",
@@ -141,14 +159,15 @@ static int print_verdict(const struct br_preflight *preflight)
         br_blob_printf(&out, "\nnot yet: %u check%s what bruit lacks. See " BR_CONSUL_PAGE "\n",
                        preflight->blocker_count, preflight->blocker_count == 1 ? " finds" : "s find");
     else if (preflight->unknown_count > 0)
-        br_blob_text(&out, "\nno verdict: the lines marked \"unknown\" say what is missing. If Consul did not\n"
-                           "answer, it may have no leader.\n");
+        br_blob_text(&out, "\nIf Consul did not answer, it may have no leader.\n\n"
+                           "no verdict: the lines marked \"unknown\" say what is missing.\n");
     else
         br_blob_text(
             &out,
             "\nCheck-and-set, transactions and brief locks leave no trace in Consul. After the move, the "
             "log\nand \"bruit doctor\" name each client that asks for one. Run this on each host for "
-            "its files.\n\nmove: nothing was found that bruit lacks.\n");
+            "its files.\nAn address template in a flag does not show either: put it into a file.\n\n"
+            "move: nothing was found that bruit lacks.\n");
     br_blob_flush(&out, stdout);
     return preflight->blocker_count > 0 ? EXIT_NOT_YET : preflight->unknown_count > 0 ? 1 : 0;
 }
@@ -184,6 +203,11 @@ int br_invoke_preflight(struct br_invocation *call)
     json_t *self = json_incref(call->reply);
     if (is_described)
         print_agent(config);
+    if (strstr(br_schema_text(config, "Version"), "+ent") != NULL ||
+        strncmp(br_schema_text(json_object_get(self, "DebugConfig"), "VersionMetadata"), "ent", 3) == 0) {
+        br_preflight_doubt(&preflight, "Consul Enterprise: the checks see only one namespace, and bruit has no others");
+        br_preflight_report(&preflight, "edition", "", "");
+    }
     check_acls(&preflight, self);
     preflight.may_see_part = preflight.blocker_count > 0;
     br_preflight_read_limits(&preflight, self);

@@ -35,11 +35,16 @@ struct br_preflight {
     bool is_blocked, is_unknown;
 };
 
-/* Sends GET /v1/`path``name`. Returns the reply, which the caller frees; or NULL for 404 and after an error. */
-json_t *br_preflight_ask(struct br_preflight *preflight, const char *path, const char *name);
+/*
+ * Sends GET /v1/`path``name`. Returns the reply, which the caller frees; or NULL for 404 and after an error. A reply of
+ * another type than `type` or null is an error.
+ */
+json_t *br_preflight_ask(struct br_preflight *preflight, const char *path, const char *name, json_type type);
 
-/* These add a line to the running check: of something that forbids the move, or that only needs attention. */
+/* These add a line to the running check: of what forbids the move, is not known, or needs attention. */
 void br_preflight_block(struct br_preflight *preflight, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void br_preflight_doubt(struct br_preflight *preflight, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void br_preflight_note(struct br_preflight *preflight, const char *format, ...)
     __attribute__((format(printf, 2, 3)));

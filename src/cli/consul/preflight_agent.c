@@ -5,6 +5,7 @@
  */
 #include "cli/consul/preflight.h"
 
+#include "agent/catalog/catalog.h"
 #include "agent/config/definition.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"
@@ -146,27 +147,25 @@ static bool has_unread_definitions(const struct br_preflight *preflight, const j
     return false;
 }
 
-static void check_files(struct br_preflight *preflight, const json_t *self, struct br_values paths)
+/* Returns whether it has found no fault. */
+static bool check_files(struct br_preflight *preflight, const json_t *self, struct br_values paths)
 {
     char content[400];
-    for (size_t i = 0; i < paths.count; i++) {
-        if (access(paths.items[i], R_OK) == 0)
-            continue;
-        br_preflight_note(preflight, "cannot read '%.300s': %s", paths.items[i], strerror(errno));
-        preflight->is_unknown = true;
-    }
+    for (size_t i = 0; i < paths.count; i++)
+        if (access(paths.items[i], R_OK) != 0)
+            br_preflight_doubt(preflight, "cannot read '%.300s': %s", paths.items[i], strerror(errno));
     if (paths.count == 0)
-        br_preflight_note(preflight, "none were read: give the agent's files or folders as arguments");
+        br_preflight_doubt(preflight, "none were read: name the agent's files or folders, or /dev/null if it has none");
     else if (!preflight->is_unknown)
         try_start(preflight, self, paths);
-    if (!preflight->is_unknown && !preflight->is_blocked && has_unread_definitions(preflight, self)) {
-        br_preflight_note(preflight, "the agent has services, checks or watches from files that were not read");
-        preflight->is_unknown = true;
-    }
+    if (!preflight->is_unknown && !preflight->is_blocked && has_unread_definitions(preflight, self))
+        br_preflight_doubt(preflight, "the agent has services, checks or watches from files that were not read");
+    bool is_good = !preflight->is_unknown && !preflight->is_blocked;
     (void)snprintf(content, sizeof content, "bruit starts with %.300s%s",
                    paths.count > 0 ? paths.items[0] : "", paths.count > 1 ? " and the others" : "");
     br_preflight_report(preflight, "files", content,
                         "Change these settings. \"bruit consul validate\" checks the files alone.");
+    return is_good;
 }
 
 static void check_flags(struct br_preflight *preflight, const json_t *self)
@@ -182,6 +181,7 @@ static void check_flags(struct br_preflight *preflight, const json_t *self)
 struct rehearsal {
     struct br_preflight *preflight;
     const char *data_dir;
+    json_t *known; /* the services and checks with which bruit would start */
 };
 
 static void block_takeover(void *preflight, const char *sentence)
@@ -189,15 +189,31 @@ static void block_takeover(void *preflight, const char *sentence)
     br_preflight_block(preflight, "%s", sentence);
 }
 
+/* What the agent runs must come from the files or from data_dir. Otherwise the move would lose it. */
+static void find_unexplained(struct br_preflight *preflight, const char *path, const json_t *known)
+{
+    const char *kind = strchr(path, '/') + 1, *id;
+    json_t *running = br_preflight_ask(preflight, path, "", JSON_OBJECT), *entry;
+    json_object_foreach(running, id, entry)
+    {
+        if (br_schema_has(json_object_get(known, kind), id) || strcmp(id, BR_CHECK_NODE_MAINTENANCE) == 0 ||
+            strncmp(id, BR_CHECK_SERVICE_MAINTENANCE, strlen(BR_CHECK_SERVICE_MAINTENANCE)) == 0)
+            continue;
+        br_preflight_doubt(preflight,
+                           "\"%.100s\" of the agent's %s is neither there nor in the files: name all its files", id,
+                           kind);
+    }
+    json_decref(running);
+}
+
 static void rehearse_takeover(void *context, const struct br_options *options)
 {
-    const struct rehearsal *rehearsal = context;
+    struct rehearsal *rehearsal = context;
     struct br_preflight *preflight = rehearsal->preflight;
-    if (br_takeover_rehearse(options, rehearsal->data_dir, block_takeover, preflight))
-        return;
-    br_preflight_note(preflight, "not all files could be read: run this as Consul's user");
-    preflight->is_blocked = false;
-    preflight->is_unknown = true;
+    if (!br_takeover_rehearse(options, rehearsal->data_dir, block_takeover, preflight, &rehearsal->known)) {
+        br_preflight_doubt(preflight, "not all files could be read: run this as Consul's user");
+        preflight->is_blocked = false;
+    }
 }
 
 static void ignore_start_note(void *context, const char *sentence)
@@ -234,29 +250,31 @@ static void try_takeover(struct rehearsal *rehearsal, const json_t *self, struct
                                    rehearsal};
     bool is_done = br_invocation_validate(call, start);
     start.paths.count = 0;
-    if (!is_done && !br_invocation_validate(call, start)) {
-        br_preflight_note(rehearsal->preflight, "not read, because bruit would not start");
-        rehearsal->preflight->is_unknown = true;
-    }
+    if (!is_done && !br_invocation_validate(call, start))
+        br_preflight_doubt(rehearsal->preflight, "not read, because bruit would not start");
     br_blob_release(&hcl);
 }
 
-static void check_data_dir(struct br_preflight *preflight, const json_t *self, struct br_values paths)
+static void check_data_dir(struct br_preflight *preflight, const json_t *self, struct br_values paths,
+                           bool has_all_files)
 {
     char why[BR_WHY_MAX];
     const json_t *config = json_object_get(self, "DebugConfig");
     const char *given = getenv("CONSUL_DATA_DIR"), *own = br_schema_text(config, "DataDir");
-    struct rehearsal rehearsal = {preflight, given != NULL && given[0] != 0 ? given : own};
+    struct rehearsal rehearsal = {preflight, given != NULL && given[0] != 0 ? given : own, NULL};
     if (own[0] == 0 || json_is_true(json_object_get(config, "DevMode"))) {
         br_preflight_note(preflight,
                           "the agent stores nothing, so clients must register again after the move");
     } else if (is_folder_of_agent(rehearsal.data_dir, config, why)) {
         try_takeover(&rehearsal, self, paths);
+        if (!preflight->is_blocked && !preflight->is_unknown && has_all_files) {
+            find_unexplained(preflight, "agent/services", rehearsal.known);
+            find_unexplained(preflight, "agent/checks", rehearsal.known);
+        }
+        json_decref(rehearsal.known);
     } else {
         br_preflight_note(preflight, "cannot use the agent's folder '%s': %s", rehearsal.data_dir, why);
-        br_preflight_note(preflight,
-                          "run this on its host and as its user; CONSUL_DATA_DIR names another path");
-        preflight->is_unknown = true;
+        br_preflight_doubt(preflight, "run this on its host and as its user; CONSUL_DATA_DIR names another path");
     }
     br_preflight_report(preflight, "data_dir", "bruit takes over all that clients have registered",
                         "If a service or check is named, let its client register it in a form that bruit "
@@ -307,9 +325,9 @@ void br_preflight_check_start(struct br_preflight *preflight, const json_t *self
 {
     const char *folder;
     struct br_values paths = find_config_paths(preflight->call, &folder);
-    check_files(preflight, self, paths);
+    bool has_all_files = check_files(preflight, self, paths);
     if (self == NULL) /* the ACLs block the move already */
         return;
     check_flags(preflight, self);
-    check_data_dir(preflight, self, paths);
+    check_data_dir(preflight, self, paths, has_all_files);
 }

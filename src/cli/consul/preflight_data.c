@@ -151,14 +151,14 @@ static void check_sizes(struct br_preflight *preflight, const json_t *entries)
 
 static void check_store(struct br_preflight *preflight)
 {
-    json_t *entries = br_preflight_ask(preflight, "kv/?recurse", "");
+    json_t *entries = br_preflight_ask(preflight, "kv/?recurse", "", JSON_ARRAY);
     if (preflight->is_unknown) {
         br_preflight_report(preflight, "keys", "", "");
     } else {
         check_sizes(preflight, entries);
         check_locks(preflight, entries);
     }
-    json_t *sessions = br_preflight_ask(preflight, "session/list", "");
+    json_t *sessions = br_preflight_ask(preflight, "session/list", "", JSON_ARRAY);
     check_sessions(preflight, entries, sessions);
     json_decref(sessions);
     json_decref(entries);
@@ -168,7 +168,7 @@ static void check_store(struct br_preflight *preflight)
 
 static void check_queries(struct br_preflight *preflight)
 {
-    json_t *queries = br_preflight_ask(preflight, "query", "");
+    json_t *queries = br_preflight_ask(preflight, "query", "", JSON_ARRAY);
     for (size_t i = 0; i < json_array_size(queries); i++) {
         const json_t *query = json_array_get(queries, i);
         const char *name = br_schema_text(query, "Name");
@@ -186,8 +186,8 @@ static void check_queries(struct br_preflight *preflight)
 static void check_nodes(struct br_preflight *preflight)
 {
     char content[60];
-    json_t *nodes = br_preflight_ask(preflight, "catalog/nodes", "");
-    json_t *members = br_preflight_ask(preflight, "agent/members", ""), *names = json_object();
+    json_t *nodes = br_preflight_ask(preflight, "catalog/nodes", "", JSON_ARRAY);
+    json_t *members = br_preflight_ask(preflight, "agent/members", "", JSON_ARRAY), *names = json_object();
     for (size_t i = 0; i < json_array_size(members); i++) /* without memory, a node counts as external */
         (void)json_object_set_new(names, br_schema_text(json_array_get(members, i), "Name"), json_true());
     for (size_t i = 0; members != NULL && i < json_array_size(nodes); i++) {
@@ -215,12 +215,12 @@ static bool is_of_mesh(const json_t *service)
 /* Returns all instances as a list of {"Node", "Service"}. Consul lists them only by service. */
 static json_t *ask_for_instances(struct br_preflight *preflight)
 {
-    json_t *services = br_preflight_ask(preflight, "catalog/services", ""), *all = json_array(), *tags;
+    json_t *services = br_preflight_ask(preflight, "catalog/services", "", JSON_OBJECT), *all = json_array(), *tags;
     const char *name;
     json_object_foreach(services, name, tags)
     {
         json_t *instances =
-            preflight->is_unknown ? NULL : br_preflight_ask(preflight, "health/service/", name);
+            preflight->is_unknown ? NULL : br_preflight_ask(preflight, "health/service/", name, JSON_ARRAY);
         preflight->is_unknown |= json_array_extend(all, instances) != 0;
         json_decref(instances);
     }
@@ -282,7 +282,7 @@ static void check_services(struct br_preflight *preflight)
 
 static void check_health_checks(struct br_preflight *preflight)
 {
-    json_t *checks = br_preflight_ask(preflight, "health/state/any", "");
+    json_t *checks = br_preflight_ask(preflight, "health/state/any", "", JSON_ARRAY);
     for (size_t i = 0; i < json_array_size(checks); i++) {
         const json_t *check = json_array_get(checks, i);
         const char *id = br_schema_text(check, "CheckID"), *node = br_schema_text(check, "Node");
