@@ -11,11 +11,12 @@
 
 #define STEP_WORDS_MAX 4
 #define STEP_WORD_MAX 256
+#define WORD_TOO_LONG "a text has at most %d bytes"
 
 struct template_step {
     char words[STEP_WORDS_MAX][STEP_WORD_MAX]; /* the function and its arguments */
     size_t count;
-    bool ends_with_variable;
+    bool ends_with_text; /* in quotes, or from a variable */
 };
 
 /* ------------------------------------------------------------------ include and exclude */
@@ -364,31 +365,58 @@ static const struct {
 /* ------------------------------------------------------------------ syntax */
 
 /* A dot names the variable of the innermost block. */
-static int load_variable(struct br_pipeline *pipeline, const char *name)
+static const struct br_pipeline_variable *find_variable(const struct br_pipeline *pipeline, const char *name)
 {
     const struct br_pipeline_variable *variable = pipeline->variables;
     while (variable != NULL && strcmp(name, ".") != 0 && !br_bytes_equal(variable->name, br_bytes_string(name)))
         variable = variable->outer;
+    return variable;
+}
+
+static int load_list(struct br_pipeline *pipeline, const char *name)
+{
+    const struct br_pipeline_variable *variable = find_variable(pipeline, name);
     if (variable == NULL)
         return br_why(pipeline->why, BRUIT_EINVAL, "no with or range sets %s", name);
-    if (pipeline->state != BR_PIPELINE_EMPTY)
-        return br_why(pipeline->why, BRUIT_EINVAL, "%s must be in the first step", name);
-    if (variable->text != NULL) {
-        br_blob_text(pipeline->out, variable->text);
-        pipeline->state = BR_PIPELINE_TEXT;
-        return 0;
-    }
     memcpy(pipeline->list.items, variable->list.items, variable->list.count * sizeof *variable->list.items);
     pipeline->list.count = variable->list.count;
     pipeline->state = BR_PIPELINE_LIST;
     return 0;
 }
 
+static int run_step(struct br_pipeline *pipeline, struct template_step *step);
+
+/* As in Go, the value of a step is the last argument of the next one. That argument may also stand in the step. */
+static int take_last_argument(struct br_pipeline *pipeline, struct template_step *step)
+{
+    const char *last = step->words[step->count - 1];
+    bool is_variable = !step->ends_with_text && (*last == '.' || *last == '$');
+    if (is_variable || (!step->ends_with_text && step->count > 1 && strncmp(last, "Get", 3) == 0)) {
+        struct template_step call = {.count = 1};
+        if (pipeline->state != BR_PIPELINE_EMPTY)
+            return br_why(pipeline->why, BRUIT_EINVAL, "%s must be in the first step", last);
+        memcpy(call.words[0], last, STEP_WORD_MAX);
+        step->count--;
+        int error = is_variable ? load_list(pipeline, last) : run_step(pipeline, &call);
+        if (error != 0)
+            return error;
+    }
+    if (pipeline->state != BR_PIPELINE_TEXT || step->count == STEP_WORDS_MAX)
+        return 0;
+    if (pipeline->out->size >= STEP_WORD_MAX)
+        return br_why(pipeline->why, BRUIT_EINVAL, WORD_TOO_LONG, STEP_WORD_MAX - 1);
+    (void)snprintf(step->words[step->count++], STEP_WORD_MAX, "%s", br_blob_string(pipeline->out));
+    br_blob_release(pipeline->out);
+    pipeline->state = BR_PIPELINE_EMPTY;
+    return 0;
+}
+
 static int run_step(struct br_pipeline *pipeline, struct template_step *step)
 {
     const char *name = step->words[0];
-    if (step->ends_with_variable && step->count <= STEP_WORDS_MAX) {
-        int error = load_variable(pipeline, step->words[--step->count]);
+    bool is_text = step->count == 1 && step->ends_with_text && pipeline->state == BR_PIPELINE_EMPTY;
+    if (step->count > 0 && step->count <= STEP_WORDS_MAX) {
+        int error = take_last_argument(pipeline, step);
         if (error != 0 || step->count == 0)
             return error;
     }
@@ -404,6 +432,11 @@ static int run_step(struct br_pipeline *pipeline, struct template_step *step)
         for (char *at = step->words[1]; !template_functions[i].is_first && *at != 0; at++)
             *at = (char)tolower((unsigned char)*at);
         return template_functions[i].run(pipeline, step);
+    }
+    if (is_text) {
+        br_blob_text(pipeline->out, name);
+        pipeline->state = BR_PIPELINE_TEXT;
+        return 0;
     }
     return br_why(pipeline->why, BRUIT_EINVAL,
                   "the function \"%s\" is not known: write GetPrivateIP, GetInterfaceIP \"eth0\", or another "
@@ -440,10 +473,16 @@ int br_pipeline_run(struct br_pipeline *pipeline, const char **at)
     for (;; (*at)++) {
         struct template_step step = {.count = 0};
         while (*(*at += strspn(*at, BR_PIPELINE_BLANKS)) != '|' && !br_pipeline_is_end(*at)) {
-            char surplus[STEP_WORD_MAX];
-            step.ends_with_variable = **at == '.' || **at == '$';
-            if (!take_template_word(at, step.count < STEP_WORDS_MAX ? step.words[step.count] : surplus))
+            char surplus[STEP_WORD_MAX], *word = step.count < STEP_WORDS_MAX ? step.words[step.count] : surplus;
+            step.ends_with_text = **at == '"' || **at == '`';
+            if (!take_template_word(at, word))
                 return br_why(pipeline->why, BRUIT_EINVAL, "close each quote, and each {{ with }}");
+            const struct br_pipeline_variable *variable = step.ends_with_text ? NULL : find_variable(pipeline, word);
+            if (variable != NULL && variable->text != NULL) {
+                step.ends_with_text = true;
+                if (snprintf(word, STEP_WORD_MAX, "%s", variable->text) >= STEP_WORD_MAX)
+                    return br_why(pipeline->why, BRUIT_EINVAL, WORD_TOO_LONG, STEP_WORD_MAX - 1);
+            }
             step.count++;
         }
         int error = run_step(pipeline, &step);

@@ -19,7 +19,7 @@ struct br_pipeline {
     struct br_interfaces list;                    /* has room for br_pipeline_capacity() items */
     bool is_plain;                                /* see br_template_expand_plainly() */
     enum { BR_PIPELINE_EMPTY, BR_PIPELINE_LIST, BR_PIPELINE_TEXT } state;
-    struct br_blob *out; /* gets the text */
+    struct br_blob *out; /* gets the text; empty at first */
     char *why;
 };
 

@@ -135,7 +135,7 @@ static int expand_action(struct expansion *e, const struct br_pipeline_variable 
     struct br_pipeline pipeline = {.host = e->host,
                                    .variables = variables,
                                    .is_plain = e->is_plain,
-                                   .out = block == NO_BLOCK ? out : &text,
+                                   .out = &text,
                                    .why = e->why};
     pipeline.list.items = calloc(br_pipeline_capacity(e->host), sizeof *e->host->items);
     if (pipeline.list.items == NULL)
@@ -146,7 +146,9 @@ static int expand_action(struct expansion *e, const struct br_pipeline_variable 
     if (error == 0)
         close_action(e);
     const char *value = pipeline.state == BR_PIPELINE_TEXT ? br_blob_string(&text) : NULL;
-    if (error == 0 && block != NO_BLOCK)
+    if (block == NO_BLOCK)
+        br_blob_add(out, br_blob_bytes(&text));
+    else if (error == 0)
         error = expand_block(e, block, (struct br_pipeline_variable){variables, name, pipeline.list, value}, out);
     br_blob_release(&text);
     free(pipeline.list.items);

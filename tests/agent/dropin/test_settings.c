@@ -339,6 +339,13 @@ static void test_templates_choose_among_interfaces(void **state)
         {"{{- GetPublicIP -}}:8301", "198.20.0.7:8301"},
         {"{{ GetInterfaceIP \"eth0\" }}", "192.168.1.5"},
         {"{{ GetInterfaceIP `lo` }}", ""},
+        {"{{ \"eth1\" | GetInterfaceIP }} {{ `10.0.0.1` }}", "198.20.0.7 10.0.0.1"},
+        {"{{ GetDefaultInterfaces | attr `name` | GetInterfaceIP }}", "192.168.1.5"},
+        {"{{ with $n := `eth1` }}{{ GetInterfaceIP . }} "
+         "{{ GetAllInterfaces | include `name` $n | attr `name` }}{{ end }}",
+         "198.20.0.7 eth1"},
+        {"{{ attr `address` GetPublicInterfaces }}", "198.20.0.7"},
+        {"{{ `eth1` | GetInterfaceIP `eth0` }}", "GetInterfaceIP takes 1 argument(s)"},
         {"{{ GetInterfaceIPs `eth0` }}", "192.168.1.5 fe80::1"},
         {"{{ GetPrivateInterfaces | include \"network\" \"172.16.0.0/12\" | attr \"address\" }}",
          "172.17.0.1"},
