@@ -51,6 +51,12 @@ def warnings_of_reload(node: Node) -> str:
     return str(node.put("agent/reload").text)
 
 
+def refusal_of_reload(node: Node) -> str:
+    code, _, error = node.lab.command("ours", "reload", "-rpc-addr=" + node.rpc_text)
+    same(code, 1)
+    return str(error)
+
+
 def not_applied(node: Node, query: str = "") -> list[str]:
     return [finding["who"] for finding in node.read("bruit/doctor" + query)["findings"] if finding["id"] == "reload"]
 
@@ -117,9 +123,9 @@ def test_the_key_changes_in_three_steps_and_not_in_one(lab: Any, flag: str, text
     second = Node(lab, "beta", join=first, flags=[f"{flag}={volumes[1].path}/key.json"])
     lab.agree()
     volumes[0].update(key_json=text_of(NEW))
-    assert "none of the present keys" in warnings_of_reload(first)
+    assert "none of the present keys" in refusal_of_reload(first)
     volumes[0].update(key_json=text_of(OLD, "no key"))
-    assert "the gossip keys stay as they were" in warnings_of_reload(first)
+    assert "gossip keys stay as they were" in refusal_of_reload(first)
     same((listed_keys(second), not_applied(first)), ({OLD: 2}, ["the gossip keys"]))
     for keys in ((OLD, NEW), (NEW, OLD), (NEW,)):
         for node, volume in zip((first, second), volumes, strict=True):
@@ -244,7 +250,7 @@ def test_two_agents_with_the_same_wrong_key_stay_unready_and_take_the_right_one(
         node.start()
     becomes(lambda: [node.get("bruit/ready").json["Synced"] for node in nodes[3:]], [True] * 2)
     same([node.get("bruit/ready").status for node in nodes], [200] * 3 + [503] * 2)
-    same("only after a restart" in warnings_of_reload(nodes[0]), True)
+    same("only after a restart" in refusal_of_reload(nodes[0]), True)
     volume.update(key_json=settings_of(OLD))
     same([warnings_of_reload(node) for node in nodes[3:]], [""] * 2)
     becomes(lambda: [node.get("bruit/ready").status for node in nodes], [200] * 5)
@@ -259,7 +265,7 @@ def test_one_seed_that_refuses_does_not_let_the_key_change_in_one_step(lab: Any)
                             "-retry-join=" + first.gossip_address])
     becomes(lambda: node.get("bruit/ready").status, 200)
     volume.update(key_json=settings_of(random_key(32)))
-    same("only after a restart" in warnings_of_reload(node), True)
+    same("only after a restart" in refusal_of_reload(node), True)
 
 
 @discovery()
@@ -271,4 +277,4 @@ def test_an_agent_whose_peers_are_silent_keeps_its_key(lab: Any) -> None:
     peer.kill()
     becomes(lambda: sorted(member["Status"] for member in node.read("agent/members")), [1, 4])
     volume.update(key_json=settings_of(NEW))
-    same("only after a restart" in warnings_of_reload(node), True)
+    same("only after a restart" in refusal_of_reload(node), True)

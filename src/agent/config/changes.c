@@ -48,8 +48,7 @@ void br_options_note_restarts(const struct br_options *running, const struct br_
             offset == offsetof(struct br_options, ignored) ||
             is_same_value(option->flag.kind, (const char *)running + offset, (const char *)fresh + offset))
             continue;
-        (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' takes effect only after a restart",
-                       option->key);
+        (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' " BR_NEEDS_RESTART, option->key);
         note(context, sentence);
     }
 }

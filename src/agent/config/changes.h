@@ -4,6 +4,9 @@
 
 #include "agent/config/options.h"
 
+/* The end of each warning about such a setting. */
+#define BR_NEEDS_RESTART "takes effect only after a restart"
+
 /* Whether a reload applies a new value of this key of the configuration. */
 bool br_option_is_reloaded(const char *key);
 

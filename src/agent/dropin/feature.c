@@ -1,6 +1,7 @@
 /* The timings of gossip, the PID file, and the refusal to run beside Consul's servers; see feature.h. */
 #include "agent/dropin/feature.h"
 
+#include "agent/config/changes.h"
 #include "agent/config/cautions.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"
@@ -71,8 +72,7 @@ static void note_settings_of_start(const json_t *running, struct br_options *fre
                         "gossip_lan.retransmit_mult gossip_lan.suspicion_mult";
     while (br_consul_next_name(&names, name)) {
         const json_t *before = br_setting(running, name), *after = br_setting(fresh->consul, name);
-        (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' takes effect only after a restart",
-                       name);
+        (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' " BR_NEEDS_RESTART, name);
         if (before != after && !json_equal(before, after))
             fresh->files.warn(fresh->files.context, sentence);
     }

@@ -318,17 +318,17 @@ int br_keyring_reload(struct br_agent *agent, const struct br_keyring_file *file
     if (keyring->saver.job.state != BR_JOB_IDLE || keyring->saved_during == br_reload_count(agent))
         return 0;
     if (file == NULL)
-        return br_why(why, BRUIT_EINVAL, "Warning: the gossip keys stay as they were: %s", why);
+        return br_why(why, BRUIT_EINVAL, "The gossip keys stay as they were: %s", why);
     /* An unchanged file must not undo what `bruit keys` has done without saving it. */
     if (digest_of_file(file) == keyring->file_digest)
         return 0;
     const char *refusal = refusal_of_keys(agent, file);
     if (refusal != NULL)
-        return br_why(why, BRUIT_EINVAL, "Warning: the new '%s' takes effect only after a restart: %s",
+        return br_why(why, BRUIT_EINVAL, "The new '%s' takes effect only after a restart: %s",
                       agent->options.keyring_file != NULL ? "keyring_file" : "encrypt_key", refusal);
     int error = replace_ring(agent->engine, file);
     if (error != 0)
-        return br_why(why, error, "Warning: not all gossip keys have changed: %s", br_agent_strerror(error));
+        return br_why(why, error, "Not all gossip keys have changed: %s", br_agent_strerror(error));
     keyring->file_digest = digest_of_file(file);
     BR_LOG(agent, INFO, "Reloaded %zu gossip key(s)", file->count);
     return 0;

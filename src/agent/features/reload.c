@@ -70,15 +70,11 @@ static const char *next_warning(const struct br_reload_attempt *attempt, const c
     return at < attempt->warnings.size ? all + at : NULL;
 }
 
-static void keep_warning(void *attempt, const char *sentence)
+static void keep_warning(void *context, const char *sentence)
 {
-    br_blob_add(&((struct br_reload_attempt *)attempt)->warnings, br_bytes(sentence, strlen(sentence) + 1));
-}
-
-static void keep_restart_warning(void *attempt, const char *sentence)
-{
-    ((struct br_reload_attempt *)attempt)->needs_restart = true;
-    keep_warning(attempt, sentence);
+    struct br_reload_attempt *attempt = context;
+    attempt->needs_restart |= strstr(sentence, BR_NEEDS_RESTART) != NULL;
+    br_blob_add(&attempt->warnings, br_bytes(sentence, strlen(sentence) + 1));
 }
 
 static void keep_https_paths(struct br_reload_attempt *attempt, const struct br_options *options)
@@ -238,13 +234,13 @@ static void append_parts(struct br_reload *reload, const char *first, const char
 /* Names what still is as before the reload. A reason might quote a secret, so only the log has it. */
 static void describe_failure(struct br_reload *reload, const struct br_reload_attempt *attempt, bool is_valid)
 {
-    bool keeps_certificate = attempt->tls_why[0] != 0 || attempt->trust_why[0] != 0;
+    bool keeps_secret = attempt->tls_why[0] != 0 || attempt->trust_why[0] != 0 || attempt->keeps_keys;
     const char *parts[] = {attempt->token_file != NULL && !attempt->has_tokens ? "the HTTP tokens" : NULL,
                            attempt->tls_why[0] != 0 ? "the HTTPS certificate" : NULL,
                            attempt->trust_why[0] != 0 ? "TLS between members" : NULL,
                            attempt->keeps_keys ? "the gossip keys" : NULL,
-                           !is_valid                                    ? "all settings"
-                           : attempt->why[0] != 0 && !keeps_certificate ? "some settings"
+                           !is_valid                               ? "all settings"
+                           : attempt->why[0] != 0 && !keeps_secret ? "some settings"
                            : attempt->needs_restart ? "settings that need a restart"
                                                     : NULL};
     const char *applied[] = {attempt->has_tokens ? "the HTTP tokens" : NULL,
@@ -269,7 +265,7 @@ static void apply_fresh_secrets(struct br_agent *agent, struct br_reload_attempt
         has_tried_keys(attempt) &&
         br_keyring_reload(agent, attempt->has_keys ? &attempt->keys : NULL, attempt->keys_why) != 0;
     if (attempt->keeps_keys)
-        keep_warning(attempt, attempt->keys_why);
+        br_reload_fail(agent, "%s", attempt->keys_why);
     apply_fresh_trust(agent, attempt);
 }
 
@@ -286,7 +282,7 @@ static void on_options_read(void *context)
         apply_fresh_secrets(agent, attempt);
     if (is_valid) {
         attempt->why[0] = 0;
-        br_options_note_restarts(&agent->options, &attempt->fresh, keep_restart_warning, attempt);
+        br_options_note_restarts(&agent->options, &attempt->fresh, keep_warning, attempt);
         br_dropin_note_unapplied(agent, &attempt->fresh);
     }
     for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)

@@ -40,7 +40,7 @@ void br_reload_write_stats(const struct br_agent *agent, struct br_blob *out);
 
 /*
  * keyring.c: makes the keys of the files this agent's keys, if the files have changed. `file` is NULL if they could not
- * be read, for the reason in `why`. Returns 0, or an error with a warning in `why`.
+ * be read, for the reason in `why`. Returns 0, or an error with a sentence in `why`.
  */
 int br_keyring_reload(struct br_agent *agent, const struct br_keyring_file *file, char why[BR_WHY_MAX]);
 

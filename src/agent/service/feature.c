@@ -222,7 +222,7 @@ static void reload_services(struct br_agent *agent, struct br_options *fresh)
 {
     char why[BR_WHY_MAX];
     if (br_local_reload(br_agent_local(agent), fresh, why) != 0)
-        br_log_note(&agent->log, "Failed to reload services: %s", why);
+        br_reload_fail(agent, "Failed to reload services: %s", why);
 }
 
 static void stop_services(struct br_agent *agent)

@@ -1,6 +1,7 @@
 /* Consul's short commands about an agent and its cluster. */
 #include "cli/consul/invocation.h"
 
+#include "agent/config/changes.h"
 #include "agent/dropin/feature.h"
 #include "agent/dropin/settings.h"
 #include "cli/validation.h"
@@ -17,6 +18,12 @@ static int put_and_say(struct br_invocation *call, const char *path, const char 
     br_invocation_begin(call, path, "");
     if (!br_invocation_send(call, "PUT", "%s", failure))
         return 1;
+    /* The start has logged the other warnings already, and Consul prints none. */
+    for (char *rest = (char *)br_blob_string(&call->text); rest != NULL;) {
+        const char *line = strsep(&rest, "\n");
+        if (strstr(line, BR_NEEDS_RESTART) != NULL)
+            (void)br_invocation_fail("%s", line);
+    }
     (void)puts(success);
     return 0;
 }
