@@ -223,7 +223,7 @@ static bool names_consul(const char *path)
  */
 static int dispatch_as_consul(int argc, char **argv)
 {
-    if (argc > 0 && names_consul(argv[0]))
+    if (argc > 0 && argv[0][0] != '-' && names_consul(argv[0]))
         return br_command_run(&br_command_consul, argc - 1, argv + 1);
     if (argc > 0 && argv[0][0] == '-' && strstr(argv[0], "-autocomplete-") == NULL &&
         !br_word_is_one_of(argv[0], "-h|-help|--help|-v|-version|--version"))

@@ -50,6 +50,24 @@ a-TIME.log
 
 
 @discovery()
+def test_the_entrypoints_keep_a_first_flag_that_has_a_path(lab: Any) -> None:
+    """The script does not run as root here, so it needs no /consul. The other entrypoint is `consul` itself."""
+    script = f"unshare --map-user=65532 sh {os.path.abspath(HERE + '/../../../packaging/consul-entrypoint')}"
+    Site(lab, lab.binaries["ours"]).play(f"""
+a$ mkdir conf && echo 'node_name = "filed"' > conf/a.hcl
+a& {script} -config-dir=./conf -server
+b& {script} -data-dir=./consul -server
+c& consul -data-dir=./consul -server
+a$ consul members | grep -o filed
+filed
+b$ test -d consul/bruit
+c$ test -d consul/bruit
+c$ {script} env echo another program
+another program
+""")
+
+
+@discovery()
 def test_a_new_file_is_reloaded_once_it_is_repaired(lab: Any) -> None:
     Site(lab, lab.binaries["ours"]).play("""
 box$ mkdir -p config && echo 'auto_reload_config = true' > config/a.hcl
