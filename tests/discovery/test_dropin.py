@@ -2,6 +2,7 @@
 
 Each folder of configurations/ has a story.txt (stories.py), and each host of that story has a copy of the folder.
 """
+import json
 import os
 from typing import Any
 
@@ -46,6 +47,34 @@ late
 box$ ls logs | sed 's/[0-9][0-9]*/TIME/'
 a-TIME.log
 a-TIME.log
+""")
+
+
+@discovery({"bruit": {}, "consul": {"is_real": True}}, long=["consul"])
+def test_files_override_each_other_as_in_consul(lab: Any, is_real: bool = False) -> None:
+    """The script of Consul's container writes the variable to local.json, and names the folder."""
+    local = '{"node_meta": {"b": "local", "c": "local"}}'
+    agent = ("sh -c 'cp local d/local.json; exec consul agent -dev -config-dir=d \"$@\"' sh" if is_real
+             else 'env CONSUL_CONFIG_DIR=d CONSUL_LOCAL_CONFIG="$(cat local)" consul agent -dev')
+    files = {"a": {"node_meta": {"a": "a"}, "service": {"name": "web", "port": 1}},
+             "b": {"node_meta": {"a": "b", "b": "b"}, "service": {"name": "web", "port": 2}},
+             "local": {"node_meta": {"d": "stale"}}, "m": {"node_meta": {"c": "m"}}}
+    write = " && ".join(f"echo '{json.dumps(content)}' > d/{name}.json" for name, content in files.items())
+    meta = """curl -s localhost:8500/v1/agent/self?pretty | grep -o '"[a-d]": "[a-z]*"' | sort -u | xargs"""
+    Site(lab, real_consul() if is_real else lab.binaries["ours"]).play(f"""
+one$ mkdir d && {write} && echo '{local}' > local
+one& {agent} -config-file=d/a.json
+two$ mkdir d && {write} && rm d/local.json d/m.json && echo '{local}' > local
+two& {agent} -config-dir=./d/
+three$ mkdir d && {write} && rm d/local.json && echo '{local}' > local
+three& {agent} -config-file=d/local.json
+one$ {meta}; curl -s localhost:8500/v1/agent/service/web?pretty | grep -o '"Port": .'
+a: a b: local c: m
+"Port": 1
+two$ {meta}
+a: b b: local c: local
+three$ {meta}
+a: b b: local c: local
 """)
 
 

@@ -271,7 +271,7 @@ void br_settings_warn(const struct br_settings_reader *reader, int line, const c
 {
     char sentence[BR_WHY_MAX];
     (void)snprintf(sentence, sizeof sentence, "Warning: line %d of '%.300s' %s", line, reader->path, problem);
-    if (line != 0)
+    if (line != 0 && !reader->is_repeat)
         reader->files->warn(reader->files->context, sentence);
 }
 
@@ -333,6 +333,8 @@ static int add_member(struct br_settings_reader *reader, const char *name, json_
         return 0;
     if (row == NULL)
         return add_group(reader, name, value, line);
+    if (reader->is_repeat && (row->type == BR_CONSUL_LIST || strcmp(name, "watches") == 0))
+        return 0;
     bool is_block = row->type == BR_CONSUL_BLOCKS && row->answer == BR_CONSUL_SAME;
     return (is_block ? add_blocks : add_value)(reader, name, value, line);
 }

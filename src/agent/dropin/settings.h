@@ -29,6 +29,7 @@ struct br_settings_reader {
     const char *path;                /* of the file, or the flag; NULL for a default */
     char *why;
     json_t *read_paths;           /* a set of the files and folders that were read */
+    bool is_repeat;               /* the file is one of them */
     struct br_refusals *refusals; /* collects the mistakes in files; with NULL the first ends the reading */
 };
 
@@ -73,7 +74,10 @@ enum br_flags_result br_dropin_parse(struct br_options *options, int argc, char 
 /* Adds the settings of a text in JSON or HCL. `name` stands for its path in messages. */
 int br_dropin_read_text(struct br_settings_reader *reader, const char *name, struct bruit_bytes text);
 
-/* Adds the settings of a file, or of the files of a directory. A file that was read before is skipped. */
+/*
+ * Adds the settings of a file, or of the files of a directory. As in Consul, a file that is named again overrides those
+ * in between. Its lists and watches count once.
+ */
 int br_dropin_read_path(struct br_settings_reader *reader, const char *path);
 
 /* The files and directories that were read, as a list of texts. */

@@ -5,9 +5,20 @@
 #include "base/check.h"
 
 #include <dirent.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <sys/stat.h>
+
+/* Consul's container writes $CONSUL_LOCAL_CONFIG into this file of $CONSUL_CONFIG_DIR. */
+#define LOCAL_FILE "local.json"
+
+static const char *consul_variable(const char *name)
+{
+    const char *value = getenv(name);
+    return value == NULL ? "" : value;
+}
 
 /* ------------------------------------------------------------------ the command line */
 
@@ -162,11 +173,26 @@ static bool has_json_suffix(const char *path)
     return dot != NULL && strcasecmp(dot, ".json") == 0;
 }
 
+/* Consul 1.7.3 skips such a file, also one that -config-file names. Release 0.3 has read it, so we go on doing so. */
+static void warn_of_suffix(const struct br_settings_reader *reader, const char *path)
+{
+    const char *dot = strrchr(path, '.');
+    if (reader->is_repeat || (dot != NULL && br_word_is_one_of(dot, ".json|.hcl")))
+        return;
+    (void)br_why(reader->why, BRUIT_EINVAL,
+                 "Warning: bruit reads '%.300s', which Consul ignores: remove it, or let its name end with .json "
+                 "or .hcl in lower case",
+                 path);
+    reader->files->warn(reader->files->context, reader->why);
+}
+
 static int read_consul_file(struct br_settings_reader *reader, const char *path)
 {
     struct br_json_file file;
     const char *format = br_setting_text(reader->settings, "-config-format");
     int error = br_json_file_read(&file, path, reader->why);
+    if (error == 0 && format[0] == 0 && file.text.size > 0)
+        warn_of_suffix(reader, path);
     if (error == 0)
         return add_consul_file(reader, path, &file,
                                format[0] != 0 ? strcmp(format, "json") == 0 : has_json_suffix(path));
@@ -180,37 +206,72 @@ static bool is_consul_folder(const char *path)
     return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
 }
 
+static bool has_local_config(const char *folder)
+{
+    struct stat given, named;
+    return consul_variable("CONSUL_LOCAL_CONFIG")[0] != 0 && stat(folder, &given) == 0 &&
+           stat(consul_variable("CONSUL_CONFIG_DIR"), &named) == 0 && given.st_dev == named.st_dev &&
+           given.st_ino == named.st_ino;
+}
+
+/* The variable replaces a file of that name, which a volume still has from its last start with Consul. */
+static bool is_local_config(const char *path)
+{
+    char copy[PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    return strcmp(slash == NULL ? path : slash + 1, LOCAL_FILE) == 0 && has_local_config(dirname(copy));
+}
+
+static int read_local_config(struct br_settings_reader *reader)
+{
+    return br_dropin_read_text(reader, "$CONSUL_LOCAL_CONFIG", br_bytes_string(consul_variable("CONSUL_LOCAL_CONFIG")));
+}
+
+static int read_folder_entry(struct br_settings_reader *reader, const char *folder, const char *name)
+{
+    struct br_blob joined = BR_BLOB_EMPTY;
+    br_blob_printf(&joined, "%s%s%s", folder, folder[strlen(folder) - 1] == '/' ? "" : "/", name);
+    const char *path = br_blob_string(&joined);
+    bool is_wanted =
+        br_setting_text(reader->settings, "-config-format")[0] != 0 || has_json_suffix(path) || br_hcl_has_suffix(path);
+    int error = is_wanted && !is_consul_folder(path) ? br_dropin_read_path(reader, path) : 0;
+    br_blob_release(&joined);
+    return error;
+}
+
 static int read_consul_folder(struct br_settings_reader *reader, const char *path)
 {
     struct dirent **entries;
-    bool reads_all = br_setting_text(reader->settings, "-config-format")[0] != 0;
+    bool is_local_due = has_local_config(path);
     int error = 0, count = scandir(path, &entries, NULL, alphasort);
     if (count < 0)
         return br_why(reader->why, br_why_errno(reader->why, "open", path),
                       "Error reading the configuration: %s", reader->why);
-    for (int i = 0; i < count; i++) {
-        struct br_blob joined = BR_BLOB_EMPTY;
-        br_blob_printf(&joined, "%s%s%s", path, path[strlen(path) - 1] == '/' ? "" : "/", entries[i]->d_name);
-        const char *file = br_blob_string(&joined);
-        if (error == 0 && (reads_all || has_json_suffix(file) || br_hcl_has_suffix(file)) &&
-            !is_consul_folder(file))
-            error = br_dropin_read_path(reader, file);
-        br_blob_release(&joined);
-        free(entries[i]);
+    for (int i = 0; error == 0 && (i < count || is_local_due);) {
+        int order = !is_local_due ? -1 : i == count ? 1 : strcmp(entries[i]->d_name, LOCAL_FILE);
+        error = read_folder_entry(reader, path, order < 0 ? entries[i]->d_name : LOCAL_FILE);
+        is_local_due &= order < 0;
+        i += order <= 0;
     }
+    while (count > 0)
+        free(entries[--count]);
     free(entries);
     return error;
 }
 
-int br_dropin_read_path(struct br_settings_reader *reader, const char *path)
+int br_dropin_read_path(struct br_settings_reader *parent, const char *path)
 {
-    if (json_object_get(reader->read_paths, path) != NULL)
-        return 0;
-    (void)json_object_set_new_nocheck(reader->read_paths, path, json_true()); /* at worst it is read again */
-    br_config_note_input(reader->files, path);
-    int error = br_settings_add_flag(reader, "config-dir", path);
-    return error != 0 ? error
-                      : (is_consul_folder(path) ? read_consul_folder : read_consul_file)(reader, path);
+    struct br_settings_reader reader = *parent;
+    reader.is_repeat = json_object_get(reader.read_paths, path) != NULL;
+    if (reader.is_repeat && reader.refusals != NULL && reader.refusals->count > 0)
+        return 0; /* it would only repeat its mistakes */
+    (void)json_object_set_new_nocheck(reader.read_paths, path, json_true()); /* at worst its lists count twice */
+    if (is_local_config(path))
+        return read_local_config(&reader);
+    br_config_note_input(reader.files, path);
+    int error = reader.is_repeat ? 0 : br_settings_add_flag(&reader, "config-dir", path);
+    return error != 0 ? error : (is_consul_folder(path) ? read_consul_folder : read_consul_file)(&reader, path);
 }
 
 static int read_consul_paths(struct br_settings_reader *reader)
@@ -226,12 +287,6 @@ static int read_consul_paths(struct br_settings_reader *reader)
 }
 
 /* ------------------------------------------------------------------ the environment of Consul's container */
-
-static const char *consul_variable(const char *name)
-{
-    const char *value = getenv(name);
-    return value == NULL ? "" : value;
-}
 
 static int add_interface_variable(struct br_settings_reader *reader, const char *variable, const char *flag)
 {
@@ -272,9 +327,7 @@ static int add_early_sources(struct br_settings_reader *reader, const struct br_
         error = br_settings_add_flag(reader, dev_flags[i][0], dev_flags[i][1]);
     if (error == 0)
         error = add_consul_flags(reader, options, FLAG_LISTS);
-    return error != 0 ? error
-                      : br_dropin_read_text(reader, "$CONSUL_LOCAL_CONFIG",
-                                            br_bytes_string(consul_variable("CONSUL_LOCAL_CONFIG")));
+    return error != 0 || is_consul_folder(config_dir) ? error : read_local_config(reader);
 }
 
 static int add_late_sources(struct br_settings_reader *reader, const struct br_options *options)

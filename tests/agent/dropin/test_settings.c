@@ -91,6 +91,8 @@ static void test_later_sources_override_and_lists_are_joined(void **state)
     assert_string_equal(options.node, "flag");
     assert_string_equal(options.domain, "hcl");
     assert_false(options.is_server || options.leave_on_terminate);
+    assert_has(br_blob_string(&notes), "which Consul ignores");
+    assert_null(strstr(strstr(br_blob_string(&notes), "which Consul ignores") + 1, "which Consul ignores"));
     assert_int_equal(options.retry_join.count, 2);
     assert_string_equal(options.retry_join.items[0], "a");
     assert_string_equal(options.node_meta.items[1], "zone=a:b");
