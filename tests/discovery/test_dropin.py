@@ -97,6 +97,27 @@ another program
 
 
 @discovery()
+def test_a_reload_applies_a_setting_or_says_that_it_needs_a_restart(lab: Any) -> None:
+    changes = ('tls_min_version = "tls13" unix_sockets { mode = "0600" } log_json = true log_rotate_bytes = 9 '
+               'disable_keyring_file = true addresses { http = "127.0.0.1 unix://sock" } pid_file = "pid"')
+    Site(lab, lab.binaries["ours"]).play(f"""
+box$ : > a.hcl
+box& consul agent -config-file=a.hcl
+box$ consul members > /dev/null && echo 'log_json = false log_level = "warn" server = true' > a.hcl && consul reload
+Configuration reload triggered
+box$ consul info | grep -o 'server = .*'; curl -s localhost:8500/v1/agent/services; echo
+server = true
+{{}}
+box$ echo '{changes}' > a.hcl && consul reload 2>&1 | grep -o "'.*'" | sort | xargs
+addresses.http disable_keyring_file log_json log_rotate_bytes pid_file tls_min_version unix_sockets.mode
+box$ bruit doctor | grep -o -m1 'need a restart'
+need a restart
+box$ echo 'datacenter = "other"' > a.hcl && consul reload > /dev/null 2>&1 && consul members | grep -o 'dc1\\|other'
+dc1
+""")
+
+
+@discovery()
 def test_a_new_file_is_reloaded_once_it_is_repaired(lab: Any) -> None:
     Site(lab, lab.binaries["ours"]).play("""
 box$ mkdir -p config && echo 'auto_reload_config = true' > config/a.hcl

@@ -63,19 +63,67 @@ static bool is_key_in_use(const struct br_agent *agent, const char *text)
     return is_used;
 }
 
-/* Only prepare_gossip() and the PID file read these, so br_options_note_restarts() does not know them. */
-static void note_settings_of_start(const json_t *running, struct br_options *fresh)
+/* The rows, by one of their keys, that a reload applies, or whose value changes nothing. */
+#define RELOADED_ROWS                                                                                        \
+    "server ports.server leave_on_terminate skip_leave_on_interrupt cert_file key_file ca_file ca_path ui " \
+    "tls.internal_rpc.ca_file verify_incoming_https recursors service watches auto_reload_config log_level " \
+    "telemetry.prometheus_retention_time"
+
+/* The rows that br_options_note_restarts() sees in the options, as it sees those with a target. */
+#define OPTION_ROWS                                                                                            \
+    "data_dir bind_addr serf_lan advertise_addr ports.serf_lan start_join retry_join client_addr addresses.http " \
+    "addresses.https addresses.dns ports.http ports.https ports.dns log_file"
+
+static bool is_row_among(const struct br_consul_key *row, const char *names)
 {
-    char name[BR_CONSUL_NAME_MAX], sentence[BR_WHY_MAX];
-    const char *names = "encrypt_verify_incoming encrypt_verify_outgoing pid_file gossip_lan.gossip_interval "
-                        "gossip_lan.probe_interval gossip_lan.probe_timeout gossip_lan.gossip_nodes "
-                        "gossip_lan.retransmit_mult gossip_lan.suspicion_mult";
-    while (br_consul_next_name(&names, name)) {
-        const json_t *before = br_setting(running, name), *after = br_setting(fresh->consul, name);
-        (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' " BR_NEEDS_RESTART, name);
-        if (before != after && !json_equal(before, after))
-            fresh->files.warn(fresh->files.context, sentence);
+    char name[BR_CONSUL_NAME_MAX];
+    while (br_consul_next_name(&names, name))
+        if (br_setting_row(name) == row)
+            return true;
+    return false;
+}
+
+/* A setting without a default may be absent or empty. */
+static const json_t *effective_value(const json_t *settings, const char *name)
+{
+    const json_t *value = br_setting(settings, name);
+    return json_is_true(value) || json_integer_value(value) != 0 || json_string_length(value) > 0 ? value : NULL;
+}
+
+static void note_restart(struct br_options *fresh, const char *name)
+{
+    char sentence[BR_WHY_MAX];
+    (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' " BR_NEEDS_RESTART, name);
+    fresh->files.warn(fresh->files.context, sentence);
+}
+
+/* A row that no list names needs a restart, so a new one cannot be ignored in silence. */
+static void note_settings_of_start(const struct br_options *running, struct br_options *fresh)
+{
+    char name[BR_CONSUL_NAME_MAX];
+    const struct br_consul_key *row;
+    for (size_t i = 0; (row = br_consul_key_at(i)) != NULL; i++) {
+        if (row->answer != BR_CONSUL_SAME || row->target != NULL || is_row_among(row, RELOADED_ROWS " " OPTION_ROWS))
+            continue;
+        for (const char *names = row->keys; br_consul_next_name(&names, name);) {
+            const json_t *before = effective_value(running->consul, name);
+            const json_t *after = effective_value(fresh->consul, name);
+            if (before != after && !json_equal(before, after))
+                note_restart(fresh, name);
+        }
     }
+    const char *before = running->http_socket, *after = fresh->http_socket;
+    if (before == NULL || after == NULL ? before != after : strcmp(before, after) != 0)
+        note_restart(fresh, "addresses.http");
+}
+
+/* A reload applies the tags, but no new datacenter. So `consul members` must go on showing the old one. */
+static void keep_datacenter_tag(const struct br_options *running, struct br_options *fresh)
+{
+    BR_ASSERT(running->tags.count == fresh->tags.count);
+    for (size_t i = 0; i < fresh->tags.count; i++)
+        if (strncmp(fresh->tags.items[i], "dc=", 3) == 0)
+            fresh->tags.items[i] = running->tags.items[i];
 }
 
 void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *options)
@@ -85,7 +133,10 @@ void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *o
         return;
     const char *key = br_setting_text(options->consul, "encrypt");
     bool has_key = bruit_key_get(agent->engine, 0).size > 0;
-    note_settings_of_start(running, options);
+    if (options != &agent->options) {
+        note_settings_of_start(&agent->options, options);
+        keep_datacenter_tag(&agent->options, options);
+    }
     if (key[0] != 0 && options->keyring_file != NULL && !is_key_in_use(agent, key))
         br_setting_warn_no_effect(options, "encrypt",
                                   has_key ? "The keyring in data_dir overrides it. Change the key with "
@@ -130,6 +181,13 @@ void br_dropin_note_start(struct br_agent *agent)
 {
     struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
     br_takeover_note_start(&dropin->takeover);
+}
+
+/* The tags, the service of servers and the reaction to signals have followed `server` already. */
+static void reload_role(struct br_agent *agent, struct br_options *fresh)
+{
+    agent->options.is_server = fresh->is_server;
+    agent->options.hidden_service = fresh->hidden_service; /* a constant */
 }
 
 static void explain_missing_rpc(struct br_agent *agent)
@@ -207,5 +265,6 @@ const struct br_feature br_feature_dropin = {
     .error_prefix = "",
     .start = explain_missing_rpc,
     .engine_event = meet_consul,
+    .reload = reload_role,
     .fini = remove_pid_file,
 };

@@ -24,8 +24,8 @@ char *br_dropin_path(const struct br_agent *agent, const char *name, char out[PA
 int br_watches_validate(const struct br_options *options, char why[BR_WHY_MAX]);
 
 /*
- * Warns through `options` of Consul's settings for gossip that are not in force, and keeps those for `doctor`. They are
- * the agent's own options, or those of a reload.
+ * Warns through `options` of Consul's settings that are not in force, and keeps those for `doctor`. They are
+ * the agent's own options, or those of a reload, which get the running agent's tag for the datacenter.
  */
 void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *options);
 

@@ -293,6 +293,20 @@ static void note_unused_verification(struct translation *t)
                                       "HTTPS is off, and plain HTTP asks for no certificate.");
 }
 
+/* Consul refuses such a word, but release 0.3 has started with it. */
+static void note_unknown_version(struct translation *t, const char *version)
+{
+    char name[BR_CONSUL_NAME_MAX];
+    const char *words = "tls10 tls11 tls12 tls13 TLS_AUTO TLSv1_0 TLSv1_1 TLSv1_2 TLSv1_3";
+    while (br_consul_next_name(&words, name))
+        if (version[0] == 0 || strcasecmp(version, name) == 0)
+            return;
+    br_setting_warn_no_effect(
+        t->options,
+        br_setting_among(t->settings, "tls.https.tls_min_version tls.defaults.tls_min_version tls_min_version", name),
+        "HTTPS accepts TLS 1.2, because this is no version. Write tls12 or tls13.");
+}
+
 static void translate_https(struct translation *t)
 {
     struct br_options *options = t->options;
@@ -311,6 +325,7 @@ static void translate_https(struct translation *t)
     options->https_cert_file = tls_text(t, "cert_file");
     options->https_key_file = tls_text(t, "key_file");
     options->https_needs_tls13 = strcasecmp(version, "tls13") == 0 || strcasecmp(version, "TLSv1_3") == 0;
+    note_unknown_version(t, version);
     options->https_client_ca_file = verifies_https_clients(t->settings) ? authorities : NULL;
     if (options->https_key_file[0] == 0)
         FAIL_AT(t, "ports.https", " needs a key_file beside the cert_file");

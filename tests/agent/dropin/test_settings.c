@@ -140,6 +140,9 @@ static void test_https_takes_the_most_specific_keys(void **state)
     assert_true(options.https_needs_tls13);
     assert_string_equal(READ("-https-port=1", "-hcl=cert_file=\"a\" key_file=\"b\" ca_file=\"c\""), "");
     assert_null(options.https_client_ca_file);
+    assert_null(options.ineffective);
+    assert_string_equal(READ("-https-port=1", "-hcl=cert_file=\"a\" key_file=\"b\" tls_min_version=\"tls1.3\""), "");
+    assert_has(br_blob_string(&notes), "'tls_min_version' in line 1 of '-hcl' has no effect");
     assert_has(READ("-https-port=1", "-hcl=cert_file=\"a\" key_file=\"b\" verify_incoming_https=true"),
                "needs a ca_file");
     assert_has(READ("-https-port=1", "-hcl=auto_encrypt { tls = true }"), "no servers to issue");
