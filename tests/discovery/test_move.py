@@ -215,8 +215,22 @@ def test_preflight_holds_the_store_against_the_limits_of_the_files(lab: Any) -> 
         answers["kv/"] = [{"Key": f"k{i}", "Flags": 42, "Value": ""} for i in range(10000)]
         same(preflight(write_file(lab, "limit.json", {"kv_memory": "1MiB"}))[0], 2)
 
-        answers["kv/"] = [{"Key": "lat\ufffda", "Flags": 0, "Value": ""}]
-        same("is not UTF-8" in preflight(folder(lab))[1], True)
+        for key, words in (("lat\ufffda", "is not UTF-8"), (".consul-flags/a", "reserves"), ("a\0b", "zero byte")):
+            answers["kv/"] = [{"Key": key, "Flags": 0, "Value": ""}]
+            code, out, _ = preflight("/dev/null")
+            same((code, words in out), (2, True))
+
+        answers["kv/"] = [{"Key": f"k{i}", "Flags": 0, "Value": "eHh4" * 33000} for i in range(7)]
+        limit = write_file(lab, "limit.json", {"kv_memory": "1MiB"})
+        same(preflight(limit)[0], 0)
+        meta = {f"k{i}": "v" * 500 for i in range(40)}
+        instances = [{"Node": {"Node": "a"}, "Service": {"ID": f"s{i}", "Service": "db", "Meta": meta}}
+                     for i in range(30)]
+        for more in ({"catalog/services": {"db": []}, "health/service/db": instances},
+                     {"health/state/any": [{"CheckID": f"c{i}", "Notes": "n" * 900} for i in range(400)]}):
+            with unittest.mock.patch.dict(answers, more):
+                code, out, _ = preflight(limit)
+                same((code, "raise kv_memory" in out), (2, True))
 
         answers.update({"kv/": [], "catalog/services": {"db": []}, "health/service/db": [
             {"Node": {"Node": "a"}, "Service": {"ID": "db", "Service": "db", "EnableTagOverride": True}}]})
@@ -234,6 +248,14 @@ def test_preflight_holds_the_store_against_the_limits_of_the_files(lab: Any) -> 
         part = write_file(lab, "db.json", {"service": {"name": "db"}})
         same([preflight(path)[0] for path in (part, folder(lab), "/no/such/folder")], [1, 1, 1])
         server.shutdown()
+
+
+@discovery()
+def test_an_import_does_not_shorten_a_key_with_a_zero_byte(lab: Any) -> None:
+    node = Node(lab)
+    entries = json.dumps([{"key": "a\0b"}])
+    code, _, err = lab.command("ours", "consul", "kv", "import", "-http-addr=" + node.url, entries)
+    same((code, "zero byte" in err, node.get("kv/a").status), (1, True, 404))
 
 
 @discovery()

@@ -191,8 +191,11 @@ static bool read_import_entry(struct br_invocation *call, const json_t *entry)
     const json_t *value = json_object_get(entry, import_field(entry, "value", "Value"));
     const char *flags = br_invocation_number(entry, import_field(entry, "flags", "Flags"), number);
     call->body.size = 0;
-    if (br_schema_text(entry, import_field(entry, "key", "Key"))[0] == 0)
+    const json_t *key = json_object_get(entry, import_field(entry, "key", "Key"));
+    if (json_string_length(key) == 0)
         return br_why(call->why, BRUIT_EINVAL, "it has no \"key\"") == 0;
+    if (strlen(json_string_value(key)) != json_string_length(key))
+        return br_why(call->why, BRUIT_EINVAL, "its \"key\" has a zero byte: rename it") == 0;
     if (flags[strspn(flags, "0123456789")] != 0 ||
         json_is_real(json_object_get(entry, import_field(entry, "flags", "Flags"))))
         return br_why(call->why, BRUIT_EINVAL, "its \"flags\" are not written as a whole number") == 0;

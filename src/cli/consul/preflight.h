@@ -28,6 +28,7 @@ struct br_preflight {
     bool may_see_part; /* ACLs may hide entries from the checks */
     size_t definition_counts[3]; /* the services, checks and watches in the files that were tried */
     uint64_t kv_memory; /* with the agent's files */
+    uint64_t stored_count, stored_size; /* of the keys and records that count against it */
 
     /* The check that is running. */
     struct br_blob lines;

@@ -12,6 +12,10 @@
 /* kv_memory allows one key for so many bytes. */
 #define BYTES_PER_KEY 64
 
+/* A record has this much beside its names and its JSON, and a check beside its texts. */
+#define RECORD_HEAD_SIZE 32
+#define CHECK_ROOM (256 + 64) /* its output, type and times */
+
 /* The limit of an answer to ?recurse, and what an entry takes there beside its key and its value in base64. */
 #define LISTING_SIZE_MAX ((uint64_t)16 << 20)
 #define LISTED_ENTRY_SIZE 100
@@ -111,33 +115,38 @@ static void check_locks(struct br_preflight *preflight, const json_t *entries)
         "Move these programs to another store. Then delete their keys, so that this check passes.");
 }
 
+static void check_key_name(struct br_preflight *preflight, const json_t *entry, bool has_flags)
+{
+    const char *key = br_schema_text(entry, "Key");
+    if (strstr(key, "\xef\xbf\xbd") != NULL) /* JSON has this in the place of a byte that is no UTF-8 */
+        br_preflight_block(preflight, "the key %.60s is not UTF-8, so Consul's export would change it", key);
+    if (strlen(key) != json_string_length(json_object_get(entry, "Key")))
+        br_preflight_block(preflight, "the key %.60s... has a zero byte", key);
+    if (br_kv_is_flags_key(br_bytes_string(key)))
+        br_preflight_block(preflight, "the key %.60s begins with " BR_KV_FLAGS_PREFIX ", which bruit reserves", key);
+    if (strlen(key) > BRUIT_KV_KEY_MAX - (has_flags ? BR_KV_FLAGS_PREFIX_SIZE : 0))
+        br_preflight_block(preflight, "the key %.60s... has %zu bytes", key, strlen(key));
+}
+
 static void check_sizes(struct br_preflight *preflight, const json_t *entries)
 {
     char number[24], content[80];
-    uint64_t total = 0, listed = 0, count = 0;
+    uint64_t total = 0, listed = 0;
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
         const char *key = br_schema_text(entry, "Key");
         bool has_flags = strcmp(br_invocation_number(entry, "Flags", number), "0") != 0;
         size_t size = strcspn(br_schema_text(entry, "Value"), "=") * 3 / 4;
         total += strlen(key) + size + (has_flags ? BR_KV_FLAGS_PREFIX_SIZE + strlen(key) + BR_KV_FLAGS_TEXT_MAX : 0);
-        count += has_flags ? 2 : 1; /* flags are a key of their own */
+        preflight->stored_count += has_flags ? 2 : 1; /* flags are a key of their own */
         listed += strlen(key) + strlen(br_schema_text(entry, "Value")) + LISTED_ENTRY_SIZE;
-        if (strstr(key, "\xef\xbf\xbd") != NULL) /* JSON has this in the place of a byte that is no UTF-8 */
-            br_preflight_block(preflight, "the key %.60s is not UTF-8, so Consul's export would change it", key);
-        if (strlen(key) > BRUIT_KV_KEY_MAX - (has_flags ? BR_KV_FLAGS_PREFIX_SIZE : 0))
-            br_preflight_block(preflight, "the key %.60s... has %zu bytes", key, strlen(key));
-        else if (size > BR_HTTP_BODY_MAX)
+        check_key_name(preflight, entry, has_flags);
+        if (size > BR_HTTP_BODY_MAX)
             br_preflight_block(preflight, "the value of %s has %zu bytes", key, size);
     }
     (void)snprintf(content, sizeof content, "%zu, with %" PRIu64 " KiB", json_array_size(entries),
                    (total + 1023) / 1024);
-    uint64_t for_keys = count * BYTES_PER_KEY;
-    uint64_t needed = total > for_keys ? total : for_keys;
-    if (needed > preflight->kv_memory / 4 * 3) /* services and later writes need room too */
-        (needed > preflight->kv_memory ? br_preflight_block : br_preflight_note)(
-            preflight, "%s: each agent holds them all, so raise kv_memory from %" PRIu64 " KiB to %" PRIu64 " MiB",
-            content, preflight->kv_memory >> 10, (needed >> 19) + 1);
+    preflight->stored_size += total;
     if (listed > LISTING_SIZE_MAX)
         br_preflight_note(preflight,
                           "a listing of all keys has %" PRIu64 " MiB, and bruit refuses one above 16 MiB: "
@@ -145,8 +154,7 @@ static void check_sizes(struct br_preflight *preflight, const json_t *entries)
                           (listed >> 20) + 1);
     br_preflight_report(preflight, "keys", content,
                         "A key has at most 512 bytes, or 498 with flags, and a value 512 KiB: shorten or split "
-                        "larger ones. kv_memory goes into a file that only bruit reads, on all hosts; name that "
-                        "file here too.");
+                        "larger ones, and rename the other keys that are named.");
 }
 
 static void check_store(struct br_preflight *preflight)
@@ -190,6 +198,8 @@ static void check_nodes(struct br_preflight *preflight)
     json_t *members = br_preflight_ask(preflight, "agent/members", "", JSON_ARRAY), *names = json_object();
     for (size_t i = 0; i < json_array_size(members); i++) /* without memory, a node counts as external */
         (void)json_object_set_new(names, br_schema_text(json_array_get(members, i), "Name"), json_true());
+    preflight->stored_count += json_array_size(nodes); /* each has a record for its metadata and its checks */
+    preflight->stored_size += json_dumpb(nodes, NULL, 0, JSON_COMPACT);
     for (size_t i = 0; members != NULL && i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         if (!br_schema_has(names, br_schema_text(node, "Node")))
@@ -257,6 +267,9 @@ static void check_instances(struct br_preflight *preflight, const json_t *instan
     for (size_t i = 0; i < json_array_size(instances); i++) {
         const json_t *instance = json_array_get(instances, i),
                      *service = json_object_get(instance, "Service");
+        preflight->stored_count++;
+        preflight->stored_size += RECORD_HEAD_SIZE + strlen(node_of_instance(instance)) +
+                                  strlen(br_schema_text(service, "ID")) + json_dumpb(service, NULL, 0, JSON_COMPACT);
         if (!is_of_mesh(service) && !br_takeover_accepts(service, why))
             br_preflight_block(preflight, "%.100s on the node %s: %s", br_schema_text(service, "ID"),
                                node_of_instance(instance), why);
@@ -286,6 +299,8 @@ static void check_health_checks(struct br_preflight *preflight)
     for (size_t i = 0; i < json_array_size(checks); i++) {
         const json_t *check = json_array_get(checks, i);
         const char *id = br_schema_text(check, "CheckID"), *node = br_schema_text(check, "Node");
+        preflight->stored_size +=
+            CHECK_ROOM + strlen(id) + strlen(br_schema_text(check, "Name")) + strlen(br_schema_text(check, "Notes"));
         if (strncmp(br_schema_text(check, "Notes"), "RabbitMQ Consul-based peer discovery", 36) == 0) {
             preflight->uses[BR_USES_RABBITMQ] = true;
             br_preflight_block(preflight, "%s on the node %s is of RabbitMQ's peer discovery", id, node);
@@ -301,11 +316,30 @@ static void check_health_checks(struct br_preflight *preflight)
         "args, ttl and alias. For Docker, write args with \"docker exec\".");
 }
 
+/* Keys and the catalogue share one limit. JSON is longer than bruit's records, so the sum errs upwards. */
+static void check_room(struct br_preflight *preflight, bool has_counted_all)
+{
+    char content[80];
+    uint64_t for_count = preflight->stored_count * BYTES_PER_KEY;
+    uint64_t needed = preflight->stored_size > for_count ? preflight->stored_size : for_count;
+    (void)snprintf(content, sizeof content, "keys and services need about %" PRIu64 " KiB", (needed + 1023) / 1024);
+    if (needed > preflight->kv_memory / 4 * 3) /* later writes need room too */
+        (needed > preflight->kv_memory ? br_preflight_block : br_preflight_note)(
+            preflight, "%s: each agent holds them all, so raise kv_memory from %" PRIu64 " KiB to %" PRIu64 " MiB",
+            content, preflight->kv_memory >> 10, (needed >> 19) + 1);
+    if (!has_counted_all)
+        br_preflight_doubt(preflight, "not all keys and services were counted");
+    br_preflight_report(preflight, "memory", content,
+                        "kv_memory goes into a file that only bruit reads, on all hosts; name that file here too.");
+}
+
 void br_preflight_check_data(struct br_preflight *preflight)
 {
+    unsigned unknown_count = preflight->unknown_count;
     check_store(preflight);
     check_queries(preflight);
     check_nodes(preflight);
     check_services(preflight);
     check_health_checks(preflight);
+    check_room(preflight, preflight->unknown_count == unknown_count);
 }
