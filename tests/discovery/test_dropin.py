@@ -181,7 +181,7 @@ box$ bruit check list -format=json | cat - log | grep -c 'Output.*hunter\\|INFO.
 def test_a_socket_a_folder_of_authorities_and_a_taken_port(lab: Any) -> None:
     tls = ('cert_file = "cas/a/cert.pem" key_file = "key.pem" ca_path = "cas" verify_incoming_https = true '
            'tls_min_version = "tls13"')
-    socket = 'addresses { http = "unix://api.sock" } unix_sockets { mode = "0640" }'
+    socket = 'addresses { http = "unix://api.sock" } unix_sockets { mode = "0640" user = "root" }'
     curl = "curl -s --cacert cas/a/cert.pem --cert cas/a/cert.pem --key key.pem https://localhost:8501/v1/kv/a?raw"
     Site(lab, lab.binaries["ours"]).play(f"""
 box$ mkdir -p cas/a && touch cas/a/README && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \

@@ -8,6 +8,7 @@
 #include "driver/uv/sock.h"
 
 #include <errno.h>
+#include <pwd.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -47,6 +48,11 @@ static int read_socket_number(struct br_agent *agent, const char *name, int base
 {
     char *end;
     const char *text = br_setting_text(agent->options.consul, name);
+    const struct passwd *user = text[0] != 0 && strcmp(name, "unix_sockets.user") == 0 ? getpwnam(text) : NULL;
+    if (user != NULL) { /* Consul takes a name too, but not for the group */
+        *out = (long)user->pw_uid;
+        return 0;
+    }
     long number = strtol(text, &end, base);
     if (*end != 0 || number < 0)
         return br_setting_fail(agent->options.consul, name, agent->why, ": write %s",
