@@ -162,6 +162,37 @@ static void test_heir_that_takes_nothing_gives_way(void **state)
     assert_int_equal(bruit_kv_get(ENGINE(1), bruit_text("k"), 0, &entry), 0);
 }
 
+/* n0 has missed the delete of n1, which has crashed since. Its archive has other writers, and n2's may have n1. */
+static void test_heir_with_another_archive_gets_the_deletes_of_others(void **state)
+{
+    for (unsigned is_archived = 0; is_archived < 2; is_archived++) {
+        if (is_archived)
+            assert_int_equal(teardown(state) + setup(state), 0);
+        struct world *w = *state;
+        struct br_kv *kv = br_kv_of(ENGINE(2));
+        struct bruit_kv_entry entry;
+        assert_int_equal(put(w, 0, "k", 1), 0);
+        world_settle(w, 0);
+        world_run(w, S);
+        world_partition(w, 1, true);
+        assert_int_equal(bruit_kv_delete(ENGINE(1), bruit_text("k"), NULL, NULL, w->now), 0);
+        world_settle(w, 1);
+        world_run(w, 2 * S);
+        world_kill(w, 1);
+        assert_int_equal(bruit_kv_get(ENGINE(2), bruit_text("k"), 0, &entry), BRUIT_ENOENT);
+        assert_int_equal(bruit_kv_get(ENGINE(0), bruit_text("k"), 0, &entry), 0);
+        assert_int_equal(br_kv_archive_add(&br_kv_of(ENGINE(0))->store.context.archive, 7, (struct br_kv_run){1, 1}),
+                         BR_KV_ACCEPTED);
+        kv->options.actors_kept = is_archived ? 0 : 100;
+        br_kv_actors_archive(kv);
+        assert_int_equal(kv->store.context.archive.count > 0, is_archived);
+        world_partition(w, 1, false);
+        begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_int_equal(await_end(w, 2, 8 * S), 0);
+        assert_int_equal(bruit_kv_get(ENGINE(0), bruit_text("k"), 0, &entry), BRUIT_ENOENT);
+    }
+}
+
 /* Only the last of 10,000 writes of a crashed member has spread, so every context has a hole that never closes. */
 static void test_write_that_nobody_has_does_not_hold_up_a_stop(void **state)
 {
@@ -679,6 +710,7 @@ int main(void)
         TEST(test_members_that_all_stop_do_not_wait_for_each_other),
         TEST(test_stop_waits_for_no_neighbour_that_restarts),
         TEST(test_stop_waits_for_the_answer_to_a_request_that_was_taken),
+        TEST(test_heir_with_another_archive_gets_the_deletes_of_others),
         TEST(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

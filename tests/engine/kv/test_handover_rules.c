@@ -121,7 +121,7 @@ static void answer_with_archive(uint64_t sum)
     world_run(w, 50 * MS);
 }
 
-static void test_a_peer_with_an_empty_archive_lacks_the_actors_that_it_does_not_list(void **state)
+static void test_a_peer_with_another_archive_lacks_the_actors_that_it_does_not_list(void **state)
 {
     (void)state;
     begin(1);
@@ -135,7 +135,11 @@ static void test_a_peer_with_an_empty_archive_lacks_the_actors_that_it_does_not_
     answer_with_archive(0);
     assert_null(stop_done());
     assert_int_equal(remains(), 3);
-    answer_with_archive(77);
+    answer_with_archive(77); /* it may hold any other actor */
+    assert_int_equal(remains(), 3);
+    br_kv_of(engine)->options.actors_kept = 0;
+    br_kv_actors_archive(br_kv_of(engine));
+    answer_with_archive(br_kv_of(engine)->store.context.archive.sum);
     assert_true(stop_done() != NULL && stop_done()->error == 0);
 }
 
@@ -254,7 +258,7 @@ int main(void)
         TEST(test_the_question_is_a_digest_that_asks_for_names_and_is_repeated_four_times_a_second),
         TEST(test_the_report_has_the_writes_that_the_best_peer_lacks),
         TEST(test_a_peer_need_not_list_an_actor_without_values_but_one_that_it_lists_counts),
-        TEST(test_a_peer_with_an_empty_archive_lacks_the_actors_that_it_does_not_list),
+        TEST(test_a_peer_with_another_archive_lacks_the_actors_that_it_does_not_list),
         TEST(test_a_digest_instead_of_a_context_confirms_only_if_it_is_equal),
         TEST(test_the_heir_alone_may_fetch_until_it_has_taken_nothing_for_three_seconds),
         TEST(test_four_fetches_count_as_work_before_one_must_show_an_effect),

@@ -10,6 +10,9 @@
  *
  * We owe the writes of other actors too, however old: the only member that stays may be a newcomer. If none that stays
  * answers, we report our own unconfirmed writes, or that others may not have spread.
+ *
+ * We owe our archive too, and the heir's may hold writes that we list. So if the two differ, we also compare with the
+ * heir. Archives merge by union, and are equal afterwards.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -104,11 +107,12 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
         unsettle_store(kv);
     if (has_keys_of_programs(kv)) /* the report may rely on the disk */
         h->disk_test = br_kv_disk_test(&kv->disk);
-    h->is_done = context->actor_count == 0;
+    h->owes_archive = context->archive.count > 0;
+    h->is_done = context->actor_count == 0 && !h->owes_archive;
     h->missing = h->missing_anywhere = UINT64_MAX;
     h->first_id = h->next_id = kv->sync.id ^ UINT32_C(0x80000000); /* far from those of comparisons */
     h->pause = HANDOVER_PAUSE_MIN;
-    h->owed = h->is_done ? NULL : br_alloc_array(kv->alloc, context->actor_count, sizeof *h->owed);
+    h->owed = context->actor_count == 0 ? NULL : br_alloc_array(kv->alloc, context->actor_count, sizeof *h->owed);
     h->owed_count = h->owed == NULL ? 0 : context->actor_count;
     for (uint32_t i = 0; i < h->owed_count; i++) {
         const struct br_kv_actor *actor = &context->actors[context->order[i]];
@@ -157,21 +161,25 @@ static const struct br_kv_actor *find_actor_of_context(const struct br_kv_contex
 
 /* What a peer has shown of its store. */
 struct peer_context {
+    struct br_kv_digest digest;
     struct br_kv_context listed;
     bool has_archive; /* releases before 0.3 forget an actor without values instead */
     uint64_t archive; /* the sum; 0: it is empty */
 };
 
-/* The peer does not list the actor. Either it has archived it, or it has never heard of it and lacks its deletes. */
-static bool may_have_archived(const struct br_kv *kv, const struct peer_context *theirs,
-                              const struct br_kv_actor *ours)
+/* We see only the sum of the peer's archive. So we know what it has there only if that is our sum. */
+static bool shares_archive(const struct br_kv *kv, const struct peer_context *theirs)
 {
-    if (ours != NULL && (ours->sibling_count > 0 || ours->id == kv->store.actor))
-        return false;
-    if (!theirs->has_archive)
-        return true;
-    bool have_we_archived = ours == NULL || ours->is_archived;
-    return theirs->archive != 0 && (theirs->archive != kv->store.context.archive.sum || have_we_archived);
+    return theirs->archive == kv->store.context.archive.sum;
+}
+
+/* The peer does not list the actor. It has archived it, or it has never heard of it and lacks its deletes. */
+static bool has_archived(const struct br_kv *kv, const struct peer_context *theirs,
+                         const struct br_kv_actor *ours)
+{
+    if (theirs->has_archive)
+        return shares_archive(kv, theirs) && (ours == NULL || ours->is_archived);
+    return ours == NULL || (ours->sibling_count == 0 && ours->id != kv->store.actor);
 }
 
 static uint64_t count_unseen_of(const struct br_kv *kv, const struct peer_context *theirs, struct br_kv_dot last)
@@ -180,7 +188,7 @@ static uint64_t count_unseen_of(const struct br_kv *kv, const struct peer_contex
     const struct br_kv_actor *ours = find_actor_of_context(context, last.actor),
                              *other = find_actor_of_context(&theirs->listed, last.actor);
     struct br_kv_actor archived = {.base = br_kv_context_base(context, last.actor)};
-    if (other == NULL && (last.actor == BR_KV_ATTRIBUTE_ACTOR || may_have_archived(kv, theirs, ours)))
+    if (last.actor == BR_KV_ATTRIBUTE_ACTOR || (other == NULL && has_archived(kv, theirs, ours)))
         return 0;
     return count_lacking_dots(ours != NULL ? ours : &archived, other, last.counter);
 }
@@ -191,7 +199,7 @@ static uint64_t count_unseen(const struct br_kv *kv, const struct peer_context *
     uint64_t missing = h->owed == NULL ? count_unseen_of(kv, theirs, h->written) : 0; /* without memory */
     for (uint32_t i = 0; i < h->owed_count; i++)
         missing += count_unseen_of(kv, theirs, h->owed[i]);
-    return missing;
+    return missing > 0 ? missing : h->owes_archive && theirs->has_archive && !shares_archive(kv, theirs);
 }
 
 /* ---- asking ---- */
@@ -320,24 +328,26 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
 
 /* ---- answers ---- */
 
-/* Returns false if the answer does not show the peer's context. */
-static bool read_missing(struct br_kv *kv, enum br_kv_kind kind, struct br_reader *r,
-                         struct br_kv_digest *digest, uint64_t *missing)
+/* Returns false if the answer does not show the peer's context. `theirs->listed` is valid only in here. */
+static bool read_missing(struct br_kv *kv, enum br_kv_kind kind, bruit_node from, struct br_reader *r,
+                         struct peer_context *theirs, uint64_t *missing)
 {
     const struct br_kv_store *s = &kv->store;
-    struct peer_context theirs;
-    br_kv_read_digest(r, digest);
+    br_kv_read_digest(r, &theirs->digest);
     *missing = 0;
-    if (kind == BR_KV_DIGEST)
-        return !r->failed && digest->context == br_kv_context_digest(&s->context);
-    theirs.has_archive = br_kv_read_archive_of_head(r, &theirs.archive);
-    br_kv_context_init(&theirs.listed, kv->alloc, s->limits.actors_max, s->limits.runs_max,
+    if (kind == BR_KV_DIGEST) {
+        struct br_kv_trailer trailer = br_kv_read_trailer(kv, from, r);
+        theirs->archive = trailer.archive;
+        return !r->failed && theirs->digest.context == br_kv_context_digest(&s->context) &&
+               (!trailer.has_archive || shares_archive(kv, theirs));
+    }
+    theirs->has_archive = br_kv_read_archive_of_head(r, &theirs->archive);
+    br_kv_context_init(&theirs->listed, kv->alloc, s->limits.actors_max, s->limits.runs_max,
                        bruit_host_random(kv->host));
-    bool is_read =
-        kind == BR_KV_CONTEXT && !r->failed && br_kv_context_decode(&theirs.listed, br_reader_rest(r), NULL) == 0;
+    bool is_read = !r->failed && br_kv_context_decode(&theirs->listed, br_reader_rest(r), NULL) == 0;
     if (is_read)
-        *missing = count_unseen(kv, &theirs);
-    br_kv_context_fini(&theirs.listed);
+        *missing = count_unseen(kv, theirs);
+    br_kv_context_fini(&theirs->listed);
     return is_read;
 }
 
@@ -353,13 +363,16 @@ static void pass_over_peer(struct br_kv *kv, bruit_node peer)
     }
 }
 
-static void follow_heir(struct br_kv *kv, uint64_t context, uint64_t missing)
+static void follow_heir(struct br_kv *kv, const struct peer_context *theirs, uint64_t missing)
 {
     struct br_kv_handover *h = &kv->handover;
     BR_ASSERT(h->heir != 0);
+    bool is_compared = kv->sync.state != BR_KV_SYNC_IDLE && kv->sync.node == h->heir;
+    if (theirs->archive != 0 && !shares_archive(kv, theirs) && !is_compared)
+        br_kv_sync_with(kv, h->heir);
     /* An heir may be busy with other members that stop. Then its context changes, and the stop goes on for our turn. */
-    h->progress += context != h->heir_context;
-    h->heir_context = context;
+    h->progress += theirs->digest.context != h->heir_context;
+    h->heir_context = theirs->digest.context;
     if (missing >= h->heir_missing)
         return;
     h->heir_missing = missing;
@@ -368,7 +381,7 @@ static void follow_heir(struct br_kv *kv, uint64_t context, uint64_t missing)
 }
 
 /* While no heir is at work, former ones get their turns too, because they may only have been slow. */
-static void let_fetch(struct br_kv *kv, bruit_node peer, uint64_t context, uint64_t missing)
+static void let_fetch(struct br_kv *kv, bruit_node peer, const struct peer_context *theirs, uint64_t missing)
 {
     struct br_kv_handover *h = &kv->handover;
     if (peer != h->heir && is_heir_at_work(kv))
@@ -378,7 +391,7 @@ static void let_fetch(struct br_kv *kv, bruit_node peer, uint64_t context, uint6
         h->heir_missing = UINT64_MAX;
     }
     if (peer == h->heir)
-        follow_heir(kv, context, missing);
+        follow_heir(kv, theirs, missing);
     send_digest(kv, peer, 0, BR_KV_TURN, false);
 }
 
@@ -386,7 +399,7 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
                                 bruit_node from, struct br_reader *r)
 {
     struct br_kv_handover *h = &kv->handover;
-    struct br_kv_digest digest;
+    struct peer_context theirs = {0};
     uint64_t missing;
     if (!h->is_on || (kind != BR_KV_DIGEST && kind != BR_KV_CONTEXT) ||
         (uint32_t)session->id - h->first_id >= h->next_id - h->first_id)
@@ -396,7 +409,7 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
     bool stays = session->flags & BR_KV_LAST && may_inherit(kv, from);
     if (!stays)
         pass_over_peer(kv, from);
-    if (!read_missing(kv, kind, r, &digest, &missing))
+    if (!read_missing(kv, kind, from, r, &theirs, &missing))
         return true;
     h->missing_anywhere = missing < h->missing_anywhere ? missing : h->missing_anywhere;
     if (!stays)
@@ -405,7 +418,7 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
     h->missing = missing < h->missing ? missing : h->missing;
     h->is_done = missing == 0;
     if (!h->is_done)
-        let_fetch(kv, from, digest.context, missing);
+        let_fetch(kv, from, &theirs, missing);
     return true;
 }
 
