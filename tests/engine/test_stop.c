@@ -193,6 +193,19 @@ static void test_heir_with_another_archive_gets_the_deletes_of_others(void **sta
     }
 }
 
+/* n2 has handed over and is saying goodbye, so its copy of a new write is about to go. */
+static void test_member_that_stops_is_no_holder_of_a_new_write(void **state)
+{
+    struct world *w = *state;
+    struct bruit_kv_write options = {.struct_size = sizeof options, .ack = 3, .ack_timeout = S};
+    uint32_t request;
+    begin(w, 2, BRUIT_STOP_LEAVE, BRUIT_STOP_LIMIT);
+    assert_int_equal(bruit_kv_put(ENGINE(0), bruit_text("k"), bruit_text("v"), &options, &request, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 2 * S);
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_KV_DONE)->error, BRUIT_ETIMEOUT);
+}
+
 /* Only the last of 10,000 writes of a crashed member has spread, so every context has a hole that never closes. */
 static void test_write_that_nobody_has_does_not_hold_up_a_stop(void **state)
 {
@@ -711,6 +724,7 @@ int main(void)
         TEST(test_stop_waits_for_no_neighbour_that_restarts),
         TEST(test_stop_waits_for_the_answer_to_a_request_that_was_taken),
         TEST(test_heir_with_another_archive_gets_the_deletes_of_others),
+        TEST(test_member_that_stops_is_no_holder_of_a_new_write),
         TEST(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -182,13 +182,16 @@ void br_kv_on_ack(struct br_kv *kv, struct br_reader *r)
     br_kv_request_acked(kv, ack.ack, ack.dot, from, ack.status);
 }
 
-/* `status` is the result of the merge. A refusal is sent at once. */
+/*
+ * `status` is the result of the merge. A refusal is sent at once. A member that stops refuses too: its copy is about to
+ * go, and it hands over only what it had before.
+ */
 static void ack_when_durable(struct br_kv *kv, bruit_node to, uint64_t ack, struct br_kv_dot dot, int status)
 {
     struct bruit_member member;
     if (bruit_member_get(bruit_host_engine(kv->host), to, &member) != 0)
         return;
-    if (status != 0)
+    if (status != 0 || kv->is_leaving)
         br_kv_send_ack(kv, &member.addr, ack, dot, 1);
     else if (br_ring_count(&kv->waits.ring) < BR_KV_WAITS_MAX / 2) /* the other half is for writes of ours */
         br_kv_wait(kv,
