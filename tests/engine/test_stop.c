@@ -206,6 +206,33 @@ static void test_member_that_stops_is_no_holder_of_a_new_write(void **state)
     assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_KV_DONE)->error, BRUIT_ETIMEOUT);
 }
 
+/* The others fetch the value again and again, and refuse it. Their stores may change, but not by our writes. */
+static void test_stop_gives_up_soon_if_every_heir_is_full(void **state)
+{
+    for (unsigned round = 0; round < 4; round++) {
+        if (round > 0)
+            assert_int_equal(teardown(state) + setup(state), 0);
+        struct world *w = *state;
+        bool is_busy = round & 1, lacks_keys = round & 2;
+        add_members(w, 2);
+        assert_int_equal(put(w, 0, "busy", 1), 0);
+        world_settle(w, 0);
+        world_run(w, 5 * S);
+        for (uint32_t node = 0; node < w->count; node += node == 1 ? 2 : 1)
+            assert_int_equal(bruit_kv_set_limits(ENGINE(node), lacks_keys ? 1 : 100, lacks_keys ? 1 << 20 : 1000), 0);
+        assert_int_equal(put(w, 2, "k", 60000), 0);
+        world_settle(w, 2);
+        world_run(w, S);
+        begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        for (int i = 0; i < 100 && world_last_event(w, 2, BRUIT_EVENT_STOP_DONE) == NULL; i++) {
+            assert_int_equal(is_busy ? put(w, 0, "busy", 1) : 0, 0);
+            world_settle(w, 0);
+            world_run(w, 100 * MS);
+        }
+        assert_int_equal(await_end(w, 2, 0), BRUIT_EUNSENT);
+    }
+}
+
 /* Only the last of 10,000 writes of a crashed member has spread, so every context has a hole that never closes. */
 static void test_write_that_nobody_has_does_not_hold_up_a_stop(void **state)
 {
@@ -725,6 +752,7 @@ int main(void)
         TEST(test_stop_waits_for_the_answer_to_a_request_that_was_taken),
         TEST(test_heir_with_another_archive_gets_the_deletes_of_others),
         TEST(test_member_that_stops_is_no_holder_of_a_new_write),
+        TEST(test_stop_gives_up_soon_if_every_heir_is_full),
         TEST(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -122,12 +122,19 @@ void br_handover_begin(struct bruit_engine *engine)
 
 /* ---- one look ---- */
 
+static size_t queued_on_link(const struct br_link *link, unsigned index)
+{
+    return link->stage == BR_LINK_UP && link->common >> index & 1 ? link->channels[index].queued : 0;
+}
+
 static void answer_for_module(const struct bruit_engine *engine, unsigned index, struct bruit_handover *out)
 {
     for (uint32_t i = 0; i < engine->links.count; i++) {
         const struct br_link *link = engine->links.items[i];
-        out->count +=
-            link->stage == BR_LINK_UP && link->common >> index & 1 && link->channels[index].queued > 0;
+        if (queued_on_link(link, index) == 0)
+            continue;
+        out->count++;
+        out->progress += link->bytes_out / HANDOVER_BYTES_STEP;
     }
     for (uint32_t i = 0; i < engine->streams.count; i++) {
         const struct br_stream *stream = engine->streams.items[i];
@@ -155,15 +162,31 @@ static bool has_unsent_messages(const struct bruit_engine *engine, uint64_t *pro
     return has;
 }
 
-/* Modules cannot see how the bytes move that they have given to a link. */
+static uint64_t count_link_backlog(const struct bruit_engine *engine)
+{
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; i < engine->links.count; i++)
+        for (unsigned index = 0; index < engine->links.channel_count; index++)
+            bytes += queued_on_link(engine->links.items[i], index);
+    return bytes;
+}
+
+/*
+ * Modules cannot see how the bytes move that they have given to a link. So the backlog of their last progress counts
+ * while it drains. Later bytes do not, because a member that refuses a value fetches it again and again.
+ */
 static bool have_links_moved(struct bruit_engine *engine)
 {
-    uint64_t bytes = 0, before = engine->stop.link_bytes;
+    struct br_stop *stop = &engine->stop;
+    uint64_t bytes = 0, before = stop->link_bytes, backlog = stop->link_backlog;
     for (uint32_t i = 0; i < engine->links.count; i++)
         bytes += engine->links.items[i]->bytes_out;
-    if (bytes < before || bytes >= before + HANDOVER_BYTES_STEP) /* fewer if a link has ended */
-        engine->stop.link_bytes = bytes;
-    return bytes >= before + HANDOVER_BYTES_STEP;
+    bool has_moved = bytes >= before + HANDOVER_BYTES_STEP;
+    if (has_moved || bytes < before) /* fewer if a link has ended */
+        stop->link_bytes = bytes;
+    if (has_moved)
+        stop->link_backlog -= bytes - before < backlog ? bytes - before : backlog;
+    return has_moved && backlog > 0;
 }
 
 static struct bruit_bytes remains_text(const struct bruit_engine *engine, char buffer[HANDOVER_TEXT_MAX])
@@ -213,8 +236,11 @@ bool br_handover_look(struct bruit_engine *engine)
     if (!is_waiting && stop->remains > 0)
         is_waiting = br_ended_dial(engine);
     progress += stop->ended.count;
-    if (have_links_moved(engine) || progress != stop->progress)
+    bool has_advanced = progress != stop->progress || now == stop->began_at;
+    if (have_links_moved(engine) || has_advanced)
         stop->progress_at = now;
+    if (has_advanced)
+        stop->link_backlog = count_link_backlog(engine);
     stop->progress = progress;
     bruit_time patience = stop->remains > 0 ? HANDOVER_PATIENCE : HANDOVER_SHORT_PATIENCE;
     if (!is_waiting || now >= stop->limit_at || br_time_since(stop->progress_at, now) >= patience)

@@ -38,6 +38,7 @@ struct br_kv_handover {
     bruit_node heir; /* the peer that fetches from us, or 0 */
     uint64_t heir_context;
     uint64_t heir_missing; /* the fewest writes that it has lacked, */
+    uint64_t heir_keys;    /* its keys when it last took some of ours, */
     uint32_t heir_fetches; /* and its fetches since then */
     bruit_time heir_moved_at;
     bruit_time ask_at;

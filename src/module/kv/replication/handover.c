@@ -163,6 +163,7 @@ static const struct br_kv_actor *find_actor_of_context(const struct br_kv_contex
 struct peer_context {
     struct br_kv_digest digest;
     struct br_kv_context listed;
+    bool is_incomplete;
     bool has_archive; /* releases before 0.3 forget an actor without values instead */
     uint64_t archive; /* the sum; 0: it is empty */
 };
@@ -370,23 +371,33 @@ static void follow_heir(struct br_kv *kv, const struct peer_context *theirs, uin
     bool is_compared = kv->sync.state != BR_KV_SYNC_IDLE && kv->sync.node == h->heir;
     if (theirs->archive != 0 && !shares_archive(kv, theirs) && !is_compared)
         br_kv_sync_with(kv, h->heir);
-    /* An heir may be busy with other members that stop. Then its context changes, and the stop goes on for our turn. */
-    h->progress += theirs->digest.context != h->heir_context;
+    /*
+     * An heir may be busy with other members that stop. Then its context changes, and the stop goes on for our turn.
+     * One that has fetched in vain has had its turn.
+     */
+    h->progress += theirs->digest.context != h->heir_context && h->heir_fetches < HANDOVER_FETCHES_MAX;
     h->heir_context = theirs->digest.context;
-    if (missing >= h->heir_missing)
+    /* Our deletes reach its context only at the end of a comparison. Until then they show as fewer keys. */
+    if (missing >= h->heir_missing && theirs->digest.key_count >= h->heir_keys)
         return;
-    h->heir_missing = missing;
+    h->heir_missing = missing < h->heir_missing ? missing : h->heir_missing;
+    h->heir_keys = theirs->digest.key_count;
     h->heir_fetches = 0;
     h->heir_moved_at = br_kv_now(kv);
 }
 
-/* While no heir is at work, former ones get their turns too, because they may only have been slow. */
+/*
+ * While no heir is at work, former ones get their turns too, because they may only have been slow. Members mostly share
+ * their limits. So after an heir that has fetched in vain, an incomplete store gets its turn, but no more time.
+ */
 static void let_fetch(struct br_kv *kv, bruit_node peer, const struct peer_context *theirs, uint64_t missing)
 {
     struct br_kv_handover *h = &kv->handover;
     if (peer != h->heir && is_heir_at_work(kv))
         return;
-    if (!has_handover_mark(h, peer, HANDOVER_WAS_HEIR) && set_handover_mark(kv, peer, HANDOVER_WAS_HEIR)) {
+    bool may_be_full = theirs->is_incomplete && h->heir != 0 && h->heir_fetches == HANDOVER_FETCHES_MAX;
+    if (!may_be_full && !has_handover_mark(h, peer, HANDOVER_WAS_HEIR) &&
+        set_handover_mark(kv, peer, HANDOVER_WAS_HEIR)) {
         h->heir = peer;
         h->heir_missing = UINT64_MAX;
     }
@@ -399,7 +410,7 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
                                 bruit_node from, struct br_reader *r)
 {
     struct br_kv_handover *h = &kv->handover;
-    struct peer_context theirs = {0};
+    struct peer_context theirs = {.is_incomplete = session->flags & BR_KV_UNSYNCED};
     uint64_t missing;
     if (!h->is_on || (kind != BR_KV_DIGEST && kind != BR_KV_CONTEXT) ||
         (uint32_t)session->id - h->first_id >= h->next_id - h->first_id)
