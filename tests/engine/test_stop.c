@@ -394,6 +394,39 @@ static void test_event_that_every_heir_refuses_is_reported(void **state)
     }
 }
 
+/*
+ * No datagram arrives. n2 has inherited the event of n7, and most others refuse it, as after a restart. n0 would take
+ * it: it is within reach, or cut off. If n0 refuses too, nobody would get the event even if n2 stayed.
+ */
+static void test_event_of_another_member_reaches_an_heir_that_takes_it(void **state)
+{
+    enum { TAKES, IS_CUT_OFF, REFUSES, ROUNDS };
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        struct world *w = world_new(12);
+        w->config = ((struct world *)*state)->config;
+        w->latency = MS;
+        world_cluster(w, 8);
+        world_run(w, 5 * S);
+        w->loss = 1000;
+        for (uint32_t node = 0; node < 7; node++) {
+            bruit_event_witness(ENGINE(node), 3);
+            bruit_event_ignore_before(ENGINE(node), node == 2 || (node == 0 && round != REFUSES) ? 0 : 4);
+        }
+        assert_int_equal(bruit_user_event(ENGINE(7), bruit_text("deploy"), bruit_text(""), false, w->now), 0);
+        assert_int_equal(world_join(w, 7, 2), 0);
+        world_run(w, 20 * MS);
+        assert_int_equal(world_events(w, 2, BRUIT_EVENT_USER, NULL, 0), 1);
+        world_kill(w, 7);
+        assert_int_equal(world_start(w, 7) + world_join(w, 7, 1), 0);
+        bruit_event_ignore_before(ENGINE(7), 4);
+        world_partition(w, 1, round == IS_CUT_OFF);
+        begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_int_equal(await_end(w, 2, BRUIT_STOP_LIMIT), round == IS_CUT_OFF ? BRUIT_EUNSENT : 0);
+        assert_int_equal(world_events(w, 0, BRUIT_EVENT_USER, NULL, 0), round == TAKES);
+        world_free(w);
+    }
+}
+
 /* The first events of the burst are too old for any sync to list them. */
 static void test_stop_after_a_long_burst_of_events_reports_nothing(void **state)
 {
@@ -753,6 +786,7 @@ int main(void)
         TEST(test_heir_with_another_archive_gets_the_deletes_of_others),
         TEST(test_member_that_stops_is_no_holder_of_a_new_write),
         TEST(test_stop_gives_up_soon_if_every_heir_is_full),
+        TEST(test_event_of_another_member_reaches_an_heir_that_takes_it),
         TEST(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -55,6 +55,7 @@ struct events {
     /* For a stop. */
     uint64_t unheard;     /* our events since a sync last showed a clock as high as ours */
     bruit_time newest_at; /* when we last got an event, ours or another's; 0: never */
+    bruit_time spread_until;
     struct br_unseen unseen;
     struct br_heir_search heir;
 };
@@ -164,6 +165,8 @@ static int remember(struct events *e, const struct br_serf_event *event)
     br_writer_init(&w, item, size);
     br_serf_state_write_slot_event(&w, event->name, event->payload);
     BR_ASSERT(!w.failed);
+    if (e->heir.clock == 0) /* later events are those of others, who have heard that we stop */
+        e->recall.mark = bruit_host_now(e->host);
     int status = br_recall_add(&e->recall, event->ltime, br_writer_bytes(&w));
     (void)bruit_host_resize(e->host, item, size, 0);
     return status;
@@ -370,7 +373,7 @@ static void event_on_member(void *self, bruit_node node, uint32_t changes)
 
 /* ------------------------------------------------------------------ stopping */
 
-/* Our events are handed over when gossip has sent them as often as any, and a member that stays has had a sync. */
+/* Events are handed over when gossip has sent ours as often as any, and a member that stays has listed all. */
 static void event_hand_over(void *self, struct bruit_handover *out)
 {
     struct events *e = self;
@@ -382,6 +385,7 @@ static void event_hand_over(void *self, struct bruit_handover *out)
     br_unseen_excuse(&e->unseen, out->spread_until, e->recall.oldest);
     if (unconfirmed < e->unseen.count + e->unseen.lost)
         unconfirmed = e->unseen.count + e->unseen.lost;
+    e->spread_until = out->spread_until;
     out->what = "user events";
     out->count = unsent > unconfirmed ? unsent : unconfirmed;
     out->progress = unsent + e->heir.passed_count;
@@ -466,6 +470,31 @@ static void note_listed(struct events *e, struct br_mp_list times)
     }
 }
 
+/* The events of a time that an heir must show, whoever has sent them: their sender may have relied on us. */
+static uint32_t count_owed_events(const struct events *e, uint64_t ltime)
+{
+    const struct br_recall_time *time = br_recall_find(&e->recall, ltime);
+    bool is_owed = time != NULL && time->mark > e->spread_until && ltime < e->heir.clock &&
+                   !br_recall_is_old(&e->recall, e->clock.time, ltime);
+    return is_owed ? time->count : 0;
+}
+
+static bool lacks_owed_events(const struct events *e, struct br_mp_list times)
+{
+    struct br_serf_slot slot;
+    uint64_t owed = 0, shown = 0;
+    if (e->heir.clock == 0)
+        return false;
+    for (uint64_t age = 1; age <= BR_RECALL_TIMES && age <= e->heir.clock; age++)
+        owed += count_owed_events(e, e->heir.clock - age);
+    while (br_serf_next_slot(&times, &slot)) {
+        struct br_serf_event event = {.ltime = slot.ltime};
+        while (br_serf_next_slot_event(&slot.events, &event.name, &event.payload))
+            shown += count_owed_events(e, slot.ltime) > 0 && find_known(e, &event) != UNKNOWN;
+    }
+    return shown < owed;
+}
+
 /* Section 6, steps 2, 5 and 6. */
 static void event_merge_sections(void *self, const struct bruit_document *document, bool join, bool active)
 {
@@ -478,7 +507,7 @@ static void event_merge_sections(void *self, const struct bruit_document *docume
     note_listed(e, times); /* before their clock and their events push ours out */
     br_unseen_advance(&e->unseen, e->host, e->clock.time);
     br_unseen_on_sync(&e->unseen, e->host);
-    br_heir_merge(&e->heir, e->host, document, theirs, e->unseen.count > 0);
+    br_heir_merge(&e->heir, e->host, document, theirs, e->unseen.count > 0 || lacks_owed_events(e, times));
     if (theirs >= e->clock.time || e->heir.is_found)
         e->unheard = 0;
     while (br_serf_next_slot(&times, &slot)) {

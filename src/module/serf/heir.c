@@ -60,7 +60,7 @@ static void note_lack(struct br_heir_search *search, bruit_node node)
 }
 
 void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const struct bruit_document *document,
-                   uint64_t clock, bool has_unseen)
+                   uint64_t clock, bool lacks)
 {
     const struct bruit_engine *engine = bruit_host_engine(host);
     struct br_reader r;
@@ -71,7 +71,7 @@ void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const
         bruit_node node = br_host_answerer(host);
         if (node == 0 || !may_inherit_events(search, host, node))
             return;
-        if (has_unseen)
+        if (lacks)
             note_lack(search, node);
         else
             search->is_found |= clock >= search->clock;

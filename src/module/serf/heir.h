@@ -6,9 +6,11 @@
  * "Stopping". All this works with both detectors, and Serf agents can be heirs.
  *
  * The clock alone proves too little: a member refuses events from before its restart, and those far behind its clock.
- * So each of our own events is *unseen* until another member shows that it holds it, by gossip or in a sync, and
- * nobody is an heir while one is unseen. One that leaves the window of remembered times unseen is *lost*, because
- * nobody takes it any more. So that this needs a cut, a member syncs when one is halfway through the window.
+ * So an heir must list all recent events that we hold. If every member refuses one, our stop takes it from nobody.
+ *
+ * The sender must hear of that, though. So each of our own events is *unseen* until another member shows that it holds
+ * it, by gossip or in a sync. One that leaves the window of remembered times unseen is *lost*, because nobody takes it
+ * any more. So that this needs a cut, a member syncs when one is halfway through the window.
  */
 #ifndef BR_MODULE_SERF_HEIR_H
 #define BR_MODULE_SERF_HEIR_H
@@ -24,7 +26,7 @@ struct br_heir_search {
     uint64_t clock; /* that an heir must show; 0 until the first sync */
     bruit_time ask_at;
     bruit_time pause;
-    bruit_node passed[BR_HEIR_PASSED_MAX]; /* members that stop too */
+    bruit_node passed[BR_HEIR_PASSED_MAX]; /* members that stop too, or refuse events */
     uint32_t passed_count;
     bruit_node lacker;   /* the last member whose answer lacked events of ours */
     uint32_t lack_count; /* its answers that did */
@@ -65,9 +67,9 @@ void br_unseen_excuse(struct br_unseen *unseen, bruit_time spread_until, uint64_
 /* The value of the key "Stopping": our name, or nothing unless we stop. Returns 0 or BRUIT_ENOMEM. */
 int br_heir_export(struct bruit_host *host, struct bruit_document *document);
 
-/* Reads the document of any sync, whose event clock is `clock`. `has_unseen`: events of ours are still unseen. */
+/* Reads the document of any sync, whose event clock is `clock`. `lacks`: it does not list all events that we owe. */
 void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const struct bruit_document *document,
-                   uint64_t clock, bool has_unseen);
+                   uint64_t clock, bool lacks);
 
 /* Is there a member that may stay, as far as we know? */
 bool br_heir_is_possible(const struct br_heir_search *search, const struct bruit_host *host);

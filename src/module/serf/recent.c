@@ -123,6 +123,7 @@ int br_recall_add(struct br_recall *recall, uint64_t ltime, struct bruit_bytes i
     if (item.size > 0)
         memcpy(time->bytes + time->size, item.data, item.size);
     time->ltime = ltime;
+    time->mark = recall->mark;
     time->size += (uint32_t)item.size;
     time->count++;
     return 0;

@@ -24,6 +24,7 @@
 
 struct br_recall_time {
     uint64_t ltime;
+    uint64_t mark;  /* the caller's */
     uint32_t count; /* items */
     uint32_t size;  /* bytes */
     uint32_t capacity;
@@ -35,6 +36,7 @@ struct br_recall {
     struct br_recall_time **times; /* by time modulo BR_RECALL_TIMES; NULL before the first item */
     size_t memory;                 /* of all times */
     size_t memory_max;
+    uint64_t mark;   /* the caller's; a time gets it with each item */
     uint64_t oldest; /* everything below this time is refused */
 };
 
