@@ -571,6 +571,49 @@ static void test_subscribers_get_the_counts_that_a_second_signal_leaves_on_the_l
     }
 }
 
+static unsigned count_unknown_gaps(const struct world *w, uint32_t node)
+{
+    struct bruit_topic_message message;
+    unsigned count = 0;
+    for (uint64_t cursor = 0; bruit_topic_next(ENGINE(node), &cursor, bruit_text(""), &message);)
+        count += message.gap == BRUIT_GAP_UNKNOWN;
+    return count;
+}
+
+/* The counts of 900 feeds do not fit the first datagrams. A second signal comes at once, or the stop succeeds. */
+static void test_subscribers_get_a_gap_if_the_counts_are_too_many(void **state)
+{
+    for (unsigned is_hurried = 0; is_hurried < 2; is_hurried++) {
+        if (is_hurried)
+            assert_int_equal(teardown(state) + setup(state), 0);
+        struct world *w = *state;
+        assert_int_equal(publish(w, 2, 1), 0);
+        world_settle(w, 2);
+        world_run(w, S);
+        if (is_hurried)
+            world_forget_lines(w, 2, false, true);
+        for (uint16_t i = 0; i < 900; i++)
+            assert_int_equal(bruit_topic_publish(ENGINE(2), (struct bruit_bytes){(uint8_t *)&i, sizeof i},
+                                                 bruit_text("m"), w->now), 0);
+        begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        world_run(w, 2 * MS);
+        w->loss = 1000; /* only the link can take the warning back */
+        if (is_hurried)
+            bruit_stop_hurry(ENGINE(2), w->now);
+        world_settle(w, 2);
+        assert_int_equal(await_end(w, 2, 2 * S), is_hurried ? BRUIT_EUNSENT : 0);
+        world_run(w, 2 * MS);
+        world_kill(w, 2);
+        w->loss = 0;
+        assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 30 * S));
+        world_run(w, 3 * S);
+        for (uint32_t node = 0; node < 2; node++) {
+            assert_int_equal(topics_of(w, node).received + topics_of(w, node).lost < 901, is_hurried);
+            assert_int_equal(count_unknown_gaps(w, node), is_hurried);
+        }
+    }
+}
+
 static void test_members_that_all_stop_do_not_wait_for_each_other(void **state)
 {
     struct world *w = *state;
@@ -787,6 +830,7 @@ int main(void)
         TEST(test_member_that_stops_is_no_holder_of_a_new_write),
         TEST(test_stop_gives_up_soon_if_every_heir_is_full),
         TEST(test_event_of_another_member_reaches_an_heir_that_takes_it),
+        TEST(test_subscribers_get_a_gap_if_the_counts_are_too_many),
         TEST(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

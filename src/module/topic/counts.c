@@ -4,6 +4,9 @@
  * On a link they wait behind the data, and a second signal may end the process before that is through. So they also go
  * ahead as datagrams, which hold the same haves. Nobody confirms these, so there are several *passes*. Each tells one
  * neighbour after the other, because one that has all counts passes the gaps on to the rest.
+ *
+ * If the first burst cannot hold the counts, a *warning* goes ahead of them: a have of the feed 0. A neighbour for
+ * which it still stands when the sender is gone reports a gap without a count.
  */
 #include "base/check.h"
 #include "module/topic/state.h"
@@ -33,23 +36,42 @@ static bool is_count_due(const struct br_topic *t, const struct br_topic_feed *f
     return br_topic_is_last_holder(t, feed) && br_topic_may_lack_heir(t, feed);
 }
 
-static void write_count(const struct br_topic *t, struct br_writer *w, const struct br_topic_feed *feed,
-                        bool is_last)
+static void write_counts_head(const struct br_topic *t, struct br_writer *w)
+{
+    const struct bruit_engine *engine = bruit_host_engine(t->host);
+    struct bruit_bytes name = bruit_member_name(engine, bruit_member_self(engine));
+    br_write_u8(w, BR_TOPIC_COUNTS);
+    br_write_u8(w, (uint8_t)name.size);
+    br_write_bytes(w, name);
+}
+
+static void write_count_frame(struct br_writer *w, const struct br_topic_frame *frame)
 {
     uint8_t buffer[COUNT_SIZE_MAX];
     struct br_writer count;
     br_writer_init(&count, buffer, sizeof buffer);
-    br_topic_frame_encode(&count, &(struct br_topic_frame){.type = BR_TOPIC_HAVE,
-                                                           .feed = feed->id,
-                                                           .has_names = is_last,
-                                                           .life = feed->life,
-                                                           .publisher = feed->publisher->item.key,
-                                                           .topic = feed->subject->item.key,
-                                                           .have = {.offer = br_topic_position(feed->head, 0),
-                                                                    .age = br_topic_now(t) - feed->born,
-                                                                    .is_last = is_last}});
+    br_topic_frame_encode(&count, frame);
     br_write_u16(w, (uint16_t)br_writer_size(&count));
     br_write_bytes(w, br_writer_bytes(&count));
+}
+
+static void write_count(const struct br_topic *t, struct br_writer *w, const struct br_topic_feed *feed,
+                        bool is_last)
+{
+    write_count_frame(w, &(struct br_topic_frame){.type = BR_TOPIC_HAVE,
+                                                  .feed = feed->id,
+                                                  .has_names = is_last,
+                                                  .life = feed->life,
+                                                  .publisher = feed->publisher->item.key,
+                                                  .topic = feed->subject->item.key,
+                                                  .have = {.offer = br_topic_position(feed->head, 0),
+                                                           .age = br_topic_now(t) - feed->born,
+                                                           .is_last = is_last}});
+}
+
+static bool fits_counts_datagram(const struct br_topic *t, const struct br_writer *w)
+{
+    return br_writer_size(w) <= bruit_host_message_room(t->host) && br_writer_size(w) <= COUNTS_SIZE_MAX;
 }
 
 /* Sends one datagram with the due counts from the feed *next on, and moves that on. Returns false if none is due. */
@@ -57,23 +79,20 @@ static bool send_counts(struct br_topic *t, uint8_t peer, uint32_t *next, bool i
 {
     BR_ASSERT(peer < t->peer_end);
     const struct bruit_engine *engine = bruit_host_engine(t->host);
-    struct bruit_bytes name = bruit_member_name(engine, bruit_member_self(engine));
     uint8_t buffer[COUNTS_SIZE_MAX + COUNT_SIZE_MAX];
     struct bruit_member member;
     struct br_writer w;
     if (!takes_counts(&t->peers[peer]) || bruit_member_get(engine, t->peers[peer].node, &member) != 0)
         return false;
     br_writer_init(&w, buffer, sizeof buffer);
-    br_write_u8(&w, BR_TOPIC_COUNTS);
-    br_write_u8(&w, (uint8_t)name.size);
-    br_write_bytes(&w, name);
-    size_t head = br_writer_size(&w), size = head, room = bruit_host_message_room(t->host);
+    write_counts_head(t, &w);
+    size_t head = br_writer_size(&w), size = head;
     for (; *next < t->feeds.count; ++*next) {
         struct br_topic_feed *feed = br_topic_feed_at(t, *next);
         if (!is_count_due(t, feed, peer, is_last))
             continue;
         write_count(t, &w, feed, is_last);
-        if (size > head && (br_writer_size(&w) > room || br_writer_size(&w) > COUNTS_SIZE_MAX))
+        if (size > head && !fits_counts_datagram(t, &w))
             break;
         size = br_writer_size(&w);
         feed->counted = (feed->counted & ~(UINT32_C(1) << peer)) | (uint32_t)is_last << peer;
@@ -84,10 +103,65 @@ static bool send_counts(struct br_topic *t, uint8_t peer, uint32_t *next, bool i
     return size > head;
 }
 
+/* The link has it too, because a warning that stands by mistake costs all readers a gap. */
+static void send_warning(struct br_topic *t, const struct br_topic_peer *peer, bool stands, bool is_new)
+{
+    const struct br_topic_frame frame = {.type = BR_TOPIC_HAVE, .have = {.is_last = stands}};
+    uint8_t buffer[2 * COUNT_SIZE_MAX];
+    struct bruit_member member;
+    struct br_writer w;
+    if (!takes_counts(peer) || bruit_member_get(bruit_host_engine(t->host), peer->node, &member) != 0)
+        return;
+    br_writer_init(&w, buffer, sizeof buffer);
+    write_counts_head(t, &w);
+    write_count_frame(&w, &frame);
+    BR_ASSERT(!w.failed);
+    (void)bruit_host_send(t->host, &member.addr, br_writer_bytes(&w)); /* repeated */
+    if (is_new && peer->is_open)
+        (void)br_topic_send(t, peer->node, &frame); /* a full link leaves it to the datagrams */
+}
+
+/* How many datagrams the due counts fill for one neighbour, up to one more than the burst. */
+static uint32_t count_datagrams(const struct br_topic *t)
+{
+    uint8_t buffer[COUNTS_SIZE_MAX + COUNT_SIZE_MAX];
+    uint32_t datagrams = 0;
+    struct br_writer w;
+    br_writer_init(&w, buffer, sizeof buffer);
+    write_counts_head(t, &w);
+    size_t head = br_writer_size(&w);
+    for (uint32_t i = 0; i < t->feeds.count && datagrams <= COUNTS_BURST; i++) {
+        const struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        if (!is_count_due(t, feed, 0, true))
+            continue;
+        write_count(t, &w, feed, true);
+        if (datagrams > 0 && fits_counts_datagram(t, &w))
+            continue;
+        datagrams++;
+        br_writer_rewind(&w, head);
+        write_count(t, &w, feed, true);
+    }
+    return datagrams;
+}
+
+/* The warning stands until no count is due. It is repeated at the looks 1, 2, 4, 8 and so on after each change. */
+static void review_warning(struct br_topic *t)
+{
+    struct br_topic_counts *counts = &t->stop.counts;
+    bool stands = count_datagrams(t) > (counts->warns ? 0 : COUNTS_BURST), is_new = stands != counts->warns;
+    counts->warns = stands;
+    counts->warned_looks = is_new ? 1 : counts->warned_looks + (counts->warned_looks > 0);
+    if (counts->warned_looks == 0 || (counts->warned_looks & (counts->warned_looks - 1)) != 0)
+        return;
+    for (uint8_t peer = 0; peer < t->peer_end; peer++)
+        send_warning(t, &t->peers[peer], stands, is_new);
+}
+
 void br_topic_send_counts(struct br_topic *t)
 {
     BR_ASSERT(t->stop.is_on);
     struct br_topic_counts *counts = &t->stop.counts;
+    review_warning(t);
     for (uint8_t peer = 0; peer < t->peer_end; peer++)
         for (uint32_t next = 0; send_counts(t, peer, &next, false);)
             continue;

@@ -178,7 +178,8 @@ static uint64_t draw_unique(struct br_topic *t)
     uint8_t key[16];
     br_store_u64(key, bruit_host_random(t->host));
     br_store_u64(key + 8, bruit_host_now(t->host));
-    return br_siphash24(key, bruit_member_name(engine, bruit_member_self(engine)));
+    uint64_t id = br_siphash24(key, bruit_member_name(engine, bruit_member_self(engine)));
+    return id + (id == 0); /* the feed 0 stands for a warning */
 }
 
 static void apply_topic_options(struct br_topic *t, const struct bruit_topic_options *options)

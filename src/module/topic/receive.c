@@ -168,9 +168,20 @@ static void ask_for_names(struct br_topic *t, uint8_t peer, uint64_t id)
         br_topic_raise_notice(t, br_topic_now(t));
 }
 
+/* Returns false if the frame is about a feed. */
+static bool take_warning(struct br_topic *t, bruit_node sender, const struct br_topic_frame *frame)
+{
+    bool is_warning = frame->type == BR_TOPIC_HAVE && frame->feed == 0 && !frame->has_names;
+    if (is_warning)
+        br_topic_note_warning(t, sender, frame->have.is_last);
+    return is_warning;
+}
+
 void br_topic_receive_count(struct br_topic *t, bruit_node sender, const struct br_topic_frame *frame)
 {
     BR_ASSERT(frame->type == BR_TOPIC_HAVE);
+    if (take_warning(t, sender, frame))
+        return;
     struct br_topic_feed *feed = br_topic_feed_find(t, frame->feed);
     if (feed == NULL && frame->has_names)
         feed = meet_feed(t, frame);
@@ -184,6 +195,8 @@ void br_topic_receive_count(struct br_topic *t, bruit_node sender, const struct 
 void br_topic_receive(struct br_topic *t, uint8_t peer, const struct br_topic_frame *frame)
 {
     BR_ASSERT(t->peers[peer].is_open);
+    if (take_warning(t, t->peers[peer].node, frame))
+        return;
     struct br_topic_feed *feed = br_topic_feed_find(t, frame->feed);
     if (feed == NULL && frame->has_names)
         feed = meet_feed(t, frame);

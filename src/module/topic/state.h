@@ -34,6 +34,7 @@
 /* Eight neighbours; the rest is for detours, and for members whose view differs from ours. */
 #define BR_TOPIC_PEERS_MAX 24
 #define BR_TOPIC_NO_PARENT UINT8_MAX
+#define BR_TOPIC_WARNINGS_MAX BR_TOPIC_SIDES
 
 /* A message or a gap. The log owns it; before that, its feed does. */
 struct br_topic_entry {
@@ -183,6 +184,8 @@ struct br_topic_counts {
     uint32_t sent;
     uint32_t feed; /* the place of the next feed in this pass, */
     uint8_t peer;  /* and who hears of it */
+    bool warns;    /* that there are more counts than may arrive */
+    uint32_t warned_looks; /* since that last changed; 0: it never has */
 };
 
 struct br_topic_stop {
@@ -234,6 +237,7 @@ struct br_topic {
     uint8_t events_owed;
     bool is_leaving; /* the hand-over of a leave has ended */
     struct br_topic_stop stop;
+    struct br_topic_last warnings[BR_TOPIC_WARNINGS_MAX]; /* of neighbours that stop; `number` is 1 while one stands */
     int64_t relied_until; /* a neighbour has stopped lately, and we may be the only one to have what it had */
 
     /* log.c */
@@ -515,6 +519,8 @@ void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
                               const struct br_topic_hello *hello);
 void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, bruit_node sender,
                         const struct br_topic_have *have);
+/* `sender` says that its counts may not all arrive, or takes that back. */
+void br_topic_note_warning(struct br_topic *t, bruit_node sender, bool stands);
 /* Reports the messages that have ended with their sender as gaps. */
 void br_topic_review_lasts(struct br_topic *t);
 

@@ -294,6 +294,9 @@ void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
         if (!hello->is_stopping && feed->last.number > 0 && feed->last.sender == peer->node)
             feed->last.sender = 0; /* this is its successor */
     }
+    for (size_t i = 0; i < BR_TOPIC_WARNINGS_MAX && hello->is_first && !hello->is_stopping; i++)
+        if (t->warnings[i].sender == peer->node)
+            t->warnings[i].sender = 0;
 }
 
 /* ---- its neighbours ---- */
@@ -310,6 +313,27 @@ void br_topic_note_last(struct br_topic *t, struct br_topic_feed *feed, bruit_no
     int64_t now = br_topic_now(t);
     feed->last =
         (struct br_topic_last){.number = number, .sender = sender, .heard_at = now, .quiet_since = now};
+    br_topic_set_timer(t, BR_TOPIC_TIMER_LAST, now + LAST_REVIEW_EVERY);
+}
+
+void br_topic_note_warning(struct br_topic *t, bruit_node sender, bool stands)
+{
+    BR_ASSERT(sender != 0);
+    struct br_topic_last *place = NULL;
+    int64_t now = br_topic_now(t);
+    for (size_t i = 0; i < BR_TOPIC_WARNINGS_MAX; i++) {
+        if (t->warnings[i].sender == sender)
+            t->warnings[i].number = 0;
+        if (t->warnings[i].number == 0)
+            place = &t->warnings[i];
+    }
+    if (!stands)
+        return;
+    if (place == NULL) { /* we cannot follow it, so we take it to stand */
+        br_topic_raise_notice(t, now);
+        return;
+    }
+    *place = (struct br_topic_last){.number = 1, .sender = sender, .heard_at = now, .quiet_since = now};
     br_topic_set_timer(t, BR_TOPIC_TIMER_LAST, now + LAST_REVIEW_EVERY);
 }
 
@@ -345,8 +369,24 @@ static void review_last(struct br_topic *t, struct br_topic_feed *feed)
         br_topic_review(t, feed);
 }
 
+/* The messages in doubt were born before the warning came, which is its `quiet_since`. */
+static void review_warnings(struct br_topic *t)
+{
+    for (size_t i = 0; i < BR_TOPIC_WARNINGS_MAX; i++) {
+        struct br_topic_last *warning = &t->warnings[i];
+        if (warning->number == 0)
+            continue;
+        if (is_sender_gone(t, warning)) {
+            warning->number = 0;
+            br_topic_raise_notice(t, warning->quiet_since);
+        }
+        br_topic_set_timer(t, BR_TOPIC_TIMER_LAST, br_topic_now(t) + LAST_REVIEW_EVERY);
+    }
+}
+
 void br_topic_review_lasts(struct br_topic *t)
 {
+    review_warnings(t);
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
         if (feed->last.number > feed->head)
