@@ -338,6 +338,8 @@ if(BRUIT_AGENT)
     target_link_options(bruit PRIVATE $<$<CONFIG:Release>:-s>)
     foreach(target br-agent br-cli bruit)
         target_compile_definitions(${target} PRIVATE _GNU_SOURCE= BRUIT_VERSION="${PROJECT_VERSION}")
+        # Tables for unwinding would be a sixth of the code. For a backtrace, build with -g.
+        target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-fno-asynchronous-unwind-tables>)
     endforeach()
     # The program has at most 2 MiB. In code that runs once or rarely, or waits for others, size counts for more.
     file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
@@ -346,9 +348,7 @@ if(BRUIT_AGENT)
     foreach(name auto_reload discover keyring leave memory orphans reload stats stop systemd tags why)
         list(APPEND cold src/agent/features/${name}.c)
     endforeach()
-    # Tables for unwinding would be a sixth of that code. For a backtrace through it, build with -g.
-    set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS
-        $<$<CONFIG:Release>:-Os> $<$<CONFIG:Release>:-fno-asynchronous-unwind-tables>)
+    set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
     # The page is part of the program.
     file(GLOB page CONFIGURE_DEPENDS src/agent/page/*)
     set(page_table ${CMAKE_CURRENT_BINARY_DIR}/generated/page_files.inc)
