@@ -15,6 +15,19 @@ static void test_replaces_the_key_without_a_loss(void **state)
     expect_nobody(NODES, BRUIT_CHANGE_SUSPECTED);
 }
 
+/* The age in a datagram wraps around after 49 days, and members may keep a key for three lifetimes. */
+static void test_a_key_lasts_a_minute_to_a_week(void **state)
+{
+    const bruit_time minute = 60 * BRUIT_SECOND, week = 7 * 86400 * BRUIT_SECOND;
+    const bruit_time lifetimes[] = {minute - 1, minute, week, week + 1};
+    (void)state;
+    cluster(1, BRUIT_TLS_REQUIRE);
+    for (size_t i = 0; i < 4; i++) {
+        struct bruit_tls_options options = {BRUIT_TLS_REQUIRE, &providers[0], PATTERN, lifetimes[i], false};
+        assert_int_equal(bruit_tls_configure(w->nodes[0].engine, &options, w->now), i % 3 == 0 ? BRUIT_EINVAL : 0);
+    }
+}
+
 static void expect_refusal(const char *ours, const char *theirs)
 {
     assert_int_equal(world_join(w, 1, 0), 0);
@@ -259,6 +272,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_replaces_the_key_without_a_loss),
+        TEST(test_a_key_lasts_a_minute_to_a_week),
         TEST(test_names_a_refusal_on_both_sides),
         TEST(test_accepts_no_recorded_datagram),
         TEST(test_accepts_no_datagram_of_its_predecessor),

@@ -109,6 +109,22 @@ static void test_bans_a_key_under_any_name(void **state)
     assert_string_equal(status_of(0).refusal, "it has been revoked");
 }
 
+/* The thief n2 has taken over the address of n1. Whom we dial there says nothing about n1. */
+static void test_a_thief_at_a_members_address_does_not_make_it_leave(void **state)
+{
+    struct bruit_tls_identity thief;
+    (void)state;
+    w->config.watch = BRUIT_WATCH_OFF;
+    cluster(3, BRUIT_TLS_REQUIRE);
+    w->nodes[2].addr = w->nodes[1].addr;
+    w->nodes[1].addr = world_addr(9, 9, 999);
+    providers[2].self(providers[2].context, &thief);
+    assert_int_equal(give_order(0, "ca", (struct br_order){.marks = {thief.marks.data, BRUIT_TLS_MARK_SIZE}}), 0);
+    world_run(w, 100 * BRUIT_MILLISECOND);
+    assert_string_equal(status_of(0).refusal, "it has been revoked");
+    assert_int_equal(world_state(w, 0, 1), BRUIT_ALIVE);
+}
+
 static void test_a_crl_bans_all_below_an_intermediate(void **state)
 {
     uint8_t buffer[4096];
@@ -157,6 +173,7 @@ int main(void)
         TEST(test_a_failed_member_has_left_once_it_is_revoked),
         TEST(test_unites_concurrent_revocations),
         TEST(test_bans_a_key_under_any_name),
+        TEST(test_a_thief_at_a_members_address_does_not_make_it_leave),
         TEST(test_a_crl_bans_all_below_an_intermediate),
         TEST(test_a_revocation_survives_a_restart),
     };
