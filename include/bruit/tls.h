@@ -23,7 +23,7 @@ extern "C" {
 #define BRUIT_TLS_NOTES_MAX 1024
 #define BRUIT_TLS_NOTE_SIZE_MAX 65536
 #define BRUIT_TLS_NOTES_SIZE_MAX 4194304
-/* A certificate with this URI is an administrator's, and may sign notes. */
+/* A certificate with this URI from a trusted authority itself is an administrator's and may sign notes. */
 #define BRUIT_TLS_ADMIN_URI "urn:bruit:admin"
 
 /* ------------------------------------------------------------------ the provider: all cryptography */
@@ -38,10 +38,10 @@ struct bruit_tls_identity {
 /* The parts of a note that the provider checks. */
 struct bruit_tls_proof {
     bool is_crl;
-    const uint8_t *authority;     /* the mark of the trusted authority at which the chain must end */
+    const uint8_t *authority;     /* the mark of a trusted authority: the signer, or the signer's issuer */
     struct bruit_bytes text;      /* what is signed; or a CRL in DER */
     struct bruit_bytes signature; /* empty for a CRL */
-    struct bruit_bytes chain;     /* certificates in DER, the signer's first */
+    struct bruit_bytes chain;     /* the signer's certificate in DER. Bytes after it do not count */
 };
 
 #define BRUIT_TLS_CRL_NUMBER_SIZE 20

@@ -51,7 +51,7 @@ static bool add_to_chain(struct br_signer *signer, const void *certificate)
     return signer->ssl.i2d_X509(certificate, &end) == size;
 }
 
-/* The chain begins at the issuer of `crl`, or without one at the certificate of our key. */
+/* A note carries one certificate: that of the issuer of `crl`, or without one that of our key. */
 static const char *take_chain(struct br_signer *signer, struct bruit_bytes certificates, void *crl)
 {
     const struct br_ssl *ssl = &signer->ssl;
@@ -69,9 +69,8 @@ static const char *take_chain(struct br_signer *signer, struct bruit_bytes certi
         wrong = count < 1     ? "the signer's file has no certificate in PEM"
                 : crl != NULL ? "no certificate in the signer's file has signed the CRL"
                               : "no certificate in the signer's file belongs to the key";
-    for (int i = first; i < count && i < first + BR_SSL_CHAIN_MAX && wrong == NULL; i++)
-        if (!add_to_chain(signer, ssl->OPENSSL_sk_value(list, i)))
-            wrong = "the signer's certificates are too large";
+    else if (!add_to_chain(signer, ssl->OPENSSL_sk_value(list, first)))
+        wrong = "the signer's certificate is too large";
     ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
     ssl->ERR_clear_error();
     return wrong;

@@ -15,7 +15,7 @@ void br_signer_close(struct br_signer *signer);
 
 /*
  * Each takes `certificates` in PEM, of which the signer is the one that belongs to the key, or that has signed the CRL.
- * Those behind it are its chain. OpenSSL asks at the terminal for the password of a key that has one.
+ * OpenSSL asks at the terminal for the password of a key that has one.
  */
 const char *br_signer_take_key(struct br_signer *signer, struct bruit_bytes certificates, struct bruit_bytes key);
 /* `crl` is in PEM or DER. Sets *der, which the signer owns. */

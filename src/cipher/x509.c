@@ -317,40 +317,23 @@ static void *key_of_authority(const struct br_ssl *ssl, const uint8_t *authority
     return NULL;
 }
 
-/* Other results than 1 are guesses, such as from the key usage of a certificate that is no authority. */
-static bool is_intermediate(const struct br_ssl *ssl, void *certificate)
-{
-    return ssl->X509_check_ca(certificate) == 1;
-}
-
 /*
- * Do signatures lead from the first certificate, through intermediates, to this key? X509_verify_cert() would also
- * weigh the root's certificate and the other roots, which differ between members and change. Its limits on names and
- * on the length of a path would add nothing: every intermediate may sign notes itself.
+ * Returns the key that must have signed the note, or NULL. Nothing counts but the note and its authority's key:
+ * X509_verify_cert() would also weigh the root's certificate and the other roots, which differ between members.
+ *
+ * An intermediate signs only its CRL, which bans only what it has issued. With an order, or through an administrator
+ * of its making, it could undo the CRL that revokes it. Through intermediates of its making, it could fill the table.
  */
-static bool descends_from(const struct br_ssl *ssl, const void *chain, void *key)
-{
-    void *last = ssl->OPENSSL_sk_value(chain, 0);
-    for (int i = 1; ssl->X509_verify(last, key) != 1; i++) {
-        if (i == ssl->OPENSSL_sk_num(chain))
-            return false;
-        void *next = ssl->OPENSSL_sk_value(chain, i), *next_key = ssl->X509_get0_pubkey(next);
-        if (next_key != NULL && is_intermediate(ssl, next) && ssl->X509_verify(last, next_key) == 1)
-            last = next;
-    }
-    return true;
-}
-
-/* Returns the key that must have signed the note, or NULL. Nothing counts but the note and its authority's key. */
-static void *key_of_signer(const struct br_ssl *ssl, const void *chain, const struct br_ssl_identity *signer,
+static void *key_of_signer(const struct br_ssl *ssl, void *certificate, const struct br_ssl_identity *signer,
                            const struct bruit_tls_proof *proof)
 {
-    void *root = key_of_authority(ssl, proof->authority), *certificate = ssl->OPENSSL_sk_value(chain, 0);
+    void *root = key_of_authority(ssl, proof->authority);
     /* Our copy of the key: a mark does not cover the curve, which a made-up certificate could choose. */
     if (root == NULL || memcmp(signer->marks, proof->authority, BRUIT_TLS_MARK_SIZE) == 0)
         return root;
-    bool may_sign = is_intermediate(ssl, certificate) || (!proof->is_crl && is_administrator(signer));
-    return may_sign && descends_from(ssl, chain, root) ? ssl->X509_get0_pubkey(certificate) : NULL;
+    /* Other results than 1 are guesses, such as from the key usage of a certificate that is no authority. */
+    bool may_sign = proof->is_crl ? ssl->X509_check_ca(certificate) == 1 : is_administrator(signer);
+    return may_sign && ssl->X509_verify(certificate, root) == 1 ? ssl->X509_get0_pubkey(certificate) : NULL;
 }
 
 int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl)
@@ -358,13 +341,11 @@ int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struc
     struct br_ssl *ssl = context;
     struct br_ssl_identity signer = {0};
     const uint8_t *at = proof->chain.data;
-    void *chain = ssl->OPENSSL_sk_new_null(), *one;
-    for (int i = 0; i < BR_SSL_CHAIN_MAX && chain != NULL && proof->chain.size > 0 &&
-                    (one = ssl->d2i_X509(NULL, &at, (long)(proof->chain.data + proof->chain.size - at))) != NULL;
-         i++)
-        if (ssl->OPENSSL_sk_push(chain, one) <= 0)
-            ssl->X509_free(one);
-    void *key = br_ssl_identify(ssl, chain, &signer) ? key_of_signer(ssl, chain, &signer, proof) : NULL;
+    void *chain = ssl->OPENSSL_sk_new_null();
+    void *certificate = chain != NULL && at != NULL ? ssl->d2i_X509(NULL, &at, (long)proof->chain.size) : NULL;
+    if (certificate != NULL && ssl->OPENSSL_sk_push(chain, certificate) <= 0)
+        ssl->X509_free(certificate);
+    void *key = br_ssl_identify(ssl, chain, &signer) ? key_of_signer(ssl, certificate, &signer, proof) : NULL;
     memcpy(crl->issuer, signer.marks, sizeof crl->issuer);
     bool is_good =
         key != NULL && (proof->is_crl ? read_crl(ssl, key, proof->text, crl) : is_signed_by(ssl, key, proof));

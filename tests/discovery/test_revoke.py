@@ -264,16 +264,16 @@ def test_a_root_that_is_issued_again_keeps_its_revocations(lab: Any) -> None:
 
 
 @discovery()
-def test_a_note_stays_in_force_when_an_intermediate_becomes_a_root(lab: Any) -> None:
+def test_an_intermediate_that_a_crl_has_revoked_cannot_undo_that(lab: Any) -> None:
     root = Pair(lab)
-    middle, alone = Pair(lab, root), Pair(lab)
-    openssl("x509", "-in", middle.certificate, "-signkey", middle.key, "-out", alone.certificate)
+    middle = Pair(lab, root)
     alpha, _ = trusting_cluster(lab, root, 2)
-    alpha.revoke(Pair(lab, middle, "URI:urn:bruit:admin"), "beta")
-    alpha.trust(root, alone)
-    alpha.kill()
-    alpha.start()
-    same(states(alpha), [("beta", "revoked")])
+    root.run_ca("-revoke", middle.certificate)
+    crl = alpha.revoke(root, "-crl=" + write_file(lab, "it.crl", root.run_ca("-gencrl").decode()))
+    for signer in (middle, Pair(lab, middle, "URI:urn:bruit:admin")):
+        for words in (["-undo", crl["id"]], ["beta"]):
+            assert "neither an authority" in alpha.revoke(signer, *words)["error"]
+    same(states(alpha), [("(CRL)", "revoked")])
 
 
 @discovery()

@@ -67,7 +67,13 @@ def test_intermediates_other_kinds_of_keys_and_a_directory_of_authorities(lab: A
     gamma = Peer(lab, "gamma", [root], middle.issue("gamma"), alpha)
     await_cluster([alpha, beta, gamma])
     admin = Pair(lab, middle, "URI:urn:bruit:admin", key=("-newkey", "ed25519", "-nodes"))
-    same(beta.revoke(admin, "gamma")["confirmed"], 2)
+    assert "only where -tls-ca-file lists it" in beta.revoke(admin, "gamma")["error"]
+    replace(authorities + "/3.crt", text_of(middle.certificate))
+    for peer in (alpha, beta):
+        peer.trust(spare, root, middle)
+        peer.reload()
+    same(alpha.revoke(admin, "gamma")["confirmed"], 2)
+    assert "revoked only by" not in alpha.says(0, "all trust the same 3 authorities", "doctor")
 
 
 @discovery()

@@ -25,14 +25,34 @@ static void test_revokes_at_once_and_undoes_it(void **state)
     expect_one_key(NODES);
 }
 
-static void test_follows_a_signers_chain_only_through_intermediates(void **state)
+static int give_crl(uint32_t node, const char *issuer)
+{
+    uint8_t buffer[4096];
+    struct br_writer note;
+    br_writer_init(&note, buffer, sizeof buffer);
+    br_tls_note_write_crl(&note, providers[node].authorities(providers[node].context).data, file(issuer, "crl"));
+    br_tls_note_finish(&note, br_bytes(NULL, 0), file(issuer, "der"));
+    return add_note(node, br_writer_bytes(&note));
+}
+
+static void test_an_intermediate_revokes_only_its_own_certificates_unless_it_is_listed(void **state)
 {
     (void)state;
     cluster(1, BRUIT_TLS_REQUIRE);
     assert_int_equal(revoke_member(0, "below", "gone"), BRUIT_EKEY);  /* a member has issued it */
-    assert_int_equal(revoke_member(0, "bare", "gone"), BRUIT_EKEY);   /* its intermediate is missing */
     assert_int_equal(revoke_member(0, "posing", "gone"), BRUIT_EKEY); /* the root's certificate, another key */
-    assert_int_equal(revoke_member(0, "deep", "gone"), 0);
+    assert_int_equal(revoke_member(0, "mid", "gone"), BRUIT_EKEY);
+    assert_int_equal(revoke_member(0, "deep", "gone"), BRUIT_EKEY); /* an administrator of the intermediate */
+    assert_int_equal(give_crl(0, "low"), BRUIT_EKEY);               /* an intermediate below it */
+    assert_int_equal(give_crl(0, "mid"), 0);
+    provide(0, "listed", "n0");
+    configure(0, BRUIT_TLS_REQUIRE, PATTERN, true);
+    assert_int_equal(revoke_member(0, "mid", "gone"), 0);
+    assert_int_equal(revoke_member(0, "deep", "lost"), 0);
+    assert_int_equal(give_crl(0, "low"), 0);
+    provide(0, "ca", "n0");
+    configure(0, BRUIT_TLS_REQUIRE, PATTERN, true);
+    assert_int_equal(status_of(0).notes, 1);
 }
 
 static uint64_t remains_after_stop(uint32_t node, char text[64])
@@ -127,14 +147,9 @@ static void test_a_thief_at_a_members_address_does_not_make_it_leave(void **stat
 
 static void test_a_crl_bans_all_below_an_intermediate(void **state)
 {
-    uint8_t buffer[4096];
-    struct br_writer note;
     (void)state;
     cluster(NODES, BRUIT_TLS_REQUIRE);
-    br_writer_init(&note, buffer, sizeof buffer);
-    br_tls_note_write_crl(&note, providers[0].authorities(providers[0].context).data, file("crl", "der"));
-    br_tls_note_finish(&note, br_bytes(NULL, 0), file("ca", "der"));
-    assert_int_equal(add_note(3, br_writer_bytes(&note)), 0);
+    assert_int_equal(give_crl(3, "ca"), 0);
     world_run(w, 2 * BRUIT_SECOND);
     expect_one_key(7);
     assert_int_equal(world_state(w, 3, 7), BRUIT_LEFT);
@@ -168,7 +183,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_revokes_at_once_and_undoes_it),
-        TEST(test_follows_a_signers_chain_only_through_intermediates),
+        TEST(test_an_intermediate_revokes_only_its_own_certificates_unless_it_is_listed),
         TEST(test_a_stop_hands_a_note_over_or_reports_it),
         TEST(test_a_failed_member_has_left_once_it_is_revoked),
         TEST(test_unites_concurrent_revocations),

@@ -31,12 +31,14 @@ static const char setup_script[] =
     "for i in 0 1 2 3 4 5 6; do leaf n$i ca DNS:n$i.test; leaf new$i ca2 DNS:n$i.test; done\n"
     "leaf n7 mid DNS:n7.test; cat mid.pem >>n7.pem; leaf admin ca URI:urn:bruit:admin; leaf web ca DNS:n1.web\n"
     "leaf below n1 URI:urn:bruit:admin; cat n1.der >>below.der; leaf deep mid URI:urn:bruit:admin\n"
-    "cp deep.key bare.key; cp deep.der bare.der; cat n1.der mid.der >>deep.der\n"
+    "cat mid.der >>deep.der; new low $ca -CA mid.pem -CAkey mid.key; cat mid.der >>low.der\n"
+    "cat mid.pem ca.pem >listed.pem\n"
     "cp n1.key posing.key; cp ca.der posing.der\n"
     "leaf shared ca DNS:any.test; cat ca.pem ca2.pem >both.pem; : >index\n"
     "printf '[ca]\\ndefault_ca=c\\n[c]\\ndatabase=index\\ndefault_md=sha256\\ndefault_crl_days=1\\n' >conf\n"
-    "o='-config conf -cert ca.pem -keyfile ca.key'; openssl ca $o -revoke mid.pem\n"
-    "openssl ca $o -gencrl | openssl crl -outform der -out crl.der\n";
+    "openssl ca -config conf -cert ca.pem -keyfile ca.key -revoke mid.pem\n"
+    "for n in ca mid low; do openssl ca -config conf -cert $n.pem -keyfile $n.key -gencrl |\n"
+    "openssl crl -outform der -out $n.crl; done\n";
 
 static inline void shell(const char *command)
 {

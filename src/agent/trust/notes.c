@@ -1,8 +1,8 @@
 /*
  * The RPC commands for revocations. The client signs a note, so that no agent ever has the key of an authority.
  *
- *     tls-notes              -> {Authorities, Name, Notes: [{Authority, ID, Keys, Kind, Name, Serials, State}],
- *                                Pattern}
+ *     tls-notes              -> {Authorities, Chain, Name, Pattern,
+ *                                Notes: [{Authority, ID, Keys, Kind, Name, Serials, State}]}
  *     tls-note {Note, Check} -> {ID, State}
  */
 #include "agent/trust/state.h"
@@ -45,11 +45,14 @@ static const char *execute_tls_notes(struct br_request *request)
 {
     const struct bruit_tls_provider *provider = br_trust_provider(request->agent);
     struct br_blob *out = request->out;
+    struct bruit_tls_identity self;
     struct br_tls_note_view note;
     if (provider == NULL)
         return TLS_IS_OFF;
-    br_pack_map(out, NULL, 4);
+    br_pack_map(out, NULL, 5);
     br_rpc_write_bytes(out, "Authorities", provider->authorities(provider->context));
+    provider->self(provider->context, &self);
+    br_rpc_write_bytes(out, "Chain", self.marks);
     br_pack_string(out, "Name", request->agent->options.name);
     size_t notes = br_rpc_begin(out, "Notes");
     for (size_t i = 0; br_tls_note_at(request->agent->engine, i, &note); i++) {
@@ -70,7 +73,7 @@ static const char *execute_tls_notes(struct br_request *request)
 static const char *explain_note_error(int error)
 {
     switch (error) {
-    case BRUIT_EFORMAT: return "This is no note, or it is too large: a CRL may have 64 KiB with its signer's chain";
+    case BRUIT_EFORMAT: return "This is no note, or it is too large: a CRL may have 64 KiB with its signer";
     case BRUIT_EKEY: return BR_NOTE_UNTRUSTED;
     case BRUIT_EFULL: return "This cluster holds as many revocations as it can: 1,024, or 4 MiB";
     default: return br_agent_strerror(error);

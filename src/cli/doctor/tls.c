@@ -138,20 +138,20 @@ static size_t count_issued(const struct br_reports *reports, const struct br_tls
     return in_use;
 }
 
-static bool is_ban_by(struct br_reply note, const uint8_t *authority)
+static bool is_ban_by(struct br_reply note, struct bruit_bytes chain)
 {
     struct bruit_bytes its = br_reply_text(note, "Authority");
-    return br_reply_is(note, "State", "revoked") && its.size >= BR_REPORT_AUTHORITY_SIZE &&
-           memcmp(its.data, authority, BR_REPORT_AUTHORITY_SIZE) == 0;
+    return br_reply_is(note, "State", "revoked") && its.size == BRUIT_TLS_MARK_SIZE && br_marks_have(chain, its.data);
 }
 
-/* All certificates are from `in_use`, so the next step may drop the others, and their notes with them. */
-static void diagnose_outgoing_notes(struct br_doctor *doctor, const uint8_t *in_use)
+/* All certificates have the agent's root, so the next step may drop authorities outside its chain, with their notes. */
+static void diagnose_outgoing_notes(struct br_doctor *doctor)
 {
     struct br_reply state;
     if (br_session_request(doctor->session, "tls-notes", NULL, &state) != 0)
         return;
     struct br_replies notes = br_reply_list(state, "Notes");
+    struct bruit_bytes in_use = br_reply_text(state, "Chain");
     for (size_t i = 0; i < notes.count; i++) {
         struct bruit_bytes name = br_reply_text(notes.items[i], "Name");
         bool would_end = name.size > 0 && br_reply_is(notes.items[i], "State", "revoked");
@@ -181,7 +181,7 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
         bool is_unfinished =
             is_mixed || tally->silent + tally->settling > 0 || br_members_count(&reports->members, "failed") > 0;
         if (!is_mixed)
-            diagnose_outgoing_notes(doctor, own->authority);
+            diagnose_outgoing_notes(doctor);
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
                                      "all trust the same %zu authorities; certificates: %s: %s",
                                      own->authorities.size / BR_REPORT_AUTHORITY_SIZE, br_blob_string(&issued),

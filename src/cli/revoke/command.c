@@ -21,7 +21,7 @@ static const struct br_flag flags[] = {
     {"shared", BR_FLAG_SWITCH, offsetof(struct options, shared), NULL, NULL,
      "Also ban a key that other members have. They are all out then."},
     {"signer", BR_FLAG_TEXT, offsetof(struct options, signer_file), "path", "ca.pem",
-     "The certificate of the authority or of an administrator, followed by any intermediates."},
+     "The certificate of the authority or of an administrator. With -crl, that of the CRL's issuer."},
     {"signer-key", BR_FLAG_TEXT, offsetof(struct options, signer_key_file), "path", NULL,
      "Its private key, which never leaves this command. Default: FILE-key.pem for the signer FILE.pem."},
     {"timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "10s", "10s",

@@ -71,7 +71,7 @@ static const char *write_note(const struct br_revoke *job, const uint8_t *author
     if (wrong != NULL)
         return wrong;
     br_tls_note_finish(w, br_bytes(signature, signature_size), br_signer_chain(job->signer));
-    return w->failed ? "the note is too large: a CRL may have 64 KiB with its signer's chain" : NULL;
+    return w->failed ? "the note is too large: a CRL may have 64 KiB with its signer's certificate" : NULL;
 }
 
 static bool take_receipt(struct br_revoke *job, struct br_reply reply)
@@ -93,7 +93,7 @@ static bool save_note(const struct br_revoke *job, struct bruit_bytes note)
            !br_cli_error(job->cli, "Error: the note is in force, but %s cannot be written: %s", path, strerror(errno));
 }
 
-/* A note names the authority at which its signer's chain ends. Only the agent can tell which that is. */
+/* A note names the authority that is its signer, or has issued it. Only the agent can tell which that is. */
 bool br_revoke_submit(struct br_revoke *job)
 {
     static uint8_t buffer[BRUIT_TLS_NOTE_SIZE_MAX];
@@ -117,6 +117,7 @@ bool br_revoke_submit(struct br_revoke *job)
     }
     return !br_cli_error(cli,
                          "Error: %s is neither an authority that this agent trusts, nor an administrator of one. "
-                         "\"bruit tls cert -admin NAME\" makes an administrator's certificate",
+                         "\"bruit tls cert -admin NAME\" makes an administrator's certificate. An intermediate "
+                         "counts as an authority only where -tls-ca-file lists it",
                          job->options->signer_file);
 }
