@@ -33,6 +33,7 @@ static void fuzz_frames(struct bruit_bytes input)
         (void)br_tls_pattern_check(hello.label);
         (void)br_tls_pattern_admits(hello.label, input, hello.name);
         BR_ASSERT(br_tls_patterns_meet(hello.name, hello.name));
+        (void)br_tls_pattern_covers(hello.label, hello.pattern);
     }
     expect_start_of(input, &w);
     br_writer_rewind(&w, 0);

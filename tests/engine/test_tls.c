@@ -128,6 +128,51 @@ static void test_a_dropped_authority_loses_the_key(void **state)
     expect_nobody(2, BRUIT_CHANGE_SUSPECTED);
 }
 
+static void restart(uint32_t node, const char *authorities, const char *name, const char *pattern)
+{
+    struct bruit_tls_options options = {.mode = BRUIT_TLS_REQUIRE, .provider = &providers[node], .pattern = pattern};
+    world_kill(w, node);
+    provide(node, authorities, name);
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(bruit_tls_configure(w->nodes[node].engine, &options, w->now), 0);
+    assert_int_equal(world_join(w, node, node == 0), 0);
+    world_run(w, 2 * BRUIT_SECOND);
+}
+
+/*
+ * Members without disks restart in turn, and then admit fewer. No process has both settings, and after the second
+ * round none has even met one with the old. Keys last an hour.
+ */
+static void expect_a_new_key_after_restarts(const char *authorities, const char *pattern)
+{
+    static const char *const names[] = {"new0", "new1", "new2"};
+    for (uint32_t i = 0; i < 3; i++) {
+        provide(world_add(w), "both", names[i]);
+        start(i, BRUIT_TLS_REQUIRE);
+    }
+    for (uint32_t i = 0; i < 3; i++)
+        restart(i, "both", names[i], "any.test," PATTERN);
+    world_run(w, 15 * BRUIT_SECOND);
+    uint32_t generation = status_of(0).key_generation;
+    for (uint32_t i = 0; i < 6; i++)
+        restart(i % 3, authorities, names[i % 3], pattern);
+    world_run(w, 200 * BRUIT_SECOND);
+    expect_one_key(3);
+    assert_int_equal(status_of(0).key_generation, generation + 1);
+}
+
+static void test_restarts_that_drop_an_authority_replace_the_key(void **state)
+{
+    (void)state;
+    expect_a_new_key_after_restarts("ca2", PATTERN ",any.test");
+}
+
+static void test_restarts_that_narrow_the_pattern_replace_the_key(void **state)
+{
+    (void)state;
+    expect_a_new_key_after_restarts("both", PATTERN);
+}
+
 /* The key of n1 names a note that only n0 could verify, and n0 is gone when n1 begins to trust its authority. */
 static void test_replaces_a_key_whose_notes_are_lost(void **state)
 {
@@ -277,6 +322,8 @@ int main(void)
         TEST(test_accepts_no_recorded_datagram),
         TEST(test_accepts_no_datagram_of_its_predecessor),
         TEST(test_a_dropped_authority_loses_the_key),
+        TEST(test_restarts_that_drop_an_authority_replace_the_key),
+        TEST(test_restarts_that_narrow_the_pattern_replace_the_key),
         TEST(test_replaces_a_key_whose_notes_are_lost),
         TEST(test_reads_a_key_while_its_successor_settles),
         TEST(test_moves_from_a_shared_key_and_back),

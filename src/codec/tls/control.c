@@ -40,6 +40,7 @@ int br_tls_hello_decode(struct br_tls_hello *out, struct bruit_bytes body)
     out->name = br_read_counted(&r, 1);
     out->label = br_read_counted(&r, 1);
     out->ledger = read_ledger(&r);
+    out->pattern = br_read_counted(&r, 1);
     return r.failed || out->name.size == 0 || out->ledger.size == 0 ? BRUIT_EFORMAT : 0;
 }
 
@@ -48,6 +49,7 @@ void br_tls_hello_encode(struct br_writer *w, const struct br_tls_hello *hello)
     br_write_counted(w, hello->name, 1);
     br_write_counted(w, hello->label, 1);
     br_write_counted(w, hello->ledger, BR_LEDGER_ENTRY);
+    br_write_counted(w, hello->pattern, 1);
 }
 
 int br_tls_update_decode(struct br_tls_update *out, struct bruit_bytes body)
@@ -62,9 +64,11 @@ int br_tls_update_decode(struct br_tls_update *out, struct bruit_bytes body)
         key->generation = br_read_u32(&r);
         key->id = br_read_u32(&r);
         key->age_ms = br_read_u64(&r);
+        uint8_t is_exposed = br_read_u8(&r);
+        key->is_exposed = is_exposed == 1;
         key->secret = br_read_bytes(&r, BR_KEY_SECRET_SIZE);
         key->ledger = read_ledger(&r);
-        if (key->age_ms > BR_KEY_AGE_MAX_MS)
+        if (key->age_ms > BR_KEY_AGE_MAX_MS || is_exposed > 1)
             return BRUIT_EFORMAT;
     }
     out->notes = br_reader_rest(&r);
@@ -83,6 +87,7 @@ void br_tls_update_encode(struct br_writer *w, const struct br_tls_update *updat
         br_write_u32(w, key->generation);
         br_write_u32(w, key->id);
         br_write_u64(w, key->age_ms < BR_KEY_AGE_MAX_MS ? key->age_ms : BR_KEY_AGE_MAX_MS);
+        br_write_u8(w, key->is_exposed);
         br_write_bytes(w, key->secret);
         br_write_counted(w, key->ledger, BR_LEDGER_ENTRY);
     }

@@ -2,9 +2,9 @@
  * The frames inside a TLS connection between members (docs/internals/wire/tls.md).
  *
  *     frame    type:u8  size:u24  body[size]
- *     hello    size:u8 name  size:u8 label  ledger
+ *     hello    size:u8 name  size:u8 label  ledger  size:u8 pattern
  *     update   count:u8 keys...  (size:u32 note)...
- *     key      generation:u32  id:u32  age_ms:u64  secret[32]  ledger
+ *     key      generation:u32  id:u32  age_ms:u64  is_exposed:u8  secret[32]  ledger
  *     ledger   count:u8  (authority[32] digest[32])...
  *
  * A *ledger* sums up notes: for each authority, a digest of the IDs of the notes that it has signed, or zeros. Readers
@@ -38,7 +38,7 @@ enum br_tls_refusal {
 #define BR_LEDGER_ENTRY (2 * (size_t)BRUIT_TLS_MARK_SIZE)
 #define BR_LEDGER_SIZE_MAX (BRUIT_TLS_AUTHORITIES_MAX * BR_LEDGER_ENTRY)
 #define BR_KEY_SECRET_SIZE 32
-#define BR_KEY_SIZE_MAX (17 + BR_KEY_SECRET_SIZE + BR_LEDGER_SIZE_MAX)
+#define BR_KEY_SIZE_MAX (18 + BR_KEY_SECRET_SIZE + BR_LEDGER_SIZE_MAX)
 /* 35 years. No arithmetic on ages overflows below it. */
 #define BR_KEY_AGE_MAX_MS (UINT64_C(1) << 40)
 #define BR_UPDATE_KEYS_MAX 2
@@ -51,12 +51,14 @@ struct br_tls_hello {
     struct bruit_bytes name;
     struct bruit_bytes label;
     struct bruit_bytes ledger;  /* with all authorities that the sender trusts */
+    struct bruit_bytes pattern;
 };
 
 struct br_tls_key {
     uint32_t generation;
     uint32_t id;
     uint64_t age_ms;
+    bool is_exposed; /* one of its holders admits certificates that another does not */
     struct bruit_bytes secret;
     struct bruit_bytes ledger; /* of the notes under which it was made, without zeros */
 };

@@ -112,3 +112,13 @@ bool br_tls_patterns_meet(struct bruit_bytes a, struct bruit_bytes b)
                 return true;
     return false;
 }
+
+bool br_tls_pattern_covers(struct bruit_bytes wide, struct bruit_bytes narrow)
+{
+    struct br_reader r;
+    struct name_form form;
+    for (br_reader_init(&r, narrow); read_name_form(&r, &form);)
+        if (!br_tls_patterns_meet(wide, form.whole))
+            return false;
+    return true;
+}

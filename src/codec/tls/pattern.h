@@ -23,6 +23,9 @@ bool br_tls_pattern_admits(struct bruit_bytes pattern, struct bruit_bytes names,
 /* Do the two patterns have an alternative in common? */
 bool br_tls_patterns_meet(struct bruit_bytes a, struct bruit_bytes b);
 
+/* Has `wide` every alternative of `narrow`? */
+bool br_tls_pattern_covers(struct bruit_bytes wide, struct bruit_bytes narrow);
+
 /* Compares two names without the case of ASCII letters. */
 bool br_tls_names_equal(struct bruit_bytes a, struct bruit_bytes b);
 

@@ -6,6 +6,8 @@
  * 3. A key that replaces a settled one is used after 10 s, and the old one is read for another minute.
  * 4. The first live name replaces the key when its lifetime is over, and anybody does after twice that.
  * 5. A member that has dropped an authority, or changed its pattern, replaces every key that was made before.
+ * 6. A key is *exposed* once it has passed between two members of which one admits more. It then lasts a minute. This
+ *    does the work of rule 5 for a member that gets its new settings by a restart, or just stops.
  *
  * Generations begin anew with each note, so a thief that has used them up leaves no damage behind.
  */
@@ -13,6 +15,8 @@
 
 #define KEY_SETTLED_MS 10000
 #define KEY_READ_TIME (60 * BRUIT_SECOND)
+/* While members differ, each key is exposed. So each must have the time to settle, and its predecessor to go. */
+#define EXPOSED_LIFETIME (60 * BRUIT_SECOND)
 /* A smaller correction of a key's age is the delay of the network, and is not passed on. */
 #define KEY_AGE_NEWS_MS 2000
 /* When all members drop an authority at once, one of them makes a key in about this time. The others then need not. */
@@ -71,6 +75,7 @@ static struct br_datagram_key *keep_key(struct br_tls *tls, const struct br_tls_
     key->read_until = br_time_add(tls->core->now, KEY_READ_TIME);
     key->generation = given->generation;
     key->id = given->id;
+    key->is_exposed = given->is_exposed;
     memcpy(key->secret, given->secret.data, sizeof key->secret);
     return key;
 }
@@ -96,17 +101,19 @@ static bruit_time time_until_age(const struct br_tls *tls, bruit_time age)
     return br_time_since((bruit_time)key_age_ms(tls, tls->newest) * BRUIT_MILLISECOND, age);
 }
 
-static bool is_from_before_narrowing(const struct br_tls *tls)
+/* Until any member replaces the newest key, because somebody whom we do not admit may have it; or BRUIT_NEVER. */
+static bruit_time time_until_distrust(const struct br_tls *tls)
 {
-    return tls->newest->born_ms <= tls->narrowed_ms;
+    if (tls->newest->born_ms <= tls->narrowed_ms)
+        return br_time_since(tls->core->now, (bruit_time)(tls->narrowed_ms + 1) * BRUIT_MILLISECOND);
+    return tls->newest->is_exposed ? time_until_age(tls, EXPOSED_LIFETIME) : BRUIT_NEVER;
 }
 
 static void plan_replacement(struct br_tls *tls)
 {
-    bruit_time wait = time_until_age(tls, tls->key_lifetime);
-    if (is_from_before_narrowing(tls)) {
+    bruit_time wait = time_until_age(tls, tls->key_lifetime), grace = time_until_distrust(tls);
+    if (grace != BRUIT_NEVER) {
         bruit_time turns = br_time_mul(NARROWING_TURN, br_view_live_count(&tls->core->view) + 1);
-        bruit_time grace = br_time_since(tls->core->now, (bruit_time)(tls->narrowed_ms + 1) * BRUIT_MILLISECOND);
         wait = br_time_min(wait, grace + br_rng_time_below(&tls->rng, turns));
     }
     tls->replace_at = br_time_add(tls->core->now, wait);
@@ -125,6 +132,14 @@ static void announce_key(struct br_tls *tls, bool needs_visits)
     plan_replacement(tls);
     if (needs_visits && tls->spread_at == BRUIT_NEVER)
         tls->spread_at = tls->core->now;
+}
+
+void br_keys_expose(struct br_tls *tls)
+{
+    if (tls->newest == NULL || tls->newest->is_exposed)
+        return;
+    tls->newest->is_exposed = true;
+    announce_key(tls, false);
 }
 
 static void adopt_key(struct br_tls *tls, struct br_datagram_key *key)
@@ -202,6 +217,8 @@ static void take_datagram_key(struct br_tls *tls, const struct br_tls_key *given
     for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++)
         if (key->prepared != NULL && compare_keys(given, key) == 0) {
             correct_key_age(tls, key, given);
+            if (given->is_exposed && key == tls->newest)
+                br_keys_expose(tls);
             return;
         }
     /* A key that has lost is still read while its users learn of the winner, or wait for the winner to settle. */
@@ -231,6 +248,7 @@ void br_keys_describe(struct br_tls *tls, struct br_tls_update *out)
         out->keys[i] = (struct br_tls_key){.generation = keys[i]->generation,
                                            .id = keys[i]->id,
                                            .age_ms = (uint64_t)key_age_ms(tls, keys[i]),
+                                           .is_exposed = keys[i]->is_exposed,
                                            .secret = br_bytes(keys[i]->secret, sizeof keys[i]->secret),
                                            .ledger = br_buf_bytes(keys[i]->ledger)};
 }
@@ -249,7 +267,8 @@ static bool has_first_name(const struct br_core *core)
 void br_keys_replace(struct br_tls *tls)
 {
     BR_ASSERT(tls->newest != NULL);
-    bool is_overdue = time_until_age(tls, br_time_mul(tls->key_lifetime, 2)) == 0 || is_from_before_narrowing(tls);
+    bool is_overdue =
+        time_until_age(tls, br_time_mul(tls->key_lifetime, 2)) == 0 || time_until_distrust(tls) != BRUIT_NEVER;
     tls->replace_at = br_time_add(tls->core->now, BRUIT_SECOND + br_rng_time_below(&tls->rng, tls->key_lifetime));
     if (tls->newest->generation < UINT32_MAX && (is_overdue || has_first_name(tls->core)))
         make_datagram_key(tls, tls->newest->generation + 1, br_buf_bytes(tls->newest->ledger));

@@ -32,7 +32,8 @@ static void send_tls_hello(struct br_tunnel *tunnel)
     uint8_t buffer[BR_CONTROL_SIZE_MAX / 2];
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);
-    br_tls_hello_encode(&w, &(struct br_tls_hello){tls->core->config.name, tls->core->config.label, tls->ledger});
+    br_tls_hello_encode(
+        &w, &(struct br_tls_hello){tls->core->config.name, tls->core->config.label, tls->ledger, tls->pattern});
     BR_ASSERT(!w.failed);
     br_tunnel_write(tunnel, BR_CONTROL_HELLO, br_writer_bytes(&w));
 }
@@ -79,6 +80,8 @@ void br_opening_send_update(struct br_tunnel *tunnel)
         tunnel->is_broken = true;
         return;
     }
+    if (tunnel->admits_more)
+        br_keys_expose(tls);
     br_keys_describe(tls, &update);
     if (has_outlived_certificates(tunnel))
         update.key_count = 0;
@@ -93,6 +96,14 @@ void br_opening_send_update(struct br_tunnel *tunnel)
     br_tunnel_write(tunnel, BR_CONTROL_UPDATE, br_writer_bytes(&w));
     br_wipe(buffer, size);
     br_alloc_free(&tls->core->alloc, buffer, size);
+}
+
+static bool admits_more_than_we(const struct br_tls *tls, const struct br_tls_hello *hello)
+{
+    for (size_t at = 0; at < hello->ledger.size; at += BR_LEDGER_ENTRY)
+        if (br_ledger_find(tls->ledger, hello->ledger.data + at) == NULL)
+            return true;
+    return !br_tls_pattern_covers(tls->pattern, hello->pattern);
 }
 
 /* Returns BR_REFUSAL_COUNT for a hello that is welcome. */
@@ -114,6 +125,7 @@ static enum br_tls_refusal judge_tls_hello(struct br_tunnel *tunnel, struct brui
     if (tunnel->name == NULL || tunnel->ledger == NULL)
         return BR_REFUSAL_OTHER;
     tunnel->stage = BR_TUNNEL_UPDATE;
+    tunnel->admits_more = admits_more_than_we(tls, &hello);
     return br_notes_ban_peer(tunnel) ? BR_REFUSAL_REVOKED : BR_REFUSAL_COUNT;
 }
 
@@ -162,6 +174,8 @@ static void take_update(struct br_tunnel *tunnel, struct bruit_bytes body)
     if (tunnel->stage != BR_TUNNEL_ENDING && br_keys_take(tls, &update, br_buf_bytes(tunnel->ledger)))
         tunnel->told_version = 0;
     br_keys_ensure(tls, 1);
+    if (tunnel->stage != BR_TUNNEL_ENDING && tunnel->admits_more)
+        br_keys_expose(tls);
     if (tunnel->stage != BR_TUNNEL_UPDATE)
         return;
     if (tunnel->is_dialled)

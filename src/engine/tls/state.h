@@ -51,6 +51,7 @@ struct br_datagram_key {
     uint32_t generation;
     uint32_t id;
     uint8_t secret[BR_KEY_SECRET_SIZE];
+    bool is_exposed;
 };
 
 struct br_tunnel_bytes {
@@ -93,6 +94,7 @@ struct br_tunnel {
     uint8_t stage; /* enum br_tunnel_stage */
     bool is_dialled;
     bool has_stream; /* else it is a *visit*, which only exchanges notes and keys; or its stream has ended */
+    bool admits_more; /* by its hello, the peer admits certificates that we do not */
     bool is_open_owed;
     bool is_chunk_out;
     bool has_data_out; /* `out` has a chunk of the stream, which waits until that is sent */
@@ -191,6 +193,8 @@ void br_keys_ensure(struct br_tls *tls, uint32_t generation);
 bool br_keys_take(struct br_tls *tls, const struct br_tls_update *update, struct bruit_bytes trusted);
 void br_keys_describe(struct br_tls *tls, struct br_tls_update *out);
 struct br_datagram_key *br_keys_in_use(struct br_tls *tls);
+/* A peer that admits more certificates than we do has our key, or is about to get it. */
+void br_keys_expose(struct br_tls *tls);
 void br_keys_replace(struct br_tls *tls);
 /* We admit fewer certificates. Their holders may get keys until `shut_at`, so each key from before that must go. */
 void br_keys_after_narrowing(struct br_tls *tls, bruit_time shut_at);
