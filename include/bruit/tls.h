@@ -179,8 +179,8 @@ BRUIT_API void bruit_tls_status_get(const struct bruit_engine *engine, struct br
 /* ------------------------------------------------------------------ revocation */
 
 /*
- * Puts a note in force, stores it, and spreads it with a new datagram key. A note
- * that is known already, or a CRL older than a known one, changes nothing. Returns 0, or
+ * Puts a note in force, stores it, and spreads it with a new datagram key. A note that is known already, or that a
+ * known one has replaced, changes nothing. Returns 0, or
  *   BRUIT_ENOSYS   TLS is off
  *   BRUIT_ECLOSED  the member is stopping. An orderly stop hands earlier notes over, or reports them
  *   BRUIT_EFORMAT  it is no note

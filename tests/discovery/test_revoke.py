@@ -179,19 +179,24 @@ def test_an_outdated_certificate_does_not_pass_for_the_key_in_use(lab: Any) -> N
 
 @discovery()
 def test_an_undo_that_a_member_has_missed_does_not_end_its_new_revocation(lab: Any) -> None:
+    """Repeats at one agent replace each other, so a script does not fill the table while a member is away."""
     root = Pair(lab)
-    alpha, beta, gamma = trusting_cluster(lab, root, 3)
-    alpha.revoke(root, "gamma")
+    alpha, beta, gamma, delta = trusting_cluster(lab, root, 4)
     gamma.kill()
+    delta.kill()
+    for _ in range(9):
+        beta.revoke(root, "-timeout=1ms", "gamma")
+    same(beta.revoke(root, "gamma")["confirmed"], 2)
+    beta.pause()
+    alpha.revoke(root, "-timeout=1ms", "-undo", "gamma")
     beta.kill()
-    alpha.revoke(root, "-timeout=100ms", "-undo", "gamma")
     alpha.kill()
     beta.start()
-    for _ in range(10):
+    for _ in range(2):
         beta.revoke(root, "-timeout=1ms", "gamma")
-    same(len(states(beta)), 8)
     alpha.start()
-    becomes(lambda: states(beta), [("gamma", "revoked")] * 7 + [("gamma", "undone")])
+    for peer in (alpha, beta):
+        becomes(lambda: states(peer), [("gamma", "revoked"), ("gamma", "undone")])  # noqa: B023
 
 
 @discovery()

@@ -46,6 +46,19 @@ bool br_revoke_open_signer(struct br_revoke *job)
                                                                     : SIGNER_ADVICE);
 }
 
+/* The step is random, so that a repeat never has the ID of a note that was undone. */
+static bool choose_nonce(const struct br_revoke *job, uint8_t nonce[BR_ORDER_NONCE_SIZE])
+{
+    uint8_t *count = nonce + BR_ORDER_SERIES_SIZE;
+    if (bruit_entropy_os(NULL, nonce, BR_ORDER_NONCE_SIZE) != 0)
+        return false;
+    uint64_t step = 1 + (uint64_t)br_load_u32(count);
+    br_store_u64(count, br_load_u64(job->last_nonce + BR_ORDER_SERIES_SIZE) + step);
+    if (job->is_repeat)
+        memcpy(nonce, job->last_nonce, BR_ORDER_SERIES_SIZE);
+    return true;
+}
+
 /* Returns NULL, or a static sentence. */
 static const char *write_note(const struct br_revoke *job, const uint8_t *authority, struct br_writer *w)
 {
@@ -54,7 +67,7 @@ static const char *write_note(const struct br_revoke *job, const uint8_t *author
     const char *wrong = NULL;
     if (job->crl.size > 0) {
         br_tls_note_write_crl(w, authority, job->crl);
-    } else if (bruit_entropy_os(NULL, nonce, sizeof nonce) != 0) {
+    } else if (!choose_nonce(job, nonce)) {
         return "this system gives no random bytes";
     } else {
         uint8_t lift = job->options->undo ? BR_LIFT_ALL : job->options->readmit ? BR_LIFT_NAME : 0;
@@ -78,6 +91,8 @@ static bool take_receipt(struct br_revoke *job, struct br_reply reply)
 {
     struct bruit_bytes id = br_reply_text(reply, "ID");
     reply.decoder->is_invalid |= id.size != sizeof job->id;
+    if (job->crl.size == 0 && br_reply_is(reply, "State", "absent"))
+        return !br_cli_error(job->cli, "Error: another command has just revoked %s too. Repeat this one", job->name);
     if (id.size != sizeof job->id || !br_reply_is(reply, "State", "revoked"))
         return !br_cli_error(job->cli, "Error: nothing has changed, because %s. Let its issuer make a new one",
                              br_reply_is(reply, "State", "undone") ? "this CRL was undone"

@@ -9,9 +9,6 @@
 #include "agent/config/json.h"
 #include "codec/tls/pattern.h"
 
-/* Notes are kept for ever, so a script that repeats the command while a member is down must not fill the table. */
-#define TWINS_MAX 8
-
 static void add_mark(struct br_blob *marks, const uint8_t *mark)
 {
     if (!br_marks_have(br_blob_bytes(marks), mark) && marks->size < (size_t)BR_REVOKE_KEYS_MAX * BRUIT_TLS_MARK_SIZE)
@@ -121,23 +118,31 @@ static bool have_all_others_reported(const struct br_revoke *job)
 /*
  * The same ban is signed again if a member that is away may hold an -undo of the old note. With two authorities it is
  * signed again on purpose, by the one that stays.
+ *
+ * A script that repeats the command must not fill the table, so the new note replaces the last. But only one process
+ * may continue a series: the -undo of a later repeat elsewhere would end a ban that it has never seen.
  */
 bool br_revoke_find_twin(struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
-    size_t twins = 0;
+    bool has_twin = false;
     for (size_t i = 0; i < notes.count; i++) {
         struct bruit_bytes banned = br_reply_text(notes.items[i], "Keys");
         bool is_twin = is_ban_of_name(job, notes.items[i]) && br_reply_is(notes.items[i], "State", "revoked");
         for (size_t at = 0; is_twin && at < job->keys.size; at += BRUIT_TLS_MARK_SIZE)
             is_twin = br_marks_have(banned, job->keys.data + at);
-        if (is_twin)
-            memcpy(job->id, br_reply_text(notes.items[i], "ID").data, sizeof job->id);
-        twins += is_twin;
+        if (!is_twin)
+            continue;
+        has_twin = true;
+        memcpy(job->id, br_reply_text(notes.items[i], "ID").data, sizeof job->id);
+        struct bruit_bytes nonce = br_reply_text(notes.items[i], "Nonce");
+        if (nonce.size == sizeof job->last_nonce && memcmp(nonce.data, job->last_nonce, nonce.size) > 0) {
+            memcpy(job->last_nonce, nonce.data, nonce.size);
+            job->is_repeat = true;
+        }
     }
-    if (br_reply_text(job->state, "Authorities").size > BRUIT_TLS_MARK_SIZE)
-        return false;
-    return twins >= (have_all_others_reported(job) ? 1 : TWINS_MAX);
+    return has_twin && br_reply_text(job->state, "Authorities").size == BRUIT_TLS_MARK_SIZE &&
+           have_all_others_reported(job);
 }
 
 bool br_revoke_find_lifted(struct br_revoke *job)

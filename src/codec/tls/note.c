@@ -75,6 +75,16 @@ int br_tls_note_decode(struct br_tls_note *out, struct bruit_bytes bytes)
     return is_crl || read_order(&out->order, body) ? 0 : BRUIT_EFORMAT;
 }
 
+bool br_tls_note_repeats(const struct br_tls_note *one, const struct br_tls_note *other)
+{
+    if (one->proof.is_crl || other->proof.is_crl || one->text.size != other->text.size)
+        return false;
+    const uint8_t *ours = one->text.data, *theirs = other->text.data;
+    size_t nonce = (size_t)(one->order.nonce.data - ours), rest = nonce + BR_ORDER_NONCE_SIZE;
+    return memcmp(ours, theirs, nonce + BR_ORDER_SERIES_SIZE) == 0 &&
+           memcmp(ours + rest, theirs + rest, one->text.size - rest) == 0 && memcmp(ours, theirs, rest) > 0;
+}
+
 bool br_marks_have(struct bruit_bytes marks, const uint8_t *mark)
 {
     for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= marks.size; at += BRUIT_TLS_MARK_SIZE)

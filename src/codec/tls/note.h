@@ -14,7 +14,9 @@
 
 #include <bruit/tls.h>
 
+/* A nonce is `series[8] count:u64`. An order replaces one that differs from it only by a lower count. */
 #define BR_ORDER_NONCE_SIZE 16
+#define BR_ORDER_SERIES_SIZE 8
 /* The size of an order's note. Whoever passes one on can pad its chain, but not until the others find no room. */
 #define BR_ORDER_NOTE_SIZE_MAX 8192
 
@@ -49,6 +51,9 @@ int br_tls_note_decode(struct br_tls_note *out, struct bruit_bytes bytes);
 void br_tls_note_write_order(struct br_writer *w, const uint8_t *authority, const struct br_order *order);
 void br_tls_note_write_crl(struct br_writer *w, const uint8_t *authority, struct bruit_bytes crl);
 void br_tls_note_finish(struct br_writer *w, struct bruit_bytes signature, struct bruit_bytes chain);
+
+/* Is `one` an order that replaces `other`? */
+bool br_tls_note_repeats(const struct br_tls_note *one, const struct br_tls_note *other);
 
 /* Is `mark` among `marks`? */
 bool br_marks_have(struct bruit_bytes marks, const uint8_t *mark);

@@ -1,8 +1,9 @@
 /*
  * The notes of a member, and whom they ban.
  *
- * Notes only accumulate, so two members can always unite theirs. There are two exceptions, on which all members agree:
- * an issuer's newest CRL replaces its older ones, and a note rests while its authority is not trusted.
+ * Notes only accumulate, so two members can always unite theirs. All members agree on the exceptions:
+ * an issuer's newest CRL replaces its older ones, so does the repeat of an order, and a note rests while its authority
+ * is not trusted.
  */
 #include "base/array.h"
 #include "engine/heartbeat/core.h"
@@ -99,30 +100,31 @@ static int verify_note(struct br_tls *tls, struct br_kept_note *note)
 
 static bool is_newer_crl(const struct br_kept_note *one, const struct br_kept_note *other)
 {
+    if (!one->parts.proof.is_crl || !other->parts.proof.is_crl ||
+        memcmp(one->issuer, other->issuer, sizeof one->issuer) != 0 ||
+        memcmp(one->parts.proof.authority, other->parts.proof.authority, BRUIT_TLS_MARK_SIZE) != 0)
+        return false;
     int order = memcmp(one->number, other->number, sizeof one->number);
     if (one->issued != other->issued)
         return one->issued > other->issued;
     return (order != 0 ? order : memcmp(one->id, other->id, sizeof one->id)) > 0;
 }
 
-static bool is_outdated_crl(const struct br_tls *tls, const struct br_kept_note *note)
+static bool is_outdated_note(const struct br_tls *tls, const struct br_kept_note *note)
 {
-    for (uint32_t i = 0; i < tls->note_count && note->parts.proof.is_crl; i++) {
+    for (uint32_t i = 0; i < tls->note_count; i++) {
         const struct br_kept_note *other = &tls->notes[i];
-        if (other->arrival != 0 && other->parts.proof.is_crl &&
-            memcmp(other->issuer, note->issuer, sizeof note->issuer) == 0 &&
-            memcmp(other->parts.proof.authority, note->parts.proof.authority, BRUIT_TLS_MARK_SIZE) == 0 &&
-            is_newer_crl(other, note))
+        if (other->arrival != 0 && (is_newer_crl(other, note) || br_tls_note_repeats(&other->parts, &note->parts)))
             return true;
     }
     return false;
 }
 
-static void remove_outdated_crls(struct br_tls *tls)
+static void remove_outdated_notes(struct br_tls *tls)
 {
     for (uint32_t i = tls->note_count; i-- > 0;) {
         struct br_kept_note *note = &tls->notes[i];
-        if (note->arrival == 0 || !is_outdated_crl(tls, note))
+        if (note->arrival == 0 || !is_outdated_note(tls, note))
             continue;
         store_note(tls, note->id, NULL);
         tls->notes_size -= note->bytes->size;
@@ -149,7 +151,7 @@ int br_notes_take(struct br_tls *tls, struct bruit_bytes bytes)
     if (is_known && tls->notes[place].arrival != 0)
         return 0;
     int status = verify_note(tls, &note);
-    if (status != 0 || is_outdated_crl(tls, &note)) {
+    if (status != 0 || is_outdated_note(tls, &note)) {
         free_kept_note(tls, &note);
         return status;
     }
@@ -322,7 +324,7 @@ void br_notes_refuse_peer(struct br_tunnel *tunnel)
 
 void br_notes_settle(struct br_tls *tls, uint32_t arrivals)
 {
-    remove_outdated_crls(tls);
+    remove_outdated_notes(tls);
     find_lifts(tls);
     write_ledger(tls);
     if (arrivals == tls->arrivals)

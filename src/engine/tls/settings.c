@@ -200,7 +200,8 @@ int bruit_tls_add_note(struct bruit_engine *engine, struct bruit_bytes note, bru
     int status = br_notes_take(tls, note);
     br_notes_settle(tls, arrivals);
     for (uint32_t i = 0; i < tls->note_count; i++)
-        tls->notes[i].is_only_here |= tls->notes[i].arrival > arrivals;
+        if (tls->notes[i].arrival > arrivals)
+            tls->notes[i].is_given = tls->notes[i].is_only_here = true;
     if (tls->arrivals != arrivals)
         br_keys_ensure(tls, 1);
     return status == BRUIT_ENOENT ? BRUIT_EKEY : status;
