@@ -102,7 +102,7 @@ def test_a_revocation_survives_a_restart_of_all(lab: Any) -> None:
     until(lambda: "revoked" in thief.get("bruit/ready").expect(503).json.get("Why", ""), SECONDS, "the reason")
 
 
-@discovery()
+@discovery(long=True)     # a member with a disk waits 30 s for a silent seed
 def test_a_revoked_seed_that_still_runs_holds_no_restart_back(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta = trusting_cluster(lab, root, 2)
