@@ -1,5 +1,7 @@
 """`bruit revoke` among real agents. The revoked one keeps running with all that it had."""
+import os
 import resource
+import subprocess
 from typing import Any
 
 from certificates import openssl
@@ -344,9 +346,38 @@ def test_members_that_have_left_or_cannot_write_do_not_pass_for_holders(lab: Any
     beta.says(0, "", "leave")
     becomes(alpha.alive, ["alpha", "gamma"])
     resource.prlimit(alpha.process.pid, resource.RLIMIT_FSIZE, (0, 0))
-    result = alpha.revoke(root, "gamma")
-    same((result["alone"], result["left"]), (True, ["beta"]))
-    becomes(lambda: alpha.revoke(root, "gamma")["without_data_dir"], ["alpha"])
+    result = alpha.revoke(root, "-timeout=200ms", "gamma")
+    same((result["alone"], result["left"], result["unsaved"]), (True, ["beta"], ["alpha"]))
+
+
+HUNG_SYNC = """
+#include <sys/syscall.h>
+#include <unistd.h>
+int fdatasync(int fd) { while (access(HANG, F_OK) == 0) usleep(10000); return syscall(SYS_fdatasync, fd); }
+int fsync(int fd) { return fdatasync(fd); }
+"""
+
+
+@discovery()
+def test_a_note_that_waits_for_a_disk_is_no_success(lab: Any) -> None:
+    root, binaries = Pair(lab), lab.binaries
+    alpha, _ = trusting_cluster(lab, root, 2)
+    source = write_file(lab, "disk.c", HUNG_SYNC)
+    hang, library = source + ".hang", source + ".so"
+    subprocess.run(["cc", "-shared", "-fPIC", f'-DHANG="{hang}"', "-o", library, source], check=True)
+    program = write_file(lab, "bruit", f"""#!/bin/sh
+        LD_PRELOAD={library} ASAN_OPTIONS=verify_asan_link_order=0 exec "{binaries["ours"]}" "$@" """)
+    os.chmod(program, 0o700)
+    lab.binaries = dict(binaries, ours=program)
+    gamma = Peer(lab, "gamma", [root], root.issue("gamma"), alpha)
+    lab.binaries = binaries
+    until(lambda: "gamma" in alpha.alive() and gamma.get("bruit/ready").status == 200, SECONDS, "gamma has joined")
+    replace(hang, "")
+    result = alpha.revoke(root, "-timeout=500ms", "beta")
+    os.unlink(hang)
+    same(result["complete"], False)
+    assert "gamma" in result["unsaved"] + result["unconfirmed"] and result["without_data_dir"] == [], result
+    same(alpha.revoke(root, "beta")["complete"], True)
 
 
 @discovery()

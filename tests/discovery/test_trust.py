@@ -30,7 +30,7 @@ ok       tls      all 2 live members require it
 a$ bruit kv get colour; echo; grep -c 'forgets all revocations at a restart' log
 green
 1
-a$ bruit revoke b | grep -c 'Revoked the name b and the key\\|directory that works: a$\\|HTTP and RPC tokens'
+a$ bruit revoke b | grep -c 'Revoked the name b and the key\\|data directory: a$\\|HTTP and RPC tokens'
 3
 """)
 

@@ -68,10 +68,17 @@ static bool lacks_require(const struct outcome *outcome, const struct br_member 
     return is_staying(outcome, member, "alive") && report != NULL && report->mode != BRUIT_TLS_REQUIRE;
 }
 
+static bool is_unsaved(const struct outcome *outcome, const struct br_member *member)
+{
+    const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
+    return report != NULL && has_confirmed(outcome, member) && report->flags & BR_REPORT_UNSAVED;
+}
+
 static bool lacks_store(const struct outcome *outcome, const struct br_member *member)
 {
     const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
-    return report != NULL && has_confirmed(outcome, member) && !(report->flags & BR_REPORT_STORES);
+    return report != NULL && has_confirmed(outcome, member) &&
+           !(report->flags & (BR_REPORT_STORES | BR_REPORT_UNSAVED));
 }
 
 static bool has_spared_key(const struct outcome *outcome, const struct br_member *member)
@@ -129,7 +136,8 @@ static bool await_members(struct outcome *outcome)
         if (br_reports_gather(&outcome->after, &job->cli->session, job->id, "", round) != 0)
             return false;
         round = 2 * round < ROUND_TIME_MAX ? 2 * round : ROUND_TIME_MAX;
-    } while (count_members(outcome, is_unconfirmed) > 0 && br_clock_now() < deadline);
+    } while (count_members(outcome, is_unconfirmed) + count_members(outcome, is_unsaved) > 0 &&
+             br_clock_now() < deadline);
     return true;
 }
 
@@ -215,7 +223,7 @@ static bool tell_about_ban(const struct outcome *outcome)
     bool is_open = list_members(outcome, lacks_require, "not_requiring", "Without -tls-mode=require: ",
                                 "\n  They still admit whoever has the gossip key, or everybody if there is none.") > 0;
     is_open |= tell_about_keys(outcome);
-    (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory that works: ",
+    (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
                        "\n  They forget this at a restart, until another member tells them again.");
     br_cli_line(cli, "Replace the HTTP and RPC tokens that the host had: they still work.");
     return is_open;
@@ -245,6 +253,8 @@ static int tell_outcome(const struct outcome *outcome)
     bool is_incomplete = list_members(outcome, is_unconfirmed, "unconfirmed", "Not confirmed: ",
                                       "\n  They learn it from any member that knows. \"bruit doctor\" says why they "
                                       "have not.") > 0;
+    is_incomplete |= list_members(outcome, is_unsaved, "unsaved", "Not yet on the disk of: ",
+                                  "\n  They would forget it at a crash. Check their disks, and repeat this.") > 0;
     (void)list_members(outcome, is_down, "down", "Not confirmed, because they have failed: ",
                        "\n  Each learns it when it meets a member that knows. Until then it acts as before.");
     (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left: ",

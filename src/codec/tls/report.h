@@ -27,6 +27,7 @@ enum br_report_flag {
     BR_REPORT_STORES = 1,   /* its notes survive a restart */
     BR_REPORT_SETTLING = 2, /* it still has links, or sends datagrams, as before its last change */
     BR_REPORT_HAS_NOTE = 4, /* the note of the question is in force */
+    BR_REPORT_UNSAVED = 8,  /* it has a store, but not all of its notes are there yet */
 };
 
 /* With the mode BRUIT_TLS_OFF, all else is zero. */

@@ -32,11 +32,16 @@ void br_tls_store_failed(struct br_tls *tls)
         tls->save_at = br_time_add(tls->core->now, NOTES_SAVE_RETRY);
 }
 
+bool br_notes_are_unsaved(const struct br_tls *tls)
+{
+    return tls->save_at != BRUIT_NEVER ||
+           tls->store_token > tls->engine->store_token - br_ring_count(&tls->engine->store);
+}
+
 static void store_note(struct br_tls *tls, const uint8_t *id, struct br_buf *bytes)
 {
-    uint64_t token;
     int status = br_store_write(tls->engine, BR_STORE_OF_TLS, br_bytes(id, BRUIT_TLS_MARK_SIZE), bytes,
-                                br_buf_bytes(bytes).size, &token);
+                                br_buf_bytes(bytes).size, &tls->store_token);
     if (status != 0 && status != BRUIT_ENOSYS)
         br_tls_store_failed(tls);
 }

@@ -88,8 +88,9 @@ static void describe_own_tls(const struct br_tls *tls, struct br_tls_report *out
             memcpy(out->authority, self.marks.data + at, sizeof out->authority);
     out->mode = (uint8_t)tls->mode;
     out->seconds_left = self.lasts / BRUIT_SECOND < UINT32_MAX ? (uint32_t)(self.lasts / BRUIT_SECOND) : UINT32_MAX;
-    bool stores = tls->core->config.has_store && tls->save_at == BRUIT_NEVER;
-    out->flags = (stores ? BR_REPORT_STORES : 0) | (is_tls_settling(tls) ? BR_REPORT_SETTLING : 0);
+    out->flags = is_tls_settling(tls) ? BR_REPORT_SETTLING : 0;
+    if (tls->core->config.has_store)
+        out->flags |= br_notes_are_unsaved(tls) ? BR_REPORT_UNSAVED : BR_REPORT_STORES;
 }
 
 bool br_tls_answer(struct bruit_host *host, const struct bruit_question *question)

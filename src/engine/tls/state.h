@@ -119,6 +119,7 @@ struct br_tls {
     uint32_t note_count;
     uint32_t note_capacity;
     size_t notes_size;
+    uint64_t store_token; /* of the last write of a note */
     uint32_t arrivals;
     uint8_t ledger_bytes[BR_LEDGER_SIZE_MAX];
     struct bruit_bytes ledger;
@@ -178,6 +179,8 @@ void br_notes_settle(struct br_tls *tls, uint32_t arrivals);
 /* Marks banned members as left, and ends their tunnels. */
 void br_notes_shut_out(struct br_tls *tls);
 void br_notes_save(struct br_tls *tls);
+/* Is a write of a note under way, or has one failed? */
+bool br_notes_are_unsaved(const struct br_tls *tls);
 bool br_notes_ban_peer(const struct br_tunnel *tunnel); /* by its marks, and after its hello by its name */
 /* Refuses a peer that is banned, and marks it as left. */
 void br_notes_refuse_peer(struct br_tunnel *tunnel);
