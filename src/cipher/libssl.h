@@ -106,6 +106,8 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(long, SSL_get_verify_result, (const void *))                                                 \
     X(void *, SSL_get0_verified_chain, (const void *))
 
+#define BR_SSL_REASON_MASK 0x7fffffUL
+
 /* Certificates in a chain, with its authority. */
 #define BR_SSL_CHAIN_MAX 6
 
@@ -151,7 +153,7 @@ bool br_ssl_load(struct br_ssl *ssl);
 
 /* ---- x509.c ---- */
 
-/* A BIO that borrows `pem`, or NULL; and a stack of all certificates in it, or NULL. The caller frees them. */
+/* A BIO that borrows `pem`, or NULL; and a stack of its certificates, or NULL if one is damaged. The caller frees them. */
 void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem);
 void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem);
 /* The digest with which this key signs a note. */

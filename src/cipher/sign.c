@@ -66,7 +66,7 @@ static const char *take_chain(struct br_signer *signer, struct bruit_bytes certi
             break;
     }
     if (first >= count)
-        wrong = count < 1     ? "the signer's file has no certificate in PEM"
+        wrong = count < 1     ? "the signer's file has no certificate in PEM, or a damaged one"
                 : crl != NULL ? "no certificate in the signer's file has signed the CRL"
                               : "no certificate in the signer's file belongs to the key";
     else if (!add_to_chain(signer, ssl->OPENSSL_sk_value(list, first)))
@@ -134,7 +134,7 @@ const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem,
     const char *wrong = NULL;
     BR_ASSERT(signer->member.names == NULL);
     if (!br_ssl_identify(ssl, list, &signer->member))
-        wrong = "it needs 1 to 6 certificates in PEM";
+        wrong = "it needs 1 to 6 undamaged certificates in PEM";
     else if (ssl->X509_check_ca(ssl->OPENSSL_sk_value(list, 0)) == 1)
         wrong = "it is an authority's, so all of that authority's members would be out: give the member's own";
     *out = (struct bruit_tls_identity){.names = br_bytes(signer->member.names, signer->member.names_size),

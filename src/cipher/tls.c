@@ -12,7 +12,6 @@
 #define INIT_WITHOUT_ERROR_STRINGS UINT64_C(0x100001)
 enum { BIO_FLUSH = 11, BIO_SOURCE_AND_SINK = 0x400, BIO_RETRY_READ = 0x9 };
 #define ERROR_WANT_READ 2
-#define ERROR_REASON_MASK 0x7fffffUL
 #define REASON_NO_CERTIFICATE 199
 #define REASON_ALERT 1000
 
@@ -75,7 +74,7 @@ static const char *explain_session(const struct ssl_session *session)
     long verified = session->ssl->SSL_get_verify_result(session->connection);
     if (verified != 0)
         return br_ssl_verify_text(verified, false);
-    switch (session->ssl->ERR_peek_last_error() & ERROR_REASON_MASK) {
+    switch (session->ssl->ERR_peek_last_error() & BR_SSL_REASON_MASK) {
     case REASON_NO_CERTIFICATE: return "it has no certificate";
     case REASON_ALERT + 42: return "it says that our certificate is not valid, or not yet: check the clocks";
     case REASON_ALERT + 43: return "it says that our certificate is not for both servers and clients";

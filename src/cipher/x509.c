@@ -12,6 +12,7 @@ enum { CTRL_GROUPS = 92, CTRL_OLDEST = 123 };
 #define MODE_RELEASE_BUFFERS 0x10
 #define VERIFY_BOTH_SIDES 3
 #define TLS_1_3 0x304
+#define REASON_NO_START_LINE 108
 
 /* OpenSSL's memory escapes the engine's accounting, so what a stranger can make it hold is bounded here. */
 #define CHAIN_SIZE_MAX 32768
@@ -146,14 +147,32 @@ void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem)
     return pem.size == 0 || pem.size > INT_MAX ? NULL : ssl->BIO_new_mem_buf(pem.data, (int)pem.size);
 }
 
+/* OpenSSL takes a block whose first line is damaged for a comment. */
+static bool has_whole_blocks(struct bruit_bytes pem)
+{
+    size_t begins = 0, ends = 0;
+    for (size_t at = 0; at + 6 <= pem.size; at++) {
+        begins += memcmp(pem.data + at, "-----B", 6) == 0;
+        ends += memcmp(pem.data + at, "-----E", 6) == 0;
+    }
+    return begins == ends;
+}
+
+/* A part of the authorities would end the revocations of the others. */
 void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
 {
-    void *bio = br_ssl_open_pem(ssl, pem), *list = ssl->OPENSSL_sk_new_null(), *one;
-    while (bio != NULL && list != NULL && (one = ssl->PEM_read_bio_X509(bio, NULL, refuse_password, NULL)) != NULL)
-        if (ssl->OPENSSL_sk_push(list, one) <= 0)
-            ssl->X509_free(one);
+    void *bio = br_ssl_open_pem(ssl, pem), *list = ssl->OPENSSL_sk_new_null(), *one = NULL;
+    ssl->ERR_clear_error();
+    while (bio != NULL && list != NULL && (one = ssl->PEM_read_bio_X509(bio, NULL, refuse_password, NULL)) != NULL &&
+           ssl->OPENSSL_sk_push(list, one) > 0)
+        continue;
+    bool is_at_end = one == NULL && (ssl->ERR_peek_last_error() & BR_SSL_REASON_MASK) == REASON_NO_START_LINE;
+    ssl->X509_free(one);
     (void)ssl->BIO_free(bio);
-    return list;
+    if (pem.size == 0 || (is_at_end && has_whole_blocks(pem)))
+        return list;
+    ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    return NULL;
 }
 
 /* The group is pinned because P-384 takes four times as long. */
@@ -177,6 +196,8 @@ static const char *trust_authorities(const struct br_ssl *ssl, struct br_ssl_fil
 {
     int count = ssl->OPENSSL_sk_num(files->roots);
     void *store = ssl->SSL_CTX_get_cert_store(files->context);
+    if (files->roots == NULL)
+        return "the file of authorities is damaged or cut short";
     if (count < 1 || count > BRUIT_TLS_AUTHORITIES_MAX)
         return "the file of authorities needs 1 to 16 certificates in PEM";
     for (int i = 0; i < count; i++) {
@@ -193,6 +214,8 @@ static const char *trust_authorities(const struct br_ssl *ssl, struct br_ssl_fil
 
 static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, void *key, struct br_ssl_files *files)
 {
+    if (chain == NULL)
+        return "the file of our certificate is damaged or cut short";
     if (ssl->OPENSSL_sk_num(chain) < 1)
         return "the file of our certificate has none in PEM";
     if (key == NULL)

@@ -167,6 +167,22 @@ def test_bad_files_and_lost_settings_leave_the_old_ones(lab: Any) -> None:
 
 
 @discovery()
+def test_a_damaged_file_is_not_taken_in_part(lab: Any) -> None:
+    root, other = Pair(lab), Pair(lab)
+    alpha = Peer(lab, "alpha", [root, other], root.issue("alpha"))
+    alpha.revoke(other, "beta")
+    first, second = text_of(root.certificate), text_of(other.certificate)
+    for damaged in (second[:-100], second[:10], second[10:], second[:40] + second[44:], second[:-100] + "\n" + second):
+        replace(alpha.files + "/ca.pem", first + damaged)
+        alpha.says(1, "the file of authorities is damaged", "reload")
+    same(alpha.tls()["notes"], "1")
+    replace(alpha.files + "/ca.pem", f"# a comment\n{first}---\n{text_of(alpha.own.key)}{second}the end")
+    alpha.reload()
+    replace(alpha.files + "/own.pem", text_of(alpha.own.certificate) + second[:-100])
+    alpha.says(1, "the file of our certificate is damaged", "reload")
+
+
+@discovery()
 def test_lost_settings_do_not_open_the_cluster_at_a_start(lab: Any) -> None:
     [alpha] = trusting_cluster(lab, Pair(lab), 1)
     alpha.kill()
