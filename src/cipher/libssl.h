@@ -50,6 +50,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void *, d2i_X509, (void *, const uint8_t **, long))                                          \
     X(void, X509_free, (void *))                                                                   \
     X(int, X509_check_ca, (void *))                                                                \
+    X(int, X509_subject_name_cmp, (const void *, const void *))                                    \
     X(int, X509_verify, (void *, void *))                                                          \
     X(int, X509_pubkey_digest, (const void *, const void *, uint8_t *, unsigned *))                \
     X(void *, X509_get0_pubkey, (const void *))                                                    \
@@ -161,8 +162,8 @@ const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key);
 
 int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struct br_ssl_files *out, const char **why);
 void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files);
-/* It verifies nothing. The caller frees out->names, also after false. */
-bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, struct br_ssl_identity *out);
+/* It verifies nothing. `roots` may extend the chain's life, or be NULL. The caller frees out->names, also after false. */
+bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *roots, struct br_ssl_identity *out);
 struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct br_ssl_identity *identity);
 int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl);
 /* The sentence for an X509_V_ERR, about our own certificate or the peer's. */

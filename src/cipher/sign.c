@@ -133,7 +133,7 @@ const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem,
     void *list = br_ssl_read_certificates(ssl, pem);
     const char *wrong = NULL;
     BR_ASSERT(signer->member.names == NULL);
-    if (!br_ssl_identify(ssl, list, &signer->member))
+    if (!br_ssl_identify(ssl, list, NULL, &signer->member))
         wrong = "it needs 1 to 6 undamaged certificates in PEM";
     else if (ssl->X509_check_ca(ssl->OPENSSL_sk_value(list, 0)) == 1)
         wrong = "it is an authority's, so all of that authority's members would be out: give the member's own";

@@ -80,7 +80,23 @@ static size_t write_names(const struct br_ssl *ssl, const void *list, uint8_t *b
     return size;
 }
 
-bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, struct br_ssl_identity *out)
+/* OpenSSL goes on with another listed certificate of the same key and name when the one that it chose has expired. */
+static int64_t last_expiry(const struct br_ssl *ssl, const void *certificate, const void *roots)
+{
+    int64_t last = seconds_of(ssl, ssl->X509_get0_notAfter(certificate));
+    uint8_t ours[BRUIT_TLS_MARK_SIZE], theirs[BRUIT_TLS_MARK_SIZE];
+    for (int i = 0; i < ssl->OPENSSL_sk_num(roots); i++) {
+        const void *root = ssl->OPENSSL_sk_value(roots, i);
+        if (ssl->X509_subject_name_cmp(certificate, root) != 0 || !mark_key(ssl, certificate, ours) ||
+            !mark_key(ssl, root, theirs) || memcmp(ours, theirs, sizeof ours) != 0)
+            continue;
+        int64_t expires = seconds_of(ssl, ssl->X509_get0_notAfter(root));
+        last = expires > last ? expires : last;
+    }
+    return last;
+}
+
+bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *roots, struct br_ssl_identity *out)
 {
     int count = ssl->OPENSSL_sk_num(chain);
     *out = (struct br_ssl_identity){.expires = INT64_MAX};
@@ -89,7 +105,7 @@ bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, struct br_ssl_
     for (int i = 0; i < count; i++, out->marks_size += 2 * (size_t)BRUIT_TLS_MARK_SIZE) {
         const void *certificate = ssl->OPENSSL_sk_value(chain, i);
         uint8_t issuer[BRUIT_TLS_MARK_SIZE], *mark = out->marks + out->marks_size;
-        int64_t expires = seconds_of(ssl, ssl->X509_get0_notAfter(certificate));
+        int64_t expires = last_expiry(ssl, certificate, i == 0 ? NULL : roots);
         out->expires = expires < out->expires ? expires : out->expires;
         if (!mark_key(ssl, certificate, mark) ||
             !mark_key(ssl, ssl->OPENSSL_sk_value(chain, i + (i + 1 < count)), issuer) ||
@@ -114,17 +130,17 @@ struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct
 }
 
 /* Verifies the first of `certificates` for a purpose. Returns 0, or an X509_V_ERR. */
-static int verify_chain(const struct br_ssl *ssl, void *context, void *certificates, int purpose,
+static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *files, void *certificates, int purpose,
                         struct br_ssl_identity *out)
 {
     int error = 1;
     void *check = ssl->X509_STORE_CTX_new();
     if (check != NULL && ssl->OPENSSL_sk_num(certificates) > 0 &&
-        ssl->X509_STORE_CTX_init(check, ssl->SSL_CTX_get_cert_store(context), ssl->OPENSSL_sk_value(certificates, 0),
-                                 certificates) == 1 &&
+        ssl->X509_STORE_CTX_init(check, ssl->SSL_CTX_get_cert_store(files->context),
+                                 ssl->OPENSSL_sk_value(certificates, 0), certificates) == 1 &&
         ssl->X509_STORE_CTX_set_purpose(check, purpose) == 1) {
         if (ssl->X509_verify_cert(check) == 1)
-            error = out != NULL && !br_ssl_identify(ssl, ssl->X509_STORE_CTX_get0_chain(check), out);
+            error = out != NULL && !br_ssl_identify(ssl, ssl->X509_STORE_CTX_get0_chain(check), files->roots, out);
         else if (ssl->X509_STORE_CTX_get_error(check) != 0)
             error = ssl->X509_STORE_CTX_get_error(check);
     }
@@ -220,9 +236,9 @@ static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, v
         return "the file of our certificate has none in PEM";
     if (key == NULL)
         return "the file of our key has none in PEM, or one with a password";
-    int error = verify_chain(ssl, files->context, chain, PURPOSE_CLIENT, NULL);
+    int error = verify_chain(ssl, files, chain, PURPOSE_CLIENT, NULL);
     if (error == 0)
-        error = verify_chain(ssl, files->context, chain, PURPOSE_SERVER, &files->self);
+        error = verify_chain(ssl, files, chain, PURPOSE_SERVER, &files->self);
     if (error != 0)
         return br_ssl_verify_text(error, true);
     void *intermediates = ssl->OPENSSL_sk_new_null();
@@ -368,7 +384,7 @@ int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struc
     void *certificate = chain != NULL && at != NULL ? ssl->d2i_X509(NULL, &at, (long)proof->chain.size) : NULL;
     if (certificate != NULL && ssl->OPENSSL_sk_push(chain, certificate) <= 0)
         ssl->X509_free(certificate);
-    void *key = br_ssl_identify(ssl, chain, &signer) ? key_of_signer(ssl, certificate, &signer, proof) : NULL;
+    void *key = br_ssl_identify(ssl, chain, NULL, &signer) ? key_of_signer(ssl, certificate, &signer, proof) : NULL;
     memcpy(crl->issuer, signer.marks, sizeof crl->issuer);
     bool is_good =
         key != NULL && (proof->is_crl ? read_crl(ssl, key, proof->text, crl) : is_signed_by(ssl, key, proof));

@@ -143,6 +143,20 @@ def test_an_expiry_is_announced_refused_and_mended_without_a_signal(lab: Any) ->
 
 
 @discovery()
+def test_a_root_lasts_as_long_as_its_extension_in_the_same_file(lab: Any) -> None:
+    root, extended = Pair(lab, days=2), Pair(lab)
+    openssl("x509", "-in", root.certificate, "-signkey", root.key, "-days", "7300", "-out", extended.certificate)
+    alpha = Peer(lab, "alpha", [root], root.issue("alpha"))
+    for number, (trusted, days) in enumerate((([root, extended], 90), ([extended, root], 90), ([root, Pair(lab)], 2))):
+        alpha.trust(*trusted)
+        alpha.reload()
+        same(round(int(alpha.tls()["expires_in_seconds"]) / 86400), days)
+        text = lab.command("ours", "tls", "cert", "-days=90", f"-ca-file={alpha.files}/ca.pem",
+                           "-ca-key-file=" + root.key, "-out=" + alpha.files, f"web{number}")[1]
+        assert f"valid for {days} days" in text, text
+
+
+@discovery()
 def test_bad_files_and_lost_settings_leave_the_old_ones(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta = trusting_cluster(lab, root, 2)

@@ -134,7 +134,14 @@ static FILE *open_input(struct br_issue *issue, const char *path)
     return file;
 }
 
-/* While one authority replaces another, the file has both. OpenSSL asks for the password of a key that has one. */
+static bool outlasts(void *one, void *other)
+{
+    int days = 0, seconds = 0;
+    return crypto.ASN1_TIME_diff(&days, &seconds, crypto.X509_getm_notAfter(other), crypto.X509_getm_notAfter(one)) &&
+           (days > 0 || seconds > 0);
+}
+
+/* While an authority is replaced or extended, the file has both. OpenSSL asks for the password of a key that has one. */
 static bool read_authority(struct br_issue *issue, struct key_pair *out)
 {
     int days = 0, seconds = 0;
@@ -147,10 +154,12 @@ static bool read_authority(struct br_issue *issue, struct key_pair *out)
         return refuse(issue, "%s has no private key in PEM, or the password is wrong", issue->authority_key_file);
     if ((file = open_input(issue, issue->authority_file)) == NULL)
         return false;
-    while ((out->certificate = crypto.PEM_read_X509(file, NULL, NULL, NULL)) != NULL &&
-           (crypto.X509_check_ca(out->certificate) != 1 ||
-            crypto.X509_check_private_key(out->certificate, out->key) != 1))
-        crypto.X509_free(out->certificate);
+    for (void *one; (one = crypto.PEM_read_X509(file, NULL, NULL, NULL)) != NULL;) {
+        bool is_better = crypto.X509_check_ca(one) == 1 && crypto.X509_check_private_key(one, out->key) == 1 &&
+                         (out->certificate == NULL || outlasts(one, out->certificate));
+        crypto.X509_free(is_better ? out->certificate : one);
+        out->certificate = is_better ? one : out->certificate;
+    }
     (void)fclose(file);
     if (out->certificate == NULL)
         return refuse(issue, "%s has no authority with the key in %s", issue->authority_file,
