@@ -315,6 +315,17 @@ def test_a_name_lapses_with_its_pattern_and_is_revoked_again(lab: Any) -> None:
 
 
 @discovery()
+def test_a_repeat_under_a_wider_pattern_outlasts_the_first_pattern(lab: Any) -> None:
+    root = Pair(lab)
+    alpha = Peer(lab, "alpha", [root], Pair(lab, root, "DNS:alpha.test,DNS:alpha.next"))
+    alpha.revoke(root, "beta")
+    alpha.reload(tls_name=PATTERN + ",{name}.next")
+    same(alpha.revoke(root, "beta")["id"], alpha.revoke(root, "beta")["id"])
+    alpha.reload(tls_name="{name}.next")
+    same(states(alpha), [("beta", "lapsed"), ("beta", "revoked")])
+
+
+@discovery()
 def test_what_ends_with_an_authority_is_announced(lab: Any) -> None:
     old, new = Pair(lab), Pair(lab)
     alpha = Peer(lab, "alpha", [old, new], new.issue("alpha"))

@@ -2,7 +2,7 @@
  * The RPC commands for revocations. The client signs a note, so that no agent ever has the key of an authority.
  *
  *     tls-notes              -> {Authorities, Chain, Name, Pattern,
- *                                Notes: [{Authority, ID, Keys, Kind, Name, Nonce, Serials, State}]}
+ *                                Notes: [{Authority, ID, Keys, Kind, Name, Nonce, Pattern, Serials, State}]}
  *     tls-note {Note, Check} -> {ID, State}
  */
 #include "agent/trust/state.h"
@@ -56,13 +56,14 @@ static const char *execute_tls_notes(struct br_request *request)
     br_pack_string(out, "Name", request->agent->options.name);
     size_t notes = br_rpc_begin(out, "Notes");
     for (size_t i = 0; br_tls_note_at(request->agent->engine, i, &note); i++) {
-        br_pack_map(out, NULL, 8);
+        br_pack_map(out, NULL, 9);
         br_rpc_write_bytes(out, "Authority", br_bytes(note.parts->proof.authority, BRUIT_TLS_MARK_SIZE));
         br_rpc_write_bytes(out, "ID", br_bytes(note.id, BRUIT_TLS_MARK_SIZE));
         br_rpc_write_bytes(out, "Keys", note.parts->order.marks);
         br_pack_string(out, "Kind", note.parts->proof.is_crl ? "crl" : note.parts->order.lift != 0 ? "lift" : "ban");
         br_pack_text(out, "Name", note.parts->order.name);
         br_rpc_write_bytes(out, "Nonce", note.is_given ? note.parts->order.nonce : br_bytes(NULL, 0));
+        br_pack_text(out, "Pattern", note.parts->order.pattern);
         br_pack_uint(out, "Serials", note.serial_count);
         br_pack_string(out, "State", state_of_note(request->agent, &note));
     }

@@ -128,7 +128,9 @@ bool br_revoke_find_twin(struct br_revoke *job)
     bool has_twin = false;
     for (size_t i = 0; i < notes.count; i++) {
         struct bruit_bytes banned = br_reply_text(notes.items[i], "Keys");
-        bool is_twin = is_ban_of_name(job, notes.items[i]) && br_reply_is(notes.items[i], "State", "revoked");
+        bool is_twin = is_ban_of_name(job, notes.items[i]) && br_reply_is(notes.items[i], "State", "revoked") &&
+                       br_tls_pattern_covers(br_reply_text(notes.items[i], "Pattern"),
+                                             br_reply_text(job->state, "Pattern"));
         for (size_t at = 0; is_twin && at < job->keys.size; at += BRUIT_TLS_MARK_SIZE)
             is_twin = br_marks_have(banned, job->keys.data + at);
         if (!is_twin)
