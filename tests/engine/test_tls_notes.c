@@ -179,6 +179,30 @@ static void test_a_revocation_survives_a_restart(void **state)
     assert_string_equal(status_of(0).refusal, "it has been revoked");
 }
 
+/* The disk even has one too many. These notes need no signature, because nobody trusts their authority. */
+static void test_the_notes_of_a_dropped_authority_give_way(void **state)
+{
+    static const uint8_t dropped[BRUIT_TLS_MARK_SIZE] = {1};
+    (void)state;
+    cluster(2, BRUIT_TLS_REQUIRE);
+    for (uint32_t i = 0; i <= BRUIT_TLS_NOTES_MAX; i++) {
+        uint8_t buffer[256], id[BRUIT_TLS_MARK_SIZE] = {0};
+        struct br_writer note;
+        br_store_u32(id, i);
+        br_writer_init(&note, buffer, sizeof buffer);
+        br_tls_note_write_order(&note, dropped, &(struct br_order){.nonce = {id, BR_ORDER_NONCE_SIZE}});
+        br_tls_note_finish(&note, br_bytes(NULL, 0), br_bytes(NULL, 0));
+        int status = bruit_tls_load(w->nodes[0].engine, br_bytes(id, sizeof id), br_writer_bytes(&note));
+        if (i == BRUIT_TLS_NOTES_MAX - 1)
+            assert_int_equal(revoke_member(0, "ca", "gone"), 0);
+        assert_int_equal(status, 0);
+    }
+    assert_int_equal(revoke_member(1, "ca", "lost"), 0);
+    world_run(w, BRUIT_SECOND);
+    assert_int_equal(status_of(0).notes, 2);
+    expect_one_key(2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +215,7 @@ int main(void)
         TEST(test_a_thief_at_a_members_address_does_not_make_it_leave),
         TEST(test_a_crl_bans_all_below_an_intermediate),
         TEST(test_a_revocation_survives_a_restart),
+        TEST(test_the_notes_of_a_dropped_authority_give_way),
     };
 #ifdef BRUIT_STATIC
     return 0; /* its OpenSSL is built without TLS */

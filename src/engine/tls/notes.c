@@ -64,13 +64,28 @@ static uint32_t place_of_note(const struct br_tls *tls, const uint8_t *id, bool 
     return place;
 }
 
+static bool has_room_for(const struct br_tls *tls, struct bruit_bytes bytes)
+{
+    return tls->note_count < BRUIT_TLS_NOTES_MAX && tls->notes_size + bytes.size <= BRUIT_TLS_NOTES_SIZE_MAX;
+}
+
+static void forget_note(struct br_tls *tls, uint32_t place)
+{
+    struct br_kept_note *note = &tls->notes[place];
+    tls->notes_size -= note->bytes->size;
+    free_kept_note(tls, note);
+    memmove(note, note + 1, (--tls->note_count - place) * sizeof *note);
+}
+
 /* Takes over what `note` holds, also when it fails. */
 static int insert_note(struct br_tls *tls, struct br_kept_note *note, struct bruit_bytes bytes)
 {
     bool is_known;
     uint32_t place = place_of_note(tls, note->id, &is_known);
-    bool is_full = is_known || tls->note_count == BRUIT_TLS_NOTES_MAX ||
-                   tls->notes_size + bytes.size > BRUIT_TLS_NOTES_SIZE_MAX;
+    /* The disk may have more than the limits, if it has failed to delete. We cannot tell yet which notes count. */
+    bool is_full = is_known || (note->arrival != 0 ? !has_room_for(tls, bytes)
+                                                   : tls->note_count >= 2 * BRUIT_TLS_NOTES_MAX ||
+                                                         tls->notes_size >= 2 * (size_t)BRUIT_TLS_NOTES_SIZE_MAX);
     note->bytes = is_full ? NULL : br_buf_new(&tls->core->alloc, bytes);
     struct br_kept_note *notes = note->bytes == NULL
                                      ? NULL
@@ -132,15 +147,23 @@ static void remove_outdated_notes(struct br_tls *tls)
         if (note->arrival == 0 || !is_outdated_note(tls, note))
             continue;
         store_note(tls, note->id, NULL);
-        tls->notes_size -= note->bytes->size;
-        free_kept_note(tls, note);
-        memmove(note, note + 1, (--tls->note_count - i) * sizeof *note);
+        forget_note(tls, i);
     }
 }
 
 static bool trusts_authority_of(const struct br_tls *tls, const struct br_kept_note *note)
 {
     return br_marks_have(tls->provider->authorities(tls->provider->context), note->parts.proof.authority);
+}
+
+/* A resting note stays as long as there is room, because its authority may have been dropped by mistake. */
+static void make_room_for(struct br_tls *tls, struct bruit_bytes bytes)
+{
+    for (uint32_t i = tls->note_count; i-- > 0 && !has_room_for(tls, bytes);)
+        if (!trusts_authority_of(tls, &tls->notes[i])) {
+            store_note(tls, tls->notes[i].id, NULL);
+            forget_note(tls, i);
+        }
 }
 
 int br_notes_take(struct br_tls *tls, struct bruit_bytes bytes)
@@ -160,12 +183,9 @@ int br_notes_take(struct br_tls *tls, struct bruit_bytes bytes)
         free_kept_note(tls, &note);
         return status;
     }
-    if (is_known) { /* our copy from the disk did not verify */
-        struct br_kept_note *old = &tls->notes[place];
-        tls->notes_size -= old->bytes->size;
-        free_kept_note(tls, old);
-        memmove(old, old + 1, (--tls->note_count - place) * sizeof *old);
-    }
+    if (is_known) /* our copy from the disk did not verify */
+        forget_note(tls, place);
+    make_room_for(tls, bytes);
     note.arrival = tls->arrivals + 1;
     status = insert_note(tls, &note, bytes);
     if (status != 0)
