@@ -129,6 +129,19 @@ static void test_bans_a_key_under_any_name(void **state)
     assert_string_equal(status_of(0).refusal, "it has been revoked");
 }
 
+/* A thief reports any mark as its key: here all of n7 but its key, so its serial number, its issuer and the root. */
+static void test_an_order_bans_no_issuer(void **state)
+{
+    struct bruit_tls_identity n7;
+    (void)state;
+    cluster(NODES, BRUIT_TLS_REQUIRE);
+    providers[7].self(providers[7].context, &n7);
+    struct bruit_bytes marks = br_bytes(n7.marks.data + BRUIT_TLS_MARK_SIZE, n7.marks.size - BRUIT_TLS_MARK_SIZE);
+    assert_int_equal(give_order(0, "ca", (struct br_order){.marks = marks}), 0);
+    world_run(w, BRUIT_SECOND);
+    expect_one_key(NODES);
+}
+
 /* The thief n2 has taken over the address of n1. Whom we dial there says nothing about n1. */
 static void test_a_thief_at_a_members_address_does_not_make_it_leave(void **state)
 {
@@ -212,6 +225,7 @@ int main(void)
         TEST(test_a_failed_member_has_left_once_it_is_revoked),
         TEST(test_unites_concurrent_revocations),
         TEST(test_bans_a_key_under_any_name),
+        TEST(test_an_order_bans_no_issuer),
         TEST(test_a_thief_at_a_members_address_does_not_make_it_leave),
         TEST(test_a_crl_bans_all_below_an_intermediate),
         TEST(test_a_revocation_survives_a_restart),

@@ -301,8 +301,9 @@ static bool notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks)
     for (uint32_t i = 0; i < tls->note_count; i++) {
         const struct br_kept_note *note = &tls->notes[i];
         struct bruit_bytes banned = note->parts.proof.is_crl ? br_buf_bytes(note->serials) : note->parts.order.marks;
-        for (size_t at = 0; at < marks.size && note->arrival != 0 && note->lift != BR_LIFT_ALL;
-             at += BRUIT_TLS_MARK_SIZE)
+        /* An order bans only a member's own key: the thief may have reported its issuer's mark as that. */
+        size_t size = note->parts.proof.is_crl || marks.size == 0 ? marks.size : BRUIT_TLS_MARK_SIZE;
+        for (size_t at = 0; at < size && note->arrival != 0 && note->lift != BR_LIFT_ALL; at += BRUIT_TLS_MARK_SIZE)
             if (br_marks_have(banned, marks.data + at))
                 return true;
     }
