@@ -334,6 +334,11 @@ def test_what_ends_with_an_authority_is_announced(lab: Any) -> None:
     alpha.says(0, "gamma: it is revoked only by an authority", "doctor")
     alpha.revoke(new, "gamma")
     assert "revoked only by" not in alpha.run("doctor")[1]
+    stolen = "-cert=" + new.issue("delta").certificate
+    for signer in (old, new):
+        alpha.revoke(signer, stolen, "delta")
+        alpha.revoke(new, "-readmit", "delta")
+        same("delta: it is revoked only by" in alpha.run("doctor")[1], signer is old)
     alpha.says(0, "sign with the one that stays", "revoke", "-signer=" + old.certificate, "-undo", "gamma")
 
 

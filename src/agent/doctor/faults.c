@@ -42,7 +42,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_TLS_OUTGOING] =
         {"tls-outgoing", "it is revoked only by an authority that no member's certificate is from",
          "The revocation ends when you drop that authority. A certificate of the other one then admits the host.",
-         "If it has such a certificate, revoke it again with the authority that stays."},
+         "If it has such a certificate, revoke it again with the authority that stays. If it was readmitted, give "
+         "the old certificate with -cert, and then readmit it again."},
     [BR_FAULT_TLS_SHARED] =
         {"tls-shared", "it has the same private key as another member",
          "If one of them is stolen, its key cannot be banned without the others.",

@@ -4,6 +4,7 @@
 #include "agent/config/options.h"
 #include "cli/reports.h"
 #include "codec/tls/note.h"
+#include "codec/tls/pattern.h"
 
 #include <stdlib.h>
 
@@ -138,10 +139,24 @@ static size_t count_issued(const struct br_reports *reports, const struct br_tls
     return in_use;
 }
 
-static bool is_ban_by(struct br_reply note, struct bruit_bytes chain)
+static bool bans_keys(struct br_reply note)
 {
-    struct bruit_bytes its = br_reply_text(note, "Authority");
-    return br_reply_is(note, "State", "revoked") && its.size == BRUIT_TLS_MARK_SIZE && br_marks_have(chain, its.data);
+    return !br_reply_is(note, "State", "undone") && !br_reply_is(note, "State", "untrusted");
+}
+
+/* Does an authority in `chain` ban this key, or without one this name? */
+static bool is_banned_by(struct br_replies notes, struct bruit_bytes chain, struct bruit_bytes name, const uint8_t *key)
+{
+    for (size_t i = 0; i < notes.count; i++) {
+        struct br_reply note = notes.items[i];
+        struct bruit_bytes its = br_reply_text(note, "Authority");
+        if (its.size == BRUIT_TLS_MARK_SIZE && br_marks_have(chain, its.data) &&
+            (key != NULL ? bans_keys(note) && br_marks_have(br_reply_text(note, "Keys"), key)
+                         : br_reply_is(note, "State", "revoked") &&
+                               br_tls_names_equal(br_reply_text(note, "Name"), name)))
+            return true;
+    }
+    return false;
 }
 
 /* All certificates have the agent's root, so the next step may drop authorities outside its chain, with their notes. */
@@ -153,11 +168,11 @@ static void diagnose_outgoing_notes(struct br_doctor *doctor)
     struct br_replies notes = br_reply_list(state, "Notes");
     struct bruit_bytes in_use = br_reply_text(state, "Chain");
     for (size_t i = 0; i < notes.count; i++) {
-        struct bruit_bytes name = br_reply_text(notes.items[i], "Name");
-        bool would_end = name.size > 0 && br_reply_is(notes.items[i], "State", "revoked");
-        for (size_t j = 0; j < notes.count && would_end; j++)
-            would_end =
-                !is_ban_by(notes.items[j], in_use) || !br_bytes_equal(br_reply_text(notes.items[j], "Name"), name);
+        struct bruit_bytes name = br_reply_text(notes.items[i], "Name"), keys = br_reply_text(notes.items[i], "Keys");
+        bool would_end = name.size > 0 && br_reply_is(notes.items[i], "State", "revoked") &&
+                         !is_banned_by(notes, in_use, name, NULL);
+        for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= keys.size; at += BRUIT_TLS_MARK_SIZE)
+            would_end |= bans_keys(notes.items[i]) && !is_banned_by(notes, in_use, name, keys.data + at);
         if (would_end)
             br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_OUTGOING, "%.*s", BR_PRINT_BYTES(name));
     }
