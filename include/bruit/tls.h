@@ -147,6 +147,14 @@ struct bruit_tls_options {
 BRUIT_API const char *bruit_tls_check(const struct bruit_tls_options *options, struct bruit_bytes name);
 
 /*
+ * Call this with a trial provider before new files take effect, and after bruit_tls_load(). Returns NULL, or a static
+ * sentence if they drop an intermediate that has signed notes and issued our certificate: the root would go on
+ * admitting the certificates that those notes ban.
+ */
+BRUIT_API const char *bruit_tls_check_notes(const struct bruit_engine *engine,
+                                            const struct bruit_tls_provider *provider);
+
+/*
  * Switches TLS on or off, or changes its settings, at any time. Returns 0, or
  *   BRUIT_EINVAL  bruit_tls_check() explains it; or another provider; or config.label_skip_inbound is set
  *   BRUIT_ENOSYS  there is no env.entropy

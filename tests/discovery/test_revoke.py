@@ -284,6 +284,30 @@ def test_an_intermediate_that_a_crl_has_revoked_cannot_undo_that(lab: Any) -> No
 
 
 @discovery()
+def test_an_intermediate_that_has_revoked_stays_listed_until_it_is_retired(lab: Any) -> None:
+    root = Pair(lab)
+    middle, successor = Pair(lab, root), Pair(lab, root)
+    alpha = Peer(lab, "alpha", [middle, root], middle.issue("alpha"))
+    thief = Peer(lab, "beta", [middle, root], middle.issue("beta"), alpha)
+    await_cluster([alpha, thief])
+    alpha.revoke(middle, "beta")
+    alpha.trust(root)
+    alpha.says(1, "lacks the intermediate", "reload")
+    alpha.kill()
+    code, out, error = lab.command("ours", "agent", "-node=alpha", "-bind=" + alpha.gossip_address,
+                                   "-rpc-addr=" + alpha.rpc_text, f"-config-file={alpha.files}/settings.json")
+    assert code == 1 and "lacks the intermediate" in out + error, out + error
+    alpha.trust(middle, successor, root)
+    alpha.show(successor.issue("alpha"))
+    alpha.start()
+    assert "beta: it is revoked only by" in alpha.run("doctor")[1]
+    alpha.revoke(successor, "beta")
+    alpha.trust(successor, root)
+    alpha.reload()
+    thief.says(1, "this member has been revoked", "join", alpha.gossip_address)
+
+
+@discovery()
 def test_a_name_without_a_banned_key_is_not_readmitted(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta, gamma = trusting_cluster(lab, root, 3)

@@ -67,12 +67,30 @@ static int remember_mode(struct br_agent *agent, enum bruit_tls_mode mode, bool 
     return 0;
 }
 
-static int give_provider_files(struct br_trust *trust, const struct br_trust_files *files, char *why)
+/* br_trust_files_try() cannot do this, because it runs on a thread without the engine. */
+static int try_with_notes(const struct br_agent *agent, const struct bruit_tls_pem *pem, const char **wrong)
 {
+    struct bruit_tls_provider trial;
+    struct br_tls_note_view first;
+    if (!br_tls_note_at(agent->engine, 0, &first))
+        return 0;
+    int error = bruit_tls_openssl(&trial, pem, wrong);
+    if (error != 0)
+        return error;
+    *wrong = bruit_tls_check_notes(agent->engine, &trial);
+    bruit_tls_openssl_close(&trial);
+    return *wrong == NULL ? 0 : BRUIT_EKEY;
+}
+
+static int give_provider_files(struct br_agent *agent, const struct br_trust_files *files, char *why)
+{
+    struct br_trust *trust = br_trust_of(agent);
     const struct bruit_tls_pem pem = br_trust_files_pem(files);
     const char *wrong;
-    int error = (trust->provider.context == NULL ? bruit_tls_openssl : bruit_tls_openssl_renew)(&trust->provider, &pem,
-                                                                                                &wrong);
+    int error = try_with_notes(agent, &pem, &wrong);
+    if (error == 0)
+        error = trust->provider.context == NULL ? bruit_tls_openssl(&trust->provider, &pem, &wrong)
+                                                : bruit_tls_openssl_renew(&trust->provider, &pem, &wrong);
     if (error != 0)
         return br_why(why, error, "%s", wrong);
     trust->digest = files->digest;
@@ -109,7 +127,7 @@ int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, c
     /* New files replace all links, which a reload for another reason should not. */
     bool is_renewed = fresh->mode != BRUIT_TLS_OFF && trust->digest != files->digest;
     if (error == 0 && is_renewed)
-        error = give_provider_files(trust, files, why);
+        error = give_provider_files(agent, files, why);
     if (error != 0)
         return error;
     bool has_changed = is_renewed || old_mode != fresh->mode || strcmp(trust->settings->pattern, fresh->pattern) != 0;

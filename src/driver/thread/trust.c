@@ -168,8 +168,9 @@ static struct bruit_tls_pem pem_of(const struct br_member_look *look)
 }
 
 /* With a provider of its own, so that files which fail the last check have not replaced those of the running one. */
-static int try_look(struct br_member_look *look, struct bruit_bytes member)
+static int try_look(struct br_member_look *look, const struct bruit_engine *engine)
 {
+    struct bruit_bytes member = bruit_member_name(engine, bruit_member_self(engine));
     const struct bruit_thread_tls settings = settings_of(look);
     const struct bruit_tls_pem pem = pem_of(look);
     struct bruit_tls_provider trial;
@@ -182,6 +183,8 @@ static int try_look(struct br_member_look *look, struct bruit_bytes member)
         return fail_look(look, error, "%s", wrong);
     wrong = bruit_tls_check(
         &(struct bruit_tls_options){.mode = look->mode, .provider = &trial, .pattern = settings.name}, member);
+    if (wrong == NULL)
+        wrong = bruit_tls_check_notes(engine, &trial);
     bruit_tls_openssl_close(&trial);
     return wrong == NULL ? 0
                          : fail_look(look, BRUIT_EINVAL, "%s (member '%.*s', name '%.100s', cert_file %.200s)", wrong,
@@ -194,7 +197,7 @@ static int apply_look(struct br_member_trust *trust, struct br_member_look *look
 {
     const struct bruit_tls_pem pem = pem_of(look);
     const char *wrong;
-    if (look->error != 0 || try_look(look, bruit_member_name(engine, bruit_member_self(engine))) != 0)
+    if (look->error != 0 || try_look(look, engine) != 0)
         return look->error;
     /* New files replace all links, which another step should not. */
     const struct bruit_tls_options options = {

@@ -218,6 +218,21 @@ void br_notes_review(struct br_tls *tls)
     }
 }
 
+const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struct bruit_tls_provider *provider)
+{
+    for (uint32_t i = 0; engine->tls != NULL && i < engine->tls->note_count; i++) {
+        const uint8_t *authority = engine->tls->notes[i].parts.proof.authority;
+        struct bruit_tls_identity self;
+        if (br_marks_have(provider->authorities(provider->context), authority))
+            continue;
+        provider->self(provider->context, &self);
+        if (br_marks_have(self.marks, authority))
+            return "the file of authorities lacks the intermediate of our certificate, whose revocations would end: "
+                   "list it for as long as members have its certificates";
+    }
+    return NULL;
+}
+
 /* ---- summing up ---- */
 
 static void find_lifts(struct br_tls *tls)
