@@ -104,11 +104,15 @@ static void tell_next_command(struct br_cli *cli, const struct br_issue *last)
                          "\"bruit revoke -help\" says how to use it.");
         return;
     }
+    const char *trusted = last->lacks_root ? "authorities.pem" : options->ca_file;
+    if (last->lacks_root)
+        br_cli_line(cli, "\nThat is an intermediate. Members also need its chain, up to the root:\n"
+                         "  cat %s ROOT.pem >%s", options->ca_file, trusted);
     br_cli_line(cli, "\nNext, copy %s and its own two files to each member, and start it like this,\n"
                      "with -join=ADDRESS on all but the first:\n"
                      "  bruit agent -node=%s -tls-name='{name}.%s' \\\n"
                      "    -tls-ca-file=%s -tls-cert-file=%s -tls-key-file=%s",
-                options->ca_file, last->subject, options->domain, options->ca_file, last->file, last->key_file);
+                trusted, last->subject, options->domain, trusted, last->file, last->key_file);
 }
 
 static int make_certificates(struct br_cli *cli)

@@ -25,6 +25,7 @@
     X(void *, X509_new, (void))                                                                  \
     X(void, X509_free, (void *))                                                                 \
     X(int, X509_check_ca, (void *))                                                              \
+    X(int, X509_check_issued, (void *, void *))                                                  \
     X(int, X509_check_private_key, (void *, void *))                                             \
     X(int, X509_set_version, (void *, long))                                                     \
     X(int, X509_set_pubkey, (void *, void *))                                                    \
@@ -48,6 +49,7 @@
 #define COMMON_NAME_MAX 64
 #define DNS_NAME_MAX 253
 #define DAYS_MAX 36500
+#define INTERMEDIATES_MAX 4
 /* A host whose clock is behind must accept a certificate that was just made. */
 #define BACKDATED_SECONDS 3600
 
@@ -59,6 +61,7 @@ static struct libcrypto {
 
 struct key_pair {
     void *certificate, *key;
+    void *above[INTERMEDIATES_MAX]; /* the intermediates that follow the certificate in its file */
 };
 
 __attribute__((format(printf, 2, 3))) static bool refuse(struct br_issue *issue, const char *format, ...)
@@ -141,8 +144,36 @@ static bool outlasts(void *one, void *other)
            (days > 0 || seconds > 0);
 }
 
+/* Returns the longest-lived authority in the file that has issued `issued`, or without that has `key`; or NULL. */
+static void *find_authority(FILE *file, void *issued, void *key)
+{
+    void *best = NULL;
+    for (void *one; (one = crypto.PEM_read_X509(file, NULL, NULL, NULL)) != NULL;) {
+        bool is_better =
+            crypto.X509_check_ca(one) == 1 && (best == NULL || outlasts(one, best)) &&
+            (issued != NULL ? crypto.X509_check_issued(one, issued) == 0 : crypto.X509_check_private_key(one, key));
+        crypto.X509_free(is_better ? best : one);
+        best = is_better ? one : best;
+    }
+    return best;
+}
+
+/* A peer may trust only the root, so a member must show the certificates between. */
+static void find_intermediates(struct br_issue *issue, FILE *file, void *key, struct key_pair *own)
+{
+    void *last = NULL;
+    for (size_t count = 0; fseek(file, 0, SEEK_SET) == 0; own->above[count++] = last) {
+        last = find_authority(file, last, key);
+        issue->lacks_root = last == NULL;
+        if (last == NULL || count == INTERMEDIATES_MAX || crypto.X509_check_issued(last, last) == 0) {
+            crypto.X509_free(last);
+            return;
+        }
+    }
+}
+
 /* While an authority is replaced or extended, the file has both. OpenSSL asks for the password of a key that has one. */
-static bool read_authority(struct br_issue *issue, struct key_pair *out)
+static bool read_authority(struct br_issue *issue, struct key_pair *out, struct key_pair *own)
 {
     int days = 0, seconds = 0;
     FILE *file = open_input(issue, issue->authority_key_file);
@@ -154,12 +185,8 @@ static bool read_authority(struct br_issue *issue, struct key_pair *out)
         return refuse(issue, "%s has no private key in PEM, or the password is wrong", issue->authority_key_file);
     if ((file = open_input(issue, issue->authority_file)) == NULL)
         return false;
-    for (void *one; (one = crypto.PEM_read_X509(file, NULL, NULL, NULL)) != NULL;) {
-        bool is_better = crypto.X509_check_ca(one) == 1 && crypto.X509_check_private_key(one, out->key) == 1 &&
-                         (out->certificate == NULL || outlasts(one, out->certificate));
-        crypto.X509_free(is_better ? out->certificate : one);
-        out->certificate = is_better ? one : out->certificate;
-    }
+    out->certificate = find_authority(file, NULL, out->key);
+    find_intermediates(issue, file, out->key, own);
     (void)fclose(file);
     if (out->certificate == NULL)
         return refuse(issue, "%s has no authority with the key in %s", issue->authority_file,
@@ -228,8 +255,10 @@ static bool write_pem(struct br_issue *issue, const struct key_pair *pair, bool 
     FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
     bool is_written = file != NULL &&
                       (is_key ? crypto.PEM_write_PrivateKey(file, pair->key, NULL, NULL, 0, NULL, NULL)
-                              : crypto.PEM_write_X509(file, pair->certificate)) == 1 &&
-                      fflush(file) == 0 && fsync(fd) == 0;
+                              : crypto.PEM_write_X509(file, pair->certificate)) == 1;
+    for (size_t i = 0; !is_key && i < INTERMEDIATES_MAX && pair->above[i] != NULL; i++)
+        is_written = is_written && crypto.PEM_write_X509(file, pair->above[i]) == 1;
+    is_written = is_written && fflush(file) == 0 && fsync(fd) == 0;
     if (!is_written)
         (void)refuse(issue, "write %s: %s", path, strerror(errno));
     if (fd >= 0)
@@ -242,7 +271,7 @@ static bool write_pem(struct br_issue *issue, const struct key_pair *pair, bool 
 static bool write_pair(struct br_issue *issue, struct key_pair *own, struct key_pair *authority)
 {
     bool is_authority = issue->authority_file == NULL;
-    if ((!is_authority && !read_authority(issue, authority)) ||
+    if ((!is_authority && !read_authority(issue, authority, own)) ||
         !make_pair(issue, own, is_authority ? own : authority) || !write_pem(issue, own, true))
         return false;
     if (write_pem(issue, own, false))
@@ -253,7 +282,7 @@ static bool write_pair(struct br_issue *issue, struct key_pair *own, struct key_
 
 bool br_issue_write(struct br_issue *issue)
 {
-    struct key_pair own = {NULL, NULL}, authority = {NULL, NULL};
+    struct key_pair own = {.key = NULL}, authority = {.key = NULL};
     bool is_written = false;
     if (issue->days < 1 || issue->days > DAYS_MAX) {
         (void)refuse(issue, "-days must be 1 to %d", DAYS_MAX);
@@ -261,6 +290,8 @@ bool br_issue_write(struct br_issue *issue)
         is_written = write_pair(issue, &own, &authority);
         crypto.X509_free(own.certificate);
         crypto.X509_free(authority.certificate);
+        for (size_t i = 0; i < INTERMEDIATES_MAX; i++)
+            crypto.X509_free(own.above[i]);
         crypto.EVP_PKEY_free(own.key);
         crypto.EVP_PKEY_free(authority.key);
     }

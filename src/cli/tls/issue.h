@@ -17,6 +17,7 @@ struct br_issue {
     struct br_blob names; /* from br_issue_add_name(); for an authority, the only names that it may sign */
     int64_t days;         /* afterwards fewer, if the authority expires earlier */
     bool is_client_only;  /* it cannot be a member's */
+    bool lacks_root;      /* afterwards: `authority_file` has an intermediate without its root */
     char why[BR_WHY_MAX]; /* after a result of false */
 };
 
