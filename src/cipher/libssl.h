@@ -154,7 +154,7 @@ bool br_ssl_load(struct br_ssl *ssl);
 
 /* ---- x509.c ---- */
 
-/* A BIO that borrows `pem`, or NULL; and a stack of its certificates, or NULL if one is damaged. The caller frees them. */
+/* A BIO that borrows `pem`, or NULL; and a stack of its certificates, or NULL if damaged. The caller frees them. */
 void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem);
 void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem);
 /* The digest with which this key signs a note. */
@@ -162,7 +162,7 @@ const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key);
 
 int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struct br_ssl_files *out, const char **why);
 void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files);
-/* It verifies nothing. `roots` may extend the chain's life, or be NULL. The caller frees out->names, also after false. */
+/* It verifies nothing. `roots`, or NULL, may extend the expiry. The caller frees out->names, also after false. */
 bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *roots, struct br_ssl_identity *out);
 struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct br_ssl_identity *identity);
 int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl);

@@ -172,7 +172,7 @@ static void find_intermediates(struct br_issue *issue, FILE *file, void *key, st
     }
 }
 
-/* While an authority is replaced or extended, the file has both. OpenSSL asks for the password of a key that has one. */
+/* While an authority is replaced or extended, the file has both. OpenSSL asks for a key's password, if it has one. */
 static bool read_authority(struct br_issue *issue, struct key_pair *out, struct key_pair *own)
 {
     int days = 0, seconds = 0;
