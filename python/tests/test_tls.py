@@ -102,3 +102,24 @@ def test_members_confirm_a_revocation_and_the_revoked_one_learns_nothing():
             for each in a, b:
                 expect_refusal(thief, each, "revoked")
         assert dict(thief.kv.items()) == {"before": b"known"}
+
+
+def test_an_intermediate_that_has_revoked_stays_listed() -> None:
+    subprocess.run("openssl req -config /dev/null -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
+                   "-subj /CN=middle -addext basicConstraints=critical,CA:TRUE -CA ca.pem -CAkey ca-key.pem "
+                   "-keyout middle-key.pem -out middle.pem".split(), check=True)
+    Path("both.pem").write_text(Path("middle.pem").read_text() + Path("ca.pem").read_text())
+    run("tls", "cert", "-ca-file=both.pem", "-ca-key-file=middle-key.pem", "d")
+    seed = f"{HOST}:17946"
+    words = [find_program("bruit"), "agent", "-node=agent", f"-bind={seed}", RPC, "-tls-name={name}.bruit.internal",
+             "-tls-ca-file=both.pem", "-tls-cert-file=agent.pem", "-tls-key-file=agent-key.pem"]
+    with subprocess.Popen(words) as agent:
+        try:
+            with blocking_member("d", tls=dataclasses.replace(files("d"), ca_file="both.pem")) as d:
+                d.join(seed, timeout=PATIENCE)
+                run("revoke", RPC, f"-timeout={PATIENCE}s", "-signer=middle.pem", "-cert=c.pem", "c")
+                with pytest.raises(bruit.Error, match="lacks the intermediate"):
+                    d.tls.configure(files("d"))
+                assert d.tls.status.notes == 1
+        finally:
+            agent.kill()
