@@ -44,7 +44,7 @@ static int connect_until(int fd, const struct addrinfo *to, bruit_time deadline)
             return errno;
     }
     (void)fcntl(fd, F_SETFL, 0); /* blocking from now on */
-    return error;
+    return error != 0 ? error : br_socket_refuse_self(fd);
 }
 
 /* The connection works without these options too, so errors are ignored. */

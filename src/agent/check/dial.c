@@ -82,17 +82,6 @@ static void fail_dial(struct br_dial *dial, const char *reason)
                           .fd = -1, .is_lookup_failure = dial->tried_count == 0, .reason = reason});
 }
 
-/* The kernel may choose a dead local port as the source of a connection to that port, and TCP then lets it open. */
-static bool is_connected_to_itself(int fd)
-{
-    union br_sockaddr names[2];
-    struct bruit_addr ours, theirs;
-    return getsockname(fd, (struct sockaddr *)&names[0], &(socklen_t){sizeof names[0]}) == 0 &&
-           getpeername(fd, (struct sockaddr *)&names[1], &(socklen_t){sizeof names[1]}) == 0 &&
-           br_sockaddr_read(&ours, &names[0]) && br_sockaddr_read(&theirs, &names[1]) &&
-           br_addr_equal(&ours, &theirs);
-}
-
 static void on_connect_result(uv_poll_t *poll, int status, int events)
 {
     struct br_dial *dial = poll->data;
@@ -102,8 +91,8 @@ static void on_connect_result(uv_poll_t *poll, int status, int events)
     while (dial->connections[index] != poll)
         index++;
     (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof error});
-    if (error == 0 && is_connected_to_itself(fd))
-        error = ECONNREFUSED;
+    if (error == 0)
+        error = br_socket_refuse_self(fd);
     if (error == 0) {
         br_runner_poll_free(poll);
         dial->connections[index] = NULL;

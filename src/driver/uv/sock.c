@@ -160,6 +160,20 @@ static void keep_alive_every(int fd, int seconds)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
 }
 
+int br_socket_refuse_self(int fd)
+{
+    union br_sockaddr names[2];
+    struct bruit_addr ours, theirs;
+    if (getsockname(fd, &names[0].any, &(socklen_t){sizeof names[0]}) != 0 ||
+        getpeername(fd, &names[1].any, &(socklen_t){sizeof names[1]}) != 0 ||
+        !br_sockaddr_read(&ours, &names[0]) || !br_sockaddr_read(&theirs, &names[1]) ||
+        !br_addr_equal(&ours, &theirs))
+        return 0;
+    /* After an orderly close, TIME-WAIT would keep the port from its server for a minute. */
+    (void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1}, sizeof(struct linger));
+    return ECONNREFUSED;
+}
+
 void br_socket_keep_alive(int fd)
 {
     keep_alive_every(fd, 15); /* Go's default */

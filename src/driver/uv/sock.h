@@ -37,6 +37,12 @@ int br_socket_open(const struct bruit_addr *addr, int type);
 /* Returns a non-blocking socket that is connected or connecting to `addr`, or a negative errno. */
 int br_socket_connect(const struct bruit_addr *addr, int type);
 
+/*
+ * The kernel may choose a dead local port as the source of a connection to that port, and TCP then lets it open.
+ * Returns ECONNREFUSED for such a socket, which the caller closes, and 0 for any other.
+ */
+int br_socket_refuse_self(int fd);
+
 /* socket() and accept() for non-blocking descriptors that children do not inherit. They return -1 and set errno. */
 int br_socket_new(int family, int type);
 int br_socket_accept(int listener);
