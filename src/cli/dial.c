@@ -1,9 +1,11 @@
 /* The TCP connection to an agent; see dial.h. */
 #include "cli/dial.h"
 
+#include "agent/check/lookup.h"
 #include "agent/config/why.h"
 #include "base/check.h"
 #include "cli/clock.h"
+#include "codec/addr.h"
 #include "driver/uv/sock.h"
 
 #include <errno.h>
@@ -16,6 +18,16 @@
 
 /* A monitor only reads, so without probes it never notices a dead network. With Go's interval it does in a minute. */
 #define KEEPALIVE_PROBES 3
+
+/* A command dials at most two hosts in turn: its agent, and the service of a wrapper. */
+#define LOOKUPS_MAX 2
+
+/* A lookup that has outlasted a deadline serves the next attempt. Otherwise a slow name server would never be heard. */
+struct lookup {
+    bool is_running;
+    int fd;
+    char host[NI_MAXHOST];
+};
 
 static const char *connect_error_text(int error)
 {
@@ -99,23 +111,75 @@ static const char *split_address(const char *address, char host[NI_MAXHOST], con
                                                                                           : "name too long";
 }
 
-static int resolve_address(const char *host, const char *port, struct addrinfo **out, char *why)
+/* Dials the address that `host` spells out. Returns BRUIT_EFORMAT, without `why`, if it is a name. */
+static int dial_literal(const char *host, const char *port, bruit_time deadline, char *why)
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    char *end;
-    long long number = strtoll(port, &end, 10);
-    if (*end == 0 && (number < 0 || number > UINT16_MAX))
-        return br_why(why, BRUIT_EINVAL, "dial tcp: address %.200s: invalid port", port);
-    int error = getaddrinfo(host[0] == 0 ? NULL : host, port[0] == 0 ? "0" : port, &hints, out);
+    struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM}, *list;
+    int error = getaddrinfo(host[0] == 0 ? NULL : host, port[0] == 0 ? "0" : port, &hints, &list);
     if (error == EAI_SERVICE)
         return br_why(why, BRUIT_ENOENT, "dial tcp: address tcp/%.200s: unknown port", port);
-    return error == 0 ? 0 : br_why(why, BRUIT_ENOENT, "dial tcp: lookup %.900s: no such host", host);
+    if (error != 0)
+        return BRUIT_EFORMAT;
+    int fd = BRUIT_ENOENT;
+    for (const struct addrinfo *to = list; to != NULL && fd < 0; to = to->ai_next)
+        fd = dial_address(to, host[0] != 0, deadline, why);
+    freeaddrinfo(list);
+    return fd;
+}
+
+/* Returns the lookup of `host` that runs already, or starts one. NULL if that fails. */
+static struct lookup *find_lookup(const char *host)
+{
+    static struct lookup lookups[LOOKUPS_MAX];
+    struct lookup *spare = &lookups[0];
+    for (struct lookup *lookup = lookups; lookup < lookups + LOOKUPS_MAX; lookup++) {
+        if (lookup->is_running && strcmp(lookup->host, host) == 0)
+            return lookup;
+        if (!lookup->is_running)
+            spare = lookup;
+    }
+    if (spare->is_running)
+        (void)close(spare->fd);
+    (void)snprintf(spare->host, sizeof spare->host, "%s", host);
+    spare->fd = br_lookup_start(host);
+    spare->is_running = spare->fd >= 0;
+    return spare->is_running ? spare : NULL;
+}
+
+static int look_up(const char *host, bruit_time deadline, struct br_lookup_result *found, char *why)
+{
+    struct lookup *lookup = find_lookup(host);
+    if (lookup == NULL)
+        return br_why(why, BRUIT_ENOMEM, "dial tcp: lookup %.900s: out of threads or descriptors", host);
+    if (poll(&(struct pollfd){.fd = lookup->fd, .events = POLLIN}, 1, br_clock_poll_timeout(deadline)) != 1)
+        return br_why(why, BRUIT_EREFUSED, "dial tcp: lookup %.900s: i/o timeout", host);
+    bool is_whole = recv(lookup->fd, found, sizeof *found, MSG_WAITALL) == (ssize_t)sizeof *found;
+    (void)close(lookup->fd);
+    lookup->is_running = false;
+    if (!is_whole || found->error != 0 || found->count == 0)
+        return br_why(why, BRUIT_ENOENT, "dial tcp: lookup %.900s: no such host", host);
+    return 0;
+}
+
+static int dial_name(const char *host, const char *port, bruit_time deadline, char *why)
+{
+    struct br_lookup_result found = {0};
+    int error = look_up(host, deadline, &found, why), fd = BRUIT_ENOENT;
+    if (error != 0)
+        return error;
+    for (unsigned i = 0; i < found.count && fd < 0; i++) {
+        char ip[BRUIT_ADDR_TEXT_MAX];
+        /* An address that is silent leaves time for the others. */
+        bruit_time now = br_clock_now(), share = br_time_since(now, deadline) / (found.count - i);
+        (void)br_addr_format_ip(&found.addrs[i], ip);
+        fd = dial_literal(ip, port, now + share, why);
+    }
+    return fd;
 }
 
 int br_dial(const char *address, bruit_time deadline, char why[BR_WHY_MAX])
 {
-    struct addrinfo *list = NULL;
-    char host[NI_MAXHOST];
+    char host[NI_MAXHOST], *end;
     const char *port;
     BR_ASSERT(address != NULL);
     if (address[0] == 0)
@@ -123,11 +187,9 @@ int br_dial(const char *address, bruit_time deadline, char why[BR_WHY_MAX])
     const char *mistake = split_address(address, host, &port);
     if (mistake != NULL)
         return br_why(why, BRUIT_EINVAL, "dial tcp: address %.200s: %s", address, mistake);
-    int error = resolve_address(host, port, &list, why), fd = BRUIT_ENOENT;
-    if (error != 0)
-        return error;
-    for (const struct addrinfo *to = list; to != NULL && fd < 0; to = to->ai_next)
-        fd = dial_address(to, host[0] != 0, deadline, why);
-    freeaddrinfo(list);
-    return fd;
+    long long number = strtoll(port, &end, 10);
+    if (*end == 0 && (number < 0 || number > UINT16_MAX))
+        return br_why(why, BRUIT_EINVAL, "dial tcp: address %.200s: invalid port", port);
+    int fd = dial_literal(host, port, deadline, why);
+    return fd == BRUIT_EFORMAT ? dial_name(host, port, deadline, why) : fd;
 }

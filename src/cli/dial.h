@@ -8,8 +8,8 @@
 #define BR_DIAL_TIMEOUT (10 * BRUIT_SECOND)
 
 /*
- * Connects to "host:port", trying each address of the host, until `deadline` at the latest. Returns a blocking
- * socket, or a negative error with `why`; BRUIT_EINVAL means that the address is malformed.
+ * Connects to "host:port", trying each address of the host. Returns by `deadline`, also if a name server is silent:
+ * with a blocking socket, or a negative error and `why`. BRUIT_EINVAL means that the address is malformed.
  */
 int br_dial(const char *address, bruit_time deadline, char why[BR_WHY_MAX]);
 
