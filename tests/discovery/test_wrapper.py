@@ -429,6 +429,23 @@ def test_a_missing_interpreter_is_named(lab: Any) -> None:
 
 
 @discovery()
+def test_a_hangup_does_not_wait_for_a_silent_agent(lab: Any) -> None:
+    node = Node(lab)
+    web = Wrapped(lab, node)
+    web.await_log("is registered")
+    node.agent.kill()
+    with socket.create_server(node.rpc_address) as silent, silent.accept()[0] as connection:
+        connection.recv(4096)
+        web.wrapper.send_signal(signal.SIGHUP)
+        web.await_note("hangup")
+        connection.setblocking(False)
+        with contextlib.suppress(BlockingIOError):
+            while connection.recv(4096):
+                pass
+            raise Failure("the wrapper had given the agent up before the command got the signal")
+
+
+@discovery()
 def test_two_signals_count_while_the_wrapper_dials_a_silent_agent(lab: Any) -> None:
     """The pause keeps the second signal from being an echo."""
     node = Node(lab)

@@ -10,6 +10,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +25,7 @@
 #include <sys/procctl.h>
 #endif
 
-/* The first three are the wrapper's business. */
+/* The first three are the wrapper's business. The others are passed on. */
 static const int caught_signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGWINCH};
 #define OWN_SIGNAL_COUNT 3
 #define CAUGHT_COUNT (sizeof caught_signals / sizeof caught_signals[0])
@@ -37,16 +38,22 @@ struct caught_signal {
     int number;
 };
 
-/* The handler writes each signal into this pipe. */
+/* The handler writes the wrapper's own signals into this pipe. */
 static int signal_pipe[2];
+static atomic_int command_pid; /* 0 unless the command runs */
 static sigset_t caught_set, original_mask;
 
 static void on_signal(int number)
 {
     int saved = errno;
     struct caught_signal caught = {br_clock_now(), number};
-    ssize_t size = write(signal_pipe[1], &caught, sizeof caught);
-    (void)size; /* a full pipe wakes the reader anyway */
+    pid_t command = atomic_load(&command_pid);
+    if (number == SIGCHLD || number == SIGTERM || number == SIGINT) {
+        ssize_t size = write(signal_pipe[1], &caught, sizeof caught);
+        (void)size; /* a full pipe wakes the reader anyway */
+    } else if (command != 0) { /* from here, because the main thread may wait for the network */
+        (void)kill(command, number);
+    }
     errno = saved;
 }
 
@@ -174,6 +181,7 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     (void)close(report[1]);
     bool has_failed = child->pid < 0 || read(report[0], &error, sizeof error) > 0;
     (void)close(report[0]);
+    atomic_store(&command_pid, has_failed ? 0 : child->pid);
     pthread_t thread;
     if (!has_failed && pthread_create(&thread, NULL, take_signals, NULL) == 0) /* else br_child_wait() takes them */
         (void)pthread_detach(thread);
@@ -192,6 +200,7 @@ static void collect_children(struct br_child *child)
     for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
         if (pid != child->pid)
             continue;
+        atomic_store(&command_pid, 0);
         child->has_ended = true;
         child->status = status;
         (void)kill(-pid, SIGTERM); /* what a shell has left behind would keep the port */
@@ -215,13 +224,10 @@ bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
     int count = poll(ready, 2, br_clock_poll_timeout(deadline));
     (void)pthread_sigmask(SIG_BLOCK, &caught_set, NULL);
     for (struct caught_signal caught; !child->has_ended && read(signal_pipe[0], &caught, sizeof caught) > 0;) {
-        if (caught.number == SIGCHLD) {
+        if (caught.number == SIGCHLD)
             collect_children(child);
-        } else if (caught.number == SIGTERM || caught.number == SIGINT) {
+        else
             count_stop(child, caught);
-        } else {
-            (void)kill(child->pid, caught.number);
-        }
     }
     return count > 0 && ready[0].revents != 0;
 }

@@ -25,7 +25,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-/* How long the agent may take for an answer. Signals wait meanwhile. */
+/* How long the agent may take for an answer. SIGTERM and SIGINT wait meanwhile. */
 #define AGENT_PATIENCE (2 * BRUIT_SECOND)
 
 /* Bounds of the pause between two attempts to dial. A restarted agent waits 2 s for its wrappers. */
@@ -446,7 +446,7 @@ const struct br_command br_command_service_run = {
     .name = "service run",
     .synopsis = "Runs a command as a service that ends with it",
     .usage = "Usage: bruit service run -name=web -port=8080 [options] -- command [args...]\n\n"
-             "  Starts the command, and registers the service once its checks pass or, without\n"
+             "  Starts the command, and registers the service once no check fails or, without\n"
              "  checks, once its port accepts. The service is critical as soon as the command\n"
              "  ends. At SIGTERM or SIGINT it is removed, and the command gets the signal\n"
              "  after -drain. Exits as the command did.\n",
