@@ -60,8 +60,22 @@ def test_a_connected_wrapper_is_dismissed_by(lab: Any, is_reload: bool) -> None:
     web.await_log("deregistered or replaced")
     web.stop()
     same((ports(node), states(node), "taken out" in web.read("log")), ([9090], {}, False))
-    if is_reload:
-        refused([*command(node, "run"), "-name=web", "--", "true"], "remove it there")
+
+
+@discovery({how: {"how": how} for how in ("untouched", "replaced", "deregistered")})
+def test_a_wrapper_is_refused_an_id_of_the_configuration_that_is(lab: Any, how: str) -> None:
+    node = Node(lab, config={"service": {"name": "web"}})
+    if how == "replaced":
+        node.register("web", Port=9090)
+    if how == "deregistered":
+        node.put("agent/service/deregister/web")
+    refused([*command(node, "run"), "-name=web", "--", "true"], "remove it there")
+
+
+@discovery()
+def test_a_file_cannot_define_the_check_of_a_wrapper(lab: Any) -> None:
+    path = write_file(lab, "web.json", {"service": {"name": "web", "check": {"wrapper": True}}})
+    refused([lab.binaries["ours"], "consul", "validate", path], "only \"bruit service run\" registers a wrapper")
 
 
 @discovery()

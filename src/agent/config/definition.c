@@ -58,7 +58,7 @@ static const char *find_check_mistake(const json_t *check)
         return "TTL must be > 0 for TTL checks: give one of http, tcp, grpc, args, ttl and alias_service";
     for (size_t i = 0; i < KIND_COUNT; i++)
         if (br_schema_has(check, kinds[i].key) && strcmp(kinds[i].type, type) != 0)
-            return "give only one of http, tcp, grpc, args, ttl and alias_service";
+            return "give only one of http, tcp, grpc, args, ttl, alias_service, pid and pid_file";
     if (!br_word_is_one_of(type, "ttl|alias|process") && !br_schema_has(check, "interval"))
         return "Interval must be > 0 for Script, HTTP, TCP or gRPC checks: add an interval such as \"10s\"";
     if (br_schema_number(check, "failures_before_warning") >

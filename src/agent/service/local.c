@@ -16,6 +16,8 @@
 /* The fixed bytes of a record and its key. */
 #define RECORD_OVERHEAD 32
 
+#define FALSE_WRAPPER "Invalid check: only \"bruit service run\" registers a wrapper"
+
 #define SHOWN(text) BR_ESCAPED(br_bytes_string(text))
 
 const struct bruit_service *br_local_service_at(const struct br_local *local, size_t index)
@@ -193,10 +195,18 @@ static int validate_check_owner(const struct br_local *local, const struct chang
     return refuse_taken_check(old->id, owner, why);
 }
 
+/* The agent adds these keys itself. A check that only claims to have a wrapper could never be deregistered. */
+static bool has_wrapper_keys(const json_t *check)
+{
+    return br_schema_has(check, "wrapper") || br_schema_has(check, "wrapper_token");
+}
+
 /* Consul starts with a file whose check has a malformed target. br_local_start_check() makes that check critical. */
 static int validate_changed_check(const struct br_local *local, const struct change *change, json_t *check,
                                   const struct br_options *options, char *why)
 {
+    if (change->origin == BR_FROM_FILE && has_wrapper_keys(check))
+        return br_why(why, BRUIT_EINVAL, FALSE_WRAPPER);
     int error = br_local_validate_check(check, change->origin, options, why);
     if (error != BRUIT_EINVAL || options->consul == NULL || change->origin != BR_FROM_FILE ||
         br_schema_has(check, "args"))
@@ -346,8 +356,8 @@ static int apply_options(struct br_local *local, const struct br_options *option
     if (error != 0)
         return error;
     apply_script_switches(local, options);
-    json_decref(local->sources);
-    local->sources = json_incref(json_object_get(options->files.definitions, "sources"));
+    json_decref(local->filed);
+    local->filed = json_incref(options->files.definitions);
     return apply_change(local, &change, why);
 }
 
@@ -398,7 +408,7 @@ void br_local_fini(struct br_local *local)
     free(local->services);
     free(local->checks);
     free(local->states);
-    json_decref(local->sources);
+    json_decref(local->filed);
     json_decref(local->dismissed);
     free(local->store);
     local->store = NULL;
@@ -443,15 +453,14 @@ static int validate_room(const struct br_local *local, const struct change *chan
     return error == 0 ? 0 : br_why(why, BRUIT_EFULL, "Services are kept in replicated state, but %s", why);
 }
 
-/* The agent adds these keys itself. A check that only claims to have a wrapper could never be deregistered. */
 static void refuse_wrapper_keys(json_t *set, struct br_schema_reader *reader)
 {
     const char *id;
     json_t *check;
     json_object_foreach(json_object_get(set, "checks"), id, check)
     {
-        if (br_schema_has(check, "wrapper") || br_schema_has(check, "wrapper_token"))
-            br_schema_fail(reader, "Invalid check: only \"bruit service run\" registers a wrapper");
+        if (has_wrapper_keys(check))
+            br_schema_fail(reader, FALSE_WRAPPER);
     }
 }
 

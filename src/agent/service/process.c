@@ -232,7 +232,7 @@ void br_local_start_process(struct br_local_check *check)
         .identity = br_schema_text(definition, "pid_identity"),
     };
     if (config.number != 0 && check->origin == BR_FROM_FILE)
-        config.path = br_schema_text(check->local->sources, check->id);
+        config.path = br_schema_text(json_object_get(check->local->filed, "sources"), check->id);
     if (config.identity[0] == 0)
         config.identity = check->last_process;
     config.write = check->last_write;

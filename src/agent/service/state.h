@@ -97,7 +97,7 @@ struct br_local {
     struct br_local_check **checks;                              /* sorted by ID */
     size_t service_count, check_count, alias_count;
     size_t definitions_size;        /* the sum of their `size` */
-    json_t *sources;                /* owned; that part of the files' set of definitions */
+    json_t *filed;                  /* owned; the set of definitions that the files had at the last reload */
     json_t *dismissed;              /* owned; keys: the tokens of dismissed wrappers, oldest first */
     struct br_runners *runners;     /* NULL until a check needs them */
     struct br_local_store *store;   /* NULL without -data-dir */

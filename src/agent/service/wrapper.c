@@ -132,7 +132,7 @@ static int validate_claim(struct br_local *local, const json_t *set, const char 
             BR_ESCAPED(br_bytes_string(id)));
     if (is_outdated && !claim->returns && rival->is_pending && local->hold_until != BRUIT_NEVER)
         return br_why(why, BRUIT_EBUSY, BR_DEFINITION_RESERVED);
-    if (old != NULL && old->origin == BR_FROM_FILE) /* the next reload would take it back */
+    if (br_schema_has(json_object_get(local->filed, "services"), id)) /* the next reload would take it back */
         return br_why(
             why, BRUIT_EBUSY,
             "The agent's configuration defines the service \"%s\": remove it there, or give another -id",
