@@ -700,6 +700,48 @@ static void test_member_that_is_away_will_miss_what_came_later(void **state)
     }
 }
 
+/* n1 deletes its only key behind a cut and crashes. The delete is then only on a disk that a leave gives up. */
+static void test_leave_reports_a_disk_that_has_only_deletes(void **state)
+{
+    for (unsigned has_written = 0; has_written < 2; has_written++) {
+        struct world *w = watching_world(state, 2, true);
+        struct world_node *node = &w->nodes[1];
+        assert_int_equal(has_written ? put(w, 1, "k", 1) : 0, 0);
+        world_settle(w, 1);
+        world_run(w, 100 * S);
+        world_partition(w, 1, true);
+        assert_int_equal(has_written ? bruit_kv_delete(ENGINE(1), bruit_text("k"), NULL, NULL, w->now) : 0, 0);
+        world_settle(w, 1);
+        world_run(w, S);
+        world_kill(w, 1);
+        assert_int_equal(world_start(w, 1), 0);
+        for (const struct world_record *r = node->records; r < node->records + node->record_count; r++)
+            assert_int_equal(bruit_kv_load(ENGINE(1), br_bytes(r->bytes, r->key_size),
+                                           br_bytes(r->bytes + r->key_size, r->value_size)), 0);
+        assert_int_equal(bruit_kv_expect_join(ENGINE(1), true, w->now), 0);
+        world_settle(w, 1);
+        world_run(w, S);
+        assert_int_equal(leave(w, 1), has_written ? BRUIT_EUNSENT : 0);
+        world_free(w);
+    }
+}
+
+/* n0 has only a delete. n1 returns, perhaps with the key, and is cut off at once. */
+static void test_stop_reports_deletes_that_a_returning_member_may_lack(void **state)
+{
+    struct world *w = watching_world(state, 2, false);
+    assert_int_equal(put(w, 0, "k", 1) + bruit_kv_delete(ENGINE(0), bruit_text("k"), NULL, NULL, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 100 * S);
+    assert_int_equal(leave(w, 1), 0);
+    world_run(w, 100 * S);
+    assert_int_equal(world_start(w, 1) + world_join(w, 1, 0), 0);
+    assert_true(world_wait_state(w, 0, 1, BRUIT_ALIVE, S));
+    world_partition(w, 1, true);
+    assert_int_equal(leave(w, 0), BRUIT_EUNSENT);
+    world_free(w);
+}
+
 /* n1 hands a write over and ends. It stays down, runs again behind a cut, or runs again without having joined. */
 static void test_stop_asks_whether_an_ended_member_runs_again(void **state)
 {
@@ -831,6 +873,8 @@ int main(void)
         TEST(test_stop_gives_up_soon_if_every_heir_is_full),
         TEST(test_event_of_another_member_reaches_an_heir_that_takes_it),
         TEST(test_subscribers_get_a_gap_if_the_counts_are_too_many),
+        TEST(test_leave_reports_a_disk_that_has_only_deletes),
+        TEST(test_stop_reports_deletes_that_a_returning_member_may_lack),
         TEST(test_planted_bugs_are_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -64,6 +64,17 @@ static bool has_keys_of_programs(const struct br_kv *kv)
     return kv->store.live_keys > kv->store.reserved.live_keys;
 }
 
+static bool has_seen_writes(const struct br_kv *kv)
+{
+    return kv->store.context.actor_count > 0 || kv->store.context.archive.count > 0;
+}
+
+/* A delete leaves only a dot. A disk does not say whether that was a key's or a service's, so all its dots count. */
+static bool may_hold_writes_of_programs(const struct br_kv *kv)
+{
+    return has_keys_of_programs(kv) || kv->handover.unsettled_at != 0 || (kv->is_loaded && has_seen_writes(kv));
+}
+
 static void unsettle_store(struct br_kv *kv)
 {
     kv->handover.unsettled_at = br_time_max(br_kv_now(kv), 1);
@@ -77,7 +88,7 @@ void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key)
 
 void br_kv_handover_on_member(struct br_kv *kv, uint32_t changes)
 {
-    if (changes & BRUIT_CHANGE_JOINED && has_keys_of_programs(kv))
+    if (changes & BRUIT_CHANGE_JOINED && may_hold_writes_of_programs(kv))
         unsettle_store(kv);
 }
 
@@ -103,12 +114,12 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
         br_host_note_unreached(kv->host, 0);
     kv->is_leaving = h->is_on = true;
     h->is_restart = kind == BRUIT_STOP_RESTART;
-    if (has_unspread_disk && has_keys_of_programs(kv))
+    if (has_unspread_disk && may_hold_writes_of_programs(kv))
         unsettle_store(kv);
     if (has_keys_of_programs(kv)) /* the report may rely on the disk */
         h->disk_test = br_kv_disk_test(&kv->disk);
     h->owes_archive = context->archive.count > 0;
-    h->is_done = context->actor_count == 0 && !h->owes_archive;
+    h->is_done = !has_seen_writes(kv);
     h->missing = h->missing_anywhere = UINT64_MAX;
     h->first_id = h->next_id = kv->sync.id ^ UINT32_C(0x80000000); /* far from those of comparisons */
     h->pause = HANDOVER_PAUSE_MIN;
