@@ -41,6 +41,9 @@ enum bug {
     NEVER_EXPIRES,       /* no owned value ends by itself */
     NEVER_REVEALS,       /* a hidden value stays so when its owner is back */
     DOUBTS_NOTHING,      /* a minority's verdict about an owner ends its values */
+    HIDES_AT_START,      /* a start hides the values whose grace had begun, as if the downtime counted */
+    OPENING_USES_UP,     /* a process uses an announced restart up before it serves */
+    ONLY_SYNC_USES_UP,   /* or not yet when it writes a value that it owns */
     STOPS_AT_ONCE,       /* a stop waits for neither writes nor messages */
     FORGETS_ITS_DUTY,    /* a stop reports only the member's own writes */
     TRUSTS_OLD_ENDS,     /* a member that once crashed is taken for gone */
@@ -153,6 +156,29 @@ PLANT(void, br_kv_owners_tick, struct br_kv *kv)
         __real_br_kv_owners_tick(kv);
 }
 
+PLANT(void, br_kv_owners_start, struct br_kv *kv)
+{
+    for (uint32_t slot = 0; slot < kv->store.siblings.used && planted_bug == HIDES_AT_START; slot++) {
+        const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, slot);
+        if (value->key != BR_KV_NONE && br_kv_sibling_absence(value) != 0)
+            assert_true(br_kv_set_absence(kv, slot, BR_KV_HIDDEN));
+    }
+    __real_br_kv_owners_start(kv);
+}
+
+PLANT(void, br_kv_lives_on_serving, struct br_kv *kv)
+{
+    if (planted_bug != ONLY_SYNC_USES_UP || !kv->catchup.is_awaited)
+        __real_br_kv_lives_on_serving(kv);
+}
+
+PLANT(void, br_kv_lives_start, struct br_kv *kv)
+{
+    __real_br_kv_lives_start(kv);
+    if (planted_bug == OPENING_USES_UP)
+        __real_br_kv_lives_on_serving(kv);
+}
+
 PLANT(int, br_kv_store_reveal, struct br_kv_store *s, uint32_t sibling)
 {
     return planted_bug == NEVER_REVEALS ? 0 : __real_br_kv_store_reveal(s, sibling);
@@ -241,6 +267,11 @@ static const struct proof proofs[] = {
     {DOUBTS_NOTHING, "keys", "at 5s put n1 lease x owned\nat 12s partition n0 for 70s"},
     {NEVER_REVEALS, "keys", "at 5s put n1 lease x owned\nat 12s partition n1 for 45s"},
     {NEVER_EXPIRES, "lifetimes", "at 5s put n1 lease x owned\nat 12s kill n1"},
+    {HIDES_AT_START, "keys", "at 5s put n1 lease x owned\nat 12s kill n1\nat 18s stop n0\nat 80s restart n0"},
+    {OPENING_USES_UP, "keys", "at 5s put n1 lease x owned\nat 12s stop n1\nat 13s partition n1 for 6s\n"
+                              "at 14s restart n1\nat 17s restart n1 after 4s"},
+    {ONLY_SYNC_USES_UP, "lifetimes", "at 5s put n1 lease x owned\nat 12s stop n1\nat 13s partition n1 for 6s\n"
+                                     "at 14s restart n1\nat 15s put n1 other y owned\nat 17s restart n1 after 4s"},
     {STOPS_AT_ONCE, "handover", "at 11s bandwidth n0 10kB\nat 12s publish n0 rules 50kB\n"
                                     "at 12200ms put n0 colour red\nat 12200ms stop n0"},
     {FORGETS_ITS_DUTY, "handover",

@@ -57,11 +57,18 @@ static bool may_miss_life(const struct br_run *run, uint32_t writer, uint32_t ow
     return bruit_sim_starts(run->sim, owner) > 1 && !br_truth_pair(run, writer, owner)->is_witness;
 }
 
+static void note_serving(struct ledger *ledger, uint32_t node, enum serving serving)
+{
+    ledger->serving[node] = serving > ledger->serving[node] ? serving : ledger->serving[node];
+}
+
 static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owner, const struct br_statement *put)
 {
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
+    if (put->number == BRUIT_KV_OWNED && owner == node)
+        note_serving(ledger, node, SERVING_BEGUN);
     for (uint32_t i = 0; i < ledger->count; i++)
         if (br_bytes_equal(key_of(ledger->values[i]), br_bytes(put->text, (size_t)put->size))) {
             ledger->values[i]->is_overwritten = true;
@@ -91,10 +98,12 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
-    /* "A process uses the announcement up when it is synced". */
-    ledger->was_stopping[node] =
-        run->nodes[node].has_announced || (ledger->was_stopping[node] && !ledger->has_served[node]);
-    ledger->keeps_its_values[node] = run->nodes[node].has_announced && run->nodes[node].has_ended_in_order;
+    const struct br_run_node *process = &run->nodes[node];
+    /* "A start that fails before that", which is before it serves, "leaves it to the next one". */
+    ledger->was_stopping[node] &= ledger->serving[node] != SERVING_STORED;
+    ledger->keeps_its_values[node] &= ledger->serving[node] == SERVING_NOT && !process->has_left;
+    ledger->was_stopping[node] |= process->has_announced;
+    ledger->keeps_its_values[node] |= process->has_announced && process->has_ended_in_order;
     br_note_heirs(run, ledger, node);
 }
 
@@ -117,10 +126,14 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
-    ledger->has_stopped[node] = ledger->has_served[node] = false;
+    ledger->has_stopped[node] = false;
+    ledger->serving[node] = SERVING_UNSEEN;
     ledger->stop_began[node] = br_run_now(run);
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
     bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_service_module);
+    ledger->was_stopping[node] &= has_disk;
+    ledger->keeps_its_values[node] &= has_disk;
+    br_follow_start(run, ledger, node, has_disk);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
         struct copy *copy = &value->copies[node];
@@ -128,6 +141,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         *copy = (struct copy){.shown_since = BRUIT_NEVER,
                               .is_owed = is_kept,
                               .is_durable = is_kept,
+                              .has_shown = is_kept && !copy->may_hide,
                               .is_awaited = has_disk ? copy->is_awaited : waits,
                               .is_refused = has_disk && copy->is_refused};
         copy->is_owed_when_synced = has_contact && do_all_sources_owe(run, value, node);
@@ -136,10 +150,9 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
             value->copies[other].is_owed_when_synced = false;
         /* A wrong clock changes "when an expiring value ends on a member that has restarted". */
         value->may_end |= lifetime_of(value) == BRUIT_KV_EXPIRES && has_disk && ledger->has_wrong_wall_clock;
-        if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node ||
-            (has_disk && ledger->keeps_its_values[node]))
+        if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node || ledger->keeps_its_values[node])
             continue;
-        if (!value->may_end && !(has_disk && ledger->was_stopping[node]))
+        if (!value->may_end && !ledger->was_stopping[node])
             value->owner_replaced = br_run_now(run);
         value->may_end = true;
     }
@@ -226,11 +239,20 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
     struct ledger *ledger = state;
     if (ledger != NULL && event->type == BRUIT_EVENT_LEAVE_DONE)
         br_judge_stop(run, ledger, node, event->error);
+    if (ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED)
+        note_serving(ledger, node, SERVING_BEGUN);
     for (uint32_t i = 0; ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED && i < ledger->count; i++) {
         ledger->values[i]->may_end |= br_may_have_ended(run, ledger, ledger->values[i]);
         br_follow_hiding(run, ledger, ledger->values[i]);
         judge_copy(run, ledger->values[i], node);
     }
+}
+
+/* Has the running process of the owner written the value, and its disk taken it? */
+static bool is_stored_by_its_owner(const struct br_run *run, const struct value *value)
+{
+    return lifetime_of(value) == BRUIT_KV_OWNED && value->writer == value->owner &&
+           value->writer_starts == bruit_sim_starts(run->sim, value->owner) && value->copies[value->owner].is_durable;
 }
 
 static void look(struct br_run *run, void *state)
@@ -240,7 +262,9 @@ static void look(struct br_run *run, void *state)
         return;
     br_follow_verdicts(run, ledger);
     for (uint32_t node = 0; node < run->count; node++)
-        ledger->has_served[node] |= has_store(run, node) && bruit_kv_is_synced(bruit_sim_engine(run->sim, node));
+        if (has_store(run, node))
+            note_serving(ledger, node,
+                         bruit_kv_is_synced(bruit_sim_engine(run->sim, node)) ? SERVING_STORED : SERVING_NOT);
     for (uint32_t node = 0; node < run->count; node++)
         if (br_truth_runs(run, node) && !bruit_is_stopping(bruit_sim_engine(run->sim, node)))
             ledger->stop_began[node] = br_run_now(run);
@@ -250,6 +274,8 @@ static void look(struct br_run *run, void *state)
         br_follow_hiding(run, ledger, value);
         for (uint32_t node = 0; node < run->count; node++)
             judge_copy(run, value, node);
+        if (is_stored_by_its_owner(run, value))
+            note_serving(ledger, value->owner, SERVING_STORED);
         if (value->is_overwritten)
             continue;
         br_judge_handover(run, value);

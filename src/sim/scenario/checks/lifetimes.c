@@ -28,7 +28,7 @@ static bool has_missed_for(const struct br_run *run, const struct ledger *ledger
     bruit_time since = ledger->gone_since[(size_t)node * run->capacity + owner];
     if (has_come_true)
         since = br_time_min(pair->lists_since, since == 0 ? BRUIT_NEVER : since);
-    return br_truth_has_lasted(run, since, duration);
+    return br_truth_runs(run, node) && br_truth_has_lasted(run, since, duration);
 }
 
 /* "A member whose clock runs fast, or jumps ahead, ends a value early." */
@@ -56,12 +56,10 @@ static bool is_given_up(const struct br_run *run, const struct ledger *ledger, u
 /* A process that has not shown the value yet may get it hidden, from its disk or from a peer. */
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value)
 {
-    /* A node may hide it during its own stop, when no look asks it. */
-    value->was_hidden |= lifetime_of(value) == BRUIT_KV_OWNED &&
-                         br_truth_has_lasted(run, run->nodes[value->owner].stopped, OWNER_GRACE_MIN);
     for (uint32_t node = 0; node < run->count && lifetime_of(value) == BRUIT_KV_OWNED; node++) {
         struct copy *copy = &value->copies[node];
-        bool hides = has_missed_for(run, ledger, node, value->owner, grace_min(ledger));
+        bool hides = has_missed_for(run, ledger, node, value->owner, grace_min(ledger)) &&
+                     br_truth_has_lasted(run, ledger->emptied_at[node], grace_min(ledger));
         bool is_back = br_truth_has_lasted(run, br_truth_known_since(run, node, value->owner),
                                            copy->has_shown ? OWNER_GRACE_MAX : REPAIR_MAX + OWNER_GRACE_MAX);
         value->was_hidden |= hides;
@@ -76,8 +74,12 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
         for (uint32_t subject = 0; subject < run->count; subject++) {
             const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
             bruit_time *since = &ledger->gone_since[(size_t)observer * run->capacity + subject];
-            if (!has_store(run, observer) && *since != 0) /* "A restart goes on counting." */
+            if (!br_run_is_member(run, observer) && *since != 0) {
+                /* The truth does not follow the view of a node that stops, which may still see an end. */
+                if (br_truth_runs(run, observer) && observer != subject && !br_run_is_member(run, subject))
+                    *since = br_time_min(*since, br_run_now(run));
                 continue;
+            }
             bool is_minority = run->truth->nodes[observer].standing == BR_STANDING_MINORITY;
             bool is_asleep = run->limits.stall_guard &&
                              br_truth_has_lasted(run, run->truth->nodes[observer].paused_since, SLEEP_MIN);
@@ -85,6 +87,20 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
                            !(is_minority && pair->must_count);
             *since = is_gone ? br_time_min(*since == 0 ? BRUIT_NEVER : *since, br_run_now(run)) : BRUIT_NEVER;
         }
+}
+
+/*
+ * "A restart goes on counting", but "the time in which the member was down does not count". Without a disk the grace
+ * begins anew, and only the age of a hidden value can come back, from "the member that sent it".
+ */
+void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t node, bool has_disk)
+{
+    bruit_time downtime = br_time_since(run->nodes[node].last_stopped, br_run_now(run));
+    bruit_time *since = &ledger->gone_since[(size_t)node * run->capacity];
+    for (uint32_t subject = 0; subject < run->count; subject++)
+        since[subject] = since[subject] == 0 ? 0 : br_time_add(since[subject], downtime);
+    if (!has_disk)
+        ledger->emptied_at[node] = br_run_now(run);
 }
 
 bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value)

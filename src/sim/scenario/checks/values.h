@@ -16,7 +16,7 @@ struct copy {
     bruit_time shown_since; /* by this process; BRUIT_NEVER: it does not show the value */
     bool is_owed;           /* it must show the value from now on */
     bool is_durable;
-    bool has_shown; /* in this process */
+    bool has_shown; /* in this process, or on the disk that it has loaded */
     bool may_hide;  /* because it takes the owner for gone, or has lately */
     bool is_owed_when_synced;
     bool is_awaited;    /* the store began empty after the write, and has waited for it since, across restarts too */
@@ -40,22 +40,35 @@ struct value {
     struct copy copies[BR_TRUTH_NODES_MAX];
 };
 
+/* "A process uses the announcement up when it is synced, or writes a value that it owns." */
+enum serving {
+    SERVING_UNSEEN, /* no look has met the process */
+    SERVING_NOT,
+    SERVING_BEGUN, /* its disk may not know yet */
+    SERVING_STORED,
+};
+
 struct ledger {
     uint32_t count;
     bool has_wrong_clock, has_wrong_wall_clock, has_rejections;
-    bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its last process ended with an announced restart */
-    bool was_stopping[BR_TRUTH_NODES_MAX];     /* it ended in or after a SIGTERM, so it may have announced that */
-    bool has_served[BR_TRUTH_NODES_MAX];       /* its process has been synced */
+    bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its disk has an announced restart */
+    bool was_stopping[BR_TRUTH_NODES_MAX];     /* or may have: a process ended in or after a SIGTERM */
+    enum serving serving[BR_TRUTH_NODES_MAX];
     bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its last stop said that something stayed behind */
     bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
-    /* By observer and subject: since when the observer has taken the subject for gone and may have been right. */
+    bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
+    /*
+     * By observer and subject: since when the observer has taken the subject for gone and may have been right. A start
+     * moves it on by the observer's downtime.
+     */
     bruit_time *gone_since;
     struct value *values[]; /* one at most for each statement */
 };
 
 /* lifetimes.c. Follow the verdicts and the hiding at each look, before asking the other two. */
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger);
+void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t node, bool has_disk);
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value);
 bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value);
 const char *br_find_overstay(const struct br_run *run, const struct value *value, uint32_t node);
