@@ -6,6 +6,7 @@ import re
 import resource
 import select
 import signal
+import socket
 import subprocess
 import tempfile
 import threading
@@ -172,6 +173,29 @@ def test_what_three_have_confirmed_survives_two(lab):
     for agent in agents[1:]:
         if everything(agent.rpc()) != {b"held": b"by three", b"meanwhile": b"by one"}:
             raise Failure("%s has %s" % (agent, everything(agent.rpc())))
+
+
+# A remembered member syncs the second process, which uses the announced restart up. Then its -join fails.
+@interop(once=True, ours_only=True, needs_serf=False)
+def test_a_start_that_fails_at_its_join_keeps_owned_keys(lab):
+    peer = lab.agent("ours", name="peer")
+    folders = Folders()
+    owner = lab.agent("ours", name="owner", flags=["-data-dir=" + folders.of("owner")], join=peer)
+    lab.agree(what="joined")
+    put(owner.rpc(), b"job", b"running", Lifetime="owned", Owner="owner", Ack=2)
+    owner.stop(signal.SIGTERM)
+    with socket.create_server((peer.address, 0)) as seed:
+        seed.settimeout(20 * PATIENCE)
+        owner.flags.append(f"-join={peer.address}:{seed.getsockname()[1]}")
+        owner.start()
+        with seed.accept()[0]:
+            until(lambda: owner.rpc().call("readiness", has_answer=True)["Synced"], 8, "the peer has synced the owner")
+    if owner.process.wait(20 * PATIENCE) != 1:
+        raise Failure(f"the start ended with {owner.process.returncode}")
+    owner.flags.pop()
+    owner.start()
+    if everything(owner.rpc()) != {b"job": b"running"}:
+        raise Failure(f"the owner has {everything(owner.rpc())}")
 
 
 # Who: somebody at the command line. Each command does what its usage says, in text and in JSON; each mistake is exit
