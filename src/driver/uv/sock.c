@@ -205,6 +205,18 @@ void br_socket_make_link(int fd, bool is_watched)
 #endif
 }
 
+/* A host refuses a closed port with a reset. Linux queues the ICMP errors of a connect even without IP_RECVERR. */
+bool br_socket_was_rejected(int fd)
+{
+#ifdef MSG_ERRQUEUE
+    char byte;
+    return recv(fd, &byte, 1, MSG_ERRQUEUE | MSG_DONTWAIT) >= 0;
+#else
+    (void)fd;
+    return false;
+#endif
+}
+
 int br_uv_error(int status)
 {
     switch (status) {

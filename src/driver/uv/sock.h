@@ -54,6 +54,9 @@ void br_socket_watch_closely(int fd);
 /* Prepares the socket of a link: see `is_link` and `is_watched` of struct bruit_stream_op. */
 void br_socket_make_link(int fd, bool is_watched);
 
+/* Did the refusal of this connection come by ICMP, and so from a firewall? False where the kernel does not say. */
+bool br_socket_was_rejected(int fd);
+
 /* A negative errno, which on POSIX is also libuv's status, as one of ours. */
 int br_uv_error(int status);
 

@@ -250,6 +250,17 @@ int br_uv_streams_init(struct bruit_uv *uv, int fd, bruit_time linger_max)
 
 /* ------------------------------------------------------------------ what the engine asks for */
 
+/*
+ * A stop takes a refusal for proof that a member is down, which that of a firewall is not. At other times both count
+ * alike, because Kubernetes rejects so for a service without pods, and a first agent must take that seed for down.
+ */
+static bool is_false_refusal(const struct br_uv_stream *stream, int status)
+{
+    uv_os_fd_t fd;
+    return status == UV_ECONNREFUSED && bruit_is_stopping(stream->uv->engine) &&
+           uv_fileno((const uv_handle_t *)&stream->tcp, &fd) == 0 && br_socket_was_rejected(fd);
+}
+
 static void on_connected(uv_connect_t *request, int status)
 {
     struct br_uv_stream *stream = request->handle->data;
@@ -263,7 +274,7 @@ static void on_connected(uv_connect_t *request, int status)
         uv->stats.streams_opened++;
         (void)bruit_stream_opened(uv->engine, stream->number, bruit_uv_now(uv)); /* Told is told. */
     } else {
-        end(stream, stream_error(status));
+        end(stream, is_false_refusal(stream, status) ? BRUIT_EUNREACHABLE : stream_error(status));
     }
     br_uv_turn(uv);
 }

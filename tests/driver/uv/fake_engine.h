@@ -269,6 +269,12 @@ int bruit_stream_sent(struct bruit_engine *engine, uint32_t stream, bruit_time n
     return 0;
 }
 
+bool bruit_is_stopping(const struct bruit_engine *engine)
+{
+    (void)engine;
+    return false;
+}
+
 int bruit_stream_closed(struct bruit_engine *engine, uint32_t stream, int error, bruit_time now)
 {
     fake_log(engine, now, "closed %u %s", stream, bruit_error_name(error));
