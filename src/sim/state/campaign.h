@@ -329,6 +329,10 @@ void br_state_check_twins(struct br_state *state, uint32_t node);
 void br_state_follow_owners(struct bruit_sim *sim, void *context);
 /* False also for a write without a lifetime. */
 bool br_state_may_have_ended(const struct br_state *state, const struct br_write *write);
+/* A verdict about its owner may have hidden it. It must show again when all is quiet. */
+bool br_state_may_hide(const struct br_state *state, const struct br_write *write);
+/* A node that owns a value which must last, or BR_STATE_NONE. */
+uint32_t br_state_find_owner(const struct br_state *state);
 /* A node no longer shows this write. */
 void br_state_check_end(struct br_state *state, uint32_t node, uint32_t number);
 

@@ -277,7 +277,7 @@ void br_state_check_return(struct br_state *state, uint32_t node)
     for (uint32_t i = 0; i < history->count && !br_state_is_over(state); i++) {
         const struct br_write *write = &history->writes[i];
         bool is_owed = write->node == node && write->outcome == BR_WRITE_DONE && !write->is_delete &&
-                       !br_state_may_have_ended(state, write) && !write->has_twin &&
+                       !br_state_may_have_ended(state, write) && !br_state_may_hide(state, write) && !write->has_twin &&
                        (state->nodes[node].disk_lost == 0 || state->nodes[node].disk_lost < write->done);
         if (is_owed && !has_bit(state->nodes[node].shown, i) && !br_state_is_replaced(state, i))
             br_state_fail(state, "lost", "key-%u: %s was acknowledged, and is not on its disk after a crash",

@@ -1,9 +1,9 @@
 /*
  * When an owned or expiring value may end, by docs/concepts/state.md. Until then it is checked like any other value.
  *
- * An expiring value may end when its time is over. An owned one may end when its owner has stopped, or when the owner
- * may have failed in the eyes of the majority: it was paused, or could not reach more than half of those that run. A
- * wrong clock changes when either ends after a restart.
+ * An expiring value may end when its time is over. An owned one may end when its owner has stopped. It may only be
+ * hidden when the owner may have failed in the eyes of the majority: it was paused, or could not reach more than half
+ * of those that run. A wrong clock changes when either ends after a restart.
  */
 #include "sim/state/campaign.h"
 
@@ -46,15 +46,29 @@ bool br_state_may_have_ended(const struct br_state *state, const struct br_write
     if (!write->is_owned)
         return bruit_sim_now(state->sim) + TTL_ROUNDING >= write->time + write->ttl;
     return bruit_sim_engine(state->sim, write->node) == NULL ||
-           bruit_sim_starts(state->sim, write->node) != write->life ||
-           state->nodes[write->node].may_fail_until > write->time;
+           bruit_sim_starts(state->sim, write->node) != write->life;
+}
+
+bool br_state_may_hide(const struct br_state *state, const struct br_write *write)
+{
+    return write->is_owned && state->nodes[write->node].may_fail_until > write->time;
+}
+
+uint32_t br_state_find_owner(const struct br_state *state)
+{
+    for (uint32_t i = 0; i < state->history.count; i++) {
+        const struct br_write *write = &state->history.writes[i];
+        if (write->is_owned && !br_state_may_have_ended(state, write) && !br_state_is_replaced(state, i))
+            return write->node;
+    }
+    return BR_STATE_NONE;
 }
 
 void br_state_check_end(struct br_state *state, uint32_t node, uint32_t number)
 {
     const struct br_write *write = &state->history.writes[number];
     if (!br_write_is_mortal(write) || write->is_forked || br_state_is_replaced(state, number) ||
-        br_state_may_have_ended(state, write))
+        br_state_may_have_ended(state, write) || br_state_may_hide(state, write))
         return;
     br_state_fail(state, "lost", "key-%u: n%u has dropped w%u (written at n%u after %.3f s), although %s",
                   (unsigned)write->key, (unsigned)node, (unsigned)number, (unsigned)write->node,

@@ -33,6 +33,11 @@
 #define YEAR INT64_C(31557600)
 /* Time for the others to collect tombstones and archive the writers of those nodes. */
 #define ARCHIVING (90 * BRUIT_SECOND)
+/* A cut in which the others fail an owner and hide its values; and the time after it until they must show again. */
+#define OWNER_AWAY (70 * BRUIT_SECOND)
+#define OWNER_BACK (100 * BRUIT_SECOND)
+#define OWNER_AWAY_PERCENT 30
+#define OWNER_AWAY_NODES_MAX 100 /* larger clusters cost too much at rest */
 /* 2026, as a wall clock shows it at true time 0. */
 #define WALL_START (UINT64_C(1767225600) * BRUIT_SECOND)
 
@@ -322,6 +327,26 @@ static void epoch(struct br_state *state, uint32_t number)
     }
 }
 
+/* The faults of an epoch are too short to hide the values of an owner that runs. */
+static void lose_an_owner(struct br_state *state)
+{
+    struct bruit_sim_rule rule;
+    uint32_t owner = br_state_find_owner(state), id;
+    bruit_sim_rule_default(&rule);
+    rule.from = (struct bruit_sim_set){&owner, 1, false};
+    rule.to = (struct bruit_sim_set){&owner, 1, true};
+    rule.both_ways = rule.block = true;
+    if (owner == BR_STATE_NONE || bruit_sim_rule_add(state->sim, &rule, &id) != 0)
+        return;
+    state->rules++;
+    br_state_log(state, "rule %u: the owner n%u is cut off for long", (unsigned)id, (unsigned)owner);
+    br_state_count(state, BR_STATE_PARTITIONS, 1);
+    br_state_undo_later(state, OWNER_AWAY, BR_UNDO_PARTITION, id);
+    pass_time(state, bruit_sim_now(state->sim) + OWNER_AWAY + OWNER_BACK);
+    if (!br_state_is_over(state))
+        br_state_check_all(state);
+}
+
 /* ------------------------------------------------------------------ the whole */
 
 static void configure(const struct br_state_config *config, struct br_state *state,
@@ -387,6 +412,9 @@ static void run(struct br_state *state)
     br_state_follow_owners(state->sim, state);
     for (uint32_t i = 0; i < EPOCHS && !br_state_is_over(state); i++)
         epoch(state, i);
+    if (!br_state_is_over(state) && state->config->nodes <= OWNER_AWAY_NODES_MAX &&
+        br_state_chance(state, OWNER_AWAY_PERCENT))
+        lose_an_owner(state);
     bruit_sim_stats_get(state->sim, &stats);
     state->verdict->events = stats.events;
     state->verdict->hash = bruit_sim_hash(state->sim);

@@ -35,6 +35,7 @@ enum bug {
     ENDS_EARLY,  /* a value expires after half of its ttl */
     DISOWNS,     /* an owned value ends after a second, although its owner lives */
     NEVER_ENDS,  /* a value with a ttl is stored as a permanent one */
+    STAYS_HIDDEN, /* a hidden value does not show when its owner is back */
 };
 
 static enum bug bug;
@@ -99,6 +100,13 @@ int __wrap_br_kv_store_put(struct br_kv_store *s, const struct br_kv_put *put, b
         blind.owner = (struct bruit_bytes){0};
     }
     return __real_br_kv_store_put(s, &blind, now, write, past, refusal);
+}
+
+int __real_br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling);
+int __wrap_br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling);
+int __wrap_br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling)
+{
+    return bug == STAYS_HIDDEN ? 0 : __real_br_kv_store_reveal(s, sibling);
 }
 
 int __real_br_native_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *out);
@@ -167,6 +175,12 @@ static void test_values_that_do_not_end_are_found(void **state)
     expect_found(NEVER_ENDS, "expired");
 }
 
+static void test_a_value_that_stays_hidden_is_found(void **state)
+{
+    (void)state;
+    expect_found(STAYS_HIDDEN, "unequal");
+}
+
 static void test_a_resurrection_is_found(void **state)
 {
     (void)state;
@@ -207,6 +221,7 @@ int main(void)
         cmocka_unit_test(test_a_lost_acknowledged_write_is_found),
         cmocka_unit_test(test_values_that_end_too_early_are_found),
         cmocka_unit_test(test_values_that_do_not_end_are_found),
+        cmocka_unit_test(test_a_value_that_stays_hidden_is_found),
         cmocka_unit_test(test_a_resurrection_is_found),
         cmocka_unit_test(test_unequal_stores_are_found),
         cmocka_unit_test(test_a_wrong_sibling_is_found),
