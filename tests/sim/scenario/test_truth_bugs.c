@@ -44,6 +44,12 @@ enum bug {
     HIDES_AT_START,      /* a start hides the values whose grace had begun, as if the downtime counted */
     OPENING_USES_UP,     /* a process uses an announced restart up before it serves */
     ONLY_SYNC_USES_UP,   /* or not yet when it writes a value that it owns */
+    KEEPS_EARLIER_LIFE,  /* a new process keeps the values that its crashed predecessor has owned */
+    IGNORES_ITS_NOTE,    /* it does not read on its disk that its predecessor has announced the restart */
+    COUNTS_ITS_SLEEP,    /* the time of a pause counts towards the grace of a failed owner */
+    STALE_IS_CRITICAL,   /* a stale read shows the services behind a cut as critical */
+    TRUSTS_OLD_RECORDS,  /* a cut makes the service of an ended process pass again for stale reads */
+    VERDICT_DELETES,     /* the store takes a failed owner for one that has left */
     STOPS_AT_ONCE,       /* a stop waits for neither writes nor messages */
     FORGETS_ITS_DUTY,    /* a stop reports only the member's own writes */
     TRUSTS_OLD_ENDS,     /* a member that once crashed is taken for gone */
@@ -55,6 +61,7 @@ enum bug {
 };
 
 static bool has_had_absence, has_had_failure; /* in this run */
+static bool is_judging_owners;
 
 /* ------------------------------------------------------------------ the bugs */
 
@@ -142,7 +149,39 @@ PLANT(enum bruit_presence, br_service_presence, const struct br_services *servic
     bool is_self = br_bytes_equal(member->name, br_host_self(services->host).name);
     if (planted_bug == NEVER_RENEWS && has_had_absence && !is_self)
         return BRUIT_ABSENT;
+    if (planted_bug == TRUSTS_OLD_RECORDS && services->cut_since != BRUIT_NEVER &&
+        member->status == BRUIT_STATUS_FAILED)
+        return BRUIT_OUT_OF_REACH;
     return planted_bug == SERVES_THE_DEAD ? BRUIT_PRESENT : __real_br_service_presence(services, member);
+}
+
+PLANT(const struct bruit_instance *, bruit_service_find, struct bruit_engine *engine, struct bruit_bytes member,
+      const char *id)
+{
+    static struct bruit_instance wrong;
+    const struct bruit_instance *instance = __real_bruit_service_find(engine, member, id);
+    if (planted_bug != STALE_IS_CRITICAL || instance == NULL)
+        return instance;
+    wrong = *instance;
+    wrong.last_health = wrong.health;
+    return &wrong;
+}
+
+PLANT(void, br_kv_expiry_end_own, struct br_kv *kv, uint32_t sibling)
+{
+    if (planted_bug != KEEPS_EARLIER_LIFE)
+        __real_br_kv_expiry_end_own(kv, sibling);
+}
+
+PLANT(int, br_kv_lives_load, struct br_kv *kv, struct bruit_bytes value)
+{
+    return planted_bug == IGNORES_ITS_NOTE ? 0 : __real_br_kv_lives_load(kv, value);
+}
+
+PLANT(void, br_kv_owners_on_stall, struct br_kv *kv)
+{
+    if (planted_bug != COUNTS_ITS_SLEEP)
+        __real_br_kv_owners_on_stall(kv);
 }
 
 PLANT(bruit_time, br_kv_owners_deadline, const struct br_kv *kv)
@@ -152,8 +191,27 @@ PLANT(bruit_time, br_kv_owners_deadline, const struct br_kv *kv)
 
 PLANT(void, br_kv_owners_tick, struct br_kv *kv)
 {
+    is_judging_owners = true;
     if (planted_bug != NEVER_EXPIRES)
         __real_br_kv_owners_tick(kv);
+    is_judging_owners = false;
+}
+
+PLANT(bruit_time, br_kv_owners_given_up_since, struct br_kv *kv, struct bruit_bytes name)
+{
+    is_judging_owners = true;
+    bruit_time since = __real_br_kv_owners_given_up_since(kv, name);
+    is_judging_owners = false;
+    return since;
+}
+
+PLANT(int, br_native_status_find, const struct bruit_engine *engine, struct bruit_bytes name,
+      struct bruit_status_member *out)
+{
+    int status = __real_br_native_status_find(engine, name, out);
+    if (planted_bug == VERDICT_DELETES && is_judging_owners && status == 0 && out->status == BRUIT_STATUS_FAILED)
+        out->status = BRUIT_STATUS_LEFT;
+    return status;
 }
 
 PLANT(void, br_kv_owners_start, struct br_kv *kv)
@@ -272,6 +330,13 @@ static const struct proof proofs[] = {
                               "at 14s restart n1\nat 17s restart n1 after 4s"},
     {ONLY_SYNC_USES_UP, "lifetimes", "at 5s put n1 lease x owned\nat 12s stop n1\nat 13s partition n1 for 6s\n"
                                      "at 14s restart n1\nat 15s put n1 other y owned\nat 17s restart n1 after 4s"},
+    {KEEPS_EARLIER_LIFE, "lifetimes", "at 5s put n1 lease x owned\nat 12s restart n1"},
+    {IGNORES_ITS_NOTE, "keys", "at 5s put n1 lease x owned\nat 12s stop n1\nat 14s restart n1"},
+    {COUNTS_ITS_SLEEP, "keys", "nodes 5\nat 5s put n1 lease x owned\nat 12s partition n1 for 100s\n"
+                               "at 20s pause n0 for 25s"},
+    {STALE_IS_CRITICAL, "answers", "at 12s partition n0 for 30s"},
+    {TRUSTS_OLD_RECORDS, "outage", "at 12s kill n0\nat 30s partition n1 for 30s"},
+    {VERDICT_DELETES, "keys", "at 5s put n1 lease x owned\nat 12s partition n1 for 140s"},
     {STOPS_AT_ONCE, "handover", "at 11s bandwidth n0 10kB\nat 12s publish n0 rules 50kB\n"
                                     "at 12200ms put n0 colour red\nat 12200ms stop n0"},
     {FORGETS_ITS_DUTY, "handover",
