@@ -128,3 +128,20 @@ def test_an_agent_with_a_disk_stays_unready_while_its_seed_refuses_it(lab: Any) 
     ready = node.get("bruit/ready")
     same((ready.status, ready.json["Synced"], "refuses it" in ready.json["Why"]), (503, True, True))
     same((node.read("kv/?keys"), seed.get("bruit/ready").status), (["color"], 200))
+
+
+@discovery()
+def test_an_agent_that_is_too_small_denies_no_service(lab: Any) -> None:
+    large = Node(lab)
+    large.register("web")
+    small = Node(lab, "small", flags=["-kv-memory=20kB"], dns=True, join=large)
+    becomes(lambda: (small.get("bruit/ready").status, small.instances("web")), (200, ["web"]))
+    same(small.read("health/service/db"), [])
+    large.register("db", Tags=[f"{i:0200}" for i in range(150)])
+    becomes(lambda: resolve(small, DB).rcode, "SERVFAIL")
+    for path in ("health/service/db", "health/service/web?tag=new", "catalog/service/db", "health/checks/db"):
+        small.get(path).expect(500, "no room")
+    fails(run(small, "service show", "db"), "no room")
+    same((small.instances("web"), resolve(small, "web.service.consul").rcode), (["web"], "NOERROR"))
+    large.put("agent/service/deregister/db")
+    becomes(lambda: small.get("health/service/db").status, 200)

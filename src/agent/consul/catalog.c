@@ -1,6 +1,7 @@
 /* The endpoints below /v1/catalog and /v1/health: views of the catalogue. */
 #include "agent/consul/consul.h"
 
+#include "agent/core/gate.h"
 #include "agent/http/feature.h"
 
 #include <stdlib.h>
@@ -146,6 +147,12 @@ static void write_memoized_row(struct br_json *json, const struct br_field *sche
     memcpy(memo->bytes, json->out.data + start, memo->size);
 }
 
+static bool is_of_one_service(const struct view *view)
+{
+    unsigned variant = view->request->route->variant;
+    return variant == BR_VIEW_SERVICE || variant == BR_VIEW_HEALTH_SERVICE || variant == BR_VIEW_HEALTH_CHECKS;
+}
+
 static void write_rows(struct view *view)
 {
     struct br_json *json = &view->request->json;
@@ -163,6 +170,8 @@ static void write_rows(struct view *view)
     }
     json->out.failed |= view->rows.failed;
     br_blob_release(&view->rows);
+    if (count == 0 && view->catalog->is_too_small && is_of_one_service(view))
+        br_http_fail(view->request, 500, "No instance is known, but " BR_GATE_TOO_SMALL);
 }
 
 /* ------------------------------------------------------------------ the views */

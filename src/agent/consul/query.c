@@ -14,6 +14,7 @@
 #include "agent/http/local.h"
 #include "base/siphash.h"
 #include "base/time.h"
+#include "module/kv_hidden.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -163,7 +164,8 @@ uint64_t br_consul_next_index(uint64_t previous)
 /* There is no leader. Clients take these two headers for "the answer is current", and for its age. */
 static bool knows_leader(const struct br_agent *agent)
 {
-    return br_agent_is_synced(agent) && bruit_service_cut_since(agent->engine) == BRUIT_NEVER;
+    return br_agent_is_synced(agent) && bruit_service_cut_since(agent->engine) == BRUIT_NEVER &&
+           !br_kv_is_too_small(agent->engine);
 }
 
 static void add_contact_headers(struct br_http_request *request)

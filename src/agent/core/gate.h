@@ -16,6 +16,11 @@
     "this agent has not got the state of the cluster yet: \"bruit wait -synced\" waits for it, and \"bruit doctor\" " \
     "checks its seeds"
 
+/* Why a read that finds no instance fails. One that finds some succeeds, or a full cluster would serve nobody. */
+#define BR_GATE_TOO_SMALL                                                                                             \
+    "this agent may lack that service, because it has no room for the state of the cluster: ask another agent, or "   \
+    "raise the limit that \"bruit kv stat\" names"
+
 bool br_agent_is_synced(const struct br_agent *agent);
 
 /* Why the agent is not synced: BR_GATE_UNSYNCED, or `why` with what holds it back. */

@@ -246,11 +246,12 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
     const struct br_dns_request *request = reply->request;
     const struct br_catalog_service *service = br_catalog_find_service(request->catalog, subject->name);
     enum bruit_health worst = request->zone->only_passing ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING;
+    enum br_dns_rcode absent = request->catalog->is_too_small ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
     bool was_healthy = false;
     if (request->catalog->is_unsynced)
         return BR_DNS_SERVFAIL;
     if (service == NULL)
-        return BR_DNS_NXDOMAIN;
+        return absent;
     out->instances = malloc(service->instance_count * sizeof(void *));
     if (out->instances == NULL || !init_written_set(&out->written, service->instance_count))
         return BR_DNS_SERVFAIL;
@@ -265,7 +266,7 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
             out->instances[out->count++] = instance;
     }
     /* If only a cut hides them, clients should keep their last answer. */
-    return out->count > 0 ? BR_DNS_NOERROR : was_healthy ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
+    return out->count > 0 ? BR_DNS_NOERROR : was_healthy ? BR_DNS_SERVFAIL : absent;
 }
 
 static const struct br_catalog_instance *take_instance(struct br_dns_reply *reply,

@@ -112,6 +112,8 @@ static const char *execute_service_show(struct br_request *request)
         return unsynced;
     (void)snprintf(name, sizeof name, "%.*s", BR_PRINT_BYTES(args->name));
     const struct br_catalog_service *service = br_catalog_find_service(catalog, name);
+    if (service == NULL && catalog->is_too_small)
+        return BR_GATE_TOO_SMALL;
     if (service == NULL) {
         const char *nearest = NULL;
         unsigned best = br_word_reach(name);

@@ -14,6 +14,7 @@
  */
 #include "base/check.h"
 #include "module/kv/core.h"
+#include "module/kv_hidden.h"
 
 #define NOTICE_INTERVAL (10 * BRUIT_SECOND)
 /* Gossip reaches 10,000 members in fewer hops. The limit keeps delayed copies from circulating for ever. */
@@ -103,6 +104,12 @@ bool br_kv_lacks_room(const struct br_kv *kv)
 {
     enum bruit_kv_limit limit = limit_of_store(kv);
     return limit == BRUIT_KV_LIMIT_MEMORY || limit == BRUIT_KV_LIMIT_KEYS || limit == BRUIT_KV_LIMIT_WRITERS;
+}
+
+bool br_kv_is_too_small(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    return kv != NULL && br_kv_lacks_room(kv);
 }
 
 void br_kv_health_review_room(struct br_kv *kv)
