@@ -5,8 +5,9 @@
 #include <bruit/status.h>
 
 /*
- * Is the member listed as left only because a sync said so after it had failed? Each sync raises the time of a leave,
- * so that of an earlier life can overtake the join of the present one. Only the message of a leave has its true time.
+ * Is the member listed as left only because a sync said so after it had failed? Serf and releases up to 0.3 raise the
+ * time of a leave at each sync, so that of an earlier life can overtake the join of the present one. Only the message
+ * of a leave surely has its true time.
  */
 bool br_status_is_left_by_hearsay(const struct bruit_engine *engine, struct bruit_bytes name);
 

@@ -428,6 +428,42 @@ static void test_an_old_left_list_moves_only_the_clock(void **state)
     assert_int_equal(find("b").status, BRUIT_STATUS_FAILED);
 }
 
+static bool is_left_in_sync(void)
+{
+    return sync_with(false, "n0", 0, false).left_members.count > 0;
+}
+
+static void test_a_left_list_gives_its_time_unraised_and_its_intent_is_passed_on_once(void **state)
+{
+    (void)state;
+    begin("ab");
+    assert_true(say_intent(JOIN, "b", 5));
+    say_dead("b", 1, "a");
+    (void)sync_with(false, "b", 5, true);
+    assert_true(find("b").status == BRUIT_STATUS_LEFT && time_in_sync("b") == 5);
+    (void)sync_with(false, "b", 7, true);
+    assert_int_equal(time_in_sync("b"), 7);
+    assert_false(say_intent(LEAVE, "b", 6));
+    assert_true(say_intent(LEAVE, "b", 7));
+    (void)sync_with(false, "b", 7, true);
+    assert_false(say_intent(LEAVE, "b", 7));
+}
+
+static void test_a_sync_tells_no_leave_with_the_time_of_a_later_join(void **state)
+{
+    (void)state;
+    begin("ab");
+    assert_true(say_intent(LEAVE, "b", 5));
+    say_dead("b", 1, "b");
+    (void)sync_with(false, "b", 5, false);
+    assert_true(is_left_in_sync());
+    (void)sync_with(false, "b", 7, false);
+    (void)sync_with(false, "b", 6, true);
+    assert_true(!is_left_in_sync() && time_in_sync("b") == 7);
+    (void)sync_with(false, "b", 7, true);
+    assert_true(is_left_in_sync());
+}
+
 static void test_a_member_that_leaves_repeats_its_intent_above_a_left_list(void **state)
 {
     (void)state;
@@ -656,6 +692,8 @@ int main(void)
         TEST(test_a_sync_hides_the_time_of_a_leave_for_ten_seconds),
         TEST(test_a_leave_with_the_time_of_a_join_counts_only_if_a_sync_alone_gave_that_time),
         TEST(test_an_old_left_list_moves_only_the_clock),
+        TEST(test_a_left_list_gives_its_time_unraised_and_its_intent_is_passed_on_once),
+        TEST(test_a_sync_tells_no_leave_with_the_time_of_a_later_join),
         TEST(test_a_member_that_leaves_repeats_its_intent_above_a_left_list),
         TEST(test_above_256_left_members_a_sync_has_a_share_of_the_old_ones_and_a_join_all),
         TEST(test_a_cut_and_its_end_are_logged),

@@ -7,6 +7,9 @@
  * A push/pull says less than a message: it has the time of an intent, but not whether it was a join, a leave or a
  * prune. If it overtakes the message, it must not make the message look old. So we accept a leave whose time we know
  * only from a sync (is_new_leave), and we keep the time of a fresh leave out of our own syncs (exported_time).
+ *
+ * Nor may a sync make a leave look newer than it is, or it would end a later life of its member. Serf adds one to the
+ * time at each sync, and gives it that of any later join. We keep the peer's time, and tell no superseded leave.
  */
 #include "base/bytes.h"
 #include "base/check.h"
@@ -80,6 +83,7 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
     }
     e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
+    e->is_superseded = e->status == BRUIT_STATUS_LEFT;
     if (e->status == BRUIT_STATUS_LEAVING) {
         e->is_unconfirmed = route == BY_SYNC; /* the time may be that of the leave, raised by left lists */
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
@@ -152,12 +156,11 @@ static bool is_new_leave(const struct br_roll_entry *e, uint64_t time, bool prun
 {
     if (time > e->status_time)
         return true;
+    /* A peer that has heard only the goodbye lists the member with the time of its join. */
     if (route == BY_SYNC)
-        return false;
-    if (e->status != BRUIT_STATUS_LEFT)
-        return e->is_time_synced && time == e->status_time;
-    /* Each sync adds one to the time of a left member, which can so overtake any prune. */
-    return prune_too || (e->is_time_synced && e->status_time - time <= 1);
+        return time == e->status_time && (e->status != BRUIT_STATUS_LEFT || e->is_superseded);
+    /* Each sync with Serf adds one to the time of a left member, which can so overtake any prune. */
+    return (prune_too && e->status == BRUIT_STATUS_LEFT) || (e->is_time_synced && time == e->status_time);
 }
 
 /*
@@ -179,6 +182,8 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
         br_status_announce(s);
         return false;
     }
+    if (route == BY_SYNC)
+        time--; /* to the peer's own */
     if (!is_new_leave(e, time, prune_too, route)) {
         /* The leave is still its last intent, so an alive of a former life may have revived it. */
         e->is_unconfirmed |=
@@ -194,6 +199,7 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
     if (time > e->status_time)
         e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
+    e->is_superseded = false;
     return apply_leave(s, entry, prune_too, route);
 }
 
@@ -281,12 +287,20 @@ static uint32_t count_withheld(const struct br_status *s, bool join)
     return count;
 }
 
+static bool is_told_as_left(const struct br_status *s, uint32_t entry, bool join)
+{
+    const struct br_roll_entry *e = &s->roll.entries[entry];
+    return e->used && e->status == BRUIT_STATUS_LEFT && !e->is_superseded && !is_withheld(s, entry, join);
+}
+
 static int write_left_members(const struct br_status *s, struct bruit_document *document, bool join)
 {
-    int status = write_header(document, false, s->roll.count[BRUIT_STATUS_LEFT] - count_withheld(s, join));
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->roll.used && s->roll.count[BRUIT_STATUS_LEFT] > 0; i++)
+        count += is_told_as_left(s, i, join);
+    int status = write_header(document, false, count);
     for (uint32_t i = 0; i < s->roll.used && status == 0; i++) {
-        if (!s->roll.entries[i].used || s->roll.entries[i].status != BRUIT_STATUS_LEFT ||
-            is_withheld(s, i, join))
+        if (!is_told_as_left(s, i, join))
             continue;
         uint8_t buffer[PIECE_SIZE_MAX];
         struct br_writer w;

@@ -44,6 +44,7 @@ struct br_roll_entry {
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */
     uint8_t last_cause : 3;    /* enum bruit_cause of its last failure, which may be told after its return */
     bool is_hearsay : 1;       /* only a sync has turned its failure into a leave (module/hearsay.h) */
+    bool is_superseded : 1;    /* it is listed as left, but status_time is that of a later join */
     bool used : 1;
 };
 
