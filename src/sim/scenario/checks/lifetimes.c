@@ -60,8 +60,11 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
         struct copy *copy = &value->copies[node];
         bool hides = has_missed_for(run, ledger, node, value->owner, grace_min(ledger)) &&
                      br_truth_has_lasted(run, ledger->emptied_at[node], grace_min(ledger));
-        bool is_back = br_truth_has_lasted(run, br_truth_known_since(run, node, value->owner),
-                                           copy->has_shown ? OWNER_GRACE_MAX : REPAIR_MAX + OWNER_GRACE_MAX);
+        /* It shows "30 s after the owner has said that it is synced", which it says only to a node it lists. */
+        bruit_time met_since = br_time_max(br_truth_known_since(run, node, value->owner),
+                                           br_truth_known_since(run, value->owner, node));
+        bool is_back =
+            br_truth_has_lasted(run, met_since, copy->has_shown ? OWNER_GRACE_MAX : REPAIR_MAX + OWNER_GRACE_MAX);
         value->was_hidden |= hides;
         copy->may_hide |= hides || (value->was_hidden && !copy->has_shown && node != value->owner);
         copy->may_hide &= !is_back;
