@@ -121,7 +121,7 @@ def test_a_restart_of_the_agent_keeps_a_wrapped_service_in_but_no_dead_one(lab: 
     os.kill(web.pid, signal.SIGKILL)
     web.wrapper.wait(SECONDS)
     alpha.start()
-    becomes(lambda: tie(beta), ("critical", '"bruit service run" has not reported since the agent started'))
+    becomes(lambda: tie(beta), ("critical", "The command has ended while the agent was down"))
 
 
 @discovery()

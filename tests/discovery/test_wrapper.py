@@ -382,6 +382,38 @@ def test_an_agent_that_keeps_restarting_does_not_wait_for_a_wrapper_each_time(la
     same(peer.instances("web?passing"), [])
 
 
+@discovery({"ended": {"reboots": False}, "reboot": {"reboots": True}})
+def test_a_restarted_agent_does_not_wait_for_a_command_that_is_gone(lab: Any, reboots: bool) -> None:
+    data = folder(lab)
+    node = Node(lab, flags=["-data-dir=" + data])
+    web = Wrapped(lab, node)
+    await_passing(node)
+    node.agent.stop(signal.SIGTERM)
+    if reboots:  # as the file looks then, if the command ran in a container
+        freeze(lab, web)
+        with open(data + "/checks.state", encoding="utf-8") as file:
+            saved = json.load(file)
+        write(data + "/checks.state", json.dumps({**saved, "uptime_ms": saved["uptime_ms"] + 10**9, "commands": {}}))
+    else:
+        os.kill(web.pid, signal.SIGKILL)
+        web.wrapper.wait(SECONDS)
+    node.start()
+    same(tie(node), ("critical", "The command has ended while the agent was down"))
+
+
+@discovery()
+def test_the_state_of_a_removed_check_is_not_kept(lab: Any) -> None:
+    """It would hold a number that is used again for one that has ended."""
+    data, path = folder(lab), write_file(lab, "web.json", {"service": {"name": "web", "pid": sleeper(lab).pid}})
+    node = Node(lab, flags=["-data-dir=" + data, "-config-file=" + path])
+    becomes(lambda: os.path.exists(data + "/checks.state"), True)
+    write(path, '{"service": {"name": "web"}}')
+    node.put("agent/reload")
+    node.agent.stop(signal.SIGTERM)
+    with open(data + "/checks.state", encoding="utf-8") as file:
+        same(json.load(file)["processes"], {})
+
+
 @discovery()
 def test_a_wrapper_ties_its_service_again_after_a_rollback(lab: Any) -> None:
     """Release 0.3 saves the file without the keys that it does not know."""

@@ -271,6 +271,7 @@ void br_local_drop_check(struct br_local_check *check)
     local->alias_count -= check->is_alias;
     local->definitions_size -= check->size;
     note_unsaved(local, check->origin);
+    br_local_note_state(local, true); /* or a later check with this ID would get its state */
     br_runner_stop(check->runner);
     br_local_end_process(check);
     br_local_untie(check);

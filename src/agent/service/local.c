@@ -402,12 +402,13 @@ void br_local_stop(struct br_local *local)
 void br_local_fini(struct br_local *local)
 {
     BR_ASSERT(local->runners == NULL);
+    free(local->states);
+    local->states = NULL; /* what follows is no change to save */
     while (local->service_count > 0)
         br_local_drop_service(local, local->services[local->service_count - 1]);
     BR_ASSERT(local->check_count == 0);
     free(local->services);
     free(local->checks);
-    free(local->states);
     json_decref(local->filed);
     json_decref(local->dismissed);
     free(local->store);

@@ -189,6 +189,7 @@ void br_local_meet_command(struct br_local_check *check, int number, const char 
     (void)close(pid.fd);
     if (br_pid_matches_claim(&pid, claimed))
         br_local_succeed_process(check, number, pid.identity);
+    br_local_note_state(check->local, true); /* the identity is saved */
 }
 
 void br_local_forget_predecessors(struct br_local *local)

@@ -7,6 +7,7 @@
  *      "ended": {ID of a check with "pid": the identity of its process, which has ended},
  *      "pid_files": {ID of a check with a tie: the PID file that it followed, or ""},
  *      "writes": {ID of a check with "pid_file": "NUMBER@TIME" of the last write of that file},
+ *      "commands": {ID of the check of a wrapper: the identity of its command, if the agent can see that},
  *      "starting": {ID of the check of a wrapper: ID of its service, which has not been published yet},
  *      "hold_ms": what is left of HOLD_TIME, only while a check is pending}
  *
@@ -16,8 +17,8 @@
  *
  * A check that runs, and has no valid state, is *pending*: release 0.2 saved none, or the restart took long. It runs
  * at once. Until its result, and for HOLD_TIME at most, the cluster keeps the record of the earlier life. The check
- * of a wrapper is pending too, until that has connected again. A start during that time does not renew it, or an agent
- * that keeps crashing would keep a dead service passing.
+ * of a wrapper is pending too, until that has connected again, unless its command is known to have ended. A start
+ * during that time does not renew it, or an agent that keeps crashing would keep a dead service passing.
  */
 #include "agent/service/state.h"
 
@@ -134,6 +135,11 @@ static void save_states(struct br_local_states *states)
         if (check->tie != NULL && check->process[0] == 0 && br_tie_fixed_identity(check->tie)[0] != 0)
             br_json_string(&json, check->id, br_tie_fixed_identity(check->tie));
     }
+    br_json_close(&json);
+    br_json_object(&json, "commands");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (br_local_is_wrapped(local->checks[i]) && local->checks[i]->process_identity[0] != 0)
+            br_json_string(&json, local->checks[i]->id, local->checks[i]->process_identity);
     br_json_close(&json);
     br_json_object(&json, "starting");
     for (size_t i = 0; i < local->check_count; i++)
@@ -314,10 +320,19 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
     return saved;
 }
 
+static bool is_running(const char *identity)
+{
+    struct br_pid pid;
+    long number = strtol(identity, NULL, 10); /* an identity begins with the number */
+    if (number <= 0 || number > INT_MAX || br_pid_open(&pid, (int)number, (char[BR_WHY_MAX]){0}) != 0)
+        return false;
+    (void)close(pid.fd);
+    return strcmp(pid.identity, identity) == 0;
+}
+
 /* For a saved process whose check is gone. A service that was merely untied keeps its results while that runs. */
 static bool runs_process(struct br_local *local, const struct br_local_service *service, const char *identity)
 {
-    struct br_pid pid;
     bool is_tied = false;
     for (size_t i = 0; i < service->view.check_count; i++) {
         const struct br_local_check *check = br_local_check(local, service->checks[i].id);
@@ -325,11 +340,21 @@ static bool runs_process(struct br_local *local, const struct br_local_service *
             return true;
         is_tied |= br_local_is_process(check);
     }
-    long number = strtol(identity, NULL, 10); /* an identity begins with the number */
-    if (is_tied || number <= 0 || number > INT_MAX || br_pid_open(&pid, (int)number, (char[BR_WHY_MAX]){0}) != 0)
-        return false;
-    (void)close(pid.fd);
-    return strcmp(pid.identity, identity) == 0;
+    return !is_tied && is_running(identity);
+}
+
+/* A hold would put the service of an ended command back into rotation at members that have missed its end. */
+static void give_up_ended_commands(struct br_local *local, const json_t *saved)
+{
+    bruit_time uptime = uv_hrtime();
+    bool has_rebooted = saved != NULL && time_since_save(saved) >= uptime;
+    for (size_t i = 0; i < local->check_count; i++) {
+        struct br_local_check *check = local->checks[i];
+        const char *command = br_schema_text(json_object_get(saved, "commands"), check->id);
+        if (br_local_is_wrapped(check) && check->is_pending &&
+            (has_rebooted || (command[0] != 0 && !is_running(command))))
+            br_local_report_process(check, false, "The command has ended while the agent was down");
+    }
 }
 
 /* A process may have ended, or been replaced, while the agent was down. */
@@ -400,6 +425,7 @@ int br_local_resume(struct br_local *local, char why[BR_WHY_MAX])
     json_t *saved = restore_saved_states(local, states->path);
     compare_with_records(local);
     compare_with_processes(local, saved);
+    give_up_ended_commands(local, saved);
     bruit_time hold = HOLD_TIME;
     if (br_schema_has(saved, "hold_ms"))
         hold = br_time_min(hold, br_time_since(time_since_save(saved), read_duration(saved, "hold_ms")));

@@ -79,7 +79,7 @@ static const char *define_wrapper_check(json_t *set, const char *token, char *wh
     return NULL;
 }
 
-/* The "status" of a definition holds at the start of the command, not at each start of the agent. */
+/* The "status" of a definition holds when the service is new, not at each start of the agent. */
 static void forget_first_states(json_t *set)
 {
     const char *id;
