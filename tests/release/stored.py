@@ -106,10 +106,10 @@ class Members(Stored):
 
     releases = since("0.3")
 
-    def start_with_members(self) -> Agent:
+    def start_with_members(self, age: int = DAY // 2) -> Agent:
         self.move_members_here(self.scratch / "members.state")
         shutil.move(self.scratch / "members.state", self.scratch / "data-dir")
-        return self.start("stored-a", 17001, "-data-dir=data-dir", age=DAY // 2)  # the failed are kept for a day
+        return self.start("stored-a", 17001, "-data-dir=data-dir", age=age)  # the failed are kept for a day
 
     def test_agent_rejoins_the_living_and_remembers_the_failed(self) -> None:
         self.start("stored-b", 17002, age=DAY // 2)
@@ -119,6 +119,14 @@ class Members(Stored):
         agent.wait("-node=stored-c", "-status=failed")
         self.assertEqual(sorted(member["name"] for member in agent.json("members")["members"]),
                          ["stored-a", "stored-b", "stored-c"])
+
+    def test_agent_forgets_a_member_that_failed_more_than_a_day_ago(self) -> None:
+        """An agent that read the real clock would fail this test or the one before, whatever the date."""
+        self.start("stored-b", 17002, age=2 * DAY)
+        agent = self.start_with_members(age=2 * DAY)
+        agent.wait("-node=stored-b")
+        self.assertEqual(sorted(member["name"] for member in agent.json("members")["members"]),
+                         ["stored-a", "stored-b"])
 
     def test_agent_finds_a_member_that_had_failed(self) -> None:
         self.start("stored-c", 17003, age=DAY // 2)
