@@ -22,6 +22,8 @@
 
 /* After so many records "d" the whole context is written instead. */
 #define BR_KV_DELTAS_MAX 256
+/* The number of the record "d" that lives.c writes. Release 0.3 deletes all numbers up to it, so it is a low one. */
+#define BR_KV_LIVES_RECORD 511
 
 enum br_kv_disk_state { BR_KV_DISK_NONE, BR_KV_DISK_WORKING, BR_KV_DISK_FAILED, BR_KV_DISK_RECOVERING };
 
@@ -101,6 +103,8 @@ void br_kv_disk_mark_incomplete(struct br_kv_disk *disk);
 void br_kv_disk_mark_complete(struct br_kv_disk *disk);
 /* A record of the module, named by one letter. `value.data` NULL deletes it. */
 void br_kv_disk_save_note(struct br_kv_disk *disk, char name, struct bruit_bytes value);
+/* Writes the record "d" of lives.c, or deletes it if `count` is 0. */
+void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint32_t count);
 /* Writes unsaved buckets of the archive until the disk is busy. */
 void br_kv_disk_save_archive(struct br_kv_disk *disk);
 /* Writes one of them. Returns false if there is none. */

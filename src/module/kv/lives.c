@@ -5,12 +5,16 @@
  *     a value that we own and that                  has ended
  *     is on our disk                                if the record "r" is missing, or a predecessor has ended it
  *     arrives, and its owner wrote it itself        always: we have all that we or our predecessor have written
- *     arrives, and names a life                     unless that life is ours
+ *     arrives, and names a life                     unless that life is ours, or announced restarts lead from it to us
  *     arrives, and names none                       if our first comparison brings it, and there was no record "r"
  *
  * bruit_announce_restart() writes the record "r". The next process deletes it when it begins to serve: when it is
  * synced, or writes a value that it owns. So a start that fails leaves "r" to the next one. A write names no life if
  * its writer is of an older release or knew none, or if it has come through the store of an older member.
+ *
+ * The cluster passes a life on only while it remembers the predecessor. A process that comes later, or meets nobody,
+ * keeps the number that it has drawn. So a row of announced restarts can have many lives, and a value that names any of
+ * them may still be on its way. "r" has the last one, and a second record the earlier ones.
  *
  * A process may stop while it has ended values that it has only hidden. It stores them with BR_KV_ENDED, before
  * "r". BR_KV_HIDDEN alone proves nothing, because release 0.3 stores what a peer has sent with the value.
@@ -41,14 +45,60 @@ int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value)
     return 0;
 }
 
+int br_kv_lives_load_earlier(struct br_kv *kv, const struct br_kv_dot *dots, uint32_t count)
+{
+    if (count > BR_KV_LIVES_MAX)
+        return BRUIT_EFORMAT;
+    for (uint32_t i = 0; i < count; i++)
+        kv->lives.earlier[i] = (uint32_t)dots[i].counter;
+    kv->lives.earlier_count = count;
+    return 0;
+}
+
+static bool is_among_lives(const uint32_t *numbers, uint32_t count, uint32_t number)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (numbers[i] == number)
+            return true;
+    return false;
+}
+
+/* An older release did not note its life, or there were too many. */
+static bool keeps_any_life(const struct br_kv_lives *lives)
+{
+    return lives->is_continued && lives->predecessor == 0;
+}
+
+static bool keeps_life(const struct br_kv_lives *lives, uint32_t number)
+{
+    return keeps_any_life(lives) || (number != 0 && (number == lives->first || number == lives->predecessor ||
+                                                     is_among_lives(lives->earlier, lives->earlier_count, number)));
+}
+
+/* Fills `out` with the lives whose values we keep, except `present`. Returns their number. */
+static uint32_t list_kept_lives(const struct br_kv_lives *lives, uint32_t present, uint32_t out[BR_KV_LIVES_MAX + 2])
+{
+    const uint32_t recent[] = {lives->predecessor, lives->first};
+    uint32_t count = lives->earlier_count;
+    memcpy(out, lives->earlier, count * sizeof *out);
+    for (size_t i = 0; i < 2; i++)
+        if (recent[i] != 0 && recent[i] != present && !is_among_lives(out, count, recent[i]))
+            out[count++] = recent[i];
+    return count;
+}
+
 void br_kv_lives_save(struct br_kv *kv)
 {
+    const struct br_kv_lives *lives = &kv->lives;
     uint8_t bytes[9] = {BR_KV_VERSION};
-    if (kv->lives.is_unused)
+    uint32_t kept[BR_KV_LIVES_MAX + 2], present = br_host_life(kv->host, own_node(kv));
+    if (lives->is_unused)
         return;
-    br_store_u64(bytes + 1, br_host_life(kv->host, own_node(kv)));
-    br_kv_disk_save_note(&kv->disk, 'r',
-                         kv->lives.is_restarting ? br_bytes(bytes, sizeof bytes) : br_bytes(NULL, 0));
+    uint32_t count = list_kept_lives(lives, present, kept);
+    bool is_known = !keeps_any_life(lives) && count <= BR_KV_LIVES_MAX;
+    br_kv_disk_save_lives(&kv->disk, kept, lives->is_restarting && is_known ? count : 0);
+    br_store_u64(bytes + 1, is_known ? present : 0);
+    br_kv_disk_save_note(&kv->disk, 'r', lives->is_restarting ? br_bytes(bytes, sizeof bytes) : br_bytes(NULL, 0));
 }
 
 void br_kv_lives_on_serving(struct br_kv *kv)
@@ -103,6 +153,8 @@ void br_kv_lives_start(struct br_kv *kv)
 {
     const struct br_kv_store *s = &kv->store;
     kv->lives.is_continued |= kv->upgrade.old_record != NULL;
+    if (!kv->lives.is_continued) /* a crash has come between the two records */
+        kv->lives.earlier_count = 0;
     uint32_t cursor = 0;
     for (uint32_t at;
          (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
@@ -132,9 +184,7 @@ static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write 
     struct br_kv_owner_life named = br_kv_read_owner_life(write->past, write->past_count, write->dot);
     if (named.is_writer)
         return true;
-    if (named.number != 0 && (named.number == lives->first || named.number == lives->predecessor))
-        return false;
-    if (lives->is_continued && lives->predecessor == 0) /* an older release did not note its life */
+    if (keeps_life(lives, named.number))
         return false;
     if (bruit_member_succession(bruit_host_engine(kv->host), own_node(kv), named.number) ==
         BRUIT_PROCESS_REPLACED)

@@ -6,9 +6,14 @@
 
 struct br_kv;
 
+/* An announced restart mostly adds one life. Beyond this number we keep the values of any life until a crash. */
+#define BR_KV_LIVES_MAX 32
+
 struct br_kv_lives {
     uint32_t first;       /* the life with which this process has started; 0: it does not watch */
     uint32_t predecessor; /* the life of the process that wrote the record "r"; 0: unknown */
+    uint32_t earlier[BR_KV_LIVES_MAX]; /* other lives whose values that process has kept */
+    uint32_t earlier_count;
     bool is_continued;    /* this process keeps all values of the one that wrote the disk */
     bool is_unused;       /* the disk still has the record "r" of that one */
     bool is_restarting;   /* the next one is to keep ours */
@@ -17,6 +22,8 @@ struct br_kv_lives {
 void br_kv_lives_init(struct br_kv *kv);
 /* Loads the record "r". Returns 0, or BRUIT_EFORMAT. */
 int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value);
+/* Loads the record of the earlier lives, whose dots have their numbers as counters. Returns 0, or BRUIT_EFORMAT. */
+int br_kv_lives_load_earlier(struct br_kv *kv, const struct br_kv_dot *dots, uint32_t count);
 /* All records are loaded. */
 void br_kv_lives_start(struct br_kv *kv);
 /* This process serves, so its crash ends the values that it has continued. */

@@ -305,6 +305,58 @@ static void test_an_unsynced_process_passes_on_what_it_has_written(void **state)
     world_free(w);
 }
 
+/* Returns when the others have forgotten n1, so that its next process keeps the life that it draws. */
+static void restart_slowly(struct world *w)
+{
+    stop(w, 1);
+    world_run(w, 50 * S);
+    kv_restart(w, 1, 2);
+    world_run(w, 5 * S);
+}
+
+/* n0 is cut off with a value for n1, which restarts again and again. Only a crash before that ends the value. */
+static void test_a_late_value_outlasts_any_number_of_announced_restarts(void **state)
+{
+    (void)state;
+    static const struct {
+        uint32_t restarts;
+        bool has_crashed;
+    } courses[] = {{2, false}, {4, true}, {BR_KV_LIVES_MAX + 2, false}};
+    for (size_t i = 0; i < sizeof courses / sizeof courses[0]; i++) {
+        struct world *w = start_cluster(1, true, true);
+        isolate(w, 0, true);
+        put_for(w, 0, 1, "late");
+        if (courses[i].has_crashed)
+            restart(w, 1, false);
+        for (uint32_t round = 0; round < courses[i].restarts; round++)
+            restart_slowly(w);
+        isolate(w, 0, false);
+        assert_true(world_wait_all_alive(w, 120 * S));
+        world_run(w, 25 * S);
+        for (uint32_t node = 0; node < NODES; node++)
+            assert_int_equal(kv_has(w, node, "late", "x"), !courses[i].has_crashed);
+        world_free(w);
+    }
+}
+
+/* n0 writes for n1, which has just ended. The process in the middle reaches nobody. */
+static void test_a_process_that_never_synced_passes_the_life_of_its_predecessor_on(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, true);
+    stop(w, 1);
+    put_for(w, 0, 1, "job");
+    start_in_vain(w);
+    stop(w, 1);
+    world_run(w, 50 * S);
+    isolate(w, 1, false);
+    kv_restart(w, 1, 0);
+    world_run(w, 45 * S);
+    for (uint32_t node = 0; node < NODES; node++)
+        assert_true(kv_has(w, node, "job", "x"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +369,8 @@ int main(void)
         cmocka_unit_test(test_only_a_process_that_has_served_uses_an_announcement_up),
         cmocka_unit_test(test_a_process_that_never_met_its_cluster_passes_no_crashed_life_on),
         cmocka_unit_test(test_an_unsynced_process_passes_on_what_it_has_written),
+        cmocka_unit_test(test_a_late_value_outlasts_any_number_of_announced_restarts),
+        cmocka_unit_test(test_a_process_that_never_synced_passes_the_life_of_its_predecessor_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

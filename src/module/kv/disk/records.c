@@ -15,7 +15,7 @@
  *
  * A record d without dots is the *mark* of an incomplete store. Release 0.3 refuses a record with a new name, but loads
  * this one, and deletes it with its next c. The mark of a store that lacked room has one dot, of the actor of
- * attributes, whose counter is the limit.
+ * attributes, whose counter is the limit. The record d BR_KV_LIVES_RECORD has lives as such dots, for the same reason.
  *
  * module/kv/load.c reads the records, and outage.c handles disk errors.
  */
@@ -172,6 +172,20 @@ static struct bruit_bytes delta_key(uint8_t key[3], uint32_t index)
     key[0] = 'd';
     br_store_u16(key + 1, (uint16_t)index);
     return br_bytes(key, 3);
+}
+
+void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint32_t count)
+{
+    BR_ASSERT(count <= BR_KV_SIBLINGS_MAX);
+    uint8_t key[3], bytes[1 + 20 * BR_KV_SIBLINGS_MAX];
+    struct br_writer w;
+    br_writer_init(&w, bytes, sizeof bytes);
+    br_write_u8(&w, BR_KV_VERSION);
+    for (uint32_t i = 0; i < count; i++)
+        br_kv_write_dot(&w, (struct br_kv_dot){BR_KV_ATTRIBUTE_ACTOR, lives[i]});
+    BR_ASSERT(!w.failed);
+    if (disk->state == BR_KV_DISK_WORKING)
+        queue_op(disk, delta_key(key, BR_KV_LIVES_RECORD), count > 0 ? br_writer_bytes(&w) : br_bytes(NULL, 0));
 }
 
 #define MARK_SIZE_MAX 10
