@@ -11,4 +11,10 @@
  */
 bool br_status_is_left_by_hearsay(const struct bruit_engine *engine, struct bruit_bytes name);
 
+/*
+ * When we heard this life of the member say goodbye, or BRUIT_NEVER. Such a life cannot go on, while one that a
+ * force-leave has ended may still run.
+ */
+bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life);
+
 #endif

@@ -100,7 +100,7 @@ static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
 {
     BR_ASSERT(br_kv_store_sibling(&kv->store, sibling)->life == BR_KV_OWNED);
     struct bruit_bytes owner = br_kv_store_owner(&kv->store, sibling);
-    bruit_time since = br_kv_owners_given_up_since(kv, owner);
+    bruit_time since = br_kv_owners_given_up_since(kv, sibling);
     if (br_bytes_equal(owner, br_kv_own_name(kv))) /* then only an earlier life has an alarm */
         remove_leftover(kv, sibling);
     else if (since != BRUIT_NEVER)

@@ -166,13 +166,16 @@ void br_kv_lives_start(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ writes */
 
-/* A write for a member that has failed is meant for whichever process comes back, so it names no life. */
+/*
+ * A write for a member that has failed is meant for whichever process comes back, so it names no life. One that has
+ * left does not come back, so its values end, however late they are written.
+ */
 struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     struct bruit_member member;
     if (bruit_member_get(engine, bruit_member_find(engine, owner), &member) != 0 ||
-        (!member.is_self && member.state != BRUIT_ALIVE && member.state != BRUIT_SUSPECT))
+        (!member.is_self && member.state == BRUIT_DEAD))
         return (struct br_kv_owner_life){0};
     return (struct br_kv_owner_life){.number = br_host_life(kv->host, member.node),
                                      .is_writer = member.is_self};

@@ -13,6 +13,9 @@
  *
  * The grace begins anew in a minority and after a stall, so that a member does not deny what it merely cannot know.
  *
+ * A value that comes after its owner's end is *news*: it may be of a life that we have missed, so it begins another
+ * grace, and the end that we know of does not delete it. Only a value that names a life which has said goodbye is not.
+ *
  * Each copy of a value carries its *absence* (codec/kv.h): whether it is hidden, how long its phase has lasted, and
  * whether its owner has left. So the next process goes on from the disk, and a peer from a hidden value that it gets
  * from us. Only time in which a process has missed the owner counts, so no wall clock is needed.
@@ -202,6 +205,11 @@ static bruit_time forgetting_time(const struct br_kv *kv)
     return timeout != 0 ? timeout : BRUIT_SECOND * 24 * 3600;
 }
 
+static bool may_delete_for_others(const struct br_kv *kv)
+{
+    return !kv->catchup.is_awaited && !br_kv_is_in_minority(kv);
+}
+
 static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owner, enum bruit_status status,
                                bool is_stranger)
 {
@@ -211,7 +219,7 @@ static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owne
     bool is_forgotten = is_unlisted && owner->was_listed && owner->has_failed;
     bool is_written_off = status == BRUIT_STATUS_LEFT || is_forgotten;
     bool is_overdue = owner->phase == OWNER_GIVEN_UP || has_phase_lasted(kv, owner, forgetting_time(kv));
-    bool may_judge = !is_stranger && !kv->catchup.is_awaited && !br_kv_is_in_minority(kv);
+    bool may_judge = !is_stranger && may_delete_for_others(kv);
     bool is_given_up = may_judge && ((is_written_off && !owner->has_news) || (is_unlisted && is_overdue));
     if (is_given_up != (owner->phase == OWNER_GIVEN_UP))
         enter_owner_phase(kv, owner, is_given_up ? OWNER_GIVEN_UP : OWNER_ENDED);
@@ -274,14 +282,26 @@ static void review_owners(struct br_kv *kv)
     kv->owners.review_at = next;
 }
 
-bruit_time br_kv_owners_given_up_since(struct br_kv *kv, struct bruit_bytes name)
+static uint32_t held_absence(const struct br_kv *kv, uint32_t sibling)
+{
+    return br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
+}
+
+/* News keeps its owner from being given up, but not the values that the leave has covered before. */
+static bool is_value_given_up(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
+{
+    bool is_covered = owner->has_left && held_absence(kv, sibling) & BR_KV_LEFT;
+    return owner->phase == OWNER_GIVEN_UP || (owner->phase == OWNER_ENDED && is_covered && may_delete_for_others(kv));
+}
+
+bruit_time br_kv_owners_given_up_since(struct br_kv *kv, uint32_t sibling)
 {
     uint32_t index;
-    struct br_kv_absent_owner *owner = find_absent_owner(kv, name, &index);
+    struct br_kv_absent_owner *owner = find_absent_owner(kv, br_kv_store_owner(&kv->store, sibling), &index);
     if (owner == NULL)
         return BRUIT_NEVER;
     review_owner(kv, owner);
-    return owner->phase == OWNER_GIVEN_UP ? owner->since : BRUIT_NEVER;
+    return is_value_given_up(kv, owner, sibling) ? owner->since : BRUIT_NEVER;
 }
 
 /* ------------------------------------------------------------------ values */
@@ -292,7 +312,7 @@ bool br_kv_set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence)
     struct br_kv_before before;
     BR_ASSERT(kv->is_started && br_kv_store_sibling(s, sibling)->life == BR_KV_OWNED);
     struct bruit_bytes key = br_kv_store_name(s, br_kv_store_sibling(s, sibling)->key);
-    uint32_t changes = absence ^ br_kv_sibling_absence(br_kv_store_sibling(s, sibling));
+    uint32_t changes = absence ^ held_absence(kv, sibling);
     if (!br_kv_disk_has_room(&kv->disk, key, BR_KV_RECORD_MORE))
         return false;
     if (changes & BR_KV_HIDDEN &&
@@ -320,11 +340,11 @@ static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner
            (!owner->is_synced && (names_process || bruit_host_is_peer(kv->host, node)));
 }
 
-/* The absence that the value must have in the phase of its owner. */
-static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
+/* The absence that the value must have in the phase of its owner, if it has had `held`. */
+static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling,
+                                 uint32_t held)
 {
-    uint32_t held = br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
-    uint32_t left = owner->has_left && !owner->has_news ? BR_KV_LEFT : 0;
+    uint32_t left = !owner->has_left ? 0 : owner->has_news ? held & BR_KV_LEFT : BR_KV_LEFT;
     uint32_t hidden = held & BR_KV_HIDDEN ? held & (BR_KV_HIDDEN | BR_KV_ABSENT_SECONDS) : 0;
     switch (owner->phase) {
     case OWNER_GRACE: return left | (hidden != 0 ? hidden : owner->noted);
@@ -340,7 +360,7 @@ static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_abse
 static struct br_kv_absent_owner *follow_owner_of(struct br_kv *kv, uint32_t sibling)
 {
     struct bruit_bytes name = br_kv_store_owner(&kv->store, sibling);
-    uint32_t index, absence = br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
+    uint32_t index, absence = held_absence(kv, sibling);
     struct br_kv_absent_owner *owner = find_absent_owner(kv, name, &index);
     if (owner != NULL || br_bytes_equal(name, br_kv_own_name(kv)))
         return owner;
@@ -380,10 +400,10 @@ static void limit_to_absence(struct br_kv *kv, struct br_kv_absent_owner *owner,
 }
 
 /* Returns whether the value had to change. */
-static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t sibling)
+static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t sibling, uint32_t held)
 {
-    uint32_t absence = absence_in_phase(kv, owner, sibling);
-    bool changes = absence != br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
+    uint32_t absence = absence_in_phase(kv, owner, sibling, held);
+    bool changes = absence != held_absence(kv, sibling);
     owner->has_values = true;
     if (absence != 0 && owner->phase >= OWNER_RETURNED && !owner->is_synced && !owner->is_awaited) {
         owner->is_awaited = true;
@@ -391,7 +411,7 @@ static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
     }
     if (changes && !br_kv_set_absence(kv, sibling, absence))
         walk_by(kv, WALK_AGAIN);
-    if (owner->phase == OWNER_GIVEN_UP)
+    if (is_value_given_up(kv, owner, sibling))
         br_kv_expiry_plan_removal(kv, sibling, owner->since);
     return changes;
 }
@@ -426,30 +446,40 @@ static void continue_walk(struct br_kv *kv)
         }
         uint32_t sibling = o->cursor++;
         struct br_kv_absent_owner *owner = owner_in_slot(kv, sibling);
-        if (owner != NULL &&
-            (owner->phase != OWNER_BACK || br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling)) != 0))
-            changes += apply_owner_phase(kv, owner, sibling);
+        if (owner != NULL && (owner->phase != OWNER_BACK || held_absence(kv, sibling) != 0))
+            changes += apply_owner_phase(kv, owner, sibling, held_absence(kv, sibling));
     }
 }
 
 /* ------------------------------------------------------------------ inputs */
 
-/*
- * The value may be of a life that we have missed. If it still shows at its source, it also begins another grace. Of a
- * peer's absence we take only that the value is hidden, and for how long.
- */
+/* The entry may be new, but the grace has begun with the goodbye. */
+static void count_from_goodbye(struct br_kv *kv, struct br_kv_absent_owner *owner, bruit_time goodbye)
+{
+    bruit_time age = br_time_min(br_time_since(goodbye, br_kv_now(kv)), kv->options.owner_grace);
+    if (owner->phase == OWNER_GRACE && !owner->has_news && age > time_in_phase(kv, owner))
+        count_from(kv, owner, (uint32_t)br_time_min(age / BRUIT_SECOND, BR_KV_ABSENT_SECONDS));
+    review_owner(kv, owner);
+}
+
+/* Of a peer's absence we take only that the value is hidden, and for how long. */
 void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
 {
     struct br_kv_absent_owner *owner = follow_owner_of(kv, sibling);
-    uint32_t absence = br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
+    uint32_t absence = held_absence(kv, sibling) & ~BR_KV_LEFT;
     if (owner == NULL)
         return;
-    if (owner->phase < OWNER_RETURNED) {
+    bruit_time goodbye = br_status_goodbye_time(bruit_host_engine(kv->host), br_buf_bytes(owner->name),
+                                                br_kv_named_life(kv, sibling).number);
+    if (goodbye != BRUIT_NEVER) {
+        count_from_goodbye(kv, owner, goodbye);
+        absence |= BR_KV_LEFT;
+    } else if (owner->phase < OWNER_RETURNED) {
         owner->has_news = true;
         owner->has_left = status_of_owner(kv, br_buf_bytes(owner->name)) == BRUIT_STATUS_LEFT;
-        limit_to_absence(kv, owner, absence & BR_KV_HIDDEN ? absence & ~BR_KV_LEFT : 0);
+        limit_to_absence(kv, owner, absence & BR_KV_HIDDEN ? absence : 0);
     }
-    (void)apply_owner_phase(kv, owner, sibling);
+    (void)apply_owner_phase(kv, owner, sibling, absence);
 }
 
 void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
@@ -508,7 +538,7 @@ void br_kv_owners_start(struct br_kv *kv)
     for (uint32_t slot = 0; slot < kv->store.siblings.used && kv->store.owned_count > 0; slot++) {
         struct br_kv_absent_owner *owner = owner_in_slot(kv, slot);
         if (owner != NULL && owner->phase < OWNER_RETURNED)
-            limit_to_absence(kv, owner, br_kv_sibling_absence(br_kv_store_sibling(&kv->store, slot)));
+            limit_to_absence(kv, owner, held_absence(kv, slot));
     }
 }
 
@@ -521,7 +551,7 @@ void br_kv_owners_on_restart(struct br_kv *kv)
         if (owner == NULL)
             continue;
         owner->noted = seconds_in_phase(kv, owner);
-        (void)apply_owner_phase(kv, owner, slot);
+        (void)apply_owner_phase(kv, owner, slot, held_absence(kv, slot));
     }
 }
 

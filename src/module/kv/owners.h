@@ -20,8 +20,8 @@ void br_kv_owners_fini(struct br_kv *kv);
 
 /* Sets the absence (codec/kv.h) of an owned value, also on the disk. False: the disk or the memory has no room now. */
 bool br_kv_set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence);
-/* Since when the values of this owner may be deleted for all members, or BRUIT_NEVER. */
-bruit_time br_kv_owners_given_up_since(struct br_kv *kv, struct bruit_bytes name);
+/* Since when this value of another owner may be deleted for all members, or BRUIT_NEVER. */
+bruit_time br_kv_owners_given_up_since(struct br_kv *kv, uint32_t sibling);
 
 void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 /* A hook of the module. */

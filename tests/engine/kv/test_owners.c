@@ -397,6 +397,89 @@ static void test_a_successor_that_cannot_sync_brings_no_value_back(void **state)
     }
 }
 
+static void put_for_owner(struct world *w, uint32_t writer, const char *key)
+{
+    struct bruit_kv_write how = {
+        .struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED, .owner = bruit_text(w->nodes[OWNER].name)};
+    assert_int_equal(kv_put_how(w, writer, key, "x", &how, NULL), 0);
+}
+
+static void leave_owner(struct world *w)
+{
+    world_leave(w, OWNER, 5 * S);
+    assert_true(world_wait_state(w, 0, OWNER, BRUIT_LEFT, 10 * S));
+    world_run(w, 2 * S);
+    world_kill(w, OWNER);
+}
+
+static void test_a_value_that_is_written_after_a_leave_ends_with_the_others(void **state)
+{
+    (void)state;
+    struct world *w = start_with_value(true);
+    kv_delete(w, 0, "job");
+    leave_owner(w);
+    world_run(w, 20 * S);
+    put_for_owner(w, 0, "late");
+    world_run(w, 5 * S);
+    assert_true(kv_has(w, 1, "late", "x"));
+    world_run(w, 5 * S);
+    assert_true(kv_get(w, 0, "late") == NULL && kv_get(w, 1, "late") == NULL);
+    world_run(w, 90 * S);
+    assert_int_equal(kv_stat(w, 0).keys + kv_stat(w, 1).keys, 0);
+    world_free(w);
+}
+
+/* n0 is cut off with the value until the next process is synced. */
+static void test_a_value_that_is_written_after_a_leave_does_not_pass_to_the_next_life(void **state)
+{
+    (void)state;
+    struct world *w = start_with_value(true);
+    leave_owner(w);
+    world_partition(w, 1, true);
+    put_for_owner(w, 0, "late");
+    kv_restart(w, OWNER, 1);
+    world_run(w, 10 * S);
+    world_partition(w, 1, false);
+    assert_true(world_wait_all_alive(w, 120 * S));
+    world_run(w, 25 * S);
+    assert_true(kv_get(w, 0, "late") == NULL && kv_get(w, OWNER, "late") == NULL);
+    world_free(w);
+}
+
+/* n1 is cut off with the value, and misses the leave. */
+static void test_a_value_that_arrives_long_after_a_leave_never_shows(void **state)
+{
+    (void)state;
+    struct world *w = start_with_value(true);
+    world_cut(w, 1, 0, true);
+    world_cut(w, 1, OWNER, true);
+    put_for_owner(w, 1, "late");
+    leave_owner(w);
+    world_run(w, 200 * S);
+    uint64_t merged = kv_stat(w, 0).merged;
+    world_cut(w, 1, 0, false);
+    for (unsigned i = 0; i < 240; i++) {
+        world_run(w, S);
+        assert_null(kv_get(w, 0, "late"));
+    }
+    assert_true(kv_stat(w, 0).merged > merged);
+    assert_int_equal(kv_stat(w, 0).keys + kv_stat(w, 1).keys, 0);
+    world_free(w);
+}
+
+/* Without lives, the late value may be that of a process that nobody here has met. */
+static void test_a_late_value_keeps_no_other_value_of_a_leaver(void **state)
+{
+    (void)state;
+    struct world *w = start_with_value(false);
+    leave_owner(w);
+    put_for_owner(w, 0, "late");
+    world_run(w, 120 * S);
+    assert_null(kv_get(w, 1, "late"));
+    assert_int_equal(kv_stat(w, 0).keys + kv_stat(w, 1).keys, 2);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -415,6 +498,10 @@ int main(void)
         cmocka_unit_test(test_hidden_values_go_although_all_members_restart),
         cmocka_unit_test(test_a_successor_without_a_store_brings_no_value_back),
         cmocka_unit_test(test_a_successor_that_cannot_sync_brings_no_value_back),
+        cmocka_unit_test(test_a_value_that_is_written_after_a_leave_ends_with_the_others),
+        cmocka_unit_test(test_a_value_that_is_written_after_a_leave_does_not_pass_to_the_next_life),
+        cmocka_unit_test(test_a_value_that_arrives_long_after_a_leave_never_shows),
+        cmocka_unit_test(test_a_late_value_keeps_no_other_value_of_a_leaver),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -152,6 +152,21 @@ bool br_status_is_left_by_hearsay(const struct bruit_engine *engine, struct brui
     return entry != BR_ROLL_NONE && s->roll.entries[entry].is_hearsay;
 }
 
+bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life)
+{
+    const struct br_status *s = br_status_of(engine);
+    uint32_t entry = s == NULL || life == 0 ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    struct bruit_status_member member;
+    if (entry == BR_ROLL_NONE)
+        return BRUIT_NEVER;
+    const struct br_roll_entry *e = &s->roll.entries[entry];
+    br_roll_describe(&s->roll, entry, &member);
+    bool is_same = e->copy != NULL ? e->copy->life == life
+                                   : bruit_member_succession(engine, e->node, life) == BRUIT_PROCESS_SAME;
+    bool has_left = member.status == BRUIT_STATUS_LEFT && member.cause == BRUIT_CAUSE_NONE && !e->is_hearsay;
+    return is_same && has_left ? member.leave_time : BRUIT_NEVER;
+}
+
 static bool is_new_leave(const struct br_roll_entry *e, uint64_t time, bool prune_too, enum route route)
 {
     if (time > e->status_time)
