@@ -124,6 +124,15 @@ void br_host_ask_for_answer(struct bruit_host *host, bruit_node node)
         br_watch_ping(&host->engine->watch, node);
 }
 
+/* Heartbeats have no acks, but each member's identity names its modules reliably. */
+bool br_host_lacks_module(const struct bruit_host *host, bruit_node node)
+{
+    const struct br_core *core = &host->engine->core;
+    return br_view_is_known(&core->view, node) && node != core->self && br_view_is_live(&core->view, node) &&
+           !bruit_host_is_peer(host, node) &&
+           (core->view.has_answered[node] || core->config.detector == BRUIT_DETECTOR_HEARTBEAT);
+}
+
 bool bruit_member_has_trait(const struct bruit_engine *engine, bruit_node node, enum bruit_trait trait)
 {
     return br_view_is_known(&engine->core.view, node) && br_has_trait(&engine->core, node, trait);

@@ -56,15 +56,23 @@ static int take_indirect_ping(struct bruit_engine *engine, struct bruit_bytes bo
     return 0;
 }
 
+static void tell_non_peer(struct bruit_engine *engine, uint32_t slot, const struct br_ack *ack)
+{
+    for (size_t i = 0; i < engine->host_count; i++) {
+        const struct bruit_host *host = &engine->hosts[i];
+        if (host->hooks.on_non_peer != NULL && (ack->capabilities & host->module->capability) == 0)
+            host->hooks.on_non_peer(host->state, slot);
+    }
+}
+
 static void tell_ack(struct bruit_engine *engine, uint32_t slot, bruit_time rtt, const struct br_ack *ack)
 {
     for (size_t i = 0; i < engine->host_count; i++) {
         const struct bruit_host *host = &engine->hosts[i];
         if (host->module->on_ack != NULL)
             host->module->on_ack(host->state, slot, rtt, ack->payload);
-        if (host->hooks.on_non_peer != NULL && (ack->capabilities & host->module->capability) == 0)
-            host->hooks.on_non_peer(host->state, slot);
     }
+    tell_non_peer(engine, slot, ack);
 }
 
 static bool take_census_ack(struct bruit_engine *engine, const struct br_ack *ack)
@@ -90,6 +98,7 @@ static bool take_watch_ack(struct bruit_engine *engine, const struct br_ack *ack
     if (br_view_is_live(&core->view, slot) && br_addr_equal(&addr, engine->packet_from)) {
         learn_from_sender(engine, slot, ack->capabilities, (struct br_life){ack->life, ack->more});
         br_life_answered(engine, slot);
+        tell_non_peer(engine, slot, ack);
     }
     return true;
 }
@@ -112,6 +121,8 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
         learn_from_sender(engine, slot, ack.capabilities, (struct br_life){ack.life, ack.more});
     if (rtt == 0)
         return 0;
+    if (engine->core.capabilities != 0) /* no relay was asked, so it is the member's ack from whichever address */
+        br_claim_own_capabilities(engine, slot, ack.capabilities);
     br_path_acked(&engine->path, slot);
     br_life_answered(engine, slot);
     tell_ack(engine, slot, rtt, &ack);

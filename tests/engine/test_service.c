@@ -377,6 +377,37 @@ static void test_members_that_left_or_are_unknown_are_absent(void **state)
     assert_true(presence("n1") == BRUIT_ABSENT && presence("nobody") == BRUIT_ABSENT);
 }
 
+static void start_as_serf(uint32_t node)
+{
+    w->nodes[node].config.module_count = 1;
+    w->nodes[node].config.watch = BRUIT_WATCH_OFF;
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(world_join(w, node, 0), 0);
+}
+
+/* Among many Serf agents, the next probe of a member that could remove the records is far away. */
+static void test_a_serf_agent_that_takes_a_name_inherits_no_services(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 24; i++)
+        start_as_serf(world_add(w));
+    world_run(w, 10 * S);
+    for (uint32_t node = 1; node <= 3; node++) {
+        put(node, "a", PASSING);
+        world_run(w, 3 * S);
+        assert_non_null(find(w->nodes[node].name, "a"));
+        if (node != 2)
+            assert_int_equal(bruit_announce_restart(w->nodes[node].engine, w->now), 0);
+        world_settle(w, node);
+        world_run(w, BRUIT_RESTART_LEAD);
+        world_kill(w, node);
+        world_run(w, 500 * MS);
+        start_as_serf(node);
+        world_run(w, S);
+        assert_null(find(w->nodes[node].name, "a"));
+    }
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -396,6 +427,7 @@ int main(void)
         TEST(test_a_service_that_was_put_alone_is_written_again_for_the_first_peer),
         TEST(test_a_record_that_others_remove_is_restored_at_once_and_then_once_a_second),
         TEST(test_members_that_left_or_are_unknown_are_absent),
+        TEST(test_a_serf_agent_that_takes_a_name_inherits_no_services),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -13,6 +13,9 @@
  *
  * The grace begins anew in a minority and after a stall, so that a member does not deny what it merely cannot know.
  *
+ * A new process deletes the values of its predecessor, unless it has no store, like a Serf agent. Each member then
+ * hides them, whether or not it has missed the owner in between. The name may be only borrowed, so nobody deletes them.
+ *
  * A value that comes after its owner's end is *news*: it may be of a life that we have missed, so it begins another
  * grace, and the end that we know of does not delete it. Only a value that names a life which has said goodbye is not.
  *
@@ -62,7 +65,7 @@ struct br_kv_absent_owner {
     bool had_left;   /* so the disk says of all its values */
     bool has_news;   /* a value has come since it went, so our knowledge of its end may be outdated */
     bool is_synced;  /* it has told us so since its return */
-    bool is_awaited; /* a value stays hidden until then */
+    bool is_awaited; /* a value is in question until then, or until it answers without a store */
     bool has_values; /* the present walk has met one */
 };
 
@@ -265,6 +268,8 @@ static void review_owner(struct br_kv *kv, struct br_kv_absent_owner *owner)
     bruit_node node = owner->is_awaited ? bruit_member_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name)) : 0;
     if (node != 0 && bruit_host_is_peer(kv->host, node))
         br_kv_ping(kv, node);
+    else if (node != 0)
+        br_host_ask_for_answer(kv->host, node);
 }
 
 static void review_owners(struct br_kv *kv)
@@ -327,17 +332,36 @@ bool br_kv_set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence)
     return true;
 }
 
-/* An owner without a store deletes nothing. Then only the value can tell that it was meant for another process. */
+static bruit_node owner_node(const struct br_kv *kv, uint32_t sibling)
+{
+    return bruit_member_find(bruit_host_engine(kv->host), br_kv_store_owner(&kv->store, sibling));
+}
+
+/* Does the live owner seem to have no store, while the value was meant for another process? */
+static bool seems_orphaned(const struct br_kv *kv, uint32_t sibling)
+{
+    bruit_node node = owner_node(kv, sibling);
+    if (bruit_host_is_peer(kv->host, node))
+        return false;
+    struct br_kv_owner_life named = br_kv_named_life(kv, sibling);
+    return (named.is_writer || (named.number != 0 && kv->lives.first != 0)) &&
+           bruit_member_succession(bruit_host_engine(kv->host), node, named.number) != BRUIT_PROCESS_SAME;
+}
+
+/* Could the value of a live owner be hidden, now or when the owner has answered? */
+static bool is_value_in_question(const struct br_kv *kv, uint32_t sibling)
+{
+    return held_absence(kv, sibling) != 0 || seems_orphaned(kv, sibling);
+}
+
 static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    bruit_node node = bruit_member_find(engine, br_buf_bytes(owner->name));
+    bruit_node node = owner_node(kv, sibling);
     struct br_kv_owner_life named = br_kv_named_life(kv, sibling);
     if (bruit_member_succession(engine, node, named.number != 0 ? named.number : owner->life) == BRUIT_PROCESS_SAME)
         return false;
-    bool names_process = named.is_writer || (named.number != 0 && kv->lives.first != 0);
-    return owner->phase == OWNER_RETURNED ||
-           (!owner->is_synced && (names_process || bruit_host_is_peer(kv->host, node)));
+    return owner->phase == OWNER_RETURNED || (!owner->is_synced && bruit_host_is_peer(kv->host, node));
 }
 
 /* The absence that the value must have in the phase of its owner, if it has had `held`. */
@@ -353,6 +377,8 @@ static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_abse
     case OWNER_RETURNED:
     case OWNER_BACK: break;
     }
+    if (seems_orphaned(kv, sibling))
+        return hidden != 0 || br_host_lacks_module(kv->host, owner_node(kv, sibling)) ? BR_KV_HIDDEN : 0;
     return hidden != 0 && stays_hidden(kv, owner, sibling) ? BR_KV_HIDDEN : 0;
 }
 
@@ -365,7 +391,7 @@ static struct br_kv_absent_owner *follow_owner_of(struct br_kv *kv, uint32_t sib
     if (owner != NULL || br_bytes_equal(name, br_kv_own_name(kv)))
         return owner;
     bool is_alive = is_owner_alive(kv, name);
-    if (is_alive && absence == 0)
+    if (is_alive && !is_value_in_question(kv, sibling))
         return NULL;
     owner = add_absent_owner(kv, name, index,
                              is_alive ? OWNER_RETURNED : absence & BR_KV_HIDDEN ? OWNER_ENDED : OWNER_GRACE);
@@ -405,7 +431,8 @@ static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
     uint32_t absence = absence_in_phase(kv, owner, sibling, held);
     bool changes = absence != held_absence(kv, sibling);
     owner->has_values = true;
-    if (absence != 0 && owner->phase >= OWNER_RETURNED && !owner->is_synced && !owner->is_awaited) {
+    if (owner->phase >= OWNER_RETURNED && !owner->is_synced && !owner->is_awaited &&
+        (absence != 0 || seems_orphaned(kv, sibling))) {
         owner->is_awaited = true;
         kv->owners.review_at = 0;
     }
@@ -446,7 +473,7 @@ static void continue_walk(struct br_kv *kv)
         }
         uint32_t sibling = o->cursor++;
         struct br_kv_absent_owner *owner = owner_in_slot(kv, sibling);
-        if (owner != NULL && (owner->phase != OWNER_BACK || held_absence(kv, sibling) != 0))
+        if (owner != NULL && (owner->phase != OWNER_BACK || is_value_in_question(kv, sibling)))
             changes += apply_owner_phase(kv, owner, sibling, held_absence(kv, sibling));
     }
 }
@@ -482,6 +509,13 @@ void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
     (void)apply_owner_phase(kv, owner, sibling, absence);
 }
 
+/* Many Serf agents may join at once, so one walk serves all of a second. */
+static void look_for_orphans(struct br_kv *kv, bruit_node node)
+{
+    if (kv->store.owned_count > 0 && !bruit_host_is_peer(kv->host, node))
+        walk_by(kv, REVIEW_EVERY);
+}
+
 void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
@@ -491,6 +525,8 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     bool is_self = node == bruit_member_self(engine); /* then a cut may have begun or ended */
     if (is_self ? kv->owners.count > 0 : owner != NULL && changes & BRUIT_CHANGE_JOINED)
         kv->owners.review_at = 0;
+    if (!is_self && changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_PEER))
+        look_for_orphans(kv, node);
     if (is_self || kv->store.owned_count == 0 || !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
     if (owner == NULL)
@@ -510,6 +546,8 @@ void br_kv_owners_on_process(void *self, bruit_node node)
     uint32_t index;
     if (find_absent_owner(kv, bruit_member_name(bruit_host_engine(kv->host), node), &index) != NULL)
         walk_by(kv, 0);
+    else
+        look_for_orphans(kv, node);
 }
 
 /* Now the owner deletes what its earlier lives have owned. A full store never says that it is synced. */

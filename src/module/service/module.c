@@ -102,6 +102,11 @@ static void on_service_process(void *self, bruit_node node)
     struct bruit_bytes name = bruit_member_name(bruit_host_engine(services->host), node);
     if (br_service_has_tied(services, name) || br_service_has_concurrent(services, name))
         br_service_note_change(services, name);
+    /* A Serf agent may have taken the name. Its ack tells on_serviceless(), and its probe may be a round away. */
+    struct br_service_key key;
+    key.size = 0;
+    if (!bruit_host_is_peer(services->host, node) && name.size > 0 && br_service_key_next(services, name, &key))
+        br_host_ask_for_answer(services->host, node);
     if (node == bruit_member_self(bruit_host_engine(services->host)))
         br_service_follow_own_life(services);
     else

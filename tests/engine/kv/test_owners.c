@@ -480,6 +480,41 @@ static void test_a_late_value_keeps_no_other_value_of_a_leaver(void **state)
     world_free(w);
 }
 
+static void start_owner_as_serf(struct world *w)
+{
+    w->nodes[OWNER].config.module_count = 0;
+    w->nodes[OWNER].config.watch = BRUIT_WATCH_OFF;
+    assert_int_equal(world_start(w, OWNER), 0);
+    assert_int_equal(world_join(w, OWNER, 0), 0);
+}
+
+/* The name returns before the grace is over, or before anybody has missed it. Values for the new process show. */
+static void test_a_quick_successor_without_a_store_ends_the_values(void **state)
+{
+    (void)state;
+    for (unsigned kind = 0; kind < 8; kind++) {
+        bool watches = kind & 1;
+        struct world *w = start_with_value(watches);
+        put_for_owner(w, 0, "given");
+        world_run(w, S);
+        if (kind & 2)
+            assert_int_equal(bruit_announce_restart(w->nodes[OWNER].engine, w->now), 0);
+        world_settle(w, OWNER);
+        world_run(w, BRUIT_RESTART_LEAD);
+        world_kill(w, OWNER);
+        world_run(w, kind & 4 ? 15 * S : 0);
+        start_owner_as_serf(w);
+        world_run(w, 6 * S);
+        put_for_owner(w, 0, "new");
+        for (unsigned i = 0; i < 100; i++) {
+            world_run(w, S);
+            assert_true(kv_get(w, i % 2, "job") == NULL && kv_has(w, i % 2, "new", "x"));
+            assert_int_equal(kv_has(w, i % 2, "given", "x"), !watches);
+        }
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -502,6 +537,7 @@ int main(void)
         cmocka_unit_test(test_a_value_that_is_written_after_a_leave_does_not_pass_to_the_next_life),
         cmocka_unit_test(test_a_value_that_arrives_long_after_a_leave_never_shows),
         cmocka_unit_test(test_a_late_value_keeps_no_other_value_of_a_leaver),
+        cmocka_unit_test(test_a_quick_successor_without_a_store_ends_the_values),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
