@@ -57,6 +57,16 @@ static bool may_miss_life(const struct br_run *run, uint32_t writer, uint32_t ow
     return bruit_sim_starts(run->sim, owner) > 1 && !br_truth_pair(run, writer, owner)->is_witness;
 }
 
+/* "A value for an owner that has left names the life that has left." An older store would drop that. */
+static bool has_heard_leave(const struct br_run *run, uint32_t writer, uint32_t owner)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, writer);
+    struct bruit_member member;
+    return run->scenario->older_count == 0 &&
+           bruit_member_get(engine, bruit_member_find(engine, bruit_sim_name(run->sim, owner)), &member) == 0 &&
+           member.state == BRUIT_LEFT && member.life != 0 && !br_run_is_member(run, owner);
+}
+
 static void note_serving(struct ledger *ledger, uint32_t node, enum serving serving)
 {
     ledger->serving[node] = serving > ledger->serving[node] ? serving : ledger->serving[node];
@@ -90,6 +100,7 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
         value->copies[i].shown_since = BRUIT_NEVER;
     value->copies[node].is_owed = true;
     value->may_end = lifetime_of(value) == BRUIT_KV_OWNED && owner != node && may_miss_life(run, node, owner);
+    value->is_after_leave = value->may_end && has_heard_leave(run, node, owner);
     ledger->values[ledger->count++] = value;
 }
 
@@ -152,8 +163,9 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         value->may_end |= lifetime_of(value) == BRUIT_KV_EXPIRES && has_disk && ledger->has_wrong_wall_clock;
         if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node || ledger->keeps_its_values[node])
             continue;
-        if (!value->may_end && !ledger->was_stopping[node])
+        if ((!value->may_end || value->is_after_leave) && !ledger->was_stopping[node])
             value->owner_replaced = br_run_now(run);
+        value->is_after_leave = false;
         value->may_end = true;
     }
 }

@@ -31,6 +31,7 @@ struct value {
     bruit_time written;
     bool is_overwritten;
     bool may_end;    /* for good */
+    bool is_after_leave; /* its writer had heard the owner leave */
     bool was_hidden; /* perhaps, by some node */
     bool did_all_know; /* at the last look, each store that lacked it had a sign of that */
     bool is_reported; /* by the stop of a node that held it */

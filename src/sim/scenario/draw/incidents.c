@@ -117,6 +117,27 @@ static void restart_twice(struct br_fleet *f)
     }
 }
 
+static void write_for_member(struct br_fleet *f, uint32_t writer, uint32_t owner)
+{
+    say_act(f, "put", writer);
+    say(f->draw, " k%u v owned by n%u\n", f->writes++, f->nodes[owner]);
+}
+
+/* A value is on its way while its owner restarts in order, at times so slowly that the others forget its life. */
+static void restart_in_a_row(struct br_fleet *f)
+{
+    uint32_t place = pick(f), writer = (place + 1) % f->count, start = f->now;
+    f->now += 100;
+    write_for_member(f, writer, place);
+    for (uint32_t round = between(f->draw, 2, 3); round > 0; round--) {
+        f->now += between(f->draw, 1, 5000);
+        end_process(f, "stop", place);
+        f->now += one_in(f->draw, 2) ? between(f->draw, 45000, 60000) : between(f->draw, 1000, 5000);
+        restart(f, place, "");
+    }
+    say(f->draw, "at %ums partition n%u for %ums\n", start, f->nodes[writer], f->now - start + 1000);
+}
+
 /* A container that is made anew keeps its volume and gets another address. */
 static void restart_elsewhere(struct br_fleet *f)
 {
@@ -180,6 +201,10 @@ static void leave_and_return(struct br_fleet *f)
     br_draw_write(f, place);
     end_process(f, "leave", place);
     f->now += 1000 + draw_length(f->draw);
+    if (one_in(f->draw, 2)) {
+        write_for_member(f, (place + 1) % f->count, place);
+        f->now += between(f->draw, 1, 200);
+    }
     br_draw_return(f, place);
 }
 
@@ -384,7 +409,7 @@ void br_draw_incident(struct br_fleet *f)
         replace_hosts,      lose_power,         force_leave,        stand_still,
         forget_connections, dial_out_only,      reject_near_crash,  cut_one_line,
         split_in_halves,    isolate_briefly,    isolate_for_long,   meet_any_fault,
-        meet_any_fault,     sleep_through_return,
+        meet_any_fault,     sleep_through_return, restart_in_a_row,
     };
     /* Large clusters are rare, and only in them can all five witnesses miss the third zone. */
     if (f->count > 8 && one_in(f->draw, 6))
