@@ -145,3 +145,29 @@ def test_an_agent_that_is_too_small_denies_no_service(lab: Any) -> None:
     same((small.instances("web"), resolve(small, "web.service.consul").rcode), (["web"], "NOERROR"))
     large.put("agent/service/deregister/db")
     becomes(lambda: small.get("health/service/db").status, 200)
+
+
+@discovery()
+def test_an_agent_that_is_too_small_denies_no_key(lab: Any) -> None:
+    large, path = Node(lab), folder(lab) + "/keys"
+    same(run(large, "kv put", "app/held", "x")[0], 0)
+    same(run(large, "backup", path)[0], 0)
+    small = Node(lab, "small", flags=["-kv-memory=20kB"], join=large)
+    becomes(lambda: run(small, "kv list"), (0, "app/held\n"))
+    same(small.get("kv/app/large").status, 404)
+    same(run(large, "kv put", "app/large", "v" * 50000)[0], 0)
+    becomes(lambda: small.get("kv/app/large").status, 500)
+    for route in ("kv/app/?recurse", "kv/?keys", "kv/app/l?keys&stale", "bruit/key/app/large", "bruit/keys?prefix=b"):
+        small.get(route).expect(500, "no room")
+    for words in (["kv get", "app/large"], ["kv delete", "app/large"], ["kv list"],
+                  ["kv cas", "-version=0", "app/large", "y"]):
+        fails(run(small, *words), "no room")
+    small.request("DELETE", "kv/app/large").expect(500, "no room")
+    # What it holds is still there to be read, restored and deleted.
+    fails(run(small, "kv list"), "app/held\n")
+    same((run(small, "kv get", "app/held"), small.read("kv/?keys&stale")), ((0, "x"), ["app/held"]))
+    small.request("DELETE", "kv/app/?recurse").expect(500, "no room")
+    same(small.get("kv/app/held").status, 500)
+    same((run(small, "restore", path)[0], run(small, "kv get", "app/held")), (0, (0, "x")))
+    same(run(large, "kv delete", "app/large")[0], 0)
+    becomes(lambda: (small.get("kv/app/large").status, run(small, "kv list")), (404, (0, "app/held\n")))

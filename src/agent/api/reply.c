@@ -5,6 +5,7 @@
  */
 #include "agent/api/command.h"
 
+#include "agent/core/gate.h"
 #include "agent/rpc/caller.h"
 
 #include <stdlib.h>
@@ -32,7 +33,7 @@ static void write_answer(struct http_caller *http, const char *error, const stru
     } else if (command->write_answer != NULL) {
         command->write_answer(request, error, br_blob_bytes(body));
     } else if (error != NULL) {
-        br_http_fail(request, command->error_status, "%s", error);
+        br_http_fail(request, strcmp(error, BR_GATE_MAY_LACK_KEYS) == 0 ? 500 : command->error_status, "%s", error);
     } else if (command->records == BR_API_NO_RECORDS && body->size == 0) {
         br_json_object(&request->json, NULL);
     } else if (command->records == BR_API_NO_RECORDS) {

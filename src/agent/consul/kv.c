@@ -29,6 +29,7 @@ struct flags {
 struct kv_write {
     uint32_t id;   /* the module's request that is awaited, or 0 */
     bool has_more; /* a recursive delete continues after `last` */
+    bool may_miss; /* a delete may concern keys for which the store had no room */
     size_t last_size;
     uint8_t last[BRUIT_KV_KEY_MAX];
 };
@@ -203,6 +204,13 @@ static void render_kv(struct br_http_request *request, struct br_source_mark *ma
         br_json_array(&request->json, NULL);
         write_kv_entry(request, &entry);
     }
+    /* A list denies each key that it lacks. As in a Consul without a leader, ?stale accepts an outdated one. */
+    if (!br_kv_is_too_small(request->agent->engine) || request->status == 400)
+        return;
+    if (request->status == 404)
+        br_http_fail(request, 500, "No such key is known, but " BR_GATE_MAY_LACK_KEYS);
+    else if (is_listing(request) && br_http_param(request, "stale") == NULL)
+        br_http_fail(request, 500, "Only ?stale lists the keys here, since " BR_GATE_MAY_LACK_KEYS);
 }
 
 static bool check_key(struct br_http_request *request, bool is_prefix, size_t size_max)
@@ -324,6 +332,13 @@ static void explain_unsaved_change(struct br_http_request *request)
                  write->has_more ? ". Not all keys are deleted yet: repeat the request" : "");
 }
 
+static void finish_kv_write(struct br_http_request *request)
+{
+    if (request->status == 200 && ((struct kv_write *)request->context)->may_miss)
+        br_http_fail(request, 500, "Only the keys that are known here are deleted, and " BR_GATE_MAY_LACK_KEYS);
+    br_http_finish(request);
+}
+
 /* Finishes the request, unless it awaits a write. */
 static void settle_write(struct br_http_request *request, int error)
 {
@@ -335,7 +350,7 @@ static void settle_write(struct br_http_request *request, int error)
         explain_refused_change(request, error);
     else if (bruit_kv_stat(request->agent->engine, &stat) == 0 && stat.is_failed)
         explain_unsaved_change(request);
-    br_http_finish(request);
+    finish_kv_write(request);
 }
 
 static void free_kv_write(struct br_http_request *request)
@@ -381,6 +396,9 @@ void br_consul_write_kv(struct br_http_request *request)
         return;
     }
     request->on_close = free_kv_write;
+    ((struct kv_write *)request->context)->may_miss =
+        request->method == BR_HTTP_DELETE && br_kv_is_too_small(request->agent->engine) &&
+        (is_recursive || !br_kv_is_deletable(request->agent->engine, br_bytes_string(request->rest)));
     br_json_bool(&request->json, NULL, true);
     br_http_suspend(request, &consul->kv_writes, 0, NULL); /* the module has the timeout */
     if (request->method == BR_HTTP_PUT)
@@ -405,7 +423,7 @@ bool br_consul_on_kv_done(struct br_consul *consul, const struct bruit_kv_done *
             return true;
         if (done->error != 0)
             explain_unsaved_change(request);
-        br_http_finish(request);
+        finish_kv_write(request);
         break;
     }
     return false;

@@ -21,6 +21,11 @@
     "this agent may lack that service, because it has no room for the state of the cluster: ask another agent, or "   \
     "raise the limit that \"bruit kv stat\" names"
 
+/* The same for keys. Commands and routes recognise it. */
+#define BR_GATE_MAY_LACK_KEYS                                                                                         \
+    "this agent may lack keys, because it has no room for the state of the cluster: ask another agent, or raise the " \
+    "limit that \"bruit kv stat\" names"
+
 bool br_agent_is_synced(const struct br_agent *agent);
 
 /* Why the agent is not synced: BR_GATE_UNSYNCED, or `why` with what holds it back. */

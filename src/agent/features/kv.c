@@ -122,6 +122,11 @@ static uint32_t write_key_entries(struct br_blob *out, const struct bruit_engine
     return count;
 }
 
+static const char *explain_missing_key(const struct bruit_engine *engine)
+{
+    return br_kv_is_too_small(engine) ? BR_GATE_MAY_LACK_KEYS : "there is no such key";
+}
+
 /* `kv-get`: answers with the winning value of a key, or with all its concurrent values. */
 static const char *execute_kv_get(struct br_request *request)
 {
@@ -130,17 +135,20 @@ static const char *execute_kv_get(struct br_request *request)
     if (write_key_entries(request->out, request->agent->engine, args->key, args->all ? UINT32_MAX : 1) > 0)
         return NULL;
     const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
-    return unsynced != NULL ? unsynced : "there is no such key";
+    return unsynced != NULL ? unsynced : explain_missing_key(request->agent->engine);
 }
 
-/* `kv-list`: answers with one page of the keys that have a prefix. */
+/*
+ * `kv-list`: answers with one page of the keys that have a prefix. In a store that is too small, no page is the last,
+ * and the one after its keys fails. So a client of any release gets all that we hold, and takes no list for whole.
+ */
 static const char *execute_kv_list(struct br_request *request)
 {
     const struct read_args *args = request->args;
     struct bruit_kv_entry entry;
     struct br_blob *out = request->out;
     size_t limit = args->limit == 0 || args->limit > PAGE_ENTRIES ? PAGE_ENTRIES : args->limit;
-    bool is_last = false;
+    bool is_last = false, may_lack_keys = br_kv_is_too_small(request->agent->engine);
     bool can_answer = bruit_kv_can_answer(request->agent->engine, args->prefix, true);
     const char *unsynced = can_answer ? NULL : br_gate_command(request, BR_GATE_PATIENCE);
     if (unsynced != NULL)
@@ -148,14 +156,16 @@ static const char *execute_kv_list(struct br_request *request)
     entry.key = args->after;
     br_pack_map(out, NULL, 2);
     size_t list = br_rpc_begin(out, "Entries");
-    for (size_t i = 0; i < limit && out->size - list < PAGE_BYTES && !is_last; i++) {
+    size_t count = 0;
+    for (; count < limit && out->size - list < PAGE_BYTES; count++) {
         is_last = !bruit_kv_list(request->agent->engine, args->prefix, entry.key, &entry);
-        if (!is_last)
-            write_entry(out, request->agent->engine, &entry, args->values);
+        if (is_last)
+            break;
+        write_entry(out, request->agent->engine, &entry, args->values);
     }
     br_rpc_end_array(out, list);
-    br_pack_bool(out, "Last", is_last);
-    return NULL;
+    br_pack_bool(out, "Last", is_last && !may_lack_keys);
+    return count == 0 && may_lack_keys ? BR_GATE_MAY_LACK_KEYS : NULL;
 }
 
 /* ------------------------------------------------------------------ writing */
@@ -171,7 +181,7 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
     if (error == BRUIT_ECHANGED)
         return br_request_error(request, "the key has version %016" PRIx64 " by now: read it again", version);
     if (error == BRUIT_ENOENT)
-        return is_delete ? "there is no such key"
+        return is_delete ? explain_missing_key(request->agent->engine)
                          : "the owner is not a member that this agent knows: \"bruit members\" lists them";
     if (error == BRUIT_ENOMEM)
         return "this agent is out of memory: allow it more (ulimit -v, its container), or set a lower -kv-memory";
@@ -263,6 +273,8 @@ static const char *execute_kv_write(struct br_request *request)
     if (needs_state && br_gate_command(request, args->how.ack_timeout != 0 ? args->how.ack_timeout
                                                                            : BR_GATE_PATIENCE) != NULL)
         return "nothing was written, because " BR_GATE_UNSYNCED;
+    if (mode == BRUIT_KV_COMPARE && br_kv_is_too_small(engine) && br_kv_shown_version(engine, args->key) == 0)
+        return "nothing was written, because " BR_GATE_MAY_LACK_KEYS;
     /* A value that this one has not replaced would show again at its end. An agent that stays cut off still writes. */
     if (lifetime != BRUIT_KV_PERMANENT && mode == BRUIT_KV_REPLACE &&
         br_gate_command(request, BR_GATE_PATIENCE) != NULL && request->is_postponed)

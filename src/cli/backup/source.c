@@ -3,6 +3,7 @@
 
 #include "agent/config/why.h"
 #include "agent/consul/flags.h"
+#include "agent/core/gate.h"
 #include "agent/doctor/diagnosis.h"
 
 uint64_t br_backup_wall_ms(void)
@@ -34,6 +35,12 @@ static int ask_agent(struct br_backup_source *source, struct br_session *session
     return adopt_error(source, session, br_session_request(session, command, body, reply));
 }
 
+/* Has a full agent said that it holds nothing more, and is that enough for us? */
+static bool is_allowed_miss(const struct br_backup_source *source, int error)
+{
+    return source->allows_full && error == BRUIT_EREMOTE && strstr(source->why, BR_GATE_MAY_LACK_KEYS) != NULL;
+}
+
 static int ask_for_page(struct br_backup_source *source, struct bruit_bytes prefix, struct bruit_bytes after,
                         uint32_t limit)
 {
@@ -45,10 +52,10 @@ static int ask_for_page(struct br_backup_source *source, struct bruit_bytes pref
     br_pack_bin(&body, "Prefix", prefix);
     br_pack_bool(&body, "Values", true);
     int error = ask_agent(source, &source->pages, "kv-list", &body, &reply);
-    if (error != 0)
+    if (error != 0 && !is_allowed_miss(source, error))
         return error;
     source->page_ms = br_backup_wall_ms();
-    source->page = br_reply_list(reply, "Entries");
+    source->page = error == 0 ? br_reply_list(reply, "Entries") : (struct br_replies){.count = 0};
     source->is_last_page = source->page.count == 0 || br_reply_bool(reply, "Last");
     source->next = 0;
     return adopt_error(source, &source->pages, 0);
@@ -67,7 +74,7 @@ static int ask_for_values(struct br_backup_source *source, struct br_session *se
     int error = ask_agent(source, session, "kv-get", &body, &reply);
     if (error == 0)
         *out = br_reply_list(reply, "Entries");
-    if (error == BRUIT_EREMOTE && strstr(source->why, "no such key") != NULL)
+    if ((error == BRUIT_EREMOTE && strstr(source->why, "no such key") != NULL) || is_allowed_miss(source, error))
         return 0;
     return error != 0 ? error : adopt_error(source, session, 0);
 }
@@ -107,6 +114,7 @@ static int check_synced(struct br_backup_source *source, const struct br_cli *cl
 int br_backup_source_check(struct br_backup_source *source, const struct br_cli *cli, bool allows_full)
 {
     struct br_reply stat;
+    source->allows_full = allows_full;
     int error = check_synced(source, cli);
     if (error == 0)
         error = ask_agent(source, &source->flags, "kv-stat", NULL, &stat);

@@ -19,6 +19,7 @@ struct br_backup_source {
     struct br_replies page, values; /* the winners of one page; all values of the current key */
     size_t next;                    /* in `page` */
     bool is_last_page;
+    bool allows_full;            /* as the last check was told */
     bool is_cut_off;             /* from most members, at the last check */
     bool has_given_up;           /* on its seeds, at the last check */
     bool was_fetching;           /* keys of other members, at any check */

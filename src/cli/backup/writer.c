@@ -3,6 +3,7 @@
 
 #include "agent/config/why.h"
 #include "agent/consul/flags.h"
+#include "agent/core/gate.h"
 #include "codec/crc32.h"
 
 /* Far below what an agent queues for its disk. The answers to a batch are no larger, so they never block the agent. */
@@ -68,7 +69,8 @@ static int read_answer(struct br_backup_writer *writer)
     uint64_t seq;
     session->deadline = br_clock_now() + BR_BACKUP_PATIENCE;
     int error = br_session_read_header(session, &seq, &refusal);
-    if (error != 0 || br_bytes_equal(refusal, br_bytes_text("there is no such key")))
+    if (error != 0 || br_bytes_equal(refusal, br_bytes_text("there is no such key")) ||
+        br_bytes_equal(refusal, br_bytes_text(BR_GATE_MAY_LACK_KEYS)))
         return error;
     if (refusal.size == 0 && (error = br_session_read_reply(session, &reply)) == 0) {
         refusal = br_reply_text(reply, "Error");
