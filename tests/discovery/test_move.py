@@ -539,10 +539,11 @@ def test_a_start_that_meets_a_server_of_consul_does_not_count(lab: Any) -> None:
     """An agent with the tags of a server stands in for one. Consul then runs on, and changes its key."""
     recorded_site(lab).play(f"""
 box$ mkdir -p data/serf && echo '["{OLD_KEY}"]' > data/serf/local.keyring
-box& consul {SERVER} -encrypt={OLD_KEY} > first; true
-box$ {PUT}/agent/service/register -d '{{"Name":"early"}}'; test ! -e data/bruit/take-over
-box$ timeout 2 bruit agent -node=old -bind=0.0.0.0:9301 -rpc-addr=127.0.0.1:9373 -encrypt={OLD_KEY} \
--join=127.0.0.1:8301 -tag role=consul -tag vsn_min=2 > old.log; test ! -e pid
+box& consul {SERVER} -encrypt={OLD_KEY} > first
+box$ {PUT}/agent/service/register -d '{{"Name":"early"}}' && test ! -e data/bruit/take-over
+box$ bruit agent -node=old -bind=0.0.0.0:9301 -rpc-addr=127.0.0.1:9373 -encrypt={OLD_KEY} \
+-join=127.0.0.1:8301 -tag role=consul -tag vsn_min=2 > old.log 2>&1 & \
+while test -e pid; do sleep 0.01; done; kill $!; wait
 box$ rm data/services/* && find data/checks -type f -delete && echo '["{NEW_KEY}"]' > data/serf/local.keyring
 box$ echo '{{"Service":{{"ID":"new","Service":"new"}}}}' > data/services/$(printf new | md5sum | cut -c1-32)
 box& consul {SERVER} -encrypt={NEW_KEY} > log

@@ -93,7 +93,7 @@ def test_an_open_api_admits_programs_but_no_foreign_page_script_or_key(lab: Any,
     address = network.add_address(1, 1)
     node = Node(lab, address=address, namespace=network.sides[0],
                 flags=["-http-open", "-http-allow-host=ui.test", "-enable-script-checks", "-http-addr=:8500"])
-    assert node.log_since(0, "WARN.*Every host that reaches " + address)
+    becomes(lambda: bool(node.log_since(0, "WARN.*Every host that reaches " + address)), True)
     doctor = node.read("bruit/doctor")
     same([(finding["id"], finding["warning"]) for finding in doctor["findings"]],
          [("open-rpc", True), ("open-http", True)])
