@@ -119,7 +119,7 @@ static inline void pass(bruit_time duration)
 /* The other members are m1 at 10.8.0.1, and so on. */
 static inline const char *name_of(unsigned number)
 {
-    static char names[256][8];
+    static char names[256][sizeof "m4294967295"];
     snprintf(names[number], sizeof names[number], "m%u", number);
     return names[number];
 }
