@@ -311,6 +311,7 @@ static void stall_swim(struct bruit_engine *engine, bruit_time gap)
     br_probe_delay(&engine->probe, gap);
     br_suspicion_delay(&engine->suspicion, gap);
     br_answer_delay(&engine->answer, gap);
+    br_watch_delay(&engine->watch, gap);
 }
 
 /* ---- ourselves ---- */

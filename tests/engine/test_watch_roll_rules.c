@@ -161,6 +161,41 @@ static void test_our_own_stall_does_not_count_as_the_time_of_a_call(void **state
     assert_int_equal(count_absent(), MEMBERS - 1);
 }
 
+/* n0 is in one of two halves, so the absent would fail at its next step. It stalls just before that. */
+static void stall_with_absent_members(void)
+{
+    w->config.probe_interval = RARELY;
+    begin(7);
+    silence_most(2, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    play(WINDOW);
+    assert_int_equal(count_members(BRUIT_ALIVE, BRUIT_EVIDENCE_ABSENT), 4);
+    world_pause(w, 0);
+    world_run(w, 60 * S);
+    world_resume(w, 0);
+}
+
+static void test_the_absent_that_answer_after_our_own_stall_do_not_fail(void **state)
+{
+    (void)state;
+    stall_with_absent_members();
+    for (unsigned i = 0; i < actor_count; i++)
+        actors[i].acks = true;
+    play(5 * STEP);
+    assert_int_equal(count_absent(), 0);
+    assert_int_equal(count_members(BRUIT_DEAD, 0), 0);
+}
+
+static void test_the_absent_that_stay_silent_fail_a_window_after_our_own_stall(void **state)
+{
+    (void)state;
+    stall_with_absent_members();
+    play(WINDOW - 10 * MS);
+    assert_int_equal(count_members(BRUIT_DEAD, 0), 0);
+    play(10 * MS);
+    assert_int_equal(count_members(BRUIT_DEAD, 0), 4);
+}
+
 static void test_during_a_call_and_a_cut_we_vouch_for_the_present_and_probes_wait_for_the_call(void **state)
 {
     (void)state;
@@ -427,6 +462,8 @@ int main(void)
         TEST(test_refusals_beside_a_link_that_is_still_open_are_a_firewall),
         TEST(test_refusals_within_three_windows_after_a_broken_link_are_a_firewall),
         TEST(test_our_own_stall_does_not_count_as_the_time_of_a_call),
+        TEST(test_the_absent_that_answer_after_our_own_stall_do_not_fail),
+        TEST(test_the_absent_that_stay_silent_fail_a_window_after_our_own_stall),
         TEST(test_during_a_call_and_a_cut_we_vouch_for_the_present_and_probes_wait_for_the_call),
         TEST(test_refutations_alone_end_a_cut),
         TEST(test_the_absent_fail_when_probes_alone_would_have_failed_the_last_of_them),

@@ -257,6 +257,16 @@ void br_roll_call_review_cut(struct br_watch *w)
     br_roll_call_begin(w, true);
 }
 
+/* The absent may have returned unheard, so they are called again, and get the time to answer. */
+void br_watch_delay(struct br_watch *w, bruit_time gap)
+{
+    if (!br_watch_is_on(w) || !br_roll_call_is_cut_off(w))
+        return;
+    bruit_time earliest = br_time_add(w->core->now, br_time_min(gap, w->window));
+    w->roll.fail_at = br_time_max(br_time_add(w->roll.fail_at, gap), earliest);
+    br_roll_call_begin(w, true);
+}
+
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
 {
     if (mark_of(w, slot) == DIALLING)
@@ -480,8 +490,7 @@ static void step_call(struct br_watch *w)
 bruit_time br_roll_call_tick(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
-    if (roll->step_at <= w->core->now)
-        step_call(w);
+    /* This comes first: a call that ends now would tell its absences when the cut seems over, and so clear them. */
     if (roll->fail_at <= w->core->now) {
         roll->fail_at = BRUIT_NEVER;
         roll->has_lost = true;
@@ -489,5 +498,7 @@ bruit_time br_roll_call_tick(struct br_watch *w)
             br_watch_set_timer(w, &roll->fail_at, w->step);
         br_watch_recall(w);
     }
+    if (roll->step_at <= w->core->now)
+        step_call(w);
     return br_time_min(roll->step_at, roll->fail_at);
 }

@@ -198,6 +198,8 @@ void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
 void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
 /* Returns true if the caller shall take the note's verdicts. */
 bool br_watch_note(struct br_watch *w, const struct br_note *note);
+/* We were stalled for `gap`, which does not count as absence. Examinations and calls notice a stall themselves. */
+void br_watch_delay(struct br_watch *w, bruit_time gap);
 void br_watch_tick(struct br_watch *w);
 
 /* ---- outputs ---- */
