@@ -272,15 +272,26 @@ static unsigned count_witnesses(const struct br_exam *exam, enum br_testimony fi
     return count;
 }
 
+/* The witnesses that have reported at or after `since`, and then found at least `finding` for at least `silence`. */
+static unsigned count_recent(const struct br_exam *exam, bruit_time since, enum br_testimony finding,
+                             bruit_time silence)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        count += exam->witnesses[i].reported_at >= since && exam->witnesses[i].finding >= finding &&
+                 exam->witnesses[i].silence >= silence;
+    return count;
+}
+
 static bool do_most_confirm(const struct br_exam *exam, enum br_testimony finding, bruit_time silence)
 {
     return exam->witness_count == 0 || 2 * count_witnesses(exam, finding, silence) > exam->witness_count;
 }
 
-/* The witnesses may have crashed as well, or be behind a cut. */
+/* The witnesses may have crashed as well, or be behind a cut, also after their first report. */
 static bool is_without_witnesses(const struct br_watch *w, const struct br_exam *exam)
 {
-    return exam->witness_count == 0 || (count_witnesses(exam, BR_FOUND_NOTHING_YET, 0) == 0 &&
+    return exam->witness_count == 0 || (count_recent(exam, reports_due_since(w), BR_FOUND_NOTHING_YET, 0) == 0 &&
                                         br_time_since(exam->asked_at, w->core->now) >= w->window / 4);
 }
 
@@ -292,17 +303,6 @@ static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
         return count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0 || is_without_witnesses(w, exam);
     return br_time_since(br_time_max(exam->refused_at, exam->silent_since), w->core->now) >= WITHOUT_ICMP &&
            do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
-}
-
-/* The witnesses that have reported at or after `since`, and then found at least `finding` for at least `silence`. */
-static unsigned count_recent(const struct br_exam *exam, bruit_time since, enum br_testimony finding,
-                             bruit_time silence)
-{
-    unsigned count = 0;
-    for (unsigned i = 0; i < exam->witness_count; i++)
-        count += exam->witnesses[i].reported_at >= since && exam->witnesses[i].finding >= finding &&
-                 exam->witnesses[i].silence >= silence;
-    return count;
 }
 
 /* If all of five random members answer, we are hardly in a minority. They must still answer: a cut may have begun. */
