@@ -70,9 +70,12 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive)
     struct br_former former;
     struct bruit_addr addr;
     BR_ASSERT_SLOW(br_view_find_text(&engine->core.view, alive->node) == 0);
+    if (!recall_former(engine, alive->node, &former))
+        return false;
+    if (alive->incarnation > former.incarnation && br_process_is_last_word(former.life, br_alive_life(alive)))
+        former.incarnation = alive->incarnation;
     /* Nobody can refute the highest incarnation. */
-    if (!recall_former(engine, alive->node, &former) || alive->incarnation > former.incarnation ||
-        former.incarnation == UINT32_MAX)
+    if (alive->incarnation > former.incarnation || former.incarnation == UINT32_MAX)
         return false;
     /* A new process begins to count anew. Its join is gossiped, so another life in a later sync is an earlier one. */
     if (!engine->is_repairing && br_process_is_another(former.life, br_alive_life(alive)))

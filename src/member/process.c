@@ -116,11 +116,16 @@ bool br_process_is_restarting(const struct br_core *core, uint32_t slot)
     return (slot == core->self ? core->life : core->view.life[slot]) & BR_TRAIT_RESTARTING;
 }
 
+bool br_process_is_last_word(uint32_t number, struct br_life heard)
+{
+    return heard.word & BR_TRAIT_RESTARTING && !br_process_is_another(number, heard);
+}
+
 bool br_process_repeats_restart(const struct br_core *core, uint32_t slot, struct br_life heard)
 {
     BR_ASSERT(slot != core->self);
-    return heard.word & BR_TRAIT_RESTARTING && br_process_is_restarting(core, slot) &&
-           !br_process_is_another(br_life_number(core->view.life[slot]), heard);
+    return br_process_is_restarting(core, slot) &&
+           br_process_is_last_word(br_life_number(core->view.life[slot]), heard);
 }
 
 bool br_process_follow_version(struct br_core *core, uint32_t slot)
