@@ -27,8 +27,7 @@ void br_status_on_process(void *self, bruit_node node)
     if (is_restarting && !is_anybody_away(s))
         s->away_since = bruit_host_now(s->host);
     s->roll.entries[entry].has_announced = is_restarting;
-    if (s->reach.proof_until != 0)
-        br_reach_review_soon(s); /* this may be the answer that ends a cut */
+    br_reach_review_soon(s); /* an answer may end a cut, and a restart changes who counts */
 }
 
 /* A failed member may run behind a cut or a firewall, even if its failure no longer counts towards a cut. */
