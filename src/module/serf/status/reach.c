@@ -83,20 +83,23 @@ void br_reach_member_failed(struct br_status *s, uint32_t entry)
         begin_tally(s);
 }
 
-void br_reach_member_answered(struct br_status *s, uint32_t entry)
+static void count_tally(struct br_status *s)
 {
     struct bruit_reach count;
+    uint32_t answered = count_reach(s, &count);
+    s->reach.answers_owed = br_is_majority(answered, count.total) ? 0 : count.total / 2 + 1 - answered;
+    if (s->reach.answers_owed == 0 && settle_failures(s, s->reach.tally_since))
+        begin_tally(s);
+}
+
+void br_reach_member_answered(struct br_status *s, uint32_t entry)
+{
     if (s->reach.answers_owed == 0 || s->roll.entries[entry].has_answered ||
         bruit_host_now(s->host) < s->reach.tally_since)
         return;
     s->roll.entries[entry].has_answered = true;
-    if (--s->reach.answers_owed > 0)
-        return;
-    uint32_t answered = count_reach(s, &count);
-    if (!br_is_majority(answered, count.total))
-        s->reach.answers_owed = count.total / 2 + 1 - answered;
-    else if (settle_failures(s, s->reach.tally_since))
-        begin_tally(s);
+    if (--s->reach.answers_owed == 0)
+        count_tally(s);
 }
 
 static bool has_acks(const struct br_status *s)
@@ -112,7 +115,7 @@ void br_reach_settle(struct br_status *s)
     if (has_acks(s) && s->reach.answers_owed == 0 && settle_failures(s, 0))
         begin_tally(s);
     else if (has_acks(s) && s->reach.answers_owed > 0)
-        s->reach.answers_owed = 1; /* Members may have left, so that fewer answers are enough. */
+        count_tally(s); /* Members may have left, so that the answers so far are enough. */
     else if (!has_acks(s) && !s->reach.is_minority)
         (void)settle_failures(s, br_time_since(s->options.reap_interval, bruit_host_now(s->host)));
 }
