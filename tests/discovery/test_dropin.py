@@ -177,6 +177,18 @@ box$ bruit check list -format=json | cat - log | grep -c 'Output.*hunter\\|INFO.
 """)
 
 
+@discovery()
+def test_validate_refuses_a_socket_that_the_start_would_refuse(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play("""
+box$ echo 'data_dir = "data" addresses { http = "unix://api.sock" } unix_sockets { user = "elsewhere" }' > a.hcl
+box$ consul validate -quiet a.hcl
+box$ echo 'unix_sockets { mode = "rw" }' > b.hcl; consul validate a.hcl b.hcl 2>&1 | grep -o 'an octal mode'
+an octal mode
+box$ echo 'unix_sockets { group = "web" }' > b.hcl; consul validate a.hcl b.hcl 2>&1 | grep -o 'the numeric ID'
+the numeric ID
+""")
+
+
 @discovery(long=True)
 def test_a_socket_a_folder_of_authorities_and_a_taken_port(lab: Any) -> None:
     tls = ('cert_file = "cas/a/cert.pem" key_file = "key.pem" ca_path = "cas" verify_incoming_https = true '

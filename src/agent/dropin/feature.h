@@ -20,6 +20,9 @@ int br_dropin_prepare_folder(struct br_agent *agent);
 /* folder.c: writes the path of a name in Consul's data_dir, and returns `out`. */
 char *br_dropin_path(const struct br_agent *agent, const char *name, char out[PATH_MAX]);
 
+/* socket.c: checks the path, group and mode of the HTTP socket. Returns 0, or an error with `why`. */
+int br_http_socket_validate(const struct br_options *options, char why[BR_WHY_MAX]);
+
 /* watch.c: checks that the handlers of the watches can run on this host. Returns 0, or an error with `why`. */
 int br_watches_validate(const struct br_options *options, char why[BR_WHY_MAX]);
 

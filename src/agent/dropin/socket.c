@@ -44,22 +44,44 @@ static void remove_dead_socket(const struct sockaddr_un *address)
 }
 
 /* Reads a number of unix_sockets into `out`, which stays as it is without one. */
-static int read_socket_number(struct br_agent *agent, const char *name, int base, long *out)
+static int read_socket_number(const json_t *settings, const char *name, int base, long *out, char *why)
 {
     char *end;
-    const char *text = br_setting_text(agent->options.consul, name);
-    const struct passwd *user = text[0] != 0 && strcmp(name, "unix_sockets.user") == 0 ? getpwnam(text) : NULL;
-    if (user != NULL) { /* Consul takes a name too, but not for the group */
-        *out = (long)user->pw_uid;
-        return 0;
-    }
+    const char *text = br_setting_text(settings, name);
     long number = strtol(text, &end, base);
     if (*end != 0 || number < 0)
-        return br_setting_fail(agent->options.consul, name, agent->why, ": write %s",
+        return br_setting_fail(settings, name, why, ": write %s",
                                base == 8 ? "an octal mode such as \"0660\""
                                          : "the numeric ID, which \"id\" prints");
     *out = text[0] == 0 ? *out : number;
     return 0;
+}
+
+/* Consul takes a name for the user, but not for the group. */
+static int read_socket_user(const json_t *settings, long *out, char *why)
+{
+    const char *text = br_setting_text(settings, "unix_sockets.user");
+    const struct passwd *user = text[0] != 0 ? getpwnam(text) : NULL;
+    if (user == NULL)
+        return read_socket_number(settings, "unix_sockets.user", 10, out, why);
+    *out = (long)user->pw_uid;
+    return 0;
+}
+
+/* Reads what means the same on every host. A user's name does not. */
+static int read_socket_settings(const struct br_options *options, long *group, long *mode, char *why)
+{
+    size_t size = strlen(options->http_socket), size_max = sizeof(struct sockaddr_un){0}.sun_path - 1;
+    if (size == 0 || size > size_max)
+        return br_why(why, BRUIT_EINVAL, "the path of a Unix socket has 1 to %zu bytes", size_max);
+    int error = read_socket_number(options->consul, "unix_sockets.group", 10, group, why);
+    return error != 0 ? error : read_socket_number(options->consul, "unix_sockets.mode", 8, mode, why);
+}
+
+int br_http_socket_validate(const struct br_options *options, char why[BR_WHY_MAX])
+{
+    long group = -1, mode = -1;
+    return options->http_socket == NULL ? 0 : read_socket_settings(options, &group, &mode, why);
 }
 
 /* The socket gets its rights before it listens. Returns it, or an error with a sentence in agent->why. */
@@ -67,13 +89,9 @@ static int listen_on_path(struct br_agent *agent, const char *path)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     long user = -1, group = -1, mode = -1;
-    if (read_socket_number(agent, "unix_sockets.user", 10, &user) != 0 ||
-        read_socket_number(agent, "unix_sockets.group", 10, &group) != 0 ||
-        read_socket_number(agent, "unix_sockets.mode", 8, &mode) != 0)
+    if (read_socket_user(agent->options.consul, &user, agent->why) != 0 ||
+        read_socket_settings(&agent->options, &group, &mode, agent->why) != 0)
         return BRUIT_EINVAL;
-    if (path[0] == 0 || strlen(path) >= sizeof address.sun_path)
-        return br_why(agent->why, BRUIT_EINVAL, "the path of a Unix socket has 1 to %zu bytes",
-                      sizeof address.sun_path - 1);
     memcpy(address.sun_path, path, strlen(path));
     remove_dead_socket(&address);
     int fd = br_socket_new(AF_UNIX, SOCK_STREAM);
