@@ -34,7 +34,10 @@ size_t br_command_flags(const struct br_command *command, struct br_flag out[BR_
         return br_options_flags(out, BR_COMMAND_FLAGS_MAX);
     size_t count = command->traits & BR_COMMAND_RPC ? 3 : command->traits & BR_COMMAND_FORMAT ? 1 : 0;
     BR_ASSERT(count + command->flag_count <= BR_COMMAND_FLAGS_MAX);
-    memcpy(out, shared_flags, count * sizeof out[0]);
+    size_t first = command->traits & BR_COMMAND_NO_FORMAT ? 1 : 0;
+    BR_ASSERT(first <= count);
+    count -= first;
+    memcpy(out, shared_flags + first, count * sizeof out[0]);
     for (size_t i = 0; i < command->flag_count; i++) {
         BR_ASSERT(command->flags[i].offset < command->options_size);
         out[count] = command->flags[i];

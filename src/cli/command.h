@@ -53,6 +53,7 @@ enum br_command_trait {
     BR_COMMAND_CHECKS_FORMAT = 8, /* refuses a wrong -format itself, when and how Serf does */
     BR_COMMAND_CLUSTER = 16,      /* its success suggests that other members took part */
     BR_COMMAND_LATE_FLAGS = 32,   /* flags may also follow its words */
+    BR_COMMAND_NO_FORMAT = 64,    /* with BR_COMMAND_RPC: has no -format, since it prints no result of its own */
 };
 
 /* The allowed number of words, with the message for each limit. A limit without a message is not checked. */

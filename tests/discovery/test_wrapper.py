@@ -73,6 +73,11 @@ def test_a_wrapper_is_refused_an_id_of_the_configuration_that_is(lab: Any, how: 
 
 
 @discovery()
+def test_a_wrapper_offers_no_format_since_the_output_is_its_commands(lab: Any) -> None:
+    refused([*command(Node(lab), "run"), "-format=text", "-name=web", "--", "true"], "-format")
+
+
+@discovery()
 def test_a_file_cannot_define_the_check_of_a_wrapper(lab: Any) -> None:
     path = write_file(lab, "web.json", {"service": {"name": "web", "check": {"wrapper": True}}})
     refused([lab.binaries["ours"], "consul", "validate", path], "only \"bruit service run\" registers a wrapper")

@@ -450,7 +450,7 @@ const struct br_command br_command_service_run = {
              "  checks, once its port accepts. The service is critical as soon as the command\n"
              "  ends. At SIGTERM or SIGINT it is removed, and the command gets the signal\n"
              "  after -drain. Exits as the command did.\n",
-    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA,
+    .traits = BR_COMMAND_RPC | BR_COMMAND_NO_FORMAT | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {.min = 1, .too_few = "The command is missing: write it behind --."},
     .completes = "path",
