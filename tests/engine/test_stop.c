@@ -762,6 +762,19 @@ static void test_stop_asks_whether_an_ended_member_runs_again(void **state)
     }
 }
 
+static void test_leave_does_not_end_a_cut(void **state)
+{
+    struct world *w = *state;
+    world_partition(w, 1, true);
+    world_run(w, 60 * S);
+    assert_true(bruit_is_cut_off(ENGINE(0)));
+    begin(w, 0, BRUIT_STOP_LEAVE, BRUIT_STOP_LIMIT);
+    (void)await_end(w, 0, 45 * S);
+    world_run(w, S);
+    assert_true(bruit_is_cut_off(ENGINE(0)));
+    assert_int_equal(world_events(w, 0, BRUIT_EVENT_CUT_OFF, NULL, 0), 1);
+}
+
 /* The disk fails after the last write, as when its file is removed. That matters only if nobody else has the key. */
 static void test_member_that_is_alone_reports_what_its_disk_has_lost(void **state)
 {
@@ -860,6 +873,7 @@ int main(void)
         TEST(test_last_member_of_a_shutdown_is_alone),
         TEST(test_member_that_is_away_will_miss_what_came_later),
         TEST(test_stop_asks_whether_an_ended_member_runs_again),
+        TEST(test_leave_does_not_end_a_cut),
         TEST(test_member_that_is_alone_reports_what_its_disk_has_lost),
         TEST(test_member_that_fell_silent_before_a_restart_may_stay),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),

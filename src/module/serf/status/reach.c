@@ -194,9 +194,13 @@ void br_reach_review(struct br_status *s)
     struct br_reach *reach = &s->reach;
     struct bruit_reach count;
     bruit_time now = bruit_host_now(s->host);
+    if (s->leaving) { /* we no longer count ourselves, and others cease to answer us: the last judgement stands */
+        reach->review_at = BRUIT_NEVER;
+        return;
+    }
     (void)count_reach(s, &count);
-    bool is_minority = count.total > 0 && !br_is_majority(count.reached, count.total) && !s->leaving;
-    bool is_unproven = !is_minority && reach->is_minority && count.total > 0 && !s->leaving && awaits_proof(s, &count);
+    bool is_minority = count.total > 0 && !br_is_majority(count.reached, count.total);
+    bool is_unproven = !is_minority && reach->is_minority && count.total > 0 && awaits_proof(s, &count);
     if (!is_unproven)
         reach->proof_until = 0;
     if (is_minority)
@@ -204,7 +208,7 @@ void br_reach_review(struct br_status *s)
     is_minority |= is_unproven;
     if (is_minority && !reach->is_minority)
         reach->since = now;
-    if (!is_minority && reach->is_minority && count.reached < count.total && !s->leaving)
+    if (!is_minority && reach->is_minority && count.reached < count.total)
         call_stragglers(s, count.total - count.reached);
     reach->is_minority = is_minority;
     reach->may_have_absent &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
