@@ -97,6 +97,15 @@ enum br_leave_stage {
     BR_LEAVE_DONE,
 };
 
+/* stop/absent.c */
+struct br_absent {
+    struct br_absent_member *items; /* owned; empty with the status module */
+    uint32_t count;
+    uint32_t capacity;
+    bruit_time dropped_at;  /* when the first member found no room; 0: none has */
+    bool has_silent_target; /* a join got no answer, and we have met nobody since */
+};
+
 /* stop/ended.c */
 struct br_ended {
     struct br_ended_member *items; /* owned; those that have not refused yet */
@@ -239,6 +248,7 @@ struct bruit_engine {
 
     enum br_leave_stage leave_stage;
     struct br_stop stop;
+    struct br_absent absent;
     br_ticket meta_ticket; /* of our new metadata, while it is being told */
     uint32_t identity_version; /* heartbeats: our version at which our identity last changed */
 };
@@ -505,9 +515,21 @@ bool br_handover_look(struct bruit_engine *engine);
 /* Settles what stays behind, and logs it. */
 void br_handover_end(struct bruit_engine *engine);
 
+/* ---- stop/absent.c ---- */
+
+void br_absent_fini(struct bruit_engine *engine);
+/* The join of one target has ended. */
+void br_absent_note_join(struct bruit_engine *engine, int error);
+/* The state or the process of this member may have changed. */
+void br_absent_review(struct bruit_engine *engine, uint32_t slot);
+/* A stop begins. */
+void br_absent_tell_stop(struct bruit_engine *engine);
+
 /* ---- stop/ended.c ---- */
 
 void br_ended_fini(struct bruit_engine *engine);
+/* As br_host_note_ended(). */
+void br_ended_add(struct bruit_engine *engine, struct br_identity member, bruit_time since);
 /* The earliest end of those that may run again, or BRUIT_NEVER. */
 bruit_time br_ended_since(const struct bruit_engine *engine);
 /* Dials the next of them. Returns whether answers are worth waiting for. */

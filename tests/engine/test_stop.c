@@ -650,6 +650,14 @@ static void test_stop_waits_for_no_neighbour_that_restarts(void **state)
     world_free(w);
 }
 
+/* Further worlds of this test lack the status module. */
+static void drop_status_module(void **state)
+{
+    struct world *w = *state;
+    w->config.modules = modules + 1;
+    w->config.module_count--;
+}
+
 static struct world *watching_world(void **state, uint32_t count, bool has_disks)
 {
     struct world *w = world_new(12);
@@ -758,6 +766,56 @@ static void test_stop_asks_whether_an_ended_member_runs_again(void **state)
         assert_int_equal(await_end(w, 0, round == 0 ? 20 * MS : 2 * S), round == 1 ? BRUIT_EUNSENT : 0);
         if (round == 2)
             assert_int_equal(bruit_kv_get(ENGINE(1), bruit_text("k"), 0, &entry), 0);
+        world_free(w);
+    }
+}
+
+static void test_the_same_holds_without_the_status_module(void **state)
+{
+    drop_status_module(state);
+    test_last_member_of_a_shutdown_is_alone(state);
+    test_member_that_is_away_will_miss_what_came_later(state);
+    test_stop_asks_whether_an_ended_member_runs_again(state);
+}
+
+/* n1 is lost for longer than the view remembers it. It stays lost, or it returns and leaves. */
+static void test_member_without_the_status_module_tells_alone_from_cut_off(void **state)
+{
+    drop_status_module(state);
+    for (unsigned returns = 0; returns < 2; returns++) {
+        struct world *w = watching_world(state, 2, false);
+        world_partition(w, 1, true);
+        world_run(w, 100 * S);
+        assert_int_equal(world_state(w, 0, 1), WORLD_UNKNOWN);
+        if (returns) {
+            world_partition(w, 1, false);
+            assert_int_equal(world_join(w, 1, 0), 0);
+            assert_true(world_wait_all_alive(w, 10 * S));
+            assert_int_equal(leave(w, 1), 0);
+        }
+        assert_int_equal(put(w, 0, "k", 1), 0);
+        assert_int_equal(leave(w, 0), returns ? 0 : BRUIT_EUNSENT);
+        world_free(w);
+    }
+}
+
+/* n0 joins an address that is silent, one that refuses, or a silent one and then a member that leaves. */
+static void test_target_of_a_join_that_got_no_answer_may_stay(void **state)
+{
+    for (unsigned round = 0; round < 3; round++) {
+        struct world *w = watching_world(state, 1, false);
+        uint32_t target = world_add(w);
+        world_partition(w, 1, round != 1);
+        assert_int_equal(world_join(w, 0, target), 0);
+        world_run(w, 20 * S);
+        if (round == 2) {
+            world_partition(w, 1, false);
+            assert_int_equal(world_start(w, target) + world_join(w, target, 0), 0);
+            assert_true(world_wait_all_alive(w, 10 * S));
+            assert_int_equal(leave(w, target), 0);
+        }
+        assert_int_equal(publish(w, 0, 1), 0);
+        assert_int_equal(leave(w, 0), round == 0 ? BRUIT_EUNSENT : 0);
         world_free(w);
     }
 }
@@ -873,6 +931,9 @@ int main(void)
         TEST(test_last_member_of_a_shutdown_is_alone),
         TEST(test_member_that_is_away_will_miss_what_came_later),
         TEST(test_stop_asks_whether_an_ended_member_runs_again),
+        TEST(test_the_same_holds_without_the_status_module),
+        TEST(test_member_without_the_status_module_tells_alone_from_cut_off),
+        TEST(test_target_of_a_join_that_got_no_answer_may_stay),
         TEST(test_leave_does_not_end_a_cut),
         TEST(test_member_that_is_alone_reports_what_its_disk_has_lost),
         TEST(test_member_that_fell_silent_before_a_restart_may_stay),

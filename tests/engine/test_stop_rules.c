@@ -6,6 +6,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -173,7 +174,7 @@ static void test_nothing_stays_behind_if_nobody_can_stay(void **state)
     (void)state;
     meet("a", 1);
     meet("b", 2);
-    lose("a", "b");
+    lose("a", "a");
     world_run(w, S);
     stop(BRUIT_STOP_RESTART, S);
     lose("b", "b");
@@ -190,6 +191,27 @@ static void test_a_member_that_falls_silent_during_the_stop_may_stay(void **stat
     lose("a", "b");
     expect_end(S, BRUIT_EUNSENT);
     assert_true(asked.has_unreached);
+}
+
+/* One more fails than the engine keeps names of. That one still counts when all others have returned and left. */
+static void test_members_that_fell_silent_before_the_stop_may_stay(void **state)
+{
+    char names[65][4];
+    (void)state;
+    for (uint8_t i = 0; i < 65; i++) {
+        (void)snprintf(names[i], sizeof names[i], "m%u", i % 100u);
+        meet(names[i], i + 1);
+        lose(names[i], "b");
+    }
+    for (uint8_t i = 0; i < 64; i++) {
+        struct br_alive alive = peer_other(peer, names[i], i + 1, 2);
+        peer_add_alive(peer, &alive);
+        peer_dead(peer, names[i], 2, names[i]);
+        assert_int_equal(peer_send(peer), 0);
+    }
+    world_run(w, S);
+    stop(BRUIT_STOP_RESTART, S);
+    expect_end(S, BRUIT_EUNSENT);
 }
 
 static void test_seeds_that_have_never_answered_may_stay(void **state)
@@ -295,6 +317,7 @@ int main(void)
         TEST(test_progress_lasts_until_the_limit_or_a_hurry),
         TEST(test_nothing_stays_behind_if_nobody_can_stay),
         TEST(test_a_member_that_falls_silent_during_the_stop_may_stay),
+        TEST(test_members_that_fell_silent_before_the_stop_may_stay),
         TEST(test_seeds_that_have_never_answered_may_stay),
         TEST(test_a_stop_with_something_at_stake_waits_for_its_join),
         TEST(test_the_engine_answers_for_the_streams_of_a_module_without_the_hook),

@@ -29,19 +29,24 @@ void br_ended_fini(struct bruit_engine *engine)
     br_alloc_free(&engine->core.alloc, ended->items, ended->capacity * sizeof *ended->items);
 }
 
-void br_host_note_ended(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr,
-                        bruit_time since)
+void br_ended_add(struct bruit_engine *engine, struct br_identity member, bruit_time since)
 {
-    BR_ASSERT(bruit_is_stopping(host->engine));
-    struct br_ended *ended = &host->engine->stop.ended;
-    struct br_ended_member *items = br_array_reserve(&host->engine->core.alloc, ended->items, &ended->capacity,
-                                                     ended->count + 1, sizeof *items);
+    BR_ASSERT(bruit_is_stopping(engine));
+    struct br_ended *ended = &engine->stop.ended;
+    struct br_ended_member *items =
+        br_array_reserve(&engine->core.alloc, ended->items, &ended->capacity, ended->count + 1, sizeof *items);
     if (items == NULL) {
-        br_host_note_unreached(host, since);
+        engine->stop.unreached_at = br_time_min(engine->stop.unreached_at, since);
         return;
     }
     ended->items = items;
-    items[ended->count++] = (struct br_ended_member){.identity = br_identity_of(name, addr), .since = since};
+    items[ended->count++] = (struct br_ended_member){.identity = member, .since = since};
+}
+
+void br_host_note_ended(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr,
+                        bruit_time since)
+{
+    br_ended_add(host->engine, br_identity_of(name, addr), since);
 }
 
 bruit_time br_ended_since(const struct bruit_engine *engine)

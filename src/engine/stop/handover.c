@@ -90,10 +90,12 @@ static bool has_silent_seed(const struct bruit_engine *engine)
 /* Since when a member has been out of reach that may run; BRUIT_NEVER: there is none. */
 static bruit_time unreached_since(const struct bruit_engine *engine)
 {
+    if (engine->absent.has_silent_target) /* the join may end during the stop */
+        return 0;
     return br_time_min(engine->stop.unreached_at, br_ended_since(engine));
 }
 
-/* Members that go during the stop. The status module tells of earlier ones, which the view may have forgotten. */
+/* Members that go during the stop. The status module or absent.c tells of earlier ones. */
 static void note_missing_members(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
@@ -115,6 +117,7 @@ void br_handover_begin(struct bruit_engine *engine)
     stop->began_at = stop->progress_at = stop->traced_at = engine->core.now;
     stop->unreached_at = has_silent_seed(engine) ? 0 : BRUIT_NEVER;
     stop->away_since = BRUIT_NEVER;
+    br_absent_tell_stop(engine);
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_stop != NULL)
             engine->hosts[i].hooks.on_stop(engine->hosts[i].state, stop->kind);
