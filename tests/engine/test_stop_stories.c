@@ -4,7 +4,9 @@
  * The last one that has the thing must not end with success, unless an earlier stop has reported the loss.
  *
  * In some stories the others have crashed or announced a restart before the cut, and have started again behind it.
+ * In some the side itself restarts during the cut, and in some the members have no status module.
  */
+#include "module/remembered.h"
 #include "support/world.h"
 
 #include <bruit/bruit.h>
@@ -22,7 +24,7 @@
 static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module,
                                                      &bruit_topic_module, &bruit_event_module};
 /* Before the cut is noticed, while it is, and after all that members keep for a while. */
-static const bruit_time pauses[] = {0, 0, 300 * MS, 2 * S, 15 * S, 140 * S};
+static const bruit_time pauses[] = {0, 0, 300 * MS, 2 * S, 5 * S, 15 * S, 140 * S};
 
 enum thing { WRITE, MESSAGE, EVENT, THINGS };
 
@@ -129,6 +131,30 @@ static void end_others(struct story *s)
     pause_story(s);
 }
 
+static void remember_members(struct world *w, uint32_t node)
+{
+    assert_int_equal(br_remembered_begin(w->nodes[node].engine, 0, w->now), 0);
+    for (uint32_t other = 0; other < w->count; other++) {
+        struct br_remembered member = {.name = w->nodes[other].config.name, .addr = w->nodes[other].addr};
+        assert_int_equal(br_remembered_add(w->nodes[node].engine, &member), other == node ? BRUIT_ECHANGED : 0);
+    }
+}
+
+/* The next processes know of the others from their remembered members, or from the join that their program makes. */
+static void restart_side(struct story *s)
+{
+    struct world *w = s->world;
+    bool remembers = w->config.modules[0] == &bruit_status_module && br_rng_below(&s->rng, 3) > 0;
+    for (uint32_t node = 0; node < s->side; node++) {
+        world_kill(w, node);
+        assert_int_equal(world_start(w, node), 0);
+        if (remembers)
+            remember_members(w, node);
+        else
+            assert_int_equal(world_join(w, node, s->side), 0);
+    }
+}
+
 static void play_story(uint64_t seed)
 {
     struct story s = {.world = world_new(seed), .seed = seed};
@@ -136,8 +162,9 @@ static void play_story(uint64_t seed)
     br_rng_init(&s.rng, seed, "story");
     s.thing = (enum thing)br_rng_below(&s.rng, THINGS);
     s.side = 1 + br_rng_below(&s.rng, SIDE_MAX);
-    w->config.modules = modules;
-    w->config.module_count = sizeof modules / sizeof modules[0];
+    size_t skipped = br_rng_below(&s.rng, 3) == 0; /* the status module */
+    w->config.modules = modules + skipped;
+    w->config.module_count = sizeof modules / sizeof modules[0] - skipped;
     w->config.watch = br_rng_below(&s.rng, 4) == 0 ? BRUIT_WATCH_OFF : BRUIT_WATCH_ON;
     if (br_rng_below(&s.rng, 4) == 0)
         w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
@@ -152,6 +179,8 @@ static void play_story(uint64_t seed)
     for (uint32_t node = s.side; node < w->count; node++)
         if (w->nodes[node].engine == NULL)
             assert_int_equal(world_start(w, node), 0);
+    if (br_rng_below(&s.rng, 3) == 0)
+        restart_side(&s);
     pause_story(&s);
     accept_thing(&s, br_rng_below(&s.rng, s.side));
     for (uint32_t node = 0; node < s.side; node++) {

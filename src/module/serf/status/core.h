@@ -162,8 +162,11 @@ void br_stored_forget(struct br_status *s, struct bruit_bytes name);
 void br_stored_forget_all(struct br_status *s);
 void br_stored_save(struct br_status *s);
 
-/* ---- stop.c: hooks ---- */
+/* ---- stop.c ---- */
 
+/* During a stop: tells it what this entry means for it. */
+void br_status_tell_stop(struct br_status *s, uint32_t entry);
+/* Hooks of the module. */
 void br_status_on_process(void *self, bruit_node node);
 void br_status_on_stop(void *self, enum bruit_stop_kind kind);
 

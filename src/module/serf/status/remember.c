@@ -29,6 +29,8 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     br_roll_set_status(&s->roll, entry, BRUIT_STATUS_FAILED);
     s->roll.entries[entry].leave_time = br_time_max(br_time_since(remembered->age, bruit_host_now(s->host)), 1);
     s->roll.entries[entry].is_settled = remembered->fate.is_discounted;
+    if (bruit_is_stopping(s->roll.engine)) /* a minority that we join may name it only now */
+        br_status_tell_stop(s, entry);
     br_reach_review_soon(s);
     br_status_arm_timers(s);
     return 0;

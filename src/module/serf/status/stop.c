@@ -31,23 +31,32 @@ void br_status_on_process(void *self, bruit_node node)
 }
 
 /* A failed member may run behind a cut or a firewall, even if its failure no longer counts towards a cut. */
+void br_status_tell_stop(struct br_status *s, uint32_t entry)
+{
+    const struct br_roll_entry *e = &s->roll.entries[entry];
+    struct bruit_status_member member;
+    BR_ASSERT(e->used);
+    br_roll_describe(&s->roll, entry, &member);
+    if (is_away_for_restart(e))
+        br_host_note_away(s->host, s->away_since);
+    if (member.status == BRUIT_STATUS_FAILED && (member.cause == BRUIT_CAUSE_CRASHED || e->has_announced))
+        br_host_note_ended(s->host, member.name, &member.addr, member.leave_time);
+    else if (member.status == BRUIT_STATUS_FAILED)
+        br_host_note_unreached(s->host, member.leave_time);
+    else if (bruit_status_is_out_of_reach(s->roll.engine, member.name)) /* it has missed a roll call */
+        br_host_note_unreached(s->host, bruit_host_now(s->host));
+}
+
+/* Remembered members count before their listing too, because the stop may end first. */
 void br_status_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_status *s = self;
-    struct bruit_status_member member;
+    struct br_remembered member;
     (void)kind;
-    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
-        const struct br_roll_entry *e = &s->roll.entries[entry];
-        if (!e->used)
-            continue;
-        br_roll_describe(&s->roll, entry, &member);
-        if (is_away_for_restart(e))
-            br_host_note_away(s->host, s->away_since);
-        if (member.status == BRUIT_STATUS_FAILED && (member.cause == BRUIT_CAUSE_CRASHED || e->has_announced))
-            br_host_note_ended(s->host, member.name, &member.addr, member.leave_time);
-        else if (member.status == BRUIT_STATUS_FAILED)
-            br_host_note_unreached(s->host, member.leave_time);
-        else if (bruit_status_is_out_of_reach(s->roll.engine, member.name)) /* it has missed a roll call */
-            br_host_note_unreached(s->host, bruit_host_now(s->host));
-    }
+    for (uint32_t entry = 0; entry < s->roll.used; entry++)
+        if (s->roll.entries[entry].used)
+            br_status_tell_stop(s, entry);
+    for (size_t i = 0; br_rejoin_describe_unlisted(s, i, &member); i++)
+        if (br_roll_find(&s->roll, member.name) == BR_ROLL_NONE)
+            br_host_note_unreached(s->host, 0);
 }

@@ -105,17 +105,34 @@ static bool is_held_elsewhere(const struct br_run *run, const struct ledger *led
     return false;
 }
 
+/* The truth ceases to count for a node when its stop begins. Only the status module remembers across a restart. */
+void br_note_running(const struct br_run *run, struct ledger *ledger, uint32_t node)
+{
+    bool remembers = br_run_has_module(run, node, &bruit_status_module);
+    ledger->stop_began[node] = br_run_now(run);
+    for (uint32_t other = 0; other < run->count; other++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, node, other);
+        ledger->must_know[node][other] = pair->must_count && (remembers || pair->lost_at >= run->nodes[node].started);
+    }
+}
+
+/* A node that lists nobody is not excused by that, because it may have forgotten whom it should know. */
+static bool knows_of(const struct br_run *run, const struct ledger *ledger, uint32_t node, uint32_t other)
+{
+    struct bruit_status_member member;
+    if (bruit_status_find(bruit_sim_engine(run->sim, node), bruit_sim_name(run->sim, other), &member) != 0)
+        return ledger->must_know[node][other] && run->nodes[other].forced_out == 0;
+    return member.status == BRUIT_STATUS_ALIVE || member.status == BRUIT_STATUS_FAILED;
+}
+
 /* Whether `other` has run throughout the stop of `node`, which knew of it and had no proof that it was gone. */
 static bool has_stayed(const struct br_run *run, const struct ledger *ledger, const struct value *value,
                        uint32_t node, uint32_t other)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, node, other);
     const struct br_run_node *process = &run->nodes[other];
-    struct bruit_status_member member;
     if (!has_store(run, other) || process->is_odd || process->has_moved || process->has_announced ||
-        process->started > ledger->stop_began[node] ||
-        bruit_status_find(bruit_sim_engine(run->sim, node), bruit_sim_name(run->sim, other), &member) != 0 ||
-        (member.status != BRUIT_STATUS_ALIVE && member.status != BRUIT_STATUS_FAILED))
+        process->started > ledger->stop_began[node] || !knows_of(run, ledger, node, other))
         return false;
     /* "It came more than a minute before the stop, and before the first such failure." */
     if (value->written + RECENT < (pair->lists ? ledger->stop_began[node] : pair->lists_since))

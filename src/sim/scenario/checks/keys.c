@@ -139,7 +139,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         return;
     ledger->has_stopped[node] = false;
     ledger->serving[node] = SERVING_UNSEEN;
-    ledger->stop_began[node] = br_run_now(run);
+    br_note_running(run, ledger, node);
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
     bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_service_module);
     ledger->was_stopping[node] &= has_disk;
@@ -279,7 +279,7 @@ static void look(struct br_run *run, void *state)
                          bruit_kv_is_synced(bruit_sim_engine(run->sim, node)) ? SERVING_STORED : SERVING_NOT);
     for (uint32_t node = 0; node < run->count; node++)
         if (br_truth_runs(run, node) && !bruit_is_stopping(bruit_sim_engine(run->sim, node)))
-            ledger->stop_began[node] = br_run_now(run);
+            br_note_running(run, ledger, node);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
         value->may_end |= br_may_have_ended(run, ledger, value);

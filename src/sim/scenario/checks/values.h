@@ -58,6 +58,7 @@ struct ledger {
     bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its last stop said that something stayed behind */
     bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
+    bool must_know[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* by observer and subject, at that time */
     bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
     /*
      * By observer and subject: since when the observer has taken the subject for gone and may have been right. A start
@@ -74,7 +75,8 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
 bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value);
 const char *br_find_overstay(const struct br_run *run, const struct value *value, uint32_t node);
 
-/* handover.c: the stop of a node is done; its process ends; and at each look. */
+/* handover.c: a node is seen not to stop; its stop is done; its process ends; and at each look. */
+void br_note_running(const struct br_run *run, struct ledger *ledger, uint32_t node);
 void br_judge_stop(struct br_run *run, struct ledger *ledger, uint32_t node, int error);
 void br_note_heirs(const struct br_run *run, struct ledger *ledger, uint32_t node);
 void br_judge_handover(struct br_run *run, struct value *value);
