@@ -9,6 +9,7 @@
  * keys that a scenario writes once; `bruit sim state` judges overwrites and deletes.
  */
 #include "base/bytes.h"
+#include "base/check.h"
 #include "base/time.h"
 #include "sim/scenario/checks/values.h"
 
@@ -152,7 +153,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         *copy = (struct copy){.shown_since = BRUIT_NEVER,
                               .is_owed = is_kept,
                               .is_durable = is_kept,
-                              .has_shown = is_kept && !copy->may_hide,
+                              .has_shown = is_kept && copy->has_shown && !copy->may_hide,
                               .is_awaited = has_disk ? copy->is_awaited : waits,
                               .is_refused = has_disk && copy->is_refused};
         copy->is_owed_when_synced = has_contact && do_all_sources_owe(run, value, node);
@@ -203,12 +204,29 @@ static void judge_missing(struct br_run *run, struct value *value, uint32_t node
     value->may_end = true; /* one finding for one value */
 }
 
+static bool is_on_disk(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    uint8_t name[1 + BRUIT_KV_KEY_MAX] = {'k'};
+    struct bruit_bytes key = key_of(value), record;
+    BR_ASSERT(key.size <= BRUIT_KV_KEY_MAX);
+    memcpy(name + 1, key.data, key.size);
+    return bruit_sim_disk_read(run->sim, node, br_bytes_text("kv"), br_bytes(name, 1 + key.size), &record);
+}
+
+/* An entry speaks only for "a write of our own". That of a peer shows at once, and is then on its way to the disk. */
+static bool must_survive_crash(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    bool is_own = node == value->writer && value->writer_starts == bruit_sim_starts(run->sim, node);
+    return is_own || br_truth_has_lasted(run, value->copies[node].shown_since, IN_FLIGHT) ||
+           is_on_disk(run, value, node);
+}
+
 static void judge_shown(struct br_run *run, struct value *value, uint32_t node, bool is_durable)
 {
     struct copy *copy = &value->copies[node];
     copy->shown_since = br_time_min(copy->shown_since, br_run_now(run));
     copy->is_owed = copy->has_shown = true;
-    copy->is_durable = is_durable;
+    copy->is_durable = is_durable && must_survive_crash(run, value, node);
     if (!value->may_end) {
         br_run_applies(run, &br_check_keys);
         br_run_applies(run, &br_check_replication);
