@@ -368,7 +368,8 @@ bool br_kv_archive_is_late(const struct br_kv *kv);
 void br_kv_ping(struct br_kv *kv, bruit_node to);
 /* Pings some random peers. The first that answers replaces the silent peer of the comparison. */
 void br_kv_search_peer(struct br_kv *kv);
-void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags);
+/* `members`: how many live ones the sender lists; 0 if it does not say. */
+void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members);
 
 /* ---- catchup.c ---- */
 
@@ -408,7 +409,7 @@ void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted);
 void br_kv_catchup_on_progress(struct br_kv *kv);
 void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap);
 /* A peer has answered a ping. */
-void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
+void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members);
 /* The current comparison ends. `is_walked`: it has asked for all that differs. */
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked);
 /* The peer of the current comparison hides its state. */

@@ -847,9 +847,13 @@ static void begin_unsynced(uint32_t peers)
     forget_heard();
 }
 
+static uint32_t members_told; /* 0: a pong does not say, as from release 0.3 */
+
 static void pong(uint32_t node, uint8_t flags)
 {
     begin_session(node, BR_KV_LEAVES, 0, ANSWER | flags);
+    if (members_told != 0)
+        br_write_u32(&out, members_told);
     say(node);
 }
 
@@ -906,6 +910,24 @@ static void test_newcomers_sync_each_other_only_when_none_has_a_source(void **st
         play_empty_peer(2, BR_KV_UNSYNCED, 50 * MS);
     }
     assert_true(bruit_kv_is_synced(engine)); /* n3 is no seed, so its silence does not count */
+}
+
+/* The member that n0 has not heard of yet may have keys, or know of a store that has. */
+static void test_a_newcomer_founds_no_cluster_while_a_peer_lists_more_members(void **state)
+{
+    (void)state;
+    begin_unsynced(1);
+    members_told = 3;
+    play_empty_peer(1, BR_KV_UNSYNCED, 5 * S);
+    assert_false(bruit_kv_is_synced(engine));
+    begin_session(1, BR_KV_BRANCHES, 0, 0);
+    br_write_u64(&out, SALT);
+    say(1);
+    assert_int_equal(br_read_u32(&EXPECT_ONE(1, BR_KV_LEAVES)->body), 2);
+    members_told = 2;
+    play_empty_peer(1, BR_KV_UNSYNCED, 500 * MS);
+    members_told = 0;
+    assert_true(bruit_kv_is_synced(engine));
 }
 
 static void test_a_peer_with_a_source_extends_the_wait_by_30_seconds(void **state)
@@ -1217,6 +1239,7 @@ int main(void)
         TEST(test_comparisons_follow_each_other_for_ten_seconds_after_many_failures),
         TEST(test_a_newcomer_pings_five_times_a_second_and_compares_with_the_first_synced_peer),
         TEST(test_newcomers_sync_each_other_only_when_none_has_a_source),
+        TEST(test_a_newcomer_founds_no_cluster_while_a_peer_lists_more_members),
         TEST(test_a_peer_with_a_source_extends_the_wait_by_30_seconds),
         TEST(test_a_join_that_has_found_nobody_leaves_the_store_synced_without_an_event),
         TEST(test_a_stale_store_stays_so_until_it_meets_a_current_one),

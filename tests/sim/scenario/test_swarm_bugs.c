@@ -201,11 +201,11 @@ bool __wrap_br_compound_is_misaddressed(struct br_compound walk, struct bruit_by
     return bug != IGNORES_ADDRESSEE && __real_br_compound_is_misaddressed(walk, name);
 }
 
-void __real_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
-void __wrap_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags);
-void __wrap_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
+void __real_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members);
+void __wrap_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members);
+void __wrap_br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)
 {
-    __real_br_kv_catchup_on_answer(kv, from, flags);
+    __real_br_kv_catchup_on_answer(kv, from, flags, members);
     if (bug == SYNCED_BY_A_PING)
         br_kv_catchup_on_compared(kv, true, false);
 }

@@ -5,7 +5,8 @@
  * finished comparison with a complete store; members of 0.1 and 0.2 never say that they are not. Or the store founds
  * the cluster, because no other can be complete:
  *
- *     it has compared with every peer that answers, all of them are catching up, and there is no doubt
+ *     it has compared with every peer that answers, all of them are catching up, none lists more members than we do,
+ *         and there is no doubt
  *     it has joined members, and each has answered that it lacks the module
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
  *     it is alone without a doubt, and all members that it knew have left
@@ -52,6 +53,7 @@
 #define MEETINGS 6
 
 struct br_kv_contact {
+    uint32_t members; /* that it lists. One that we have not heard of yet may have keys, or a doubt */
     uint8_t pings;
     bool is_seed;
     bool has_answered;
@@ -260,7 +262,7 @@ void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap)
     kv->catchup.give_up_at = br_time_add(kv->catchup.give_up_at, gap);
 }
 
-void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
+void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)
 {
     BR_ASSERT(kv->catchup.is_active);
     struct br_kv_contact *contact = contact_of(kv, from);
@@ -269,6 +271,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags)
     if (!contact->has_answered || (flags & BR_KV_HAS_SOURCE))
         br_kv_catchup_on_progress(kv);
     contact->has_answered = true;
+    contact->members = members;
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
     contact->doubt = flags & (BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE);
@@ -438,7 +441,8 @@ static bool is_settled_contact(const struct br_kv *kv, const struct br_kv_contac
 {
     if (contact->has_answered)
         return contact->is_compared && !contact->is_synced && !contact->has_source &&
-               !br_kv_shares_doubt(kv, contact->doubt);
+               !br_kv_shares_doubt(kv, contact->doubt) &&
+               contact->members <= bruit_member_alive_count(bruit_host_engine(kv->host));
     return !br_kv_shares_doubt(kv, BR_KV_IN_DOUBT) && !contact->is_seed && contact->pings > PINGS_MAX;
 }
 

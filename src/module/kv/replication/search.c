@@ -38,11 +38,11 @@ void br_kv_search_peer(struct br_kv *kv)
         br_kv_ping(kv, chosen[i]);
 }
 
-void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags)
+void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)
 {
     br_kv_owners_on_pong(kv, from, flags);
     if (kv->catchup.is_active)
-        br_kv_catchup_on_answer(kv, from, flags);
+        br_kv_catchup_on_answer(kv, from, flags, members);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)
         br_kv_sync_with(kv, from);
 }
