@@ -88,7 +88,8 @@ static void count_tally(struct br_status *s)
     struct bruit_reach count;
     uint32_t answered = count_reach(s, &count);
     s->reach.answers_owed = br_is_majority(answered, count.total) ? 0 : count.total / 2 + 1 - answered;
-    if (s->reach.answers_owed == 0 && settle_failures(s, s->reach.tally_since))
+    /* Answers from during a cut prove nothing: if it has moved, they come from both of its sides. */
+    if (s->reach.answers_owed == 0 && (s->reach.is_minority || settle_failures(s, s->reach.tally_since)))
         begin_tally(s);
 }
 
