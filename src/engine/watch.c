@@ -50,6 +50,12 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
                                                         .node = br_core_name(core, act->slot),
                                                         .from = br_core_name(core, core->self)});
         break;
+    case BR_WATCH_TELL:
+        if (is_listed && br_view_is_listed(&core->view, act->witness)) {
+            struct bruit_addr to = br_core_addr(core, act->witness);
+            br_hearsay_ask_to_refute(engine, br_core_name(core, act->slot), &to, core->view.incarnation[act->slot]);
+        }
+        break;
     case BR_WATCH_DECLARE:
         if (is_listed && br_view_is_live(&core->view, act->slot))
             (void)br_claim_verdict(engine, act->slot, act->cause, BR_TELL_DEAD);

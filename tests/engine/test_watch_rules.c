@@ -270,6 +270,21 @@ static void test_one_witness_that_reaches_the_member_ends_the_examination(void *
     }
 }
 
+/* Gossip is off here, as if it had ended on broken lines. */
+static void test_a_witness_that_reaches_a_suspect_is_told_and_asked_once_more(void **state)
+{
+    (void)state;
+    begin(4);
+    let_witnesses_find(BR_FOUND_SILENT);
+    lose_subject(HANGS, BRUIT_ETIMEOUT);
+    assert_true(time_until(subject, BRUIT_SUSPECT, S) != BRUIT_NEVER);
+    asker->finding = BR_FOUND_ALIVE;
+    asker->suspicions = asker->counts[BR_NOTE_ASK] = 0;
+    play(S);
+    assert_int_equal(asker->suspicions, 1);
+    assert_int_equal(asker->counts[BR_NOTE_ASK], 2);
+}
+
 static void test_only_a_witness_with_the_number_of_the_ask_is_heard(void **state)
 {
     (void)state;
@@ -530,6 +545,7 @@ int main(void)
         TEST(test_a_member_that_asks_for_patience_gets_twice_the_window),
         TEST(test_our_own_stall_does_not_count_as_silence),
         TEST(test_one_witness_that_reaches_the_member_ends_the_examination),
+        TEST(test_a_witness_that_reaches_a_suspect_is_told_and_asked_once_more),
         TEST(test_only_a_witness_with_the_number_of_the_ask_is_heard),
         TEST(test_a_name_that_lives_elsewhere_has_moved),
         TEST(test_a_dying_listener_is_dialled_again_four_times),

@@ -247,6 +247,15 @@ static void ask_relays(struct br_watch *w, struct br_exam *exam)
     }
 }
 
+static void send_ask(struct br_watch *w, const struct br_exam *exam, uint32_t witness)
+{
+    br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
+                                      .slot = witness,
+                                      .about = exam->slot,
+                                      .seq = exam->number,
+                                      .token = br_note_token(BR_NOTE_ASK, exam->refused_at != 0)});
+}
+
 static void ask_witnesses(struct br_watch *w, struct br_exam *exam)
 {
     BR_ASSERT(exam->is_ours);
@@ -254,11 +263,7 @@ static void ask_witnesses(struct br_watch *w, struct br_exam *exam)
         choose_witnesses(w, exam);
     for (unsigned i = 0; i < exam->witness_count; i++)
         if (br_watch_takes_part(w, exam->witnesses[i].slot))
-            br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
-                                              .slot = exam->witnesses[i].slot,
-                                              .about = exam->slot,
-                                              .seq = exam->number,
-                                              .token = br_note_token(BR_NOTE_ASK, exam->refused_at != 0)});
+            send_ask(w, exam, exam->witnesses[i].slot);
 }
 
 /* ---- judging ---- */
@@ -489,6 +494,18 @@ static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, 
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = from});
 }
 
+/*
+ * The gossip of a suspicion may have ended on broken lines, and the suspect has to hear of it. So a witness that
+ * reaches it is told, and asked once more: the next ack makes it pass the suspicion on.
+ */
+static void pass_suspicion_through(struct br_watch *w, const struct br_exam *exam, uint32_t witness)
+{
+    BR_ASSERT(is_witness(exam, witness));
+    if (w->core->view.state[exam->slot] == BRUIT_SUSPECT && br_watch_takes_part(w, witness) &&
+        br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_TELL, .slot = exam->slot, .witness = witness}))
+        send_ask(w, exam, witness);
+}
+
 void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
 {
     BR_ASSERT(note->kind == BR_NOTE_REPORT);
@@ -515,6 +532,8 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
             judge(w, exam);
             return;
         }
+        if (note->flag == BR_FOUND_ALIVE)
+            pass_suspicion_through(w, exam, from);
         /* Do not pass a witness's finding on to those who asked for our own. */
         exam->asker_count = 0;
         end_exam(w, exam, (enum br_testimony)note->flag);

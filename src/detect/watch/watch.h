@@ -102,6 +102,7 @@ struct br_verdict_log {
 enum br_watch_act_kind {
     BR_WATCH_DIAL,    /* ping `slot` over a stream; report to br_watch_dial_opened() and _ended() */
     BR_WATCH_SUSPECT, /* `slot` is silent, and shall get the chance to refute that */
+    BR_WATCH_TELL,    /* tell `witness` that `slot` is suspected */
     BR_WATCH_DECLARE, /* `slot` is dead, for `cause` */
     BR_WATCH_MOVED,   /* `slot` is dead at the address that we know, and others reach its name elsewhere */
     BR_WATCH_SYNC,    /* `slot` can be reached again */
@@ -112,8 +113,9 @@ enum br_watch_act_kind {
 struct br_watch_act {
     bruit_time until; /* DIAL */
     uint32_t slot;
-    uint32_t number; /* DIAL */
-    uint8_t kind;    /* enum br_watch_act_kind */
+    uint32_t number;  /* DIAL */
+    uint32_t witness; /* TELL */
+    uint8_t kind;     /* enum br_watch_act_kind */
     uint8_t cause;
 };
 
