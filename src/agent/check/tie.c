@@ -145,12 +145,17 @@ static void release_watches(struct br_tie *tie)
     }
 }
 
-/* A write to another file of the folder, such as a log, is no news. The removal of the folder itself is a rename. */
+/*
+ * The removal of the folder itself is a rename. A write to another file of the folder, such as a log, is no news. But
+ * many of them overflow the kernel's queue, which libuv does not report, so the file is read a while later.
+ */
 static void on_folder_changed(uv_fs_event_t *folder, const char *name, int events, int status)
 {
     const struct entry_watch *watch = folder->data;
     if (status != 0 || name == NULL || events & UV_RENAME || strcmp(name, watch->name) == 0)
         (void)uv_timer_start(&watch->tie->timer, on_tie_timer, 0, 0); /* libuv is still walking its watches */
+    else if (!uv_is_active((uv_handle_t *)&watch->tie->timer))
+        (void)uv_timer_start(&watch->tie->timer, on_tie_timer, RETRY_MS, 0);
 }
 
 /* `entry` is an absolute path, which need not exist. Returns 0, or an error of libuv. */
@@ -248,13 +253,24 @@ static int follow_pid_file(struct br_tie *tie, char *why)
     return watch_error != 0 ? watch_error : error;
 }
 
-static int follow_number(struct br_tie *tie, char *why)
+/* When a fixed number was written down at the latest. One from a flag or a variable is as old as the agent. */
+static bruit_time time_of_source(const char *path)
 {
     struct stat file;
+    struct br_pid agent;
+    if (stat(path, &file) == 0)
+        return latest_write(&file);
+    if (br_pid_open(&agent, getpid(), (char[BR_WHY_MAX]){0}) != 0)
+        return 0;
+    (void)close(agent.fd);
+    return agent.started_at + FILE_CLOCK_LAG;
+}
+
+static int follow_number(struct br_tie *tie, char *why)
+{
     if (tie->poll != NULL)
         return 0;
-    bool needs_file = tie->identity[0] == 0 && stat(tie->path, &file) == 0;
-    int error = adopt_process(tie, tie->fixed_number, needs_file ? latest_write(&file) : 0, why);
+    int error = adopt_process(tie, tie->fixed_number, tie->identity[0] == 0 ? time_of_source(tie->path) : 0, why);
     if (error == BRUIT_ENOENT &&
         tie->identity[0] == 0) /* it ended before we met it; no process has this identity */
         (void)snprintf(tie->identity, sizeof tie->identity, "%d/ended", tie->fixed_number);

@@ -204,7 +204,7 @@ static struct br_local_check *add_local_check(struct br_local *local, struct br_
         free(check);
         return NULL;
     }
-    *check = (struct br_local_check){.id = id, .local = local, .service = service, .reported_at = uv_hrtime()};
+    *check = (struct br_local_check){.id = id, .local = local, .service = service};
     memmove(views + place + 1, views + place, (count - place) * sizeof *views);
     views[place] =
         (struct bruit_check){.id = id, .output = "", .health = br_check_definition_health(definition)};

@@ -2,7 +2,8 @@
  * Carries the states of checks over a restart, in DATA-DIR/checks.state:
  *
  *     {"version": 1, "wall_ms": N, "uptime_ms": N,
- *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms"}},
+ *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms",
+ *                      "reported_ms": the uptime at the last report to a TTL check}},
  *      "processes": {ID of a check: the identity of its process, "wrapped", or "" if none runs},
  *      "ended": {ID of a check with "pid": the identity of its process, which has ended},
  *      "pid_files": {ID of a check with a tie: the PID file that it followed, or ""},
@@ -80,6 +81,8 @@ static void print_check_state(struct br_json *json, struct br_local_check *check
     br_json_uint(json, "valid_ms", br_time_since(now, check->valid_until) / BRUIT_MILLISECOND);
     if (check->deregister_at != BRUIT_NEVER)
         br_json_uint(json, "deregister_ms", br_time_since(now, check->deregister_at) / BRUIT_MILLISECOND);
+    if (check->reported_at != 0)
+        br_json_uint(json, "reported_ms", check->reported_at / BRUIT_MILLISECOND);
     br_json_close(json);
 }
 
@@ -266,6 +269,8 @@ static void restore_check_state(struct br_local_check *check, const json_t *save
                               has_expired ? BR_LOCAL_TTL_EXPIRED : output);
         check->valid_until = br_time_min(check->expires_at, now + left);
         check->expires_at = left == 0 ? BRUIT_NEVER : check->valid_until;
+        if (age < uv_hrtime()) /* the host has not booted since */
+            check->reported_at = read_duration(saved, "reported_ms");
     }
     if (json_object_get(saved, "deregister_ms") != NULL && check->deregister_at != BRUIT_NEVER) {
         bruit_time delay = br_time_since(age, read_duration(saved, "deregister_ms"));

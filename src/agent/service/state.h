@@ -73,7 +73,7 @@ struct br_local_check {
     bool is_pending;                      /* its first result after a restart decides what is published */
     bruit_time valid_until, saved_until;  /* of its state, here and in -data-dir; 0: it has none */
     bruit_time expires_at, deregister_at; /* or BRUIT_NEVER */
-    bruit_time reported_at; /* its last report, or its first state, by uv_hrtime(); 0: before the agent's start */
+    bruit_time reported_at; /* its last report, by uv_hrtime(); 0: none is known */
     char process
         [BR_PID_IDENTITY_MAX]; /* of a process check: whom the service's other results are about, or "" */
     int process_number;        /* of the last process that the agent could see, or 0 */
@@ -174,6 +174,9 @@ void br_local_set_health(struct br_local_check *check, enum bruit_health health,
 
 /* Takes the report of a TTL check. */
 void br_local_renew_check(struct br_local_check *check, enum bruit_health health, const char *output);
+
+/* Lets deregister_critical_service_after count from now, for each critical check of the service. */
+void br_local_delay_deregistration(struct br_local *local, const struct br_local_service *service);
 
 /* Gives a check the state that it had before a restart. */
 void br_local_resume_check(struct br_local_check *check, enum bruit_health health, const char *output);

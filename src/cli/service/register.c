@@ -40,7 +40,7 @@ static int read_process_flags(struct br_service_flags *service, const struct opt
 
 /*
  * Adds to each number which process it means here. In another PID namespace the agent would otherwise follow a
- * stranger. If this system hides the process from us, the agent judges alone.
+ * stranger.
  */
 static int identify_processes(json_t *set, char *why)
 {
@@ -50,11 +50,16 @@ static int identify_processes(json_t *set, char *why)
     {
         struct br_pid pid;
         int number = (int)json_integer_value(json_object_get(check, "pid"));
-        int error = number == 0 ? BRUIT_EIO : br_pid_open(&pid, number, why);
+        if (number == 0)
+            continue;
+        int error = br_pid_open(&pid, number, why);
         if (error == BRUIT_ENOENT)
             return br_why(why, error, "%s: start it first, or use -pid-file or \"bruit service run\"", why);
         if (error != 0)
-            continue;
+            return br_why(why, error,
+                          "This command cannot see process %d, so it cannot tell whether the agent means the same "
+                          "one: give it pidfd_open() and a whole /proc, or use -pid-file or \"bruit service run\"",
+                          number);
         (void)close(pid.fd);
         if (json_object_set_new(check, "pid_identity", json_string(pid.identity)) != 0)
             return br_why(why, BRUIT_ENOMEM, "out of memory");
