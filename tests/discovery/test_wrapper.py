@@ -10,8 +10,8 @@ import time
 from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
-from processes import (PORT, Wrapped, await_passing, command, need_pid_namespaces, refused, restart, sleeper, states,
-                       tie, write)
+from processes import (PORT, Wrapped, await_passing, command, need_pid_namespaces, refused, restart, run, sleeper,
+                       states, tie, write)
 from programs import start
 from rig.rpc import Rpc
 from support import Failure, Skip, until
@@ -181,6 +181,14 @@ def test_a_wrapper_that_dies_behind_a_silent_connection_is_noticed(lab: Any) -> 
     if done.returncode == 77:
         raise Skip("no network namespaces, or no ip")
     same(done.returncode, 0)
+
+
+@discovery()
+def test_a_missing_program_touches_no_registration_also_without_a_path(lab: Any) -> None:
+    node = Node(lab)
+    node.register("web", Port=9090)
+    refused(["env", "-u", "PATH", *command(node, "run"), "-name=web", "--", "absent"], "No such file", 127)
+    same((ports(node), run("env", "-u", "PATH", *command(node, "run"), "-name=b", "--", "true")[0]), ([9090], 0))
 
 
 @discovery({"new": {"has_crashed": False}, "after_a_crash": {"has_crashed": True}})

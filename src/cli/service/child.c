@@ -138,12 +138,13 @@ static int judge_program(const char *path)
     return S_ISREG(file.st_mode) && (file.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH)) != 0 ? 0 : EACCES;
 }
 
-/* Without PATH each system searches its own folders, so execvp() decides. */
 int br_child_find(const char *program, char why[BR_WHY_MAX])
 {
-    const char *folders = getenv("PATH");
+    char standard[256] = "";
+    (void)confstr(_CS_PATH, standard, sizeof standard); /* where execvp() searches without PATH */
+    const char *folders = getenv("PATH") != NULL ? getenv("PATH") : standard;
     bool is_path = strchr(program, '/') != NULL;
-    int error = is_path ? judge_program(program) : folders == NULL ? 0 : ENOENT;
+    int error = is_path ? judge_program(program) : ENOENT;
     while (!is_path && error != 0 && folders != NULL) {
         char path[PATH_MAX];
         int size = (int)strcspn(folders, ":");
