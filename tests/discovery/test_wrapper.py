@@ -184,6 +184,17 @@ def test_a_wrapper_that_dies_behind_a_silent_connection_is_noticed(lab: Any) -> 
 
 
 @discovery()
+def test_a_start_that_fails_late_stays_listed_for_the_whole_time(lab: Any) -> None:
+    node = Node(lab, config={"check_deregister_interval_min": "1s"})
+    check = {"ttl": "1h", "deregister_critical_service_after": "1s"}
+    path = write_file(lab, "web.json", {"service": {"name": "web", "check": check}})
+    script = 'sleep 0.6; touch "$0"; kill -9 $PPID'
+    start(lab, *command(node, "run"), "-file=" + path, "--", "sh", "-c", script, path).wait(SECONDS)
+    becomes(lambda: states(node), {})
+    assert time.time() - os.path.getmtime(path) > 0.95
+
+
+@discovery()
 def test_a_missing_program_touches_no_registration_also_without_a_path(lab: Any) -> None:
     node = Node(lab)
     node.register("web", Port=9090)
@@ -313,13 +324,20 @@ def test_a_full_stderr_does_not_stop_the_wrapper(lab: Any) -> None:
     same((wrapper.wait(SECONDS), ports(node)), (-signal.SIGTERM, []))
 
 
-@discovery({"serves": {"flags": []}, "starts": {"flags": ["-ttl=1h"]}})
-def test_a_restarted_agent_keeps_the_id_for_a_wrapper_that(lab: Any, flags: list[str]) -> None:
+@discovery({how: {"how": how} for how in ("serves", "starts", "saw_it_leave", "follows_a_crash")})
+def test_a_restarted_agent_keeps_the_id_for_a_wrapper_that(lab: Any, how: str) -> None:
     node = Node(lab, flags=["-data-dir=" + folder(lab)])
-    web = Wrapped(lab, node, "-drain=50ms", *flags)
-    becomes(lambda: states(node)["process"], "passing")
+    if how == "follows_a_crash":
+        first = Wrapped(lab, node)
+        await_passing(node)
+        os.kill(first.pid, signal.SIGKILL)
+        first.wrapper.wait(SECONDS)
+    web = Wrapped(lab, node, "-drain=50ms", *["-ttl=1h"] * (how == "starts"), listens=how != "follows_a_crash")
+    if how != "follows_a_crash":
+        becomes(lambda: states(node)["process"], "passing")
     freeze(lab, web)
-    restart(node)
+    restart(node, signal.SIGINT if how == "saw_it_leave" else signal.SIGTERM)
+    web.listen()
     accepted = len(node.log_since(0, "Accepted client"))
     rival = start(lab, *command(node, "run"), "-name=web", "--", "touch", web.path("started"))
     until(lambda: len(node.log_since(0, "Accepted client")) > accepted + 1, SECONDS, "the rival tries again")

@@ -57,6 +57,12 @@ static void schedule_deregistration(struct br_local_check *check, enum bruit_hea
     br_local_wake(check->local, check->deregister_at);
 }
 
+void br_local_delay_deregistration(struct br_local *local, const struct br_local_service *service)
+{
+    for (size_t i = 0; i < service->view.check_count; i++)
+        schedule_deregistration(br_local_check(local, service->checks[i].id), service->checks[i].health);
+}
+
 void br_local_set_health(struct br_local_check *check, enum bruit_health health, struct bruit_bytes output)
 {
     struct br_agent *agent = check->local->agent;

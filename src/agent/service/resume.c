@@ -9,8 +9,9 @@
  *      "pid_files": {ID of a check with a tie: the PID file that it followed, or ""},
  *      "writes": {ID of a check with "pid_file": "NUMBER@TIME" of the last write of that file},
  *      "commands": {ID of the check of a wrapper: the identity of its command, if the agent can see that},
+ *      "connected": {ID of the check of a wrapper that is connected, or still awaited: true},
  *      "starting": {ID of the check of a wrapper: ID of its service, which has not been published yet},
- *      "hold_ms": what is left of HOLD_TIME, only while a check is pending}
+ *      "hold_ms": what is left of HOLD_TIME, only while a check is pending or a wrapper is awaited}
  *
  * The durations count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
  * restored check never passes for longer than it would have, and an outdated file does no harm. Our record in
@@ -19,7 +20,8 @@
  * A check that runs, and has no valid state, is *pending*: release 0.2 saved none, or the restart took long. It runs
  * at once. Until its result, and for HOLD_TIME at most, the cluster keeps the record of the earlier life. The check
  * of a wrapper is pending too, until that has connected again, unless its command is known to have ended. A start
- * during that time does not renew it, or an agent that keeps crashing would keep a dead service passing.
+ * during that time does not renew it, or an agent that keeps crashing would keep a dead service passing. For the
+ * same time a wrapper that was connected is *awaited*, also if its service was not published: no other gets its ID.
  */
 #include "agent/service/state.h"
 
@@ -144,6 +146,11 @@ static void save_states(struct br_local_states *states)
         if (br_local_is_wrapped(local->checks[i]) && local->checks[i]->process_identity[0] != 0)
             br_json_string(&json, local->checks[i]->id, local->checks[i]->process_identity);
     br_json_close(&json);
+    br_json_object(&json, "connected");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->wrapper != NULL || local->checks[i]->is_awaited)
+            br_json_bool(&json, local->checks[i]->id, true);
+    br_json_close(&json);
     br_json_object(&json, "starting");
     for (size_t i = 0; i < local->check_count; i++)
         if (local->checks[i]->service->is_starting && br_local_is_wrapped(local->checks[i]))
@@ -208,8 +215,10 @@ void br_local_review_hold(struct br_local *local)
     if (local->hold_until == BRUIT_NEVER)
         return;
     for (size_t i = 0; now < local->hold_until && i < local->check_count; i++)
-        if (local->checks[i]->is_pending)
+        if (local->checks[i]->is_pending || local->checks[i]->is_awaited)
             return;
+    for (size_t i = 0; i < local->check_count; i++)
+        local->checks[i]->is_awaited = false;
     local->hold_until = BRUIT_NEVER;
     if (local->check_count > 0)
         br_local_note_state(local, true);
@@ -349,15 +358,18 @@ static bool runs_process(struct br_local *local, const struct br_local_service *
 }
 
 /* A hold would put the service of an ended command back into rotation at members that have missed its end. */
-static void give_up_ended_commands(struct br_local *local, const json_t *saved)
+static void await_wrappers(struct br_local *local, const json_t *saved)
 {
     bruit_time uptime = uv_hrtime();
     bool has_rebooted = saved != NULL && time_since_save(saved) >= uptime;
     for (size_t i = 0; i < local->check_count; i++) {
         struct br_local_check *check = local->checks[i];
         const char *command = br_schema_text(json_object_get(saved, "commands"), check->id);
-        if (br_local_is_wrapped(check) && check->is_pending &&
-            (has_rebooted || (command[0] != 0 && !is_running(command))))
+        bool was_connected = check->is_pending || br_schema_has(json_object_get(saved, "connected"), check->id);
+        if (!br_local_is_wrapped(check) || !was_connected)
+            continue;
+        check->is_awaited = !has_rebooted && (command[0] == 0 || is_running(command));
+        if (!check->is_awaited)
             br_local_report_process(check, false, "The command has ended while the agent was down");
     }
 }
@@ -430,7 +442,7 @@ int br_local_resume(struct br_local *local, char why[BR_WHY_MAX])
     json_t *saved = restore_saved_states(local, states->path);
     compare_with_records(local);
     compare_with_processes(local, saved);
-    give_up_ended_commands(local, saved);
+    await_wrappers(local, saved);
     bruit_time hold = HOLD_TIME;
     if (br_schema_has(saved, "hold_ms"))
         hold = br_time_min(hold, br_time_since(time_since_save(saved), read_duration(saved, "hold_ms")));

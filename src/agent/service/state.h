@@ -68,6 +68,7 @@ struct br_local_check {
     struct br_call *wrapper;  /* the client that reports on the process, or NULL */
     bool is_confirmed;        /* that client knows that its service is published and healthy */
     bool has_met_wrapper;     /* such a client has connected since the agent started */
+    bool is_awaited;          /* one was connected to the agent's last life, and may come back during the hold */
     int32_t streak;           /* results in a row: successes above 0, failures below; 0 before the first */
     bool is_alias;
     bool is_pending;                      /* its first result after a restart decides what is published */

@@ -65,7 +65,8 @@ static const char *define_wrapper_check(json_t *set, const char *token, char *wh
     const char *id = br_schema_text(check, "id");
     if (br_schema_has(checks, id)) {
         (void)br_why(why, BRUIT_EINVAL,
-                     "The service is tied to its command already: leave out pid and pid_file");
+                     "The service is tied to its command already: leave out pid, pid_file and the check \"%s\"",
+                     BR_ESCAPED(br_bytes_string(id)));
         json_decref(check);
         return NULL;
     }
@@ -130,7 +131,7 @@ static int validate_claim(struct br_local *local, const json_t *set, const char 
             why, BRUIT_EBUSY,
             "Another \"bruit service run\" has the ID \"%s\" on this agent: give each instance its own -id",
             BR_ESCAPED(br_bytes_string(id)));
-    if (is_outdated && !claim->returns && rival->is_pending && local->hold_until != BRUIT_NEVER)
+    if (is_outdated && !claim->returns && rival->is_awaited)
         return br_why(why, BRUIT_EBUSY, BR_DEFINITION_RESERVED);
     if (br_schema_has(json_object_get(local->filed, "services"), id)) /* the next reload would take it back */
         return br_why(
@@ -191,6 +192,8 @@ int br_local_wrap(struct br_local *local, json_t *set, const struct br_local_cla
     if (check->wrapper != NULL)
         close_old_connection(check);
     check->has_met_wrapper = true;
+    check->is_awaited = false;
+    br_local_note_state(local, true); /* the connection is saved */
     check->service->publish_at = 0;
     br_local_report_process(check, claim->resumes,
                             claim->resumes ? "The command runs" : "The command is starting");
@@ -245,11 +248,16 @@ int br_local_unwrap(struct br_local *local, const char *id, const char *token, c
 void br_local_lose_wrapper(struct br_local_check *check)
 {
     struct br_local *local = check->local;
+    bool has_waited = !check->is_confirmed;
     BR_ASSERT(check->wrapper != NULL);
     check->wrapper = NULL;
     check->is_confirmed = false;
-    if (local->agent->state == BR_AGENT_STOPPED) /* the wrapper will find our successor */
+    check->is_awaited = local->agent->state == BR_AGENT_STOPPED; /* the wrapper will find our successor */
+    if (check->is_awaited)
         return;
+    br_local_note_state(local, true);
+    if (has_waited) /* the time of a slow start does not count */
+        br_local_delay_deregistration(local, check->service);
     /* The command may still run, so the results of its checks stay until another registration takes the ID. */
     if (br_local_check_view(check)->health != BRUIT_HEALTH_CRITICAL)
         br_local_set_health(check, BRUIT_HEALTH_CRITICAL,
