@@ -157,6 +157,7 @@ bool br_ssl_load(struct br_ssl *ssl);
 /* A BIO that borrows `pem`, or NULL; and a stack of its certificates, or NULL if damaged. The caller frees them. */
 void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem);
 void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem);
+bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out);
 /* The digest with which this key signs a note. */
 const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key);
 

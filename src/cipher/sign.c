@@ -14,6 +14,7 @@ struct br_signer {
     void *key;
     uint8_t chain[SIGNER_CHAIN_SIZE_MAX];
     size_t chain_size;
+    uint8_t mark[BRUIT_TLS_MARK_SIZE];
     uint8_t *crl; /* in DER */
     struct br_ssl_identity member;
 };
@@ -48,7 +49,7 @@ static bool add_to_chain(struct br_signer *signer, const void *certificate)
     if (size <= 0 || (size_t)size > sizeof signer->chain - signer->chain_size)
         return false;
     signer->chain_size += (size_t)size;
-    return signer->ssl.i2d_X509(certificate, &end) == size;
+    return signer->ssl.i2d_X509(certificate, &end) == size && br_ssl_mark_key(&signer->ssl, certificate, signer->mark);
 }
 
 /* A note carries one certificate: that of the issuer of `crl`, or without one that of our key. */
@@ -110,6 +111,11 @@ const char *br_signer_take_crl(struct br_signer *signer, struct bruit_bytes cert
 struct bruit_bytes br_signer_chain(const struct br_signer *signer)
 {
     return br_bytes(signer->chain, signer->chain_size);
+}
+
+const uint8_t *br_signer_mark(const struct br_signer *signer)
+{
+    return signer->mark;
 }
 
 const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes text,

@@ -24,6 +24,8 @@ const char *br_signer_take_crl(struct br_signer *signer, struct bruit_bytes cert
 
 /* The certificates in DER, the signer's first. */
 struct bruit_bytes br_signer_chain(const struct br_signer *signer);
+/* The mark of the signer's key. */
+const uint8_t *br_signer_mark(const struct br_signer *signer);
 
 /* Needs a key. */
 const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes text,

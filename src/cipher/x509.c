@@ -45,7 +45,7 @@ static struct bruit_bytes bytes_of_string(const struct br_ssl *ssl, const void *
     return br_bytes(ssl->ASN1_STRING_get0_data(string), (size_t)ssl->ASN1_STRING_length(string));
 }
 
-static bool mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out)
+bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out)
 {
     return ssl->X509_pubkey_digest(certificate, ssl->EVP_sha256(), out, NULL) == 1;
 }
@@ -87,8 +87,8 @@ static int64_t last_expiry(const struct br_ssl *ssl, const void *certificate, co
     uint8_t ours[BRUIT_TLS_MARK_SIZE], theirs[BRUIT_TLS_MARK_SIZE];
     for (int i = 0; i < ssl->OPENSSL_sk_num(roots); i++) {
         const void *root = ssl->OPENSSL_sk_value(roots, i);
-        if (ssl->X509_subject_name_cmp(certificate, root) != 0 || !mark_key(ssl, certificate, ours) ||
-            !mark_key(ssl, root, theirs) || memcmp(ours, theirs, sizeof ours) != 0)
+        if (ssl->X509_subject_name_cmp(certificate, root) != 0 || !br_ssl_mark_key(ssl, certificate, ours) ||
+            !br_ssl_mark_key(ssl, root, theirs) || memcmp(ours, theirs, sizeof ours) != 0)
             continue;
         int64_t expires = seconds_of(ssl, ssl->X509_get0_notAfter(root));
         last = expires > last ? expires : last;
@@ -107,8 +107,8 @@ bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *ro
         uint8_t issuer[BRUIT_TLS_MARK_SIZE], *mark = out->marks + out->marks_size;
         int64_t expires = last_expiry(ssl, certificate, i == 0 ? NULL : roots);
         out->expires = expires < out->expires ? expires : out->expires;
-        if (!mark_key(ssl, certificate, mark) ||
-            !mark_key(ssl, ssl->OPENSSL_sk_value(chain, i + (i + 1 < count)), issuer) ||
+        if (!br_ssl_mark_key(ssl, certificate, mark) ||
+            !br_ssl_mark_key(ssl, ssl->OPENSSL_sk_value(chain, i + (i + 1 < count)), issuer) ||
             !mark_serial(ssl, issuer, ssl->X509_get0_serialNumber(certificate), mark + BRUIT_TLS_MARK_SIZE))
             return false;
     }
@@ -219,7 +219,7 @@ static const char *trust_authorities(const struct br_ssl *ssl, struct br_ssl_fil
     for (int i = 0; i < count; i++) {
         void *root = ssl->OPENSSL_sk_value(files->roots, i);
         uint8_t *mark = files->authorities + files->authorities_size, *first = files->authorities;
-        if (ssl->X509_STORE_add_cert(store, root) != 1 || !mark_key(ssl, root, mark))
+        if (ssl->X509_STORE_add_cert(store, root) != 1 || !br_ssl_mark_key(ssl, root, mark))
             return "OpenSSL refuses a certificate in the file of authorities";
         while (memcmp(first, mark, BRUIT_TLS_MARK_SIZE) != 0)
             first += BRUIT_TLS_MARK_SIZE;
@@ -350,7 +350,8 @@ static void *key_of_authority(const struct br_ssl *ssl, const uint8_t *authority
     for (int i = 0; i < ssl->OPENSSL_sk_num(ssl->files.roots); i++) {
         void *root = ssl->OPENSSL_sk_value(ssl->files.roots, i);
         uint8_t mark[BRUIT_TLS_MARK_SIZE];
-        if (mark_key(ssl, root, mark) && memcmp(mark, authority, sizeof mark) == 0 && ssl->X509_check_ca(root) != 0)
+        if (br_ssl_mark_key(ssl, root, mark) && memcmp(mark, authority, sizeof mark) == 0 &&
+            ssl->X509_check_ca(root) != 0)
             return ssl->X509_get0_pubkey(root);
     }
     return NULL;

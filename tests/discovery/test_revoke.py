@@ -307,6 +307,48 @@ def test_an_intermediate_that_has_revoked_stays_listed_until_it_is_retired(lab: 
     thief.says(1, "this member has been revoked", "join", alpha.gossip_address)
 
 
+def crl_of(issuer: Pair, year: int) -> str:
+    return write_file(issuer.lab, "it.crl", issuer.run_ca("-gencrl", "-crl_lastupdate", f"{year}0101000000Z").decode())
+
+
+@discovery()
+def test_the_crl_of_an_intermediate_outlasts_its_place_in_the_file(lab: Any) -> None:
+    root = Pair(lab)
+    middle = Pair(lab, root)
+    alpha, stolen = Peer(lab, "alpha", [middle, root], root.issue("alpha")), middle.issue("beta")
+    middle.run_ca("-revoke", stolen.certificate)
+    alpha.revoke(middle, "-crl=" + crl_of(middle, 2020))
+    alpha.trust(root)
+    alpha.reload()
+    Peer(lab, "beta", [root], stolen).says(1, "this member has been revoked", "join", alpha.gossip_address)
+
+
+@discovery()
+def test_an_issuer_has_one_crl_under_whichever_authorities(lab: Any) -> None:
+    root = Pair(lab)
+    middle = Pair(lab, root)
+    low = Pair(lab, middle)
+    listed = Pair(lab)
+    replace(listed.certificate, low.chain.removesuffix(middle.chain))
+    alpha, beta = Peer(lab, "alpha", [listed, root], root.issue("alpha")), Peer(lab, "beta", [root], low.issue("beta"))
+    undone, mended = "-crl=" + crl_of(low, 2020), crl_of(low, 2022)
+    low.run_ca("-revoke", beta.own.certificate)
+    wrong = "-crl=" + crl_of(low, 2021)
+    alpha.revoke(low, "-undo", alpha.revoke(low, undone)["id"])
+    alpha.trust(middle, listed, root)
+    alpha.reload()
+    assert "this CRL was undone" in alpha.revoke(low, undone).get("error", "")
+    alpha.trust(listed, root)
+    alpha.reload()
+    alpha.revoke(low, wrong)
+    alpha.trust(middle, listed, root)
+    alpha.reload()
+    beta.says(1, "this member has been revoked", "join", alpha.gossip_address)
+    alpha.revoke(low, "-crl=" + mended)
+    same(states(alpha), [("(CRL)", "replaced"), ("(CRL)", "revoked")])
+    beta.says(0, "", "join", alpha.gossip_address)
+
+
 @discovery()
 def test_a_name_without_a_banned_key_is_not_readmitted(lab: Any) -> None:
     root = Pair(lab)

@@ -25,6 +25,8 @@ static const char *state_of_note(const struct br_agent *agent, const struct br_t
     const struct br_order *order = &note->parts->order;
     if (!note->is_in_force)
         return "untrusted";
+    if (note->is_replaced)
+        return "replaced";
     if (note->lift != 0)
         return note->lift == BR_LIFT_ALL ? "undone" : "readmitted";
     bool is_ours = br_tls_patterns_meet(br_bytes_string(br_trust_settings_of(agent)->pattern), order->pattern);

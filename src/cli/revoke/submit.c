@@ -8,6 +8,7 @@
 
 #include <errno.h>
 
+#define AUTHORITIES_SIZE_MAX ((size_t)BRUIT_TLS_AUTHORITIES_MAX * BRUIT_TLS_MARK_SIZE)
 #define SIGNER_ADVICE "-signer and -signer-key name the files of the authority, or of an administrator"
 
 /* Returns NULL, or a sentence that may be `why`. */
@@ -108,12 +109,30 @@ static bool save_note(const struct br_revoke *job, struct bruit_bytes note)
            !br_cli_error(job->cli, "Error: the note is in force, but %s cannot be written: %s", path, strerror(errno));
 }
 
-/* A note names the authority that is its signer, or has issued it. Only the agent can tell which that is. */
+/*
+ * A note names the authority that has issued its signer, or else the signer itself: an intermediate may be retired
+ * while the root goes on admitting its certificates. Only the agent can tell which fits, so the signer comes last.
+ */
+static struct bruit_bytes order_authorities(const struct br_revoke *job, uint8_t *out)
+{
+    struct bruit_bytes listed = br_reply_text(job->state, "Authorities");
+    const uint8_t *own = br_signer_mark(job->signer);
+    struct br_writer w;
+    br_writer_init(&w, out, AUTHORITIES_SIZE_MAX);
+    for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= listed.size; at += BRUIT_TLS_MARK_SIZE)
+        if (memcmp(listed.data + at, own, BRUIT_TLS_MARK_SIZE) != 0)
+            br_write_bytes(&w, br_bytes(listed.data + at, BRUIT_TLS_MARK_SIZE));
+    if (br_marks_have(listed, own))
+        br_write_bytes(&w, br_bytes(own, BRUIT_TLS_MARK_SIZE));
+    return br_writer_bytes(&w);
+}
+
 bool br_revoke_submit(struct br_revoke *job)
 {
     static uint8_t buffer[BRUIT_TLS_NOTE_SIZE_MAX];
     struct br_cli *cli = job->cli;
-    struct bruit_bytes authorities = br_reply_text(job->state, "Authorities");
+    uint8_t marks[AUTHORITIES_SIZE_MAX];
+    struct bruit_bytes authorities = order_authorities(job, marks);
     for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= authorities.size; at += BRUIT_TLS_MARK_SIZE) {
         struct br_writer w;
         struct br_reply reply;

@@ -4,6 +4,9 @@
  * Notes only accumulate, so two members can always unite theirs. All members agree on the exceptions:
  * an issuer's newest CRL replaces its older ones, so does the repeat of an order, and a note rests while its authority
  * is not trusted.
+ *
+ * A note is deleted only for one of the same authority, because a member that does not trust the other would keep it.
+ * But what is banned does not depend on the authority that a CRL names: of all in force, the issuer's newest counts.
  */
 #include "base/array.h"
 #include "engine/heartbeat/core.h"
@@ -118,23 +121,28 @@ static int verify_note(struct br_tls *tls, struct br_kept_note *note)
     return note->serials == NULL ? BRUIT_ENOMEM : 0;
 }
 
+static bool are_crls_of_one_issuer(const struct br_kept_note *one, const struct br_kept_note *other)
+{
+    return one->parts.proof.is_crl && other->parts.proof.is_crl &&
+           memcmp(one->issuer, other->issuer, sizeof one->issuer) == 0;
+}
+
 static bool is_newer_crl(const struct br_kept_note *one, const struct br_kept_note *other)
 {
-    if (!one->parts.proof.is_crl || !other->parts.proof.is_crl ||
-        memcmp(one->issuer, other->issuer, sizeof one->issuer) != 0 ||
-        memcmp(one->parts.proof.authority, other->parts.proof.authority, BRUIT_TLS_MARK_SIZE) != 0)
+    if (!are_crls_of_one_issuer(one, other))
         return false;
     int order = memcmp(one->number, other->number, sizeof one->number);
     if (one->issued != other->issued)
         return one->issued > other->issued;
-    return (order != 0 ? order : memcmp(one->id, other->id, sizeof one->id)) > 0;
+    return (order != 0 ? order : br_bytes_compare(one->parts.proof.text, other->parts.proof.text)) > 0;
 }
 
 static bool is_outdated_note(const struct br_tls *tls, const struct br_kept_note *note)
 {
     for (uint32_t i = 0; i < tls->note_count; i++) {
         const struct br_kept_note *other = &tls->notes[i];
-        if (other->arrival != 0 && (is_newer_crl(other, note) || br_tls_note_repeats(&other->parts, &note->parts)))
+        if (other->arrival != 0 && (is_newer_crl(other, note) || br_tls_note_repeats(&other->parts, &note->parts)) &&
+            memcmp(other->parts.proof.authority, note->parts.proof.authority, BRUIT_TLS_MARK_SIZE) == 0)
             return true;
     }
     return false;
@@ -235,6 +243,27 @@ const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struc
 
 /* ---- summing up ---- */
 
+/* Is `one` a newer CRL of the same issuer, or the same CRL under another authority, and undone there? */
+static bool overrules_crl(const struct br_kept_note *one, const struct br_kept_note *crl)
+{
+    return one != crl && one->arrival != 0 && are_crls_of_one_issuer(one, crl) &&
+           (is_newer_crl(one, crl) ||
+            (one->lift == BR_LIFT_ALL && br_bytes_equal(one->parts.proof.text, crl->parts.proof.text)));
+}
+
+static void find_overruled_crls(struct br_tls *tls)
+{
+    for (uint32_t i = 0; i < tls->note_count; i++) {
+        struct br_kept_note *note = &tls->notes[i];
+        note->is_overruled = note->is_replaced = false;
+        for (uint32_t k = 0; k < tls->note_count && note->parts.proof.is_crl; k++)
+            if (overrules_crl(&tls->notes[k], note)) {
+                note->is_overruled = true;
+                note->is_replaced |= is_newer_crl(&tls->notes[k], note);
+            }
+    }
+}
+
 static void find_lifts(struct br_tls *tls)
 {
     for (uint32_t i = 0; i < tls->note_count; i++)
@@ -248,6 +277,7 @@ static void find_lifts(struct br_tls *tls)
                 tls->notes[place].lift = order->lift;
         }
     }
+    find_overruled_crls(tls);
 }
 
 static void write_ledger(struct br_tls *tls)
@@ -318,7 +348,8 @@ static bool notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks)
         struct bruit_bytes banned = note->parts.proof.is_crl ? br_buf_bytes(note->serials) : note->parts.order.marks;
         /* An order bans only a member's own key: the thief may have reported its issuer's mark as that. */
         size_t size = note->parts.proof.is_crl || marks.size == 0 ? marks.size : BRUIT_TLS_MARK_SIZE;
-        for (size_t at = 0; at < size && note->arrival != 0 && note->lift != BR_LIFT_ALL; at += BRUIT_TLS_MARK_SIZE)
+        bool is_active = note->arrival != 0 && note->lift != BR_LIFT_ALL && !note->is_overruled;
+        for (size_t at = 0; at < size && is_active; at += BRUIT_TLS_MARK_SIZE)
             if (br_marks_have(banned, marks.data + at))
                 return true;
     }

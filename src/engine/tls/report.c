@@ -129,8 +129,9 @@ bool br_tls_note_at(const struct bruit_engine *engine, size_t index, struct br_t
                                      .parts = &note->parts,
                                      .serial_count = br_buf_bytes(note->serials).size / BRUIT_TLS_MARK_SIZE,
                                      .is_in_force = note->arrival != 0,
+                                     .is_replaced = note->is_replaced,
                                      .is_given = note->is_given,
-                                     .lift = note->lift};
+                                     .lift = note->is_overruled ? BR_LIFT_ALL : note->lift};
     return true;
 }
 

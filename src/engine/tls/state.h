@@ -39,6 +39,8 @@ struct br_kept_note {
     uint64_t issued;
     uint32_t arrival; /* br_tls.arrivals when it came in force; 0 while we do not trust its authority */
     uint8_t lift;     /* enum br_lift, by other notes */
+    bool is_overruled; /* a CRL bans nothing, because of one under another authority */
+    bool is_replaced;  /* that one is newer */
     bool is_given;     /* by the program, to this process */
     bool is_only_here; /* it is given, and no peer has shown that it has it */
 };

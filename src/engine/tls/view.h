@@ -10,6 +10,7 @@ struct br_tls_note_view {
     const struct br_tls_note *parts;
     size_t serial_count; /* of a CRL */
     bool is_in_force;    /* false while its authority is not trusted */
+    bool is_replaced;    /* a CRL, by a newer one under another authority */
     bool is_given;       /* by bruit_tls_add_note(), to this process */
     uint8_t lift;        /* enum br_lift, by other notes; or 0 */
 };
