@@ -1,5 +1,6 @@
 """`bruit revoke` among real agents. The revoked one keeps running with all that it had."""
 import os
+import re
 import resource
 import subprocess
 from typing import Any
@@ -406,6 +407,32 @@ def test_what_ends_with_an_authority_is_announced(lab: Any) -> None:
         alpha.revoke(new, "-readmit", "delta")
         same("delta: it is revoked only by" in alpha.run("doctor")[1], signer is old)
     alpha.says(0, "sign with the one that stays", "revoke", "-signer=" + old.certificate, "-undo", "gamma")
+
+
+@discovery()
+def test_a_crl_and_a_lift_that_end_with_an_intermediate_are_announced(lab: Any) -> None:
+    root = Pair(lab)
+    old, new = Pair(lab, root), Pair(lab, root)
+    low = Pair(lab, old)
+    alpha = Peer(lab, "alpha", [old, new, root], old.issue("alpha"))
+    await_cluster([alpha, beta := Peer(lab, "beta", [root, new, old], new.issue("beta"), alpha)])
+    lifts = (("-readmit", "gamma"), ("-undo", "delta"))
+    for lift, name in lifts:
+        alpha.revoke(root, "-cert=" + old.issue(name).certificate, name)
+        alpha.revoke(old, lift, name)
+    crl = alpha.revoke(low, "-crl=" + crl_of(low, 2020))["id"]
+    alpha.says(0, "1 from no. 1, 1 from no. 2, 2 from no. 3: go on, but drop only those with 0", "doctor")
+    alpha.show(new.issue("alpha"))
+    alpha.reload()
+    text = alpha.says(0, "0 from no. 1, 2 from no. 2, 2 from no. 3", "doctor")
+    assert f"CRL {crl}: it is revoked only by" in text, text
+    assert re.search("(gamma, delta|delta, gamma): its revocation is lifted only by", text), text
+    for words in (*lifts, ("-undo", crl)):
+        alpha.revoke(new if words in lifts else old, *words)
+    assert "only by" not in beta.says(0, "2 from no. 1, 2 from no. 2, 0 from no. 3", "doctor")
+    alpha.trust(new, root)
+    alpha.reload()
+    same(states(alpha), [("(CRL)", "untrusted"), ("delta", "undone"), ("gamma", "readmitted")])
 
 
 @discovery()

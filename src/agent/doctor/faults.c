@@ -41,9 +41,13 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Give all members the same -tls-ca-file before you issue certificates of a new authority."},
     [BR_FAULT_TLS_OUTGOING] =
         {"tls-outgoing", "it is revoked only by an authority that no member's certificate is from",
-         "The revocation ends when you drop that authority. A certificate of the other one then admits the host.",
-         "If it has such a certificate, revoke it again with the authority that stays. If it was readmitted, give "
-         "the old certificate with -cert, and then readmit it again."},
+         "The revocation ends when you drop that authority. A certificate below one that stays then admits the host.",
+         "If it has such a certificate, revoke it again with the authority that stays; for a CRL, each of its hosts. "
+         "If it was readmitted, give the old certificate with -cert, and then readmit it again."},
+    [BR_FAULT_TLS_RETURNING] =
+        {"tls-returning", "its revocation is lifted only by an authority that no member's certificate is from",
+         "When you drop that authority, the revocation is in force again, and the member is out.",
+         "Repeat the -readmit or -undo with the authority that stays. For a CRL, -undo its ID."},
     [BR_FAULT_TLS_SHARED] =
         {"tls-shared", "it has the same private key as another member",
          "If one of them is stolen, its key cannot be banned without the others.",

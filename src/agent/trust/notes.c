@@ -1,8 +1,9 @@
 /*
  * The RPC commands for revocations. The client signs a note, so that no agent ever has the key of an authority.
  *
- *     tls-notes              -> {Authorities, Chain, Name, Pattern,
- *                                Notes: [{Authority, ID, Keys, Kind, Name, Nonce, Pattern, Serials, State}]}
+ *     tls-notes              -> {Authorities, Name, Pattern,
+ *                                Notes: [{Authority, Digest, ID, Keys, Kind, LiftedBy, Name, Nonce, Pattern, Serials,
+ *                                         State}]}
  *     tls-note {Note, Check} -> {ID, State}
  */
 #include "agent/trust/state.h"
@@ -43,26 +44,43 @@ static const char *state_by_id(const struct br_agent *agent, const uint8_t *id)
     return "absent";
 }
 
+/* The authorities without which a lifted note would ban again; none if its own lifts it too. */
+static void write_lifters(struct br_blob *out, const struct bruit_engine *engine, size_t index,
+                          const struct br_tls_note_view *note)
+{
+    uint8_t marks[BRUIT_TLS_AUTHORITIES_MAX * BRUIT_TLS_MARK_SIZE];
+    struct br_tls_note_view other;
+    struct br_writer w;
+    br_writer_init(&w, marks, sizeof marks);
+    for (size_t i = 0; note->is_in_force && note->lift != 0 && br_tls_note_at(engine, i, &other); i++)
+        if (br_tls_note_is_lifted_by(engine, index, i) &&
+            !br_marks_have(br_writer_bytes(&w), other.parts->proof.authority))
+            br_write_bytes(&w, br_bytes(other.parts->proof.authority, BRUIT_TLS_MARK_SIZE));
+    bool is_own = br_marks_have(br_writer_bytes(&w), note->parts->proof.authority);
+    br_rpc_write_bytes(out, "LiftedBy", is_own ? br_bytes(NULL, 0) : br_writer_bytes(&w));
+}
+
 static const char *execute_tls_notes(struct br_request *request)
 {
     const struct bruit_tls_provider *provider = br_trust_provider(request->agent);
     struct br_blob *out = request->out;
-    struct bruit_tls_identity self;
     struct br_tls_note_view note;
+    uint8_t digest[BRUIT_TLS_MARK_SIZE];
     if (provider == NULL)
         return TLS_IS_OFF;
-    br_pack_map(out, NULL, 5);
+    br_pack_map(out, NULL, 4);
     br_rpc_write_bytes(out, "Authorities", provider->authorities(provider->context));
-    provider->self(provider->context, &self);
-    br_rpc_write_bytes(out, "Chain", self.marks);
     br_pack_string(out, "Name", request->agent->options.name);
     size_t notes = br_rpc_begin(out, "Notes");
     for (size_t i = 0; br_tls_note_at(request->agent->engine, i, &note); i++) {
-        br_pack_map(out, NULL, 9);
+        br_pack_map(out, NULL, 11);
         br_rpc_write_bytes(out, "Authority", br_bytes(note.parts->proof.authority, BRUIT_TLS_MARK_SIZE));
+        provider->sha256(provider->context, note.parts->proof.text, digest);
+        br_rpc_write_bytes(out, "Digest", br_bytes(digest, sizeof digest));
         br_rpc_write_bytes(out, "ID", br_bytes(note.id, BRUIT_TLS_MARK_SIZE));
         br_rpc_write_bytes(out, "Keys", note.parts->order.marks);
         br_pack_string(out, "Kind", note.parts->proof.is_crl ? "crl" : note.parts->order.lift != 0 ? "lift" : "ban");
+        write_lifters(out, request->agent->engine, i, &note);
         br_pack_text(out, "Name", note.parts->order.name);
         br_rpc_write_bytes(out, "Nonce", note.is_given ? note.parts->order.nonce : br_bytes(NULL, 0));
         br_pack_text(out, "Pattern", note.parts->order.pattern);

@@ -6,6 +6,7 @@
  *     paths.c     which members answer, and over which path: datagrams in both directions, gossip, relays, TCP
  *     survey.c    the answers of all members: their keys and their views
  *     tls.c       their answers about TLS: steps, authorities and certificates
+ *     outgoing.c  the revocations and lifts that would end with an authority
  *     report.c    the output of checks and findings
  */
 #ifndef BR_CLI_DOCTOR_CHECKS_H
@@ -31,6 +32,10 @@ bool br_doctor_check_history(struct br_doctor *doctor);
 bool br_doctor_check_paths(struct br_doctor *doctor);
 bool br_doctor_check_keys(struct br_doctor *doctor);
 bool br_doctor_check_tls(struct br_doctor *doctor);
+
+/* outgoing.c: the authorities in the chain of `in_use` stay. Returns false if the agent does not list its notes. */
+struct br_tls_report;
+bool br_doctor_diagnose_outgoing(struct br_doctor *doctor, const struct br_tls_report *in_use);
 bool br_doctor_check_views(struct br_doctor *doctor);
 bool br_doctor_check_store(struct br_doctor *doctor);
 

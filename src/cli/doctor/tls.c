@@ -3,8 +3,6 @@
 
 #include "agent/config/options.h"
 #include "cli/reports.h"
-#include "codec/tls/note.h"
-#include "codec/tls/pattern.h"
 
 #include <stdlib.h>
 
@@ -122,60 +120,27 @@ static bool trusts_all_of(const struct br_tls_report *report, const struct br_tl
     return true;
 }
 
-/* Writes how many certificates each of the asked agent's authorities has issued. Returns how many have issued any. */
-static size_t count_issued(const struct br_reports *reports, const struct br_tls_report *own, struct br_blob *out)
+/*
+ * Writes how many certificates are below each authority of `own`, and sets its `in_chain` to those that have any.
+ * Returns the same bits for those that have all.
+ */
+static uint16_t count_issued(const struct br_reports *reports, struct br_tls_report *own, struct br_blob *out)
 {
-    size_t in_use = 0;
-    for (size_t at = 0; at < own->authorities.size; at += BR_REPORT_AUTHORITY_SIZE) {
-        size_t count = 0;
+    uint16_t common = 0;
+    own->in_chain = 0;
+    for (size_t place = 0; place < own->authorities.size / BR_REPORT_AUTHORITY_SIZE; place++) {
+        const uint8_t *authority = own->authorities.data + place * BR_REPORT_AUTHORITY_SIZE;
+        size_t count = 0, all = 0;
         for (size_t i = 0; i < reports->members.count; i++) {
             const struct br_tls_report *report = report_with_tls(reports, i);
-            count += report != NULL &&
-                     memcmp(report->authority, own->authorities.data + at, sizeof own->authority) == 0;
+            all += report != NULL;
+            count += report != NULL && br_tls_report_has_in_chain(report, authority);
         }
-        br_blob_printf(out, "%s%zu from no. %zu", at == 0 ? "" : ", ", count, at / BR_REPORT_AUTHORITY_SIZE + 1);
-        in_use += count > 0;
+        br_blob_printf(out, "%s%zu from no. %zu", place == 0 ? "" : ", ", count, place + 1);
+        own->in_chain |= (uint16_t)((unsigned)(count > 0) << place);
+        common |= (uint16_t)((unsigned)(count == all) << place);
     }
-    return in_use;
-}
-
-static bool bans_keys(struct br_reply note)
-{
-    return !br_reply_is(note, "State", "undone") && !br_reply_is(note, "State", "untrusted");
-}
-
-/* Does an authority in `chain` ban this key, or without one this name? */
-static bool is_banned_by(struct br_replies notes, struct bruit_bytes chain, struct bruit_bytes name, const uint8_t *key)
-{
-    for (size_t i = 0; i < notes.count; i++) {
-        struct br_reply note = notes.items[i];
-        struct bruit_bytes its = br_reply_text(note, "Authority");
-        if (its.size == BRUIT_TLS_MARK_SIZE && br_marks_have(chain, its.data) &&
-            (key != NULL ? bans_keys(note) && br_marks_have(br_reply_text(note, "Keys"), key)
-                         : br_reply_is(note, "State", "revoked") &&
-                               br_tls_names_equal(br_reply_text(note, "Name"), name)))
-            return true;
-    }
-    return false;
-}
-
-/* All certificates have the agent's root, so the next step may drop authorities outside its chain, with their notes. */
-static void diagnose_outgoing_notes(struct br_doctor *doctor)
-{
-    struct br_reply state;
-    if (br_session_request(doctor->session, "tls-notes", NULL, &state) != 0)
-        return;
-    struct br_replies notes = br_reply_list(state, "Notes");
-    struct bruit_bytes in_use = br_reply_text(state, "Chain");
-    for (size_t i = 0; i < notes.count; i++) {
-        struct bruit_bytes name = br_reply_text(notes.items[i], "Name"), keys = br_reply_text(notes.items[i], "Keys");
-        bool would_end = name.size > 0 && br_reply_is(notes.items[i], "State", "revoked") &&
-                         !is_banned_by(notes, in_use, name, NULL);
-        for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= keys.size; at += BRUIT_TLS_MARK_SIZE)
-            would_end |= bans_keys(notes.items[i]) && !is_banned_by(notes, in_use, name, keys.data + at);
-        if (would_end)
-            br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_OUTGOING, "%.*s", BR_PRINT_BYTES(name));
-    }
+    return common;
 }
 
 static void check_authorities(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally)
@@ -192,15 +157,17 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
                                      "not all members trust the same authorities: do not go on yet");
     } else if (own != NULL && own->authorities.size > BR_REPORT_AUTHORITY_SIZE) {
-        bool is_mixed = count_issued(reports, own, &issued) > 1;
-        bool is_unfinished =
-            is_mixed || tally->silent + tally->settling > 0 || br_members_count(&reports->members, "failed") > 0;
-        if (!is_mixed)
-            diagnose_outgoing_notes(doctor);
+        struct br_tls_report in_use = *own;
+        uint16_t common = count_issued(reports, &in_use, &issued);
+        bool is_partial = common != in_use.in_chain;
+        bool is_unfinished = !br_doctor_diagnose_outgoing(doctor, &in_use) || common == 0 ||
+                             tally->silent + tally->settling > 0 || br_members_count(&reports->members, "failed") > 0;
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
                                      "all trust the same %zu authorities; certificates: %s: %s",
                                      own->authorities.size / BR_REPORT_AUTHORITY_SIZE, br_blob_string(&issued),
-                                     is_unfinished ? "do not go on yet" : "go on");
+                                     is_unfinished ? "do not go on yet"
+                                     : is_partial  ? "go on, but drop only those with 0"
+                                                   : "go on");
     }
     br_blob_release(&issued);
 }

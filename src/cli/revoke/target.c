@@ -158,11 +158,14 @@ bool br_revoke_find_lifted(struct br_revoke *job)
         /* The keys of a name that was readmitted are a thief's, so only its ID frees them. */
         bool is_in_force = br_reply_is(note, "State", "revoked") || br_reply_is(note, "State", "lapsed") ||
                            (br_reply_is(note, "State", "readmitted") && !is_ban_of_name(job, note));
-        if (!is_named || !is_in_force || br_reply_is(note, "Kind", "lift"))
+        /* A lift that would end with another authority may be signed again, by one that stays. */
+        bool is_repeat = br_reply_text(note, "LiftedBy").size > 0 &&
+                         br_reply_is(note, "State", "readmitted") == job->options->readmit;
+        if (!is_named || !(is_in_force || is_repeat) || br_reply_is(note, "Kind", "lift"))
             continue;
         br_blob_add(&job->lifted, br_bytes(id, BRUIT_TLS_MARK_SIZE));
         has_keys |= br_reply_text(note, "Keys").size > 0;
-        job->lifts_crl |= br_reply_is(note, "Kind", "crl");
+        job->lifts_crl |= br_reply_is(note, "Kind", "crl") && !br_reply_is(note, "State", "replaced");
     }
     if (job->lifted.size == 0 || job->lifted.failed)
         return !br_cli_error(job->cli, "Error: %s is not revoked: \"bruit revoke -list\" shows what is", job->name);

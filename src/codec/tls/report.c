@@ -9,7 +9,7 @@ void br_tls_report_encode(struct br_writer *w, const struct br_tls_report *repor
     br_write_u8(w, report->flags);
     br_write_u32(w, report->seconds_left);
     br_write_bytes(w, br_bytes(report->key, sizeof report->key));
-    br_write_bytes(w, br_bytes(report->authority, sizeof report->authority));
+    br_write_u16(w, report->in_chain);
     br_write_counted(w, report->authorities, BR_REPORT_AUTHORITY_SIZE);
     br_write_counted(w, report->seen, BR_REPORT_SEEN_SIZE);
 }
@@ -22,7 +22,8 @@ int br_tls_report_decode(struct br_tls_report *out, struct bruit_bytes bytes)
     out->mode = br_read_u8(&r);
     out->flags = br_read_u8(&r);
     out->seconds_left = br_read_u32(&r);
-    struct bruit_bytes key = br_read_bytes(&r, sizeof out->key), authority = br_read_bytes(&r, sizeof out->authority);
+    struct bruit_bytes key = br_read_bytes(&r, sizeof out->key);
+    out->in_chain = br_read_u16(&r);
     out->authorities = br_read_counted(&r, BR_REPORT_AUTHORITY_SIZE);
     out->seen = br_read_counted(&r, BR_REPORT_SEEN_SIZE);
     if (r.failed || out->mode > BRUIT_TLS_REQUIRE ||
@@ -30,6 +31,13 @@ int br_tls_report_decode(struct br_tls_report *out, struct bruit_bytes bytes)
         out->seen.size > (size_t)BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE)
         return BRUIT_EFORMAT;
     memcpy(out->key, key.data, sizeof out->key);
-    memcpy(out->authority, authority.data, sizeof out->authority);
     return 0;
+}
+
+bool br_tls_report_has_in_chain(const struct br_tls_report *report, const uint8_t *authority)
+{
+    for (size_t i = 0; i < report->authorities.size / BR_REPORT_AUTHORITY_SIZE; i++)
+        if (memcmp(report->authorities.data + i * BR_REPORT_AUTHORITY_SIZE, authority, BR_REPORT_AUTHORITY_SIZE) == 0)
+            return report->in_chain >> i & 1;
+    return false;
 }

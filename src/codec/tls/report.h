@@ -2,7 +2,7 @@
  * The internal query by which a member is asked about its TLS, and its answer (docs/internals/wire/tls.md).
  *
  *     question   note[32]  name
- *     report     mode:u8  flags:u8  seconds_left:u32  key[32]  authority[8]  count:u8 authorities[8]...
+ *     report     mode:u8  flags:u8  seconds_left:u32  key[32]  in_chain:u16  count:u8 authorities[8]...
  *                count:u8 (key[32] is_shared:u8)...
  *
  * A report travels in a datagram, so any member can forge it. It informs an operator, and decides nothing by itself.
@@ -35,8 +35,8 @@ struct br_tls_report {
     uint8_t mode, flags;
     uint32_t seconds_left; /* until the first certificate of its chain expires */
     uint8_t key[BRUIT_TLS_MARK_SIZE];
-    uint8_t authority[BR_REPORT_AUTHORITY_SIZE]; /* of its certificate */
-    struct bruit_bytes authorities;              /* that it trusts */
+    uint16_t in_chain;              /* bit i: the authority at place i of `authorities` is above its certificate */
+    struct bruit_bytes authorities; /* that it trusts */
     /* The keys with which the member of the question has connected to it, and whether another name has had each. */
     struct bruit_bytes seen;
 };
@@ -44,5 +44,8 @@ struct br_tls_report {
 void br_tls_report_encode(struct br_writer *w, const struct br_tls_report *report);
 /* Returns 0, or BRUIT_EFORMAT. `out` points into `bytes`. */
 int br_tls_report_decode(struct br_tls_report *out, struct bruit_bytes bytes);
+
+/* Is the authority with this mark, or this start of one, trusted and above the member's certificate? */
+bool br_tls_report_has_in_chain(const struct br_tls_report *report, const uint8_t *authority);
 
 #endif

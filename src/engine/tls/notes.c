@@ -11,6 +11,7 @@
 #include "base/array.h"
 #include "engine/heartbeat/core.h"
 #include "engine/tls/state.h"
+#include "engine/tls/view.h"
 
 #define NOTES_SAVE_RETRY (10 * BRUIT_SECOND)
 
@@ -278,6 +279,14 @@ static void find_lifts(struct br_tls *tls)
         }
     }
     find_overruled_crls(tls);
+}
+
+bool br_tls_note_is_lifted_by(const struct bruit_engine *engine, size_t index, size_t by)
+{
+    BR_ASSERT(index < engine->tls->note_count && by < engine->tls->note_count);
+    const struct br_kept_note *note = &engine->tls->notes[index], *other = &engine->tls->notes[by];
+    return overrules_crl(other, note) || (other->arrival != 0 && other->parts.order.lift == note->lift &&
+                                          br_marks_have(other->parts.order.lifted, note->id));
 }
 
 static void write_ledger(struct br_tls *tls)

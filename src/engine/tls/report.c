@@ -84,8 +84,9 @@ static void describe_own_tls(const struct br_tls *tls, struct br_tls_report *out
     provider->self(provider->context, &self);
     memcpy(out->key, self.marks.data, sizeof out->key);
     for (size_t at = 0; at < self.marks.size; at += BRUIT_TLS_MARK_SIZE)
-        if (br_marks_have(provider->authorities(provider->context), self.marks.data + at))
-            memcpy(out->authority, self.marks.data + at, sizeof out->authority);
+        for (size_t i = 0; i < count; i++)
+            if (memcmp(authorities + i * BR_REPORT_AUTHORITY_SIZE, self.marks.data + at, BR_REPORT_AUTHORITY_SIZE) == 0)
+                out->in_chain |= (uint16_t)(1u << i);
     out->mode = (uint8_t)tls->mode;
     out->seconds_left = self.lasts / BRUIT_SECOND < UINT32_MAX ? (uint32_t)(self.lasts / BRUIT_SECOND) : UINT32_MAX;
     out->flags = is_tls_settling(tls) ? BR_REPORT_SETTLING : 0;

@@ -1,4 +1,4 @@
-/* Shows the agent what TLS between members knows, beyond bruit_tls_status_get(). report.c has the functions. */
+/* Shows the agent what TLS between members knows, beyond bruit_tls_status_get(). */
 #ifndef BR_ENGINE_TLS_VIEW_H
 #define BR_ENGINE_TLS_VIEW_H
 
@@ -17,6 +17,9 @@ struct br_tls_note_view {
 
 /* False after the last. */
 bool br_tls_note_at(const struct bruit_engine *engine, size_t index, struct br_tls_note_view *out);
+
+/* Would the note at `by` alone give the note at `index` the lift that it has? */
+bool br_tls_note_is_lifted_by(const struct bruit_engine *engine, size_t index, size_t by);
 
 /* Is the note with this ID in force? */
 bool br_tls_has_note(const struct bruit_engine *engine, const uint8_t *id);

@@ -1,0 +1,86 @@
+/*
+ * bruit doctor: finds each note whose effect would end if an authority were dropped.
+ *
+ * An authority *stays* if it is above a live member's certificate. Any other may go, with its notes.
+ */
+#include "cli/doctor/checks.h"
+
+#include "codec/tls/note.h"
+#include "codec/tls/pattern.h"
+#include "codec/tls/report.h"
+
+#include <inttypes.h>
+
+struct outlook {
+    struct br_replies notes;
+    const struct br_tls_report *in_use;
+};
+
+static bool has_staying(const struct outlook *outlook, struct bruit_bytes authorities)
+{
+    for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= authorities.size; at += BRUIT_TLS_MARK_SIZE)
+        if (br_tls_report_has_in_chain(outlook->in_use, authorities.data + at))
+            return true;
+    return false;
+}
+
+/* Does `note` ban this key, or without one the name or the certificates that `like` bans? */
+static bool bans(struct br_reply note, struct br_reply like, const uint8_t *key)
+{
+    struct bruit_bytes name = br_reply_text(like, "Name");
+    if (key != NULL)
+        return !br_reply_is(note, "State", "undone") && !br_reply_is(note, "State", "untrusted") &&
+               br_marks_have(br_reply_text(note, "Keys"), key);
+    if (!br_reply_is(note, "State", "revoked"))
+        return false;
+    return br_reply_is(like, "Kind", "crl")
+               ? br_bytes_equal(br_reply_text(note, "Digest"), br_reply_text(like, "Digest"))
+               : name.size > 0 && br_tls_names_equal(br_reply_text(note, "Name"), name);
+}
+
+static bool would_free(const struct outlook *outlook, struct br_reply note, const uint8_t *key)
+{
+    if (!bans(note, note, key))
+        return false;
+    for (size_t i = 0; i < outlook->notes.count; i++)
+        if (has_staying(outlook, br_reply_text(outlook->notes.items[i], "Authority")) &&
+            bans(outlook->notes.items[i], note, key))
+            return false;
+    return true;
+}
+
+static bool would_ban_end(const struct outlook *outlook, struct br_reply note)
+{
+    struct bruit_bytes keys = br_reply_text(note, "Keys");
+    bool would_end = would_free(outlook, note, NULL);
+    for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= keys.size; at += BRUIT_TLS_MARK_SIZE)
+        would_end = would_end || would_free(outlook, note, keys.data + at);
+    return would_end;
+}
+
+static void add_note(struct br_doctor *doctor, enum br_fault fault, struct br_reply note)
+{
+    struct bruit_bytes name = br_reply_text(note, "Name"), id = br_reply_text(note, "ID");
+    if (name.size > 0)
+        br_diagnosis_add(doctor->diagnosis, fault, "%.*s", BR_PRINT_BYTES(name));
+    else if (id.size == BRUIT_TLS_MARK_SIZE)
+        br_diagnosis_add(doctor->diagnosis, fault, "%s %016" PRIx64, br_reply_is(note, "Kind", "crl") ? "CRL" : "note",
+                         br_load_u64(id.data));
+}
+
+bool br_doctor_diagnose_outgoing(struct br_doctor *doctor, const struct br_tls_report *in_use)
+{
+    struct br_reply state;
+    if (br_session_request(doctor->session, "tls-notes", NULL, &state) != 0)
+        return false;
+    const struct outlook outlook = {br_reply_list(state, "Notes"), in_use};
+    for (size_t i = 0; i < outlook.notes.count; i++) {
+        struct br_reply note = outlook.notes.items[i];
+        if (would_ban_end(&outlook, note))
+            add_note(doctor, BR_FAULT_TLS_OUTGOING, note);
+        struct bruit_bytes lifters = br_reply_text(note, "LiftedBy");
+        if (lifters.size > 0 && !has_staying(&outlook, lifters))
+            add_note(doctor, BR_FAULT_TLS_RETURNING, note);
+    }
+    return true;
+}
