@@ -157,6 +157,10 @@ bool br_ssl_load(struct br_ssl *ssl);
 /* A BIO that borrows `pem`, or NULL; and a stack of its certificates, or NULL if damaged. The caller frees them. */
 void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem);
 void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem);
+size_t br_ssl_count_in_pem(struct bruit_bytes pem, const char *text);
+bool br_ssl_has_whole_blocks(struct bruit_bytes pem);
+/* Does a stack have two certificates that are no authority's? Only the first would count. */
+bool br_ssl_has_second_leaf(const struct br_ssl *ssl, const void *chain);
 bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out);
 /* The digest with which this key signs a note. */
 const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key);

@@ -92,15 +92,21 @@ const char *br_signer_take_crl(struct br_signer *signer, struct bruit_bytes cert
                                struct bruit_bytes *der)
 {
     const struct br_ssl *ssl = &signer->ssl;
-    void *bio = br_ssl_open_pem(ssl, crl);
-    void *list = bio == NULL ? NULL : ssl->PEM_read_bio_X509_CRL(bio, NULL, NULL, NULL);
+    const uint8_t *rest = crl.data;
     BR_ASSERT(signer->crl == NULL);
-    if (list == NULL && bio != NULL)
-        list = ssl->d2i_X509_CRL(NULL, &crl.data, (long)crl.size);
-    (void)ssl->BIO_free(bio);
+    void *list = crl.size == 0 ? NULL : ssl->d2i_X509_CRL(NULL, &rest, (long)crl.size);
+    bool is_single = rest == crl.data + crl.size;
+    if (list == NULL) {
+        void *bio = br_ssl_open_pem(ssl, crl);
+        list = bio == NULL ? NULL : ssl->PEM_read_bio_X509_CRL(bio, NULL, NULL, NULL);
+        is_single = br_ssl_count_in_pem(crl, " CRL-----") <= 2 && br_ssl_has_whole_blocks(crl);
+        (void)ssl->BIO_free(bio);
+    }
     int size = list == NULL ? 0 : ssl->i2d_X509_CRL(list, &signer->crl);
     *der = br_bytes(signer->crl, size > 0 ? (size_t)size : 0);
     const char *wrong = size <= 0 ? "the file has no CRL, neither in PEM nor in DER"
+                        : !is_single
+                            ? "the file has several CRLs, or a damaged rest: give each in a file of its own"
                         : ssl->X509_CRL_get_ext_by_critical(list, 1, -1) >= 0
                             ? "the CRL has a critical extension, as a delta or a part has: give a complete one"
                             : take_chain(signer, certificates, list);
@@ -143,6 +149,8 @@ const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem,
         wrong = "it needs 1 to 6 undamaged certificates in PEM";
     else if (ssl->X509_check_ca(ssl->OPENSSL_sk_value(list, 0)) == 1)
         wrong = "it is an authority's, so all of that authority's members would be out: give the member's own";
+    else if (br_ssl_has_second_leaf(ssl, list))
+        wrong = "it has several members' certificates: repeat the command for each, in a file of its own";
     *out = (struct bruit_tls_identity){.names = br_bytes(signer->member.names, signer->member.names_size),
                                        .marks = br_bytes(signer->member.marks, signer->member.marks_size)};
     ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);

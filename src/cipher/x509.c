@@ -163,15 +163,26 @@ void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem)
     return pem.size == 0 || pem.size > INT_MAX ? NULL : ssl->BIO_new_mem_buf(pem.data, (int)pem.size);
 }
 
-/* OpenSSL takes a block whose first line is damaged for a comment. */
-static bool has_whole_blocks(struct bruit_bytes pem)
+size_t br_ssl_count_in_pem(struct bruit_bytes pem, const char *text)
 {
-    size_t begins = 0, ends = 0;
-    for (size_t at = 0; at + 6 <= pem.size; at++) {
-        begins += memcmp(pem.data + at, "-----B", 6) == 0;
-        ends += memcmp(pem.data + at, "-----E", 6) == 0;
-    }
-    return begins == ends;
+    size_t count = 0, size = strlen(text);
+    for (size_t at = 0; at + size <= pem.size; at++)
+        count += memcmp(pem.data + at, text, size) == 0;
+    return count;
+}
+
+/* OpenSSL takes a block whose first line is damaged for a comment. */
+bool br_ssl_has_whole_blocks(struct bruit_bytes pem)
+{
+    return br_ssl_count_in_pem(pem, "-----B") == br_ssl_count_in_pem(pem, "-----E");
+}
+
+bool br_ssl_has_second_leaf(const struct br_ssl *ssl, const void *chain)
+{
+    int leaves = 0;
+    for (int i = 0; i < ssl->OPENSSL_sk_num(chain); i++)
+        leaves += ssl->X509_check_ca(ssl->OPENSSL_sk_value(chain, i)) == 0;
+    return leaves > 1;
 }
 
 /* A part of the authorities would end the revocations of the others. */
@@ -185,7 +196,7 @@ void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
     bool is_at_end = one == NULL && (ssl->ERR_peek_last_error() & BR_SSL_REASON_MASK) == REASON_NO_START_LINE;
     ssl->X509_free(one);
     (void)ssl->BIO_free(bio);
-    if (pem.size == 0 || (is_at_end && has_whole_blocks(pem)))
+    if (pem.size == 0 || (is_at_end && br_ssl_has_whole_blocks(pem)))
         return list;
     ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
     return NULL;
@@ -205,6 +216,16 @@ static bool set_up_context(const struct br_ssl *ssl, void *context)
     return ssl->SSL_CTX_ctrl(context, CTRL_OLDEST, TLS_1_3, NULL) == 1 &&
            ssl->SSL_CTX_ctrl(context, CTRL_GROUPS, 0, groups) == 1 && ssl->SSL_CTX_set_num_tickets(context, 0) == 1 &&
            ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
+}
+
+/* OpenSSL skips these blocks, but whoever has put them there counts on them. */
+static const char *find_skipped_blocks(struct bruit_bytes pem)
+{
+    if (br_ssl_count_in_pem(pem, " CRL-----") > 0)
+        return "a file of certificates has a CRL, which bans nobody there: take it out, and use \"bruit revoke -crl\"";
+    if (br_ssl_count_in_pem(pem, "TRUSTED CERTIFICATE-----") + br_ssl_count_in_pem(pem, "PKCS7-----") > 0)
+        return "a file of certificates has a TRUSTED CERTIFICATE or PKCS7: convert that to plain certificates";
+    return NULL;
 }
 
 /* An authority is its key. While its certificate is being extended, the file may have both. */
@@ -234,6 +255,8 @@ static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, v
         return "the file of our certificate is damaged or cut short";
     if (ssl->OPENSSL_sk_num(chain) < 1)
         return "the file of our certificate has none in PEM";
+    if (br_ssl_has_second_leaf(ssl, chain))
+        return "the file of our certificate has a second one that is no intermediate: keep only the current one";
     if (key == NULL)
         return "the file of our key has none in PEM, or one with a password";
     int error = verify_chain(ssl, files, chain, PURPOSE_CLIENT, NULL);
@@ -258,8 +281,12 @@ int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struc
     void *key = bio == NULL ? NULL : ssl->PEM_read_bio_PrivateKey(bio, NULL, refuse_password, NULL);
     *out = (struct br_ssl_files){.context = ssl->SSL_CTX_new(ssl->TLS_method()),
                                  .roots = br_ssl_read_certificates(ssl, pem->authorities)};
-    *why = out->context != NULL && set_up_context(ssl, out->context) ? trust_authorities(ssl, out)
+    *why = out->context != NULL && set_up_context(ssl, out->context) ? find_skipped_blocks(pem->authorities)
                                                                      : "this OpenSSL cannot set up TLS 1.3";
+    if (*why == NULL)
+        *why = find_skipped_blocks(pem->certificate);
+    if (*why == NULL)
+        *why = trust_authorities(ssl, out);
     if (*why == NULL)
         *why = take_own_certificate(ssl, chain, key, out);
     (void)ssl->BIO_free(bio);

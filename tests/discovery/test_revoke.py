@@ -3,6 +3,7 @@ import os
 import re
 import resource
 import subprocess
+from pathlib import Path
 from typing import Any
 
 from certificates import openssl
@@ -348,6 +349,22 @@ def test_an_issuer_has_one_crl_under_whichever_authorities(lab: Any) -> None:
     alpha.revoke(low, "-crl=" + mended)
     same(states(alpha), [("(CRL)", "replaced"), ("(CRL)", "revoked")])
     beta.says(0, "", "join", alpha.gossip_address)
+
+
+@discovery()
+def test_a_file_with_several_crls_or_certificates_is_not_taken_in_part(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    first, second = (text_of(crl_of(root, year)).encode() for year in (2020, 2021))
+    der, path = openssl("crl", "-outform", "der", text=first), Path(root.folder, "all.crl")
+    for text in (first + second, first + second[:-100], second[10:] + first, der + der):
+        path.write_bytes(text)
+        assert "several CRLs" in alpha.revoke(root, f"-crl={path}").get("error", "")
+    for text in (der, b"a comment\n" + second + text_of(root.certificate).encode()):
+        path.write_bytes(text)
+        same(alpha.revoke(root, f"-crl={path}")["confirmed"], 1)
+    both = write_file(lab, "both.pem", root.issue("beta").chain + root.issue("beta").chain)
+    assert "several members' certificates" in alpha.revoke(root, "-cert=" + both, "beta").get("error", "")
 
 
 @discovery()

@@ -210,6 +210,23 @@ def test_a_damaged_file_is_not_taken_in_part(lab: Any) -> None:
 
 
 @discovery()
+def test_nothing_that_counts_is_skipped_in_a_file(lab: Any) -> None:
+    root, other, directory = Pair(lab), Pair(lab), folder(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    for name, more, words in (("ca", root.run_ca("-gencrl"), "has a CRL"),
+                              ("ca", openssl("x509", "-in", other.certificate, "-trustout"), "TRUSTED"),
+                              ("own", root.issue("alpha").chain.encode(), "a second one")):
+        good = text_of(path := f"{alpha.files}/{name}.pem")
+        replace(path, good + more.decode())
+        alpha.says(1, words, "reload")
+        replace(path, good)
+    replace(directory + "/1.pem", text_of(root.certificate))
+    openssl("x509", "-in", other.certificate, "-outform", "der", "-out", directory + "/2.crt")
+    alpha.write_settings(tls_ca_file=directory)
+    alpha.says(1, "2.crt is in DER", "reload")
+
+
+@discovery()
 def test_lost_settings_do_not_open_the_cluster_at_a_start(lab: Any) -> None:
     [alpha] = trusting_cluster(lab, Pair(lab), 1)
     alpha.kill()

@@ -11,6 +11,9 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+/* Among the texts of a directory, such a file would pass for a comment. */
+#define DER_START "\x30\x82"
+
 void br_trust_settings_copy(struct br_trust_settings *out, const struct br_options *options)
 {
     *out = (struct br_trust_settings){.mode = options->tls_step, .is_mode_given = options->tls_mode != NULL};
@@ -48,6 +51,8 @@ static int read_authority_files(struct br_json_file *out, const char *path, stru
         const char *child = br_blob_string(&joined);
         if (error == 0 && stat(child, &status) == 0 && S_ISREG(status.st_mode)) {
             error = read_trust_file(&one, "-tls-ca-file", child, inputs, why);
+            if (error == 0 && one.text.size > 2 && memcmp(one.text.data, DER_START, 2) == 0)
+                error = br_why(why, BRUIT_EINVAL, "-tls-ca-file: %.300s is in DER: convert it to PEM", child);
             br_blob_add(&out->text, br_blob_bytes(&one.text));
             br_blob_text(&out->text, "\n");
         }
