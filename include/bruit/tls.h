@@ -104,7 +104,7 @@ struct bruit_tls_pem {
  * trusts only these authorities. It has neither tickets nor early data, since resumption would skip the verification.
  * Only one thread at a time may use it. Returns 0; or, with a static sentence in *why,
  *   BRUIT_ENOSYS  no usable libssl
- *   BRUIT_EKEY    a file is wrong, or they do not belong together
+ *   BRUIT_EKEY    a file is wrong, they do not belong together, or no handshake succeeds with them
  *   BRUIT_ENOMEM
  */
 BRUIT_API int bruit_tls_openssl(struct bruit_tls_provider *out, const struct bruit_tls_pem *pem, const char **why);
@@ -149,7 +149,7 @@ BRUIT_API const char *bruit_tls_check(const struct bruit_tls_options *options, s
 /*
  * Call this with a trial provider before new files take effect, and after bruit_tls_load(). Returns NULL, or a static
  * sentence if they drop an intermediate that has signed notes and issued our certificate: the root would go on
- * admitting the certificates that those notes ban.
+ * admitting the certificates that those notes ban. Likewise if a note bans the new certificate, or without memory.
  */
 BRUIT_API const char *bruit_tls_check_notes(const struct bruit_engine *engine,
                                             const struct bruit_tls_provider *provider);

@@ -101,6 +101,11 @@ def test_members_confirm_a_revocation_and_the_revoked_one_learns_nothing():
             b.tls.add_note(Path("note").read_bytes())
             for each in a, b:
                 expect_refusal(thief, each, "revoked")
+            subprocess.run("openssl req -config /dev/null -x509 -key c-key.pem -subj /CN=b -CA ca.pem "
+                           "-CAkey ca-key.pem -addext subjectAltName=DNS:b.bruit.internal -out c.pem".split(),
+                           check=True)
+            with pytest.raises(bruit.Error, match="has been revoked"):
+                b.tls.configure(files("c"))
         assert dict(thief.kv.items()) == {"before": b"known"}
 
 

@@ -76,7 +76,7 @@ static const char *explain_session(const struct ssl_session *session)
         return br_ssl_verify_text(verified, false);
     switch (session->ssl->ERR_peek_last_error() & BR_SSL_REASON_MASK) {
     case REASON_NO_CERTIFICATE: return "it has no certificate";
-    case REASON_ALERT + 42: return "it says that our certificate is not valid, or not yet: check the clocks";
+    case REASON_ALERT + 42: return "it says that our certificate is not valid yet by its clock, or too weak";
     case REASON_ALERT + 43: return "it says that our certificate is not for both servers and clients";
     case REASON_ALERT + 45: return "it says that our certificate has expired";
     case REASON_ALERT + 48: return "it says that our certificate is from an unknown authority";
@@ -179,6 +179,57 @@ static void *open_ssl_session(void *context, bool is_dialler, bruit_tls_send_fn 
     return session;
 }
 
+/* ---- a handshake with ourselves ---- */
+
+/* More than a side may send: its chain has at most 32 KiB. */
+#define FLIGHT_SIZE_MAX 65536
+#define TRIAL_TURNS 6
+
+static int add_to_flight(void *owner, struct bruit_bytes bytes)
+{
+    struct br_writer *flight = owner;
+    br_write_bytes(flight, bytes);
+    return flight->failed ? BRUIT_ENOMEM : 0;
+}
+
+/* The sides take turns. Each reads one half of `memory`, and writes the other. */
+static const char *exchange_flights(struct ssl_session *sides[2], struct br_writer *flight, uint8_t *memory)
+{
+    struct bruit_bytes input = br_bytes(NULL, 0);
+    for (size_t turn = 0; turn < TRIAL_TURNS; turn++) {
+        struct ssl_session *side = sides[turn % 2];
+        uint8_t plain;
+        br_writer_init(flight, memory + turn % 2 * FLIGHT_SIZE_MAX, FLIGHT_SIZE_MAX);
+        if (read_session(side, &input, &plain, 1) < 0) {
+            long verified = side->ssl->SSL_get_verify_result(side->connection);
+            if (verified != 0)
+                return br_ssl_verify_text(verified, true);
+            break;
+        }
+        if (sides[0]->is_verified && sides[1]->is_verified)
+            return NULL;
+        input = br_writer_bytes(flight);
+    }
+    return "no TLS 1.3 handshake works with our certificate: use a key of RSA, P-256, P-384, P-521 or Ed25519, and a "
+           "chain of at most 32 KiB";
+}
+
+/* OpenSSL loads files that no handshake accepts, such as a key on a curve that TLS 1.3 lacks. */
+static int try_handshake(struct br_ssl *ssl, const char **why)
+{
+    struct br_writer flight;
+    uint8_t *memory = ssl->CRYPTO_zalloc(2 * (size_t)FLIGHT_SIZE_MAX, "", 0);
+    struct ssl_session *sides[2] = {open_ssl_session(ssl, true, add_to_flight, &flight),
+                                    open_ssl_session(ssl, false, add_to_flight, &flight)};
+    bool has_memory = memory != NULL && sides[0] != NULL && sides[1] != NULL;
+    *why = has_memory ? exchange_flights(sides, &flight, memory) : "out of memory";
+    for (size_t i = 0; i < 2; i++)
+        if (sides[i] != NULL)
+            close_ssl_session(sides[i]);
+    ssl->CRYPTO_free(memory, "", 0);
+    return *why == NULL ? 0 : has_memory ? BRUIT_EKEY : BRUIT_ENOMEM;
+}
+
 /* ---- the provider ---- */
 
 /* A wrong digest would make two different sets of notes look alike. */
@@ -266,9 +317,13 @@ int bruit_tls_openssl_renew(struct bruit_tls_provider *provider, const struct br
     int error = br_ssl_read_files(ssl, pem, &files, why);
     if (error != 0)
         return error;
-    br_ssl_free_files(ssl, &ssl->files);
+    struct br_ssl_files old = ssl->files;
     ssl->files = files;
-    return 0;
+    error = try_handshake(ssl, why);
+    br_ssl_free_files(ssl, error == 0 ? &old : &files);
+    if (error != 0)
+        ssl->files = old;
+    return error;
 }
 
 void bruit_tls_openssl_close(struct bruit_tls_provider *provider)

@@ -27,9 +27,12 @@ const char *br_ssl_verify_text(long error, bool is_ours)
         {"its certificate has expired", "our certificate has expired"},
         {"its certificate is from an unknown authority", "our certificate is from none of the trusted authorities"},
         {"its certificate is not for both servers and clients", "our certificate is not for both servers and clients"},
+        {"a key or a signature in its chain is too weak, as RSA below 2,048 bits and SHA-1 are",
+         "a key or a signature in our chain is too weak, as RSA below 2,048 bits and SHA-1 are"},
     };
+    bool is_weak = error >= 66 && error <= 68;
     bool is_unknown = error == 2 || error == 7 || (error >= 18 && error <= 21);
-    return texts[error == 9 ? 1 : error == 10 ? 2 : is_unknown ? 3 : error == 26 ? 4 : 0][is_ours];
+    return texts[error == 9 ? 1 : error == 10 ? 2 : is_unknown ? 3 : error == 26 ? 4 : is_weak ? 5 : 0][is_ours];
 }
 
 /* ---- identities ---- */

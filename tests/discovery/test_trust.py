@@ -194,6 +194,35 @@ def test_bad_files_and_lost_settings_leave_the_old_ones(lab: Any) -> None:
 
 
 @discovery()
+def test_files_that_no_member_would_accept_are_refused(lab: Any) -> None:
+    root, weak = Pair(lab), Pair(lab, key=("-newkey", "rsa:1024", "-nodes"))
+    alpha = Peer(lab, "alpha", [root, weak], root.issue("alpha"))
+    good, listed, stolen = alpha.own, root.issue("alpha"), Pair(lab, root, "DNS:alpha.test,DNS:beta.test")
+    root.run_ca("-revoke", listed.certificate)
+    alpha.revoke(root, "-crl=" + write_file(lab, "it.crl", root.run_ca("-gencrl").decode()))
+    alpha.revoke(root, "-cert=" + stolen.certificate, "beta")
+    odd = root.issue("alpha", key=("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:secp256k1", "-nodes"))
+    cases = ((odd, "no TLS 1.3 handshake works"), (weak.issue("alpha"), "in our chain is too weak"),
+             (listed, "has been revoked"), (stolen, "has been revoked"))
+    for own, words in cases:
+        alpha.show(own)
+        alpha.says(1, words, "reload")
+    await_cluster([alpha, Peer(lab, "gamma", [root], root.issue("gamma"), alpha)])
+    alpha.kill()
+    for own, words in cases:
+        alpha.show(own)
+        code, out, error = lab.command("ours", "agent", "-node=alpha", "-bind=" + alpha.gossip_address,
+                                       "-rpc-addr=" + alpha.rpc_text, f"-config-file={alpha.files}/settings.json")
+        assert code == 1 and words in out + error, out + error
+    alpha.show(good)
+    alpha.start()
+    alpha.revoke(root, "-undo", "beta")
+    alpha.kill()
+    alpha.show(stolen)
+    alpha.start()
+
+
+@discovery()
 def test_a_damaged_file_is_not_taken_in_part(lab: Any) -> None:
     root, other = Pair(lab), Pair(lab)
     alpha = Peer(lab, "alpha", [root, other], root.issue("alpha"))

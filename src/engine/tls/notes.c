@@ -227,21 +227,6 @@ void br_notes_review(struct br_tls *tls)
     }
 }
 
-const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struct bruit_tls_provider *provider)
-{
-    for (uint32_t i = 0; engine->tls != NULL && i < engine->tls->note_count; i++) {
-        const uint8_t *authority = engine->tls->notes[i].parts.proof.authority;
-        struct bruit_tls_identity self;
-        if (br_marks_have(provider->authorities(provider->context), authority))
-            continue;
-        provider->self(provider->context, &self);
-        if (br_marks_have(self.marks, authority))
-            return "the file of authorities lacks the intermediate of our certificate, whose revocations would end: "
-                   "list it for as long as members have its certificates";
-    }
-    return NULL;
-}
-
 /* ---- summing up ---- */
 
 /* Is `one` a newer CRL of the same issuer, or the same CRL under another authority, and undone there? */
@@ -439,4 +424,55 @@ bool br_host_is_revoked(const struct bruit_host *host, struct bruit_bytes name)
 void br_host_set_on_revocation(struct bruit_host *host, void (*on_revocation)(void *self))
 {
     host->on_revocation = on_revocation;
+}
+
+/* ---- new files ---- */
+
+/* Works on a copy of the table: other authorities put other notes in force, and at a start none is verified yet. */
+static const char *check_own_marks(const struct br_tls *tls, const struct bruit_tls_provider *provider)
+{
+    struct br_alloc *alloc = &tls->core->alloc;
+    size_t size = sizeof *tls + tls->note_count * sizeof *tls->notes;
+    struct br_tls *trial = br_alloc_new(alloc, size);
+    struct bruit_tls_identity self;
+    bool has_memory = true;
+    if (trial == NULL)
+        return "out of memory";
+    *trial = (struct br_tls){.core = tls->core, .provider = provider, .notes = (struct br_kept_note *)(trial + 1)};
+    for (uint32_t i = 0; i < tls->note_count; i++) {
+        struct br_kept_note note = tls->notes[i];
+        if (!trusts_authority_of(trial, &note))
+            continue;
+        note.serials = note.serials != NULL ? br_buf_hold(note.serials) : NULL;
+        int status = note.arrival != 0 ? 0 : verify_note(trial, &note);
+        has_memory &= status != BRUIT_ENOMEM;
+        note.arrival = status == 0;
+        trial->notes[trial->note_count++] = note;
+    }
+    find_lifts(trial);
+    provider->self(provider->context, &self);
+    bool is_banned = notes_ban_marks(trial, self.marks);
+    for (uint32_t i = 0; i < trial->note_count; i++)
+        br_buf_drop(alloc, trial->notes[i].serials);
+    br_alloc_free(alloc, trial, size);
+    return !has_memory ? "out of memory"
+           : is_banned ? "our certificate, its key or its issuer has been revoked: get a certificate with a new key"
+                       : NULL;
+}
+
+const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struct bruit_tls_provider *provider)
+{
+    if (engine->tls == NULL)
+        return NULL;
+    for (uint32_t i = 0; i < engine->tls->note_count; i++) {
+        const uint8_t *authority = engine->tls->notes[i].parts.proof.authority;
+        struct bruit_tls_identity self;
+        if (br_marks_have(provider->authorities(provider->context), authority))
+            continue;
+        provider->self(provider->context, &self);
+        if (br_marks_have(self.marks, authority))
+            return "the file of authorities lacks the intermediate of our certificate, whose revocations would end: "
+                   "list it for as long as members have its certificates";
+    }
+    return check_own_marks(engine->tls, provider);
 }

@@ -47,7 +47,7 @@ static const char *const flaw_texts[BR_SIM_FLAWS][2] = {
      "it does not speak TLS 1.3 as members do, or bytes were changed on the way"},
     {"its certificate is from an unknown authority", "it says that our certificate is from an unknown authority"},
     {"its certificate is not valid yet: check the clocks",
-     "it says that our certificate is not valid, or not yet: check the clocks"},
+     "it says that our certificate is not valid yet by its clock, or too weak"},
     {"its certificate has expired", "it says that our certificate has expired"},
 };
 
