@@ -230,7 +230,7 @@ def test_a_crl_revokes_and_its_successor_replaces_it(lab: Any) -> None:
     assert "has signed the CRL" in alpha.revoke(Pair(lab), "-crl=" + crl)["error"]
     assert "the asked agent itself" in gamma.revoke(root, "-crl=" + crl)["error"]
     result = alpha.revoke(root, "-crl=" + crl)
-    same([result[key] for key in ("complete", "confirmed", "also_out")], [True, 2, ["gamma"]])
+    same([result[key] for key in ("complete", "confirmed", "also_out", "left")], [True, 2, ["gamma"], []])
     write_secret(beta, 2, "after")
     expect_shut_out(gamma, [alpha, beta], "after")
     assert "a newer CRL" in beta.revoke(root, "-crl=" + empty)["error"]

@@ -51,7 +51,15 @@ static bool is_down(const struct outcome *outcome, const struct br_member *membe
     return is_staying(outcome, member, "failed");
 }
 
-/* By itself, so that it may return. */
+/* By a shared key or by a CRL. */
+static bool is_also_out(const struct outcome *outcome, const struct br_member *member)
+{
+    const struct br_revoke *job = outcome->job;
+    bool went_now = br_member_is(member, "left") && br_reports_find(&job->before, member->name) != NULL;
+    return !is_named(job, member) && (job->crl.size > 0 ? went_now : had_key_among(job, member, &job->keys));
+}
+
+/* By itself, so that it may return; or by an earlier CRL, whose names nobody knows. */
 static bool has_left(const struct outcome *outcome, const struct br_member *member)
 {
     struct br_replies notes = br_reply_list(outcome->job->state, "Notes");
@@ -59,7 +67,7 @@ static bool has_left(const struct outcome *outcome, const struct br_member *memb
         if (br_tls_names_equal(br_reply_text(notes.items[i], "Name"), member->name) &&
             br_reply_is(notes.items[i], "State", "revoked"))
             return false;
-    return is_staying(outcome, member, "left");
+    return is_staying(outcome, member, "left") && !is_also_out(outcome, member);
 }
 
 static bool lacks_require(const struct outcome *outcome, const struct br_member *member)
@@ -84,14 +92,6 @@ static bool lacks_store(const struct outcome *outcome, const struct br_member *m
 static bool has_spared_key(const struct outcome *outcome, const struct br_member *member)
 {
     return !is_named(outcome->job, member) && had_key_among(outcome->job, member, &outcome->job->spared);
-}
-
-/* By a shared key or by a CRL. */
-static bool is_also_out(const struct outcome *outcome, const struct br_member *member)
-{
-    const struct br_revoke *job = outcome->job;
-    bool went_now = br_member_is(member, "left") && br_reports_find(&job->before, member->name) != NULL;
-    return !is_named(job, member) && (job->crl.size > 0 ? went_now : had_key_among(job, member, &job->keys));
 }
 
 static size_t count_members(const struct outcome *outcome, member_test *test)
@@ -258,7 +258,7 @@ static int tell_outcome(const struct outcome *outcome)
     (void)list_members(outcome, is_down, "down", "Not confirmed, because they have failed: ",
                        "\n  Each learns it when it meets a member that knows. Until then it acts as before.");
     (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left: ",
-                       "\n  One that returns acts as before, until it meets a member that knows.");
+                       "\n  Unless a CRL has it, one that returns acts as before, until it meets a member that knows.");
     is_incomplete |= tell_if_alone(outcome, confirmed);
     if (!br_revoke_is_lift(outcome->job))
         is_incomplete |= tell_about_ban(outcome);
