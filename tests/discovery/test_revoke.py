@@ -3,6 +3,7 @@ import os
 import re
 import resource
 import subprocess
+from base64 import b64decode
 from pathlib import Path
 from typing import Any
 
@@ -365,6 +366,22 @@ def test_a_file_with_several_crls_or_certificates_is_not_taken_in_part(lab: Any)
         same(alpha.revoke(root, f"-crl={path}")["confirmed"], 1)
     both = write_file(lab, "both.pem", root.issue("beta").chain + root.issue("beta").chain)
     assert "several members' certificates" in alpha.revoke(root, "-cert=" + both, "beta").get("error", "")
+
+
+@discovery()
+def test_doctor_warns_before_the_table_is_full(lab: Any) -> None:
+    """Bytes after a signer's certificate do not count, but take room. So 49 notes fill three quarters."""
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1, data_dir=None)
+    rpc = alpha.rpc()
+    head = b"bruit note 1\n\1" + rpc.call("tls-notes", has_answer=True)["Authorities"]
+    for _ in range(49):
+        same("tls-full" in alpha.findings(), False)
+        issuer = Pair(lab, root)
+        crl, signer = (b64decode(pem.split("-----")[2]) for pem in (issuer.run_ca("-gencrl").decode(), issuer.chain))
+        note = head + len(crl).to_bytes(4, "big") + crl + bytes(2) + signer
+        rpc.call("tls-note", {"Note": note.ljust(65000)}, has_answer=True)
+    same(alpha.findings()["tls-full"], "alpha (75 %)")
 
 
 @discovery()

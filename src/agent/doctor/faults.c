@@ -57,6 +57,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "After a restart it admits a revoked member until another tells it. If none has one, a restart of all ends "
          "the revocations.",
          "Start it with -data-dir."},
+    [BR_FAULT_TLS_FULL] =
+        {"tls-full", "its table of revocations is full, or nearly",
+         "At 1,024 notes or 4 MiB, nobody can be revoked or readmitted any more. An -undo frees no room.",
+         "Move the cluster to a new authority: the notes of the old one then give way."},
     [BR_FAULT_OWN_KEY] =
         {"own-key", "no other member answers this agent, and it cannot decrypt what they send",
          "If the other members still see each other, this agent missed a key change. Nothing is wrong with them.",

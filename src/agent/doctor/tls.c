@@ -5,6 +5,8 @@
 
 #define DAY_SECONDS UINT64_C(86400)
 #define EXPIRY_WARNING_SECONDS (30 * DAY_SECONDS)
+/* A change of authority takes time, and repeats the notes that shall stay. */
+#define NOTES_WARNING_PERCENT 75
 
 void br_diagnose_expiry(struct br_diagnosis *diagnosis, struct bruit_bytes name, uint64_t seconds_left)
 {
@@ -48,6 +50,10 @@ void br_diagnose_tls(struct br_diagnosis *diagnosis, struct br_reply stats)
     br_diagnose_refusal(diagnosis, stats);
     if (files_error.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_TLS_FILES, "%.*s", BR_PRINT_BYTES(files_error));
+    uint64_t percent = number_of_text(br_reply_text(tls, "notes_percent"));
+    if (percent >= NOTES_WARNING_PERCENT)
+        br_diagnosis_add(diagnosis, BR_FAULT_TLS_FULL, "%.*s (%" PRIu64 " %%)", BR_PRINT_BYTES(diagnosis->self->name),
+                         percent);
     if (!br_reply_is(tls, "notes", "0") && br_reply_is(tls, "notes_stored", "false"))
         br_diagnosis_add_peer(diagnosis, BR_FAULT_TLS_UNSTORED, diagnosis->self);
 }

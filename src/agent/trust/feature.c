@@ -167,6 +167,7 @@ void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out)
     br_pack_string(out, "mode", br_tls_mode_word(settings->mode));
     br_pack_string(out, "name", settings->pattern);
     br_rpc_write_decimal(out, "notes", status.notes);
+    br_rpc_write_decimal(out, "notes_percent", br_tls_notes_percent(agent->engine));
     br_pack_string(out, "notes_stored", br_options_has_data(&agent->options) ? "true" : "false");
     if (status.refusal != NULL && br_agent_now(agent) < refusal.at + REFUSAL_SHOWN_FOR) {
         br_addr_format(&refusal.addr, addr);

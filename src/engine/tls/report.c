@@ -136,6 +136,18 @@ bool br_tls_note_at(const struct bruit_engine *engine, size_t index, struct br_t
     return true;
 }
 
+uint32_t br_tls_notes_percent(const struct bruit_engine *engine)
+{
+    size_t count = 0, size = 0;
+    for (uint32_t i = 0; engine->tls != NULL && i < engine->tls->note_count; i++) {
+        const struct br_kept_note *note = &engine->tls->notes[i];
+        count += note->arrival != 0;
+        size += note->arrival != 0 ? note->bytes->size : 0;
+    }
+    size_t by_count = 100 * count / BRUIT_TLS_NOTES_MAX, by_size = 100 * size / BRUIT_TLS_NOTES_SIZE_MAX;
+    return (uint32_t)(by_count > by_size ? by_count : by_size);
+}
+
 bool br_tls_has_note(const struct bruit_engine *engine, const uint8_t *id)
 {
     struct br_tls_note_view note;

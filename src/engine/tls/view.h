@@ -21,6 +21,9 @@ bool br_tls_note_at(const struct bruit_engine *engine, size_t index, struct br_t
 /* Would the note at `by` alone give the note at `index` the lift that it has? */
 bool br_tls_note_is_lifted_by(const struct bruit_engine *engine, size_t index, size_t by);
 
+/* How much of the table the notes in force take, by number or by size. The others give way. */
+uint32_t br_tls_notes_percent(const struct bruit_engine *engine);
+
 /* Is the note with this ID in force? */
 bool br_tls_has_note(const struct bruit_engine *engine, const uint8_t *id);
 
