@@ -92,6 +92,10 @@ static void test_a_failed_member_has_left_once_it_is_revoked(void **state)
     world_run(w, 100 * BRUIT_MILLISECOND);
     assert_int_equal(bruit_status_find(w->nodes[1].engine, bruit_text("n2"), &member), 0);
     assert_int_equal(member.status, BRUIT_STATUS_LEFT);
+    /* After a crash, the stored list of members may be older than the note. */
+    assert_int_equal(revoke_member(0, "ca", "gone"), 0);
+    assert_int_equal(bruit_status_remember(w->nodes[0].engine, bruit_text("gone"), &w->nodes[2].addr, 0, w->now),
+                     BRUIT_ECHANGED);
 }
 
 /* Each side of a cut revokes a member of the other. */

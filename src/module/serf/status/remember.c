@@ -12,7 +12,8 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     BR_ASSERT(remembered->has_failed);
     const struct br_intent *intent = br_intents_find(&s->intents, remembered->name);
     if (br_roll_find(&s->roll, remembered->name) != BR_ROLL_NONE ||
-        bruit_member_find(s->roll.engine, remembered->name) != 0 || (intent != NULL && intent->is_leave))
+        bruit_member_find(s->roll.engine, remembered->name) != 0 || (intent != NULL && intent->is_leave) ||
+        br_host_is_revoked(s->host, remembered->name))
         return BRUIT_ECHANGED;
     if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max)
         return BRUIT_EFULL;
