@@ -135,6 +135,7 @@ def test_only_an_authority_or_an_administrator_revokes(lab: Any) -> None:
     same((result["complete"], result["without_data_dir"], "tls-unstored" in alpha.findings()), (True, ["alpha"], True))
     assert "neither an authority" in alpha.revoke(Pair(lab), "beta")["error"]
     same((alpha.revoke(root, "beta")["id"], alpha.tls()["notes"]), (result["id"], "2"))
+    assert "all 1 live members require it" in alpha.run("doctor")[1]
 
 
 @discovery()

@@ -228,7 +228,7 @@ bool br_doctor_check_tls(struct br_doctor *doctor)
     struct tally tally;
     if (!doctor->diagnosis->has_tls)
         return true;
-    if (doctor->diagnosis->is_isolated && doctor->members.count > 1)
+    if (doctor->diagnosis->is_isolated && doctor->members.count - br_members_count(&doctor->members, "left") > 1)
         return check_isolated_agent(doctor);
     bool is_done = survey_members(doctor, &reports, &tally);
     if (is_done) {
