@@ -39,8 +39,8 @@ struct bruit_tls_identity {
 struct bruit_tls_proof {
     bool is_crl;
     const uint8_t *authority;     /* the mark of a trusted authority: the signer, or the signer's issuer */
-    struct bruit_bytes text;      /* what is signed; or a CRL in DER */
-    struct bruit_bytes signature; /* empty for a CRL */
+    struct bruit_bytes text;      /* what is signed: of a CRL, its TBSCertList in DER */
+    struct bruit_bytes signature; /* of a CRL, all that follows its TBSCertList */
     struct bruit_bytes chain;     /* the signer's certificate in DER. Bytes after it do not count */
 };
 

@@ -1,5 +1,6 @@
 /* Certificates, CRLs and signatures, for the provider of <bruit/tls.h>. */
 #include "base/bytes.h"
+#include "cipher/crl.h"
 #include "cipher/libssl.h"
 
 #include <limits.h>
@@ -349,13 +350,34 @@ static void read_crl_number(const struct br_ssl *ssl, const void *crl, uint8_t o
     ssl->ASN1_STRING_free(number);
 }
 
-/* A critical extension makes a CRL a delta or a part, which must not replace the whole. */
-static bool read_crl(struct br_ssl *ssl, void *key, struct bruit_bytes der, struct bruit_tls_crl *out)
+/* Returns NULL unless the text is exactly what the issuer has signed, so that a CRL has one ID. */
+static void *join_crl(const struct br_ssl *ssl, const struct bruit_tls_proof *proof)
 {
-    const uint8_t *at = der.data;
-    void *crl = ssl->d2i_X509_CRL(NULL, &at, (long)der.size);
-    bool is_good = crl != NULL && at == der.data + der.size && ssl->X509_CRL_verify(crl, key) == 1 &&
-                   ssl->X509_CRL_get_ext_by_critical(crl, 1, -1) < 0;
+    size_t content = proof->text.size + proof->signature.size, size = 2 + sizeof(uint32_t) + content;
+    uint8_t *der = ssl->CRYPTO_zalloc(size, "", 0);
+    const uint8_t *at = der;
+    struct bruit_bytes text, signature;
+    struct br_writer w;
+    if (der == NULL)
+        return NULL;
+    br_writer_init(&w, der, size);
+    br_write_u8(&w, BR_DER_SEQUENCE);
+    br_write_u8(&w, BR_DER_LONG_SIZE | sizeof(uint32_t));
+    br_write_u32(&w, (uint32_t)content);
+    br_write_bytes(&w, proof->text);
+    br_write_bytes(&w, proof->signature);
+    bool is_exact = br_crl_split(br_writer_bytes(&w), &text, &signature) && text.size == proof->text.size;
+    void *crl = is_exact ? ssl->d2i_X509_CRL(NULL, &at, (long)size) : NULL;
+    ssl->CRYPTO_free(der, "", 0);
+    return crl;
+}
+
+/* A critical extension makes a CRL a delta or a part, which must not replace the whole. */
+static bool read_crl(struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof, struct bruit_tls_crl *out)
+{
+    void *crl = join_crl(ssl, proof);
+    bool is_good =
+        crl != NULL && ssl->X509_CRL_verify(crl, key) == 1 && ssl->X509_CRL_get_ext_by_critical(crl, 1, -1) < 0;
     int count = is_good ? ssl->OPENSSL_sk_num(ssl->X509_CRL_get_REVOKED(crl)) : 0;
     size_t size = count > 0 ? (size_t)count * BRUIT_TLS_MARK_SIZE : 0;
     ssl->CRYPTO_free(ssl->serials, "", 0);
@@ -417,8 +439,7 @@ int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struc
         ssl->X509_free(certificate);
     void *key = br_ssl_identify(ssl, chain, NULL, &signer) ? key_of_signer(ssl, certificate, &signer, proof) : NULL;
     memcpy(crl->issuer, signer.marks, sizeof crl->issuer);
-    bool is_good =
-        key != NULL && (proof->is_crl ? read_crl(ssl, key, proof->text, crl) : is_signed_by(ssl, key, proof));
+    bool is_good = key != NULL && (proof->is_crl ? read_crl(ssl, key, proof, crl) : is_signed_by(ssl, key, proof));
     ssl->CRYPTO_free(signer.names, "", 0);
     ssl->OPENSSL_sk_pop_free(chain, ssl->X509_free);
     ssl->ERR_clear_error();

@@ -380,9 +380,21 @@ def test_doctor_warns_before_the_table_is_full(lab: Any) -> None:
         same("tls-full" in alpha.findings(), False)
         issuer = Pair(lab, root)
         crl, signer = (b64decode(pem.split("-----")[2]) for pem in (issuer.run_ca("-gencrl").decode(), issuer.chain))
-        note = head + len(crl).to_bytes(4, "big") + crl + bytes(2) + signer
+        start = crl.index(0x30, 1)      # of the signed part, whose size has one byte
+        text, signature = crl[start:(end := start + 2 + crl[start + 1])], crl[end:]
+        note = head + len(text).to_bytes(4, "big") + text + len(signature).to_bytes(2, "big") + signature + signer
         rpc.call("tls-note", {"Note": note.ljust(65000)}, has_answer=True)
     same(alpha.findings()["tls-full"], "alpha (75 %)")
+
+
+@discovery()
+def test_another_signature_does_not_bring_an_undone_crl_back(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    dates = ("-crl_lastupdate", "20200101000000Z", "-crl_nextupdate", "20200102000000Z")
+    first, second = ("-crl=" + write_file(lab, "it.crl", root.run_ca("-gencrl", *dates).decode()) for _ in range(2))
+    alpha.revoke(root, "-undo", alpha.revoke(root, first)["id"])
+    assert "this CRL was undone" in alpha.revoke(root, second).get("error", "")
 
 
 @discovery()

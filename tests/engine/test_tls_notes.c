@@ -1,6 +1,8 @@
 /* Revocations between whole engines. */
 #include "engine/tls_cluster.h"
 
+#include "cipher/crl.h"
+
 static void test_revokes_at_once_and_undoes_it(void **state)
 {
     (void)state;
@@ -25,14 +27,23 @@ static void test_revokes_at_once_and_undoes_it(void **state)
     expect_one_key(NODES);
 }
 
-static int give_crl(uint32_t node, const char *issuer)
+/* The text takes `shift` bytes of the signature. */
+static int give_shifted_crl(uint32_t node, const char *issuer, size_t shift)
 {
     uint8_t buffer[4096];
     struct br_writer note;
+    struct bruit_bytes text, signature;
+    assert_true(br_crl_split(file(issuer, "crl"), &text, &signature));
     br_writer_init(&note, buffer, sizeof buffer);
-    br_tls_note_write_crl(&note, providers[node].authorities(providers[node].context).data, file(issuer, "crl"));
-    br_tls_note_finish(&note, br_bytes(NULL, 0), file(issuer, "der"));
+    br_tls_note_write_crl(&note, providers[node].authorities(providers[node].context).data,
+                          br_bytes(text.data, text.size + shift));
+    br_tls_note_finish(&note, br_bytes(signature.data + shift, signature.size - shift), file(issuer, "der"));
     return add_note(node, br_writer_bytes(&note));
+}
+
+static int give_crl(uint32_t node, const char *issuer)
+{
+    return give_shifted_crl(node, issuer, 0);
 }
 
 static void test_an_intermediate_revokes_only_its_own_certificates_unless_it_is_listed(void **state)
@@ -44,6 +55,7 @@ static void test_an_intermediate_revokes_only_its_own_certificates_unless_it_is_
     assert_int_equal(revoke_member(0, "mid", "gone"), BRUIT_EKEY);
     assert_int_equal(revoke_member(0, "deep", "gone"), BRUIT_EKEY); /* an administrator of the intermediate */
     assert_int_equal(give_crl(0, "low"), BRUIT_EKEY);               /* an intermediate below it */
+    assert_int_equal(give_shifted_crl(0, "mid", 1), BRUIT_EKEY);    /* it would have another ID */
     assert_int_equal(give_crl(0, "mid"), 0);
     provide(0, "listed", "n0");
     configure(0, BRUIT_TLS_REQUIRE, PATTERN, true);

@@ -3,6 +3,7 @@
 
 #include "agent/config/json.h"
 #include "agent/disk/file.h"
+#include "cipher/crl.h"
 
 #include <bruit/cipher.h>
 
@@ -64,10 +65,12 @@ static bool choose_nonce(const struct br_revoke *job, uint8_t nonce[BR_ORDER_NON
 static const char *write_note(const struct br_revoke *job, const uint8_t *authority, struct br_writer *w)
 {
     uint8_t nonce[BR_ORDER_NONCE_SIZE], signature[BR_SIGNATURE_SIZE_MAX];
-    size_t signature_size = 0;
+    struct bruit_bytes text, proof = br_bytes(signature, 0);
     const char *wrong = NULL;
     if (job->crl.size > 0) {
-        br_tls_note_write_crl(w, authority, job->crl);
+        if (!br_crl_split(job->crl, &text, &proof))
+            return "the CRL is not encoded by the rules of DER";
+        br_tls_note_write_crl(w, authority, text);
     } else if (!choose_nonce(job, nonce)) {
         return "this system gives no random bytes";
     } else {
@@ -80,11 +83,11 @@ static const char *write_note(const struct br_revoke *job, const uint8_t *author
                                                    .marks = br_bytes(job->keys.data, keys_size),
                                                    .lift = lift,
                                                    .lifted = br_blob_bytes(&job->lifted)});
-        wrong = br_signer_sign(job->signer, br_writer_bytes(w), signature, &signature_size);
+        wrong = br_signer_sign(job->signer, br_writer_bytes(w), signature, &proof.size);
     }
     if (wrong != NULL)
         return wrong;
-    br_tls_note_finish(w, br_bytes(signature, signature_size), br_signer_chain(job->signer));
+    br_tls_note_finish(w, proof, br_signer_chain(job->signer));
     return w->failed ? "the note is too large: a CRL may have 64 KiB with its signer's certificate" : NULL;
 }
 

@@ -4,8 +4,8 @@
  *     note    "bruit note 1\n"  is_crl:u8  authority[32]  size:u32  body[size]  size:u16  signature[size]  chain
  *     order   nonce[16]  size:u8 pattern  size:u8 name  count:u8 marks[32]...  lift:u8  count:u8 notes[32]...
  *
- * The body is an order or a CRL. The *text* of a note is all before the size of the signature. It is what is signed,
- * and its SHA-256 is the note's ID: a signature has several valid forms, so it must not count.
+ * The body is an order, or the signed part of a CRL. The *text* of a note is all before the size of the signature. Of
+ * an order it is what is signed. Its SHA-256 is the ID: a signature has several valid forms, so it must not count.
  */
 #ifndef BR_CODEC_TLS_NOTE_H
 #define BR_CODEC_TLS_NOTE_H
