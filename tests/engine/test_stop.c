@@ -848,6 +848,27 @@ static void test_member_that_is_alone_reports_what_its_disk_has_lost(void **stat
     }
 }
 
+/* Both disks fail, and both members stop. Each sees the key, or its delete, at the other, which loses it too. */
+static void test_failed_disk_relies_on_no_member_that_stops_too(void **state)
+{
+    for (unsigned deletes = 0; deletes < 2; deletes++) {
+        struct world *w = watching_world(state, 2, true);
+        assert_int_equal(put(w, 0, "k", 1), 0);
+        world_settle(w, 0);
+        world_run(w, 100 * S);
+        w->nodes[0].disk_error = w->nodes[1].disk_error = BRUIT_EFULL;
+        assert_int_equal(deletes ? bruit_kv_delete(ENGINE(0), bruit_text("k"), NULL, NULL, w->now) : put(w, 0, "k", 2),
+                         0);
+        world_settle(w, 0);
+        world_run(w, 2 * S);
+        for (uint32_t node = 0; node < 2; node++)
+            begin(w, node, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        for (uint32_t node = 0; node < 2; node++)
+            assert_int_equal(await_end(w, node, S), BRUIT_EUNSENT);
+        world_free(w);
+    }
+}
+
 static void test_stop_waits_for_the_answer_to_a_request_that_was_taken(void **state)
 {
     struct world *w = *state;
@@ -936,6 +957,7 @@ int main(void)
         TEST(test_target_of_a_join_that_got_no_answer_may_stay),
         TEST(test_leave_does_not_end_a_cut),
         TEST(test_member_that_is_alone_reports_what_its_disk_has_lost),
+        TEST(test_failed_disk_relies_on_no_member_that_stops_too),
         TEST(test_member_that_fell_silent_before_a_restart_may_stay),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),

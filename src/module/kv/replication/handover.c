@@ -116,8 +116,6 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     h->is_restart = kind == BRUIT_STOP_RESTART;
     if (has_unspread_disk && may_hold_writes_of_programs(kv))
         unsettle_store(kv);
-    if (has_keys_of_programs(kv)) /* the report may rely on the disk */
-        h->disk_test = br_kv_disk_test(&kv->disk);
     h->owes_archive = context->archive.count > 0;
     h->is_done = !has_seen_writes(kv);
     h->missing = h->missing_anywhere = UINT64_MAX;
@@ -301,15 +299,18 @@ static uint64_t count_without_heirs(const struct br_kv_handover *h, bool has_dis
     return missing > 0 ? missing : h->unsettled_at > away_since;
 }
 
-/* We cannot tell which keys a failed disk still has. Unless a peer has them all, they count as one write. */
+/*
+ * We cannot tell which writes a failed disk still has, so they count as one. A peer that stops too does not help, even
+ * if it has them all: it may have no disk, or one that is just as full, and rely on us.
+ */
 static void count_failed_disk(struct br_kv *kv, struct bruit_handover *out)
 {
-    const struct br_kv_handover *h = &kv->handover;
     BR_ASSERT(br_kv_disk_is_failed(&kv->disk));
+    kv->handover.disk_test = 0; /* a disk that seems to be back may fail again at its first real write */
     out->what = "writes, which are not on this member's disk either, because that has failed or was removed";
     br_host_note_disk_failed(kv->host);
-    if (out->count == 0 && h->missing_anywhere != 0)
-        out->count = has_keys_of_programs(kv);
+    if (out->count == 0)
+        out->count = may_hold_writes_of_programs(kv);
 }
 
 void br_kv_hand_over(void *self, struct bruit_handover *out)
@@ -323,6 +324,8 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     out->progress = h->progress;
     if (h->is_done)
         return;
+    if (has_disk && h->disk_test == 0 && may_hold_writes_of_programs(kv)) /* the report may rely on the disk */
+        h->disk_test = br_kv_disk_test(&kv->disk);
     while ((peer = br_kv_next_peer(kv, peer)) != 0 && !may_inherit(kv, peer))
         continue;
     if (peer != 0 && br_kv_now(kv) >= h->ask_at)
