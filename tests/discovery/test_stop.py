@@ -2,6 +2,7 @@
 import base64
 import concurrent.futures
 import os
+import resource
 import signal
 import subprocess
 from typing import Any
@@ -148,3 +149,19 @@ def test_a_write_that_a_stop_cuts_short_gets_a_true_answer(lab: Any) -> None:
     beta.resume()
     alpha.start()
     becomes(lambda: [alpha.get("kv/" + key).status for key in ("half", "unconfirmed")], [404, 200])
+
+
+@discovery({"stays full": {"gets_room": False}, "gets room": {"gets_room": True}})
+def test_a_stop_saves_a_registration_or_says_so_if_the_disk(lab: Any, gets_room: bool) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (0, resource.RLIM_INFINITY))
+    node.request("PUT", "agent/service/register", {"Name": "web"}).expect(500, "not saved yet")
+    if gets_room:
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+    begin_stop(node, "SIGTERM")
+    same(exit_code(node), 1 if gets_room else UNSENT)
+    if gets_room:
+        node.start()
+        same(list(node.read("agent/services")), ["web"])
+    else:
+        becomes(lambda: len(node.log_since(0, "before it could save the registered services")), 1)

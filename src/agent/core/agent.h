@@ -100,6 +100,9 @@ struct br_agent {
 /* Starts an agent whose options, log and loop are set up. `features` ends with NULL. A failure stops the agent. */
 void br_agent_start(struct br_agent *agent, const struct br_feature *const *features);
 
+/* The exit code if something stays behind: EX_UNAVAILABLE of <sysexits.h>. The systemd unit has it too. */
+#define BR_EXIT_UNSENT 69
+
 /* Closes everything and ends the loop. Only the first call counts. */
 void br_agent_stop(struct br_agent *agent, int exit_code);
 

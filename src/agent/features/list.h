@@ -54,8 +54,6 @@ extern const struct br_feature br_feature_stop;
 int br_stop_begin(struct br_agent *agent, enum bruit_stop_kind kind);
 /* Ends the agent now, and says what a stop that is under way leaves behind. */
 void br_stop_at_once(struct br_agent *agent);
-/* The exit code if something stays behind: EX_UNAVAILABLE of <sysexits.h>. The systemd unit has it too. */
-#define BR_EXIT_UNSENT 69
 
 /* snapshot.c: the remembered members; NULL without -snapshot and -data-dir. */
 extern const struct br_feature br_feature_rejoin;

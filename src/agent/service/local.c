@@ -396,7 +396,7 @@ void br_local_stop(struct br_local *local)
     }
     br_local_forget_predecessors(local);
     if (local->store != NULL)
-        br_local_cancel_impatient_waits(local);
+        br_local_save_last_changes(local);
 }
 
 void br_local_fini(struct br_local *local)

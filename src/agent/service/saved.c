@@ -127,6 +127,15 @@ static void start_store_timeout(struct br_local *local)
     br_local_wake(local, local->store->due_at);
 }
 
+/* No other member keeps our registrations for us, so the next start lacks these changes. */
+static void report_lost_changes(struct br_local *local)
+{
+    br_log_note(&local->agent->log,
+                "The agent has stopped before it could save the registered services. Mend the disk of -data-dir, and "
+                "repeat the latest changes of services and checks after the next start");
+    local->agent->exit_code = BR_EXIT_UNSENT;
+}
+
 static void on_file_saved(void *context, const char *failure)
 {
     struct br_local *local = context;
@@ -137,6 +146,9 @@ static void on_file_saved(void *context, const char *failure)
         store->saved_version = store->saving_version;
     else
         BR_LOG(local->agent, ERROR, "Cannot save the registered services: %s", failure);
+    bool is_last = local->agent->state == BR_AGENT_STOPPED && store->saving_version == store->version;
+    if (failure != NULL && is_last && store->version > store->restored_version)
+        report_lost_changes(local);
     release_waiters(local, store->saving_version, failure);
     if (store->saved_version != store->version)
         start_store_timeout(local);
@@ -198,7 +210,7 @@ void br_local_cancel_wait(struct br_local *local, struct br_local_waiter *waiter
         *link = waiter->next;
 }
 
-void br_local_cancel_impatient_waits(struct br_local *local)
+void br_local_save_last_changes(struct br_local *local)
 {
     for (struct br_local_waiter **link = &local->store->waiters; *link != NULL;) {
         if ((*link)->is_patient)
@@ -206,6 +218,7 @@ void br_local_cancel_impatient_waits(struct br_local *local)
         else
             *link = (*link)->next;
     }
+    retry_save(local);
 }
 
 /* ------------------------------------------------------------------ at the start */
@@ -298,7 +311,7 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX])
     int error = br_json_file_read(&file, store->path, why);
     if (error == 0) {
         error = restore_file(local, &file, store->path, why);
-        store->version++; /* the file must lose what was dropped */
+        store->restored_version = ++store->version; /* the file must lose what was dropped */
     }
     br_json_file_release(&file);
     if (error == 0 || error == BRUIT_ENOENT)

@@ -87,6 +87,7 @@ struct br_local_store {
     struct br_saver saver;
     struct br_local_waiter *waiters;
     uint64_t version, saving_version, saved_version; /* these count the changes by clients */
+    uint64_t restored_version;                       /* up to this one, a failed save loses nothing */
     bruit_time due_at;                               /* the waiters give up, or a failed save is repeated */
     char path[];
 };
@@ -276,8 +277,8 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX]);
 void br_local_save(struct br_local *local);
 void br_local_on_store_due(struct br_local *local);
 
-/* At the stop, when the clients are gone. A save that is under way may still succeed. */
-void br_local_cancel_impatient_waits(struct br_local *local);
+/* At the stop, when the clients are gone. If this save fails too, the agent ends with BR_EXIT_UNSENT. */
+void br_local_save_last_changes(struct br_local *local);
 
 /* ------------------------------------------------------------------ resume.c */
 
