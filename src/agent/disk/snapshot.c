@@ -198,7 +198,7 @@ static void write_batch(void *context)
     if (batch->lines.size > 0 && (!is_rewrite || batch->rewrite_error != 0))
         batch->append_error = br_journal_append(&s->file, br_blob_bytes(&batch->lines));
     if ((batch->steps & STEP_SYNC) != 0)
-        (void)fsync(s->file.fd); /* the agent leaves or stops in any case */
+        (void)fsync(s->file.fd); /* there is no remedy, and the agent goes on in any case */
     if ((batch->steps & STEP_CLOSE) != 0) {
         (void)close(s->file.fd);
         s->file.fd = -1;
@@ -290,12 +290,16 @@ static void append_member(struct br_snapshot *s, struct bruit_bytes name, const 
     char text[BRUIT_ADDR_TEXT_MAX];
     if (s->content.has_left || !is_writable(name))
         return;
+    bool is_new = br_known_find(&s->content.known, name) == NULL;
     br_addr_format(&shown, text);
     br_known_put(&s->content.known, name, text, failed_at_s);
     if (failed_at_s != 0)
         br_lines_add_not_alive(&line, name);
     br_lines_add_member(&line, name, text, failed_at_s);
     append(s, &line, now);
+    /* A crash must not hide a member from us. Without the first peer we would come back as a cluster of one. */
+    if (is_new)
+        request_steps(s, (s->waiting.size > 0 ? STEP_APPEND : 0) | (s->content.known.count == 2 ? STEP_SYNC : 0), now);
 }
 
 void br_snapshot_alive(struct br_snapshot *s, struct bruit_bytes name, const struct bruit_addr *addr,

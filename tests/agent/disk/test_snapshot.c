@@ -335,6 +335,19 @@ static void test_lines_wait_for_half_a_second(void **state)
     free(text);
 }
 
+/* After a crash, an agent without this line would take itself for a cluster of one. */
+static void test_a_new_member_does_not_wait(void **state)
+{
+    (void)state;
+    struct br_snapshot *s = open_it(false);
+    alive(s, "self", "10.0.0.1", BRUIT_SECOND);
+    alive(s, "peer", "10.0.0.2", BRUIT_SECOND + BRUIT_MILLISECOND);
+    char *text = text_of_file();
+    assert_string_equal(text, "alive: self 10.0.0.1:7946\nalive: peer 10.0.0.2:7946\n");
+    free(text);
+    br_snapshot_close(s);
+}
+
 /* Members come and go for ever: the file stays small, and knows at the end whom it knew. */
 static void test_a_long_life_stays_small(void **state)
 {
@@ -516,6 +529,7 @@ int main(void)
         TEST(test_a_file_torn_at_every_byte_does_no_harm),
         TEST(test_a_name_cannot_write_lines),
         TEST(test_lines_wait_for_half_a_second),
+        TEST(test_a_new_member_does_not_wait),
         TEST(test_a_long_life_stays_small),
         TEST(test_a_file_that_cannot_be_replaced_stays_small),
         TEST(test_a_disk_that_was_full_has_everything_later),
