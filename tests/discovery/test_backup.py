@@ -54,6 +54,21 @@ def write_at_random(node, chance, count):
                                      3: {"Mode": "seen"}}.get(kind, {}))
 
 
+@discovery()
+def test_a_restore_counts_the_keys_that_it_does_not_name(lab):
+    node, path = Node(lab), os.path.join(folder(lab), "keys")
+    for i in range(35):
+        node.put(f"kv/{i:02}", "saved")
+    command(lab, node, "backup", path)
+    for i in range(25):
+        node.request("DELETE", f"kv/{i:02}").expect(200)
+    for i in range(25, 35):
+        node.put(f"kv/{i:02}", "later")
+    assert b" more" not in command(lab, node, "restore", "-dry-run", path)
+    lines = command(lab, node, "restore", path).decode().splitlines()
+    same([line for line in lines if " more" in line], ["add      and 15 more; -dry-run lists all"])
+
+
 # Two stores are written at random, with every kind of key and value. A restore merges, and with -prune makes equal.
 @discovery()
 def test_a_restore_merges_or_makes_a_prefix_equal(lab):

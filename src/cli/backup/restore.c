@@ -299,6 +299,10 @@ static void tell_plan(struct restoring *r)
 {
     struct br_cli *cli = r->cli;
     char taken[BR_KV_STAMP_TEXT_MAX];
+    for (size_t i = 0; i < CHANGE_NONE && !r->options->dry_run; i++)
+        if (r->planned[i] > NAMES_MAX)
+            br_cli_line(cli, "%-7s  and %" PRIu64 " more; -dry-run lists all", change_names[i],
+                        r->planned[i] - NAMES_MAX);
     (void)br_kv_format_stamp(br_time_mul(BRUIT_MILLISECOND, r->backup.taken_ms), taken);
     br_cli_line(cli,
                 "The backup of %s has %" PRIu64 " keys to add, %" PRIu64 " to replace and %" PRIu64
