@@ -106,6 +106,12 @@ func TestWrongFilesNameTheirCause(t *testing.T) {
 	expectError(t, try("a", bruit.TLS{Mode: 4}), bruit.ErrInvalid, "write TLSAccept")
 	issue(authority, "a", -time.Minute).write(t, files, authority)
 	expectError(t, try("a", *files), bruit.ErrKey, "our certificate has expired")
+	odd := issue(authority, "a", day)
+	odd.key = must(ecdsa.GenerateKey(elliptic.P224(), rand.Reader)) // OpenSSL loads it, but TLS 1.3 lacks the curve
+	odd.certificate.Raw = must(x509.CreateCertificate(rand.Reader, odd.certificate, authority.certificate,
+		&odd.key.PublicKey, authority.key))
+	odd.write(t, files, authority)
+	expectError(t, try("a", *files), bruit.ErrKey, "no TLS 1.3 handshake works")
 }
 
 func TestARevokedMemberLearnsNothingAlsoAfterARestart(t *testing.T) {
