@@ -1,6 +1,8 @@
-"""Which process a number or a PID file means, when the agent or the client sees less than usual."""
+"""Which process a number or a PID file means, and which reports count for it."""
 import os
+import random
 import signal
+import time
 from pathlib import Path
 from typing import Any
 
@@ -8,25 +10,91 @@ from harness import Node, becomes, discovery, folder, same
 from processes import command, end, need_pid_namespaces, refused, restart, sleeper, states, tie, write
 from stories import Site
 
+STEPS = ("start", "register", "register", "repeat", "report", "report", "untie", "crash", "restart")
+
+
+class Model:
+    """What processes.md says about the reports to a TTL check, and an agent that must agree after each step."""
+
+    def __init__(self, lab: Any, seed: int) -> None:
+        self.lab, self.random = lab, random.Random(seed)
+        self.node = Node(lab, flags=["-data-dir=" + folder(lab)])
+        self.subject: Any = None    # the process that the results are about
+        self.waiting: Any = None    # it has started, and is not registered yet
+        self.is_tied = self.is_reported = self.is_reported_since_start = False
+        self.steps: list[str] = []
+        self.register()
+
+    def put(self, checks: list[dict[str, Any]]) -> None:
+        """Default IDs follow the order, so a tie often gets the ID that a check of another type has had."""
+        self.random.shuffle(checks)
+        ttl = {"CheckID": "ttl", "TTL": "1h", "Status": "passing"}
+        checks.insert(self.random.randint(0, len(checks)), ttl)
+        self.node.put("agent/service/register?replace-existing-checks", {"Name": "web", "Checks": checks})
+
+    def start(self) -> None:
+        time.sleep(0.03)    # the kernel rounds the start of a process down to 10 ms
+        self.waiting, self.is_reported_since_start = sleeper(self.lab), False
+
+    def register(self) -> None:
+        if self.waiting is None:
+            self.start()
+        self.is_reported = self.subject is None and self.is_reported_since_start
+        self.subject, self.waiting, self.is_tied = self.waiting, None, True
+        self.repeat()
+
+    def repeat(self) -> None:
+        if self.is_tied and self.subject is not None:
+            self.put([{"Pid": self.subject.pid}, *[{"AliasService": "web"}] * self.random.randint(0, 1)])
+
+    def report(self) -> None:
+        self.node.put("agent/check/pass/ttl")
+        self.is_reported = self.is_reported_since_start = True
+
+    def untie(self) -> None:
+        self.put([{"AliasService": "web"}] * self.random.randint(0, 1))
+        self.is_tied = False
+
+    def crash(self) -> None:
+        if self.is_tied and self.subject is not None:
+            end(self.subject)
+            becomes(lambda: states(self.node)["process"], "critical")
+            self.subject, self.is_reported, self.is_reported_since_start = None, False, False
+
+    def restart(self) -> None:
+        restart(self.node)
+
+    def step(self) -> None:
+        self.steps.append(self.random.choice(STEPS))
+        getattr(self, self.steps[-1])()
+        same((states(self.node)["ttl"], self.steps), ("passing" if self.is_reported else "critical", self.steps))
+
+
+@discovery({str(seed): {"seed": seed} for seed in (1, 2, 3)})
+def test_a_report_counts_for_the_process_that_the_manual_names_with_seed(lab: Any, seed: int) -> None:
+    model = Model(lab, seed)
+    for _ in range(int(os.environ.get("BRUIT_TEST_RUNS", "60"))):
+        model.step()
+
 
 @discovery()
-def test_a_first_status_is_no_report_for_the_next_process(lab: Any) -> None:
-    node, first = Node(lab), sleeper(lab)
-    node.register("web", Pid=first.pid, Check={"TTL": "1h", "Status": "passing"})
-    same(states(node), {"process": "passing", "ttl": "passing"})
-    end(first)
-    becomes(lambda: states(node)["process"], "critical")
-    check = {"CheckID": "other", "TTL": "1h", "Status": "passing"}
-    node.put("agent/service/register?replace-existing-checks", {"Name": "web", "Pid": sleeper(lab).pid, "Check": check})
-    same(states(node), {"process": "passing", "ttl": "critical"})
+def test_a_new_check_does_not_pass_on_its_status_for_the_next_process(lab: Any) -> None:
+    node = Node(lab)
+    for name in ("first", "second"):
+        checks = [{"Pid": sleeper(lab).pid}, {"CheckID": name, "TTL": "1h", "Status": "passing"}]
+        node.put("agent/service/register?replace-existing-checks", {"Name": "web", "Checks": checks})
+        same(states(node), {"process": "passing", "ttl": "critical"})
 
 
-@discovery()
-def test_a_report_ahead_of_the_pid_file_counts_after_a_restart_of_the_agent(lab: Any) -> None:
+@discovery({"later": {"is_down": False}, "meanwhile": {"is_down": True}})
+def test_a_report_counts_over_a_restart_of_the_agent_if_the_pid_file_comes(lab: Any, is_down: bool) -> None:
     node, path, process = Node(lab, flags=["-data-dir=" + folder(lab)]), folder(lab) + "/pid", sleeper(lab)
     node.register("web", pid_file=path, Check={"TTL": "1h"})
     node.put("agent/check/pass/service:web")
-    restart(node)
+    node.agent.stop(signal.SIGTERM)
+    if is_down:
+        write(path, process.pid)
+    node.start()
     write(path, process.pid)
     becomes(lambda: states(node), {"process": "passing", "ttl": "passing"})
 

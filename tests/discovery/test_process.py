@@ -376,7 +376,7 @@ def test_a_result_from_between_two_processes_does_not_count(lab: Any) -> None:
 @discovery({"file": {"has_file": True}, "number": {"has_file": False}})
 def test_a_report_counts_only_from_the_start_of_the_process_by(lab: Any, has_file: bool) -> None:
     node, path = Node(lab), os.path.join(folder(lab), "web.pid")
-    for is_older, state in ((False, "passing"), (True, "critical"), (False, "passing")):
+    for is_older, state in ((False, "critical"), (True, "critical"), (False, "passing")):
         if is_older:
             node.put("agent/check/pass/service:web")
             time.sleep(0.03)    # the kernel rounds the start of a process down to 10 ms

@@ -183,6 +183,30 @@ def test_a_wrapper_that_dies_behind_a_silent_connection_is_noticed(lab: Any) -> 
     same(done.returncode, 0)
 
 
+@discovery({"at_once": {"restarts": False}, "after_a_restart": {"restarts": True}})
+def test_checks_follow_a_start_closely_until_they_pass(lab: Any, restarts: bool) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    address = (lab.block.address(9), PORT)
+    check = {"tcp": f"{address[0]}:{PORT}", "interval": "1h", "success_before_passing": 3, "status": "passing"}
+    path = write_file(lab, "web.json", {"service": {"name": "web", "check": check}})
+    wrapper = start(lab, *command(node, "run"), "-drain=0s", "-file=" + path, "--", "sleep", "1000")
+    lab.cleanup.callback(wrapper.terminate)
+    becomes(lambda: "refused" in str(node.read("agent/checks")), True)
+    if restarts:
+        restart(node)
+    becomes(lambda: states(node), {"process": "passing", "tcp": "critical"})
+    with socket.create_server(address):
+        await_passing(node)
+
+
+@discovery()
+def test_a_restarted_agent_still_says_how_a_command_has_ended(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    run(*command(node, "run"), "-name=web", "--", "sh", "-c", "exit 3")
+    restart(node)
+    same(node.read("agent/checks")["service:web:process"]["Output"], "The command has exited with code 3")
+
+
 @discovery()
 def test_a_start_that_fails_late_stays_listed_for_the_whole_time(lab: Any) -> None:
     node = Node(lab, config={"check_deregister_interval_min": "1s"})

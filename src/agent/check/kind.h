@@ -30,6 +30,7 @@ struct br_runner {
     uv_timer_t timer;
     uint64_t started_at_ms;
     uint64_t hurried_at_ms; /* 0: no hurry */
+    uint64_t successes, successes_wanted; /* in a row; so many end the hurry */
     enum br_runner_status status;
     struct br_blob output;
 

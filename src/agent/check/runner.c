@@ -75,7 +75,8 @@ static void report_result(struct br_runner *runner)
     bruit_time interval = runner->config.interval;
     bruit_time period =
         br_time_add(interval - interval / 20, br_rng_time_below(&runners->rng, interval / 10));
-    if (runner->status != BR_RUNNER_CRITICAL)
+    runner->successes = runner->status == BR_RUNNER_CRITICAL ? 0 : runner->successes + 1;
+    if (runner->successes >= runner->successes_wanted)
         runner->hurried_at_ms = 0;
     if (runner->hurried_at_ms != 0) {
         bruit_time hurried = (uv_now(runners->loop) - runner->hurried_at_ms) * BRUIT_MILLISECOND;
@@ -227,8 +228,9 @@ void br_runner_report_within(struct br_runner *runner, bruit_time time)
         enter_state(runner, BR_RUNNER_WAITING, delay);
 }
 
-void br_runner_hurry(struct br_runner *runner)
+void br_runner_hurry(struct br_runner *runner, uint32_t successes)
 {
+    runner->successes_wanted = successes > 0 ? successes : 1;
     runner->hurried_at_ms = uv_now(runner->runners->loop);
     if (runner->state == BR_RUNNER_WAITING)
         enter_state(runner, BR_RUNNER_WAITING, 0);

@@ -77,10 +77,10 @@ bruit_time br_runner_period(const struct br_runner *runner);
 void br_runner_report_within(struct br_runner *runner, bruit_time time);
 
 /*
- * For a service that has just started: runs now, and repeats a failure after an eighth of the time since then, until
- * the first success. So the check follows the start closely, and soon returns to its interval.
+ * For a service that has just started: runs now, and again after an eighth of the time since then, until so many
+ * `successes` come in a row. So the check follows the start closely, and soon returns to its interval.
  */
-void br_runner_hurry(struct br_runner *runner);
+void br_runner_hurry(struct br_runner *runner, uint32_t successes);
 
 /* Cancels the current run, kills its script, and frees the runner. No result follows. NULL is allowed. */
 void br_runner_stop(struct br_runner *runner);

@@ -91,6 +91,7 @@ static bruit_time latest_write(const struct stat *file)
 static int adopt_process(struct br_tie *tie, int number, bruit_time written_at, char *why)
 {
     struct br_pid pid;
+    bruit_time now = uv_hrtime(); /* read first, so that a delay makes no report of the process look older than it */
     int error = br_pid_open(&pid, number, why);
     if (error != 0)
         return error;
@@ -107,7 +108,7 @@ static int adopt_process(struct br_tie *tie, int number, bruit_time written_at, 
     }
     release_process(tie);
     tie->number = number;
-    tie->started_at = br_time_since(pid.age, uv_hrtime());
+    tie->started_at = br_time_since(pid.age, now);
     tie->fd = pid.fd;
     tie->poll = poll;
     memcpy(tie->identity, pid.identity, sizeof tie->identity);

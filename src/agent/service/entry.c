@@ -249,6 +249,8 @@ bool br_local_put_check(struct br_local *local, json_t *definition, enum br_orig
         note_unsaved(local, origin);
         check->origin = origin;
         redefine_check(check, definition);
+        if (!br_local_is_process(check)) /* it may have been one */
+            br_local_untie(check);
         br_local_start_check(check);
     } else if (origin == BR_FROM_CLIENT && check->runner == NULL && check->tie == NULL) {
         br_local_start_check(check); /* registering again renews a TTL */

@@ -308,6 +308,19 @@ static void drop_unnamed_entries(struct br_local *local, const struct change *ch
             br_local_drop_service(local, local->services[i]);
 }
 
+static bool put_checks(struct br_local *local, const struct change *change, bool are_ties)
+{
+    const char *id;
+    json_t *check;
+    json_object_foreach(change->checks, id, check)
+    {
+        bool is_tie = strcmp(br_check_definition_type(check), "process") == 0;
+        if (is_tie == are_ties && !br_local_put_check(local, check, change->origin))
+            return false;
+    }
+    return true;
+}
+
 /* The caller publishes afterwards, so no member sees a service without its checks. */
 static int apply_change(struct br_local *local, const struct change *change, char *why)
 {
@@ -319,11 +332,8 @@ static int apply_change(struct br_local *local, const struct change *change, cha
     {
         is_complete = is_complete && br_local_put_service(local, value, change->origin);
     }
-    json_object_foreach(change->checks, id, value)
-    {
-        is_complete = is_complete && br_local_put_check(local, value, change->origin);
-    }
-    if (is_complete)
+    /* Ties come last, because a new process judges the results of all other checks. */
+    if (is_complete && put_checks(local, change, false) && put_checks(local, change, true))
         return 0;
     for (size_t i = local->service_count; i-- > 0;) /* without its checks a service would pass */
         if (br_schema_has(change->services, local->services[i]->view.id))

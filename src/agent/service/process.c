@@ -5,7 +5,15 @@
  *     `wrapper`           the client that started the process reports on it, and holds a connection (wrapper.c)
  *
  * The results of the service's other checks belong to one process. They end with it, and are fetched in a hurry for the
- * next. Otherwise a restarted server would pass on the strength of its predecessor, before it listens.
+ * next. Otherwise a restarted server would pass on the strength of its predecessor, before it listens. What counts for
+ * a new process depends on the service, and not on the ID or the place of the check that names it:
+ *
+ *     before it, the service had      its reports                       the results that the agent has fetched
+ *     another process that runs       are void                          are void
+ *     a tie without a process         count from the process's start    are void
+ *     no tie                          count from the process's start    count
+ *
+ * The "status" of a definition is neither, and never counts.
  */
 #include "agent/service/state.h"
 
@@ -30,6 +38,18 @@ static struct br_local_check *check_at(struct br_local *local, const struct br_l
 
 /* ------------------------------------------------------------------ results */
 
+static void void_result(struct br_local_check *check, const char *output)
+{
+    check->is_pending = false;
+    br_local_set_health(check, BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
+    br_local_start_check(check); /* in a hurry, if a process runs */
+}
+
+static bool is_reported_before(const struct br_local_check *check, bruit_time time)
+{
+    return br_schema_has(check->definition, "ttl") && check->reported_at < time;
+}
+
 /* Voids the results that the agent has fetched itself, and the reports from before `reports_since`. */
 static void void_results(struct br_local *local, const struct br_local_service *service, bruit_time reports_since,
                          const char *output)
@@ -38,12 +58,20 @@ static void void_results(struct br_local *local, const struct br_local_service *
         return;
     for (size_t i = 0; i < service->view.check_count; i++) {
         struct br_local_check *other = check_at(local, service, i);
-        if (other->runner == NULL &&
-            (other->reported_at >= reports_since || !br_schema_has(other->definition, "ttl")))
-            continue;
-        other->is_pending = false;
-        br_local_set_health(other, BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
-        br_local_start_check(other); /* in a hurry, if a process runs */
+        if (other->runner != NULL || is_reported_before(other, reports_since))
+            void_result(other, output);
+    }
+}
+
+/* For the first process of a service, which may be in rotation already. */
+static void void_unproven_states(struct br_local_check *process)
+{
+    const struct br_local_service *service = process->service;
+    for (size_t i = 0; service->view.id[0] != 0 && i < service->view.check_count; i++) {
+        struct br_local_check *other = check_at(process->local, service, i);
+        if (service->checks[i].health != BRUIT_HEALTH_CRITICAL &&
+            (other->runner != NULL ? other->streak == 0 : is_reported_before(other, process->started_at)))
+            void_result(other, NO_RESULT_YET);
     }
 }
 
@@ -59,9 +87,11 @@ void br_local_hurry_checks(struct br_local *local, const struct br_local_service
     for (size_t i = 0; i < service->view.check_count; i++)
         runs |= service->checks[i].health == BRUIT_HEALTH_PASSING &&
                 strcmp(service->checks[i].type, "process") == 0;
-    for (size_t i = 0; runs && i < service->view.check_count; i++)
-        if (service->checks[i].health == BRUIT_HEALTH_CRITICAL && check_at(local, service, i)->runner != NULL)
-            br_runner_hurry(check_at(local, service, i)->runner);
+    for (size_t i = 0; runs && i < service->view.check_count; i++) {
+        const struct br_local_check *check = check_at(local, service, i);
+        if (service->checks[i].health == BRUIT_HEALTH_CRITICAL && check->runner != NULL)
+            br_runner_hurry(check->runner, (uint32_t)br_schema_number(check->definition, "success_before_passing"));
+    }
 }
 
 /* `identity` is "" if no process runs. */
@@ -78,9 +108,9 @@ static void set_process(struct br_local_check *check, const char *identity, cons
     check->is_pending = false;
     br_local_set_health(check, identity[0] != 0 ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_CRITICAL,
                         br_bytes_string(output));
-    if (is_same || check->service->view.id[0] == 0)
+    if (check->service->view.id[0] == 0)
         return;
-    if (has_run)
+    if (has_run && !is_same)
         void_other_results(check, BRUIT_NEVER);
     else
         br_local_hurry_checks(check->local, check->service);
@@ -89,6 +119,7 @@ static void set_process(struct br_local_check *check, const char *identity, cons
 void br_local_report_process(struct br_local_check *check, bool runs, const char *output)
 {
     set_process(check, runs ? WRAPPED_PROCESS : "", output);
+    check->service->lacks_process = !runs;
 }
 
 void br_local_void_results(struct br_local *local, const struct br_local_service *service)
@@ -100,6 +131,7 @@ void br_local_untie(struct br_local_check *check)
 {
     if (check->process[0] != 0)
         memcpy(check->service->untied_process, check->process, sizeof check->process);
+    check->process[0] = 0;
     br_local_succeed_process(check, 0, "");
 }
 
@@ -108,7 +140,22 @@ void br_local_compare_process(struct br_local_check *check, const char *identity
     if (br_local_is_wrapped(check)) /* as after a broken connection: the command may still run */
         (void)snprintf(check->process, sizeof check->process, "%s", identity[0] != 0 ? WRAPPED_PROCESS : "");
     else if (strcmp(identity, check->process) != 0)
-        void_other_results(check, BRUIT_NEVER);
+        void_other_results(check, identity[0] == 0 ? check->started_at : BRUIT_NEVER);
+}
+
+void br_local_compare_untied(struct br_local *local, struct br_local_service *service, const char *identity)
+{
+    bool has_other = false;
+    for (size_t i = 0; i < service->view.check_count; i++) {
+        const struct br_local_check *check = check_at(local, service, i);
+        if (identity[0] != 0 && strcmp(check->process, identity) == 0)
+            return;
+        has_other |= br_local_is_process(check);
+    }
+    if (has_other)
+        br_local_void_results(local, service);
+    else
+        (void)snprintf(service->untied_process, sizeof service->untied_process, "%s", identity);
 }
 
 /* ------------------------------------------------------------------ processes that the agent watches */
@@ -206,12 +253,16 @@ static void on_tie_result(void *context, int number, const char *identity, bruit
     const char *old_output = br_local_check_view(check)->output;
     if (strcmp(identity, check->process) == 0 && strcmp(output, old_output) == 0)
         return;
-    bool ends_gap = identity[0] != 0 && check->process[0] == 0 && old_output[0] != 0;
+    bool is_new = identity[0] != 0 && check->process[0] == 0;
+    check->started_at = started_at;
     br_local_succeed_process(check, number, identity);
     set_process(check, identity, output);
     /* In the gap, a worker of the old process may have answered. The new one may report before its PID file. */
-    if (ends_gap)
+    if (is_new && check->service->lacks_process)
         void_other_results(check, started_at);
+    else if (is_new)
+        void_unproven_states(check);
+    check->service->lacks_process = identity[0] == 0;
     br_local_note_state(check->local, true); /* the identity is saved */
     check->service->publish_at = 0;
     br_local_wake(check->local, 0);

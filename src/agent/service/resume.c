@@ -3,8 +3,10 @@
  *
  *     {"version": 1, "wall_ms": N, "uptime_ms": N,
  *      "checks": {ID: {"service", "type", "status", "output", "streak", "valid_ms", "deregister_ms",
- *                      "reported_ms": the uptime at the last report to a TTL check}},
+ *                      "reported_ms": the uptime at the last report to a TTL check,
+ *                      "held": true while the record is still that of the life before}},
  *      "processes": {ID of a check: the identity of its process, "wrapped", or "" if none runs},
+ *      "untied": {ID of a service: the identity of the process whose check has gone},
  *      "ended": {ID of a check with "pid": the identity of its process, which has ended},
  *      "pid_files": {ID of a check with a tie: the PID file that it followed, or ""},
  *      "writes": {ID of a check with "pid_file": "NUMBER@TIME" of the last write of that file},
@@ -15,7 +17,8 @@
  *
  * The durations count from the save. A state is valid until its TTL expires, or until the next result is overdue. So a
  * restored check never passes for longer than it would have, and an outdated file does no harm. Our record in
- * replicated state is a second source: others have seen nothing that it lacks, so the worse of the two states counts.
+ * replicated state is a second source: others have seen nothing that it lacks, so the worse of the two states counts,
+ * unless the record was held.
  *
  * A check that runs, and has no valid state, is *pending*: release 0.2 saved none, or the restart took long. It runs
  * at once. Until its result, and for HOLD_TIME at most, the cluster keeps the record of the earlier life. The check
@@ -83,8 +86,57 @@ static void print_check_state(struct br_json *json, struct br_local_check *check
     br_json_uint(json, "valid_ms", br_time_since(now, check->valid_until) / BRUIT_MILLISECOND);
     if (check->deregister_at != BRUIT_NEVER)
         br_json_uint(json, "deregister_ms", br_time_since(now, check->deregister_at) / BRUIT_MILLISECOND);
+    if (check->reported_at != 0 && br_local_is_held(check->local, check->service))
+        br_json_bool(json, "held", true);
     if (check->reported_at != 0)
         br_json_uint(json, "reported_ms", check->reported_at / BRUIT_MILLISECOND);
+    br_json_close(json);
+}
+
+static void print_processes(struct br_json *json, const struct br_local *local)
+{
+    br_json_object(json, "processes");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (br_local_is_process(local->checks[i]))
+            br_json_string(json, local->checks[i]->id, local->checks[i]->process);
+    br_json_close(json);
+    br_json_object(json, "untied");
+    for (size_t i = 0; i < local->service_count; i++)
+        if (local->services[i]->untied_process[0] != 0)
+            br_json_string(json, local->services[i]->view.id, local->services[i]->untied_process);
+    br_json_close(json);
+    br_json_object(json, "pid_files");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->tie != NULL)
+            br_json_string(json, local->checks[i]->id,
+                           br_schema_text(local->checks[i]->definition, "pid_file"));
+    br_json_close(json);
+    br_json_object(json, "writes");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->tie != NULL && br_tie_last_write(local->checks[i]->tie)[0] != 0)
+            br_json_string(json, local->checks[i]->id, br_tie_last_write(local->checks[i]->tie));
+    br_json_close(json);
+    br_json_object(json, "ended");
+    for (size_t i = 0; i < local->check_count; i++) {
+        const struct br_local_check *check = local->checks[i];
+        if (check->tie != NULL && check->process[0] == 0 && br_tie_fixed_identity(check->tie)[0] != 0)
+            br_json_string(json, check->id, br_tie_fixed_identity(check->tie));
+    }
+    br_json_close(json);
+    br_json_object(json, "commands");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (br_local_is_wrapped(local->checks[i]) && local->checks[i]->process_identity[0] != 0)
+            br_json_string(json, local->checks[i]->id, local->checks[i]->process_identity);
+    br_json_close(json);
+    br_json_object(json, "connected");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->wrapper != NULL || local->checks[i]->is_awaited)
+            br_json_bool(json, local->checks[i]->id, true);
+    br_json_close(json);
+    br_json_object(json, "starting");
+    for (size_t i = 0; i < local->check_count; i++)
+        if (local->checks[i]->service->is_starting && br_local_is_wrapped(local->checks[i]))
+            br_json_string(json, local->checks[i]->id, local->checks[i]->service->view.id);
     br_json_close(json);
 }
 
@@ -118,43 +170,7 @@ static void save_states(struct br_local_states *states)
         if (local->checks[i]->valid_until != 0 || br_local_is_process(local->checks[i]))
             print_check_state(&json, local->checks[i], now);
     br_json_close(&json);
-    br_json_object(&json, "processes");
-    for (size_t i = 0; i < local->check_count; i++)
-        if (br_local_is_process(local->checks[i]))
-            br_json_string(&json, local->checks[i]->id, local->checks[i]->process);
-    br_json_close(&json);
-    br_json_object(&json, "pid_files");
-    for (size_t i = 0; i < local->check_count; i++)
-        if (local->checks[i]->tie != NULL)
-            br_json_string(&json, local->checks[i]->id,
-                           br_schema_text(local->checks[i]->definition, "pid_file"));
-    br_json_close(&json);
-    br_json_object(&json, "writes");
-    for (size_t i = 0; i < local->check_count; i++)
-        if (local->checks[i]->tie != NULL && br_tie_last_write(local->checks[i]->tie)[0] != 0)
-            br_json_string(&json, local->checks[i]->id, br_tie_last_write(local->checks[i]->tie));
-    br_json_close(&json);
-    br_json_object(&json, "ended");
-    for (size_t i = 0; i < local->check_count; i++) {
-        const struct br_local_check *check = local->checks[i];
-        if (check->tie != NULL && check->process[0] == 0 && br_tie_fixed_identity(check->tie)[0] != 0)
-            br_json_string(&json, check->id, br_tie_fixed_identity(check->tie));
-    }
-    br_json_close(&json);
-    br_json_object(&json, "commands");
-    for (size_t i = 0; i < local->check_count; i++)
-        if (br_local_is_wrapped(local->checks[i]) && local->checks[i]->process_identity[0] != 0)
-            br_json_string(&json, local->checks[i]->id, local->checks[i]->process_identity);
-    br_json_close(&json);
-    br_json_object(&json, "connected");
-    for (size_t i = 0; i < local->check_count; i++)
-        if (local->checks[i]->wrapper != NULL || local->checks[i]->is_awaited)
-            br_json_bool(&json, local->checks[i]->id, true);
-    br_json_close(&json);
-    br_json_object(&json, "starting");
-    for (size_t i = 0; i < local->check_count; i++)
-        if (local->checks[i]->service->is_starting && br_local_is_wrapped(local->checks[i]))
-            br_json_string(&json, local->checks[i]->id, local->checks[i]->service->view.id);
+    print_processes(&json, local);
     br_json_close_all(&json);
     states->saved_at = now;
     states->due_at = BRUIT_NEVER;
@@ -272,6 +288,8 @@ static void restore_check_state(struct br_local_check *check, const json_t *save
         br_runner_report_within(check->runner, left);
     } else if (check->runner != NULL) {
         br_local_resume_check(check, BRUIT_HEALTH_CRITICAL, "");
+    } else if (br_local_is_wrapped(check) && health == BRUIT_HEALTH_CRITICAL) {
+        br_local_resume_check(check, health, output); /* it says how the command has ended */
     } else if (check->expires_at != BRUIT_NEVER) {
         bool has_expired = left == 0 && health != BRUIT_HEALTH_CRITICAL;
         br_local_resume_check(check, has_expired ? BRUIT_HEALTH_CRITICAL : health,
@@ -344,19 +362,6 @@ static bool is_running(const char *identity)
     return strcmp(pid.identity, identity) == 0;
 }
 
-/* For a saved process whose check is gone. A service that was merely untied keeps its results while that runs. */
-static bool runs_process(struct br_local *local, const struct br_local_service *service, const char *identity)
-{
-    bool is_tied = false;
-    for (size_t i = 0; i < service->view.check_count; i++) {
-        const struct br_local_check *check = br_local_check(local, service->checks[i].id);
-        if (strcmp(check->process, identity) == 0 && identity[0] != 0)
-            return true;
-        is_tied |= br_local_is_process(check);
-    }
-    return !is_tied && is_running(identity);
-}
-
 /* A hold would put the service of an ended command back into rotation at members that have missed its end. */
 static void await_wrappers(struct br_local *local, const json_t *saved)
 {
@@ -388,12 +393,20 @@ static void compare_with_processes(struct br_local *local, const json_t *saved)
             continue;
         if (check != NULL && br_local_is_process(check))
             br_local_compare_process(check, json_string_value(identity));
-        else if (service != NULL && !runs_process(local, service, json_string_value(identity)))
+        else if (service != NULL && is_running(json_string_value(identity)))
+            br_local_compare_untied(local, service, json_string_value(identity));
+        else if (service != NULL)
             br_local_void_results(local, service);
+    }
+    json_object_foreach(json_object_get(saved, "untied"), id, identity)
+    {
+        struct br_local_service *service = br_local_service(local, id);
+        if (service != NULL && json_is_string(identity))
+            br_local_compare_untied(local, service, json_string_value(identity));
     }
 }
 
-static void compare_with_record(struct br_local_check *check, const struct bruit_check *published)
+static void compare_with_record(struct br_local_check *check, const struct bruit_check *published, bool was_held)
 {
     const struct bruit_check *view = br_local_check_view(check);
     check->service->is_starting = false; /* it was published after the last save */
@@ -405,7 +418,7 @@ static void compare_with_record(struct br_local_check *check, const struct bruit
             br_local_resume_check(check, published->health, published->output);
         if (check->runner != NULL)
             br_runner_report_within(check->runner, 0);
-    } else if (published->health > view->health) {
+    } else if (published->health > view->health && !was_held) {
         br_local_resume_check(check, published->health, published->output);
         check->streak = 0;
     } else if (published->health == view->health && check->runner != NULL) {
@@ -413,7 +426,7 @@ static void compare_with_record(struct br_local_check *check, const struct bruit
     }
 }
 
-static void compare_with_records(struct br_local *local)
+static void compare_with_records(struct br_local *local, const json_t *saved)
 {
     struct bruit_engine *engine = local->agent->engine;
     struct bruit_bytes self = br_bytes_string(local->agent->options.name);
@@ -421,9 +434,10 @@ static void compare_with_records(struct br_local *local)
         for (size_t i = 0; i < old->service->check_count; i++) {
             const struct bruit_check *published = &old->service->checks[i];
             struct br_local_check *check = br_local_check(local, published->id);
+            const json_t *state = json_object_get(json_object_get(saved, "checks"), published->id);
             if (check != NULL && strcmp(check->service->view.id, old->service->id) == 0 &&
                 strcmp(br_local_check_view(check)->type, published->type) == 0)
-                compare_with_record(check, published);
+                compare_with_record(check, published, br_schema_has(state, "held"));
         }
     }
 }
@@ -440,7 +454,7 @@ int br_local_resume(struct br_local *local, char why[BR_WHY_MAX])
     states->due_at = BRUIT_NEVER;
     (void)snprintf(states->path, size, "%s/" FILE_NAME, agent->options.data_dir);
     json_t *saved = restore_saved_states(local, states->path);
-    compare_with_records(local);
+    compare_with_records(local, saved);
     compare_with_processes(local, saved);
     await_wrappers(local, saved);
     bruit_time hold = HOLD_TIME;

@@ -80,7 +80,7 @@ static const char *define_wrapper_check(json_t *set, const char *token, char *wh
     return NULL;
 }
 
-/* The "status" of a definition holds when the service is new, not at each start of the agent. */
+/* The "status" of a definition says nothing about this command. */
 static void forget_first_states(json_t *set)
 {
     const char *id;
@@ -149,8 +149,7 @@ static int register_wrapped(struct br_local *local, json_t *set, const char *ser
     const char *id = define_wrapper_check(set, claim->token, why);
     if (id == NULL)
         return BRUIT_EINVAL;
-    if (claim->resumes)
-        forget_first_states(set);
+    forget_first_states(set);
     int error = validate_claim(local, set, service_id, claim, why);
     if (error == 0)
         error = br_local_apply(local, set, true, why);
