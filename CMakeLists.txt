@@ -341,6 +341,10 @@ if(BRUIT_AGENT)
         # Tables for unwinding would be a sixth of the code. For a backtrace, build with -g.
         target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-fno-asynchronous-unwind-tables>)
     endforeach()
+    # So the program cannot unwind itself, and needs no index of the engine's tables.
+    if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
+        target_link_options(bruit PRIVATE $<$<CONFIG:Release>:LINKER:--no-eh-frame-hdr>)
+    endif()
     # The program has at most 2 MiB. In code that runs once or rarely, or waits for others, size counts for more.
     file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
         src/agent/check/*.c src/agent/disk/*.c src/agent/mdns/*.c src/agent/metrics/*.c src/agent/service/*.c
