@@ -193,8 +193,9 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
 }
 
 /*
- * May this name move to another address (section 6.3 step 5)? At once if its holder left or crashed, and after a while
- * if it failed otherwise. That holds in a minority too, or the last of two could never take its partner back.
+ * May this name move to another address (section 6.3 step 5)? At once if its holder left, crashed, or failed after it
+ * had announced a restart, and after a while if it failed otherwise. That holds in a minority too, or the last of two
+ * could never take its partner back.
  */
 static bool may_move(const struct br_core *core, uint32_t slot)
 {
@@ -203,7 +204,8 @@ static bool may_move(const struct br_core *core, uint32_t slot)
     bool is_overdue = core->config.dead_reclaim > 0 &&
                       br_time_since(core->view.since[slot], core->now) > core->config.dead_reclaim;
     enum bruit_cause cause = br_cause_kind(core->view.cause[slot]);
-    return is_overdue || cause == BRUIT_CAUSE_CRASHED || cause == BRUIT_CAUSE_RESTARTED;
+    return is_overdue || cause == BRUIT_CAUSE_CRASHED || cause == BRUIT_CAUSE_RESTARTED ||
+           br_process_is_restarting(core, slot);
 }
 
 /* A name we did not know: a dead record at a random place of the probe round (section 6.3 step 4). */

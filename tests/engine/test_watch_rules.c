@@ -409,6 +409,35 @@ static void test_exactly_half_fail_the_other_half_at_once_and_tell_nobody(void *
     assert_int_equal(notes_of(BR_NOTE_VERDICTS, NULL), 0);
 }
 
+/* The asker has announced a restart and is gone, and the line to the subject is down. Returns when the asker fails. */
+static void lose_both_during_a_restart(void)
+{
+    begin(2);
+    announce(asker, 2, (LIFE ^ BR_TRAIT_WATCH) | BR_TRAIT_RESTARTING);
+    play(0);
+    silence(asker, HANGS);
+    lose_subject(HANGS, BRUIT_ETIMEOUT);
+    assert_true(time_until(asker, BRUIT_DEAD, 2 * WINDOW) != BRUIT_NEVER);
+}
+
+static void test_the_absent_fail_a_window_after_one_of_them_that_restarts(void **state)
+{
+    (void)state;
+    lose_both_during_a_restart();
+    assert_int_equal(time_until(subject, BRUIT_DEAD, 2 * WINDOW), WINDOW);
+}
+
+static void test_a_name_is_free_at_once_when_its_holder_fails_after_announcing_a_restart(void **state)
+{
+    (void)state;
+    lose_both_during_a_restart();
+    asker->addr.ip[3] = 9;
+    announce(asker, 1, LIFE + (1u << 8));
+    play(0);
+    assert_int_equal(member(asker).state, BRUIT_ALIVE);
+    assert_int_equal(member(asker).addr.ip[3], 9);
+}
+
 static void test_whoever_hears_a_call_defers_for_one_and_a_half_windows(void **state)
 {
     (void)state;
@@ -554,6 +583,8 @@ int main(void)
         TEST(test_a_majority_judges_all_of_the_absent_together),
         TEST(test_a_minority_accuses_nobody_and_tells_the_present),
         TEST(test_exactly_half_fail_the_other_half_at_once_and_tell_nobody),
+        TEST(test_the_absent_fail_a_window_after_one_of_them_that_restarts),
+        TEST(test_a_name_is_free_at_once_when_its_holder_fails_after_announcing_a_restart),
         TEST(test_whoever_hears_a_call_defers_for_one_and_a_half_windows),
         TEST(test_nobody_defers_to_the_call_of_the_subject),
         TEST(test_the_call_of_a_minority_is_followed_without_accusations),

@@ -487,17 +487,40 @@ static void step_call(struct br_watch *w)
     }
 }
 
+static bool is_restart_absent(const struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    for (uint32_t place = 0; place < view->count; place++) {
+        uint32_t slot = view->order[place];
+        if (br_view_is_live(view, slot) && br_watch_is_absent(w, slot) && br_process_is_restarting(w->core, slot))
+            return true;
+    }
+    return false;
+}
+
+/*
+ * The successor of a member that restarts may wait for the name at another address, and may reach the others. So that
+ * member fails first, and the others a window later.
+ */
+static void fail_absent(struct br_watch *w)
+{
+    BR_ASSERT(w->roll.fail_at <= w->core->now);
+    bool is_first = is_restart_absent(w);
+    w->roll.fail_at = BRUIT_NEVER;
+    w->roll.has_lost = true;
+    if (!br_watch_act(w, (struct br_watch_act){.kind = is_first ? BR_WATCH_FAIL_RESTARTS : BR_WATCH_FAIL_ABSENT}))
+        br_watch_set_timer(w, &w->roll.fail_at, w->step);
+    else if (is_first)
+        br_watch_set_timer(w, &w->roll.fail_at, w->window);
+    br_watch_recall(w);
+}
+
 bruit_time br_roll_call_tick(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     /* This comes first: a call that ends now would tell its absences when the cut seems over, and so clear them. */
-    if (roll->fail_at <= w->core->now) {
-        roll->fail_at = BRUIT_NEVER;
-        roll->has_lost = true;
-        if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_FAIL_ABSENT}))
-            br_watch_set_timer(w, &roll->fail_at, w->step);
-        br_watch_recall(w);
-    }
+    if (roll->fail_at <= w->core->now)
+        fail_absent(w);
     if (roll->step_at <= w->core->now)
         step_call(w);
     return br_time_min(roll->step_at, roll->fail_at);

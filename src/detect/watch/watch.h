@@ -107,7 +107,8 @@ enum br_watch_act_kind {
     BR_WATCH_MOVED,   /* `slot` is dead at the address that we know, and others reach its name elsewhere */
     BR_WATCH_SYNC,    /* `slot` can be reached again */
     BR_WATCH_ABSENCE, /* BRUIT_EVIDENCE_ABSENT has changed for some members: see br_watch_next_absence() */
-    BR_WATCH_FAIL_ABSENT, /* the absent are dead, for us alone */
+    BR_WATCH_FAIL_ABSENT,   /* the absent are dead, for us alone */
+    BR_WATCH_FAIL_RESTARTS, /* only those of them that have announced a restart */
 };
 
 struct br_watch_act {
