@@ -14,11 +14,15 @@ static bool requires_member_tls(const struct br_options *options)
     return strcmp(br_setting_text(options->consul, "tls_mode"), "require") == 0;
 }
 
-static bool asks_for_something(const json_t *value)
+/* Consul turns ACLs on for any acl_datacenter, also an empty one. "default" is a mere name, but for a partition. */
+static bool asks_for_something(const char *name, const json_t *setting)
 {
-    if (json_is_string(value))
-        return json_string_length(value) > 0 && strcmp(json_string_value(value), "default") != 0;
-    return json_is_true(value) || json_array_size(value) + json_object_size(value) > 0;
+    const json_t *value = json_object_get(setting, "value");
+    if (json_is_string(value) && strcmp(name, "acl_datacenter") == 0)
+        return true;
+    if (json_is_string(value) && strcmp(name, "partition") == 0 && strcmp(json_string_value(value), "default") == 0)
+        return false;
+    return json_is_true(value) || json_string_length(value) + json_array_size(value) + json_object_size(value) > 0;
 }
 
 /* A setting of internal_rpc overrides the same one of defaults. */
@@ -88,7 +92,7 @@ static void refuse_settings(const struct br_settings_reader *reader, const struc
             continue;
         json_object_foreach(options->consul, name, setting)
         {
-            if (br_setting_row(name) != row || !asks_for_something(json_object_get(setting, "value")) ||
+            if (br_setting_row(name) != row || !asks_for_something(name, setting) ||
                 (row->answer == BR_CONSUL_REFUSED_IF && !meets_condition(options, name)))
                 continue;
             (void)br_setting_fail(options->consul, name, sentence, " is refused: %s", row->text);
@@ -129,7 +133,7 @@ void br_dropin_note_needless(struct br_options *options)
         const struct br_consul_key *row = br_setting_row(name);
         if (row->answer == BR_CONSUL_NEEDLESS || row->answer == BR_CONSUL_MISSED)
             br_blob_printf(&line, "%s%s", line.size == 0 ? "Not needed without servers: " : ", ", name);
-        if (row->answer == BR_CONSUL_MISSED && asks_for_something(json_object_get(setting, "value")))
+        if (row->answer == BR_CONSUL_MISSED && asks_for_something(name, setting))
             br_setting_warn_no_effect(options, name, row->text);
         if (asks_for_peer_tls(options->consul, name) && !requires_member_tls(options))
             note_peer_tls(options, name);

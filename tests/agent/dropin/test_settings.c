@@ -169,6 +169,11 @@ static void test_each_refusal_names_its_cause(void **state)
     static char *const cases[][2] = {
         {"acl { enabled = true }", "'acl.enabled' in line 1 of '-hcl' is refused: bruit has no ACL"},
         {"acl_datacenter = \"dc1\"", "turns ACLs on"},
+        {"acl_datacenter = \"default\"", "turns ACLs on"},
+        {"acl_datacenter = \"\"", "turns ACLs on"},
+        {"primary_datacenter = \"default\"", "differs from datacenter"},
+        {"segment = \"default\"", "no segments"},
+        {"partition = \"default\" segment = \"\" primary_datacenter = \"\"", ""},
         {"acl_datacenter = \"dc1\" acl { enabled = false, default_policy = \"deny\" }", ""},
         {"connect { enabled = true }\nretry_join_wan = [\"a\"]", "no service mesh"},
         {"connect { enabled = true }\nretry_join_wan = [\"a\"]",
