@@ -69,6 +69,12 @@ static int note_join_ended(struct br_py_context *c)
     return 0;
 }
 
+static int expect_no_join(struct br_py_context *c)
+{
+    (void)bruit_kv_expect_join(c->engine, false, c->now); /* or there is no store */
+    return 0;
+}
+
 static int add_note(struct br_py_context *c)
 {
     int error = bruit_tls_add_note(c->engine, c->call->value, c->now);
@@ -234,6 +240,7 @@ static const struct br_py_operation operations[] = {
     /* name: prefix, number: cursor -> keys or nil for a gap, cursor */
     {"changes", list_changes, &bruit_kv_module},
     {"join ended", note_join_ended, NULL},
+    {"expect no join", expect_no_join, NULL},
     {"require state", require_whole_state, NULL},   /* fails while a key that we lack may exist */
     {"require prefix", require_whole_prefix, NULL}, /* name: the same for a listing */
     {"add note", add_note, NULL},                   /* value */

@@ -90,6 +90,17 @@ async def test_a_join_in_the_background_is_not_content_with_itself(caplog: pytes
         await web.kv.wait_synced(10)
 
 
+async def test_a_member_with_seeds_is_unsynced_from_the_moment_that_it_listens() -> None:
+    """Otherwise it tells a newcomer that its empty store is complete."""
+    for in_background in (True, False):
+        address = f"{HOST}:17948"
+        web, seen = member("web", bind=address, join=address, join_in_background=in_background), []
+        web._inbox.prepare(lambda: seen.append(web.kv.synced))  # noqa: B023
+        async with web:
+            assert seen == [False]
+            await web.kv.wait_synced(10)
+
+
 async def test_a_malformed_seed_fails_also_in_the_background() -> None:
     with pytest.raises(bruit.Invalid, match="http://seed"):
         await member("web", join="http://seed", join_in_background=True).start()

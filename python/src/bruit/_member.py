@@ -102,6 +102,7 @@ class Member(LocalMember):
                 raise Invalid("the list of keys is empty: pass None for gossip without encryption")
             self._config.keys = arena.new("struct bruit_bytes[]", [arena.borrow(decode_key(each)) for each in keys])
             self._config.key_count = len(keys)
+        self._options.expects_join = bool(self._seeds)
         self._options.tls = to_struct(tls, arena)
         self._engine = EngineThread()
         self._inbox = Inbox(self.name, self._engine, to_count("backlog", backlog, 1, 2**31))
@@ -244,6 +245,8 @@ class Member(LocalMember):
                 attempt.cancel()
             await asyncio.gather(*attempts, return_exceptions=True)
         self._engine.call("join ended")
+        if self._options.expects_join and not self._joins_in_background:
+            self._engine.call("expect no join")
         left = None if timeout is None else max(0, started + timeout - asyncio.get_running_loop().time())
         with contextlib.suppress(Timeout):
             await within(left, self.kv._until_synced, str)

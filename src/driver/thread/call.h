@@ -33,6 +33,7 @@ struct bruit_thread {
     struct br_sqlite *disk;         /* NULL without options.data_dir */
     struct br_thread_call *waiting; /* a list */
     bool has_left;
+    bool expects_join; /* by the options, until a join has ended or runs in the background */
     uint32_t join_flags;
     struct br_background_join background;
     struct br_thread_tls tls;

@@ -81,9 +81,17 @@ static int check_synced(void *context, struct bruit_engine *engine, const struct
     return bruit_kv_is_synced(engine) ? 0 : BR_THREAD_WAITS;
 }
 
-static int start_sync_wait(void *context, struct bruit_engine *engine, bruit_time now)
+static void note_join_ended(struct bruit_thread *thread, struct bruit_engine *engine, bruit_time now)
 {
     bruit_kv_join_ended(engine, now);
+    if (thread->expects_join)
+        (void)bruit_kv_expect_join(engine, false, now); /* or there is no store */
+    thread->expects_join = false;
+}
+
+static int start_sync_wait(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    note_join_ended(context, engine, now);
     return check_synced(context, engine, NULL);
 }
 
@@ -91,7 +99,7 @@ static int start_sync_wait(void *context, struct bruit_engine *engine, bruit_tim
 static void await_sync(struct bruit_thread *thread, bruit_time timeout)
 {
     struct br_thread_call call = {
-        .start = start_sync_wait, .on_event = check_synced, .may_wait = true, .timeout = timeout};
+        .start = start_sync_wait, .on_event = check_synced, .context = thread, .may_wait = true, .timeout = timeout};
     (void)br_thread_call_run(thread, &call);
 }
 
@@ -100,7 +108,7 @@ static int conclude_join(void *context, struct bruit_engine *engine, bruit_time 
 {
     struct join *join = context;
     if (join->has_failed)
-        bruit_kv_join_ended(engine, now);
+        note_join_ended(join->call.thread, engine, now);
     join->is_held_back = bruit_kv_is_held_back(engine, join->reason, sizeof join->reason);
     return 0;
 }
@@ -159,8 +167,11 @@ static int start_background_join(void *context, struct bruit_engine *engine, bru
     (void)engine, (void)now;
     while (r->seeds[count] != NULL)
         count++;
-    return br_background_join_start(&r->thread->background, r->seeds, count, r->thread->join_flags, r->report,
-                                    r->context, r->why);
+    int error = br_background_join_start(&r->thread->background, r->seeds, count, r->thread->join_flags, r->report,
+                                         r->context, r->why);
+    if (error == 0) /* that join ends the expectation itself */
+        r->thread->expects_join = false;
+    return error;
 }
 
 int bruit_thread_join_in_background(struct bruit_thread *thread, const char *const *seeds,

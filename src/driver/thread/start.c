@@ -235,6 +235,8 @@ static int start_member(struct bruit_thread *thread, const struct setup *setup)
     }
     if (error == 0)
         error = open_tls(thread, setup);
+    if (error == 0 && thread->expects_join) /* it fails without a store */
+        (void)bruit_kv_expect_join(bruit_uv_engine(thread->uv), true, bruit_uv_now(thread->uv));
     if (error == 0)
         status = spawn_thread(thread);
     if (status != 0)
@@ -258,6 +260,7 @@ static int start_with_setup(struct bruit_thread **out, struct setup *setup, size
     thread->on_event = setup->options.on_event;
     thread->context = setup->options.context;
     thread->join_flags = setup->options.trusts_seeds ? BRUIT_UV_TRUSTED : 0;
+    thread->expects_join = setup->options.expects_join != 0;
     *out = thread; /* before the first callback, which may read the program's variable */
     error = open_disk(thread, setup);
     if (error == 0)

@@ -579,6 +579,25 @@ static struct bruit_thread *start_with(struct bruit_thread_options options, cons
     return member;
 }
 
+/* A newcomer comes before the member has begun its own join. The seed that is down may have the state. */
+static void test_a_member_that_expects_a_join_does_not_sync_a_newcomer(void **state)
+{
+    struct bruit_thread *a = start_with((struct bruit_thread_options){.name = "a", .expects_join = 1}, NULL);
+    struct bruit_thread *b = start_with((struct bruit_thread_options){.name = "b", .expects_join = 1}, NULL);
+    const char *seeds[] = {bruit_thread_address(a), "127.91.254.4:9", NULL};
+    (void)state;
+    assert_int_equal(bruit_thread_get(a, KEY, NULL, 0), BRUIT_EBUSY);
+    assert_int_equal(bruit_thread_join_in_background(b, seeds, NULL, NULL, NULL, 0), 0);
+    assert_int_equal(bruit_thread_wait(a, 2, PATIENCE), 0);
+    assert_int_equal(bruit_thread_wait_synced(b, BRUIT_SECOND / 2), BRUIT_ETIMEOUT);
+    bruit_thread_free(b);
+    bruit_thread_free(a);
+    a = start_with((struct bruit_thread_options){.name = "a", .expects_join = 1}, NULL);
+    assert_int_equal(bruit_thread_join(a, bruit_thread_address(a), PATIENCE, NULL, 0), 0);
+    assert_int_equal(bruit_thread_get(a, KEY, NULL, 0), BRUIT_ENOENT);
+    bruit_thread_free(a);
+}
+
 static void expect_advice(int result, int error, const char *option)
 {
     assert_int_equal(result, error);
@@ -700,6 +719,7 @@ int main(void)
         cmocka_unit_test(test_the_child_of_a_fork_has_no_sockets_and_the_parent_keeps_its_own),
         cmocka_unit_test(test_sigpipe_on_its_thread_does_not_end_the_program),
         cmocka_unit_test(test_a_join_in_the_background_waits_for_its_seed),
+        cmocka_unit_test(test_a_member_that_expects_a_join_does_not_sync_a_newcomer),
         cmocka_unit_test(test_a_join_in_the_background_refuses_mistakes_and_ends_with_its_member),
         cmocka_unit_test(test_a_program_with_the_defaults_limits_nobody),
         cmocka_unit_test(test_each_limit_that_an_error_names_can_be_raised),
