@@ -152,11 +152,19 @@ static void set_failure(struct br_uv_join *join, struct bruit_uv_join_result *re
 
 /* ------------------------------------------------------------------ contacting */
 
+/* The name of BRUIT_EKEY speaks of gossip keys. Their details are reasons for a drop; TLS has sentences of its own. */
+static bool is_failure_of_tls(int error, struct bruit_bytes detail)
+{
+    for (int reason = 0; reason < BRUIT_DROP_COUNT; reason++)
+        if (br_bytes_equal(detail, br_bytes_string(bruit_drop_text((enum bruit_drop)reason))))
+            return false;
+    return error == BRUIT_EKEY && detail.size > 0;
+}
+
 static void set_unjoined(struct br_uv_join *join, uint32_t asked, int error, struct bruit_bytes detail)
 {
     BR_ASSERT(asked < join->asked_count);
-    /* The name of that error speaks of gossip keys, and only TLS gives it a detail. */
-    const char *reason = error == BRUIT_EKEY && detail.size > 0 ? "TLS has failed" : bruit_strerror(error);
+    const char *reason = is_failure_of_tls(error, detail) ? "TLS has failed" : bruit_strerror(error);
     set_failure(join, &join->results[join->asked[asked]], "join", error, reason, detail);
 }
 

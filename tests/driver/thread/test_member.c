@@ -1,4 +1,5 @@
 /* Members with their own threads, over loopback, used as a program would use them. */
+#include <bruit/cipher.h>
 #include <bruit/thread.h>
 
 #include <setjmp.h>
@@ -598,6 +599,32 @@ static void test_a_member_that_expects_a_join_does_not_sync_a_newcomer(void **st
     bruit_thread_free(a);
 }
 
+/* Neither side has TLS. */
+static void test_a_missing_key_is_not_blamed_on_tls(void **state)
+{
+    struct bruit_config config;
+    struct bruit_cipher cipher;
+    struct bruit_bytes key = bruit_text("sixteen bytes ok");
+    struct reports reports = {0};
+    (void)state;
+    if (bruit_cipher_openssl(&cipher) != 0)
+        skip();
+    bruit_config_lan(&config);
+    config.keys = &key;
+    config.key_count = 1;
+    struct bruit_env env = {.cipher = &cipher};
+    struct bruit_thread *a =
+        start_with((struct bruit_thread_options){.name = "a", .config = &config, .env = &env}, NULL);
+    struct bruit_thread *b = start_with((struct bruit_thread_options){.name = "b"}, NULL);
+    const char *seeds[] = {bruit_thread_address(a), NULL};
+    assert_int_equal(bruit_thread_join_in_background(b, seeds, count_report, &reports, NULL, 0), 0);
+    wait_for_one(&reports.failures);
+    bruit_thread_free(b);
+    bruit_thread_free(a);
+    bruit_cipher_openssl_close(&cipher);
+    assert_non_null(strstr(reports.why, bruit_strerror(BRUIT_EKEY)));
+}
+
 static void expect_advice(int result, int error, const char *option)
 {
     assert_int_equal(result, error);
@@ -720,6 +747,7 @@ int main(void)
         cmocka_unit_test(test_sigpipe_on_its_thread_does_not_end_the_program),
         cmocka_unit_test(test_a_join_in_the_background_waits_for_its_seed),
         cmocka_unit_test(test_a_member_that_expects_a_join_does_not_sync_a_newcomer),
+        cmocka_unit_test(test_a_missing_key_is_not_blamed_on_tls),
         cmocka_unit_test(test_a_join_in_the_background_refuses_mistakes_and_ends_with_its_member),
         cmocka_unit_test(test_a_program_with_the_defaults_limits_nobody),
         cmocka_unit_test(test_each_limit_that_an_error_names_can_be_raised),
