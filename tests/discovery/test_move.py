@@ -100,6 +100,20 @@ box$ {health}
 
 
 @discovery()
+def test_a_definition_that_gives_way_to_a_file_is_named_and_leaves_no_report(lab: Any) -> None:
+    """Consul's service:web-1 belongs to the service web-1, and has passed. The file gives that ID to the node."""
+    files = 'service { name = "api" } check { id = "service:web-1" name = "ours" ttl = "1h" }'
+    recorded_site(lab).play(f"""
+box& consul {SERVER} -hcl='{files}' > log
+box$ {API}/health/state/critical | grep -o '"Name":"ours"'
+"Name":"ours"
+box$ grep -o 'registered the [a-z]* "[^"]*"' log
+registered the service "api"
+registered the check "service:web-1"
+""")
+
+
+@discovery()
 def test_a_takeover_is_not_repeated_though_its_first_save_failed(lab: Any) -> None:
     recorded_site(lab).play(f"""
 box$ mkdir -p data/bruit/services.state.new
@@ -414,8 +428,13 @@ not yet:
 old$ CONSUL_DATA_DIR=elsewhere bruit consul preflight filed.hcl | grep -o '^unknown *[a-z_]*'
 unknown  data_dir
 old$ mkdir data/bruit && touch data/bruit/state.db
-old$ bruit consul preflight filed.hcl | grep -o 'Nothing is taken over'; rm -r data/bruit
-Nothing is taken over
+old$ bruit consul preflight filed.hcl | grep -o 'has run in data_dir before' && touch data/bruit/take-over
+has run in data_dir before
+old$ bruit consul preflight filed.hcl | grep -o 'has run in data_dir before'; rm -r data/bruit
+has run in data_dir before
+old$ {PUT}/agent/service/register -d '{{"Name": "filed", "Port": 8080}}'
+old$ bruit consul preflight filed.hcl | grep -o 'registered the service "filed"'
+registered the service "filed"
 old$ kill "$(cat pid)"
 old$ test ! -e pid
 old& bruit {agent} > log

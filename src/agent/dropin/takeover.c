@@ -88,7 +88,8 @@ struct tally {
     struct br_local *local;
     json_t *known;
     const struct br_options *options;
-    br_options_note_fn warn;
+    br_options_note_fn warn; /* of what is lost */
+    br_options_note_fn note; /* of what gives way to another definition */
     void *context;
     size_t services, checks, maintenance;
 };
@@ -188,6 +189,36 @@ static void take_other_check(struct tally *tally, const char *service, json_t *c
         stand_in_for_check(tally, service, id, why);
 }
 
+static void note_rival(const struct tally *tally, const char *kind, const char *id)
+{
+    char sentence[BR_WHY_MAX];
+    (void)br_why(sentence, BRUIT_EINVAL,
+                 "A client has registered the %s \"%.100s\" with Consul, but the definition of a file or of an "
+                 "earlier start counts",
+                 kind, SHOWN(id));
+    tally->note(tally->context, sentence);
+}
+
+/* Call it before anything is registered. */
+static void note_rivals(const struct tally *tally, const struct br_registrations *found)
+{
+    const char *id;
+    json_t *value;
+    json_object_foreach(found->services, id, value)
+    {
+        if (has_taken_service(tally, id))
+            note_rival(tally, "service", id);
+    }
+    json_object_foreach(found->checks, id, value)
+    {
+        for (size_t i = 0; i < json_array_size(value); i++) {
+            const char *check = br_schema_text(json_array_get(value, i), "CheckID");
+            if (has_real_check(tally, check))
+                note_rival(tally, "check", check);
+        }
+    }
+}
+
 /* These are the checks of the node, and of services from files. */
 static void take_other_checks(struct tally *tally, const struct br_registrations *found)
 {
@@ -214,6 +245,22 @@ static void take_maintenance(struct tally *tally, const struct br_registrations 
     }
 }
 
+/* A client may have given the ID of a file's check to one of another service. Its report is not about ours. */
+static void leave_out_foreign_reports(const struct tally *tally, const struct br_registrations *found)
+{
+    const char *service;
+    json_t *checks;
+    json_object_foreach(found->checks, service, checks)
+    {
+        for (size_t i = 0; i < json_array_size(checks); i++) {
+            const char *id = br_schema_text(json_array_get(checks, i), "CheckID");
+            const struct br_local_check *check = br_local_check(tally->local, id);
+            if (check != NULL && check->service != br_local_service(tally->local, service))
+                (void)json_object_del(found->reports, id); /* or it has none */
+        }
+    }
+}
+
 /* A report that has not expired counts as a new one, so its service stays in rotation until the client's next. */
 static void take_reports(const struct tally *tally, const struct br_registrations *found)
 {
@@ -229,12 +276,17 @@ static void take_reports(const struct tally *tally, const struct br_registration
     }
 }
 
-bool br_takeover_is_first(const struct br_agent *agent)
+static bool has_first_request(const char *data_dir)
 {
     char path[PATH_MAX];
     struct stat status;
-    return stat(br_dropin_path(agent, REQUEST_FILE, path), &status) == 0 &&
-           status.st_size == sizeof FIRST_REQUEST - 1;
+    (void)snprintf(path, sizeof path, "%s/" REQUEST_FILE, data_dir);
+    return stat(path, &status) == 0 && status.st_size == sizeof FIRST_REQUEST - 1;
+}
+
+bool br_takeover_is_first(const struct br_agent *agent)
+{
+    return has_first_request(br_setting_text(agent->options.consul, "data_dir"));
 }
 
 /* Of what the agent has served already, it has newer reports, and the maintenance may have been ended. */
@@ -348,7 +400,8 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
     char path[PATH_MAX];
     struct br_registrations found;
     struct tally tally = {
-        .agent = agent, .local = br_agent_local(agent), .warn = warn_of_takeover, .context = agent};
+        .agent = agent, .local = br_agent_local(agent), .warn = warn_of_takeover, .note = warn_of_takeover,
+        .context = agent};
     const char *data_dir = br_setting_text(agent->options.consul, "data_dir");
     if (agent->options.consul == NULL || agent->options.data_dir == NULL || changed_at(data_dir, REQUEST_FILE) == 0)
         return;
@@ -358,9 +411,11 @@ void br_takeover_run(struct br_takeover *takeover, struct br_agent *agent)
         discard_failed_takeover(agent, &found);
     else
         leave_out_served(&tally, &found);
+    note_rivals(&tally, &found);
     take_services(&tally, &found);
     take_other_checks(&tally, &found);
     take_maintenance(&tally, &found);
+    leave_out_foreign_reports(&tally, &found);
     take_reports(&tally, &found);
     br_registrations_fini(&found);
     br_log_step(
@@ -394,18 +449,21 @@ static struct tally begin_rehearsal(const struct br_options *options)
 }
 
 bool br_takeover_rehearse(const struct br_options *options, const char *data_dir, br_options_note_fn warn,
-                          void *context, json_t **known)
+                          br_options_note_fn note, void *context, json_t **known)
 {
     char why[BR_WHY_MAX];
     struct br_registrations found;
     struct tally tally = begin_rehearsal(options);
     tally.warn = warn;
+    tally.note = note;
     tally.context = context;
-    if (has_any_file(data_dir, OUR_FILES) && changed_at(data_dir, REQUEST_FILE) == 0)
-        warn(context, "Nothing is taken over, because bruit has run in data_dir before. Remove its folder "
-                      "\"" BR_DROPIN_FOLDER "\" there, or create the empty file " REQUEST_FILE);
+    /* A further take-over only adds, so it is no remedy. */
+    if (has_any_file(data_dir, OUR_FILES) && !has_first_request(data_dir))
+        warn(context, "bruit has run in data_dir before, and would begin with its old keys, services and "
+                      "maintenance. Move its folder \"" BR_DROPIN_FOLDER "\" there away");
     br_registrations_init(&found);
     bool is_complete = br_registrations_read(&found, data_dir, warn, context);
+    note_rivals(&tally, &found);
     take_services(&tally, &found);
     take_other_checks(&tally, &found);
     if (br_local_rehearse_limits(tally.known, why) != 0)

@@ -39,11 +39,11 @@ void br_takeover_note_start(struct br_takeover *takeover);
 
 /*
  * Goes through the take-over of `data_dir` by an agent with `options`, and changes nothing. `warn` hears of all that
- * would be left out. `known` gets the definitions that the agent would have; the caller frees them. Returns false if
- * not all files could be read.
+ * would be left out, and `note` of what gives way to a file. `known` gets the definitions that the agent would have;
+ * the caller frees them. Returns false if not all files could be read.
  */
 bool br_takeover_rehearse(const struct br_options *options, const char *data_dir, br_options_note_fn warn,
-                          void *context, json_t **known);
+                          br_options_note_fn note, void *context, json_t **known);
 
 /* The same for one service, as Consul lists it, without its checks. Returns false with a sentence in `why`. */
 bool br_takeover_accepts(const json_t *service, char why[BR_WHY_MAX]);

@@ -189,6 +189,11 @@ static void block_takeover(void *preflight, const char *sentence)
     br_preflight_block(preflight, "%s", sentence);
 }
 
+static void note_takeover(void *preflight, const char *sentence)
+{
+    br_preflight_note(preflight, "%s", sentence);
+}
+
 /* What the agent runs must come from the files or from data_dir. Otherwise the move would lose it. */
 static void find_unexplained(struct br_preflight *preflight, const char *path, const json_t *known)
 {
@@ -210,7 +215,8 @@ static void rehearse_takeover(void *context, const struct br_options *options)
 {
     struct rehearsal *rehearsal = context;
     struct br_preflight *preflight = rehearsal->preflight;
-    if (!br_takeover_rehearse(options, rehearsal->data_dir, block_takeover, preflight, &rehearsal->known)) {
+    if (!br_takeover_rehearse(options, rehearsal->data_dir, block_takeover, note_takeover, preflight,
+                              &rehearsal->known)) {
         br_preflight_doubt(preflight, "not all files could be read: run this as Consul's user");
         preflight->is_blocked = false;
     }
