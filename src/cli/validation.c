@@ -5,6 +5,7 @@
 #include "agent/config/listen.h"
 #include "agent/disk/saved.h"
 #include "agent/dns/zone.h"
+#include "agent/http/feature.h"
 #include "agent/http/tls.h"
 #include "agent/service/state.h"
 #include "agent/trust/files.h"
@@ -35,6 +36,41 @@ static int check_dns_options(const struct br_options *options, char *why)
     return br_options_listen_addrs(options, options->dns_addr, 8600, &addrs, why);
 }
 
+static bool is_unreadable(const char *path)
+{
+    return path != NULL && path[0] != 0 && access(path, R_OK) != 0;
+}
+
+/* The start reads the tokens only for a listener. */
+static const char *token_file_of(const struct br_options *options)
+{
+    bool has_http = options->http_addr != NULL || options->https_addr != NULL || options->http_socket != NULL;
+    return has_http ? options->http_token_file : NULL;
+}
+
+const char *br_validate_unread_file(const struct br_options *options)
+{
+    const char *paths[] = {token_file_of(options),         options->https_cert_file, options->https_key_file,
+                           options->https_client_ca_file, options->tls_ca_file,     options->tls_cert_file,
+                           options->tls_key_file};
+    bool has_https = options->https_addr != NULL && options->https_addr[0] != 0;
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
+        if ((i == 0 || (i <= 3 ? has_https : options->tls_step != BRUIT_TLS_OFF)) && is_unreadable(paths[i]))
+            return paths[i];
+    return NULL;
+}
+
+static int check_token_file(const struct br_options *options, char *why)
+{
+    const char *path = token_file_of(options);
+    struct br_blob tokens = BR_BLOB_EMPTY;
+    int error = path == NULL || is_unreadable(path) ? 0 : br_read_http_tokens(path, &tokens, why);
+    br_blob_release(&tokens);
+    if (error != 0 && options->dialect != NULL)
+        options->dialect->reword(why);
+    return error;
+}
+
 /* Files that do not exist here may exist where the agent runs. */
 static int check_https_options(struct br_options *options, char *why)
 {
@@ -43,7 +79,7 @@ static int check_https_options(struct br_options *options, char *why)
     struct br_tls *tls = NULL;
     int error = br_options_listen_addrs(options, options->https_addr, 8501, &addrs, why);
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
-        if (error != 0 || (paths[i] != NULL && paths[i][0] != 0 && access(paths[i], R_OK) != 0))
+        if (error != 0 || is_unreadable(paths[i]))
             return error;
     error = br_tls_load(&tls, options, &options->files, why);
     if (error == 0)
@@ -110,6 +146,8 @@ static int check_late_mistakes(const struct br_options *options, char *why)
     int error = br_options_check_rivals(options, why);
     if (error == 0)
         error = check_paths(options, why);
+    if (error == 0)
+        error = check_token_file(options, why);
     return error != 0 ? error : check_keyring(options, why);
 }
 

@@ -8,4 +8,10 @@
 int br_validate_options(struct br_options *options, br_options_note_fn note, void *context,
                         char why[BR_WHY_MAX]);
 
+/*
+ * Returns the first file that the start needs and that cannot be read here, with the reason in errno; or NULL. The
+ * checks pass over such a file, because it may exist where the agent runs.
+ */
+const char *br_validate_unread_file(const struct br_options *options);
+
 #endif

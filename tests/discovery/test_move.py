@@ -249,7 +249,19 @@ def test_preflight_holds_the_store_against_the_limits_of_the_files(lab: Any) -> 
         answers.update({"kv/": [], "catalog/services": {"db": []}, "health/service/db": [
             {"Node": {"Node": "a"}, "Service": {"ID": "db", "Service": "db", "EnableTagOverride": True}}]})
         same(preflight("/dev/null")[0], 0)
-        for where, name, value, wanted in ((answers, "session/list", {"error": "none of yours"}, 1),
+        tokens = os.path.join(folder(lab), "tokens")
+        for settings in ({"http_token_file": tokens}, {"ports": {"https": 1}, "cert_file": tokens, "key_file": tokens}):
+            code, out, _ = preflight(write_file(lab, "secrets.json", settings))
+            same((code, "The start needs it" in out), (1, True))
+        malformed = {"http_token_file": write_file(lab, "tokens", "rw secret")}
+        code, out, _ = preflight(write_file(lab, "secrets.json", malformed))
+        same((code, "must be 'read TOKEN'" in out, "rw secret" in out), (2, True, False))
+        running = answers["agent/self"]["DebugConfig"]
+        running["CertFile"] = "cert.pem"
+        for where, name, value, wanted in ((running, "HTTPAddrs", ["tcp://127.0.0.1:8500", "unix://a"], 0),
+                                           (running, "HTTPAddrs", ["unix://a", "unix://b"], 2),
+                                           (running, "HTTPSAddrs", ["unix://a"], 2),
+                                           (answers, "session/list", {"error": "none of yours"}, 1),
                                            (answers["agent/self"], "DebugConfig", {}, 1),
                                            (answers["agent/self"]["Config"], "Version", "1.7.3+ent", 1),
                                            (answers["agent/self"]["DebugConfig"], "PeeringEnabled", True, 2)):

@@ -9,6 +9,7 @@
 #include "agent/config/definition.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"
+#include "cli/validation.h"
 
 #include <bruit/kv.h>
 
@@ -68,6 +69,23 @@ static void print_running_setting(struct br_blob *out, const struct running_sett
     br_blob_text(out, setting->block != NULL ? " } " : " ");
 }
 
+/* Of the addresses for clients, only Unix sockets can be refused. `switches` make the start look at them. */
+static void print_running_sockets(struct br_blob *out, const json_t *addresses, const char *key, const char *switches)
+{
+    struct br_blob sockets = BR_BLOB_EMPTY;
+    for (size_t i = 0; i < json_array_size(addresses); i++) {
+        const char *address = json_string_value(json_array_get(addresses, i));
+        if (address != NULL && strncmp(address, "unix://", 7) == 0)
+            br_blob_printf(&sockets, "%s ", address);
+    }
+    json_t *text = sockets.size == 0 ? NULL : json_string(br_blob_string(&sockets));
+    print_running_setting(out, &(struct running_setting){.block = "addresses", .key = key}, text);
+    if (text != NULL)
+        br_blob_text(out, switches);
+    json_decref(text);
+    br_blob_release(&sockets);
+}
+
 /* Writes one line of HCL: all that the agent runs with, or only what its files may rely on. */
 static void print_running_settings(struct br_blob *out, const json_t *self, bool is_for_files)
 {
@@ -84,6 +102,11 @@ static void print_running_settings(struct br_blob *out, const json_t *self, bool
         if (!is_implied && (setting->affects_files || !is_for_files))
             print_running_setting(out, setting, json_object_get(config, setting->field));
     }
+    if (!is_for_files)
+        print_running_sockets(out, json_object_get(config, "HTTPAddrs"), "http", "");
+    if (!is_for_files && br_schema_text(config, "CertFile")[0] != 0) /* Consul hides the path of the key */
+        print_running_sockets(out, json_object_get(config, "HTTPSAddrs"), "https",
+                              "ports { https = 1 } cert_file = \"-\" key_file = \"-\" ");
 }
 
 static void block_start(struct br_preflight *preflight, const char *sentence)
@@ -108,10 +131,14 @@ static void keep_start_warning(void *preflight, const char *sentence)
     keep_start_error(preflight, sentence);
 }
 
-/* For has_unread_definitions(). */
-static void count_definitions(void *context, const struct br_options *options)
+/* The counts are for has_unread_definitions(). */
+static void inspect_start(void *context, const struct br_options *options)
 {
     struct br_preflight *preflight = context;
+    const char *unread = br_validate_unread_file(options);
+    if (unread != NULL)
+        br_preflight_doubt(preflight, "cannot read '%.300s': %s. The start needs it: run this as the agent's user, "
+                           "in its working directory", unread, strerror(errno));
     const json_t *set = options->files.definitions;
     const size_t counts[] = {json_object_size(json_object_get(set, "services")),
                              json_object_size(json_object_get(set, "checks")),
@@ -127,7 +154,7 @@ static void try_start(struct br_preflight *preflight, const json_t *self, struct
     struct br_trial_start start = {.paths = paths,
                                    .hcl = br_blob_string(&hcl),
                                    .note = paths.count > 0 ? keep_start_warning : keep_start_error,
-                                   .inspect = count_definitions,
+                                   .inspect = inspect_start,
                                    .context = preflight};
     bool is_valid = br_invocation_validate(preflight->call, start);
     for (char *rest = preflight->call->why; !is_valid && rest != NULL;) {
