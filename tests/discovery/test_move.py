@@ -201,6 +201,12 @@ box$ echo 'encrypt = "AAAAAAAAAAAAAAAAAAAAAA=="' > key.hcl && consul reload > /d
 box$ grep -o overrides log && bruit doctor | grep -o overrides
 overrides
 overrides
+box$ for change in install={NEW_KEY} use={NEW_KEY}; do consul keyring -$change > /dev/null; done
+box$ bruit doctor | grep -o overrides | wc -l
+0
+box$ consul keyring -use={OLD_KEY} > /dev/null && grep -c overrides log && bruit doctor | grep -o overrides
+2
+overrides
 """)
 
 

@@ -13,9 +13,14 @@
 /* An agent that has run this long among others of its kind is not ended by a stray server of Consul. */
 #define SETTLED_AFTER (60 * BRUIT_SECOND)
 
+#define KEY_OVERRIDDEN                                                                                       \
+    "The keyring in data_dir overrides it. Change the key with \"consul keyring\", then write the key in use " \
+    "here, and reload."
+
 struct dropin {
     bruit_time started_at;
     const char *pid_file; /* once it is written */
+    json_t *encrypt;      /* the text of that setting at the start or at the last reload, or NULL */
     struct br_takeover takeover;
 };
 
@@ -133,15 +138,16 @@ void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *o
         return;
     const char *key = br_setting_text(options->consul, "encrypt");
     bool has_key = bruit_key_get(agent->engine, 0).size > 0;
+    struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
+    json_decref(dropin->encrypt);
+    dropin->encrypt = key[0] == 0 ? NULL : json_string(key); /* without memory, only a reload warns */
     if (options != &agent->options) {
         note_settings_of_start(&agent->options, options);
         keep_datacenter_tag(&agent->options, options);
     }
     if (key[0] != 0 && options->keyring_file != NULL && !is_key_in_use(agent, key))
         br_setting_warn_no_effect(options, "encrypt",
-                                  has_key ? "The keyring in data_dir overrides it. Change the key with "
-                                            "\"consul keyring\", then write the key in use here, and reload."
-                                          : "Only a restart switches encryption on.");
+                                  has_key ? KEY_OVERRIDDEN : "Only a restart switches encryption on.");
     if (has_key && !br_setting_is_on(running, "encrypt_verify_incoming"))
         br_options_note_no_effect(options, "encrypt, for what is received", "the gossip key, for what is received,",
                                   "With encrypt_verify_incoming = false, every host may join without it. Remove "
@@ -150,6 +156,17 @@ void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *o
         br_options_note_no_effect(options, "encrypt, for what is sent", "the gossip key, for what is sent,",
                                   "With encrypt_verify_outgoing = false, gossip is sent in the clear. Remove that "
                                   "once all agents have the key, and restart.");
+}
+
+void br_dropin_note_keys(struct br_agent *agent)
+{
+    const struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
+    if (dropin->encrypt == NULL)
+        return;
+    if (is_key_in_use(agent, json_string_value(dropin->encrypt)))
+        (void)json_object_del(agent->options.ineffective, "encrypt"); /* or it had effect before */
+    else if (json_object_get(agent->options.ineffective, "encrypt") == NULL)
+        br_options_note_no_effect(&agent->options, "encrypt", "'encrypt'", KEY_OVERRIDDEN);
 }
 
 /* Written once the ports are ours, so that a second start by mistake leaves the file of the first alone. */
@@ -199,11 +216,12 @@ static void explain_missing_rpc(struct br_agent *agent)
             "the limits on HTTP. Set rpc_auth to admit them with that token, or rpc_addr to admit every local user");
 }
 
-static void remove_pid_file(struct br_agent *agent)
+static void fini_dropin(struct br_agent *agent)
 {
     const struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
     if (dropin->pid_file != NULL)
         (void)unlink(dropin->pid_file);
+    json_decref(dropin->encrypt);
 }
 
 /* ------------------------------------------------------------------ Consul's own agents */
@@ -266,5 +284,5 @@ const struct br_feature br_feature_dropin = {
     .start = explain_missing_rpc,
     .engine_event = meet_consul,
     .reload = reload_role,
-    .fini = remove_pid_file,
+    .fini = fini_dropin,
 };

@@ -32,6 +32,9 @@ int br_watches_validate(const struct br_options *options, char why[BR_WHY_MAX]);
  */
 void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *options);
 
+/* The keyring has changed, so `encrypt` may have lost its effect, or regained it. */
+void br_dropin_note_keys(struct br_agent *agent);
+
 /* The start can no longer fail. */
 void br_dropin_note_start(struct br_agent *agent);
 

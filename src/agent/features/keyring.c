@@ -7,6 +7,7 @@
 
 #include "agent/config/why.h"
 #include "agent/disk/saved.h"
+#include "agent/dropin/feature.h"
 #include "agent/features/reload.h"
 #include "base/siphash.h"
 #include "module/search.h"
@@ -356,6 +357,7 @@ static int save_keyring(void *context, char *why, size_t size)
     struct keyring *keyring = br_feature_state(agent, &br_feature_keyring);
     (void)why;
     (void)size;
+    br_dropin_note_keys(agent);
     br_saver_save(&keyring->saver, (struct br_save){&agent->disk, agent->options.keyring_file,
                                                     br_keyring_file_text(agent->engine),
                                                     br_keyring_file_write, on_keyring_saved, agent});
