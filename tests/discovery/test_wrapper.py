@@ -208,6 +208,40 @@ def test_a_restarted_agent_still_says_how_a_command_has_ended(lab: Any) -> None:
 
 
 @discovery()
+def test_a_second_restart_knows_that_a_command_has_ended(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node)
+    web.await_log("is registered")
+    freeze(lab, web)
+    began = time.monotonic()
+    restart(node)
+    node.agent.stop(signal.SIGTERM)
+    os.kill(web.pid, signal.SIGKILL)
+    node.start()
+    output = node.read("agent/checks")["service:web:process"]["Output"]
+    has_waited_out = time.monotonic() - began > 2     # then the wrapper is given up anyway
+    assert "has ended while the agent was down" in output or has_waited_out, output
+
+
+@discovery()
+def test_a_command_that_has_ended_while_its_wrapper_dialled_never_passes_again(lab: Any) -> None:
+    node = Node(lab)
+    web = Wrapped(lab, node)
+    web.await_log("is registered")
+    freeze(lab, web)
+    restart(node)
+    os.kill(node.process.pid, signal.SIGSTOP)
+    web.wrapper.send_signal(signal.SIGCONT)
+    web.await_log("trying again")
+    time.sleep(0.1)     # it dials after 10 ms; if it is late, this tests less
+    os.kill(web.pid, signal.SIGKILL)
+    until(lambda: not os.path.exists(f"/proc/{web.pid}/fd/0"), SECONDS, "the command has ended")
+    os.kill(node.process.pid, signal.SIGCONT)
+    web.wrapper.wait(SECONDS)
+    same(web.read("log").count("is registered"), 1)
+
+
+@discovery()
 def test_a_start_that_fails_late_stays_listed_for_the_whole_time(lab: Any) -> None:
     node = Node(lab, config={"check_deregister_interval_min": "1s"})
     check = {"ttl": "1h", "deregister_critical_service_after": "1s"}

@@ -233,6 +233,13 @@ bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
     return count > 0 && ready[0].revents != 0;
 }
 
+bool br_child_runs(const struct br_child *child)
+{
+    siginfo_t end = {.si_pid = 0};
+    return child->pid > 0 && waitid(P_PID, (id_t)child->pid, &end, WEXITED | WNOHANG | WNOWAIT) == 0 &&
+           end.si_pid == 0;
+}
+
 void br_child_describe_end(const struct br_child *child, char why[BR_WHY_MAX])
 {
     BR_ASSERT(child->has_ended);

@@ -35,6 +35,9 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
 /* Waits for a signal, for `deadline`, or for `fd` (-1: none), and updates `child`. Returns whether `fd` is readable. */
 bool br_child_wait(struct br_child *child, int fd, bruit_time deadline);
 
+/* Asks the kernel, so it knows of an end that br_child_wait() has not seen yet. */
+bool br_child_runs(const struct br_child *child);
+
 /* Says how the command ended. */
 void br_child_describe_end(const struct br_child *child, char why[BR_WHY_MAX]);
 

@@ -151,7 +151,7 @@ static int connect_to_agent(struct wrapper *w)
         return 0;
     if (w->child.pid == 0 && br_child_early_stop() != 0) /* no registration is replaced for nothing */
         return BRUIT_ECLOSED;
-    w->agent_knows = w->was_known && w->phase == SERVING;
+    w->agent_knows = w->was_known && w->phase == SERVING && br_child_runs(&w->child);
     br_pack_map(&cli->request, NULL, 4);
     br_pack_text(&cli->request, "Definitions", br_blob_bytes(&w->definitions));
     br_pack_bool(&cli->request, "Resume", w->agent_knows);
@@ -216,7 +216,8 @@ static void update_agent(struct wrapper *w)
         accept_removal(w);
     if (error == 0 && w->phase >= DRAINING) {
         error = remove_service(w);
-    } else if (error == 0 && w->phase == SERVING && (!w->agent_knows || !is_connected)) {
+    } else if (error == 0 && w->phase == SERVING && (!w->agent_knows || !is_connected) &&
+               br_child_runs(&w->child)) {
         error = report_process(w, true, "The command runs");
         w->was_known |= w->agent_knows = error == 0;
     }
