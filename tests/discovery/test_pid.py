@@ -1,13 +1,16 @@
 """Which process a number or a PID file means, and which reports count for it."""
+import json
 import os
 import random
 import signal
+import socket
 import time
 from pathlib import Path
 from typing import Any
 
-from harness import Node, becomes, discovery, folder, same
-from processes import command, end, need_pid_namespaces, refused, restart, sleeper, states, tie, write
+from harness import Node, becomes, discovery, folder, same, write_file
+from processes import PORT, command, end, need_pid_namespaces, refused, restart, sleeper, states, tie, write
+from programs import start
 from stories import Site
 
 STEPS = ("start", "register", "register", "repeat", "report", "report", "untie", "crash", "restart")
@@ -131,4 +134,69 @@ def test_a_new_process_is_found_though_logs_beside_its_file_overflow_the_queue_o
             b.write(b".")
         write(place + "/pid", new.pid)
     os.kill(node.process.pid, signal.SIGCONT)
+    becomes(lambda: tie(node), ("passing", f"Process {new.pid} runs"))
+
+
+@discovery()
+def test_a_tie_that_is_added_while_the_agent_is_down_voids_an_older_report(lab: Any) -> None:
+    service = {"name": "web", "check": {"ttl": "1h"}}
+    path = write_file(lab, "web.json", {"service": service})
+    node = Node(lab, flags=["-data-dir=" + folder(lab), "-config-file=" + path])
+    node.put("agent/check/pass/service:web")
+    node.agent.stop(signal.SIGTERM)
+    time.sleep(0.03)    # the kernel rounds the start of a process down to 10 ms
+    write(path, json.dumps({"service": {**service, "pid": sleeper(lab).pid}}))
+    node.start()
+    same(states(node), {"process": "passing", "ttl": "critical"})
+
+
+@discovery()
+def test_the_end_of_a_process_matters_that_was_replaced_while_the_agent_was_down(lab: Any) -> None:
+    node, path, old = Node(lab, flags=["-data-dir=" + folder(lab)]), folder(lab) + "/pid", sleeper(lab)
+    write(path, old.pid)
+    node.register("web", pid_file=path, Check={"TTL": "1h"})
+    node.agent.stop(signal.SIGTERM)
+    write(path, sleeper(lab).pid)
+    node.start()
+    node.put("agent/check/pass/service:web")
+    end(old)
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+
+
+@discovery()
+def test_a_second_tie_that_was_removed_voids_nothing_at_a_restart(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    node.register("web", Pid=sleeper(lab).pid, Check={"TTL": "1h"})
+    node.put("agent/check/register", {"Name": "second", "ServiceID": "web", "Pid": sleeper(lab).pid})
+    node.put("agent/check/deregister/second")
+    node.put("agent/check/pass/service:web")
+    restart(node)
+    same(states(node), {"process": "passing", "ttl": "passing"})
+
+
+@discovery()
+def test_each_of_two_ties_voids_a_result_from_its_own_gap(lab: Any) -> None:
+    node, place, address = Node(lab), folder(lab), (lab.block.address(9), PORT)
+    checks = [{"CheckID": name, "PidFile": f"{place}/{name}"} for name in "ab"]
+    node.register("web", Checks=[*checks, {"TCP": f"{address[0]}:{PORT}", "Interval": "1h"}])
+    with socket.create_server(address):
+        write(place + "/a", sleeper(lab).pid)
+        becomes(lambda: (node.read("agent/checks")["a"]["Status"], states(node)["tcp"]), ("passing", "passing"))
+    write(place + "/b", sleeper(lab).pid)
+    becomes(lambda: states(node), {"process": "passing", "tcp": "critical"})
+
+
+@discovery()
+def test_a_folder_is_followed_that_was_made_anew_while_the_old_process_holds_it(lab: Any) -> None:
+    node, place = Node(lab), folder(lab) + "/run"
+    os.mkdir(place)
+    old, new = start(lab, "sleep", "1000", cwd=place), sleeper(lab)
+    write(place + "/pid", old.pid)
+    node.register("web", pid_file=place + "/pid")
+    os.remove(place + "/pid")
+    for _ in range(3):      # these turns of its loop let the agent see the file go
+        node.get("status/leader")
+    os.rmdir(place)
+    os.mkdir(place)
+    write(place + "/pid", new.pid)
     becomes(lambda: tie(node), ("passing", f"Process {new.pid} runs"))

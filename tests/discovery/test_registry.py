@@ -113,7 +113,7 @@ MISTAKES = [
     ("json", '{"service": {"Name": "a",\n"Check": {"TCP": "a:1"}}}', "line 2: Invalid check: Interval must be"),
     ("json", '{"services": [\n{"port": 1}]}', "line 2: Missing service name"),
     ("json", '{"services": [{"name": "a", "port": 1},\n{"name": "a", "port": 2}]}', "line 2: another service has"),
-    ("json", '{\n"check": {"id": "a", "ttl": "1s", "service_id": "b"}}', "does not exist: see the check in line 2"),
+    ("json", '{\n"check": {"id": "a", "ttl": "1s", "service_id": "b"}}', "configuration: see the check in line 2"),
     ("json", '{"dns_config": {"service_ttl": {\n"*": "5"}}}', "line 2"),
     ("json", '{"dns_config": {"soa": {\n"min_tl": 5}}}', "min_ttl"),
     ("hcl", 'service {\n name = "a"\n prot = 1\n}', 'line 3: unknown key "prot": did you mean "port"?'),

@@ -199,10 +199,10 @@ def test_checks_follow_a_start_closely_until_they_pass(lab: Any, restarts: bool)
         await_passing(node)
 
 
-@discovery()
-def test_a_restarted_agent_still_says_how_a_command_has_ended(lab: Any) -> None:
+@discovery({"served": {"flags": []}, "never_passed": {"flags": ["-ttl=1h"]}})
+def test_a_restarted_agent_still_says_how_a_command_has_ended_that(lab: Any, flags: list[str]) -> None:
     node = Node(lab, flags=["-data-dir=" + folder(lab)])
-    run(*command(node, "run"), "-name=web", "--", "sh", "-c", "exit 3")
+    run(*command(node, "run"), "-name=web", *flags, "--", "sh", "-c", "sleep 0.1; exit 3")
     restart(node)
     same(node.read("agent/checks")["service:web:process"]["Output"], "The command has exited with code 3")
 

@@ -283,7 +283,7 @@ static void review_tie(struct br_tie *tie)
 {
     char output[BR_WHY_MAX];
     int error = tie->fixed_number == 0 ? follow_pid_file(tie, output) : follow_number(tie, output);
-    bool awaits_file = tie->fixed_number == 0 && tie->poll == NULL;
+    bool awaits_file = tie->fixed_number == 0 && (tie->poll == NULL || error != 0);
     if ((awaits_file || (error != 0 && error != BRUIT_ENOENT)) && !uv_is_active((uv_handle_t *)&tie->timer))
         (void)uv_timer_start(&tie->timer, on_tie_timer, RETRY_MS, 0);
     if (tie->poll != NULL)

@@ -229,9 +229,9 @@ static int validate_change(const struct br_local *local, const struct change *ch
         const char *service = br_schema_text(check, "service_id");
         bool has_service = service[0] == 0 || br_schema_has(change->services, service) ||
                            (change->origin == BR_FROM_CLIENT && br_local_service(local, service) != NULL);
-        int error = has_service
-                        ? validate_changed_check(local, change, check, options, why)
-                        : br_why(why, BRUIT_ENOENT, "ServiceID \"%s\" does not exist", SHOWN(service));
+        int error = has_service ? validate_changed_check(local, change, check, options, why)
+                                : br_why(why, BRUIT_ENOENT, "ServiceID \"%s\" does not exist%s", SHOWN(service),
+                                         change->origin == BR_FROM_FILE ? " in the configuration" : "");
         if (error == 0)
             error = validate_check_owner(local, change, check, why);
         if (error != 0 && br_schema_has(change->places, id))

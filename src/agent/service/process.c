@@ -94,32 +94,45 @@ void br_local_hurry_checks(struct br_local *local, const struct br_local_service
     }
 }
 
+void br_local_meet_process(struct br_local_check *check)
+{
+    struct br_local_service *service = check->service;
+    BR_ASSERT(check->process[0] != 0);
+    bool is_successor = service->untied_process[0] != 0 && strcmp(check->process, service->untied_process) != 0;
+    bool ends_gap = check->lacks_process || service->has_untied_gap;
+    service->untied_process[0] = 0;
+    service->has_untied_gap = check->lacks_process = false;
+    if (is_successor)
+        void_other_results(check, BRUIT_NEVER);
+    else if (br_local_is_wrapped(check)) /* its registration has voided all */
+        return;
+    else if (ends_gap) /* a worker of the old process may have answered. The new one may report before its PID file */
+        void_other_results(check, check->started_at);
+    else
+        void_unproven_states(check);
+}
+
 /* `identity` is "" if no process runs. */
 static void set_process(struct br_local_check *check, const char *identity, const char *output)
 {
     BR_ASSERT(br_local_is_process(check));
-    char *former = check->service->untied_process;
     bool has_run = check->process[0] != 0, is_same = strcmp(identity, check->process) == 0;
-    if (identity[0] != 0 && former[0] != 0) { /* this check takes the place of one with another ID */
-        has_run |= strcmp(identity, former) != 0;
-        former[0] = 0;
-    }
     (void)snprintf(check->process, sizeof check->process, "%s", identity);
     check->is_pending = false;
     br_local_set_health(check, identity[0] != 0 ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_CRITICAL,
                         br_bytes_string(output));
-    if (check->service->view.id[0] == 0)
-        return;
     if (has_run && !is_same)
         void_other_results(check, BRUIT_NEVER);
-    else
+    else if (!is_same)
+        br_local_meet_process(check);
+    check->lacks_process = identity[0] == 0;
+    if (check->service->view.id[0] != 0)
         br_local_hurry_checks(check->local, check->service);
 }
 
 void br_local_report_process(struct br_local_check *check, bool runs, const char *output)
 {
     set_process(check, runs ? WRAPPED_PROCESS : "", output);
-    check->service->lacks_process = !runs;
 }
 
 void br_local_void_results(struct br_local *local, const struct br_local_service *service)
@@ -131,6 +144,8 @@ void br_local_untie(struct br_local_check *check)
 {
     if (check->process[0] != 0)
         memcpy(check->service->untied_process, check->process, sizeof check->process);
+    check->service->has_untied_gap |= check->lacks_process;
+    check->lacks_process = false;
     check->process[0] = 0;
     br_local_succeed_process(check, 0, "");
 }
@@ -141,21 +156,6 @@ void br_local_compare_process(struct br_local_check *check, const char *identity
         (void)snprintf(check->process, sizeof check->process, "%s", identity[0] != 0 ? WRAPPED_PROCESS : "");
     else if (strcmp(identity, check->process) != 0)
         void_other_results(check, identity[0] == 0 ? check->started_at : BRUIT_NEVER);
-}
-
-void br_local_compare_untied(struct br_local *local, struct br_local_service *service, const char *identity)
-{
-    bool has_other = false;
-    for (size_t i = 0; i < service->view.check_count; i++) {
-        const struct br_local_check *check = check_at(local, service, i);
-        if (identity[0] != 0 && strcmp(check->process, identity) == 0)
-            return;
-        has_other |= br_local_is_process(check);
-    }
-    if (has_other)
-        br_local_void_results(local, service);
-    else
-        (void)snprintf(service->untied_process, sizeof service->untied_process, "%s", identity);
 }
 
 /* ------------------------------------------------------------------ processes that the agent watches */
@@ -203,17 +203,16 @@ static void prune_predecessors(struct br_local *local, size_t count)
 }
 
 /* Without memory, the next run of each check finds it out. */
-static void watch_predecessor(const struct br_local_check *check)
+static void watch_predecessor(const struct br_local_check *check, int number, const char *identity)
 {
     struct br_local *local = check->local;
-    struct br_tie_config config = {
-        .number = check->process_number, .path = "", .identity = check->process_identity};
+    struct br_tie_config config = {.number = number, .path = "", .identity = identity};
     size_t size = strlen(check->service->view.id) + 1;
     struct br_local_predecessor *old = malloc(sizeof *old + size);
     if (old == NULL)
         return;
     *old = (struct br_local_predecessor){.next = local->predecessors, .local = local};
-    memcpy(old->identity, check->process_identity, sizeof old->identity);
+    (void)snprintf(old->identity, sizeof old->identity, "%s", identity);
     memcpy(old->service_id, check->service->view.id, size);
     local->predecessors = old;
     old->tie = br_tie_start(&local->agent->loop, &config, on_predecessor_result, old);
@@ -223,9 +222,19 @@ static void watch_predecessor(const struct br_local_check *check)
 void br_local_succeed_process(struct br_local_check *check, int number, const char *identity)
 {
     if (check->process_number != 0 && strcmp(identity, check->process_identity) != 0)
-        watch_predecessor(check);
+        watch_predecessor(check, check->process_number, check->process_identity);
     check->process_number = number;
     (void)snprintf(check->process_identity, sizeof check->process_identity, "%s", identity);
+}
+
+void br_local_recall_process(struct br_local_check *check, const char *identity)
+{
+    int number = (int)strtol(identity, NULL, 10); /* an identity begins with the number */
+    BR_ASSERT(number > 0);
+    if (br_local_is_wrapped(check))
+        br_local_succeed_process(check, number, identity);
+    else if (strcmp(identity, check->process_identity) != 0)
+        watch_predecessor(check, number, identity);
 }
 
 void br_local_meet_command(struct br_local_check *check, int number, const char *claimed)
@@ -253,16 +262,9 @@ static void on_tie_result(void *context, int number, const char *identity, bruit
     const char *old_output = br_local_check_view(check)->output;
     if (strcmp(identity, check->process) == 0 && strcmp(output, old_output) == 0)
         return;
-    bool is_new = identity[0] != 0 && check->process[0] == 0;
     check->started_at = started_at;
     br_local_succeed_process(check, number, identity);
     set_process(check, identity, output);
-    /* In the gap, a worker of the old process may have answered. The new one may report before its PID file. */
-    if (is_new && check->service->lacks_process)
-        void_other_results(check, started_at);
-    else if (is_new)
-        void_unproven_states(check);
-    check->service->lacks_process = identity[0] == 0;
     br_local_note_state(check->local, true); /* the identity is saved */
     check->service->publish_at = 0;
     br_local_wake(check->local, 0);

@@ -343,8 +343,7 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
         struct br_local_check *check = local->checks[i];
         restore_check_state(check, json_object_get(json_object_get(file.root, "checks"), check->id), age);
         if (br_local_is_wrapped(check))
-            check->is_pending = check->service->is_starting =
-                br_schema_has(json_object_get(file.root, "starting"), check->id);
+            check->service->is_starting = br_schema_has(json_object_get(file.root, "starting"), check->id);
     }
     if (error != 0 && error != BRUIT_ENOENT)
         BR_LOG(local->agent, WARN, "Ignoring %s, so the checks start anew: %s", path, why);
@@ -379,12 +378,23 @@ static void await_wrappers(struct br_local *local, const json_t *saved)
     }
 }
 
-/* A process may have ended, or been replaced, while the agent was down. */
+static void recall_untied(struct br_local_service *service, const char *identity)
+{
+    if (service != NULL)
+        (void)snprintf(service->untied_process, sizeof service->untied_process, "%s", identity);
+}
+
+/* A process may have ended or been replaced while the agent was down, and a tie may have come or gone. */
 static void compare_with_processes(struct br_local *local, const json_t *saved)
 {
     const char *id;
-    json_t *identity;
-    json_object_foreach(json_object_get(saved, "processes"), id, identity)
+    json_t *identity, *processes = json_object_get(saved, "processes");
+    json_object_foreach(json_object_get(saved, "untied"), id, identity)
+    {
+        if (json_is_string(identity))
+            recall_untied(br_local_service(local, id), json_string_value(identity));
+    }
+    json_object_foreach(processes, id, identity)
     {
         struct br_local_check *check = br_local_check(local, id);
         const json_t *state = json_object_get(json_object_get(saved, "checks"), id);
@@ -393,16 +403,19 @@ static void compare_with_processes(struct br_local *local, const json_t *saved)
             continue;
         if (check != NULL && br_local_is_process(check))
             br_local_compare_process(check, json_string_value(identity));
-        else if (service != NULL && is_running(json_string_value(identity)))
-            br_local_compare_untied(local, service, json_string_value(identity));
+        else if (is_running(json_string_value(identity)))
+            recall_untied(service, json_string_value(identity));
         else if (service != NULL)
             br_local_void_results(local, service);
     }
-    json_object_foreach(json_object_get(saved, "untied"), id, identity)
-    {
-        struct br_local_service *service = br_local_service(local, id);
-        if (service != NULL && json_is_string(identity))
-            br_local_compare_untied(local, service, json_string_value(identity));
+    for (size_t i = 0; i < local->check_count; i++) {
+        struct br_local_check *check = local->checks[i];
+        const char *former =
+            br_schema_text(br_local_is_wrapped(check) ? json_object_get(saved, "commands") : processes, check->id);
+        if (check->process[0] != 0 && !br_schema_has(processes, check->id))
+            br_local_meet_process(check);
+        else if (br_local_is_process(check) && is_running(former))
+            br_local_recall_process(check, former);
     }
 }
 

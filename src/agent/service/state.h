@@ -51,7 +51,7 @@ struct br_local_service {
     uint8_t miss_count;         /* attempts in a row after which the store lacked it; see entry.c */
     char untied_process[BR_PID_IDENTITY_MAX]; /* whom the results are about since its check has gone, or "" */
     bool is_restored;           /* it comes from -data-dir, and nobody has registered it since */
-    bool lacks_process;                       /* its last tie has found none that runs */
+    bool has_untied_gap;                      /* that check had found no process */
     bool is_starting;           /* a wrapper's new service is published only once it is healthy */
 };
 
@@ -78,6 +78,7 @@ struct br_local_check {
     bruit_time reported_at; /* its last report, by uv_hrtime(); 0: none is known */
     char process
         [BR_PID_IDENTITY_MAX]; /* of a process check: whom the service's other results are about, or "" */
+    bool lacks_process;        /* it has looked for one, and found none */
     bruit_time started_at;     /* of that process, by uv_hrtime(), if a tie follows it */
     int process_number;        /* of the last process that the agent could see, or 0 */
     char process_identity[BR_PID_IDENTITY_MAX]; /* likewise */
@@ -217,8 +218,11 @@ void br_local_forget_predecessors(struct br_local *local);
 /* After a restart: voids the restored results of the service unless `identity` is still the process of this check. */
 void br_local_compare_process(struct br_local_check *check, const char *identity);
 
-/* The same for the process of a check that is gone. A service that is merely untied keeps its results. */
-void br_local_compare_untied(struct br_local *local, struct br_local_service *service, const char *identity);
+/* After a restart: the check's process from before still runs, so its end will matter if it is replaced. */
+void br_local_recall_process(struct br_local_check *check, const char *identity);
+
+/* The check has got a process, and had none. Voids the results of the service that do not count for it. */
+void br_local_meet_process(struct br_local_check *check);
 
 /* Voids the results of the service's checks, because it has another process now. */
 void br_local_void_results(struct br_local *local, const struct br_local_service *service);
