@@ -213,7 +213,7 @@ static bool is_on_disk(const struct br_run *run, const struct value *value, uint
     return bruit_sim_disk_read(run->sim, node, br_bytes_text("kv"), br_bytes(name, 1 + key.size), &record);
 }
 
-/* An entry speaks only for "a write of our own". That of a peer shows at once, and is then on its way to the disk. */
+/* is_durable speaks only for own writes. That of a peer shows at once, and is then on its way to the disk. */
 static bool must_survive_crash(const struct br_run *run, const struct value *value, uint32_t node)
 {
     bool is_own = node == value->writer && value->writer_starts == bruit_sim_starts(run->sim, node);
