@@ -164,15 +164,27 @@ static void test_one_line_names_all_that_is_not_needed(void **state)
     assert_has(br_blob_string(&notes), "'ui_dir' in line 1 of '-hcl' has no effect");
 }
 
+static void test_what_release_0_3_took_for_unset_starts_with_a_warning(void **state)
+{
+    static char *const cases[][2] = {
+        {"-hcl=acl_datacenter = \"default\"", "turns ACLs on"},
+        {"-hcl=acl_datacenter = \"\"", "turns ACLs on"},
+        {"-hcl=primary_datacenter = \"default\"", "differs from datacenter"},
+        {"-hcl=segment = \"default\"", "no segments"},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_string_equal(READ(cases[i][0]), "");
+        assert_has(br_blob_string(&notes), cases[i][1]);
+        assert_int_equal(json_object_size(options.ineffective), 1);
+    }
+}
+
 static void test_each_refusal_names_its_cause(void **state)
 {
     static char *const cases[][2] = {
         {"acl { enabled = true }", "'acl.enabled' in line 1 of '-hcl' is refused: bruit has no ACL"},
         {"acl_datacenter = \"dc1\"", "turns ACLs on"},
-        {"acl_datacenter = \"default\"", "turns ACLs on"},
-        {"acl_datacenter = \"\"", "turns ACLs on"},
-        {"primary_datacenter = \"default\"", "differs from datacenter"},
-        {"segment = \"default\"", "no segments"},
         {"partition = \"default\" segment = \"\" primary_datacenter = \"\"", ""},
         {"acl_datacenter = \"dc1\" acl { enabled = false, default_policy = \"deny\" }", ""},
         {"connect { enabled = true }\nretry_join_wan = [\"a\"]", "no service mesh"},
@@ -481,6 +493,7 @@ int main(int argc, char **argv)
         TEST(test_addresses_get_their_ports),
         TEST(test_https_takes_the_most_specific_keys),
         TEST(test_one_line_names_all_that_is_not_needed),
+        TEST(test_what_release_0_3_took_for_unset_starts_with_a_warning),
         TEST(test_each_refusal_names_its_cause),
         TEST(test_no_mistake_hides_another),
         TEST(test_certificates_between_agents_are_never_ignored_in_silence),
