@@ -294,6 +294,12 @@ static bool may_strangers_outnumber_us(const struct br_status *s)
            !br_is_majority(count.reached, s->reach.total_with_strangers);
 }
 
+/* Such a member is not listed, but we know that it has left. */
+static bool is_pruned(const struct br_status *s, struct bruit_bytes name)
+{
+    return name.size > 0 && s->pruned.count > 0 && br_intents_find(&s->pruned, name) != NULL;
+}
+
 /* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
 bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_bytes name)
 {
@@ -302,7 +308,7 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
     if (s == NULL)
         return false;
     if (bruit_status_find(engine, name, &member) != 0)
-        return s->reach.is_minority || (name.size > 0 && may_strangers_outnumber_us(s));
+        return !is_pruned(s, name) && (s->reach.is_minority || (name.size > 0 && may_strangers_outnumber_us(s)));
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
     if (s->reach.is_minority || !has_acks(s) || member.evidence & BRUIT_EVIDENCE_WITNESSED)
