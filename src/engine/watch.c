@@ -19,7 +19,7 @@ static void tell_absence(struct bruit_engine *engine)
     }
 }
 
-static void fail_absent(struct bruit_engine *engine, bool is_only_restarts)
+static void fail_unreached(struct bruit_engine *engine, bool is_only_restarts)
 {
     const struct br_view *view = &engine->core.view;
     for (uint32_t slot = 1; slot < view->used; slot++) {
@@ -70,8 +70,8 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
             (void)br_stream_sync_with(engine, act->slot);
         break;
     case BR_WATCH_ABSENCE: tell_absence(engine); break;
-    case BR_WATCH_FAIL_ABSENT: fail_absent(engine, false); break;
-    case BR_WATCH_FAIL_RESTARTS: fail_absent(engine, true); break;
+    case BR_WATCH_FAIL_ABSENT: fail_unreached(engine, false); break;
+    case BR_WATCH_FAIL_RESTARTS: fail_unreached(engine, true); break;
     }
 }
 

@@ -15,7 +15,7 @@
 #include "module/host.h"
 
 /* Each change of a member searches the list. Further members count as out of reach for good. */
-#define ABSENT_MAX 64
+#define ABSENT_KEPT_MAX 64
 
 struct br_absent_member {
     struct br_identity identity;
@@ -49,7 +49,7 @@ static bool does_module_remember(const struct bruit_engine *engine)
 static struct br_absent_member *add_absent(struct bruit_engine *engine)
 {
     struct br_absent *absent = &engine->absent;
-    struct br_absent_member *items = absent->count == ABSENT_MAX
+    struct br_absent_member *items = absent->count == ABSENT_KEPT_MAX
                                          ? NULL
                                          : br_array_reserve(&engine->core.alloc, absent->items, &absent->capacity,
                                                             absent->count + 1, sizeof *items);
