@@ -462,6 +462,9 @@ class Lab:
         """What is wrong in one agent's member list, as sentences."""
         expected = {other.name: other for other in self.agents if other.expected and other.name not in agent.never_met}
         seen = agent.members()
+        if any(flag.startswith("-data-dir") for flag in agent.flags):   # it may remember who has failed, without tags
+            failed = {other.name for other in self.agents if other.expected == "failed"} & agent.never_met
+            seen = {name: row for name, row in seen.items() if name not in failed or row.status != "failed"}
         wrong = ["%s does not list %s" % (agent, name) for name in expected if name not in seen]
         wrong += ["%s lists %s as %s" % (agent, name, seen[name].status) for name in seen if name not in expected]
         for name in expected.keys() & seen.keys():
