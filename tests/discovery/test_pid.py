@@ -164,6 +164,13 @@ def test_the_end_of_a_process_matters_that_was_replaced_while_the_agent_was_down
 
 
 @discovery()
+def test_an_alias_does_not_pass_on_its_status(lab: Any) -> None:
+    node = Node(lab)
+    node.register("web", Pid=sleeper(lab).pid, Check={"AliasService": "absent", "Status": "passing"})
+    same(states(node), {"process": "passing", "alias": "critical"})
+
+
+@discovery()
 def test_a_second_tie_that_was_removed_voids_nothing_at_a_restart(lab: Any) -> None:
     node = Node(lab, flags=["-data-dir=" + folder(lab)])
     node.register("web", Pid=sleeper(lab).pid, Check={"TTL": "1h"})

@@ -77,9 +77,10 @@ def test_ctrl_z_does_not_suspend_the_wrapper(lab: Any) -> None:
     web = Wrapped(lab, node)
     await_passing(node)
     web.wrapper.send_signal(signal.SIGTSTP)
+    web.wrapper.send_signal(signal.SIGTTIN)
     with open(f"/proc/{web.wrapper.pid}/status", encoding="ascii") as status:
         pending = next(int(line.split()[1], 16) for line in status if line.startswith("ShdPnd"))
-    same(pending, 1 << signal.SIGTSTP - 1)
+    same(pending, 1 << signal.SIGTSTP - 1 | 1 << signal.SIGTTIN - 1)
 
 
 @discovery()

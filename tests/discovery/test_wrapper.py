@@ -242,6 +242,32 @@ def test_a_command_that_has_ended_while_its_wrapper_dialled_never_passes_again(l
 
 
 @discovery()
+def test_a_command_that_was_replaced_before_it_listened_gets_its_drain(lab: Any) -> None:
+    node = Node(lab)
+    web = Wrapped(lab, node, "-drain=1h", listens=False)
+    node.register("web", Port=PORT)
+    web.await_log("deregistered or replaced at the agent")
+    web.wrapper.terminate()
+    web.await_log("gets the signal in 1h")
+
+
+@discovery()
+def test_a_wrapper_dials_once_more_to_say_how_its_command_has_ended(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node)
+    web.await_log("is registered")
+    node.agent.stop(signal.SIGTERM)
+    web.await_log("trying again")
+    freeze(lab, web)
+    node.start()
+    os.kill(web.pid, signal.SIGKILL)
+    until(lambda: not os.path.exists(f"/proc/{web.pid}/fd/0"), SECONDS, "the command has ended")
+    web.wrapper.send_signal(signal.SIGCONT)
+    web.wrapper.wait(SECONDS)
+    same(tie(node), ("critical", "The command was ended by signal 9"))
+
+
+@discovery()
 def test_a_start_that_fails_late_stays_listed_for_the_whole_time(lab: Any) -> None:
     node = Node(lab, config={"check_deregister_interval_min": "1s"})
     check = {"ttl": "1h", "deregister_critical_service_after": "1s"}

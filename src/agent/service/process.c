@@ -69,8 +69,9 @@ static void void_unproven_states(struct br_local_check *process)
     const struct br_local_service *service = process->service;
     for (size_t i = 0; service->view.id[0] != 0 && i < service->view.check_count; i++) {
         struct br_local_check *other = check_at(process->local, service, i);
+        bool lacks_result = (other->runner != NULL || other->is_alias) && other->streak == 0;
         if (service->checks[i].health != BRUIT_HEALTH_CRITICAL &&
-            (other->runner != NULL ? other->streak == 0 : is_reported_before(other, process->started_at)))
+            (lacks_result || is_reported_before(other, process->started_at)))
             void_result(other, NO_RESULT_YET);
     }
 }

@@ -82,6 +82,7 @@ void br_child_catch_signals(void)
     (void)sigaddset(&blocked, SIGPIPE); /* a closed stderr must not end the wrapper */
     /* A wrapper that its terminal has suspended could not report the end of the command, which runs on. */
     (void)sigaddset(&blocked, SIGTSTP);
+    (void)sigaddset(&blocked, SIGTTIN);
     (void)sigaddset(&blocked, SIGTTOU);
     (void)sigprocmask(SIG_BLOCK, &blocked, &original_mask);
     for (size_t i = 0; i < CAUGHT_COUNT; i++)

@@ -294,7 +294,8 @@ static void follow_stop_signals(struct wrapper *w)
     const struct options *options = w->cli->options;
     if (w->child.stop_count == w->stops_passed)
         return;
-    if (w->phase == SERVING && w->was_known && options->drain > 0)
+    bool may_get_requests = w->phase < DRAINING && (w->was_known || w->is_removed); /* also for a replacement */
+    if (may_get_requests && options->drain > 0)
         take_instance_out(w);
     if (w->phase == DRAINING && w->child.stop_count == 1 && br_clock_now() < w->drained_at)
         return;
@@ -377,6 +378,9 @@ static int run_command(struct wrapper *w)
     w->complain_at = w->started_at + START_PATIENCE;
     supervise(w);
     br_child_describe_end(&w->child, why);
+    if (cli->session.state != BR_SESSION_OPEN && w->was_known && !w->is_removed && w->phase == SERVING &&
+        connect_to_agent(w) != 0) /* an agent that has just restarted would keep the service in until it gives us up */
+        br_session_close(&cli->session);
     if (cli->session.state == BR_SESSION_OPEN && !w->is_removed)
         (void)report_process(w, false, why); /* the end of the connection says the same, without the reason */
     br_notes_close();
