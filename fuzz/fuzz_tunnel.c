@@ -33,7 +33,7 @@ struct member {
 struct session {
     bruit_tls_send_fn send;
     void *owner;
-    uint8_t mark[BRUIT_TLS_MARK_SIZE];
+    uint8_t mark[3 * BRUIT_TLS_MARK_SIZE]; /* then those of both authorities, or of the first one twice */
     unsigned greeted;
 };
 
@@ -85,7 +85,9 @@ static int read_session(void *opaque, struct bruit_bytes *input, uint8_t *plain,
     struct session *session = opaque;
     struct br_reader r;
     for (br_reader_init(&r, *input); session->greeted < 2 && br_reader_left(&r) > 0; session->greeted++)
-        memset(session->mark, br_read_u8(&r), sizeof session->mark);
+        memset(session->mark, br_read_u8(&r), BRUIT_TLS_MARK_SIZE);
+    memset(session->mark + BRUIT_TLS_MARK_SIZE, 1, BRUIT_TLS_MARK_SIZE);
+    memset(session->mark + 2 * (size_t)BRUIT_TLS_MARK_SIZE, session->mark[0] & 64 ? 1 : 2, BRUIT_TLS_MARK_SIZE);
     struct bruit_bytes piece = br_read_bytes(&r, br_reader_left(&r) < capacity ? br_reader_left(&r) : capacity);
     *input = br_reader_rest(&r);
     if (piece.size > 0)

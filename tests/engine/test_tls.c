@@ -113,19 +113,59 @@ static void test_accepts_no_datagram_of_its_predecessor(void **state)
     assert_int_equal(world_stats(w, 1).drops[BRUIT_DROP_REPLAYED], before.drops[BRUIT_DROP_REPLAYED] + 1);
 }
 
-/* The key of an authority was stolen, and n2 has a certificate from it. */
-static void test_a_dropped_authority_loses_the_key(void **state)
+static uint64_t undecryptable(uint32_t node)
 {
-    (void)state;
+    return world_stats(w, node).drops[BRUIT_DROP_UNDECRYPTABLE];
+}
+
+/* n2 keeps a certificate of the old authority. The others drop that, `pause` apart. */
+static void drop_the_authority_of_n2(bruit_time pause)
+{
     cluster(3, BRUIT_TLS_REQUIRE);
+    provide(2, "both", "n2");
+    configure(2, BRUIT_TLS_REQUIRE, PATTERN, true);
     for (unsigned step = 0; step < 3; step++)
         for (uint32_t i = 0; i < 2; i++) {
+            world_run(w, pause);
             provide(i, step < 2 ? "both" : "ca2", step == 0 ? w->nodes[i].name : i == 0 ? "new0" : "new1");
             configure(i, BRUIT_TLS_REQUIRE, PATTERN, true);
         }
-    world_run(w, 12 * BRUIT_SECOND);
+}
+
+static void expect_n2_to_be_out(void)
+{
+    world_run(w, 2500 * BRUIT_MILLISECOND);
     expect_one_key(2);
+    uint64_t before = undecryptable(0) + undecryptable(1), its_before = undecryptable(2);
+    world_run(w, 2 * BRUIT_SECOND);
+    assert_true(undecryptable(0) + undecryptable(1) > before);
+    assert_true(undecryptable(2) > its_before);
+    world_run(w, 12 * BRUIT_SECOND);
     expect_nobody(2, BRUIT_CHANGE_SUSPECTED);
+}
+
+static void test_a_dropped_authority_loses_the_key(void **state)
+{
+    (void)state;
+    drop_the_authority_of_n2(12 * BRUIT_SECOND);
+    expect_n2_to_be_out();
+}
+
+/* The links of the healthy members still rest on their old certificates. */
+static void test_a_hasty_change_of_authority_fails_only_the_old_certificate(void **state)
+{
+    (void)state;
+    drop_the_authority_of_n2(0);
+    expect_n2_to_be_out();
+}
+
+static void test_no_link_brings_a_new_key_to_a_dropped_authority(void **state)
+{
+    (void)state;
+    drop_the_authority_of_n2(12 * BRUIT_SECOND);
+    assert_int_equal(revoke_member(0, "ca2", "gone"), 0);
+    world_run(w, 100 * BRUIT_MILLISECOND);
+    expect_one_key(2);
 }
 
 static void restart(uint32_t node, const char *authorities, const char *name, const char *pattern)
@@ -322,6 +362,8 @@ int main(void)
         TEST(test_accepts_no_recorded_datagram),
         TEST(test_accepts_no_datagram_of_its_predecessor),
         TEST(test_a_dropped_authority_loses_the_key),
+        TEST(test_a_hasty_change_of_authority_fails_only_the_old_certificate),
+        TEST(test_no_link_brings_a_new_key_to_a_dropped_authority),
         TEST(test_restarts_that_drop_an_authority_replace_the_key),
         TEST(test_restarts_that_narrow_the_pattern_replace_the_key),
         TEST(test_replaces_a_key_whose_notes_are_lost),

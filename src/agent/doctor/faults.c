@@ -61,6 +61,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"tls-full", "its table of revocations is full, or nearly",
          "At 1,024 notes or 4 MiB, nobody can be revoked or readmitted any more. An -undo frees no room.",
          "Move the cluster to a new authority: the notes of the old one then give way."},
+    [BR_FAULT_TLS_TAMPERED] =
+        {"tls-tampered", "a member has tampered with the generation of the datagram key",
+         "The members may be unable to replace that key, so a host whose authority was dropped may keep it.",
+         "Revoke that member, or any name that is not revoked yet: each new revocation starts the keys anew."},
     [BR_FAULT_OWN_KEY] =
         {"own-key", "no other member answers this agent, and it cannot decrypt what they send",
          "If the other members still see each other, this agent missed a key change. Nothing is wrong with them.",

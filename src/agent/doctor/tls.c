@@ -7,6 +7,8 @@
 #define EXPIRY_WARNING_SECONDS (30 * DAY_SECONDS)
 /* A change of authority takes time, and repeats the notes that shall stay. */
 #define NOTES_WARNING_PERCENT 75
+/* With a new key each second, honest members get here after 68 years. */
+#define GENERATION_TAMPERED (UINT32_MAX / 2)
 
 void br_diagnose_expiry(struct br_diagnosis *diagnosis, struct bruit_bytes name, uint64_t seconds_left)
 {
@@ -54,6 +56,8 @@ void br_diagnose_tls(struct br_diagnosis *diagnosis, struct br_reply stats)
     if (percent >= NOTES_WARNING_PERCENT)
         br_diagnosis_add(diagnosis, BR_FAULT_TLS_FULL, "%.*s (%" PRIu64 " %%)", BR_PRINT_BYTES(diagnosis->self->name),
                          percent);
+    if (number_of_text(br_reply_text(tls, "key_generation")) > GENERATION_TAMPERED)
+        br_diagnosis_add_peer(diagnosis, BR_FAULT_TLS_TAMPERED, diagnosis->self);
     if (!br_reply_is(tls, "notes", "0") && br_reply_is(tls, "notes_stored", "false"))
         br_diagnosis_add_peer(diagnosis, BR_FAULT_TLS_UNSTORED, diagnosis->self);
 }

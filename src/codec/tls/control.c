@@ -3,6 +3,9 @@
 
 #include "base/check.h"
 
+#define KEY_EXPOSED 1
+#define KEY_URGENT 2
+
 struct bruit_bytes br_read_counted(struct br_reader *r, size_t item_size)
 {
     return br_read_bytes(r, br_read_u8(r) * item_size);
@@ -64,11 +67,12 @@ int br_tls_update_decode(struct br_tls_update *out, struct bruit_bytes body)
         key->generation = br_read_u32(&r);
         key->id = br_read_u32(&r);
         key->age_ms = br_read_u64(&r);
-        uint8_t is_exposed = br_read_u8(&r);
-        key->is_exposed = is_exposed == 1;
+        uint8_t flags = br_read_u8(&r);
+        key->is_exposed = flags & KEY_EXPOSED;
+        key->is_urgent = flags & KEY_URGENT;
         key->secret = br_read_bytes(&r, BR_KEY_SECRET_SIZE);
         key->ledger = read_ledger(&r);
-        if (key->age_ms > BR_KEY_AGE_MAX_MS || is_exposed > 1)
+        if (key->age_ms > BR_KEY_AGE_MAX_MS || flags > (KEY_EXPOSED | KEY_URGENT))
             return BRUIT_EFORMAT;
     }
     out->notes = br_reader_rest(&r);
@@ -87,7 +91,7 @@ void br_tls_update_encode(struct br_writer *w, const struct br_tls_update *updat
         br_write_u32(w, key->generation);
         br_write_u32(w, key->id);
         br_write_u64(w, key->age_ms < BR_KEY_AGE_MAX_MS ? key->age_ms : BR_KEY_AGE_MAX_MS);
-        br_write_u8(w, key->is_exposed);
+        br_write_u8(w, (uint8_t)((key->is_exposed ? KEY_EXPOSED : 0) | (key->is_urgent ? KEY_URGENT : 0)));
         br_write_bytes(w, key->secret);
         br_write_counted(w, key->ledger, BR_LEDGER_ENTRY);
     }

@@ -4,7 +4,7 @@
  *     frame    type:u8  size:u24  body[size]
  *     hello    size:u8 name  size:u8 label  ledger  size:u8 pattern
  *     update   count:u8 keys...  (size:u32 note)...
- *     key      generation:u32  id:u32  age_ms:u64  is_exposed:u8  secret[32]  ledger
+ *     key      generation:u32  id:u32  age_ms:u64  flags:u8  secret[32]  ledger
  *     ledger   count:u8  (authority[32] digest[32])...
  *
  * A *ledger* sums up notes: for each authority, a digest of the IDs of the notes that it has signed, or zeros. Readers
@@ -31,6 +31,7 @@ enum br_tls_refusal {
     BR_REFUSAL_LABEL,
     BR_REFUSAL_STRANGER, /* the dialler wanted another member */
     BR_REFUSAL_NOTES,    /* a note was forged, or found no room */
+    BR_REFUSAL_AUTHORITY, /* it was dropped after the handshake had begun */
     BR_REFUSAL_COUNT,
 };
 
@@ -59,6 +60,7 @@ struct br_tls_key {
     uint32_t id;
     uint64_t age_ms;
     bool is_exposed; /* one of its holders admits certificates that another does not */
+    bool is_urgent;  /* its maker admits fewer certificates than before, so the older keys must go soon */
     struct bruit_bytes secret;
     struct bruit_bytes ledger; /* of the notes under which it was made, without zeros */
 };

@@ -82,6 +82,7 @@ const struct br_wire *br_tls_unwrap(struct br_tls *tls, const struct bruit_addr 
     struct bruit_bytes us =
         envelope.kind == BR_ENVELOPE_NAMED ? core->config.name : br_envelope_address(&home, address);
     bool is_known = false;
+    (void)br_keys_in_use(tls); /* an urgent key may have ended the others */
     for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++) {
         if (key->read_until <= core->now || key->id != envelope.key_id)
             continue;

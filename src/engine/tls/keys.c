@@ -2,10 +2,11 @@
  * The rules of the datagram key.
  *
  * 1. We hold only keys that were made under exactly our notes. A new note drops all keys at once.
- * 2. Whoever has none after an update makes one. The greatest (generation, ID, secret) wins.
+ * 2. Whoever has none after an update makes one. The greatest (generation, urgency, ID, secret) wins.
  * 3. A key that replaces a settled one is used after 10 s, and the old one is read for another minute.
  * 4. The first live name replaces the key when its lifetime is over, and anybody does after twice that.
- * 5. A member that has dropped an authority, or changed its pattern, replaces every key that was made before.
+ * 5. A member that has dropped an authority, or changed its pattern, replaces every key that was made before by an
+ *    *urgent* one. That is used after half a second, and after a second no other is read.
  * 6. A key is *exposed* once it has passed between two members of which one admits more. It then lasts a minute. This
  *    does the work of rule 5 for a member that gets its new settings by a restart, or just stops.
  *
@@ -14,6 +15,9 @@
 #include "engine/tls/state.h"
 
 #define KEY_SETTLED_MS 10000
+/* A revocation drops the old key at once. But each member of a healthy cluster drops an authority, so none may lose. */
+#define URGENT_SETTLED_MS 500
+#define URGENT_ALONE_MS 1000
 #define KEY_READ_TIME (60 * BRUIT_SECOND)
 /* While members differ, each key is exposed. So each must have the time to settle, and its predecessor to go. */
 #define EXPOSED_LIFETIME (60 * BRUIT_SECOND)
@@ -21,6 +25,7 @@
 #define KEY_AGE_NEWS_MS 2000
 /* When all members drop an authority at once, one of them makes a key in about this time. The others then need not. */
 #define NARROWING_TURN (200 * BRUIT_MILLISECOND)
+#define URGENT_TURNS_MAX (500 * BRUIT_MILLISECOND)
 
 static void drop_datagram_key(struct br_tls *tls, struct br_datagram_key *key)
 {
@@ -35,6 +40,7 @@ void br_keys_clear(struct br_tls *tls)
     for (unsigned i = 0; i < BR_TLS_KEYS_MAX; i++)
         drop_datagram_key(tls, &tls->keys[i]);
     tls->newest = tls->in_use = NULL;
+    tls->awaits_urgent = false;
     tls->replace_at = tls->spread_at = BRUIT_NEVER;
 }
 
@@ -43,10 +49,17 @@ static int64_t key_age_ms(const struct br_tls *tls, const struct br_datagram_key
     return br_tls_now_ms(tls) - key->born_ms;
 }
 
+static bool is_settled(const struct br_tls *tls, const struct br_datagram_key *key)
+{
+    return key_age_ms(tls, key) >= (key->is_urgent ? URGENT_SETTLED_MS : KEY_SETTLED_MS);
+}
+
 static int compare_keys(const struct br_tls_key *theirs, const struct br_datagram_key *ours)
 {
     if (theirs->generation != ours->generation)
         return theirs->generation > ours->generation ? 1 : -1;
+    if (theirs->is_urgent != ours->is_urgent)
+        return theirs->is_urgent ? 1 : -1;
     if (theirs->id != ours->id)
         return theirs->id > ours->id ? 1 : -1;
     return memcmp(theirs->secret.data, ours->secret, sizeof ours->secret);
@@ -76,6 +89,7 @@ static struct br_datagram_key *keep_key(struct br_tls *tls, const struct br_tls_
     key->generation = given->generation;
     key->id = given->id;
     key->is_exposed = given->is_exposed;
+    key->is_urgent = given->is_urgent;
     memcpy(key->secret, given->secret.data, sizeof key->secret);
     return key;
 }
@@ -91,8 +105,11 @@ static void hold_keys(struct br_tls *tls, struct br_datagram_key *in_use, struct
 
 struct br_datagram_key *br_keys_in_use(struct br_tls *tls)
 {
-    if (tls->in_use != tls->newest && key_age_ms(tls, tls->newest) >= KEY_SETTLED_MS)
+    if (tls->in_use != tls->newest && is_settled(tls, tls->newest))
         hold_keys(tls, tls->newest, tls->newest);
+    if (tls->newest != NULL && tls->newest->is_urgent && key_age_ms(tls, tls->newest) >= URGENT_ALONE_MS)
+        for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++)
+            key->read_until = key == tls->newest ? BRUIT_NEVER : 0;
     return tls->in_use;
 }
 
@@ -101,12 +118,20 @@ static bruit_time time_until_age(const struct br_tls *tls, bruit_time age)
     return br_time_since((bruit_time)key_age_ms(tls, tls->newest) * BRUIT_MILLISECOND, age);
 }
 
+/* Somebody whom we no longer admit may have the newest key, or one that is still read. */
+static bool is_key_outdated(const struct br_tls *tls)
+{
+    return tls->awaits_urgent || tls->newest->born_ms <= tls->narrowed_ms;
+}
+
 /* Until any member replaces the newest key, because somebody whom we do not admit may have it; or BRUIT_NEVER. */
 static bruit_time time_until_distrust(const struct br_tls *tls)
 {
-    if (tls->newest->born_ms <= tls->narrowed_ms)
-        return br_time_since(tls->core->now, (bruit_time)(tls->narrowed_ms + 1) * BRUIT_MILLISECOND);
-    return tls->newest->is_exposed ? time_until_age(tls, EXPOSED_LIFETIME) : BRUIT_NEVER;
+    if (!is_key_outdated(tls))
+        return tls->newest->is_exposed ? time_until_age(tls, EXPOSED_LIFETIME) : BRUIT_NEVER;
+    /* One urgent key does its work before the next comes, however many members drop an authority. */
+    return br_time_max(br_time_since(tls->core->now, (bruit_time)(tls->narrowed_ms + 1) * BRUIT_MILLISECOND),
+                       tls->newest->is_urgent ? time_until_age(tls, URGENT_ALONE_MS * BRUIT_MILLISECOND) : 0);
 }
 
 static void plan_replacement(struct br_tls *tls)
@@ -114,14 +139,16 @@ static void plan_replacement(struct br_tls *tls)
     bruit_time wait = time_until_age(tls, tls->key_lifetime), grace = time_until_distrust(tls);
     if (grace != BRUIT_NEVER) {
         bruit_time turns = br_time_mul(NARROWING_TURN, br_view_live_count(&tls->core->view) + 1);
+        turns = is_key_outdated(tls) ? br_time_min(turns, URGENT_TURNS_MAX) : turns;
         wait = br_time_min(wait, grace + br_rng_time_below(&tls->rng, turns));
     }
     tls->replace_at = br_time_add(tls->core->now, wait);
 }
 
-void br_keys_after_narrowing(struct br_tls *tls, bruit_time shut_at)
+void br_keys_after_narrowing(struct br_tls *tls, bruit_time until)
 {
-    tls->narrowed_ms = (int64_t)(shut_at / BRUIT_MILLISECOND);
+    tls->narrowed_ms = (int64_t)(until / BRUIT_MILLISECOND);
+    tls->awaits_urgent = tls->newest != NULL;
     if (tls->newest != NULL)
         plan_replacement(tls);
 }
@@ -146,7 +173,10 @@ static void adopt_key(struct br_tls *tls, struct br_datagram_key *key)
 {
     struct br_datagram_key *used = br_keys_in_use(tls);
     bool is_young = key_age_ms(tls, key) < KEY_SETTLED_MS;
-    hold_keys(tls, used != NULL && is_young && key_age_ms(tls, used) >= KEY_SETTLED_MS ? used : key, key);
+    /* The wait for an urgent key is short, so it is kept even if the one in use is young itself. */
+    bool may_wait = used != NULL && !is_settled(tls, key) && (key->is_urgent || is_settled(tls, used));
+    hold_keys(tls, may_wait ? used : key, key);
+    tls->awaits_urgent &= !key->is_urgent || key->born_ms <= tls->narrowed_ms;
     announce_key(tls, used != NULL || is_young); /* a newcomer has nothing to tell */
 }
 
@@ -154,7 +184,7 @@ static void adopt_key(struct br_tls *tls, struct br_datagram_key *key)
  * The new key also names the notes of authorities that we do not trust, as `earlier` does. Otherwise members that trust
  * different authorities would outbid each other for ever.
  */
-static void make_datagram_key(struct br_tls *tls, uint32_t generation, struct bruit_bytes earlier)
+static void make_datagram_key(struct br_tls *tls, uint32_t generation, struct bruit_bytes earlier, bool is_urgent)
 {
     static const uint8_t none[BRUIT_TLS_MARK_SIZE];
     const struct bruit_env *env = &tls->engine->env;
@@ -171,6 +201,7 @@ static void make_datagram_key(struct br_tls *tls, uint32_t generation, struct br
         return;
     struct br_datagram_key *key = keep_key(tls, &(struct br_tls_key){.generation = generation,
                                                                      .id = br_load_u32(random),
+                                                                     .is_urgent = is_urgent,
                                                                      .secret = br_bytes(random + 4, BR_KEY_SECRET_SIZE),
                                                                      .ledger = br_writer_bytes(&w)});
     br_wipe(random, sizeof random);
@@ -181,7 +212,7 @@ static void make_datagram_key(struct br_tls *tls, uint32_t generation, struct br
 void br_keys_ensure(struct br_tls *tls, uint32_t generation)
 {
     if (tls->newest == NULL)
-        make_datagram_key(tls, generation, br_bytes(NULL, 0));
+        make_datagram_key(tls, generation, br_bytes(NULL, 0), false);
 }
 
 /* A key that named these notes before we could verify them may have come from the member whom they ban. */
@@ -211,7 +242,7 @@ static void take_datagram_key(struct br_tls *tls, const struct br_tls_key *given
     if (!br_notes_match(tls, given->ledger, br_bytes(NULL, 0))) {
         /* The peer drops it when it gets our notes, unless it does not trust their authority. */
         if (is_greater && given->generation < UINT32_MAX && br_notes_match(tls, given->ledger, trusted))
-            make_datagram_key(tls, given->generation + 1, given->ledger);
+            make_datagram_key(tls, given->generation + 1, given->ledger, given->is_urgent);
         return;
     }
     for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++)
@@ -249,6 +280,7 @@ void br_keys_describe(struct br_tls *tls, struct br_tls_update *out)
                                            .id = keys[i]->id,
                                            .age_ms = (uint64_t)key_age_ms(tls, keys[i]),
                                            .is_exposed = keys[i]->is_exposed,
+                                           .is_urgent = keys[i]->is_urgent,
                                            .secret = br_bytes(keys[i]->secret, sizeof keys[i]->secret),
                                            .ledger = br_buf_bytes(keys[i]->ledger)};
 }
@@ -271,5 +303,6 @@ void br_keys_replace(struct br_tls *tls)
         time_until_age(tls, br_time_mul(tls->key_lifetime, 2)) == 0 || time_until_distrust(tls) != BRUIT_NEVER;
     tls->replace_at = br_time_add(tls->core->now, BRUIT_SECOND + br_rng_time_below(&tls->rng, tls->key_lifetime));
     if (tls->newest->generation < UINT32_MAX && (is_overdue || has_first_name(tls->core)))
-        make_datagram_key(tls, tls->newest->generation + 1, br_buf_bytes(tls->newest->ledger));
+        make_datagram_key(tls, tls->newest->generation + 1, br_buf_bytes(tls->newest->ledger),
+                          is_key_outdated(tls));
 }

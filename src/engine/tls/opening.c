@@ -17,6 +17,7 @@ static const char *const refusal_texts[BR_REFUSAL_COUNT][2] = {
     {"it has the label of another cluster", "it has the label of another cluster"},
     {"another member answers at that address", "it wanted another member"},
     {"one of its revocations is forged, or finds no room", "it cannot take our revocations"},
+    {"its certificate is from an authority that we no longer trust", "it no longer trusts our authority"},
 };
 
 void br_opening_refuse(struct br_tunnel *tunnel, enum br_tls_refusal refusal)
@@ -38,6 +39,21 @@ static void send_tls_hello(struct br_tunnel *tunnel)
     br_tunnel_write(tunnel, BR_CONTROL_HELLO, br_writer_bytes(&w));
 }
 
+/* The provider has verified the chain with the authorities that we had when the handshake began. */
+bool br_opening_refuse_stranger(struct br_tunnel *tunnel)
+{
+    const struct br_tls *tls = tunnel->tls;
+    struct bruit_bytes authorities = tls->provider->authorities(tls->provider->context);
+    struct bruit_bytes name = br_buf_bytes(tunnel->stage > BR_TUNNEL_HELLO ? tunnel->name : NULL);
+    bool is_trusted = false;
+    for (size_t at = 0; at < authorities.size; at += BRUIT_TLS_MARK_SIZE)
+        is_trusted |= br_marks_have(tunnel->peer.marks, authorities.data + at);
+    if (is_trusted && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, name))
+        return false;
+    br_opening_refuse(tunnel, is_trusted ? BR_REFUSAL_NAME : BR_REFUSAL_AUTHORITY);
+    return true;
+}
+
 /* Whoever merely has a certificate of the same authority does not even learn our name. */
 void br_opening_begin(struct br_tunnel *tunnel)
 {
@@ -47,13 +63,12 @@ void br_opening_begin(struct br_tunnel *tunnel)
     tls->handshakes++;
     tunnel->stage = BR_TUNNEL_HELLO;
     tunnel->expires_at = br_time_add(tls->core->now, br_time_min(self.lasts, tunnel->peer.lasts));
-    if (!br_tls_pattern_admits(tls->pattern, tunnel->peer.names, br_bytes(NULL, 0))) {
-        br_opening_refuse(tunnel, BR_REFUSAL_NAME);
-    } else if (br_notes_ban_peer(tunnel)) {
+    if (br_opening_refuse_stranger(tunnel))
+        return;
+    if (br_notes_ban_peer(tunnel))
         br_notes_refuse_peer(tunnel);
-    } else if (tunnel->is_dialled) {
+    else if (tunnel->is_dialled)
         send_tls_hello(tunnel);
-    }
 }
 
 /* Its link lasts some seconds more, while it is replaced. A new key on it would keep an expired member in. */

@@ -11,6 +11,7 @@
 #define FIRST_KEY_LEAD (2 * BRUIT_SECOND)
 /* A link that is out of date is closed after this, even without a replacement. */
 #define RENEWAL_GRACE (5 * BRUIT_SECOND)
+#define MISSING_NOTES_WAIT (RENEWAL_GRACE + 3 * BRUIT_SECOND)
 /* The age in a datagram wraps around after 49 days, and a recording would then be new again. */
 #define KEY_LIFETIME_MAX (7 * 86400 * BRUIT_SECOND)
 #define SPREAD_VISITS 3
@@ -126,12 +127,20 @@ static bool admits_fewer(const struct br_tls *tls, const struct bruit_tls_provid
                         (pattern.size > size && pattern.data[size] != ','));
 }
 
-/* Links get their grace and a second for the bye. renew_links() then needs up to a second, and one more is spare. */
-static void begin_narrowing(struct br_tls *tls)
+/* Those who are no longer admitted lose their connections now, and the key with the next one. */
+static void narrow_now(struct br_tls *tls)
 {
-    tls->narrow_epoch = ++tls->epoch;
-    tls->shut_at = br_time_add(tls->core->now, RENEWAL_GRACE + BRUIT_SECOND);
-    br_keys_after_narrowing(tls, br_time_add(tls->shut_at, 2 * BRUIT_SECOND));
+    for (uint32_t i = 0; i < tls->tunnel_count; i++)
+        if (tls->tunnels[i]->stage >= BR_TUNNEL_HELLO && tls->tunnels[i]->stage != BR_TUNNEL_ENDING)
+            (void)br_opening_refuse_stranger(tls->tunnels[i]);
+    br_keys_after_narrowing(tls, tls->core->now);
+}
+
+/* New links bring the notes, if any member has them. */
+static void await_missing_notes(struct br_tls *tls)
+{
+    tls->epoch++;
+    br_keys_after_narrowing(tls, br_time_add(tls->core->now, MISSING_NOTES_WAIT));
 }
 
 int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_options *options, bruit_time now)
@@ -161,10 +170,11 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
         tls->key_lifetime = options->key_lifetime != 0 ? options->key_lifetime : 3600 * BRUIT_SECOND;
         br_notes_review(tls);
         br_notes_settle(tls, arrivals);
+        if (is_narrowing)
+            narrow_now(tls);
         /* The key may name notes of a new authority that nobody has any more. Then no newcomer would take it. */
-        if (is_narrowing ||
-            (tls->newest != NULL && !br_notes_match(tls, br_buf_bytes(tls->newest->ledger), br_bytes(NULL, 0))))
-            begin_narrowing(tls);
+        else if (tls->newest != NULL && !br_notes_match(tls, br_buf_bytes(tls->newest->ledger), br_bytes(NULL, 0)))
+            await_missing_notes(tls);
     }
     tls->epoch += is_outdating;
     if (is_outdating || options->mode != tls->mode)
@@ -288,8 +298,6 @@ static void renew_links(struct br_tls *tls)
     }
     for (uint32_t i = 0; i < tls->tunnel_count; i++) { /* one of them may become a link later */
         struct br_tunnel *tunnel = tls->tunnels[i];
-        if (tunnel->epoch < tls->narrow_epoch && tls->shut_at <= now)
-            br_tunnel_fail(tunnel, BRUIT_ETIMEOUT, "it began before our authorities or our pattern changed");
         bruit_time from = tunnel->epoch != tls->epoch ? now : tunnel->expires_at;
         tls->renew_at = br_time_min(tls->renew_at, br_time_max(from, br_time_add(now, BRUIT_SECOND)));
     }

@@ -7,7 +7,7 @@
  *     report.c   what an operator is told
  *
  * Two rules keep a key from those whom its notes ban. We hold only keys that were made under exactly our notes, and we
- * tell keys only to a peer whom our notes do not ban.
+ * tell keys only to a peer whom our notes do not ban, and whom our present authorities and pattern admit.
  */
 #ifndef BR_ENGINE_TLS_STATE_H
 #define BR_ENGINE_TLS_STATE_H
@@ -55,6 +55,7 @@ struct br_datagram_key {
     uint32_t id;
     uint8_t secret[BR_KEY_SECRET_SIZE];
     bool is_exposed;
+    bool is_urgent;
 };
 
 struct br_tunnel_bytes {
@@ -131,6 +132,7 @@ struct br_tls {
     struct br_datagram_key *in_use;
     bruit_time key_lifetime;
     int64_t narrowed_ms; /* keys born until then may have reached peers that we no longer trust */
+    bool awaits_urgent;  /* no urgent key has come since then */
     uint32_t version; /* grows with each change of notes or keys that links must hear of */
     struct br_replay replay;
 
@@ -149,10 +151,8 @@ struct br_tls {
     bruit_time hand_over_at; /* the next visit of a stop may begin then */
 
     uint32_t epoch;         /* grows when all tunnels are out of date */
-    uint32_t narrow_epoch;  /* the first since we last dropped an authority or a part of the pattern */
     uint32_t last_plain;    /* the number of the last stream before the change of mode */
     bruit_time changed_at;  /* of mode or epoch */
-    bruit_time shut_at;     /* when we close all tunnels that are older than narrow_epoch */
     bruit_time replace_at;  /* timers: the next key */
     bruit_time spread_at;   /* visits with a new key */
     bruit_time renew_at;    /* a look for links that are out of date */
@@ -202,8 +202,8 @@ struct br_datagram_key *br_keys_in_use(struct br_tls *tls);
 /* A peer that admits more certificates than we do has our key, or is about to get it. */
 void br_keys_expose(struct br_tls *tls);
 void br_keys_replace(struct br_tls *tls);
-/* We admit fewer certificates. Their holders may get keys until `shut_at`, so each key from before that must go. */
-void br_keys_after_narrowing(struct br_tls *tls, bruit_time shut_at);
+/* We admit fewer certificates. Each key that is made until `until` must give way to an urgent one. */
+void br_keys_after_narrowing(struct br_tls *tls, bruit_time until);
 
 /* ---- tunnel.c ---- */
 
@@ -225,6 +225,8 @@ void br_report_note_peer(const struct br_tunnel *tunnel);
 /* ---- opening.c ---- */
 
 void br_opening_begin(struct br_tunnel *tunnel);
+/* Refuses a peer whose certificate our present authorities or pattern do not admit, and returns whether it did. */
+bool br_opening_refuse_stranger(struct br_tunnel *tunnel);
 void br_opening_take(struct br_tunnel *tunnel, uint8_t type, struct bruit_bytes body);
 void br_opening_send_update(struct br_tunnel *tunnel);
 void br_opening_refuse(struct br_tunnel *tunnel, enum br_tls_refusal refusal);
