@@ -53,9 +53,11 @@ struct br_reload_attempt {
     bool has_set_certificate;
     struct br_trust_files trust;
     char trust_why[BR_WHY_MAX]; /* why TLS between members stays as it was, or empty */
+    bool awaits_trust_files; /* they are polled, so their failure is reported until they are mended, not as ours */
     struct br_keyring_file keys;
     bool has_keys; /* else `keys_why` has the reason */
     bool keeps_keys; /* the agent has not taken them, for the reason in `keys_why` */
+    bool keeps_settings; /* some valid ones could not be applied */
     bool needs_restart; /* for a setting that has changed */
     char keys_why[BR_WHY_MAX];
     struct br_blob warnings; /* each ends with a zero byte */
@@ -184,6 +186,7 @@ static void apply_fresh_trust(struct br_agent *agent, struct br_reload_attempt *
     }
     if (agent->options.dialect != NULL)
         agent->options.dialect->reword(attempt->trust_why);
+    attempt->awaits_trust_files = br_trust_await_repair(agent, &attempt->trust.settings, attempt->trust_why);
     br_reload_fail(agent, "TLS between members stays as it was: %s", attempt->trust_why);
 }
 
@@ -192,6 +195,8 @@ static void apply_fresh_options(struct br_agent *agent, struct br_reload_attempt
 {
     struct br_options *fresh = &attempt->fresh;
     char why[BR_WHY_MAX];
+    memcpy(attempt->why, agent->why, BR_WHY_MAX);
+    agent->why[0] = 0;
     int level = br_options_level(fresh, why);
     if (level < 0)
         br_reload_fail(agent, "%s", why);
@@ -200,7 +205,9 @@ static void apply_fresh_options(struct br_agent *agent, struct br_reload_attempt
     agent->options.leave_on_terminate = fresh->leave_on_terminate;
     agent->options.skip_leave_on_interrupt = fresh->skip_leave_on_interrupt;
     BR_CALL_FEATURES(agent, reload, agent, fresh);
-    memcpy(attempt->why, agent->why, BR_WHY_MAX);
+    attempt->keeps_settings = agent->why[0] != 0;
+    if (attempt->why[0] == 0)
+        memcpy(attempt->why, agent->why, BR_WHY_MAX);
 }
 
 static void answer_clients(struct br_reload *reload, struct br_reload_attempt *attempt)
@@ -234,15 +241,14 @@ static void append_parts(struct br_reload *reload, const char *first, const char
 /* Names what still is as before the reload. A reason might quote a secret, so only the log has it. */
 static void describe_failure(struct br_reload *reload, const struct br_reload_attempt *attempt, bool is_valid)
 {
-    bool keeps_secret = attempt->tls_why[0] != 0 || attempt->trust_why[0] != 0 || attempt->keeps_keys;
     const char *parts[] = {attempt->token_file != NULL && !attempt->has_tokens ? "the HTTP tokens" : NULL,
                            attempt->tls_why[0] != 0 ? "the HTTPS certificate" : NULL,
-                           attempt->trust_why[0] != 0 ? "TLS between members" : NULL,
+                           attempt->trust_why[0] != 0 && !attempt->awaits_trust_files ? "TLS between members" : NULL,
                            attempt->keeps_keys ? "the gossip keys" : NULL,
-                           !is_valid                               ? "all settings"
-                           : attempt->why[0] != 0 && !keeps_secret ? "some settings"
-                           : attempt->needs_restart ? "settings that need a restart"
-                                                    : NULL};
+                           !is_valid                 ? "all settings"
+                           : attempt->keeps_settings ? "some settings"
+                           : attempt->needs_restart  ? "settings that need a restart"
+                                                     : NULL};
     const char *applied[] = {attempt->has_tokens ? "the HTTP tokens" : NULL,
                              attempt->has_set_certificate ? "the HTTPS certificate" : NULL,
                              attempt->trust.settings.mode != BRUIT_TLS_OFF && attempt->trust_why[0] == 0

@@ -90,6 +90,19 @@ static void on_look_timer(uv_timer_t *timer)
     br_job_start(&look->job);
 }
 
+bool br_trust_await_repair(struct br_agent *agent, const struct br_trust_settings *settings, const char *why)
+{
+    struct br_trust *trust = br_trust_of(agent);
+    const struct br_trust_settings *old = br_trust_settings_of(agent);
+    if (old == NULL || old->mode != settings->mode || strcmp(old->pattern, settings->pattern) != 0 ||
+        strcmp(old->authorities, settings->authorities) != 0 || strcmp(old->certificate, settings->certificate) != 0 ||
+        strcmp(old->key, settings->key) != 0)
+        return false;
+    trust->revision++; /* a look that is under way may have read the files before they changed */
+    (void)br_why(trust->failure, BRUIT_EKEY, "%s", why);
+    return true;
+}
+
 void br_trust_poll(struct br_agent *agent)
 {
     br_agent_start_timer(agent, &br_trust_of(agent)->look_timer, on_look_timer, LOOK_INTERVAL);

@@ -8,7 +8,7 @@ struct br_trust {
     struct bruit_tls_provider provider; /* without a context until TLS is first switched on */
     struct br_trust_settings *settings; /* likewise NULL */
     uint64_t digest;                    /* of the files that the provider has */
-    uint64_t revision;                  /* counts the successes of br_trust_apply() */
+    uint64_t revision;                  /* counts the verdicts on files */
 
     uv_timer_t look_timer;
     bool is_looking;
