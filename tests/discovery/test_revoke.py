@@ -237,8 +237,17 @@ def test_a_crl_revokes_and_its_successor_replaces_it(lab: Any) -> None:
     expect_shut_out(gamma, [alpha, beta], "after")
     assert "a newer CRL" in beta.revoke(root, "-crl=" + empty)["error"]
     same(states(beta), [("(CRL)", "revoked")])
+    assert "a CRL may list its certificate" in alpha.revoke(root, "-undo", "gamma")["error"]
     alpha.says(0, "also those that earlier CRLs had", "revoke", "-signer=" + root.certificate, "-undo", result["id"])
     assert "this CRL was undone" in beta.revoke(root, "-crl=" + crl)["error"]
+
+
+@discovery()
+def test_a_crl_from_the_future_blocks_no_later_one(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _ = trusting_cluster(lab, root, 2)
+    assert "dated more than an hour ahead" in alpha.revoke(root, "-crl=" + crl_of(root, 9000))["error"]
+    same(alpha.revoke(root, "-crl=" + crl_of(root, 2020))["complete"], True)
 
 
 @discovery()
@@ -412,6 +421,29 @@ def test_a_name_without_a_banned_key_is_not_readmitted(lab: Any) -> None:
     assert "no key of gamma is banned" in alpha.revoke(root, "-readmit", "gamma")["error"]
     alpha.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
     same(alpha.revoke(root, "-readmit", "gamma")["complete"], True)
+
+
+@discovery()
+def test_the_keys_of_an_earlier_host_do_not_readmit_a_name(lab: Any) -> None:
+    old, new = Pair(lab), Pair(lab)
+    alpha = Peer(lab, "alpha", [old, new], old.issue("alpha"))
+    alpha.revoke(old, "-cert=" + old.issue("beta").certificate, "beta")
+    alpha.revoke(new, "-readmit", "beta")
+    same(alpha.revoke(new, "beta")["keys"], [])
+    assert "no key of beta is banned" in alpha.revoke(new, "-readmit", "beta")["error"]
+
+
+@discovery()
+def test_more_keys_than_a_report_has_room_for_are_banned_by_a_repeat(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, gamma = trusting_cluster(lab, root, 3)[::2]
+    for _ in range(9):
+        gamma.show(root.issue("gamma"))
+        gamma.reload()
+        gamma.says(0, "", "join", alpha.gossip_address)
+    alpha.says(2, "more keys than they can report", "revoke", "-signer=" + root.certificate, "gamma")
+    result = alpha.revoke(root, "gamma")
+    same((result["complete"], len(result["keys"])), (True, 10))
 
 
 @discovery()

@@ -236,5 +236,6 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_FAILED] =
         {"failed", "it failed and has not returned",
          "The process or host crashed or was stopped. If several failed together, the network to them may be cut.",
-         "Start it again. If it runs, run `bruit doctor` there. To remove it, run `bruit force-leave -prune NAME`."},
+         "Start it again. If it runs, run `bruit doctor` there. To remove it, or if a CRL has shut it out, run "
+         "`bruit force-leave -prune NAME`."},
 };

@@ -11,7 +11,12 @@
 #include "codec/tls/pattern.h"
 #include "engine/tls/view.h"
 
+#include <time.h>
+
 #define TLS_IS_OFF "TLS between members is off on this agent: see docs/operating/certificates.md"
+
+/* Clocks and time zones of issuers are a little off. */
+#define CRL_AHEAD_SECONDS_MAX 3600
 
 struct note_args {
     struct bruit_bytes note;
@@ -103,8 +108,8 @@ static const char *explain_note_error(int error)
     }
 }
 
-/* The others would stop listening to this agent before all had heard. The client cannot see its serial numbers. */
-static bool is_in_crl(const struct bruit_tls_provider *provider, const struct bruit_tls_proof *proof)
+/* Returns NULL, or why this agent does not bring the CRL into the cluster. Between members, no date counts. */
+static const char *judge_crl(const struct bruit_tls_provider *provider, const struct bruit_tls_proof *proof)
 {
     struct bruit_tls_identity self;
     struct bruit_tls_crl crl = {0};
@@ -116,7 +121,13 @@ static bool is_in_crl(const struct bruit_tls_provider *provider, const struct br
         for (size_t at = 0; at < own.size; at += BRUIT_TLS_MARK_SIZE)
             is_listed |= br_marks_have(crl.marks, own.data + at);
     br_blob_release(&own);
-    return is_listed;
+    /* The others would stop listening to this agent before all had heard. The client cannot see its serial numbers. */
+    if (is_listed)
+        return "This CRL would revoke the asked agent itself. Ask a member that stays";
+    return (int64_t)crl.issued > (int64_t)time(NULL) + CRL_AHEAD_SECONDS_MAX
+               ? "This CRL is dated more than an hour ahead, and would block all of its issuer's until that date. "
+                 "Check the clocks of the issuer and of this agent"
+               : NULL;
 }
 
 static const char *execute_tls_note(struct br_request *request)
@@ -129,8 +140,9 @@ static const char *execute_tls_note(struct br_request *request)
     if (provider == NULL)
         return TLS_IS_OFF;
     int error = br_tls_note_decode(&parts, args->note);
-    if (error == 0 && parts.proof.is_crl && is_in_crl(provider, &parts.proof))
-        return "This CRL would revoke the asked agent itself. Ask a member that stays";
+    const char *wrong = error == 0 && parts.proof.is_crl ? judge_crl(provider, &parts.proof) : NULL;
+    if (wrong != NULL)
+        return wrong;
     if (error == 0)
         error = args->is_check ? provider->verify(provider->context, &parts.proof, &(struct bruit_tls_crl){0})
                                : bruit_tls_add_note(agent->engine, args->note, br_agent_now(agent));

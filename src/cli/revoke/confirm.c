@@ -184,6 +184,23 @@ static bool is_key_banned(const struct br_revoke *job, const uint8_t *key)
     return false;
 }
 
+/* A report has room for few keys, and lists the banned ones last. A note has room for some more. */
+static bool may_have_more_keys(const struct br_revoke *job)
+{
+    for (size_t i = 0; i < job->before.members.count && job->options->cert_file == NULL && job->crl.size == 0; i++) {
+        const struct br_tls_report *report = br_reports_at(&job->before, i);
+        for (size_t k = 0; report != NULL && k < report->seen.size / BR_REPORT_SEEN_SIZE; k++) {
+            const uint8_t *key = report->seen.data + k * BR_REPORT_SEEN_SIZE;
+            bool is_taken =
+                br_marks_have(br_blob_bytes(&job->keys), key) || br_marks_have(br_blob_bytes(&job->spared), key);
+            if ((k + 1 == BR_REPORT_SEEN_MAX || !is_taken) && !is_key_banned(job, key) &&
+                !is_named(job, &job->before.members.items[i]))
+                return true;
+        }
+    }
+    return false;
+}
+
 /* Returns whether the host may still have a key that admits it. */
 static bool tell_about_keys(const struct outcome *outcome)
 {
@@ -203,8 +220,12 @@ static bool tell_about_keys(const struct outcome *outcome)
         br_cli_line(job->cli, "Members have also seen it with the key %s, which is not banned.\n"
                               "  To ban all that they have seen, repeat this without -cert.",
                     BR_MARK_TEXT(unbanned));
+    bool has_more = may_have_more_keys(job);
+    if (has_more)
+        br_cli_line(job->cli, "Members may have seen it with more keys than they can report at once.\n"
+                              "  Repeat this to ban those too.");
     if (job->crl.size > 0 || job->keys.size + job->spared.size > 0)
-        return job->spared.size > 0 || unbanned != NULL;
+        return job->spared.size > 0 || unbanned != NULL || has_more;
     if (br_members_find(&outcome->after.members, br_bytes_string(job->name), NULL) == NULL) {
         br_cli_line(job->cli, "No member has this name, and nobody knows a key of it.\n"
                               "  Check the spelling. To ban a key too, give its certificate with -cert.");
@@ -255,8 +276,10 @@ static int tell_outcome(const struct outcome *outcome)
                                       "have not.") > 0;
     is_incomplete |= list_members(outcome, is_unsaved, "unsaved", "Not yet on the disk of: ",
                                   "\n  They would forget it at a crash. Check their disks, and repeat this.") > 0;
-    (void)list_members(outcome, is_down, "down", "Not confirmed, because they have failed: ",
-                       "\n  Each learns it when it meets a member that knows. Until then it acts as before.");
+    size_t down = list_members(outcome, is_down, "down", "Not confirmed, because they have failed: ",
+                               "\n  Each learns it when it meets a member that knows. Until then it acts as before.");
+    if (down > 0 && outcome->job->crl.size > 0)
+        br_cli_line(cli, "  One that the CRL lists is shut out, but goes on showing as failed: revoke its name too.");
     (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left: ",
                        "\n  Unless a CRL has it, one that returns acts as before, until it meets a member that knows.");
     is_incomplete |= tell_if_alone(outcome, confirmed);

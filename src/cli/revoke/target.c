@@ -150,7 +150,7 @@ bool br_revoke_find_twin(struct br_revoke *job)
 bool br_revoke_find_lifted(struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
-    bool has_keys = false;
+    bool has_ban = false, ban_has_keys = false, repeat_has_keys = false, has_crl = false;
     for (size_t i = 0; i < notes.count; i++) {
         struct br_reply note = notes.items[i];
         const uint8_t *id = br_reply_text(note, "ID").data;
@@ -161,15 +161,24 @@ bool br_revoke_find_lifted(struct br_revoke *job)
         /* A lift that would end with another authority may be signed again, by one that stays. */
         bool is_repeat = br_reply_text(note, "LiftedBy").size > 0 &&
                          br_reply_is(note, "State", "readmitted") == job->options->readmit;
+        has_crl |= br_reply_is(note, "Kind", "crl") && br_reply_is(note, "State", "revoked");
         if (!is_named || !(is_in_force || is_repeat) || br_reply_is(note, "Kind", "lift"))
             continue;
         br_blob_add(&job->lifted, br_bytes(id, BRUIT_TLS_MARK_SIZE));
-        has_keys |= br_reply_text(note, "Keys").size > 0;
+        has_ban |= is_in_force;
+        *(is_in_force ? &ban_has_keys : &repeat_has_keys) |= br_reply_text(note, "Keys").size > 0;
         job->lifts_crl |= br_reply_is(note, "Kind", "crl") && !br_reply_is(note, "State", "replaced");
     }
+    if (job->lifted.size == 0 && has_crl)
+        return !br_cli_error(job->cli,
+                             "Error: no revocation names %s, but a CRL may list its certificate. Then give a newer CRL "
+                             "without it, or -undo the CRL by its ID in \"bruit revoke -list\", or give it a new "
+                             "certificate",
+                             job->name);
     if (job->lifted.size == 0 || job->lifted.failed)
         return !br_cli_error(job->cli, "Error: %s is not revoked: \"bruit revoke -list\" shows what is", job->name);
-    return has_keys || job->options->undo ||
+    /* The keys of a ban that was readmitted before say nothing about the host that came after it. */
+    return (has_ban ? ban_has_keys : repeat_has_keys) || job->options->undo ||
            !br_cli_error(job->cli,
                          "Error: no key of %s is banned, so its old certificate would admit it again. First revoke it "
                          "with -cert. If nobody can have that certificate's key any more, use -undo",

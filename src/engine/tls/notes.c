@@ -335,7 +335,7 @@ bool br_tls_bans_name(const struct br_tls *tls, struct bruit_bytes name)
     return false;
 }
 
-static bool notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks)
+bool br_notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks)
 {
     for (uint32_t i = 0; i < tls->note_count; i++) {
         const struct br_kept_note *note = &tls->notes[i];
@@ -375,7 +375,7 @@ static bool names_banned_peer(const struct br_tls *tls, struct bruit_bytes name)
 
 bool br_notes_ban_peer(const struct br_tunnel *tunnel)
 {
-    return notes_ban_marks(tunnel->tls, tunnel->peer.marks) ||
+    return br_notes_ban_marks(tunnel->tls, tunnel->peer.marks) ||
            (tunnel->stage > BR_TUNNEL_HELLO && names_banned_peer(tunnel->tls, br_buf_bytes(tunnel->name)));
 }
 
@@ -451,7 +451,7 @@ static const char *check_own_marks(const struct br_tls *tls, const struct bruit_
     }
     find_lifts(trial);
     provider->self(provider->context, &self);
-    bool is_banned = notes_ban_marks(trial, self.marks);
+    bool is_banned = br_notes_ban_marks(trial, self.marks);
     for (uint32_t i = 0; i < trial->note_count; i++)
         br_buf_drop(alloc, trial->notes[i].serials);
     br_alloc_free(alloc, trial, size);

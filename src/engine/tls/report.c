@@ -48,11 +48,14 @@ static struct bruit_bytes list_seen_keys(struct br_tls *tls, struct bruit_bytes 
         if (tls->tunnels[i]->stage == BR_TUNNEL_OPEN && br_bytes_equal(br_buf_bytes(tls->tunnels[i]->name), name))
             br_report_note_peer(tls->tunnels[i]);
     br_writer_init(&w, buffer, (size_t)BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE);
-    for (const struct br_seen_peer *peer = tls->seen; peer < tls->seen + BR_TLS_SEEN_MAX; peer++)
-        if (peer->name_hash == name_hash && br_writer_room(&w) > 0) {
-            br_write_bytes(&w, br_bytes(peer->key, sizeof peer->key));
-            br_write_u8(&w, has_other_name(tls, peer));
-        }
+    /* Banned keys come last, so that the repeat of a revocation finds those that had no room. */
+    for (int is_banned = 0; is_banned <= 1; is_banned++)
+        for (const struct br_seen_peer *peer = tls->seen; peer < tls->seen + BR_TLS_SEEN_MAX; peer++)
+            if (peer->name_hash == name_hash && br_writer_room(&w) > 0 &&
+                br_notes_ban_marks(tls, br_bytes(peer->key, sizeof peer->key)) == is_banned) {
+                br_write_bytes(&w, br_bytes(peer->key, sizeof peer->key));
+                br_write_u8(&w, has_other_name(tls, peer));
+            }
     return br_writer_bytes(&w);
 }
 

@@ -183,6 +183,7 @@ void br_notes_shut_out(struct br_tls *tls);
 void br_notes_save(struct br_tls *tls);
 /* Is a write of a note under way, or has one failed? */
 bool br_notes_are_unsaved(const struct br_tls *tls);
+bool br_notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks); /* of one chain */
 bool br_notes_ban_peer(const struct br_tunnel *tunnel); /* by its marks, and after its hello by its name */
 /* Refuses a peer that is banned, and marks it as left. */
 void br_notes_refuse_peer(struct br_tunnel *tunnel);
