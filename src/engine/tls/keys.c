@@ -49,7 +49,7 @@ static int64_t key_age_ms(const struct br_tls *tls, const struct br_datagram_key
     return br_tls_now_ms(tls) - key->born_ms;
 }
 
-static bool is_settled(const struct br_tls *tls, const struct br_datagram_key *key)
+static bool is_key_settled(const struct br_tls *tls, const struct br_datagram_key *key)
 {
     return key_age_ms(tls, key) >= (key->is_urgent ? URGENT_SETTLED_MS : KEY_SETTLED_MS);
 }
@@ -105,7 +105,7 @@ static void hold_keys(struct br_tls *tls, struct br_datagram_key *in_use, struct
 
 struct br_datagram_key *br_keys_in_use(struct br_tls *tls)
 {
-    if (tls->in_use != tls->newest && is_settled(tls, tls->newest))
+    if (tls->in_use != tls->newest && is_key_settled(tls, tls->newest))
         hold_keys(tls, tls->newest, tls->newest);
     if (tls->newest != NULL && tls->newest->is_urgent && key_age_ms(tls, tls->newest) >= URGENT_ALONE_MS)
         for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++)
@@ -174,7 +174,7 @@ static void adopt_key(struct br_tls *tls, struct br_datagram_key *key)
     struct br_datagram_key *used = br_keys_in_use(tls);
     bool is_young = key_age_ms(tls, key) < KEY_SETTLED_MS;
     /* The wait for an urgent key is short, so it is kept even if the one in use is young itself. */
-    bool may_wait = used != NULL && !is_settled(tls, key) && (key->is_urgent || is_settled(tls, used));
+    bool may_wait = used != NULL && !is_key_settled(tls, key) && (key->is_urgent || is_key_settled(tls, used));
     hold_keys(tls, may_wait ? used : key, key);
     tls->awaits_urgent &= !key->is_urgent || key->born_ms <= tls->narrowed_ms;
     announce_key(tls, used != NULL || is_young); /* a newcomer has nothing to tell */
