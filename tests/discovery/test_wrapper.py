@@ -223,6 +223,14 @@ def test_a_second_restart_knows_that_a_command_has_ended(lab: Any) -> None:
     assert "has ended while the agent was down" in output or has_waited_out, output
 
 
+def sockets_of(pid: int) -> set[str]:
+    targets = set()
+    for entry in os.scandir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):    # it was closed meanwhile
+            targets.add(os.readlink(entry.path))
+    return {target for target in targets if target.startswith("socket:")}
+
+
 @discovery()
 def test_a_command_that_has_ended_while_its_wrapper_dialled_never_passes_again(lab: Any) -> None:
     node = Node(lab)
@@ -231,9 +239,9 @@ def test_a_command_that_has_ended_while_its_wrapper_dialled_never_passes_again(l
     freeze(lab, web)
     restart(node)
     os.kill(node.process.pid, signal.SIGSTOP)
+    old = sockets_of(web.wrapper.pid)
     web.wrapper.send_signal(signal.SIGCONT)
-    web.await_log("trying again")
-    time.sleep(0.1)     # it dials after 10 ms; if it is late, this tests less
+    until(lambda: sockets_of(web.wrapper.pid) - old, SECONDS, "the wrapper dials")
     os.kill(web.pid, signal.SIGKILL)
     until(lambda: not os.path.exists(f"/proc/{web.pid}/fd/0"), SECONDS, "the command has ended")
     os.kill(node.process.pid, signal.SIGCONT)
