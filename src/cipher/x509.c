@@ -222,7 +222,7 @@ static bool set_up_context(const struct br_ssl *ssl, void *context)
            ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
 }
 
-/* OpenSSL skips these blocks, but whoever has put them there counts on them. */
+/* OpenSSL skips these PEM blocks without an error, so an operator would think that they are in force. */
 static const char *find_skipped_blocks(struct bruit_bytes pem)
 {
     if (br_ssl_count_in_pem(pem, " CRL-----") > 0)

@@ -116,7 +116,7 @@ void br_note_running(const struct br_run *run, struct ledger *ledger, uint32_t n
     }
 }
 
-/* A node that lists nobody is not excused by that, because it may have forgotten whom it should know. */
+/* The ledger decides for a member that the node does not list, because the node may have forgotten that member. */
 static bool knows_of(const struct br_run *run, const struct ledger *ledger, uint32_t node, uint32_t other)
 {
     struct bruit_status_member member;
