@@ -84,7 +84,7 @@ static int check_https_options(struct br_options *options, char *why)
     error = br_tls_load(&tls, options, &options->files, why);
     if (error == 0)
         error = br_tls_check_dates(tls, why);
-    if (error == 0 && br_tls_try_handshake(tls, why) != 0) {
+    if (error == 0 && (br_tls_check_crls(tls, why) != 0 || br_tls_try_handshake(tls, why) != 0)) {
         (void)br_why(why, BRUIT_EINVAL, "Warning: %s", why);
         options->files.warn(options->files.context, why);
     }

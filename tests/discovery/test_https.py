@@ -18,6 +18,7 @@ from certificates import HTTPS_PORT, Authority, Secure, ask, openssl
 from harness import SECONDS, Answer, becomes, discovery, folder, same, write_file
 from programs import output_of, program, start
 from support import enter
+from trust import Pair, replace, text_of
 
 
 def served_name(secure: Secure) -> str:
@@ -106,6 +107,60 @@ def test_https_admits_other_hosts_by_certificate(lab: Any, network: Any) -> None
     assert is_refused(stream.read)
     assert is_refused(lambda: ask(secure.connect(ours), "GET", "/"))
     ask(secure.connect(theirs), "GET", "/v1/kv/a").expect(200)
+
+
+def admits(secure: Secure, client: Pair) -> bool:
+    return not is_refused(lambda: ask(secure.connect((client.certificate, client.key)), "GET", "/"))
+
+
+def crl_against(issuer: Pair, revoked: Pair, *words: str) -> str:
+    issuer.run_ca("-revoke", revoked.certificate)
+    return issuer.run_ca("-gencrl", *words).decode()
+
+
+@discovery()
+def test_https_refuses_the_clients_that_a_crl_lists(lab: Any) -> None:
+    root, trusted = Pair(lab), folder(lab)
+    listed, shown, retired = (Pair(lab, root) for _ in range(3))    # `shown` is only in the chains of its clients
+    clients = {"good": root.issue("a"), "stolen": root.issue("b"), "of listed": listed.issue("c"),
+               "of shown": shown.issue("d"), "of retired": retired.issue("e")}
+    authorities = "".join(text_of(each.certificate) for each in (root, listed, retired))
+    replace(trusted + "/ca.pem", authorities)
+    secure = Secure(lab, flags=("-https-client-ca-file=" + trusted,))
+
+    def admitted() -> list[str]:
+        return [name for name, client in clients.items() if admits(secure, client)]
+    same(admitted(), list(clients))
+    thief = secure.connect((clients["stolen"].certificate, clients["stolen"].key))
+    ask(thief, "PUT", "/v1/kv/a", "1").expect(200)
+    expired = crl_against(root, clients["stolen"], "-crl_lastupdate", "20200101000000Z",
+                          "-crl_nextupdate", "20200102000000Z")
+    replace(trusted + "/ca.pem", expired + authorities)
+    secure.node.put("agent/reload")
+    assert is_refused(lambda: ask(thief, "GET", "/v1/kv/a"))
+    same(admitted(), ["good", "of listed", "of shown", "of retired"])
+    becomes(lambda: len(secure.node.log_since(0, "a CRL has revoked the client's certificate")), 1)
+    replace(trusted + "/more.crl", crl_against(root, retired) + crl_against(listed, clients["of listed"]) +
+            crl_against(shown, clients["of shown"]))
+    secure.node.put("agent/reload")
+    same(admitted(), ["good"])
+    os.remove(trusted + "/ca.pem")
+    secure.node.request("PUT", "agent/reload").expect(500, "has only CRLs")
+
+
+@discovery()
+def test_https_starts_with_a_damaged_crl_and_says_so(lab: Any) -> None:
+    """Release 0.3 ignored CRLs, so it started with any."""
+    root = Pair(lab)
+    good, stolen = root.issue("a"), root.issue("b")
+    crl = crl_against(root, stolen)
+    path = write_file(lab, "ca.pem", crl[:100] + "\n" + text_of(root.certificate) + crl)
+    secure = Secure(lab, flags=("-https-client-ca-file=" + path,))
+    becomes(lambda: len(secure.node.log_since(0, "WARN.*a CRL in -https-client-ca-file is damaged")), 1)
+    same((admits(secure, good), admits(secure, stolen)), (True, False))
+    replace(path, text_of(root.certificate) + crl[:100])
+    secure.node.request("PUT", "agent/reload").expect(500, "a CRL in -https-client-ca-file is damaged")
+    same((admits(secure, good), admits(secure, stolen)), (True, False))
 
 
 @discovery()

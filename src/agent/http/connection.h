@@ -23,7 +23,7 @@
 #define BR_HTTP_SHUTDOWN ((struct br_http_refusal){503, "The agent is shutting down"})
 
 /* The number of reasons for which a TLS handshake fails; handshake.c has them. */
-#define BR_HTTP_HANDSHAKE_FAULTS 11
+#define BR_HTTP_HANDSHAKE_FAULTS 12
 
 /* A daemon of the library speaks either plain HTTP or TLS. */
 struct br_http_daemon {

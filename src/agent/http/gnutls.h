@@ -23,6 +23,7 @@
     X(HANDSHAKE_CLIENT_HELLO, 1)      \
     X(HANDSHAKE_SERVER_HELLO, 2)      \
     X(HANDSHAKE_CERTIFICATE_PKT, 11)  \
+    X(CERT_REVOKED, 1 << 5)           \
     X(CERT_SIGNER_NOT_FOUND, 1 << 6)  \
     X(CERT_NOT_ACTIVATED, 1 << 9)     \
     X(CERT_EXPIRED, 1 << 10)          \
@@ -31,6 +32,7 @@
     X(A_HANDSHAKE_FAILURE, 40)        \
     X(A_BAD_CERTIFICATE, 42)          \
     X(A_UNSUPPORTED_CERTIFICATE, 43)  \
+    X(A_CERTIFICATE_REVOKED, 44)      \
     X(A_CERTIFICATE_EXPIRED, 45)      \
     X(A_UNKNOWN_CA, 48)               \
     X(A_CERTIFICATE_REQUIRED, 116)
@@ -49,13 +51,14 @@ struct br_gnutls_typed_datum {
     unsigned size;
 };
 
-/* Sessions, credentials and certificates are opaque pointers. */
+/* Sessions, credentials, certificates, CRLs and trust lists are opaque pointers. */
 struct br_gnutls {
     int (*certificate_allocate_credentials)(void **);
     void (*certificate_free_credentials)(void *);
     int (*certificate_set_x509_key_mem)(void *, const struct br_gnutls_datum *,
                                         const struct br_gnutls_datum *, int);
     int (*certificate_set_x509_trust_mem)(void *, const struct br_gnutls_datum *, int);
+    void (*certificate_get_trust_list)(void *, void **);
     void (*certificate_server_set_request)(void *, int);
     const struct br_gnutls_datum *(*certificate_get_peers)(void *, unsigned *);
     int (*credentials_set)(void *, int, void *);
@@ -77,7 +80,14 @@ struct br_gnutls {
     int (*x509_crt_list_import2)(void ***, unsigned *, const struct br_gnutls_datum *, int, unsigned);
     time_t (*x509_crt_get_activation_time)(void *);
     time_t (*x509_crt_get_expiration_time)(void *);
+    unsigned (*x509_crt_check_issuer)(void *, void *);
+    int (*x509_crt_check_revocation)(void *, void *const *, unsigned);
     void (*x509_crt_deinit)(void *);
+    int (*x509_crl_init)(void **);
+    int (*x509_crl_import)(void *, const struct br_gnutls_datum *, int);
+    void (*x509_crl_deinit)(void *);
+    int (*x509_trust_list_add_crls)(void *, void *const *, unsigned, unsigned, unsigned);
+    int (*x509_trust_list_remove_cas)(void *, void *const *, unsigned);
     void (**free)(void *); /* a variable of the library */
     const char *(*strerror)(int);
 };

@@ -24,6 +24,7 @@ enum handshake_fault {
     NO_CIPHER,
     NO_CERTIFICATE,
     UNKNOWN_AUTHORITY,
+    REVOKED_CERTIFICATE,
     WRONG_DATES,
     WRONG_PURPOSE,
     BAD_CERTIFICATE,
@@ -45,6 +46,8 @@ static const struct {
         {BR_GNUTLS_A_CERTIFICATE_REQUIRED,
          "the client sent no certificate: it has none, or none of an authority that this agent trusts"},
     [UNKNOWN_AUTHORITY] = {BR_GNUTLS_A_UNKNOWN_CA, "the client's certificate is of an unknown authority"},
+    [REVOKED_CERTIFICATE] = {BR_GNUTLS_A_CERTIFICATE_REVOKED,
+                             "a CRL has revoked the client's certificate or its authority"},
     [WRONG_DATES] = {BR_GNUTLS_A_CERTIFICATE_EXPIRED,
                      "the client's certificate or its authority has expired, or is not valid yet"},
     [WRONG_PURPOSE] =
@@ -84,6 +87,8 @@ void br_http_observe_handshake(const struct br_http_connection *connection)
 
 static enum handshake_fault judge_certificate(unsigned status)
 {
+    if ((status & BR_GNUTLS_CERT_REVOKED) != 0)
+        return REVOKED_CERTIFICATE;
     if ((status & BR_GNUTLS_CERT_SIGNER_NOT_FOUND) != 0)
         return UNKNOWN_AUTHORITY;
     if ((status & (BR_GNUTLS_CERT_EXPIRED | BR_GNUTLS_CERT_NOT_ACTIVATED)) != 0)

@@ -2,6 +2,7 @@
 #include "agent/http/tls.h"
 
 #include "agent/config/json.h"
+#include "agent/http/crls.h"
 #include "agent/http/gnutls.h"
 #include "base/check.h"
 
@@ -20,7 +21,8 @@
 struct br_tls {
     size_t references;
     void *credentials;
-    struct br_blob authorities; /* the text of their file; empty if clients need no certificate */
+    struct br_blob authorities; /* the text of their files, with the CRLs */
+    bool verifies_clients, has_damaged_crl;
     time_t valid_from, valid_until;
 };
 
@@ -89,6 +91,12 @@ static int load_certificate(struct br_tls *tls, const struct br_options *options
     return error;
 }
 
+static bool has_only_crls(struct br_json_file *file)
+{
+    const char *text = br_blob_string(&file->text);
+    return strstr(text, BR_CRL_BEGIN) != NULL && strstr(text, "BEGIN CERTIFICATE") == NULL;
+}
+
 static int load_authorities(struct br_tls *tls, const char *path, char why[BR_WHY_MAX])
 {
     struct br_json_file file = {.root = NULL};
@@ -100,6 +108,9 @@ static int load_authorities(struct br_tls *tls, const char *path, char why[BR_WH
     if (error == 0 && count <= 0)
         error = br_why(why, BRUIT_EINVAL, "-https-client-ca-file %.300s is damaged: %s", path,
                        count < 0 ? br_gnutls.strerror(count) : "it has no valid certificate");
+    tls->verifies_clients |= error == 0;
+    if (error == BRUIT_EINVAL && has_only_crls(&file))
+        error = 0; /* another file of the folder may have their authority */
     if (error == 0)
         br_blob_add(&tls->authorities, br_blob_bytes(&file.text));
     br_json_file_release(&file);
@@ -108,7 +119,7 @@ static int load_authorities(struct br_tls *tls, const char *path, char why[BR_WH
 
 /*
  * Loads each file of a folder, and of the folders within it down to `depth_max`. In those, a file without a
- * certificate is skipped, because release 0.3 did not look at it.
+ * certificate or CRL is skipped, because release 0.3 did not look at it.
  */
 static int load_folder(struct br_tls *tls, struct br_config_files *files, const char *path, int depth,
                        int depth_max, char why[BR_WHY_MAX])
@@ -146,9 +157,15 @@ static int load_all_authorities(struct br_tls *tls, const struct br_options *opt
 {
     const char *path = options->https_client_ca_file;
     int error = load_folder(tls, files, path, 0, options->consul != NULL ? FOLDER_DEPTH_MAX : 0, why);
-    if (error == 0 && !br_tls_verifies_clients(tls))
-        return br_why(why, BRUIT_EINVAL, "-https-client-ca-file %.300s is a directory without a file", path);
-    return error;
+    if (error != 0)
+        return error;
+    if (!tls->verifies_clients)
+        return br_why(why, BRUIT_EINVAL, "-https-client-ca-file %.300s %s", path,
+                      tls->authorities.size > 0 ? "has only CRLs: add the certificate of their authority"
+                                                : "is a directory without a file");
+    error = br_crls_apply(tls->credentials, br_blob_bytes(&tls->authorities));
+    tls->has_damaged_crl = error == BRUIT_EFORMAT;
+    return error == BRUIT_ENOMEM ? br_why(why, error, "out of memory") : 0;
 }
 
 int br_tls_load(struct br_tls **out, const struct br_options *options, struct br_config_files *files,
@@ -197,6 +214,14 @@ int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX])
     return br_why(why, BRUIT_EINVAL, "the certificate of -https-cert-file %s %s: %s",
                   is_early ? "is not valid before" : "expired at", date,
                   is_early ? "check this host's clock" : "renew it, and reload");
+}
+
+int br_tls_check_crls(const struct br_tls *tls, char why[BR_WHY_MAX])
+{
+    if (!tls->has_damaged_crl)
+        return 0;
+    return br_why(why, BRUIT_EINVAL,
+                  "a CRL in -https-client-ca-file is damaged, and revokes nobody: replace it, and reload");
 }
 
 /* Returns 0 or an error of GnuTLS. */
@@ -280,7 +305,7 @@ void br_tls_release(struct br_tls *tls)
 
 bool br_tls_verifies_clients(const struct br_tls *tls)
 {
-    return tls->authorities.size > 0;
+    return tls->verifies_clients;
 }
 
 bool br_tls_has_same_clients(const struct br_tls *a, const struct br_tls *b)

@@ -30,6 +30,9 @@ int br_tls_load(struct br_tls **out, const struct br_options *options,
 /* Returns 0, or BRUIT_EINVAL with a sentence if the certificate has expired or is not valid yet. */
 int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX]);
 
+/* Returns 0, or BRUIT_EINVAL with a sentence if a CRL among the authorities is damaged, and so not in force. */
+int br_tls_check_crls(const struct br_tls *tls, char why[BR_WHY_MAX]);
+
 /* The time at which the certificate becomes valid. */
 time_t br_tls_valid_from(const struct br_tls *tls);
 
@@ -45,7 +48,7 @@ void br_tls_release(struct br_tls *tls);
 /* Whether a handshake succeeds only with a client certificate of the authorities. */
 bool br_tls_verifies_clients(const struct br_tls *tls);
 
-/* Whether both have the same authorities for clients, or none. */
+/* Whether both have the same authorities and CRLs for clients, or none. */
 bool br_tls_has_same_clients(const struct br_tls *a, const struct br_tls *b);
 
 /* Sends a short text past libmicrohttpd, after the handshake. A full socket loses it. */
