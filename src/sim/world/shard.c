@@ -88,12 +88,38 @@ static void turn_boxes(struct bruit_sim *sim)
     }
 }
 
+static bool has_work_in_window(struct br_sim_shard *shard)
+{
+    const struct bruit_sim *sim = shard->sim;
+    for (uint32_t i = 0; i < sim->shard_count; i++)
+        if (sim->shards[i].outbox[sim->parity ^ 1][shard->index].count > 0)
+            return true;
+    return next_in(shard) <= sim->window_end;
+}
+
+/* In a quiet world most windows concern one shard. Waking the other threads would cost far more than its work. */
+static void run_window_of_all(struct bruit_sim *sim)
+{
+    struct br_sim_shard *busy = NULL;
+    for (uint32_t i = 0; i < sim->shard_count; i++) {
+        if (!has_work_in_window(&sim->shards[i]))
+            continue;
+        if (busy != NULL) {
+            br_sim_parallel(sim, run_window);
+            return;
+        }
+        busy = &sim->shards[i];
+    }
+    BR_ASSERT(busy != NULL); /* a window begins with an event */
+    run_window(busy);
+}
+
 static void run_shards(struct bruit_sim *sim, bruit_time until)
 {
     for (bruit_time next; (next = next_of_all(sim)) <= until && !is_interrupted(sim);) {
         sim->window_end = br_time_min(next + sim->window - 1, until);
         turn_boxes(sim);
-        br_sim_parallel(sim, run_window);
+        run_window_of_all(sim);
         (void)br_sim_poll(sim);
     }
     /* Nothing may stay in the boxes when others look at the world. */
