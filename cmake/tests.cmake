@@ -13,6 +13,12 @@ target_include_directories(bruit-test-flags INTERFACE ${CMAKE_CURRENT_SOURCE_DIR
 target_compile_definitions(bruit-test-flags INTERFACE _GNU_SOURCE= BRUIT_TEST_VECTORS="${BRUIT_VECTORS}"
     BRUIT_TEST_SOURCE="${CMAKE_CURRENT_SOURCE_DIR}")
 target_link_libraries(bruit-test-flags INTERFACE bruit-flags)
+# Some 350 programs are linked with debug information, which gold does in half the time.
+if(CMAKE_BUILD_TYPE STREQUAL "Debug" AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT BRUIT_SANITIZE)
+    include(CheckLinkerFlag)
+    check_linker_flag(C -fuse-ld=gold BRUIT_HAS_GOLD)
+    target_link_options(bruit-test-flags INTERFACE $<$<BOOL:${BRUIT_HAS_GOLD}>:-fuse-ld=gold>)
+endif()
 
 # Helpers that tests share. An archive: a test of a low layer takes what it needs and no more.
 file(GLOB support CONFIGURE_DEPENDS tests/support/*.c)
