@@ -644,3 +644,20 @@ def test_a_wrapper_that_is_stopped_while_it_dials_replaces_nothing(lab: Any) -> 
     wrapper.terminate()
     node.resume()
     same((wrapper.wait(SECONDS), ports(node)), (-signal.SIGTERM, [80]))
+
+
+@discovery()
+def test_the_removal_is_confirmed_only_once_it_is_saved(lab: Any) -> None:
+    data = folder(lab)
+    node = Node(lab, flags=["-data-dir=" + data])
+    web = Wrapped(lab, node, "-drain=1h")
+    web.await_log("is registered")
+    node.put("agent/maintenance?enable=false")  # answered once all is saved
+    os.mkdir(data + "/services.state.new")
+    web.wrapper.send_signal(signal.SIGTERM)
+    web.await_log(" out")
+    same(("in effect, but not saved" in web.read("log"), node.instances("web")), (True, []))
+    os.rmdir(data + "/services.state.new")
+    web.await_log("web is taken out")
+    restart(node, signal.SIGKILL)
+    same(ports(node), [])

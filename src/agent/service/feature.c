@@ -152,13 +152,12 @@ static const char *execute_service_process(struct br_request *request)
     return NULL;
 }
 
-/* A slow disk must not hold up the drain. If a crash loses the removal, the service returns as critical. */
 static const char *execute_service_unwrap(struct br_request *request)
 {
     const struct services_args *args = request->args;
     int error = br_local_unwrap(br_agent_local(request->agent), ARGUMENT(args->id, ID_ROOM),
                                 ARGUMENT(args->token, BR_LOCAL_TOKEN_MAX + 2), request->why);
-    return error == 0 ? NULL : request->why;
+    return answer_when_saved(request, error);
 }
 
 static const char *execute_service_deregister(struct br_request *request)
