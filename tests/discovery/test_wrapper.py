@@ -661,3 +661,40 @@ def test_the_removal_is_confirmed_only_once_it_is_saved(lab: Any) -> None:
     web.await_log("web is taken out")
     restart(node, signal.SIGKILL)
     same(ports(node), [])
+
+
+@discovery({"ended": {"how": "ended"}, "unseen": {"how": "unseen"}, "runs": {"how": "runs"}})
+def test_a_report_ahead_of_its_wrapper_counts_unless_the_predecessor_is_seen_to_run(lab: Any, how: str) -> None:
+    """The second command starts while the agent is away. An unseen predecessor is like one in a container."""
+    data = folder(lab)
+    node = Node(lab, flags=["-data-dir=" + data])
+    first = Wrapped(lab, node, "-ttl=1h")
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+    node.agent.stop(signal.SIGTERM)
+    if how == "runs":
+        freeze(lab, first)
+    else:
+        os.kill(first.pid, signal.SIGKILL)
+        first.wrapper.wait(SECONDS)
+    with open(data + "/checks.state", encoding="utf-8") as file:
+        saved = json.load(file)
+    write(data + "/checks.state", json.dumps({**saved, "hold_ms": 0, **({"commands": {}} if how == "unseen" else {})}))
+    second = Wrapped(lab, node, "-ttl=1h", "-drain=0s", listens=False)
+    freeze(lab, second)
+    node.start()
+    node.put("agent/check/pass/service:web")
+    second.wrapper.send_signal(signal.SIGCONT)
+    becomes(lambda: states(node)["process"], "passing")
+    same(states(node)["ttl"], "critical" if how == "runs" else "passing")
+
+
+@discovery()
+def test_a_report_from_before_the_start_of_a_command_is_void(lab: Any) -> None:
+    node = Node(lab)
+    node.register("web", Check={"TTL": "1h"})
+    node.put("agent/check/pass/service:web")
+    connection = Rpc(node.rpc_address)
+    lab.cleanup.callback(connection.close)
+    connection.call("service-wrap", {"Definitions": '{"service": {"name": "web", "check": {"ttl": "1h"}}}',
+                                     "Token": "c0ffee", "Age": 1})
+    same(states(node)["ttl"], "critical")

@@ -18,13 +18,14 @@ struct services {
 
 struct services_args {
     struct bruit_bytes id, text, status, token, identity;
-    uint64_t pid;
+    uint64_t pid, age;
     bool is_enabled, returns, resumes, runs;
 };
 
 static const struct br_mp_field register_fields[] = {
     BR_RPC_FIELD(services_args, text, "Definitions", BYTES, 0)};
 static const struct br_mp_field wrap_fields[] = {
+    BR_RPC_FIELD(services_args, age, "Age", U64, 4),
     BR_RPC_FIELD(services_args, text, "Definitions", BYTES, 0),
     BR_RPC_FIELD(services_args, resumes, "Resume", FLAG, 1),
     BR_RPC_FIELD(services_args, returns, "Return", FLAG, 2),
@@ -115,8 +116,9 @@ static const char *execute_service_wrap(struct br_request *request)
     struct services *services = request->state;
     const struct services_args *args = request->args;
     struct br_local_check *check = NULL;
-    struct br_local_claim claim = {ARGUMENT(args->token, BR_LOCAL_TOKEN_MAX + 2), args->returns,
-                                   args->resumes};
+    bruit_time now = uv_hrtime();
+    struct br_local_claim claim = {ARGUMENT(args->token, BR_LOCAL_TOKEN_MAX + 2), args->returns, args->resumes,
+                                   args->age > 0 && args->age < now ? now - args->age : BRUIT_NEVER};
     json_t *set;
     if (find_wrapped_check(&services->local, request->client) != NULL)
         return "A connection holds one service: open another";

@@ -490,15 +490,19 @@ int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char w
     return reader.error;
 }
 
-int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX])
+int br_local_validate(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX])
 {
     struct change change = make_change(set, BR_FROM_CLIENT, replaces_checks);
     int error = br_local_identify_processes(set, why);
     if (error == 0)
         error = validate_change(local, &change, &local->agent->options, why);
-    if (error == 0)
-        error = validate_room(local, &change, why);
-    return error != 0 ? error : apply_change(local, &change, why);
+    return error != 0 ? error : validate_room(local, &change, why);
+}
+
+int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX])
+{
+    struct change change = make_change(set, BR_FROM_CLIENT, replaces_checks);
+    return apply_change(local, &change, why);
 }
 
 int br_local_register(struct br_local *local, const char *key, struct bruit_bytes body, bool replaces_checks,
@@ -506,6 +510,8 @@ int br_local_register(struct br_local *local, const char *key, struct bruit_byte
 {
     json_t *set;
     int error = br_local_read(&set, key, body, why);
+    if (error == 0)
+        error = br_local_validate(local, set, replaces_checks, why);
     if (error == 0)
         error = br_local_apply(local, set, replaces_checks, why);
     if (error == 0 || error == BRUIT_ENOMEM)

@@ -103,10 +103,10 @@ void br_local_meet_process(struct br_local_check *check)
     bool ends_gap = check->lacks_process || service->has_untied_gap;
     service->untied_process[0] = 0;
     service->has_untied_gap = check->lacks_process = false;
+    if (br_local_is_wrapped(check)) /* its registration has voided what does not count */
+        return;
     if (is_successor)
         void_other_results(check, BRUIT_NEVER);
-    else if (br_local_is_wrapped(check)) /* its registration has voided all */
-        return;
     else if (ends_gap) /* a worker of the old process may have answered. The new one may report before its PID file */
         void_other_results(check, check->started_at);
     else
@@ -136,9 +136,9 @@ void br_local_report_process(struct br_local_check *check, bool runs, const char
     set_process(check, runs ? WRAPPED_PROCESS : "", output);
 }
 
-void br_local_void_results(struct br_local *local, const struct br_local_service *service)
+void br_local_void_results(struct br_local *local, const struct br_local_service *service, bruit_time started_at)
 {
-    void_results(local, service, BRUIT_NEVER, NO_RESULT_YET);
+    void_results(local, service, started_at, NO_RESULT_YET);
 }
 
 void br_local_untie(struct br_local_check *check)

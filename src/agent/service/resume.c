@@ -406,7 +406,7 @@ static void compare_with_processes(struct br_local *local, const json_t *saved)
         else if (is_running(json_string_value(identity)))
             recall_untied(service, json_string_value(identity));
         else if (service != NULL)
-            br_local_void_results(local, service);
+            br_local_void_results(local, service, BRUIT_NEVER);
     }
     for (size_t i = 0; i < local->check_count; i++) {
         struct br_local_check *check = local->checks[i];

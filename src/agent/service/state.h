@@ -128,8 +128,9 @@ int br_local_reload(struct br_local *local, const struct br_options *fresh, char
 int br_local_register(struct br_local *local, const char *key, struct bruit_bytes body, bool replaces_checks,
                       char why[BR_WHY_MAX]);
 
-/* The same in steps: reads `body` into a new set, and applies a client's set without publishing it. */
+/* The same in steps: reads `body` into a new set, validates a client's set, and applies it without publishing. */
 int br_local_read(json_t **set, const char *key, struct bruit_bytes body, char why[BR_WHY_MAX]);
+int br_local_validate(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX]);
 int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX]);
 
 /*
@@ -224,8 +225,8 @@ void br_local_recall_process(struct br_local_check *check, const char *identity)
 /* The check has got a process, and had none. Voids the results of the service that do not count for it. */
 void br_local_meet_process(struct br_local_check *check);
 
-/* Voids the results of the service's checks, because it has another process now. */
-void br_local_void_results(struct br_local *local, const struct br_local_service *service);
+/* Voids the results of the service's checks, because it has another process now. Reports since its start stay. */
+void br_local_void_results(struct br_local *local, const struct br_local_service *service, bruit_time started_at);
 
 /* The check goes, and its process may serve on. The results stay until another process comes. Accepts any check. */
 void br_local_untie(struct br_local_check *check);
@@ -245,6 +246,7 @@ struct br_local_claim {
     const char *token;
     bool returns; /* an agent has accepted this token before, so the wrapper displaces nobody */
     bool resumes; /* its process has been reported to run, so the results of its checks still hold */
+    bruit_time started_at; /* of its command, by uv_hrtime(); BRUIT_NEVER before that */
 };
 
 /*

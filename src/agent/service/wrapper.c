@@ -152,14 +152,21 @@ static int register_wrapped(struct br_local *local, json_t *set, const char *ser
     forget_first_states(set);
     int error = validate_claim(local, set, service_id, claim, why);
     if (error == 0)
-        error = br_local_apply(local, set, true, why);
+        error = br_local_validate(local, set, true, why);
+    if (error != 0)
+        return error;
+    /* A command that we cannot see counts as ended with its wrapper, so it casts no doubt on later reports. */
+    struct br_local_check *rival = find_wrapper_check(local, old);
+    if (rival != NULL && rival->process_number == 0)
+        rival->process[0] = 0;
+    error = br_local_apply(local, set, true, why);
     if (error != 0)
         return error;
     *out = br_local_check(local, id);
     set_starting(local, (*out)->service, is_unlisted);
     br_local_succeed_process(*out, 0, "");
     if (!is_new)
-        br_local_void_results(local, (*out)->service);
+        br_local_void_results(local, (*out)->service, claim->started_at);
     return 0;
 }
 

@@ -152,7 +152,8 @@ static int connect_to_agent(struct wrapper *w)
     if (w->child.pid == 0 && br_child_early_stop() != 0) /* no registration is replaced for nothing */
         return BRUIT_ECLOSED;
     w->agent_knows = w->was_known && w->phase == SERVING && br_child_runs(&w->child);
-    br_pack_map(&cli->request, NULL, 4);
+    br_pack_map(&cli->request, NULL, 5);
+    br_pack_uint(&cli->request, "Age", w->child.pid == 0 ? 0 : br_time_since(w->started_at, br_clock_now()));
     br_pack_text(&cli->request, "Definitions", br_blob_bytes(&w->definitions));
     br_pack_bool(&cli->request, "Resume", w->agent_knows);
     br_pack_bool(&cli->request, "Return", w->was_accepted);
@@ -364,6 +365,7 @@ static int run_command(struct wrapper *w)
         return br_end_by_signal(stop_signal);
     if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !is_refused_with(w, error, BR_DEFINITION_AGENT_STOPS)))
         return br_cli_session_error(cli);
+    w->started_at = br_clock_now();
     code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {
         if (error == 0)
@@ -374,7 +376,6 @@ static int run_command(struct wrapper *w)
     br_notes_open();
     if (error != 0)
         lose_agent(w);
-    w->started_at = br_clock_now();
     w->complain_at = w->started_at + START_PATIENCE;
     supervise(w);
     br_child_describe_end(&w->child, why);
