@@ -597,6 +597,14 @@ def test_a_missing_interpreter_is_named(lab: Any) -> None:
     same("Cannot start" in node.read("agent/checks")["service:web:process"]["Output"], True)
 
 
+def expect_open(connection: socket.socket) -> None:
+    connection.setblocking(False)
+    with contextlib.suppress(BlockingIOError):
+        while connection.recv(4096):
+            pass
+        raise Failure("the wrapper had given the agent up before the command got the signal")
+
+
 @discovery()
 def test_a_hangup_does_not_wait_for_a_silent_agent(lab: Any) -> None:
     node = Node(lab)
@@ -607,25 +615,41 @@ def test_a_hangup_does_not_wait_for_a_silent_agent(lab: Any) -> None:
         connection.recv(4096)
         web.wrapper.send_signal(signal.SIGHUP)
         web.await_note("hangup")
-        connection.setblocking(False)
-        with contextlib.suppress(BlockingIOError):
-            while connection.recv(4096):
-                pass
-            raise Failure("the wrapper had given the agent up before the command got the signal")
+        expect_open(connection)
 
 
 @discovery()
-def test_two_signals_count_while_the_wrapper_dials_a_silent_agent(lab: Any) -> None:
+def test_a_second_signal_does_not_wait_for_a_silent_agent(lab: Any) -> None:
     """The pause keeps the second signal from being an echo."""
     node = Node(lab)
     web = Wrapped(lab, node, "-drain=1h")
     web.await_log("is registered")
     node.agent.kill()
-    with socket.create_server(node.rpc_address) as silent, silent.accept()[0]:
+    with socket.create_server(node.rpc_address) as silent, silent.accept()[0] as connection:
         web.wrapper.send_signal(signal.SIGTERM)
-        time.sleep(0.5)
+        time.sleep(0.3)
         web.wrapper.send_signal(signal.SIGTERM)
-        same(web.wrapper.wait(SECONDS), 7)
+        web.await_note("signal")
+        expect_open(connection)
+    same(web.wrapper.wait(SECONDS), 7)
+
+
+@discovery()
+def test_a_command_that_two_signals_end_before_the_agent_hears_of_them_is_removed(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node, "-drain=1h")
+    web.await_log("is registered")
+    node.agent.stop(signal.SIGTERM)
+    with socket.create_server(node.rpc_address) as silent:
+        connection = lab.cleanup.enter_context(silent.accept()[0])
+    web.wrapper.send_signal(signal.SIGTERM)
+    web.wrapper.send_signal(signal.SIGINT)
+    until(lambda: not os.path.exists(f"/proc/{web.pid}/fd/0"), SECONDS, "the command has ended")
+    freeze(lab, web)
+    connection.close()
+    node.start()
+    web.wrapper.send_signal(signal.SIGCONT)
+    same((web.wrapper.wait(SECONDS), ports(node)), (7, []))
 
 
 @discovery()

@@ -33,27 +33,35 @@ static const int caught_signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, 
 /* `timeout` and others signal a process and then its group. The same stop within this time is no second one. */
 #define ECHO_TIME (100 * BRUIT_MILLISECOND)
 
-struct caught_signal {
-    bruit_time at;
-    int number;
-};
-
-/* The handler writes the wrapper's own signals into this pipe. */
+/* The handler wakes br_child_wait() through this pipe. */
 static int signal_pipe[2];
 static atomic_int command_pid; /* 0 unless the command runs */
+static atomic_int stop_count, stop_signal;
 static sigset_t caught_set, original_mask;
+static bool has_signal_thread;
 
+/* Returns whether this stop is to be passed on at once. Only one thread takes signals, and one at a time. */
+static bool count_stop(int number)
+{
+    static bruit_time stopped_at;
+    bruit_time now = br_clock_now();
+    if (number == atomic_load(&stop_signal) && now < stopped_at + ECHO_TIME)
+        return false;
+    stopped_at = now;
+    atomic_store(&stop_signal, number);
+    return atomic_fetch_add(&stop_count, 1) > 0;
+}
+
+/* Signals are passed on from here, because the main thread may wait for the network. */
 static void on_signal(int number)
 {
     int saved = errno;
-    struct caught_signal caught = {br_clock_now(), number};
     pid_t command = atomic_load(&command_pid);
-    if (number == SIGCHLD || number == SIGTERM || number == SIGINT) {
-        ssize_t size = write(signal_pipe[1], &caught, sizeof caught);
-        (void)size; /* a full pipe wakes the reader anyway */
-    } else if (command != 0) { /* from here, because the main thread may wait for the network */
+    bool is_passed_on = number == SIGTERM || number == SIGINT ? count_stop(number) : number != SIGCHLD;
+    if (is_passed_on && command != 0)
         (void)kill(command, number);
-    }
+    ssize_t size = write(signal_pipe[1], "", 1);
+    (void)size; /* a full pipe wakes the reader anyway */
     errno = saved;
 }
 
@@ -87,7 +95,8 @@ void br_child_catch_signals(void)
     (void)sigprocmask(SIG_BLOCK, &blocked, &original_mask);
     for (size_t i = 0; i < CAUGHT_COUNT; i++)
         if (sigismember(&caught_set, caught_signals[i]) == 1)
-            (void)sigaction(caught_signals[i], &(struct sigaction){.sa_handler = on_signal}, NULL);
+            (void)sigaction(caught_signals[i], &(struct sigaction){.sa_handler = on_signal, .sa_mask = caught_set},
+                            NULL);
 }
 
 int br_child_early_stop(void)
@@ -158,7 +167,7 @@ int br_child_find(const char *program, char why[BR_WHY_MAX])
     return error == 0 ? 0 : refuse_start(program, error, why);
 }
 
-/* The main thread blocks signals while it talks to the agent. The kernel would merge those that come meanwhile. */
+/* The main thread may wait for the agent. Signals must not wait with it, and the kernel would merge them. */
 static void *take_signals(void *unused)
 {
     (void)pthread_sigmask(SIG_UNBLOCK, &caught_set, NULL);
@@ -185,7 +194,8 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     (void)close(report[0]);
     atomic_store(&command_pid, has_failed ? 0 : child->pid);
     pthread_t thread;
-    if (!has_failed && pthread_create(&thread, NULL, take_signals, NULL) == 0) /* else br_child_wait() takes them */
+    has_signal_thread = !has_failed && pthread_create(&thread, NULL, take_signals, NULL) == 0;
+    if (has_signal_thread) /* else br_child_wait() takes them */
         (void)pthread_detach(thread);
     if (has_failed && error == ENOENT && br_child_find(argv[0], why) == 0) {
         (void)snprintf(why, BR_WHY_MAX, "Cannot start '%.300s': its interpreter is missing; see its first line",
@@ -209,29 +219,27 @@ static void collect_children(struct br_child *child)
     }
 }
 
-static void count_stop(struct br_child *child, struct caught_signal stop)
-{
-    if (stop.number == child->stop_signal && stop.at < child->stopped_at + ECHO_TIME)
-        return;
-    child->stop_count++;
-    child->stop_signal = stop.number;
-    child->stopped_at = stop.at;
-}
-
 bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
 {
     struct pollfd ready[] = {{.fd = fd, .events = POLLIN}, {.fd = signal_pipe[0], .events = POLLIN}};
     BR_ASSERT(!child->has_ended);
-    (void)pthread_sigmask(SIG_UNBLOCK, &caught_set, NULL);
+    if (!has_signal_thread)
+        (void)pthread_sigmask(SIG_UNBLOCK, &caught_set, NULL);
     int count = poll(ready, 2, br_clock_poll_timeout(deadline));
     (void)pthread_sigmask(SIG_BLOCK, &caught_set, NULL);
-    for (struct caught_signal caught; !child->has_ended && read(signal_pipe[0], &caught, sizeof caught) > 0;) {
-        if (caught.number == SIGCHLD)
-            collect_children(child);
-        else
-            count_stop(child, caught);
-    }
+    for (char bytes[64]; read(signal_pipe[0], bytes, sizeof bytes) > 0;)
+        continue;
+    collect_children(child);
+    child->stop_count = atomic_load(&stop_count);
     return count > 0 && ready[0].revents != 0;
+}
+
+void br_child_pass_first_stop(const struct br_child *child)
+{
+    int number = atomic_load(&stop_signal);
+    BR_ASSERT(!child->has_ended);
+    if (atomic_load(&stop_count) == 1)
+        (void)kill(child->pid, number);
 }
 
 bool br_child_runs(const struct br_child *child)

@@ -2,7 +2,7 @@
  * The command that `service run` starts, and the signals that are meant for it.
  *
  * The command gets a session of its own. Ctrl-C therefore reaches only the wrapper, which passes it on after the drain.
- * Signals are blocked except in br_child_wait(), so they interrupt no call to the agent.
+ * A thread of their own takes signals, so they neither interrupt a call to the agent nor wait for it.
  */
 #ifndef BR_CLI_SERVICE_CHILD_H
 #define BR_CLI_SERVICE_CHILD_H
@@ -14,10 +14,8 @@
 struct br_child {
     pid_t pid;
     bool has_ended;
-    int status;      /* of waitpid(), once it has ended */
-    int stop_count;  /* how often SIGTERM or SIGINT came. Other signals are passed on at once */
-    int stop_signal; /* the latest of them */
-    bruit_time stopped_at; /* when it came */
+    int status;     /* of waitpid(), once it has ended */
+    int stop_count; /* how often SIGTERM or SIGINT came. Only the first is held back, and no other signal */
 };
 
 /* Call it before anything that may take long: the kernel drops each signal for PID 1 that has no handler. */
@@ -34,6 +32,9 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
 
 /* Waits for a signal, for `deadline`, or for `fd` (-1: none), and updates `child`. Returns whether `fd` is readable. */
 bool br_child_wait(struct br_child *child, int fd, bruit_time deadline);
+
+/* Gives the command the signal that was held back, unless a second one has overtaken it. */
+void br_child_pass_first_stop(const struct br_child *child);
 
 /* Asks the kernel, so it knows of an end that br_child_wait() has not seen yet. */
 bool br_child_runs(const struct br_child *child);

@@ -25,7 +25,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-/* How long the agent may take for an answer. SIGTERM and SIGINT wait meanwhile. */
+/* How long the agent may take for an answer. The first SIGTERM or SIGINT waits meanwhile. */
 #define AGENT_PATIENCE (2 * BRUIT_SECOND)
 
 /* Bounds of the pause between two attempts to dial. A restarted agent waits 2 s for its wrappers. */
@@ -70,7 +70,6 @@ struct wrapper {
     char token[17]; /* 64 random bits */
     char port[300]; /* "host:port" to wait for, or "" */
     enum phase phase;
-    int stops_passed;
     bruit_time started_at, drained_at;
     bruit_time complain_at;        /* about a slow start, or BRUIT_NEVER */
     bruit_time lost_at, redial_at; /* of the agent; BRUIT_NEVER while we have it, or need it no more */
@@ -293,7 +292,7 @@ static void take_instance_out(struct wrapper *w)
 static void follow_stop_signals(struct wrapper *w)
 {
     const struct options *options = w->cli->options;
-    if (w->child.stop_count == w->stops_passed)
+    if (w->child.stop_count == 0 || w->phase == STOPPING)
         return;
     bool may_get_requests = w->phase < DRAINING && (w->was_known || w->is_removed); /* also for a replacement */
     if (may_get_requests && options->drain > 0)
@@ -304,10 +303,9 @@ static void follow_stop_signals(struct wrapper *w)
         br_note("no agent has confirmed that %s is out; the command gets the signal now", w->id);
     w->phase = STOPPING;
     w->drained_at = BRUIT_NEVER;
-    w->stops_passed = w->child.stop_count;
     if (w->cli->session.state == BR_SESSION_OPEN)
         update_agent(w);
-    (void)kill(w->child.pid, w->child.stop_signal);
+    br_child_pass_first_stop(&w->child);
 }
 
 static void supervise(struct wrapper *w)
@@ -328,6 +326,20 @@ static void supervise(struct wrapper *w)
         if (br_child_wait(&w->child, session->state == BR_SESSION_OPEN ? session->fd : -1, deadline))
             read_agent_record(w);
     }
+}
+
+/* An agent that has just restarted would keep the service in until it gives us up, so this dials once more. */
+static void report_end(struct wrapper *w)
+{
+    char how[BR_WHY_MAX];
+    bool must_dial = w->was_known && w->phase == SERVING;
+    if (w->child.stop_count > 0) /* a second signal may have ended the command before we saw the first */
+        w->phase = STOPPING;
+    if (w->is_removed || (w->cli->session.state != BR_SESSION_OPEN && (!must_dial || connect_to_agent(w) != 0)))
+        return;
+    br_child_describe_end(&w->child, how);
+    /* After a failure, the end of the connection makes the service critical. */
+    (void)(w->phase == STOPPING ? remove_service(w) : report_process(w, false, how));
 }
 
 /* A restarted agent keeps the ID for 2 s. A command that started meanwhile would report to its predecessor's checks. */
@@ -378,12 +390,7 @@ static int run_command(struct wrapper *w)
         lose_agent(w);
     w->complain_at = w->started_at + START_PATIENCE;
     supervise(w);
-    br_child_describe_end(&w->child, why);
-    if (cli->session.state != BR_SESSION_OPEN && w->was_known && !w->is_removed && w->phase == SERVING &&
-        connect_to_agent(w) != 0) /* an agent that has just restarted would keep the service in until it gives us up */
-        br_session_close(&cli->session);
-    if (cli->session.state == BR_SESSION_OPEN && !w->is_removed)
-        (void)report_process(w, false, why); /* the end of the connection says the same, without the reason */
+    report_end(w);
     br_notes_close();
     return br_child_imitate_end(&w->child);
 }
