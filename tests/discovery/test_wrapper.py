@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import select
 import shutil
 import signal
 import socket
@@ -722,3 +723,20 @@ def test_a_report_from_before_the_start_of_a_command_is_void(lab: Any) -> None:
     connection.call("service-wrap", {"Definitions": '{"service": {"name": "web", "check": {"ttl": "1h"}}}',
                                      "Token": "c0ffee", "Age": 1})
     same(states(node)["ttl"], "critical")
+
+
+@discovery({"plain": {"mode": 0o755}, "set_uid": {"mode": 0o4755}})
+def test_a_killed_wrapper_ends_a_command_that_is(lab: Any, mode: int) -> None:
+    """Linux treats a file with capabilities as one with set-uid. Only the command holds the pipe after the kill."""
+    node, program = Node(lab), shutil.copy(str(shutil.which("cat")), folder(lab))
+    if mode == 0o4755 and os.getuid() != 0:
+        raise Skip("only root can give a file away")
+    if mode == 0o4755:
+        os.chown(program, 65534, -1)
+    os.chmod(program, mode)
+    wrapper = start(lab, *command(node, "run"), "-name=web", "--", program, stdin=subprocess.PIPE,
+                    stdout=subprocess.PIPE)
+    lab.cleanup.callback(wrapper.stdin.close)
+    await_passing(node)
+    wrapper.kill()
+    assert select.select([wrapper.stdout], [], [], SECONDS)[0], "the command runs on"

@@ -19,9 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#if defined(__linux__)
-#include <sys/prctl.h>
-#elif defined(__FreeBSD__)
+#if defined(__FreeBSD__)
 #include <sys/procctl.h>
 #endif
 
@@ -106,11 +104,21 @@ int br_child_early_stop(void)
     return sigismember(&pending, SIGTERM) == 1 ? SIGTERM : sigismember(&pending, SIGINT) == 1 ? SIGINT : 0;
 }
 
-/* After `kill -9` of the wrapper nobody could stop the command, and it would keep its port. macOS has no remedy. */
-static void end_with_parent(pid_t parent)
+/*
+ * After `kill -9` of the wrapper nobody could stop the command, and it would keep its port. macOS has no remedy.
+ *
+ * Linux forgets PR_SET_PDEATHSIG when a process gains rights or changes its user. So the wrapper holds both ends of an
+ * unused pipe, the `lifeline`. Whichever end its death closes first, the kernel signals the owner of the other one.
+ */
+static void end_with_parent(pid_t parent, const int lifeline[2])
 {
+    (void)lifeline;
 #if defined(__linux__)
-    (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
+    for (int i = 0; i < 2; i++) {
+        (void)fcntl(lifeline[i], F_SETOWN, getpid());
+        (void)fcntl(lifeline[i], F_SETSIG, SIGTERM);
+        (void)fcntl(lifeline[i], F_SETFL, O_ASYNC);
+    }
 #elif defined(__FreeBSD__)
     (void)procctl(P_PID, 0, PROC_PDEATHSIG_CTL, &(int){SIGTERM});
 #endif
@@ -119,13 +127,13 @@ static void end_with_parent(pid_t parent)
 }
 
 /* Runs in the new process. If the command cannot start, `report` gets the errno. */
-_Noreturn static void become_command(char *const *argv, pid_t parent, int report)
+_Noreturn static void become_command(char *const *argv, pid_t parent, const int lifeline[2], int report)
 {
     for (size_t i = 0; i < CAUGHT_COUNT; i++)
         if (sigismember(&caught_set, caught_signals[i]) == 1)
             (void)signal(caught_signals[i], SIG_DFL);
     (void)setsid();
-    end_with_parent(parent);
+    end_with_parent(parent, lifeline);
     (void)sigprocmask(SIG_SETMASK, &original_mask, NULL);
     (void)execvp(argv[0], argv);
     ssize_t size = write(report, &(int){errno}, sizeof(int));
@@ -178,15 +186,15 @@ static void *take_signals(void *unused)
 
 int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MAX])
 {
-    int report[2], error = 0;
+    int report[2], lifeline[2], error = 0;
     pid_t parent = getpid();
     BR_ASSERT(argv[0] != NULL);
     BR_ASSERT(sigismember(&caught_set, SIGCHLD) == 1);
-    if (!open_pipe(signal_pipe, O_NONBLOCK) || !open_pipe(report, 0))
+    if (!open_pipe(signal_pipe, O_NONBLOCK) || !open_pipe(report, 0) || !open_pipe(lifeline, 0))
         return refuse_start(argv[0], errno, why);
     *child = (struct br_child){.pid = fork()};
     if (child->pid == 0)
-        become_command(argv, parent, report[1]);
+        become_command(argv, parent, lifeline, report[1]);
     if (child->pid < 0)
         error = errno;
     (void)close(report[1]);
