@@ -54,7 +54,9 @@ step() {
 
 build_preset() { cmake --preset "$@" && cmake --build --preset "$1" --parallel "$jobs" && echo built; }
 
-build_preset_gently() { cmake --preset "$1" && nice -n 19 cmake --build --preset "$1" --parallel "$jobs" && echo built; }
+build_preset_gently() {
+    cmake --preset "$1" && nice -n 19 cmake --build --preset "$1" --parallel "$jobs" && echo built
+}
 
 # build PRESET [CMAKE ARGUMENT...]: counts as one test.
 build() { step "build $1" build_preset "$@"; }
