@@ -13,7 +13,6 @@ static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, str
 {
     struct br_run *run = context;
     const struct br_scenario *scenario = run->scenario;
-    (void)sim;
     for (uint32_t i = 0; i < scenario->node_setting_count; i++)
         if (!scenario->node_settings[i].is_of_restart &&
             br_scenario_has(scenario, &scenario->node_settings[i].who, scenario->config.seed, node))
@@ -25,7 +24,7 @@ static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, str
     }
     br_run_configure_older(run, node, engine);
     if (run->recorder != NULL)
-        br_recorder_configured(run->recorder, node, engine);
+        br_recorder_configured(run->recorder, sim, node, engine);
     return 0;
 }
 

@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "engine/engine.h"
 #include "sim/scenario/script.h"
+#include "sim/world/recording.h"
 
 #include <bruit/event.h>
 #include <bruit/status.h>
@@ -15,7 +16,9 @@
 
 struct br_recorder {
     FILE *file;
+    const struct bruit_sim *sim;
     uint32_t node;
+    uint64_t entropy_counter; /* before the engine of this life was made */
     bool needs_clocks; /* a life began, and what the disk told it has not been written */
     bool is_alive;
     struct bruit_config config;
@@ -66,10 +69,21 @@ static void put_addr(struct br_recorder *r, const struct bruit_addr *addr)
     put_u16(r, addr->port);
 }
 
-static void put_head(struct br_recorder *r, enum br_record_type type, bruit_time now)
+static void put_type(struct br_recorder *r, enum br_record_type type, bruit_time now)
 {
     put_u8(r, (uint8_t)type);
     put_u64(r, now);
+}
+
+/* What an engine puts out next depends on where in a pull an input comes, such as a send that the kernel took. */
+static void put_head(struct br_recorder *r, enum br_record_type type, bruit_time now)
+{
+    uint32_t pulled = br_sim_outputs_pulled(r->sim, r->node);
+    if (pulled > 0) {
+        put_type(r, BR_RECORD_PULLING, now);
+        put_u32(r, pulled);
+    }
+    put_type(r, type, now);
 }
 
 /* ------------------------------------------------------------------ beginning and end */
@@ -93,7 +107,7 @@ int br_recorder_close(struct br_recorder *r)
 {
     if (r == NULL)
         return 0;
-    put_head(r, BR_RECORD_END, 0);
+    put_type(r, BR_RECORD_END, 0);
     put_u64(r, r->hash);
     put_u64(r, r->records);
     bool is_bad = ferror(r->file) != 0;
@@ -114,10 +128,14 @@ uint64_t br_recorder_inputs(const struct br_recorder *r)
 
 /* ------------------------------------------------------------------ lives */
 
-void br_recorder_configured(struct br_recorder *r, uint32_t node, const struct bruit_config *config)
+void br_recorder_configured(struct br_recorder *r, const struct bruit_sim *sim, uint32_t node,
+                            const struct bruit_config *config)
 {
-    if (node == r->node)
-        r->config = *config;
+    if (node != r->node)
+        return;
+    r->sim = sim;
+    r->config = *config;
+    r->entropy_counter = br_sim_entropy_counter(sim, node);
 }
 
 static void put_modules(struct br_recorder *r)
@@ -153,6 +171,9 @@ void br_recorder_started(struct br_recorder *r, uint32_t node, bruit_time now)
 {
     if (node != r->node)
         return;
+    put_head(r, BR_RECORD_PRELUDE, now);
+    put_u64(r, r->entropy_counter);
+    put_u64(r, r->config.profile_suspicion);
     put_head(r, BR_RECORD_START, now);
     put_u64(r, r->config.seed);
     put_u16(r, r->config.bind_port);

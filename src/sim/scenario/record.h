@@ -3,8 +3,7 @@
  *
  * A recording contains all lives of one node: its configuration, the members that it knew at the start, and every
  * input with its time. An engine that gets these inputs repeats all decisions and trace records, without a network or
- * other nodes. Simulated memory shortage is not recorded (the replay has enough memory), nor are nonces, which do not
- * affect decisions.
+ * other nodes. Simulated memory shortage is not recorded (the replay has enough memory).
  */
 #ifndef BR_SIM_SCENARIO_RECORD_H
 #define BR_SIM_SCENARIO_RECORD_H
@@ -25,7 +24,8 @@ uint64_t br_recorder_hash(const struct br_recorder *recorder);
 uint64_t br_recorder_inputs(const struct br_recorder *recorder);
 
 /* What the runner tells; each looks whether it is about its node. */
-void br_recorder_configured(struct br_recorder *recorder, uint32_t node, const struct bruit_config *config);
+void br_recorder_configured(struct br_recorder *recorder, const struct bruit_sim *sim, uint32_t node,
+                            const struct bruit_config *config);
 void br_recorder_started(struct br_recorder *recorder, uint32_t node, bruit_time now);
 void br_recorder_stopped(struct br_recorder *recorder, uint32_t node, const struct bruit_engine *engine);
 void br_recorder_preloaded(struct br_recorder *recorder, const struct bruit_sim *sim);

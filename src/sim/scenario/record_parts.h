@@ -1,7 +1,7 @@
 /*
  * The file of a recording. All numbers are big endian.
  *
- *     "bruit-recording 2\n"
+ *     "bruit-recording 1\n"
  *     entries: type, time by the node's clock (u64), and what follows it
  *
  *     START      seed u64, bind_port u16, name, address, metadata, label: bytes; modules u32; keys: u8, bytes each;
@@ -9,6 +9,8 @@
  *     KNOWN      u32, and for each member: incarnation u32, port u16, carries u8, name, address, metadata,
  *                versions: bytes; and life u32, if the recorded node watches
  *     KNOWN_LIVES  the same, always with the life; since 0.4 it is written in the place of KNOWN
+ *     PRELUDE    comes before START: the counter of the node's entropy u64; profile_suspicion u64, which is no key
+ *     PULLING    u32: the next entry came in the middle of a pull, after so many outputs
  *     OLDER      nothing: the process acts as an older release
  *     WALL       the wall clock u64                FORCE_LEAVE  bytes: FORGET without pruning
  *     CLOCKS     member u64, event u64: what the disk remembered
@@ -53,6 +55,8 @@ enum br_record_type {
     BR_RECORD_WALL,
     BR_RECORD_OLDER,
     BR_RECORD_KNOWN_LIVES,
+    BR_RECORD_PRELUDE,
+    BR_RECORD_PULLING,
 };
 
 #endif

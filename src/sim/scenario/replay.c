@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "engine/shared.h"
 #include "sim/scenario/script.h"
+#include "sim/world/recording.h"
 
 #include <bruit/cipher.h>
 #include <bruit/event.h>
@@ -22,6 +23,15 @@
 #define KEYS_MAX 64
 #define TARGETS_MAX 64
 
+enum pull_phase { PULL_DATAGRAMS, PULL_STREAMS, PULL_STORE, PULL_EVENTS };
+
+/* How far the pull has come that is under way. All zero between two pulls. */
+struct pull {
+    enum pull_phase phase;
+    uint32_t outputs;
+    bool needs_another_turn;
+};
+
 struct replay {
     struct br_reader reader;
     struct bruit_engine *engine;
@@ -30,10 +40,10 @@ struct replay {
     bool has_cipher;
     void (*on_trace)(void *context, const struct bruit_trace_record *record);
     void *context;
-    uint64_t nonce;
-    bool is_fresh;   /* an input came, and nothing was pulled since */
-    bool is_pulling; /* stream operations are being pulled: datagrams were */
-    bool has_lives;  /* the entry that is being read gives the life of each member */
+    uint64_t entropy_counter;
+    bruit_time profile_suspicion; /* 0: the recording does not say */
+    struct pull pull;
+    bool has_lives; /* the entry that is being read gives the life of each member */
     uint8_t buffer[65600];
     const char *mistake; /* what is wrong with the file; NULL: nothing yet */
 };
@@ -68,85 +78,57 @@ static void trace(void *context, const struct bruit_trace_record *record)
         p->on_trace(p->context, record);
 }
 
-/* Nonces decide nothing; they only have to differ. */
 static int entropy(void *context, uint8_t *out, size_t size)
 {
     struct replay *p = context;
-    uint8_t number[8];
-    br_store_u64(number, ++p->nonce);
-    for (size_t i = 0; i < size; i++)
-        out[i] = number[7 - i % 8];
+    br_sim_draw_entropy(&p->entropy_counter, out, size);
     return 0;
 }
 
-static void pull_datagrams(struct replay *p, bruit_time now)
-{
-    struct bruit_datagram datagram;
-    while (bruit_next_datagram(p->engine, p->buffer, sizeof p->buffer, &datagram, now))
-        ;
-}
-
-static bool pull_events(struct replay *p)
+static bool take_event(struct replay *p, bruit_time now)
 {
     struct bruit_event event;
-    bool any = false;
     struct bruit_query query;
-    bruit_time now = p->engine->core.now;
-    while (bruit_next_event(p->engine, &event)) {
-        any = true; /* the runner's program answers queries at once (ask.c) */
-        if (event.type == BRUIT_EVENT_QUERY && bruit_query_read(&event, &query) == 0 && !query.is_internal)
-            (void)bruit_query_respond(p->engine, query.handle, br_bytes(NULL, 0), now);
+    if (!bruit_next_event(p->engine, &event))
+        return false;
+    /* The runner's program answers queries at once (ask.c). */
+    if (event.type == BRUIT_EVENT_QUERY && bruit_query_read(&event, &query) == 0 && !query.is_internal)
+        (void)bruit_query_respond(p->engine, query.handle, br_bytes(NULL, 0), now);
+    return true;
+}
+
+/* Outputs go nowhere: the recording has what the network and the disk answered. */
+static bool take_output(struct replay *p, bruit_time now)
+{
+    struct bruit_datagram datagram;
+    struct bruit_stream_op stream_op;
+    struct bruit_store_op store_op;
+    switch (p->pull.phase) {
+    case PULL_DATAGRAMS: return bruit_next_datagram(p->engine, p->buffer, sizeof p->buffer, &datagram, now);
+    case PULL_STREAMS: return bruit_next_stream_op(p->engine, &stream_op);
+    case PULL_STORE: return bruit_next_store_op(p->engine, &store_op);
+    case PULL_EVENTS: return take_event(p, now);
     }
-    return any;
+    return false;
 }
 
-/* The disk is the recording's: it says when something was durable. */
-static void pull_store(struct replay *p)
+/* Pulls in the order of br_sim_settle(), until this pull has had so many outputs or there are no more. */
+static void pull(struct replay *p, uint32_t outputs, bruit_time now)
 {
-    struct bruit_store_op op;
-    while (bruit_next_store_op(p->engine, &op))
-        ;
-}
-
-/* As sim/world/host.c pulls: datagrams, then stream operations, then writes, then events, until there is nothing. */
-static void pull(struct replay *p, bruit_time now)
-{
-    struct bruit_stream_op op;
-    bool again;
-    do {
-        if (!p->is_pulling)
-            pull_datagrams(p, now);
-        again = p->is_pulling; /* some operations were pulled already */
-        p->is_pulling = false;
-        while (bruit_next_stream_op(p->engine, &op))
-            again = true;
-        pull_store(p);
-        again |= pull_events(p);
-    } while (again);
-}
-
-/*
- * The kernel takes what is sent at once as long as it has room: the world says so while it still pulls, that is,
- * before the next operation. Outside of a pull, nothing is to be found here and the loop ends at once.
- */
-static void pull_until_sent(struct replay *p, uint32_t stream, bruit_time now)
-{
-    struct bruit_stream_op op;
-    bool any;
-    do {
-        any = false;
-        if (!p->is_pulling)
-            pull_datagrams(p, now);
-        p->is_pulling = true;
-        while (bruit_next_stream_op(p->engine, &op)) {
-            if (op.type == BRUIT_STREAM_SEND && op.stream == stream)
-                return;
-            any = true;
+    struct pull *pull = &p->pull;
+    while (pull->outputs < outputs) {
+        if (take_output(p, now)) {
+            pull->outputs++;
+            pull->needs_another_turn |= pull->phase == PULL_STREAMS || pull->phase == PULL_EVENTS;
+        } else if (pull->phase != PULL_EVENTS) {
+            pull->phase++;
+        } else if (pull->needs_another_turn) {
+            *pull = (struct pull){.outputs = pull->outputs};
+        } else {
+            *pull = (struct pull){0};
+            return;
         }
-        pull_store(p);
-        any |= pull_events(p);
-        p->is_pulling = false;
-    } while (any);
+    }
 }
 
 /* ------------------------------------------------------------------ beginnings */
@@ -175,6 +157,8 @@ static void start(struct replay *p, bruit_time now)
     struct bruit_bytes keys[KEYS_MAX];
     struct bruit_config config;
     bruit_config_lan(&config);
+    if (p->profile_suspicion != 0)
+        config.profile_suspicion = p->profile_suspicion;
     config.seed = br_read_u64(r);
     config.bind_port = br_read_u16(r);
     config.name = get_bytes(r);
@@ -311,22 +295,10 @@ static void stored(struct replay *p, bruit_time now)
         (void)bruit_stored(p->engine, token, status, now);
 }
 
-/* The world reports a send error right after it has pulled the datagram. */
 static void fail_send(struct replay *p, bruit_time now)
 {
-    struct bruit_datagram datagram;
     uint64_t token = br_read_u64(&p->reader);
     int error = (int)(int32_t)br_read_u32(&p->reader);
-    if (p->is_pulling || !bruit_next_datagram(p->engine, p->buffer, sizeof p->buffer, &datagram, now)) {
-        /* The datagram belongs to the next turn of pull(). */
-        struct bruit_stream_op op;
-        while (bruit_next_stream_op(p->engine, &op))
-            ;
-        pull_store(p);
-        (void)pull_events(p);
-        p->is_pulling = false;
-        (void)bruit_next_datagram(p->engine, p->buffer, sizeof p->buffer, &datagram, now);
-    }
     if (!p->reader.failed)
         (void)bruit_send_failed(p->engine, token, error, now);
 }
@@ -360,9 +332,7 @@ static void input(struct replay *p, bruit_time now)
     struct bruit_bytes bytes;
     uint32_t stream;
     int error;
-    bool is_fresh = p->is_fresh;
     p->result->inputs++;
-    p->is_fresh = r->at < r->end && *r->at != BRUIT_SIM_IN_PULLED;
     switch ((enum bruit_sim_input_type)br_read_u8(r)) {
     case BRUIT_SIM_IN_DATAGRAM:
         addr = get_addr(r);
@@ -373,12 +343,7 @@ static void input(struct replay *p, bruit_time now)
     case BRUIT_SIM_IN_TICK: (void)bruit_tick(p->engine, now); return;
     case BRUIT_SIM_IN_ACCEPTED: accept_stream(p, now); return;
     case BRUIT_SIM_IN_OPENED: (void)bruit_stream_opened(p->engine, br_read_u32(r), now); return;
-    case BRUIT_SIM_IN_SENT:
-        stream = br_read_u32(r);
-        if (is_fresh)
-            pull_until_sent(p, stream, now);
-        (void)bruit_stream_sent(p->engine, stream, now);
-        return;
+    case BRUIT_SIM_IN_SENT: (void)bruit_stream_sent(p->engine, br_read_u32(r), now); return;
     case BRUIT_SIM_IN_BYTES:
         stream = br_read_u32(r);
         bytes = get_bytes(r);
@@ -397,7 +362,7 @@ static void input(struct replay *p, bruit_time now)
         (void)bruit_stop(p->engine, kind, BRUIT_STOP_LIMIT, br_read_u64(r), now);
         return;
     }
-    case BRUIT_SIM_IN_PULLED: pull(p, now); return;
+    case BRUIT_SIM_IN_PULLED: pull(p, UINT32_MAX, now); return;
     case BRUIT_SIM_IN_STORED: stored(p, now); return;
     case BRUIT_SIM_IN_UNSENT: fail_send(p, now); return;
     case BRUIT_SIM_IN_LOADED: loaded(p); return;
@@ -485,6 +450,9 @@ static void replay_entry(struct replay *p)
     uint32_t request;
     if (type == BR_RECORD_START) {
         start(p, now);
+    } else if (type == BR_RECORD_PRELUDE) {
+        p->entropy_counter = br_read_u64(r);
+        p->profile_suspicion = br_read_u64(r);
     } else if (type == BR_RECORD_END) {
         end(p);
     } else if (p->engine == NULL || now < p->engine->core.now * (type != BR_RECORD_STOP)) {
@@ -497,6 +465,7 @@ static void replay_entry(struct replay *p)
             p->has_lives = type == BR_RECORD_KNOWN_LIVES || br_core_watches(&p->engine->core);
             know(p);
             break;
+        case BR_RECORD_PULLING: pull(p, br_read_u32(r), now); break;
         case BR_RECORD_OLDER: br_scenario_make_older(p->engine); break;
         case BR_RECORD_WALL: bruit_kv_wall_time(p->engine, br_read_u64(r), now); break;
         case BR_RECORD_CLOCKS: set_clocks(p); break;

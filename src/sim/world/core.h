@@ -169,7 +169,8 @@ struct br_sim_node {
     struct br_sim_disk *disk;
     struct br_sim_store *store; /* NULL: nothing was ever written */
     bool has_store;             /* its engine has */
-    uint64_t nonce;
+    uint64_t entropy_counter;
+    uint32_t outputs_pulled; /* see recording.h */
     uint32_t fail_memory; /* threshold of a 32-bit draw */
     int send_error;       /* of each datagram; 0: none */
     struct br_rng fail_rng;

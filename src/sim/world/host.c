@@ -12,6 +12,7 @@
 #include "engine/engine.h"
 #include "sim/world/clock.h"
 #include "sim/world/core.h"
+#include "sim/world/recording.h"
 
 #include <string.h>
 
@@ -118,6 +119,7 @@ static bool pull_datagrams(struct br_sim_node *node, bruit_time now)
     bool any = false;
     uint8_t *buffer = node->shard->buffer;
     while (bruit_next_datagram(node->engine, buffer, BR_SIM_BUFFER, &out, now)) {
+        node->outputs_pulled++;
         if (BR_UNLIKELY(out.wants_refusal))
             br_sim_knock(node, br_sim_whose(node->sim, &out.to), out.token);
         if (BR_LIKELY(node->send_error == 0))
@@ -136,6 +138,7 @@ static bool pull_streams(struct br_sim_node *node)
     struct bruit_stream_op op;
     bool any = false;
     while (bruit_next_stream_op(node->engine, &op)) {
+        node->outputs_pulled++;
         br_sim_stream_op(node, &op);
         any = true;
     }
@@ -147,6 +150,7 @@ static bool pull_events(struct br_sim_node *node)
     struct bruit_event event;
     bool any = false;
     while (bruit_next_event(node->engine, &event)) {
+        node->outputs_pulled++;
         br_sim_tell(node, &event);
         any = true;
     }
@@ -167,6 +171,7 @@ void br_sim_settle(struct br_sim_node *node)
             br_sim_store_pull(node);
         again |= pull_events(node);
     } while (again);
+    node->outputs_pulled = 0;
     if (node->sim->config.on_input != NULL)
         note_input(node, &(struct bruit_sim_input){.type = BRUIT_SIM_IN_PULLED, .now = now});
     node->is_told = false;
@@ -175,6 +180,11 @@ void br_sim_settle(struct br_sim_node *node)
         return;
     }
     node->due = br_sim_clock_when(&node->clock, bruit_deadline(node->engine), node->shard->now);
+}
+
+uint32_t br_sim_outputs_pulled(const struct bruit_sim *sim, uint32_t index)
+{
+    return br_sim_node(sim, index)->outputs_pulled;
 }
 
 /* ---- when to wake ---- */

@@ -4,6 +4,7 @@
 #include "codec/addr.h"
 #include "engine/shared.h"
 #include "sim/world/clock.h"
+#include "sim/world/recording.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -226,6 +227,7 @@ static void init_node(struct bruit_sim *sim, struct br_sim_node *node, uint32_t 
         .busy_until = BRUIT_NEVER,
         .starve_next = BRUIT_NEVER,
         .hash = seed,
+        .entropy_counter = (uint64_t)index << 40,
         .clock = {.base = options->clock, .drift = options->drift},
         .bandwidth_up = options->bandwidth_up,
         .bandwidth_down = options->bandwidth_down,
@@ -269,15 +271,25 @@ int bruit_sim_add(struct bruit_sim *sim, const struct bruit_sim_node *options, u
 /* ---- starting ---- */
 
 /* Nonces that no node ever uses twice; secrecy is not what is simulated. */
-static int entropy(void *context, uint8_t *out, size_t size)
+void br_sim_draw_entropy(uint64_t *counter, uint8_t *out, size_t size)
 {
-    struct br_sim_node *node = context;
-    uint64_t drawn = br_sim_mix(((uint64_t)node->index << 40) + ++node->nonce);
+    uint64_t drawn = br_sim_mix(++*counter);
     for (size_t i = 0; i < size; i++) {
         if (i % 8 == 0 && i > 0)
             drawn = br_sim_mix(drawn);
         out[i] = (uint8_t)(drawn >> 8 * (i % 8));
     }
+}
+
+uint64_t br_sim_entropy_counter(const struct bruit_sim *sim, uint32_t index)
+{
+    return br_sim_node(sim, index)->entropy_counter;
+}
+
+static int entropy(void *context, uint8_t *out, size_t size)
+{
+    struct br_sim_node *node = context;
+    br_sim_draw_entropy(&node->entropy_counter, out, size);
     return 0;
 }
 

@@ -295,8 +295,10 @@ static void begin(struct br_sim_node *node)
 void br_sim_store_pull(struct br_sim_node *node)
 {
     struct bruit_store_op op;
-    while (bruit_next_store_op(node->engine, &op))
+    while (bruit_next_store_op(node->engine, &op)) {
+        node->outputs_pulled++;
         owe(node, &op);
+    }
     begin(node);
 }
 

@@ -33,9 +33,8 @@ struct tape {
 static int configured(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_config *engine)
 {
     struct tape *tape = context;
-    (void)sim;
     if (tape->recorder != NULL)
-        br_recorder_configured(tape->recorder, node, engine);
+        br_recorder_configured(tape->recorder, sim, node, engine);
     return 0;
 }
 

@@ -306,6 +306,36 @@ static void test_a_replayed_engine_decides_the_same(void **state)
     (void)unlink(path);
 }
 
+static void assert_replays(const char *text, const char *path)
+{
+    struct br_replay_result result;
+    uint64_t hash;
+    char why[300] = "it decided otherwise";
+    record(text, 1, path, &hash);
+    if (br_replay(path, NULL, NULL, &result, why, sizeof why) != 0 || result.hash != hash)
+        fail_msg("n1 does not replay: %s\n%s", why, text);
+}
+
+static void test_drawn_scenarios_replay(void **state)
+{
+    char path[] = "/tmp/bruit-record-XXXXXX", text[BR_SWARM_TEXT_MAX];
+    int fd = mkstemp(path);
+    (void)state;
+    assert_true(fd >= 0);
+    assert_replays("nodes 3\nlike agent\nkeys 000102030405060708090a0b0c0d0e0f\nfor 10s\n", path);
+    assert_replays("nodes 4\nprofile wan\nwatch on\nat 5s pause n0 for 20s\nat 30s unplug n0\nfor 2m\n", path);
+    assert_replays("modules status topic\nwatch on\nat 1219ms bandwidth n0 75kB for 29154ms\n"
+                   "at 7419ms publish n1 t2 16382 every 405ms for 3240ms\nat 12641ms network loss 36%\n",
+                   path);
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        (void)br_swarm_text(seed, text);
+        if (strstr(text, " memory ") == NULL) /* a shortage is not recorded */
+            assert_replays(text, path);
+    }
+    (void)close(fd);
+    (void)unlink(path);
+}
+
 /* A byte of a recording is changed, or its end is missing: said, and no crash. */
 static void test_a_damaged_recording_is_refused_or_shows(void **state)
 {
@@ -419,6 +449,7 @@ int main(void)
         cmocka_unit_test(test_every_seed_can_be_read),
         cmocka_unit_test(test_a_run_that_does_not_fit_is_refused),
         cmocka_unit_test(test_a_replayed_engine_decides_the_same),
+        cmocka_unit_test(test_drawn_scenarios_replay),
         cmocka_unit_test(test_a_damaged_recording_is_refused_or_shows),
         cmocka_unit_test(test_a_statement_without_effect_gets_a_warning),
     };
