@@ -415,12 +415,39 @@ static void become_majority(struct br_watch *w)
     w->roll.cursor = w->roll.is_follower ? w->roll.mark_capacity : 0;
 }
 
+static bool is_unheard(const struct br_watch *w, uint32_t slot)
+{
+    return br_view_is_known(&w->core->view, slot) && slot != w->core->self && mark_of(w, slot) == UNCALLED &&
+           !w->core->view.has_answered[slot] && standing_in_call(w, slot) == BR_REACHED;
+}
+
+/*
+ * A member that has joined or refuted during the call counts as present. But a minority takes anybody's word for that,
+ * which may be old. So if our cut would end only by such members, they are called. Returns true if they are.
+ */
+static bool call_unheard(struct br_watch *w, uint32_t present, uint32_t total)
+{
+    uint32_t unheard = 0;
+    if (!br_roll_call_is_cut_off(w) || !br_is_majority(present, total))
+        return false;
+    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
+        unheard += is_unheard(w, slot);
+    if (br_is_majority(present - unheard, total))
+        return false;
+    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
+        if (is_unheard(w, slot))
+            w->roll.marks[slot] = CALLED;
+    return true;
+}
+
 static void end_pass(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     uint32_t present, total;
     explain_refusals(w);
     count_roll(w, &present, &total);
+    if (call_unheard(w, present, total))
+        return;
     bool is_sample = roll->stage == BR_ROLL_CALL_SAMPLE;
     bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : br_is_majority(present, total);
     bool is_over = roll->passes >= PASSES_MIN && br_time_since(roll->started, w->core->now) >= w->window;
