@@ -321,6 +321,14 @@ static int alive_about_self(struct bruit_engine *engine, const struct br_alive *
     return verdict == BR_REFUTE ? refute(engine, alive->incarnation, "an alive", alive->node, 0) : 0;
 }
 
+void br_claim_suspected_predecessor(struct bruit_engine *engine, const struct br_alive *alive)
+{
+    const struct br_core *core = &engine->core;
+    if (alive->incarnation >= core->incarnation && !core->leaving &&
+        br_fragment_same_address(br_core_fragment(core, core->self), alive))
+        (void)br_life_meet_predecessor(engine, br_alive_life(alive).word); /* the suspicion is refuted anyway */
+}
+
 static int alive_about_known(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
 {
     const struct br_core *core = &engine->core;

@@ -317,6 +317,8 @@ void br_carry_open_streams(struct bruit_engine *engine);
 int br_claim_alive(struct bruit_engine *engine, struct br_alive *alive);
 /* The same, for a caller that has looked the name up: `slot` is the member's, or 0 when the name is new. */
 int br_claim_alive_of(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive);
+/* A sync lists us as a suspect. That may be our predecessor, whose announced restart we continue as from an alive. */
+void br_claim_suspected_predecessor(struct bruit_engine *engine, const struct br_alive *alive);
 int br_claim_suspect(struct bruit_engine *engine, const struct br_suspect *suspect);
 int br_claim_dead(struct bruit_engine *engine, const struct br_dead *dead);
 

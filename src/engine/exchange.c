@@ -93,15 +93,18 @@ static int merge_entry(struct bruit_engine *engine, uint32_t slot, struct br_ent
 {
     struct bruit_bytes self = br_core_name(&engine->core, engine->core.self);
     uint32_t incarnation = entry->alive.incarnation;
+    struct br_suspect suspect = {incarnation, entry->alive.node, self, 0};
     switch (entry->state) {
     case BR_ENTRY_ALIVE: return br_claim_alive_of(engine, slot, &entry->alive);
     case BR_ENTRY_LEFT:
         return br_claim_dead(engine, &(struct br_dead){.incarnation = incarnation,
                                                        .node = entry->alive.node,
                                                        .from = entry->alive.node});
-    case BR_ENTRY_DEAD:
     case BR_ENTRY_SUSPECT:
-        return br_claim_suspect(engine, &(struct br_suspect){incarnation, entry->alive.node, self, 0});
+        if (slot == engine->core.self)
+            br_claim_suspected_predecessor(engine, &entry->alive);
+        return br_claim_suspect(engine, &suspect);
+    case BR_ENTRY_DEAD: return br_claim_suspect(engine, &suspect);
     default: return 0;
     }
 }
