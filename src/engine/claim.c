@@ -465,6 +465,7 @@ static int become_suspect(struct bruit_engine *engine, uint32_t slot, const stru
     believe(engine, slot, BRUIT_SUSPECT, suspect->incarnation);
     note_stall(core, slot, suspect);
     core->counters.suspect++;
+    br_watch_suspected(&engine->watch);
     br_suspicion_start(&engine->suspicion, slot, suspect->from, core->now);
     br_hosts_changed(engine, slot, BRUIT_CHANGE_SUSPECTED);
     return 0;

@@ -239,13 +239,18 @@ static bool is_suspicion_extended(struct bruit_engine *engine, uint32_t slot)
 /*
  * We may have missed the refutation because our lines to others are broken. The suspect then repeats it to us. The
  * successor of an announced restart may know nobody yet, so its refutation has to travel with an ack.
+ *
+ * A suspect that does not watch is asked only if a cut seems to have ended. It answers by gossip, so more slowly.
  */
 static bool ask_suspect_last_time(struct bruit_engine *engine, uint32_t slot)
 {
     const struct br_core *core = &engine->core;
     bool is_restarting = br_process_is_restarting(core, slot);
-    if (!br_watch_is_on(&engine->watch) || !(is_restarting || br_has_trait(core, slot, BRUIT_TRAIT_WATCHING)) ||
-        !br_suspicion_adjourn(&engine->suspicion, slot, br_time_add(core->now, engine->watch.step)))
+    bool is_after_cut = br_watch_doubts_suspicion(&engine->watch, slot) && !br_watch_is_outnumbered(&engine->watch);
+    bruit_time delay = is_after_cut ? engine->watch.window / 2 : engine->watch.step;
+    if (!br_watch_is_on(&engine->watch) ||
+        !(is_restarting || is_after_cut || br_has_trait(core, slot, BRUIT_TRAIT_WATCHING)) ||
+        !br_suspicion_adjourn(&engine->suspicion, slot, br_time_add(core->now, delay)))
         return false;
     struct bruit_addr addr = br_core_addr(core, slot);
     if (is_restarting)
@@ -258,7 +263,7 @@ static bool ask_suspect_last_time(struct bruit_engine *engine, uint32_t slot)
 /*
  * Declares suspects dead that have not refuted in time (section 6.4). In bad local health we may have missed the
  * refutation, so the verdict is quiet. With watching it is also quiet if nobody has confirmed the suspicion: our
- * gossip of it may have been lost in a short cut.
+ * gossip of it may have been lost in a short cut. The same holds if only a minority may have confirmed it.
  */
 static void tick_suspicion(struct bruit_engine *engine)
 {
@@ -275,7 +280,8 @@ static void tick_suspicion(struct bruit_engine *engine)
         }
         BR_TRACE(&core->tracer, suspicion_expired, .node = br_core_name(core, slot),
                  .confirmations = confirmations);
-        bool is_quiet = engine->awareness.score > 0 || (confirmations == 0 && br_watch_is_on(&engine->watch));
+        bool is_quiet = engine->awareness.score > 0 || (confirmations == 0 && br_watch_is_on(&engine->watch)) ||
+                        br_watch_doubts_suspicion(&engine->watch, slot);
         if (br_claim_verdict(engine, slot, 0, is_quiet ? BR_TELL_SUSPECT : BR_TELL_DEAD) == 0)
             continue;
         /* No memory to tell others: the suspicion starts again, in the entry that has just become free. */

@@ -104,6 +104,25 @@ bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot)
            (is_calling(w) || w->core->now < w->roll.deferred_until);
 }
 
+bool br_watch_is_outnumbered(const struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    return !br_is_majority(view->state_count[BRUIT_ALIVE], view->count - view->state_count[BRUIT_LEFT]);
+}
+
+void br_watch_suspected(struct br_watch *w)
+{
+    if (br_watch_is_outnumbered(w))
+        w->outnumbered_at = w->core->now;
+}
+
+bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot)
+{
+    BR_ASSERT(slot != w->core->self);
+    return br_watch_is_on(w) && !br_watch_takes_part(w, slot) && !br_process_is_restarting(w->core, slot) &&
+           w->outnumbered_at >= w->core->view.since[slot];
+}
+
 /* ---- calling ---- */
 
 static bool fits_call(const void *context, uint32_t slot)

@@ -139,6 +139,7 @@ struct br_watch {
     bruit_time recall_at;
     bruit_time recall_until;
     bruit_time sync_after;
+    bruit_time outnumbered_at; /* when a new suspicion last left us outnumbered */
 
     struct br_exam *exams;
     uint32_t exam_count;
@@ -179,6 +180,16 @@ bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot);
 
 /* Is a roll call under way, ours or another's, that will decide about this member? */
 bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot);
+
+/* Are at least half of the members in the view suspects, or failed? */
+bool br_watch_is_outnumbered(const struct br_watch *w);
+/* Another member has become a suspect. */
+void br_watch_suspected(struct br_watch *w);
+/*
+ * May we have been in a minority while this member was a suspect? Members that do not watch cause no roll call, so for
+ * them only the number of suspects shows that.
+ */
+bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot);
 
 /* Pings another member, unless the queue is full. Its ack comes to br_watch_ack(). */
 void br_watch_ping(struct br_watch *w, uint32_t slot);
