@@ -111,14 +111,8 @@ void br_engine_watch_link_down(struct bruit_engine *engine, const struct br_link
         br_watch_member_changed(&engine->watch, slot);
         br_life_tell_modules(engine, slot);
         return;
-    case BR_LINK_END_FIN:
-        br_watch_link_closed(&engine->watch);
-        br_watch_hint(&engine->watch, slot, BRUIT_EVIDENCE_CLOSED, "its link was closed");
-        break;
-    case BR_LINK_END_ERROR:
-        br_watch_link_broken(&engine->watch, report->age);
-        br_watch_hint(&engine->watch, slot, 0, "its link has failed");
-        break;
+    case BR_LINK_END_FIN: br_watch_link_closed(&engine->watch, slot); break;
+    case BR_LINK_END_ERROR: br_watch_link_broken(&engine->watch, slot, report->age); break;
     }
     br_engine_watch_settle(engine);
 }

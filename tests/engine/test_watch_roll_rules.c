@@ -138,7 +138,7 @@ static void test_refusals_within_three_windows_after_a_broken_link_are_a_firewal
     w->config.probe_interval = RARELY;
     begin(MEMBERS);
     silence_most(0, BRUIT_EREFUSED);
-    br_watch_link_closed(&engine->watch);
+    br_watch_link_closed(&engine->watch, slot_of(subject));
     close_links(BRUIT_ETIMEOUT);
     provoke_call(BRUIT_EREFUSED, 0);
     play(2 * WINDOW);

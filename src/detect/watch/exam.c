@@ -391,8 +391,17 @@ void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number)
         exam->is_open = true;
 }
 
+void br_exam_link_broken(struct br_watch *w, uint32_t slot)
+{
+    struct br_exam *exam = find_exam(w, slot);
+    if (exam != NULL)
+        exam->has_link_broken = true;
+}
+
 static void take_refusal(struct br_watch *w, struct br_exam *exam)
 {
+    if (exam->has_link_broken)
+        br_roll_call_firewall_seen(w);
     if (exam->refused_at != 0)
         return;
     exam->refused_at = br_time_max(w->core->now, 1);
@@ -517,6 +526,8 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
         struct br_witness *witness = &exam->witnesses[i];
         if (witness->slot != from)
             continue;
+        if (note->sees_firewall)
+            br_roll_call_firewall_reported(w);
         struct bruit_addr ours = br_core_addr(w->core, subject);
         if (note->addr.size != 0 && !br_addr_equal(&ours, &note->addr)) {
             take_report_of_move(w, exam, from, note->flag);

@@ -44,6 +44,7 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
 void br_exam_end(struct br_watch *w, uint32_t slot, enum br_testimony finding);
 /* Ends all examinations. While we still watch, those of a crash go on, because that verdict needs no majority. */
 void br_exams_abandon(struct br_watch *w);
+void br_exam_link_broken(struct br_watch *w, uint32_t slot);
 void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
 void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);
 void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);
@@ -71,6 +72,10 @@ void br_roll_call_ack(struct br_watch *w, uint32_t slot);
 /* A member is alive anew: calls the roll if most are back after a cut. */
 void br_roll_call_review_cut(struct br_watch *w);
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
+/* A member whose link with us has broken refuses connections. */
+void br_roll_call_firewall_seen(struct br_watch *w);
+/* A witness has seen that. Refusals are then no crashes, and a majority that has counted them so is called anew. */
+void br_roll_call_firewall_reported(struct br_watch *w);
 void br_roll_call_forget(struct br_watch *w, uint32_t slot);
 /* May this member be a witness, as far as the roll call knows? */
 bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot);

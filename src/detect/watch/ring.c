@@ -382,6 +382,7 @@ void br_watch_write(struct br_watch *w, const struct br_send *send, struct br_wr
     if (send->about != 0) {
         note.subject = br_core_name(core, send->about);
         note.addr = br_core_addr(core, send->about);
+        note.sees_firewall = core->now < w->roll.rejected_until;
     }
     if (note.kind == BR_NOTE_VERDICTS)
         br_verdicts_write(w, send->seq, writer, room);

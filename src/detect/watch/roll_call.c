@@ -9,6 +9,7 @@
  *
  * Only an answer makes a member present, because a proxy accepts connections across a cut. One that refuses has either
  * ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall closes none.
+ * Perhaps none of ours crosses the firewall, so the links of our witnesses count too.
  *
  * One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself, because
  * only its own evidence can show that it is cut off. In a small cluster it does so at once, as the caller may be slow.
@@ -58,6 +59,19 @@ static bool is_calling(const struct br_watch *w)
 static enum mark mark_of(const struct br_watch *w, uint32_t slot)
 {
     return slot < w->roll.mark_capacity ? (enum mark)w->roll.marks[slot] : UNCALLED;
+}
+
+/* Returns how many have changed. */
+static uint32_t change_marks(struct br_roll_call *roll, enum mark from, enum mark to)
+{
+    uint32_t count = 0;
+    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++) {
+        if (roll->marks[slot] != from)
+            continue;
+        roll->marks[slot] = (uint8_t)to;
+        count++;
+    }
+    return count;
 }
 
 /* Refusals in a sample lead to a call of all, because only that finds the living witnesses. */
@@ -299,18 +313,40 @@ void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool 
 
 /* ---- refusals ---- */
 
-void br_watch_link_closed(struct br_watch *w)
+void br_watch_link_closed(struct br_watch *w, uint32_t slot)
 {
     if (w->core->now >= w->roll.firewall_until)
         w->roll.crashes_until = br_time_add(w->core->now, CRASH_MEMORY);
+    br_watch_hint(w, slot, BRUIT_EVIDENCE_CLOSED, "its link was closed");
 }
 
-void br_watch_link_broken(struct br_watch *w, bruit_time age)
+static void expect_firewall(struct br_watch *w)
 {
-    if (age < YOUNG_LINK)
-        return;
     w->roll.crashes_until = 0;
     w->roll.firewall_until = br_time_add(w->core->now, 3 * w->window);
+}
+
+void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age)
+{
+    br_watch_hint(w, slot, 0, "its link has failed");
+    if (age < YOUNG_LINK)
+        return;
+    expect_firewall(w);
+    br_exam_link_broken(w, slot);
+}
+
+void br_roll_call_firewall_seen(struct br_watch *w)
+{
+    w->roll.rejected_until = br_time_add(w->core->now, 3 * w->window);
+}
+
+void br_roll_call_firewall_reported(struct br_watch *w)
+{
+    expect_firewall(w);
+    if (change_marks(&w->roll, ENDED, REFUSED) == 0 || w->roll.stage != BR_ROLL_CALL_MAJORITY)
+        return;
+    br_roll_call_stop(w);
+    br_roll_call_begin(w, false);
 }
 
 /* A link that is still open to a member that refuses shows a firewall before keepalive does. */
@@ -404,13 +440,6 @@ static void become_cut_off(struct br_watch *w, bruit_time fail_after)
     roll->rest_until = br_time_add(w->core->now, w->window / 2);
     br_exams_abandon(w);
     br_watch_recall(w);
-}
-
-static void change_marks(struct br_roll_call *roll, enum mark from, enum mark to)
-{
-    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++)
-        if (roll->marks[slot] == from)
-            roll->marks[slot] = (uint8_t)to;
 }
 
 static void begin_recount(struct br_roll_call *roll)

@@ -59,6 +59,7 @@ struct br_exam {
     bool is_dialling;
     bool is_open; /* that connection has opened */
     bool has_dialled;
+    bool has_link_broken; /* without a close by the member's kernel */
 };
 
 enum br_roll_call_stage { BR_ROLL_CALL_IDLE, BR_ROLL_CALL_SAMPLE, BR_ROLL_CALL_ALL, BR_ROLL_CALL_MAJORITY };
@@ -72,6 +73,7 @@ struct br_roll_call {
     bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
     bruit_time crashes_until;  /* a link was closed: until then, members that refuse have ended too */
     bruit_time firewall_until; /* a link broke: until then, a closed one explains no refusal */
+    bruit_time rejected_until; /* its member refuses, too: until then, our reports say that we see a firewall */
     uint8_t *marks;            /* by slot: roll_call.c */
     uint32_t mark_capacity;
     uint32_t caller; /* the member that we defer to; 0 if there are several */
@@ -195,9 +197,9 @@ bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot);
 void br_watch_ping(struct br_watch *w, uint32_t slot);
 /* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
-/* A watch link has ended without a bye: the member's kernel has closed it, or it broke after it was up for `age`. */
-void br_watch_link_closed(struct br_watch *w);
-void br_watch_link_broken(struct br_watch *w, bruit_time age);
+/* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */
+void br_watch_link_closed(struct br_watch *w, uint32_t slot);
+void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);
 /*
  * A datagram from this address says that we are suspect. The sender has a line to us, which the targets of our gossip
  * may all lack, so it gets our refutation directly. That holds for an old suspicion too: it has missed the refutation.
