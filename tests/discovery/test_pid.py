@@ -207,3 +207,15 @@ def test_a_folder_is_followed_that_was_made_anew_while_the_old_process_holds_it(
     os.mkdir(place)
     write(place + "/pid", new.pid)
     becomes(lambda: tie(node), ("passing", f"Process {new.pid} runs"))
+
+
+@discovery()
+def test_the_path_of_a_pid_file_must_be_utf_8(lab: Any) -> None:
+    node, place = Node(lab), folder(lab)
+    Path(place, "web.hcl").write_bytes(b'service { name = "web" pid_file = "/run/\xe9.pid" }')
+    for words in (["-name=web", os.fsdecode(b"-pid-file=/run/\xe9.pid")], [place + "/web.hcl"]):
+        refused([*command(node, "register"), *words], "not UTF-8")
+    same(states(node), {})
+    write(place + "/\u00e9.pid", sleeper(lab).pid)
+    node.register("web", pid_file=place + "/\u00e9.pid")
+    becomes(lambda: states(node), {"process": "passing"})

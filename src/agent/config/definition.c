@@ -45,6 +45,8 @@ static const char *find_process_mistake(const json_t *check)
         return "give only one of pid and pid_file";
     if (path[0] != 0 && (path[0] != '/' || path[strlen(path) - 1] == '/' || strlen(path) > PID_FILE_MAX))
         return "pid_file is the absolute path of a file, such as /run/web.pid";
+    if (strstr(path, "\xef\xbf\xbd") != NULL) /* U+FFFD: JSON has replaced a byte, so the file would never be found */
+        return "the path of the PID file is not UTF-8: rename it, or name a symbolic link to it";
     return NULL;
 }
 
