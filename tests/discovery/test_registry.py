@@ -316,3 +316,16 @@ def test_serf_agents_notice_no_service(lab):
     lab.agree()
     same(serf.log_since(0, "EventMemberUpdate|unknown type|Received event: user"), [])
     refused(run(serf, "service list"), "this is a Serf agent")
+
+
+@discovery()
+def test_a_check_inside_a_service_that_names_another_gets_a_warning(lab):
+    service = {"name": "web", "checks": [{"ttl": "1h", "service_id": "db"}, {"ttl": "1h", "service_id": "web"}]}
+    path, node = folder(lab) + "/web.json", Node(lab)
+    save(path, {"service": service})
+    for words in (["validate"], ["consul", "validate"], ["service", "register", "-rpc-addr=" + node.rpc_text]):
+        code, output, error = lab.command("ours", *words, path)
+        same((words, code, (output + error).count("in which it stands")), (words, 0, 1))
+    node.put("agent/service/register", service)
+    logs(node, "remove its service_id")
+    same([check["ServiceID"] for check in node.read("agent/checks").values()], ["web", "web"])

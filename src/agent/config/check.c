@@ -7,6 +7,7 @@
 #include "agent/config/options.h"
 
 #include "agent/config/cautions.h"
+#include "agent/config/definition.h"
 #include "agent/config/heartbeat.h"
 #include "agent/config/network.h"
 #include "agent/config/repeats.h"
@@ -106,6 +107,7 @@ static void warn_about_options(struct br_options *options, br_options_note_fn no
     if (options->rejoin && options->snapshot == NULL && !br_options_has_data(options))
         note(context, "Warning: 'RejoinAfterLeave' enabled without snapshot file");
     br_options_note_ineffective(options);
+    br_definitions_warn(options->files.definitions, note, context);
 }
 
 /* Parses the value of a flag such as "64MiB". Without a value, `out` stays as it is. */

@@ -131,6 +131,22 @@ static json_t *item_at(struct br_schema_reader *reader, json_t *value, size_t in
     return json_array_get(value, index);
 }
 
+/* A check belongs to the service that it stands in. Release 0.3 took any service_id there, so none is refused. */
+static void attach_check(json_t *set, struct br_schema_reader *reader, json_t *check, const char *service_id)
+{
+    char sentence[BR_WHY_MAX];
+    const char *id = br_schema_text(check, "id"), *named = br_schema_text(check, "service_id");
+    if (named[0] != 0 && strcmp(named, service_id) != 0) {
+        (void)snprintf(sentence, sizeof sentence,
+                       "Warning: the check '%.200s' counts for the service '%.200s', in which it stands, and not for "
+                       "'%.200s': remove its service_id, or move it out of the service",
+                       id, service_id, named);
+        br_schema_set(reader, json_object_get(set, "warnings"), id, json_string_nocheck(sentence));
+    }
+    br_schema_set(reader, check, "service_id", json_string(service_id));
+    keep_check(set, reader, check);
+}
+
 /* Counts the checks inside a service. Once their `total` is known, it also names them and adds them to the set. */
 static size_t walk_service_checks(json_t *set, struct br_schema_reader *reader, json_t *source,
                                   const json_t *service, size_t total)
@@ -156,8 +172,7 @@ static size_t walk_service_checks(json_t *set, struct br_schema_reader *reader, 
                                        : json_sprintf("service:%s:%zu", id, count));
                 set_default(reader, check, "name",
                             json_sprintf("Service '%s' check", br_schema_text(service, "name")));
-                br_schema_set(reader, check, "service_id", json_string(id));
-                keep_check(set, reader, check);
+                attach_check(set, reader, check, id);
             }
             json_decref(check);
         }
@@ -246,7 +261,7 @@ void br_definitions_add(json_t **set, struct br_schema_reader *reader, const cha
     json_t *item;
     BR_ASSERT(br_definitions_have_key(key));
     if (*set == NULL) /* without memory, adding fails */
-        *set = json_pack("{s{}s{}s{}s{}}", "services", "checks", "places", "sources");
+        *set = json_pack("{s{}s{}s{}s{}s{}}", "services", "checks", "places", "sources", "warnings");
     for (size_t i = 0; (item = item_at(reader, value, i, LIST_MAX)) != NULL; i++)
         if (!json_is_null(item))
             (strncasecmp(key, "check", 5) == 0 ? add_check : add_service)(*set, reader, item);
@@ -267,6 +282,16 @@ void br_definitions_add_file(json_t **set, struct br_schema_reader *reader)
         else
             br_schema_fail(reader, "unknown key \"%.60s\": put definitions inside \"service\" or \"check\"",
                            key);
+    }
+}
+
+void br_definitions_warn(const json_t *set, void (*warn)(void *context, const char *sentence), void *context)
+{
+    const char *id;
+    json_t *sentence;
+    json_object_foreach(json_object_get(set, "warnings"), id, sentence)
+    {
+        warn(context, json_string_value(sentence));
     }
 }
 

@@ -2,7 +2,7 @@
  * Definitions of services and checks, from files and request bodies. A *set* of them is a JSON object:
  *
  *     {"services": {ID: service, ...}, "checks": {ID: check, ...}, "places": {check ID: "line 3 of 'web.json'"},
- *      "sources": {ID of a check with "pid": "web.json"}}
+ *      "sources": {ID of a check with "pid": "web.json"}, "warnings": {check ID: sentence}}
  *
  * Services and checks are canonical (schema.h), valid, and have "id" and "name". The checks of a service are not inside
  * it, but have a "service_id"; its "pid" or "pid_file" has become one of them. NULL is the empty set.
@@ -35,6 +35,9 @@ void br_definitions_add(json_t **set, struct br_schema_reader *reader, const cha
 
 /* Adds all such keys of the root of the reader's file. Other keys are errors. */
 void br_definitions_add_file(json_t **set, struct br_schema_reader *reader);
+
+/* Passes on what is accepted in a set, but probably a mistake. */
+void br_definitions_warn(const json_t *set, void (*warn)(void *context, const char *sentence), void *context);
 
 /* Parses a request body, which must be an object. Call br_json_file_release in any case. */
 int br_definitions_parse_body(struct br_json_file *file, struct bruit_bytes body, char why[BR_WHY_MAX]);

@@ -499,9 +499,15 @@ int br_local_validate(struct br_local *local, json_t *set, bool replaces_checks,
     return error != 0 ? error : validate_room(local, &change, why);
 }
 
+static void log_warning(void *agent, const char *sentence)
+{
+    br_log(&((struct br_agent *)agent)->log, BRUIT_TRACE_WARN, "agent", "%s", SHOWN(sentence));
+}
+
 int br_local_apply(struct br_local *local, json_t *set, bool replaces_checks, char why[BR_WHY_MAX])
 {
     struct change change = make_change(set, BR_FROM_CLIENT, replaces_checks);
+    br_definitions_warn(set, log_warning, local->agent);
     return apply_change(local, &change, why);
 }
 

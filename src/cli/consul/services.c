@@ -25,6 +25,7 @@ static json_t *read_service_files(struct br_invocation *call)
     if (error == 0 && json_object_size(json_object_get(files.definitions, "services")) == 0)
         error = br_why(call->why, BRUIT_EINVAL, "the files define no service: put it inside \"service\"");
     json_t *set = error == 0 ? json_incref(files.definitions) : NULL;
+    br_definitions_warn(set, print_file_warning, NULL);
     if (error != 0)
         (void)br_invocation_fail("Error: %s", call->why);
     json_decref(reader.settings);

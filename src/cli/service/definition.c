@@ -111,6 +111,16 @@ int br_cli_read_service_file(json_t **set, const char *path, char why[BR_WHY_MAX
     return reader.error == 0 ? 0 : br_why(why, reader.error, "Error reading '%.300s': %s", path, why);
 }
 
+static void print_warning(void *cli, const char *sentence)
+{
+    br_cli_warn(cli, "%s", sentence);
+}
+
+void br_cli_warn_of_definitions(struct br_cli *cli, const json_t *set)
+{
+    br_definitions_warn(set, print_warning, cli);
+}
+
 static void print_group(struct br_blob *body, const json_t *set, const char *group)
 {
     const char *id, *separator = "";

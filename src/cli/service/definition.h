@@ -44,6 +44,9 @@ bool br_cli_has_service_flags(const struct br_service_flags *flags);
 int br_cli_read_service_flags(json_t **set, const struct br_service_flags *options, char why[BR_WHY_MAX]);
 int br_cli_read_service_file(json_t **set, const char *path, char why[BR_WHY_MAX]);
 
+/* Prints the likely mistakes of a set, which the agent cannot see in its canonical form. */
+void br_cli_warn_of_definitions(struct br_cli *cli, const json_t *set);
+
 /* Prints a set as the "Definitions" of an RPC command. */
 int br_cli_print_definitions(struct br_blob *body, const json_t *set, char why[BR_WHY_MAX]);
 

@@ -85,6 +85,7 @@ static void write_group(struct br_cli *cli, const json_t *set, const char *group
 
 static int send_definitions(struct br_cli *cli, const json_t *set, const struct br_blob *body)
 {
+    br_cli_warn_of_definitions(cli, set);
     br_pack_map(&cli->request, NULL, 1);
     br_pack_text(&cli->request, "Definitions", br_blob_bytes(body));
     if (!br_cli_call(cli, "service-register", NULL))

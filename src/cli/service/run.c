@@ -430,6 +430,7 @@ static int read_service(struct wrapper *w, json_t **set, char *why)
     w->id = br_schema_text(service, "id");
     if (port != 0 && !options->skips_port && json_object_size(json_object_get(*set, "checks")) == 0)
         (void)snprintf(w->port, sizeof w->port, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
+    br_cli_warn_of_definitions(w->cli, *set);
     error = refuse_foreign_checks(*set, w->id, why);
     return error != 0 ? error : br_cli_print_definitions(&w->definitions, *set, why);
 }
