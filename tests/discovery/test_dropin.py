@@ -6,7 +6,7 @@ import json
 import os
 from typing import Any
 
-from harness import discovery
+from harness import discovery, folder, same, write_file
 from stories import Site, real_consul
 
 HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "configurations")
@@ -329,3 +329,14 @@ box$ ip route add default dev tun0 metric 1 && echo 'data_dir = "data" bind_addr
 def expect_template(site: Site, template: str, first_word: str, end: str = "x:1") -> None:
     site.expect("box", f"echo 'advertise_addr = \"x{template}{end}\"' > a.hcl; consul validate base.hcl a.hcl 2>&1 | "
                 "grep -o '\\bx[0-9][0-9.,]*\\|\\bxx\\b' | head -n 1", f"x{first_word or 'x'}\n")
+
+
+@discovery()
+def test_validate_warns_of_timings_that_cannot_work(lab: Any) -> None:
+    for timings, wanted in (({"probe_interval": "1ns"}, ["is below 10ms", "will not start"]),
+                            ({"gossip_interval": "9ms"}, ["is below 10ms"]),
+                            ({"gossip_nodes": 33}, ["will not start"]),
+                            ({"probe_interval": "10ms", "gossip_nodes": 32}, [])):
+        path = write_file(lab, "a.json", {"data_dir": folder(lab), "bind_addr": "127.0.0.1", "gossip_lan": timings})
+        code, output, error = lab.command("ours", "consul", "validate", path)
+        same((code, [words for words in ("is below 10ms", "will not start") if words in output + error]), (0, wanted))

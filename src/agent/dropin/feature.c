@@ -13,6 +13,9 @@
 /* An agent that has run this long among others of its kind is not ended by a stray server of Consul. */
 #define SETTLED_AFTER (60 * BRUIT_SECOND)
 
+/* A shorter time in gossip_lan gets a warning. It is the shortest interval that the engine allows heartbeats. */
+#define GOSSIP_TIME_MIN (10 * BRUIT_MILLISECOND)
+
 #define KEY_OVERRIDDEN                                                                                       \
     "The keyring in data_dir overrides it. Change the key with \"consul keyring\", then write the key in use " \
     "here, and reload."
@@ -24,10 +27,19 @@ struct dropin {
     struct br_takeover takeover;
 };
 
-static void set_duration(const json_t *settings, const char *name, bruit_time *out)
+static void set_duration(const struct br_options *options, const char *name, bruit_time *out)
 {
-    if (br_setting_duration(settings, name) != 0)
-        *out = br_setting_duration(settings, name);
+    char sentence[BR_WHY_MAX];
+    bruit_time duration = br_setting_duration(options->consul, name);
+    if (duration == 0)
+        return;
+    *out = duration;
+    if (duration >= GOSSIP_TIME_MIN)
+        return;
+    (void)br_setting_fail(options->consul, name, sentence,
+                          " is below 10ms, which floods the network or fails healthy nodes: check its unit");
+    (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s", sentence);
+    options->files.warn(options->files.context, sentence);
 }
 
 static void set_count(const json_t *settings, const char *name, uint32_t *out)
@@ -37,15 +49,12 @@ static void set_count(const json_t *settings, const char *name, uint32_t *out)
         *out = count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
 }
 
-static int prepare_gossip(struct br_agent *agent, struct br_engine_setup *setup)
+static void read_gossip(const struct br_options *options, struct bruit_config *config)
 {
-    const json_t *settings = agent->options.consul;
-    struct bruit_config *config = &setup->config;
-    if (settings == NULL)
-        return 0;
-    set_duration(settings, "gossip_lan.gossip_interval", &config->gossip_interval);
-    set_duration(settings, "gossip_lan.probe_interval", &config->probe_interval);
-    set_duration(settings, "gossip_lan.probe_timeout", &config->probe_timeout);
+    const json_t *settings = options->consul;
+    set_duration(options, "gossip_lan.gossip_interval", &config->gossip_interval);
+    set_duration(options, "gossip_lan.probe_interval", &config->probe_interval);
+    set_duration(options, "gossip_lan.probe_timeout", &config->probe_timeout);
     set_count(settings, "gossip_lan.gossip_nodes", &config->gossip_nodes);
     set_count(settings, "gossip_lan.retransmit_mult", &config->retransmit_mult);
     set_count(settings, "gossip_lan.suspicion_mult", &config->suspicion_mult);
@@ -54,7 +63,28 @@ static int prepare_gossip(struct br_agent *agent, struct br_engine_setup *setup)
         config->probe_timeout = config->probe_interval / 2;
     config->verify_incoming = br_setting_is_on(settings, "encrypt_verify_incoming");
     config->verify_outgoing = br_setting_is_on(settings, "encrypt_verify_outgoing");
+}
+
+static int prepare_gossip(struct br_agent *agent, struct br_engine_setup *setup)
+{
+    if (agent->options.consul != NULL)
+        read_gossip(&agent->options, &setup->config);
     return 0;
+}
+
+void br_dropin_warn_of_gossip(const struct br_options *options)
+{
+    char sentence[BR_WHY_MAX];
+    struct bruit_config config;
+    bruit_config_lan(&config);
+    config.name = br_bytes_text("any"); /* these two are known only at a start */
+    config.advertise = (struct bruit_addr){.size = 4, .ip = {127, 0, 0, 1}, .port = 1};
+    read_gossip(options, &config);
+    const char *mistake = bruit_config_check(&config);
+    if (mistake == NULL)
+        return;
+    (void)snprintf(sentence, sizeof sentence, "Warning: the agent will not start with this 'gossip_lan': %s", mistake);
+    options->files.warn(options->files.context, sentence);
 }
 
 static bool is_key_in_use(const struct br_agent *agent, const char *text)
