@@ -10,6 +10,8 @@
 #define TOPIC_STAY_MIN (10 * BR_TOPIC_SECOND)
 /* The publisher waits this long for neighbours that take nothing. */
 #define TOPIC_BACKLOG_PATIENCE (900 * BR_TOPIC_MS)
+/* A link that delivers nothing is replaced within this time, so what it took before has arrived. */
+#define TOPIC_IN_FLIGHT_MAX (5 * BR_TOPIC_SECOND)
 
 /* ---- pending entries ---- */
 
@@ -221,6 +223,45 @@ void br_topic_log_expire(struct br_topic *t)
         br_topic_set_timer(t, BR_TOPIC_TIMER_EXPIRE, expiry_of(t, oldest));
     else if (t->pending == 0)
         br_ring_trim(&t->log, 0);
+}
+
+/* Since when messages of our own feed may have reached nobody; BR_TOPIC_NEVER if they flow. */
+static int64_t stuck_since(const struct br_topic_feed *feed)
+{
+    BR_ASSERT(feed->is_own);
+    if (feed->held == 0)
+        return 0;
+    return feed->born > feed->sent_at ? feed->sent_at - TOPIC_IN_FLIGHT_MAX : BR_TOPIC_NEVER;
+}
+
+static int64_t born_after_stall(const struct br_topic *t, const struct br_topic_feed *feed, int64_t born,
+                                int64_t gap)
+{
+    if (born < stuck_since(feed))
+        return born;
+    return gap < br_topic_now(t) - born ? born + gap : br_topic_now(t);
+}
+
+/*
+ * We cannot tell a stall from a jump of our clock. After a jump, others would take our messages for older than their
+ * own start, and pass over them without a gap. So a stall adds no age to messages that are still on their way. What
+ * has expired in it goes first, so that no message is delivered long after its time: only its gap is young.
+ */
+void br_topic_on_stall(void *self, bruit_time gap)
+{
+    struct br_topic *t = self;
+    for (uint32_t i = 0; i < t->feeds.count; i++) {
+        struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        if (!feed->is_own || stuck_since(feed) == BR_TOPIC_NEVER)
+            continue;
+        br_topic_log_expire(t);
+        for (uint32_t j = 0; j < feed->kept.count; j++) {
+            struct br_topic_entry *entry = br_topic_entry_at(&feed->kept, j);
+            entry->born = born_after_stall(t, feed, entry->born, (int64_t)gap);
+        }
+        feed->lost_born = born_after_stall(t, feed, feed->lost_born, (int64_t)gap);
+        br_topic_feed_touch(feed, born_after_stall(t, feed, feed->born, (int64_t)gap));
+    }
 }
 
 void br_topic_log_fini(struct br_topic *t)

@@ -219,6 +219,7 @@ static int topic_init(void *self, struct bruit_host *host)
                                                         .on_link_message = topic_on_link_message,
                                                         .on_stop = br_topic_on_stop,
                                                         .hand_over = br_topic_hand_over,
+                                                        .on_stall = br_topic_on_stall,
                                                         .on_link_up = topic_on_link_up,
                                                         .on_link_down = topic_on_link_down,
                                                         .on_link_writable = topic_on_link_writable,

@@ -395,6 +395,8 @@ void br_topic_deliver(struct br_topic *t, struct br_topic_entry *entry);
 bool br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit_gap gap, uint64_t lost,
                       int64_t born);
 void br_topic_log_expire(struct br_topic *t);
+/* The hook. */
+void br_topic_on_stall(void *self, bruit_time gap);
 void br_topic_log_fini(struct br_topic *t);
 /* Must our publisher wait? Then BRUIT_EVENT_TOPIC_WRITABLE follows. */
 bool br_topic_holds_back(struct br_topic *t);
