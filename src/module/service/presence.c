@@ -149,6 +149,38 @@ static bruit_time grace_of(const struct br_services *services)
     return br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)count, config->probe_interval);
 }
 
+/* Would we be cut off if all suspects failed too? The status module knows that only when the last one has. */
+static bool is_cut_suspected(const struct br_services *services)
+{
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    struct bruit_member member;
+    struct bruit_reach reach;
+    uint32_t suspects = 0;
+    bruit_reach_get(engine, &reach);
+    if (reach.reached == reach.total || reach.reached <= reach.total / 2)
+        return false;
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        suspects += bruit_member_get(engine, node, &member) == 0 && member.state == BRUIT_SUSPECT &&
+                    !br_host_is_restarting(services->host, node) && !bruit_status_is_out_of_reach(engine, member.name);
+    return reach.reached <= suspects + reach.total / 2;
+}
+
+static void begin_cut(struct br_services *services, bruit_time until)
+{
+    services->cut_since = br_time_min(services->cut_since, bruit_host_now(services->host));
+    services->cut_until = until;
+    services->review_at = br_time_min(services->review_at, until);
+    br_service_note_all_changed(services);
+}
+
+/* Without a roll call, the members behind a cut fail one by one, and the first must not pass for gone meanwhile. */
+static void anticipate_cut(struct br_services *services, struct bruit_bytes failed)
+{
+    if (services->cut_since == BRUIT_NEVER && bruit_status_is_in_doubt(bruit_host_engine(services->host), failed) &&
+        is_cut_suspected(services))
+        begin_cut(services, bruit_host_now(services->host) + HEALING_TIME);
+}
+
 static void on_member_gone(struct br_services *services, const struct bruit_member *member)
 {
     uint32_t index;
@@ -170,6 +202,7 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                 grace > 0 ? grace : BRUIT_NEVER);
+    anticipate_cut(services, member->name);
 }
 
 /* Only members that have a life know that they must rewrite equal records. Serf relays a return without the life. */
@@ -236,15 +269,10 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
 /* A restart that finds some of the remembered members missing is like the end of a cut: they may be on their way. */
 static void follow_cut(struct br_services *services)
 {
-    bruit_time now = bruit_host_now(services->host);
     struct bruit_reach reach;
     bruit_reach_get(bruit_host_engine(services->host), &reach);
-    if (services->cut_until != BRUIT_NEVER && reach.reached == reach.total)
-        return;
-    services->cut_since = br_time_min(services->cut_since, now);
-    services->cut_until = reach.is_cut_off ? BRUIT_NEVER : now + HEALING_TIME;
-    services->review_at = br_time_min(services->review_at, services->cut_until);
-    br_service_note_all_changed(services);
+    if (services->cut_until == BRUIT_NEVER || reach.reached < reach.total)
+        begin_cut(services, reach.is_cut_off ? BRUIT_NEVER : bruit_host_now(services->host) + HEALING_TIME);
 }
 
 void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes)
@@ -303,6 +331,8 @@ static void ask_for_lives(struct br_services *services)
 void br_service_review_presence(struct br_services *services)
 {
     bruit_time now = bruit_host_now(services->host);
+    if (services->cut_since != BRUIT_NEVER && services->cut_until <= now && is_cut_suspected(services))
+        services->cut_until = now + HEALING_TIME;
     if (services->cut_since != BRUIT_NEVER && services->cut_until <= now) {
         services->cut_since = BRUIT_NEVER;
         br_service_note_all_changed(services);
