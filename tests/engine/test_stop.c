@@ -869,6 +869,24 @@ static void test_failed_disk_relies_on_no_member_that_stops_too(void **state)
     }
 }
 
+/* A member without a disk would stop last without a word. The failure shows only in the test of a disk that is slow. */
+static void test_failed_disk_relies_on_no_member_without_a_disk(void **state)
+{
+    for (unsigned round = 0; round < 4; round++) {
+        bool has_failed = round & 1, has_other_disk = round & 2;
+        struct world *w = watching_world(state, 1 + has_other_disk, true);
+        w->config.has_store = false;
+        add_members(w, 2);
+        assert_int_equal(put(w, 0, "k", 1), 0);
+        world_settle(w, 0);
+        world_run(w, 10 * S);
+        w->disk_delay = 50 * MS;
+        w->nodes[0].disk_error = has_failed ? BRUIT_EFULL : 0;
+        assert_int_equal(restart(w, 0), has_failed && !has_other_disk ? BRUIT_EUNSENT : 0);
+        world_free(w);
+    }
+}
+
 static void test_stop_waits_for_the_answer_to_a_request_that_was_taken(void **state)
 {
     struct world *w = *state;
@@ -958,6 +976,7 @@ int main(void)
         TEST(test_leave_does_not_end_a_cut),
         TEST(test_member_that_is_alone_reports_what_its_disk_has_lost),
         TEST(test_failed_disk_relies_on_no_member_that_stops_too),
+        TEST(test_failed_disk_relies_on_no_member_without_a_disk),
         TEST(test_member_that_fell_silent_before_a_restart_may_stay),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),

@@ -48,6 +48,13 @@ void br_kv_disks_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
         disks->absent[disks->absent_count++] = copy;
 }
 
+bool br_kv_lacks_disk(const struct br_kv *kv, bruit_node node)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    return bruit_member_has_trait(engine, node, BRUIT_TRAIT_MORE_TRAITS) &&
+           !bruit_member_has_trait(engine, node, BRUIT_TRAIT_DISK);
+}
+
 uint32_t br_kv_disks_count(const struct br_kv *kv, uint32_t most)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);

@@ -17,6 +17,8 @@ struct br_kv_disks {
 void br_kv_disks_fini(struct br_kv *kv);
 void br_kv_disks_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 
+/* Members of older releases do not say whether they have a disk, and count as if they had one. */
+bool br_kv_lacks_disk(const struct br_kv *kv, bruit_node node);
 /* Counts the members with a disk that have not left, ourselves included, up to `most`. */
 uint32_t br_kv_disks_count(const struct br_kv *kv, uint32_t most);
 

@@ -166,17 +166,9 @@ static void report_result(struct br_kv *kv, struct br_kv_request *r, int error)
 
 /* ------------------------------------------------------------------ asking */
 
-/* Members of older releases do not say whether they have a disk, and count as if they had one. */
-static bool lacks_disk(const struct br_kv *kv, bruit_node node)
-{
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    return bruit_member_has_trait(engine, node, BRUIT_TRAIT_MORE_TRAITS) &&
-           !bruit_member_has_trait(engine, node, BRUIT_TRAIT_DISK);
-}
-
 static bool would_count(const struct br_kv *kv, const struct br_kv_request *r, bruit_node node)
 {
-    return r->memory_places > 0 || !lacks_disk(kv, node);
+    return r->memory_places > 0 || !br_kv_lacks_disk(kv, node);
 }
 
 static void count_holder(const struct br_kv *kv, struct br_kv_request *r, bruit_node node)
@@ -184,7 +176,7 @@ static void count_holder(const struct br_kv *kv, struct br_kv_request *r, bruit_
     if (!would_count(kv, r, node))
         return;
     r->held++;
-    r->memory_places -= lacks_disk(kv, node);
+    r->memory_places -= br_kv_lacks_disk(kv, node);
 }
 
 static bool was_asked(const struct br_kv_request *r, bruit_node node)

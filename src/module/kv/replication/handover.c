@@ -11,6 +11,9 @@
  * We owe the writes of other actors too, however old: the only member that stays may be a newcomer. If none that stays
  * answers, we report our own unconfirmed writes, or that others may not have spread.
  *
+ * A peer without a disk takes the writes for stored on ours, and may stop last without a report. So if our disk has
+ * failed, we go on to a peer that has one, or report them.
+ *
  * We owe our archive too, and the heir's may hold writes that we list. So if the two differ, we also compare with the
  * heir. Archives merge by union, and are equal afterwards.
  */
@@ -235,8 +238,8 @@ static bool set_handover_mark(struct br_kv *kv, bruit_node node, enum handover_m
 static bool may_inherit(void *self, bruit_node node)
 {
     const struct br_kv *kv = self;
-    return bruit_host_is_staying(kv->host, node) &&
-           !has_handover_mark(&kv->handover, node, HANDOVER_STOPS_TOO);
+    return bruit_host_is_staying(kv->host, node) && !has_handover_mark(&kv->handover, node, HANDOVER_STOPS_TOO) &&
+           !(kv->handover.is_in_memory && br_kv_lacks_disk(kv, node));
 }
 
 static void send_digest(struct br_kv *kv, bruit_node to, uint32_t id, uint8_t flags, bool wants_names)
@@ -307,10 +310,21 @@ static void count_failed_disk(struct br_kv *kv, struct bruit_handover *out)
 {
     BR_ASSERT(br_kv_disk_is_failed(&kv->disk));
     kv->handover.disk_test = 0; /* a disk that seems to be back may fail again at its first real write */
-    out->what = "writes, which are not on this member's disk either, because that has failed or was removed";
+    out->what = kv->handover.is_in_memory
+                    ? "writes, which others hold only in memory, while this member's disk has failed or was removed"
+                    : "writes, which are not on this member's disk either, because that has failed or was removed";
     br_host_note_disk_failed(kv->host);
     if (out->count == 0)
         out->count = may_hold_writes_of_programs(kv);
+}
+
+static void seek_heir_with_disk(struct br_kv_handover *h)
+{
+    BR_ASSERT(h->is_in_memory);
+    h->is_done = false;
+    h->heir = 0;
+    h->missing = UINT64_MAX;
+    h->ask_at = 0;
 }
 
 void br_kv_hand_over(void *self, struct bruit_handover *out)
@@ -322,15 +336,20 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     out->what = has_disk ? "writes, which this member's disk keeps for its next start" : "writes";
     out->is_waiting = kv->requests.count > 0; /* their writers wait for an answer */
     out->progress = h->progress;
-    if (h->is_done)
+    if (h->is_done && !h->is_in_memory)
         return;
     if (has_disk && h->disk_test == 0 && may_hold_writes_of_programs(kv)) /* the report may rely on the disk */
         h->disk_test = br_kv_disk_test(&kv->disk);
+    out->is_waiting |= has_disk && kv->disk.stored < h->disk_test;
+    if (h->is_done && !br_kv_disk_is_failed(&kv->disk))
+        return;
+    if (h->is_done)
+        seek_heir_with_disk(h);
     while ((peer = br_kv_next_peer(kv, peer)) != 0 && !may_inherit(kv, peer))
         continue;
     if (peer != 0 && br_kv_now(kv) >= h->ask_at)
         ask_round(kv);
-    out->is_waiting |= peer != 0 || (has_disk && kv->disk.stored < h->disk_test);
+    out->is_waiting |= peer != 0;
     if (peer != 0 || out->has_unreached || br_host_awaits_members(kv->host))
         out->count = count_unconfirmed(h, out->spread_until);
     else if (br_kv_next_peer(kv, 0) == 0 && br_host_does_anybody_stay(kv->host)) /* and has no store */
@@ -420,6 +439,12 @@ static void let_fetch(struct br_kv *kv, bruit_node peer, const struct peer_conte
     send_digest(kv, peer, 0, BR_KV_TURN, false);
 }
 
+static bool is_only_disk_ours(const struct br_kv *kv, bruit_node peer)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    return bruit_member_has_trait(engine, bruit_member_self(engine), BRUIT_TRAIT_DISK) && br_kv_lacks_disk(kv, peer);
+}
+
 bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
                                 bruit_node from, struct br_reader *r)
 {
@@ -442,7 +467,9 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
     h->progress += missing < h->missing;
     h->missing = missing < h->missing ? missing : h->missing;
     h->is_done = missing == 0;
-    if (!h->is_done)
+    if (h->is_done)
+        h->is_in_memory = may_hold_writes_of_programs(kv) && is_only_disk_ours(kv, from);
+    else
         let_fetch(kv, from, &theirs, missing);
     return true;
 }
