@@ -1,8 +1,10 @@
 """An agent that does not know never says that there is nothing: before its first sync, and while it is cut off."""
+from pathlib import Path
 from typing import Any
 
 from dns_client import Message, connect, make_query, resolve
 from harness import Node, becomes, discovery, folder, same
+from programs import start
 from support import Failure, Rpc, until
 
 DB = "db.service.consul"
@@ -142,6 +144,10 @@ def test_an_agent_that_is_too_small_denies_no_service(lab: Any) -> None:
     for path in ("health/service/db", "health/service/web?tag=new", "catalog/service/db", "health/checks/db"):
         small.get(path).expect(500, "no room")
     fails(run(small, "service show", "db"), "no room")
+    for words in (["service list"], ["service show", "web"]):
+        code, text = run(small, *words)
+        same((code, "web" in text, "may be short" in text), (0, True, True))
+        same("may be short" in run(large, *words)[1], False)
     same((small.instances("web"), resolve(small, "web.service.consul").rcode), (["web"], "NOERROR"))
     large.put("agent/service/deregister/db")
     becomes(lambda: small.get("health/service/db").status, 200)
@@ -155,8 +161,12 @@ def test_an_agent_that_is_too_small_denies_no_key(lab: Any) -> None:
     small = Node(lab, "small", flags=["-kv-memory=20kB"], join=large)
     becomes(lambda: run(small, "kv list"), (0, "app/held\n"))
     same(small.get("kv/app/large").status, 404)
+    errors = Path(folder(lab), "errors")
+    with errors.open("w") as file:
+        start(lab, lab.binaries["ours"], "kv", "watch", "-rpc-addr=" + small.rpc_text, stderr=file)
     same(run(large, "kv put", "app/large", "v" * 50000)[0], 0)
     becomes(lambda: small.get("kv/app/large").status, 500)
+    becomes(lambda: errors.read_text().count("may miss writes"), 1)
     for route in ("kv/app/?recurse", "kv/?keys", "kv/app/l?keys&stale", "bruit/key/app/large", "bruit/keys?prefix=b"):
         small.get(route).expect(500, "no room")
     for words in (["kv get", "app/large"], ["kv delete", "app/large"], ["kv list"],

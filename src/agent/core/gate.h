@@ -26,6 +26,11 @@
     "this agent may lack keys, because it has no room for the state of the cluster: ask another agent, or raise the " \
     "limit that \"bruit kv stat\" names"
 
+/* Why an answer that is given all the same may be short. */
+#define BR_GATE_NO_ROOM                                                                                               \
+    "this agent has no room for the state of the cluster: ask another agent, or raise the limit that "                \
+    "\"bruit kv stat\" names"
+
 bool br_agent_is_synced(const struct br_agent *agent);
 
 /* Why the agent is not synced: BR_GATE_UNSYNCED, or `why` with what holds it back. */

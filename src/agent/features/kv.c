@@ -18,14 +18,19 @@
 /* Wall clocks drift and are set, and peers compare ours with theirs, so the module gets the time regularly. */
 #define WALL_INTERVAL (60 * BRUIT_SECOND)
 
+/* A refused write is no change and brings no event, so the room in the store is looked at while watches wait. */
+#define ROOM_INTERVAL BRUIT_SECOND
+
 /* -kv-memory also limits the number of keys, because small ones cost more than their bytes. */
 #define BYTES_PER_KEY 64
+
+enum watch_warning { WARNING_UNWANTED, WARNING_WANTED, WARNING_SENT };
 
 struct kv {
     struct br_calls
         writes; /* `id` is the module's request, `value` the key's version right after the write */
-    struct br_calls watches; /* `filter` is the prefix, `value` the cursor */
-    uv_timer_t wall_timer;
+    struct br_calls watches; /* `filter` is the prefix, `value` the cursor, `id` an enum watch_warning */
+    uv_timer_t wall_timer, room_timer;
     uint64_t prepared_ms; /* the loop's time when `full_member` was read */
     bruit_node full_member;
 };
@@ -34,7 +39,7 @@ struct read_args {
     struct bruit_bytes key, after, prefix;
     uint64_t cursor;
     uint32_t limit;
-    bool all, values;
+    bool all, values, warns;
 };
 
 static const struct br_mp_field get_fields[] = {
@@ -50,6 +55,7 @@ static const struct br_mp_field list_fields[] = {
 static const struct br_mp_field watch_fields[] = {
     BR_RPC_FIELD(read_args, cursor, "Cursor", U64, 0),
     BR_RPC_FIELD(read_args, prefix, "Prefix", BYTES, 1),
+    BR_RPC_FIELD(read_args, warns, "Warn", FLAG, BR_MP_NO_PLACE),
 };
 
 struct write_args {
@@ -342,6 +348,29 @@ static void send_watched_changes(struct br_agent *agent, struct br_call *watch)
     }
 }
 
+/* Tells each watch that wants it, once for each time that the store runs out of room. */
+static void warn_watches(uv_timer_t *timer)
+{
+    struct br_agent *agent = timer->data;
+    struct kv *kv = br_feature_state(agent, &br_feature_kv);
+    bool lacks_room = br_kv_is_too_small(agent->engine);
+    for (struct br_call *watch = kv->watches.first; watch != NULL; watch = watch->next) {
+        if (watch->id == WARNING_UNWANTED)
+            continue;
+        br_agent_start_timer(agent, timer, warn_watches, ROOM_INTERVAL);
+        if (!lacks_room) {
+            watch->id = WARNING_WANTED;
+        } else if (watch->id == WARNING_WANTED && br_call_is_writable(watch)) {
+            struct br_blob record = BR_BLOB_EMPTY;
+            br_pack_map(&record, NULL, 1);
+            br_pack_string(&record, "Warning", "this watch may miss writes, because " BR_GATE_NO_ROOM);
+            br_call_send(watch, &record);
+            br_blob_release(&record);
+            watch->id = WARNING_SENT;
+        }
+    }
+}
+
 /* `kv-watch`: subscribes to the changes of the keys that have a prefix, from a cursor on. */
 static const char *execute_kv_watch(struct br_request *request)
 {
@@ -353,7 +382,10 @@ static const char *execute_kv_watch(struct br_request *request)
     struct br_call *watch = br_call_open_filtered(request, &kv->watches, args->prefix);
     if (watch != NULL) {
         watch->value = args->cursor;
+        watch->id = args->warns ? WARNING_WANTED : WARNING_UNWANTED;
         send_watched_changes(request->agent, watch);
+        if (args->warns)
+            br_agent_ensure_timer(request->agent, &kv->room_timer, warn_watches, 0);
     }
     return NULL;
 }

@@ -18,6 +18,12 @@ static const struct br_mp_field show_fields[] = {
     BR_RPC_FIELD(show_args, tags, "Tags", LIST, BR_MP_NO_PLACE),
 };
 
+static void pack_warning(struct br_blob *out, const struct br_catalog *catalog)
+{
+    if (catalog->is_too_small)
+        br_pack_string(out, "Warning", "this list may be short, because " BR_GATE_NO_ROOM);
+}
+
 static const char *execute_service_list(struct br_request *request)
 {
     const struct br_catalog *catalog = br_agent_catalog(request->agent);
@@ -25,7 +31,7 @@ static const char *execute_service_list(struct br_request *request)
     bool is_cut_off = bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER;
     if (unsynced != NULL)
         return unsynced;
-    br_pack_map(request->out, NULL, 1u + is_cut_off);
+    br_pack_map(request->out, NULL, 1u + is_cut_off + catalog->is_too_small);
     if (is_cut_off)
         br_pack_bool(request->out, "CutOff", true);
     br_pack_array(request->out, "Services", catalog->service_count);
@@ -40,6 +46,7 @@ static const char *execute_service_list(struct br_request *request)
         br_pack_uint(request->out, "Passing", counts[BRUIT_HEALTH_PASSING]);
         br_pack_uint(request->out, "Warning", counts[BRUIT_HEALTH_WARNING]);
     }
+    pack_warning(request->out, catalog);
     return NULL;
 }
 
@@ -129,10 +136,11 @@ static const char *execute_service_show(struct br_request *request)
     bool is_hidden = is_hidden_by_cut(service, args);
     if (is_hidden && !args->allows_stale)
         return "this agent is cut off from all healthy instances: -stale shows their last known state";
-    br_pack_map(request->out, NULL, 1);
+    br_pack_map(request->out, NULL, 1u + catalog->is_too_small);
     br_pack_array(request->out, "Instances", service->instance_count);
     for (size_t i = 0; i < service->instance_count; i++)
         pack_instance(request->out, service->instances[i], is_hidden);
+    pack_warning(request->out, catalog);
     return NULL;
 }
 

@@ -63,13 +63,19 @@ static int watch_keys(struct br_cli *cli)
     uint64_t cursor = 0, seq;
     if (options->cursor != NULL && !parse_cursor(options->cursor, &cursor))
         return br_cli_error(cli, "Invalid cursor: write a number that a watch has shown");
-    br_pack_map(&cli->request, NULL, 2);
+    br_pack_map(&cli->request, NULL, 3);
     br_pack_uint(&cli->request, "Cursor", cursor);
     br_pack_bin(&cli->request, "Prefix", br_bytes_string(cli->word_count > 0 ? cli->words[0] : ""));
+    br_pack_bool(&cli->request, "Warn", true);
     if (!br_cli_begin_stream(cli) || !br_cli_call(cli, "kv-watch", NULL))
         return 1;
     for (bool is_start = cursor == 0; br_session_read_record(&cli->session, &seq, &change) == 0;
          is_start = false) {
+        struct bruit_bytes warning = br_reply_text(change, "Warning");
+        if (warning.size > 0) {
+            br_cli_warn(cli, "%.*s", BR_PRINT_BYTES(warning));
+            continue;
+        }
         write_change(cli, change, is_start);
         if (!br_cli_print_result(cli))
             return 1;

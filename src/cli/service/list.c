@@ -39,6 +39,13 @@ static void write_counts(struct br_cli *cli, struct br_reply service)
     }
 }
 
+static void pass_on_warning(const struct br_cli *cli, struct br_reply reply)
+{
+    struct bruit_bytes warning = br_reply_text(reply, "Warning");
+    if (warning.size > 0)
+        br_cli_warn(cli, "%.*s", BR_PRINT_BYTES(warning));
+}
+
 static int list_services(struct br_cli *cli)
 {
     const struct options *options = cli->options;
@@ -47,6 +54,7 @@ static int list_services(struct br_cli *cli)
         return 1;
     if (br_reply_bool(reply, "CutOff"))
         br_cli_warn(cli, "this agent is cut off: the instances that it cannot reach count as critical");
+    pass_on_warning(cli, reply);
     struct br_replies services = br_reply_list(reply, "Services");
     br_json_array(&cli->json, "services");
     for (size_t i = options->is_local; i < services.count; i++) { /* the first local one is the node */
@@ -133,6 +141,7 @@ static int show_service(struct br_cli *cli)
     br_pack_strings(&cli->request, "Tags", options->tags.items, options->tags.count);
     if (!br_cli_call(cli, "service-show", &reply))
         return 1;
+    pass_on_warning(cli, reply);
     struct br_replies instances = br_reply_list(reply, "Instances");
     br_json_array(&cli->json, "instances");
     for (size_t i = 0; i < instances.count; i++) {
