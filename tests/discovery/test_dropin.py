@@ -132,19 +132,6 @@ late
 
 
 @discovery()
-def test_no_setting_changes_beside_a_wrong_watch(lab: Any) -> None:
-    Site(lab, lab.binaries["ours"]).play("""
-box$ : > a.hcl
-box& consul agent -dev -config-file=a.hcl
-box$ consul members > /dev/null && echo 'service { name = "web" }' > a.hcl
-box$ echo 'watches = [{type = "nodes", handler_type = "http", http_handler_config { path = "ftp://x" }}]' >> a.hcl
-box$ consul reload 2>&1 | grep -o 'Invalid watch' && consul catalog services
-Invalid watch
-consul
-""")
-
-
-@discovery()
 def test_a_watch_runs_one_handler_at_a_time_across_a_reload(lab: Any) -> None:
     """Each handler waits for a line from the pipe `go`."""
     Site(lab, lab.binaries["ours"]).play("""

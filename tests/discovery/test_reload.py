@@ -77,23 +77,6 @@ def test_tokens_change_beside_a_broken_file_and_the_doctor_knows_of_a_failed_rel
         same(lab.command("ours", "doctor", "-rpc-addr=" + node.rpc_text)[0], 2 if wanted else 0)
 
 
-@discovery({"tags": {"mistake": {"tags": {"long": "x" * 600}}, "words": "exceeds limit"},
-            "keys": {"mistake": {"decrypt_keys": ["no key"]}, "words": "gossip keys stay"},
-            "certificate": {"mistake": {"https_client_ca_file": "/no/such/file"}, "words": "old HTTPS certificate"}})
-def test_no_setting_changes_beside_a_mistake_in_the(lab: Any, mistake: dict[str, Any], words: str) -> None:
-    settings = Volume(lab, a_json="{}")
-    node = Secure(lab, flags=("-config-dir=" + settings.path, "-encrypt=" + OLD)).node
-    changes = {"service": {"name": "web"}, "tags": {"color": "red"}}
-
-    def applied() -> list[bool]:
-        return ["web" in node.read("agent/services"), "color" in node.read("agent/members")[0]["Tags"]]
-    settings.update(a_json=json.dumps({**changes, **mistake}))
-    refusal = refusal_of_reload(node)
-    same((applied(), words in refusal, "all settings" in not_applied(node)[0]), ([False, False], True, True))
-    settings.update(a_json=json.dumps(changes))
-    same((warnings_of_reload(node), applied(), not_applied(node)), ("", [True, True], []))
-
-
 @discovery()
 def test_the_doctor_knows_of_a_setting_that_needs_a_restart(lab: Any) -> None:
     settings = Volume(lab, rpc_json="{}")
@@ -143,7 +126,7 @@ def test_the_key_changes_in_three_steps_and_not_in_one(lab: Any, flag: str, text
     assert "none of the present keys" in refusal_of_reload(first)
     volumes[0].update(key_json=text_of(OLD, "no key"))
     assert "gossip keys stay as they were" in refusal_of_reload(first)
-    same((listed_keys(second), not_applied(first)), ({OLD: 2}, ["the gossip keys and all settings"]))
+    same((listed_keys(second), not_applied(first)), ({OLD: 2}, ["the gossip keys"]))
     for keys in ((OLD, NEW), (NEW, OLD), (NEW,)):
         for node, volume in zip((first, second), volumes, strict=True):
             volume.update(key_json=text_of(*keys))

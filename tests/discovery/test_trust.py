@@ -177,12 +177,12 @@ def test_bad_files_and_lost_settings_leave_the_old_ones(lab: Any) -> None:
     beta.show(root.issue("mallory", days=10))
     beta.says(1, "has the wrong name", "reload")
     assert "has the wrong name" in beta.findings()["tls-files"]
-    same(beta.findings()["reload"], "all settings")     # only they still wait after a look has taken mended files
+    assert "reload" not in beta.findings()      # it would outlast the look that takes mended files
     replace(beta.files + "/own.pem", text_of(good.certificate))
     until(lambda: "not that of our certificate" in beta.findings().get("tls-files", ""), SECONDS, beta.findings)
     replace(beta.files + "/settings.json", "{}")
     beta.says(1, "lower -tls-mode step by step", "reload")
-    same(beta.findings()["reload"], "TLS between members and all settings")
+    same(beta.findings()["reload"], "TLS between members and settings that need a restart")
     gamma = Peer(lab, "gamma", [root], root.issue("gamma"), beta)
     await_cluster([alpha, beta, gamma])
 

@@ -240,7 +240,7 @@ int br_options_level(const struct br_options *options, char why[BR_WHY_MAX])
                   "Invalid log level: %s. Valid log levels are: [TRACE DEBUG INFO WARN ERR]", upper);
 }
 
-int br_options_encode_tags(struct br_options *options, int64_t protocol, char why[BR_WHY_MAX])
+int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX])
 {
     struct br_tag_set set = {.count = 0};
     struct bruit_bytes key, value;
@@ -259,7 +259,7 @@ int br_options_encode_tags(struct br_options *options, int64_t protocol, char wh
     if (error == 0 && options->role != NULL)
         error = br_tag_set_put(&set, br_bytes_text("role"), br_bytes_string(options->role));
     if (error == 0)
-        error = br_tag_set_encode(&set, (unsigned)protocol, options->meta, &options->meta_size);
+        error = br_tag_set_encode(&set, (unsigned)options->protocol, options->meta, &options->meta_size);
     const char *first = options->tags.count > 0 ? options->tags.items[0] : options->role;
     return error == 0 ? 0 : REFUSE(first, error, BR_TAGS_TOO_LONG);
 }
@@ -463,7 +463,7 @@ int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX])
                       (long long)options->protocol, options->protocol < PROTOCOL_MIN ? "low" : "high",
                       PROTOCOL_MIN, PROTOCOL_MAX);
     if (error == 0)
-        error = br_options_encode_tags(options, options->protocol, why);
+        error = br_options_encode_tags(options, why);
     if (error == 0 && options->key_size != 0 && !br_is_key_size(options->key_size))
         return REFUSE(options->encrypt, BRUIT_EINVAL,
                       "Failed to create memberlist: " BR_KEY_SIZES KEY_ADVICE);

@@ -188,8 +188,8 @@ static inline bool br_options_is_encrypted(const struct br_options *options)
     return options->key_size != 0 || options->tls_step == BRUIT_TLS_REQUIRE;
 }
 
-/* Encodes the tags into `meta`, unless a tags file provides them. A reload cannot change the `protocol`. */
-int br_options_encode_tags(struct br_options *options, int64_t protocol, char why[BR_WHY_MAX]);
+/* Encodes the tags into `meta`, unless a tags file provides them. Part of br_options_check_start. */
+int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX]);
 
 /* Fills the engine's configuration. It borrows from `options` and `keys`. */
 void br_options_config(const struct br_options *options, struct bruit_config *config,

@@ -139,7 +139,7 @@ void br_agent_ensure_timer(struct br_agent *agent, uv_timer_t *timer, uv_timer_c
 /* Watches a signal with a handle that the core closes likewise. Returns 0 or BRUIT_EIO. */
 int br_agent_watch_signal(struct br_agent *agent, uv_signal_t *handle, uv_signal_cb callback, int number);
 
-/* Fails the reload. The log gets the sentence, and the clients get the first. */
+/* A `reload` hook reports that its feature keeps the old settings. The log and the clients get the sentence. */
 void br_reload_fail(struct br_agent *agent, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Like bruit_strerror(), but with advice that an operator can follow: the agent has no memory_max. */

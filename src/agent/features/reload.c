@@ -1,11 +1,11 @@
 /*
  * Reloads the configuration after SIGHUP, PUT /v1/agent/reload or the RPC command (docs/internals/wire/serf-agent.md
- * section 4.3). A job reads the files. The settings change only if nothing in any file is wrong.
+ * section 4.3). A job reads the files; then they are validated, and only then applied.
  *
  *     reload   -> {Warnings: [...]}
  *
- * Valid tokens, certificates and gossip keys are each applied in any case: a removed token or an expiring certificate
- * must not outlive a mistake in another file.
+ * Tokens, certificates and gossip keys are each applied whatever becomes of the others and of the settings: a removed
+ * token or an expiring certificate must not outlive a mistake in another file.
  *
  * A client gets the result of a reload that began after its request.
  */
@@ -57,10 +57,11 @@ struct br_reload_attempt {
     struct br_keyring_file keys;
     bool has_keys; /* else `keys_why` has the reason */
     bool keeps_keys; /* the agent has not taken them, for the reason in `keys_why` */
+    bool keeps_settings; /* some valid ones could not be applied */
     bool needs_restart; /* for a setting that has changed */
     char keys_why[BR_WHY_MAX];
     struct br_blob warnings; /* each ends with a zero byte */
-    char why[BR_WHY_MAX]; /* why the files could not be read, or empty */
+    char why[BR_WHY_MAX]; /* the first failure, or empty */
 };
 
 /* The warning after `text`, or the first for NULL; NULL after the last. */
@@ -143,19 +144,12 @@ static void read_fresh_options(void *context)
         why[0] = 0;
 }
 
-/* Finds every mistake that a `reload` hook could meet, so that those fail only for lack of memory. */
-static int validate_fresh_options(struct br_agent *agent, struct br_options *fresh, char why[BR_WHY_MAX])
+static int validate_fresh_options(struct br_agent *agent, const struct br_options *fresh,
+                                  char why[BR_WHY_MAX])
 {
     struct br_dns_zone zone;
     if (agent->state >= BR_AGENT_LEAVING)
         return br_why(why, BRUIT_ECLOSED, LEAVING);
-    fresh->level = br_options_level(fresh, why);
-    if (fresh->level < 0)
-        return fresh->level;
-    if (br_options_encode_tags(fresh, agent->options.protocol, why) != 0)
-        return br_why(why, BRUIT_EINVAL, "Failed to update tags: %s", why);
-    if (fresh->consul != NULL && br_watches_validate(fresh, why) != 0)
-        return br_why(why, BRUIT_EINVAL, "The watches stay as they were: %s", why);
     if (br_agent_dns_stats(agent) != NULL) {
         int error = br_dns_zone_init(&zone, fresh, why);
         if (error != 0)
@@ -197,17 +191,29 @@ static void apply_fresh_trust(struct br_agent *agent, struct br_reload_attempt *
     br_reload_fail(agent, "TLS between members stays as it was: %s", attempt->trust_why);
 }
 
-static void apply_fresh_options(struct br_agent *agent, struct br_options *fresh)
+/* As in Serf, a wrong log level or too long tags do not keep the other settings from changing. */
+static void apply_fresh_options(struct br_agent *agent, struct br_reload_attempt *attempt)
 {
-    agent->log.level = fresh->level;
+    struct br_options *fresh = &attempt->fresh;
+    char why[BR_WHY_MAX];
+    memcpy(attempt->why, agent->why, BR_WHY_MAX);
+    agent->why[0] = 0;
+    int level = br_options_level(fresh, why);
+    if (level < 0)
+        br_reload_fail(agent, "%s", why);
+    else
+        agent->log.level = level;
     agent->options.leave_on_terminate = fresh->leave_on_terminate;
     agent->options.skip_leave_on_interrupt = fresh->skip_leave_on_interrupt;
     BR_CALL_FEATURES(agent, reload, agent, fresh);
+    attempt->keeps_settings = agent->why[0] != 0;
+    if (attempt->why[0] == 0)
+        memcpy(attempt->why, agent->why, BR_WHY_MAX);
 }
 
 static void answer_clients(struct br_reload *reload, struct br_reload_attempt *attempt)
 {
-    const char *failure = attempt->agent->why[0] != 0 ? attempt->agent->why : NULL;
+    const char *failure = attempt->why[0] != 0 ? attempt->why : NULL;
     size_t warning_count = 0;
     for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
         warning_count++;
@@ -240,10 +246,10 @@ static void describe_failure(struct br_reload *reload, const struct br_reload_at
                            attempt->tls_why[0] != 0 ? "the HTTPS certificate" : NULL,
                            attempt->trust_why[0] != 0 && !attempt->awaits_trust_files ? "TLS between members" : NULL,
                            attempt->keeps_keys ? "the gossip keys" : NULL,
-                           !is_valid                     ? "all settings"
-                           : attempt->agent->why[0] != 0 ? "some settings"
-                           : attempt->needs_restart      ? "settings that need a restart"
-                                                         : NULL};
+                           !is_valid                 ? "all settings"
+                           : attempt->keeps_settings ? "some settings"
+                           : attempt->needs_restart  ? "settings that need a restart"
+                                                     : NULL};
     const char *applied[] = {attempt->has_tokens ? "the HTTP tokens" : NULL,
                              attempt->has_set_certificate ? "the HTTPS certificate" : NULL,
                              attempt->trust.settings.mode != BRUIT_TLS_OFF && attempt->trust_why[0] == 0
@@ -277,23 +283,22 @@ static void on_options_read(void *context)
     struct br_reload_attempt *attempt = context;
     struct br_agent *agent = attempt->agent;
     struct br_reload *reload = br_feature_state(agent, &br_feature_signals);
+    bool is_valid = attempt->why[0] == 0 && validate_fresh_options(agent, &attempt->fresh, attempt->why) == 0;
     agent->why[0] = 0;
-    if (attempt->why[0] != 0 || validate_fresh_options(agent, &attempt->fresh, attempt->why) != 0)
-        br_reload_fail(agent, "%s", attempt->why);
     if (agent->state < BR_AGENT_LEAVING)
         apply_fresh_secrets(agent, attempt);
-    bool is_valid = agent->why[0] == 0;
     if (is_valid) {
+        attempt->why[0] = 0;
         br_options_note_restarts(&agent->options, &attempt->fresh, keep_warning, attempt);
         br_dropin_note_unapplied(agent, &attempt->fresh);
     }
     for (const char *warning = NULL; (warning = next_warning(attempt, warning)) != NULL;)
         br_log_note(&agent->log, "%s", warning);
     if (is_valid) {
-        apply_fresh_options(agent, &attempt->fresh);
+        apply_fresh_options(agent, attempt);
     } else {
+        br_log_note(&agent->log, "%s", attempt->why);
         br_log_note(&agent->log, "Failed to reload configs");
-        (void)br_why(agent->why, BRUIT_EINVAL, "%s (the other settings stay as they were)", agent->why);
         br_auto_reload_await_repair(agent, &attempt->fresh);
     }
     describe_failure(reload, attempt, is_valid);

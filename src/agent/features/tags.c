@@ -130,7 +130,8 @@ static void reload_tags(struct br_agent *agent, struct br_options *fresh)
         BR_LOG(agent, INFO, "the tags stay as they are in %s", agent->options.tags_file);
         return;
     }
-    int error = br_options_encode_tags(fresh, agent->options.protocol, why);
+    fresh->protocol = agent->options.protocol; /* it decides the encoding, and a reload cannot change it */
+    int error = br_options_encode_tags(fresh, why);
     struct bruit_bytes meta = br_bytes(fresh->meta, fresh->meta_size);
     if (error == 0 && br_reload_is_automatic(agent) &&
         br_bytes_equal(meta, br_bytes(tags->configured, tags->configured_size)))

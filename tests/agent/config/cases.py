@@ -31,7 +31,6 @@ OTHERWISE = {
     "config-unknown-flag": ("flag provided but not defined: -zzz", 1, "one sentence instead of the whole usage"),
     "config-validate-names": ("==> mDNS interface specified without enabling mDNS discovery", 1,
                               "newer Serf has these keys, and so have we; the case was recorded with an older one"),
-    "config-sighup-badlevel": ("==> Failed to reload configs", 0, "a reload with a mistake changes nothing"),
 }
 # The words behind these are a library's (docs/internals/wire/serf-agent.md section 3.2): ours has others.
 LIBRARY = ["Error decoding '@/a.json': invalid character", "Invalid network interface: ", "Syslog setup failed: "]
@@ -110,7 +109,7 @@ class Case:
         reader = threading.Thread(target=self.read, daemon=True)
         reader.start()
         try:
-            refused = self.name in OTHERWISE and OTHERWISE[self.name][1] != 0
+            refused = self.name in OTHERWISE
             if not self.vector["outcome"]["exited_by_itself"] and not refused:
                 self.drive()
             code = self.process.wait(PATIENCE)
@@ -130,7 +129,7 @@ class Case:
                 file.write(RELOADS[self.name])
             self.process.send_signal(signal.SIGHUP)
             self.wait_for("Reloading configuration...")
-            console = OTHERWISE[self.name][0] if self.name in OTHERWISE else self.vector["outcome"]["console"]
+            console = self.vector["outcome"]["console"]
             # The last thing that a reload leads to. A signal that came before it would end the agent without it.
             self.wait_for(next(text for text in ("script output: ", "EventMemberUpdate", "Failed to reload configs")
                                if text in console))

@@ -140,7 +140,7 @@ static void test_later_sources_win_by_the_rule_of_their_kind(void **state)
     assert_int_equal(options.join.count, 3);
     assert_string_equal(options.join.items[0], "one");
     assert_string_equal(options.join.items[2], "three");
-    assert_int_equal(br_options_encode_tags(&options, options.protocol, why), 0);
+    assert_int_equal(br_options_encode_tags(&options, why), 0);
     struct br_tag_set set;
     br_tag_set_read(&set, br_bytes(options.meta, options.meta_size));
     assert_int_equal(set.count, 2);
