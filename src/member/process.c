@@ -144,7 +144,7 @@ bool br_process_follow_version(struct br_core *core, uint32_t slot)
 uint32_t br_process_number(const struct br_core *core, uint32_t slot)
 {
     BR_ASSERT_SLOW(slot == core->self || br_view_is_known(&core->view, slot));
-    return br_core_watches(core) ? br_life_number(br_core_life(core, slot).word) : 0;
+    return br_life_number(br_core_life(core, slot).word);
 }
 
 bool br_process_is_another(uint32_t number, struct br_life heard)
