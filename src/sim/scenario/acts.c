@@ -434,16 +434,11 @@ static void read_network(struct br_words *w, struct br_statement *s)
 {
     const char *names[16];
     size_t count = br_link_names(names, 16);
-    s->link = w->scenario->config.link;
-    s->across = w->scenario->has_across ? w->scenario->across : w->scenario->config.link;
-    uint32_t word = w->next;
+    while (s->number < count && !br_words_peek(w, names[s->number]))
+        s->number++;
     if (!br_read_link(w, &s->link))
         br_words_expected(w, "what of the network changes", names, count);
     br_words_end(w, NULL, 0);
-    if (w->failed)
-        return;
-    w->next = word; /* the same words again, for the links between zones */
-    (void)br_read_link(w, &s->across);
 }
 
 static void read_nothing(struct br_words *w, struct br_statement *s)
@@ -455,8 +450,8 @@ static void read_nothing(struct br_words *w, struct br_statement *s)
 /* ------------------------------------------------------------------ all of them */
 
 const struct br_form br_forms_act[] = {
-    {"start", "start NODES [alone | join NODES] [over D]", "starts processes; they join somebody who runs",
-     read_start, BR_ACT_START},
+    {"start", "start NODES [alone | join NODES] [over D]",
+     "starts processes with empty disks (restart keeps them); they join somebody who runs", read_start, BR_ACT_START},
     {"kill", "kill NODES [over D]", "ends processes without a word", read_kill, BR_ACT_KILL},
     {"restart",
      "restart NODES [with KEY VALUE]... [without state] [after D] [at new address] [alone | join NODES] [over D]",
@@ -533,8 +528,9 @@ const struct br_form br_forms_act[] = {
     {"duplicate", "duplicate 5% PATH [...as cut]", "arrives twice", read_duplicate, BR_ACT_RULE},
     {"corrupt", "corrupt 1% PATH [...as cut]", "some bits are flipped", read_corrupt, BR_ACT_RULE},
     {"mtu", "mtu BYTES PATH [...as cut]", "longer datagrams vanish", read_mtu, BR_ACT_RULE},
-    {"heal", "heal", "ends all of the last ten", read_nothing, BR_ACT_HEAL},
-    {"network", "network SETTING", "the links are others from now on: latency, loss, ... as above",
+    {"heal", "heal", "ends all of the last ten, and what network, firewall, bandwidth and proxy dies have begun",
+     read_nothing, BR_ACT_HEAL},
+    {"network", "network SETTING", "this setting of all links is another from now on: latency, loss, ... as above",
      read_network, BR_ACT_NETWORK},
     {"calm", "calm", "ends all faults; the links are again as in the settings", read_nothing, BR_ACT_CALM},
 };

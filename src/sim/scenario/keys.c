@@ -295,6 +295,32 @@ static void read_link_value(struct br_words *w, struct bruit_sim_link *link, enu
     }
 }
 
+void br_link_copy(struct bruit_sim_link *to, const struct bruit_sim_link *from, uint32_t index)
+{
+    switch ((enum link_word)index) {
+    case LATENCY: to->latency = from->latency; break;
+    case SPREAD: to->spread = from->spread; break;
+    case JITTER:
+        to->jitter = from->jitter;
+        to->shape = from->shape;
+        break;
+    case LOSS: to->loss = from->loss; break;
+    case BURSTS:
+        to->burst_loss = from->burst_loss;
+        to->burst_every = from->burst_every;
+        to->burst_length = from->burst_length;
+        break;
+    case DUPLICATE: to->duplicate = from->duplicate; break;
+    case REORDER:
+        to->reorder = from->reorder;
+        to->reorder_delay = from->reorder_delay;
+        break;
+    case CORRUPT: to->corrupt = from->corrupt; break;
+    case MTU: to->mtu = from->mtu; break;
+    case LINK_WORDS: break;
+    }
+}
+
 bool br_read_link(struct br_words *w, struct bruit_sim_link *link)
 {
     for (enum link_word i = 0; i < LINK_WORDS; i++)

@@ -9,6 +9,14 @@ static void network_changed(struct br_run *run)
     run->network_well_since = run->rules > 0 || run->has_odd_network ? BRUIT_NEVER : br_run_now(run);
 }
 
+static void set_odd(struct br_run *run, bool is_odd)
+{
+    if (run->has_odd_network == is_odd)
+        return;
+    run->has_odd_network = is_odd;
+    network_changed(run);
+}
+
 /* Clones that do not exist yet cannot be in a rule. */
 static uint32_t that_exist(const struct br_run *run, const uint32_t *nodes, uint32_t count)
 {
@@ -22,20 +30,22 @@ static void set_machines(struct br_run_statement *st, bool begins)
 {
     struct br_run *run = st->run;
     const struct br_statement *s = st->statement;
-    for (uint32_t i = 0; i < run->scenario->config.nodes && (s->unplugs || s->freezes); i++) {
+    for (uint32_t k = 0; k < st->count && (s->unplugs || s->freezes); k++) {
+        uint32_t i = st->nodes[k];
         struct br_run_node *node = &run->nodes[i];
-        if (!br_scenario_has(run->scenario, &s->who, run->scenario->config.seed, i))
-            continue;
         if (s->unplugs) {
             BR_ASSERT(begins || node->unplugs > 0);
             node->unplugs = begins ? node->unplugs + 1 : node->unplugs - 1;
             bruit_sim_fail_sends(run->sim, i, node->unplugs > 0 ? BRUIT_EUNREACHABLE : 0);
         } else if (begins) {
+            node->freezes++;
             br_run_trouble(run, i);
             bruit_sim_pause(run->sim, i);
         } else {
+            BR_ASSERT(node->freezes > 0);
+            node->freezes--;
             br_run_relief(run, i);
-            bruit_sim_resume(run->sim, i);
+            br_run_wake(run, i);
         }
     }
 }
@@ -54,9 +64,10 @@ void br_run_add_rule(struct br_run_statement *st)
     const struct br_statement *s = st->statement;
     struct bruit_sim_rule rule = s->rule;
     uint32_t from_count = 0, to_count = 0;
-    uint32_t *from = br_run_nodes_of(run, &s->who, &from_count);
+    uint32_t *from = st->nodes = br_run_nodes_of(run, &s->who, &from_count);
     uint32_t *to = s->has_whom ? br_run_nodes_of(run, &s->whom, &to_count) : NULL;
-    rule.from = (struct bruit_sim_set){.nodes = from, .count = that_exist(run, from, from_count)};
+    st->count = that_exist(run, from, from_count);
+    rule.from = (struct bruit_sim_set){.nodes = from, .count = st->count};
     rule.to = (struct bruit_sim_set){.nodes = to, .count = that_exist(run, to, to_count)};
     if (!s->has_whom) {
         rule.to = rule.from; /* a partition: all but them */
@@ -76,7 +87,6 @@ void br_run_add_rule(struct br_run_statement *st)
         run->rules++;
         network_changed(run);
     }
-    free(from);
     free(to);
 }
 
@@ -93,20 +103,27 @@ void br_run_remove_rule(struct br_run_statement *st)
     network_changed(run);
 }
 
+/* Returns 0, or BRUIT_EINVAL before anything has changed: the line that made one link invalid is in both. */
+static int set_links(struct br_run *run, const struct bruit_sim_link *inside, const struct bruit_sim_link *across)
+{
+    uint32_t zones = run->scenario->config.zones;
+    for (uint32_t i = 0; i < zones * zones; i++) {
+        int status = bruit_sim_set_link(run->sim, i / zones, i % zones, i / zones == i % zones ? inside : across);
+        if (status != 0)
+            return status;
+    }
+    run->link = *inside;
+    run->across = *across;
+    return 0;
+}
+
 void br_run_heal(struct br_run *run)
 {
     for (uint32_t i = 0; i < run->scenario->statement_count; i++)
         br_run_remove_rule(&run->statements[i]);
     bruit_sim_heal(run->sim);
-}
-
-static void set_network(struct br_run *run, const struct bruit_sim_link *inside,
-                        const struct bruit_sim_link *across)
-{
-    uint32_t zones = run->scenario->config.zones;
-    for (uint32_t from = 0; from < zones; from++)
-        for (uint32_t to = 0; to < zones; to++)
-            (void)bruit_sim_set_link(run->sim, from, to, from == to ? inside : across);
+    (void)set_links(run, &run->scenario->config.link, br_scenario_across(run->scenario)); /* the parser took them */
+    set_odd(run, false);
 }
 
 void br_run_set_proxy(struct br_run *run, uint32_t node, enum bruit_sim_proxy proxy)
@@ -121,18 +138,10 @@ void br_run_set_proxy(struct br_run *run, uint32_t node, enum bruit_sim_proxy pr
 
 void br_run_change_network(struct br_run_statement *st)
 {
-    set_network(st->run, &st->statement->link, &st->statement->across);
-    st->run->has_odd_network = true;
-    network_changed(st->run);
-}
-
-void br_run_restore_network(struct br_run *run)
-{
-    const struct br_scenario *scenario = run->scenario;
-    if (!run->has_odd_network)
-        return;
-    set_network(run, &scenario->config.link,
-                scenario->has_across ? &scenario->across : &scenario->config.link);
-    run->has_odd_network = false;
-    network_changed(run);
+    struct br_run *run = st->run;
+    struct bruit_sim_link inside = run->link, across = run->across;
+    br_link_copy(&inside, &st->statement->link, st->statement->number);
+    br_link_copy(&across, &st->statement->link, st->statement->number);
+    if (set_links(run, &inside, &across) == 0)
+        set_odd(run, true);
 }

@@ -321,6 +321,8 @@ static int fill(struct br_run *run, const struct br_run_options *options, char *
         run->nodes[i].last_stopped = BRUIT_NEVER;
         run->nodes[i].cluster = run->scenario->begin == BR_BEGIN_KNOWN ? 0 : i;
     }
+    run->link = config.link;
+    run->across = *br_scenario_across(run->scenario);
     run->is_forgeable = is_forgeable(run->scenario);
     for (uint32_t i = 0; i < run->scenario->statement_count; i++)
         run->has_events = run->has_events || run->scenario->statements[i].verb == BR_ACT_EVENT ||

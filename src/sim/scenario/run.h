@@ -44,6 +44,7 @@ struct br_run_node {
     bruit_time proxy_dead_until; /* 0: its proxy never died; BRUIT_NEVER: it is dead */
     uint32_t troubles;     /* how many things are wrong with it */
     uint32_t unplugs;      /* how many statements have pulled its cable */
+    uint32_t freezes;      /* and have frozen its machine */
     uint32_t incarnation;  /* the highest it ever gave itself, in all lives */
     bruit_time forced_out; /* when somebody last asked for its force-leave; 0: never */
     bruit_time wall_told;  /* by its own clock: when its process last read the wall clock */
@@ -74,7 +75,7 @@ struct br_run_node {
 struct br_run_statement {
     struct br_run *run;
     const struct br_statement *statement;
-    uint32_t *nodes; /* whose turn comes in this order */
+    uint32_t *nodes; /* whose turn comes in this order; RULE: its first side */
     uint32_t count;
     uint32_t next;
     uint32_t undone; /* how many of them were set right again */
@@ -114,6 +115,7 @@ struct br_run {
     uint32_t capacity; /* clones included */
     struct br_run_statement *statements;
     uint32_t rules;                /* active */
+    struct bruit_sim_link link, across; /* as they are now */
     bool has_odd_network;          /* `network` changed it */
     bruit_time network_well_since; /* BRUIT_NEVER while rules are active */
     bruit_time changed;            /* the last time a process was started, ended, or asked to leave */
@@ -241,6 +243,10 @@ void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *e
 void br_run_trouble(struct br_run *run, uint32_t node);
 void br_run_relief(struct br_run *run, uint32_t node);
 void br_run_shock(struct br_run *run, uint32_t node);
+/* Of the lasting faults with this verb that lie on the node now, the one that began last; or NULL. */
+const struct br_statement *br_run_fault_of(const struct br_run *run, enum br_verb verb, uint32_t node);
+/* Lets its process go on, unless a pause or a freeze still lies on it. */
+void br_run_wake(struct br_run *run, uint32_t node);
 /* Starts a process without state, which joins as the statement says. */
 void br_run_start(struct br_run_statement *st, uint32_t node);
 /* An address that nobody ever had. */
@@ -251,9 +257,8 @@ void br_run_note_stop(struct br_run *run, uint32_t node);
 /* network.c */
 void br_run_add_rule(struct br_run_statement *st);
 void br_run_remove_rule(struct br_run_statement *st);
-void br_run_heal(struct br_run *run); /* removes all rules */
+void br_run_heal(struct br_run *run); /* removes all rules, and restores the links */
 void br_run_change_network(struct br_run_statement *st);
-void br_run_restore_network(struct br_run *run);
 void br_run_set_proxy(struct br_run *run, uint32_t node, enum bruit_sim_proxy proxy);
 
 /* seeds.c */

@@ -153,8 +153,7 @@ struct br_statement {
     enum br_join_how join;
     enum br_secret_how key;
     struct bruit_sim_rule rule; /* RULE: all but its sets */
-    struct bruit_sim_link link; /* NETWORK: all of it, as it is after this line */
-    struct bruit_sim_link across;
+    struct bruit_sim_link link; /* NETWORK: only the setting `number` of it counts (br_link_copy) */
     bruit_time time; /* CPU: cost; STARVE: run; QUERY: timeout; KEEP; JUDGE: after; PUT: ttl; CERTIFY: validity */
     bruit_time stall;
     int64_t jump; /* CLOCK; WALL: its error */
@@ -203,6 +202,7 @@ struct br_scenario {
     uint64_t checks_off;   /* bits of enum br_check_id */
     uint32_t modules;      /* bits: see br_scenario_modules */
     uint32_t clones;       /* how many statements add a node: `clone`, and `replace` without `by` */
+    uint8_t *added_zones;  /* of these nodes; owned */
     struct br_older_nodes older[BR_SCENARIO_OLDER_MAX];
     uint32_t older_count;
     struct br_node_set tied; /* their services are tied to their processes */
@@ -254,6 +254,9 @@ bool br_scenario_key(const struct bruit_config *config, size_t index, const char
 /* Copies key number `index` of `from`. */
 void br_scenario_key_copy(struct bruit_config *to, const struct bruit_config *from, uint32_t index);
 
+/* Copies setting number `index` of a link, as br_link_names() counts. */
+void br_link_copy(struct bruit_sim_link *to, const struct bruit_sim_link *from, uint32_t index);
+
 /* The engine's configuration, with the largest value of any node for each time and number. */
 struct bruit_config br_scenario_limits(const struct br_scenario *scenario);
 
@@ -280,6 +283,12 @@ void br_scenario_offer(struct bruit_engine *engine, uint8_t flags, bruit_time no
 /* Hands a record of a disk to the module whose space it is in: 0, or its error. Nobody's: 0. */
 int br_scenario_load(struct bruit_engine *engine, struct bruit_bytes space, struct bruit_bytes key,
                      struct bruit_bytes value);
+
+/* The links between different zones. */
+static inline const struct bruit_sim_link *br_scenario_across(const struct br_scenario *scenario)
+{
+    return scenario->has_across ? &scenario->across : &scenario->config.link;
+}
 
 /* When an action is over, or an expectation at the latest. */
 static inline bruit_time br_statement_end(const struct br_statement *s)

@@ -182,9 +182,9 @@ int bruit_sim_set_link(struct bruit_sim *sim, uint32_t from_zone, uint32_t to_zo
                        const struct bruit_sim_link *link)
 {
     uint32_t zones = sim->config.zones;
-    if (from_zone >= zones || to_zone >= zones || br_sim_link_check(link) != NULL ||
-        link->latency < sim->window)
+    if (from_zone >= zones || to_zone >= zones || br_sim_link_check(link) != NULL)
         return BRUIT_EINVAL;
+    sim->window = br_time_min(sim->window, link->latency);
     br_sim_way_init(&sim->ways[from_zone * zones + to_zone], link);
     return 0;
 }

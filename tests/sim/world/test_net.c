@@ -386,7 +386,7 @@ static void test_impossible_rules_are_refused(void **state)
     assert_int_equal(bruit_sim_rule_add(sim, &rule, NULL), BRUIT_EINVAL);
     struct bruit_sim_link link;
     bruit_sim_link_default(&link);
-    link.latency = BRUIT_MICROSECOND; /* below what the shards' windows rely on */
+    link.latency = 0;
     assert_int_equal(bruit_sim_set_link(sim, 0, 0, &link), BRUIT_EINVAL);
     bruit_sim_free(sim);
 }

@@ -1,0 +1,127 @@
+/*
+ * A run does what each line of its scenario says. If it cannot, or if a check cannot judge, its report says so.
+ */
+#include "base/bytes.h"
+#include "sim/report/parts.h"
+#include "sim/scenario/report.h"
+#include "sim/scenario/run.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+struct example {
+    const char *lines; /* with ';' between them */
+    const char *words; /* in the findings or the notes of the report */
+};
+
+#define PASSES "Verdict: nothing wrong"
+
+static void tell(const char *lines, char *told, size_t size)
+{
+    char text[600];
+    struct br_scenario *scenario;
+    struct br_scenario_error error;
+    struct br_run *run;
+    size_t used = 0;
+    (void)snprintf(text, sizeof text, "%s", lines);
+    for (char *at; (at = strchr(text, ';')) != NULL;)
+        *at = '\n';
+    if (br_scenario_parse(&scenario, br_bytes(text, strlen(text)), &error) != 0)
+        fail_msg("%s: %s", lines, error.text);
+    assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, text, sizeof text), 0);
+    struct br_report *report = br_report_new("run", "test");
+    br_run_summarize(report, run, br_run_all(run));
+    for (uint32_t i = 0; i < run->finding_count; i++)
+        used += (size_t)snprintf(told + used, size - used, "%s: %s\n",
+                                 run->findings[i].check == NULL ? "line" : run->findings[i].check,
+                                 run->findings[i].text);
+    for (size_t i = 0; i < report->note_count; i++)
+        used += (size_t)snprintf(told + used, size - used, "%s\n", report->notes[i]);
+    br_report_free(report);
+    br_run_free(run);
+    br_scenario_free(scenario);
+}
+
+/* An example gets a warning only if its words ask for one. */
+static void try_all(const struct example *examples, size_t count)
+{
+    unsigned wrong = 0;
+    for (size_t i = 0; i < count; i++) {
+        char told[16384];
+        tell(examples[i].lines, told, sizeof told);
+        bool must_warn = strstr(examples[i].words, "nothing: ") != NULL;
+        if (strstr(told, examples[i].words) != NULL && must_warn == (strstr(told, "Warning") != NULL))
+            continue;
+        print_error("[%s] lacks \"%s\", or warns wrongly:\n%s", examples[i].lines, examples[i].words, told);
+        wrong++;
+    }
+    assert_int_equal(wrong, 0);
+}
+#define TRY_ALL(examples) try_all(examples, sizeof(examples) / sizeof *(examples))
+
+static void test_a_fault_ends_only_what_it_began(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;for 40s;at 1s pause n1 for 5m;at 2s pause n1 for 1s;never failed n1", "Verdict: correctness"},
+        {"nodes 3;for 40s;at 1s pause n1 for 5m;at 2s freeze n1 for 1s;never failed n1", "Verdict: correctness"},
+        {"nodes 3;for 40s;at 1s freeze n1;at 2s pause n1 for 1s;never trace suspected at n1", PASSES},
+        {"nodes 3;for 40s;at 1s suspend n1 for 5m;at 2s suspend n1 for 1s;never failed n1", "Verdict: correctness"},
+        {"nodes 3;for 40s;at 1s cpu n1 30s;at 1s cpu n1 1us for 1s;never failed n1", "Verdict: correctness"},
+        {"nodes 3;for 40s;at 1s bandwidth n1 1B;at 1s bandwidth n1 1MB for 1s;never failed n1",
+         "Verdict: correctness"},
+        {"nodes 3;for 40s;at 1s pause n1 for 2s;at 2s pause n1 for 2s;at 5s expect one view within 20s stays 5s",
+         PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_pause_ends_with_its_process(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;node n1 label x;settle 1s;at 2s pause n2;at 3s restart n2", "convergence: n0"},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_new_host_is_a_host_like_the_others(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;at 1s replace n2;at 20s freeze n3;never trace suspected at n3 from 21s;for 40s", PASSES},
+        {"nodes 4;zones 2;at 1s replace n3;at 20s kill zone1;at 20s expect n4 gone within 30s", PASSES},
+        {"nodes 4;zones 2;at 2s replace n4;at 1s replace n0;at 20s kill zone0;at 20s expect n5 gone within 30s",
+         PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_network_line_changes_one_thing_and_heal_ends_it(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;for 40s;at 1s network loss 100%;at 2s network latency 5ms;never failed all", "Verdict: correctness"},
+        {"nodes 3;for 40s;at 1s network loss 100%;latency 20ms;never failed all", "Verdict: correctness"},
+        {"nodes 3;for 40s;at 2s network latency 5ms;at 1s network loss 100%;never failed all", "Verdict: correctness"},
+        {"nodes 3;for 40s;latency 2s;at 1ms network latency 1ms;never suspected all from 20s", PASSES},
+        {"nodes 3;for 40s;at 1s network loss 100%;at 2s heal;never failed all", PASSES},
+        {"nodes 3;at 1s firewall all;at 2s heal;at 3s restart n1;at 30s expect one view", PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_fault_ends_only_what_it_began),
+        cmocka_unit_test(test_a_pause_ends_with_its_process),
+        cmocka_unit_test(test_a_new_host_is_a_host_like_the_others),
+        cmocka_unit_test(test_a_network_line_changes_one_thing_and_heal_ends_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
