@@ -7,6 +7,24 @@
 
 #include "base/check.h"
 
+#include <bruit/bruit.h>
+
+/* Without this module a node can neither do nor observe what the statement says; or NULL. */
+static const struct bruit_module *module_of(enum br_verb verb)
+{
+    switch (verb) {
+    case BR_ACT_FORGET: return &bruit_status_module;
+    case BR_ACT_EVENT: return &bruit_event_module;
+    case BR_ACT_QUERY: return &bruit_query_module;
+    case BR_ACT_PUT:
+    case BR_EXPECT_VALUES: return &bruit_kv_module;
+    case BR_ACT_PUBLISH:
+    case BR_EXPECT_MESSAGES:
+    case BR_EXPECT_GAP: return &bruit_topic_module;
+    default: return NULL;
+    }
+}
+
 static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
 {
     const struct br_run *run = st->run;
@@ -71,14 +89,28 @@ static bool has_subject(const struct br_run_statement *st, uint32_t observer)
     return false;
 }
 
+static bool is_witness(const struct br_run_statement *st, uint32_t node)
+{
+    const struct bruit_module *module = module_of(st->statement->verb);
+    return (st->observers == NULL || st->observers[node]) && br_run_is_member(st->run, node) &&
+           (module == NULL || br_run_has_module(st->run, node, module)) && has_subject(st, node);
+}
+
+bool br_run_has_witness(const struct br_run_statement *st)
+{
+    if (st->is_seen)
+        return true; /* its writer may have ended since */
+    for (uint32_t i = 0; i < st->run->count; i++)
+        if (is_witness(st, i))
+            return true;
+    return false;
+}
+
 void br_run_note_observers(struct br_run_statement *st)
 {
     const struct br_statement *s = st->statement;
-    if (s->verb < BR_EXPECT_ONE_VIEW || st->is_over || br_run_now(st->run) < s->at)
-        return;
-    for (uint32_t i = 0; i < st->run->count && !st->has_effect; i++)
-        st->has_effect =
-            (st->observers == NULL || st->observers[i]) && br_run_is_member(st->run, i) && has_subject(st, i);
+    if (s->verb >= BR_NEVER_CHANGE && !st->has_effect && br_run_now(st->run) >= s->at)
+        st->has_effect = br_run_has_witness(st);
 }
 
 const char *br_run_warning(const struct br_run_statement *st)
@@ -94,6 +126,8 @@ const char *br_run_warning(const struct br_run_statement *st)
         return "\"until\" is not after \"from\", so it never applies";
     if (st->has_effect)
         return NULL;
+    if (is_expectation && module_of(s->verb) != NULL)
+        return "none of its observers runs and has the module for it";
     if (is_expectation || is_prohibition)
         return "it is about no other node, or none of its observers runs";
     if (s->verb == BR_ACT_RULE)

@@ -2,9 +2,12 @@
  * Compares the expectations of a scenario with the state of the cluster.
  *
  * An expectation is checked from its time on until it is true, within its time limit, and then for as long as it must
- * stay true. Prohibitions are checked at each event and trace record.
+ * stay true. It is judged at the very instants at which these times begin and end, and in between after each moment at
+ * which something happens. That would cost a large run too much, so there it is judged every 100 ms, and a belief that
+ * must stay also when a node is told of a change. Prohibitions are checked at each event and trace record.
  */
 #include "base/check.h"
+#include "base/time.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
 
@@ -15,6 +18,7 @@
 #include <inttypes.h>
 
 #define WHY_MAX 200
+#define JUDGE_EVERY (100 * BRUIT_MILLISECOND)
 
 static const char *state_name(int state)
 {
@@ -182,7 +186,7 @@ static bool is_expectation(const struct br_run_statement *st)
 static void disappointed(struct br_run_statement *st, const char *what, const char *why)
 {
     BR_ASSERT(!st->is_over);
-    st->is_over = true;
+    st->is_over = st->has_effect = true;
     br_run_find_line(st->run, st->statement, BR_OUTCOME_STUCK, "what was expected %s: %s", what, why);
 }
 
@@ -197,16 +201,20 @@ static void judge(struct br_run_statement *st, bool is_end)
             disappointed(st, "comes after the end of the run", "make \"for\" longer");
         return;
     }
-    bool is_held = holds(st, why);
-    if (is_held && !held_before)
-        st->held_since = now;
-    bool has_failed = !is_held && (held_before || is_end || now >= s->at + s->within);
-    if (has_failed && s->verb == BR_EXPECT_ONE_VIEW)
-        explain_dissent(st->run, why);
-    if (has_failed)
+    st->has_begun = true;
+    bool is_held = holds(st, why), is_due = is_end || now >= s->at + s->within;
+    if (!is_held && (held_before || is_due)) {
+        if (s->verb == BR_EXPECT_ONE_VIEW)
+            explain_dissent(st->run, why);
         disappointed(st, held_before ? "did not last" : "is not so", why);
-    else if (is_held && now - st->held_since >= s->stays)
-        st->is_over = true;
+        return;
+    }
+    /* What is true only because nobody is there to say otherwise is not met. At its deadline it gets a warning. */
+    if (is_held && !held_before && br_run_has_witness(st)) {
+        st->held_since = now;
+        st->has_effect = true;
+    }
+    st->is_over = st->held_since == BRUIT_NEVER ? is_due : now - st->held_since >= s->stays;
 }
 
 void br_run_judge(struct br_run *run, bool is_end)
@@ -217,6 +225,24 @@ void br_run_judge(struct br_run *run, bool is_end)
         if (is_expectation(st) && !st->is_over && (is_end || br_run_now(run) >= st->statement->at))
             judge(st, is_end);
     }
+}
+
+static bool is_pending(const struct br_run_statement *st)
+{
+    return st->has_begun && !st->is_over;
+}
+
+static bool is_about_beliefs(const struct br_run_statement *st)
+{
+    return st->statement->verb == BR_EXPECT_STATE || st->statement->verb == BR_EXPECT_ONE_VIEW;
+}
+
+void br_run_judge_moment(struct br_run *run)
+{
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
+        if (is_pending(&run->statements[i]) && (run->has_news || !is_about_beliefs(&run->statements[i])))
+            judge(&run->statements[i], false);
+    run->has_news = false;
 }
 
 bool br_run_is_decided(const struct br_run *run)
@@ -234,12 +260,36 @@ bool br_run_is_decided(const struct br_run *run)
 
 bool br_run_has_pending(const struct br_run *run)
 {
-    bruit_time soon = br_run_now(run) + BRUIT_SECOND;
     for (uint32_t i = 0; i < run->scenario->statement_count; i++)
-        if (is_expectation(&run->statements[i]) && !run->statements[i].is_over &&
-            run->statements[i].statement->at <= soon)
+        if (is_pending(&run->statements[i]))
             return true;
     return false;
+}
+
+bruit_time br_run_next_judging(const struct br_run *run)
+{
+    bruit_time next = BRUIT_NEVER, tick = (br_run_now(run) / JUDGE_EVERY + 1) * JUDGE_EVERY;
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        const struct br_run_statement *st = &run->statements[i];
+        const struct br_statement *s = st->statement;
+        if (!is_expectation(st) || st->is_over)
+            continue;
+        bruit_time end = st->held_since == BRUIT_NEVER ? s->at + s->within : st->held_since + s->stays;
+        next = br_time_min(next, st->has_begun ? br_time_min(end, tick) : s->at);
+    }
+    return br_time_max(next, br_run_now(run));
+}
+
+/* One look-up tells whether this change may end a belief that must stay. */
+static bool may_end_belief(const struct br_run_statement *st, uint32_t node, uint32_t about)
+{
+    if (!is_about_beliefs(st) || !is_pending(st) || st->held_since == BRUIT_NEVER || about == BRUIT_SIM_NOBODY ||
+        about == node || !is_observer(st, node))
+        return false;
+    int state = bruit_sim_belief(st->run->sim, node, about);
+    if (st->statement->verb == BR_EXPECT_STATE)
+        return st->subjects[about] && !fits(st->statement->number, state);
+    return !fits(bruit_sim_engine(st->run->sim, about) != NULL ? BRUIT_ALIVE : BR_STATE_GONE, state);
 }
 
 /* ------------------------------------------------------------------ what must never be */
@@ -255,6 +305,8 @@ void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_c
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         struct br_run_statement *st = &run->statements[i];
         const struct br_statement *s = st->statement;
+        if (may_end_belief(st, node, told->about))
+            judge(st, false);
         if (s->verb != BR_NEVER_CHANGE || !(told->changes & s->number) || told->about == BRUIT_SIM_NOBODY)
             continue;
         if (st->subjects[told->about] && is_observer(st, node) && node != told->about && is_in_time(run, s))

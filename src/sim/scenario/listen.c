@@ -55,6 +55,7 @@ static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct 
     if (run->recorder != NULL)
         br_recorder_stopped(run->recorder, node, engine);
     (void)br_run_incarnation(run, node);
+    run->has_news = true;
     br_run_note_stop(run, node);
     br_run_tls_stopped(run, node);
     br_truth_stopped(run, node, engine);
@@ -97,6 +98,7 @@ static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const 
     struct br_run *run = context;
     if (run->observer.on_event != NULL)
         run->observer.on_event(run->observer.context, sim, node, event);
+    run->has_news |= event->type == BRUIT_EVENT_MEMBER;
     if (event->type == BRUIT_EVENT_MEMBER)
         tell_change(run, node, event);
     if (event->type == BRUIT_EVENT_STATUS)
@@ -109,6 +111,7 @@ static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const 
 
 void br_run_note_acted(struct br_run *run)
 {
+    run->has_news = true;
     br_truth_update(run);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->on_act != NULL)

@@ -15,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* How often pending expectations are looked at, and checkers look. */
+/* How often `until decided` asks, and checkers look. */
 #define LOOK_EVERY (100 * BRUIT_MILLISECOND)
 #define CHECK_EVERY BRUIT_SECOND
 /* What a run without `for` goes on after its last statement. */
@@ -35,6 +35,7 @@ const struct br_check *const br_checks[BR_CHECK_COUNT] = {
 static void add_finding(struct br_run *run, struct br_finding finding, const char *format, va_list arguments)
 {
     run->finding_total++;
+    run->has_wrong |= finding.kind == BR_OUTCOME_WRONG;
     run->is_stopping = run->is_stopping || run->wants_stop;
     if (run->finding_count == BR_FINDINGS_MAX)
         return;
@@ -105,7 +106,9 @@ void br_run_stop_for_memory(struct br_run *run)
 
 enum br_outcome br_run_outcome(const struct br_run *run)
 {
-    return run->finding_count == 0 ? BR_OUTCOME_GOOD : run->findings[0].kind;
+    if (run->finding_count == 0)
+        return BR_OUTCOME_GOOD;
+    return run->findings[0].kind == BR_OUTCOME_STUCK && run->has_wrong ? BR_OUTCOME_WRONG : run->findings[0].kind;
 }
 
 /* ------------------------------------------------------------------ the ledger, read */
@@ -449,11 +452,17 @@ static bool run_until(struct br_run *run, bruit_time until)
 {
     bruit_time next_look = (br_run_now(run) / CHECK_EVERY + 1) * CHECK_EVERY;
     while (br_run_now(run) < until) {
-        bruit_time next =
-            br_run_has_pending(run) ? br_run_now(run) / LOOK_EVERY * LOOK_EVERY + LOOK_EVERY : next_look;
-        bruit_sim_run_until(run->sim, next < until ? next : until);
+        bruit_time next = br_time_min(br_time_min(next_look, until), br_run_next_judging(run));
+        if (run->capacity <= BR_TRUTH_NODES_MAX && br_run_has_pending(run))
+            (void)bruit_sim_step(run->sim, next); /* the time tells how far it came */
+        else
+            bruit_sim_run_until(run->sim, next);
         if (run->is_stopping || bruit_sim_interrupted(run->sim))
             return false;
+        if (br_run_now(run) < next) {
+            br_run_judge_moment(run);
+            continue;
+        }
         br_run_judge(run, false);
         if (br_run_now(run) >= next_look) {
             look(run);

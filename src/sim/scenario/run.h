@@ -85,6 +85,7 @@ struct br_run_statement {
     uint8_t *observers; /* by node; NULL: all */
     uint8_t *subjects;
     bruit_time held_since; /* expect; BRUIT_NEVER: it does not hold */
+    bool has_begun;        /* expect: it was judged */
     bool is_over;
     bool has_effect; /* it has hit or observed some node: effect.c */
     bool is_seen;    /* expect trace */
@@ -119,6 +120,7 @@ struct br_run {
     bool has_odd_network;          /* `network` changed it */
     bruit_time network_well_since; /* BRUIT_NEVER while rules are active */
     bruit_time changed;            /* the last time a process was started, ended, or asked to leave */
+    bool has_news;                 /* since the last moment that was judged, a belief or a process has changed */
     bool has_events;               /* some statement sends events or queries */
     bool is_forgeable;             /* bytes may be changed, or come from outside: anything may be claimed */
     bool has_fair_network; /* the links of the settings lose so little that false verdicts are mistakes */
@@ -135,6 +137,7 @@ struct br_run {
     struct br_finding findings[BR_FINDINGS_MAX];
     uint32_t finding_count;
     uint64_t finding_total;
+    bool has_wrong; /* a finding is of correctness, listed or not */
     struct bruit_cipher cipher;
     bool has_cipher;
     const struct bruit_module **modules; /* what the world's configuration points to */
@@ -167,6 +170,7 @@ void br_run_free(struct br_run *run);
 
 /* Runs to the end, to the first finding (stop_at_first), or until bruit_sim_interrupt(). False: interrupted. */
 bool br_run_all(struct br_run *run);
+/* That of the first finding, but correctness goes before liveness. */
 enum br_outcome br_run_outcome(const struct br_run *run);
 
 /*
@@ -302,8 +306,10 @@ void br_run_put(struct br_run_statement *st, uint32_t node);
 /* Note whether a statement has an effect: an action just before it reaches `node`, a rule when it begins. */
 void br_run_note_act(struct br_run_statement *st, uint32_t node);
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule);
-/* The same for an expectation or prohibition, while it applies. */
+/* The same for a prohibition, while it applies. */
 void br_run_note_observers(struct br_run_statement *st);
+/* Whether a node runs now that could disappoint the expectation or prohibition. */
+bool br_run_has_witness(const struct br_run_statement *st);
 /* After a whole run: why the statement proved nothing, or NULL. */
 const char *br_run_warning(const struct br_run_statement *st);
 
@@ -312,8 +318,12 @@ void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_c
 void br_run_judge_trace(struct br_run *run, uint32_t node, const struct bruit_trace_record *record);
 /* Looks at what is expected now; at the end of the run, nothing is left to hope for. */
 void br_run_judge(struct br_run *run, bool is_end);
-/* Whether an expectation is pending at this time, so that somebody should look soon. */
+/* The same after one moment of the world, for what may have changed in it. */
+void br_run_judge_moment(struct br_run *run);
+/* Whether an expectation has begun and is not decided. */
 bool br_run_has_pending(const struct br_run *run);
+/* When br_run_judge() is due at the latest, which may be now; or BRUIT_NEVER. */
+bruit_time br_run_next_judging(const struct br_run *run);
 /* Are all actions and timed prohibitions over, and is each expectation met or failed? */
 bool br_run_is_decided(const struct br_run *run);
 

@@ -34,7 +34,7 @@ static void note_finding(const struct br_run *run, struct br_judgement *verdict)
     verdict->hash = bruit_sim_hash(run->sim);
     verdict->coverage = run->coverage;
     verdict->detection = run->detection;
-    verdict->outcome = br_run_outcome(run);
+    verdict->outcome = run->finding_count == 0 ? BR_OUTCOME_GOOD : finding->kind;
     if (run->finding_count == 0)
         return;
     verdict->line = finding->line;

@@ -115,6 +115,43 @@ static void test_a_network_line_changes_one_thing_and_heal_ends_it(void **state)
     TRY_ALL(examples);
 }
 
+static void test_an_expectation_is_judged_between_the_looks_too(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;like agent;latency 10ms;at 10s kill n1;at 10001ms expect n1 dead within 1ms", "is not so"},
+        {"nodes 3;like agent;latency 10ms;at 10s kill n1;at 10001ms expect n1 alive stays 1ms", PASSES},
+        {"nodes 3;like agent;at 10010ms restart n1 after 50ms;at 5s expect n1 alive stays 20s", "did not last"},
+        {"nodes 3;like agent;at 10010ms restart n1 after 50ms;at 5s expect n1 dead within 20s", PASSES},
+        {"nodes 3;like agent;at 10010ms restart n1 after 50ms;at 5s expect one view stays 20s", "did not last"},
+        {"nodes 65;watch on;at 10010ms restart n1 after 20ms;at 10s expect n1 alive stays 1s;for 11s", "did not last"},
+        {"nodes 3;at 1ms kill n1;at 0s expect one view", PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_an_expectation_needs_somebody_who_could_disappoint_it(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;at 1s expect n2 dead at n0 within 10s;at 2s restart n0 after 1s", "is not so"},
+        {"nodes 3;at 1s expect n2 dead at n0 within 10s;at 2s kill n0", "line 2 proves nothing: "},
+        {"nodes 3;at 1s restart n0 after 2s;at 2s expect n2 alive at n0 within 10s", PASSES},
+        {"nodes 3;like agent;node n2 like serf;at 2s expect messages 100 at n2", "line 4 proves nothing: "},
+        {"nodes 3;at 2s expect values k 0", "line 2 proves nothing: "},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_the_verdict_is_that_of_the_worst_finding(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;at 1s expect n1 dead;at 2s kill n1;never failed n1;for 40s", "Verdict: correctness"},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -122,6 +159,9 @@ int main(void)
         cmocka_unit_test(test_a_pause_ends_with_its_process),
         cmocka_unit_test(test_a_new_host_is_a_host_like_the_others),
         cmocka_unit_test(test_a_network_line_changes_one_thing_and_heal_ends_it),
+        cmocka_unit_test(test_an_expectation_is_judged_between_the_looks_too),
+        cmocka_unit_test(test_an_expectation_needs_somebody_who_could_disappoint_it),
+        cmocka_unit_test(test_the_verdict_is_that_of_the_worst_finding),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
