@@ -26,18 +26,21 @@ static void set_meta(struct br_run *run, uint32_t node, struct bruit_bytes meta)
     bruit_sim_kick(run->sim, node);
 }
 
-static void change_key(struct br_run *run, uint32_t node, enum br_secret_how how, struct bruit_bytes key)
+static void change_key(struct br_run_statement *st, uint32_t node, struct bruit_bytes key)
 {
+    struct br_run *run = st->run;
+    enum br_secret_how how = st->statement->key;
     struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     if (engine == NULL)
         return;
     if (run->recorder != NULL)
         br_recorder_key(run->recorder, node, (uint32_t)how, key, bruit_sim_clock(run->sim, node));
-    switch (how) {
-    case BR_SECRET_ADD: (void)bruit_key_add(engine, key); break;
-    case BR_SECRET_USE: (void)bruit_key_use(engine, key); break;
-    case BR_SECRET_REMOVE: (void)bruit_key_remove(engine, key); break;
-    }
+    int status = how == BR_SECRET_ADD   ? bruit_key_add(engine, key)
+                 : how == BR_SECRET_USE ? bruit_key_use(engine, key)
+                                        : bruit_key_remove(engine, key);
+    st->has_effect |= status == 0;
+    st->hindrance = "no engine took it: that needs the setting \"keys\", a key is added before it is used, and the one "
+                    "in use cannot be removed";
 }
 
 /* A datagram from outside, or in the name of another node. */
@@ -162,7 +165,7 @@ void br_run_ask(struct br_run_statement *st, uint32_t node)
         br_run_is_member(st->run, node) && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_RUNNING;
     switch (s->verb) {
     case BR_ACT_META: set_meta(st->run, node, text); break;
-    case BR_ACT_KEY: change_key(st->run, node, s->key, text); break;
+    case BR_ACT_KEY: change_key(st, node, text); break;
     case BR_ACT_THROW: throw_at(st, node); break;
     case BR_ACT_FORGET: forget(st, node); break;
     case BR_ACT_PUBLISH:

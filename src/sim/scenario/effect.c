@@ -36,8 +36,7 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     case BR_ACT_KILL:
     case BR_ACT_PAUSE:
     case BR_ACT_SUSPEND:
-    case BR_ACT_FLUSH:
-    case BR_ACT_KEY: return runs;
+    case BR_ACT_FLUSH: return runs;
     case BR_ACT_RESUME: return runs && !is_awake;
     case BR_ACT_THROW: return is_awake;
     case BR_ACT_LEAVE:
@@ -50,8 +49,9 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     case BR_ACT_JOIN:
     case BR_ACT_FORGET:
         return takes_requests && br_run_first(run, &st->statement->whom, node) != BRUIT_SIM_NOBODY;
+    case BR_ACT_KEY:
     case BR_ACT_REVOKE:
-    case BR_ACT_UNREVOKE: return false; /* until a member has taken the note */
+    case BR_ACT_UNREVOKE: return false; /* until a member has taken it */
     default: return true; /* it changes the machine, also for a process that starts later */
     }
 }
@@ -59,14 +59,23 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
 void br_run_note_act(struct br_run_statement *st, uint32_t node)
 {
     BR_ASSERT(node < st->run->count);
-    st->has_effect = st->has_effect || act_has_effect(st, node);
+    const struct bruit_module *module = module_of(st->statement->verb);
+    if (st->has_effect || !act_has_effect(st, node))
+        return;
+    st->has_effect = module == NULL || br_run_has_module(st->run, node, module);
+    st->hindrance = "its nodes lack the module for it; name that in \"modules\", or write \"like agent\"";
 }
 
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule)
 {
     const struct bruit_sim_set *from = &rule->from, *to = &rule->to;
     BR_ASSERT(!from->complement);
-    if (from->count == 0 || to->count == 0 || rule->pairs == 0)
+    bool harms_streams = rule->block || rule->loss > 0 || rule->delay > 0 || rule->jitter > 0 || rule->clog > 0;
+    if (!harms_streams && rule->duplicate == 0 && rule->corrupt == 0 && rule->mtu == 0)
+        st->hindrance = "a fault of the size 0 changes no packet";
+    else if (!harms_streams && rule->traffic == BRUIT_SIM_STREAMS)
+        st->hindrance = "TCP hides this fault from streams; use \"lose\" or \"delay\" for them";
+    if (st->hindrance != NULL || from->count == 0 || to->count == 0 || rule->pairs == 0)
         return;
     if (to->complement)
         st->has_effect = to->count < st->run->count;
@@ -126,6 +135,8 @@ const char *br_run_warning(const struct br_run_statement *st)
         return "\"until\" is not after \"from\", so it never applies";
     if (st->has_effect)
         return NULL;
+    if (st->hindrance != NULL)
+        return st->hindrance;
     if (is_expectation && module_of(s->verb) != NULL)
         return "none of its observers runs and has the module for it";
     if (is_expectation || is_prohibition)

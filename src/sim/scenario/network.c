@@ -80,7 +80,13 @@ void br_run_add_rule(struct br_run_statement *st)
         wide.from = with_later_nodes(rule.from, &s->who);
         wide.to = with_later_nodes(rule.to, &s->whom);
     }
-    if (from != NULL && (to != NULL || !s->has_whom) && bruit_sim_rule_add(run->sim, &wide, &st->rule) == 0) {
+    bool has_sets = from != NULL && (to != NULL || !s->has_whom);
+    int status = has_sets ? bruit_sim_rule_add(run->sim, &wide, &st->rule) : BRUIT_ENOMEM;
+    if (status == BRUIT_ENOMEM) {
+        br_run_stop_for_memory(run);
+    } else if (status != 0) {
+        st->hindrance = "it was dropped, because a delay and its jitter are at most 1h each";
+    } else {
         st->has_rule = true;
         br_run_note_rule(st, &rule);
         set_machines(st, true);
@@ -144,4 +150,6 @@ void br_run_change_network(struct br_run_statement *st)
     br_link_copy(&across, &st->statement->link, st->statement->number);
     if (set_links(run, &inside, &across) == 0)
         set_odd(run, true);
+    else
+        st->hindrance = "it was dropped, because the times of a link are at most 1h, and its latency at least 1us";
 }

@@ -72,6 +72,19 @@ static struct br_statement *new_statement(struct br_words *w)
 
 /* ------------------------------------------------------------------ settings */
 
+/* These are no errors, because earlier releases ran such files. Line 0 is none. */
+static void note_idle(struct br_scenario *scenario, uint32_t line, const char *why)
+{
+    if (line != 0 && scenario->idle_count < BR_SCENARIO_IDLE_MAX)
+        scenario->idle_settings[scenario->idle_count++] = (struct br_idle_setting){line, why};
+}
+
+static void note_replaced(struct br_scenario *scenario, uint32_t *line)
+{
+    note_idle(scenario, *line, "a later \"profile\" or \"like agent\" replaces it; write that one first");
+    *line = 0;
+}
+
 static void set_nodes(struct br_words *w)
 {
     w->scenario->config.nodes = (uint32_t)br_words_number(w, "nodes", 1, BRUIT_SIM_NODES_MAX);
@@ -106,6 +119,18 @@ static void set_begin(struct br_words *w)
     w->scenario->begin = (enum br_begin)br_words_choice(w, "known, alone or stopped", words, 3);
 }
 
+static void finish_profile(struct br_scenario *scenario)
+{
+    struct bruit_config *engine = &scenario->config.engine;
+    engine->compression = false; /* it changes no decision, and would take most of the time */
+    if (scenario->is_like_agent) {
+        engine->watch = BRUIT_WATCH_ON;
+        engine->has_store = true;
+    }
+    note_replaced(scenario, &scenario->key_line);
+    note_replaced(scenario, &scenario->profile_line);
+}
+
 /* A profile replaces the whole engine: it stands before single keys. */
 static void set_profile(struct br_words *w)
 {
@@ -117,18 +142,18 @@ static void set_profile(struct br_words *w)
     case 2: bruit_config_local(engine); break;
     default: return;
     }
-    engine->compression = false;
+    finish_profile(w->scenario);
+    w->scenario->profile_line = w->line;
 }
 
 /* As a profile does, this replaces the whole engine. */
 static void set_like(struct br_words *w)
 {
-    struct bruit_config *engine = &w->scenario->config.engine;
     br_words_expect(w, "agent");
-    bruit_config_lan(engine);
-    engine->compression = false; /* it changes no decision, and would take most of the time */
-    engine->watch = BRUIT_WATCH_ON;
-    engine->has_store = true;
+    bruit_config_lan(&w->scenario->config.engine);
+    w->scenario->is_like_agent = true;
+    finish_profile(w->scenario);
+    note_replaced(w->scenario, &w->scenario->modules_line);
     w->scenario->modules = (1u << br_scenario_module_count) - 1;
 }
 
@@ -143,6 +168,7 @@ static void set_across(struct br_words *w)
     if (!w->scenario->has_across)
         w->scenario->across = w->scenario->config.link;
     w->scenario->has_across = true;
+    w->scenario->across_line = w->line;
     if (!br_read_link(w, &w->scenario->across))
         br_words_expected(w, "a setting of the links between zones", names, br_link_names(names, 16));
 }
@@ -191,6 +217,7 @@ static void set_modules(struct br_words *w)
         modules |= choice > 0 && choice <= br_scenario_module_count ? 1u << (choice - 1) : 0;
     } while (br_words_more(w));
     w->scenario->modules = modules;
+    w->scenario->modules_line = w->line;
     if (!w->failed && br_scenario_carries(w->scenario, &bruit_service_module) &&
         !(br_scenario_carries(w->scenario, &bruit_status_module) &&
           br_scenario_carries(w->scenario, &bruit_kv_module)))
@@ -200,6 +227,7 @@ static void set_modules(struct br_words *w)
 static void set_tied(struct br_words *w)
 {
     br_words_nodes(w, &w->scenario->tied);
+    w->scenario->tied_line = w->line;
 }
 
 static void set_keys(struct br_words *w)
@@ -230,6 +258,12 @@ static bool is_new_name(struct br_words *w, const char *name, size_t size)
     return !(name[0] == 'n' && size > 1 && name[1] >= '0' && name[1] <= '9');
 }
 
+static bool is_same_share(const struct br_node_set *a, const struct br_node_set *b)
+{
+    return a->count == 1 && b->count == 1 && a->items[0].kind == BR_SET_SHARE && b->items[0].kind == BR_SET_SHARE &&
+           a->items[0].first == b->items[0].first;
+}
+
 /* group NAME NODES */
 static void set_group(struct br_words *w)
 {
@@ -256,6 +290,11 @@ static void set_group(struct br_words *w)
         }
     if (group->depth > 3) /* asking who is in one takes up to 12 times as long with each */
         br_words_fail(w, "groups of groups of groups are as far as it goes");
+    uint32_t twin = 0;
+    while (twin < scenario->group_count && !is_same_share(&scenario->groups[twin].set, &group->set))
+        twin++;
+    if (twin < scenario->group_count)
+        note_idle(scenario, w->line, "equal shares are the same nodes; for others write one like \"20% but GROUP\"");
     memcpy(group->name, name, size);
     scenario->group_count++;
 }
@@ -360,7 +399,9 @@ static bool read_setting(struct br_words *w)
             br_words_end(w, none, 0);
             return true;
         }
-    if (!br_read_link(w, &w->scenario->config.link) && !br_read_key(w, &w->scenario->config.engine, &key))
+    if (br_read_key(w, &w->scenario->config.engine, &key))
+        w->scenario->key_line = w->line;
+    else if (!br_read_link(w, &w->scenario->config.link))
         return false;
     w->scenario->settings_line = w->line;
     br_words_end(w, none, 0);
@@ -450,6 +491,17 @@ static bool check_sets(struct br_scenario *scenario, struct br_scenario_error *e
             return false;
     }
     return true;
+}
+
+static void find_idle_settings(struct br_scenario *scenario)
+{
+    struct br_scenario_error error;
+    if (!br_scenario_carries(scenario, &bruit_service_module))
+        note_idle(scenario, scenario->tied_line, "there are no services without \"modules status kv service\"");
+    else if (!check_set(scenario, &scenario->tied, 0, &error))
+        note_idle(scenario, scenario->tied_line, "it names a node that does not exist");
+    if (scenario->config.zones < 2)
+        note_idle(scenario, scenario->across_line, "there is only one zone; \"zones N\" sets how many");
 }
 
 /* The whole of it, as the world will see it. What the engine says of names and addresses is the world's to fill in. */
@@ -578,6 +630,7 @@ int br_scenario_parse(struct br_scenario **out, struct bruit_bytes text, struct 
         br_scenario_free(scenario);
         return error->text[0] == 0 ? BRUIT_ENOMEM : BRUIT_EFORMAT;
     }
+    find_idle_settings(scenario);
     *out = scenario;
     return 0;
 }

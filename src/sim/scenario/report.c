@@ -164,6 +164,9 @@ static void list_warnings(struct br_report *report, const struct br_run *run)
     uint32_t count = 0;
     if (run->scenario->statement_count == 0)
         br_report_note(report, "Warning: the scenario has no fault and no expectation.");
+    for (uint32_t i = 0; i < run->scenario->idle_count; i++)
+        br_report_note(report, "Warning: line %u proves nothing: %s.", (unsigned)run->scenario->idle_settings[i].line,
+                       run->scenario->idle_settings[i].why);
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         const char *warning = br_run_warning(&run->statements[i]);
         if (warning != NULL && count++ < WARNINGS_MAX)

@@ -88,6 +88,7 @@ struct br_run_statement {
     bool has_begun;        /* expect: it was judged */
     bool is_over;
     bool has_effect; /* it has hit or observed some node: effect.c */
+    const char *hindrance; /* why it has had none, if the general reasons do not say; or NULL */
     bool is_seen;    /* expect trace */
 };
 

@@ -25,6 +25,7 @@
 #define BR_SCENARIO_TEXT_MAX 2048 /* what is thrown at a port, and metadata */
 #define BR_SCENARIO_NAME_MAX 32   /* of groups, checks and trace records */
 #define BR_SCENARIO_OLDER_MAX 8
+#define BR_SCENARIO_IDLE_MAX 8
 #define BR_SET_ITEMS_MAX 12
 #define BR_SCENARIO_KEYS_MAX 64 /* of the engine's configuration */
 
@@ -189,6 +190,12 @@ enum br_begin {
     BR_BEGIN_STOPPED,
 };
 
+/* A setting that can have no effect. */
+struct br_idle_setting {
+    uint32_t line;
+    const char *why; /* static */
+};
+
 struct br_scenario {
     struct bruit_sim_config config; /* seed, nodes, links, engine ... */
     struct bruit_sim_link across;   /* between different zones */
@@ -219,6 +226,10 @@ struct br_scenario {
     uint32_t statement_count;
     uint32_t statement_capacity;
     uint32_t settings_line; /* the last one with a setting */
+    uint32_t key_line, profile_line, modules_line, tied_line, across_line; /* the last of each; 0: none */
+    bool is_like_agent;
+    struct br_idle_setting idle_settings[BR_SCENARIO_IDLE_MAX]; /* the first ones */
+    uint32_t idle_count;
     struct br_node_setting *node_settings;
     uint32_t node_setting_count;
     char labels[8][64]; /* of node settings */

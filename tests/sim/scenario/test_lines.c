@@ -152,6 +152,46 @@ static void test_the_verdict_is_that_of_the_worst_finding(void **state)
     TRY_ALL(examples);
 }
 
+static void test_a_line_that_can_do_nothing_gets_a_warning(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;at 1s put n0 k v", "line 2 proves nothing: its nodes lack the module"},
+        {"nodes 3;at 1s event n0 e", "line 2 proves nothing: its nodes lack the module"},
+        {"nodes 3;at 1s query n0 q", "line 2 proves nothing: its nodes lack the module"},
+        {"nodes 3;modules none;at 1s force-leave n1 by n0", "line 3 proves nothing: its nodes lack the module"},
+        {"nodes 3;like agent;node n2 like serf;at 1s publish n2 t",
+         "line 4 proves nothing: its nodes lack the module"},
+        {"nodes 3;like agent;node n2 like serf;at 1s publish all t", PASSES},
+        {"nodes 3;at 1s key use n0 00112233445566778899aabbccddeeff", "line 2 proves nothing: no engine took it"},
+        {"nodes 3;at 1s corrupt 100% of all streams", "line 2 proves nothing: TCP hides"},
+        {"nodes 3;at 1s mtu 1 of all streams", "line 2 proves nothing: TCP hides"},
+        {"nodes 3;at 1s duplicate 100% of all streams", "line 2 proves nothing: TCP hides"},
+        {"nodes 3;at 1s lose 0% of all", "line 2 proves nothing: a fault of the size 0"},
+        {"nodes 3;at 1s delay 2h of n1", "line 2 proves nothing: it was dropped"},
+        {"nodes 3;at 1s network latency 2h", "line 2 proves nothing: it was dropped"},
+        {"nodes 3;like agent;tied n99;at 1s calm", "line 3 proves nothing: it names a node that does not exist"},
+        {"nodes 3;tied n1;at 1s calm", "line 2 proves nothing: there are no services"},
+        {"nodes 3;across loss 100%;at 1s calm", "line 2 proves nothing: there is only one zone"},
+        {"nodes 3;probe_interval 2s;like agent;at 1s calm", "line 2 proves nothing: a later"},
+        {"nodes 3;probe_interval 2s;profile wan;at 1s calm", "line 2 proves nothing: a later"},
+        {"nodes 3;profile wan;like agent;at 1s calm", "line 2 proves nothing: a later"},
+        {"nodes 3;modules kv;like agent;at 1s calm", "line 2 proves nothing: a later"},
+        {"nodes 20;group a 10%;group b 10%;at 1s calm", "line 3 proves nothing: equal shares"},
+        {"nodes 20;group a 10%;group b 20% but a;at 1s calm", PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_profile_keeps_the_disk_of_an_agent(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 1;like agent;profile wan;at 1s put n0 k v;at 3s restart all;at 5s expect values k 1", PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -162,6 +202,8 @@ int main(void)
         cmocka_unit_test(test_an_expectation_is_judged_between_the_looks_too),
         cmocka_unit_test(test_an_expectation_needs_somebody_who_could_disappoint_it),
         cmocka_unit_test(test_the_verdict_is_that_of_the_worst_finding),
+        cmocka_unit_test(test_a_line_that_can_do_nothing_gets_a_warning),
+        cmocka_unit_test(test_a_profile_keeps_the_disk_of_an_agent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
