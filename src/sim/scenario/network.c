@@ -4,6 +4,36 @@
 
 #include <stdlib.h>
 
+/* Links that lose more than this may give false verdicts their due. report.c and the manual name the figure. */
+#define FAIR_LOSS 100000u
+
+static bool stops_datagrams(const struct br_run *run, const struct bruit_sim_link *link)
+{
+    return link->mtu != 0 && link->mtu < run->limits.packet_size_max;
+}
+
+static bool is_fair(const struct br_run *run, const struct bruit_sim_link *link)
+{
+    return link->loss <= FAIR_LOSS && link->burst_every == 0 && link->corrupt == 0 && !stops_datagrams(run, link);
+}
+
+bool br_run_has_fair_links(const struct br_run *run)
+{
+    const struct br_scenario *scenario = run->scenario;
+    return scenario->config.bandwidth_up == 0 && is_fair(run, &scenario->config.link) &&
+           is_fair(run, br_scenario_across(scenario));
+}
+
+/* A `network` line is a fault only while a link is in some way worse than in the settings. */
+static bool is_worse(const struct br_run *run, const struct bruit_sim_link *link, const struct bruit_sim_link *set)
+{
+    return link->latency > set->latency || link->spread > set->spread || link->jitter > set->jitter ||
+           (link->jitter > 0 && link->shape != set->shape) || link->loss > set->loss || link->burst_every > 0 ||
+           link->duplicate > set->duplicate || link->reorder > set->reorder ||
+           (link->reorder > 0 && link->reorder_delay > set->reorder_delay) || link->corrupt > set->corrupt ||
+           stops_datagrams(run, link);
+}
+
 static void network_changed(struct br_run *run)
 {
     run->network_well_since = run->rules > 0 || run->has_odd_network ? BRUIT_NEVER : br_run_now(run);
@@ -14,6 +44,7 @@ static void set_odd(struct br_run *run, bool is_odd)
     if (run->has_odd_network == is_odd)
         return;
     run->has_odd_network = is_odd;
+    run->had_odd_network |= is_odd;
     network_changed(run);
 }
 
@@ -149,7 +180,8 @@ void br_run_change_network(struct br_run_statement *st)
     br_link_copy(&inside, &st->statement->link, st->statement->number);
     br_link_copy(&across, &st->statement->link, st->statement->number);
     if (set_links(run, &inside, &across) == 0)
-        set_odd(run, true);
+        set_odd(run, is_worse(run, &inside, &run->scenario->config.link) ||
+                         is_worse(run, &across, br_scenario_across(run->scenario)));
     else
         st->hindrance = "it was dropped, because the times of a link are at most 1h, and its latency at least 1us";
 }

@@ -2,6 +2,9 @@
 #include "sim/scenario/report.h"
 
 #include "base/text.h"
+#include "sim/scenario/truth.h"
+
+#include <bruit/status.h>
 
 #include <inttypes.h>
 #include <signal.h>
@@ -177,18 +180,77 @@ static void list_warnings(struct br_report *report, const struct br_run *run)
         br_report_note(report, "%u more warnings are not listed.", (unsigned)(count - WARNINGS_MAX));
 }
 
+/* ------------------------------------------------------------------ what was not checked */
+
+static void list_idle_checks(struct br_report *report, const struct br_run *run)
+{
+    char names[BR_CHECK_COUNT * BR_SCENARIO_NAME_MAX];
+    size_t used = 0;
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
+        bool is_wanted = !(run->scenario->checks_off >> i & 1u) && (run->scenario->has_tls || !br_checks[i]->needs_tls);
+        if (is_wanted && run->coverage.checks[i].runs == 0 && run->coverage.checks[i].found == 0)
+            used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used > 0 ? ", " : "", br_checks[i]->name);
+    }
+    if (used > 0)
+        br_report_note(report, "Nothing to judge for: %s.", names);
+}
+
+/* Why the checks that rest on the truth were kept from judging, or NULL. */
+static const char *limit_of_truth(const struct br_run *run)
+{
+    if (run->is_forgeable)
+        return ", because messages can be forged; \"keys\" prevents that";
+    if (!run->has_fair_network)
+        return ", nor completeness, convergence and reunion, because the links of the settings lose more than 10 %, "
+               "or have bursts, corruption, a bandwidth, or an mtu below packet_size_max";
+    if (!br_truth_is_fair(run))
+        return ", because the links lose more than 1 %, or lose some while gossip has no time to refute";
+    if (run->truth == NULL)
+        return ", except between faults, because the run has more than 64 nodes";
+    return run->had_odd_network ? ", while \"network\" made the links worse" : NULL;
+}
+
+/* Why the nodes may disagree at the end without a finding; NULL if they agree. */
+static const char *limit_of_convergence(const struct br_run *run)
+{
+    if (!br_run_is_checking(run, br_check_id_convergence) || run->coverage.checks[br_check_id_convergence].found ||
+        bruit_sim_all_agree(run->sim, NULL) || br_run_agrees(run))
+        return NULL;
+    if (br_run_calm_since(run) == BRUIT_NEVER)
+        return "a fault is still in force; end it with \"calm\"";
+    if (!run->has_fair_network || !br_scenario_carries(run->scenario, &bruit_status_module))
+        return "the check needs good links and the module status";
+    return "the check waits over ten minutes (\"settle\" runs that long), and spares parts that know no address of "
+           "each other";
+}
+
+/* Returns whether the scenario itself has kept a check from judging. */
+static bool list_limits(struct br_report *report, const struct br_run *run)
+{
+    const char *of_truth = limit_of_truth(run), *of_convergence = limit_of_convergence(run);
+    list_idle_checks(report, run);
+    if (of_truth != NULL)
+        br_report_note(report, "Not checked: accuracy and the other checks of what nodes in touch must know%s.",
+                       of_truth);
+    if (of_convergence != NULL)
+        br_report_note(report, "Not checked: convergence. The nodes do not agree at the end, but %s.", of_convergence);
+    return of_truth != NULL || of_convergence != NULL;
+}
+
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole)
 {
     if (run->finding_count > 0)
         list_findings(report, run);
     list_totals(report, run);
     br_report_note(report, "Trace hash %016" PRIx64 ".", bruit_sim_hash(run->sim));
+    bool is_limited = is_whole && list_limits(report, run) && run->finding_count == 0;
     if (is_whole)
         list_warnings(report, run);
     else
         br_report_note(report, "Ended early, at %.3f s: this is what was found so far.",
                        (double)bruit_sim_now(run->sim) / 1e9);
-    br_report_note(report, "Verdict: %s.", br_outcome_name(br_run_outcome(run)));
+    br_report_note(report, "Verdict: %s%s.", br_outcome_name(br_run_outcome(run)),
+                   is_limited ? ", but not all was checked" : "");
     br_report_mark_verdict(report);
 }
 

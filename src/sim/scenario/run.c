@@ -21,8 +21,6 @@
 /* What a run without `for` goes on after its last statement. */
 #define AFTERWARDS (10 * BRUIT_SECOND)
 #define SETTLE_MAX (3600 * BRUIT_SECOND)
-/* Links that lose more than this may give false verdicts their due. */
-#define FAIR_LOSS 100000u
 
 const struct br_check *const br_checks[BR_CHECK_COUNT] = {
 #define CHECK_ADDRESS(name) &br_check_##name,
@@ -330,11 +328,7 @@ static int fill(struct br_run *run, const struct br_run_options *options, char *
     for (uint32_t i = 0; i < run->scenario->statement_count; i++)
         run->has_events = run->has_events || run->scenario->statements[i].verb == BR_ACT_EVENT ||
                           run->scenario->statements[i].verb == BR_ACT_QUERY;
-    run->has_fair_network = config.link.loss <= FAIR_LOSS && config.link.burst_every == 0 &&
-                            config.link.corrupt == 0 && config.bandwidth_up == 0 && config.link.mtu == 0 &&
-                            (!run->scenario->has_across ||
-                             (run->scenario->across.loss <= FAIR_LOSS &&
-                              run->scenario->across.burst_every == 0 && run->scenario->across.mtu == 0));
+    run->has_fair_network = br_run_has_fair_links(run);
     /* The world copies its configuration, but not what the engines' points to: it must outlive this frame. */
     const struct bruit_module **kept = malloc(sizeof modules);
     if (kept == NULL) {

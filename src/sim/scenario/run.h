@@ -118,7 +118,8 @@ struct br_run {
     struct br_run_statement *statements;
     uint32_t rules;                /* active */
     struct bruit_sim_link link, across; /* as they are now */
-    bool has_odd_network;          /* `network` changed it */
+    bool has_odd_network;          /* `network` has made them worse */
+    bool had_odd_network;          /* at some time */
     bruit_time network_well_since; /* BRUIT_NEVER while rules are active */
     bruit_time changed;            /* the last time a process was started, ended, or asked to leave */
     bool has_news;                 /* since the last moment that was judged, a belief or a process has changed */
@@ -260,6 +261,7 @@ void br_run_note_start(struct br_run *run, uint32_t node);
 void br_run_note_stop(struct br_run *run, uint32_t node);
 
 /* network.c */
+bool br_run_has_fair_links(const struct br_run *run); /* those of the settings */
 void br_run_add_rule(struct br_run_statement *st);
 void br_run_remove_rule(struct br_run_statement *st);
 void br_run_heal(struct br_run *run); /* removes all rules, and restores the links */

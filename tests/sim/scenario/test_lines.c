@@ -192,6 +192,39 @@ static void test_a_profile_keeps_the_disk_of_an_agent(void **state)
     TRY_ALL(examples);
 }
 
+static void test_what_harms_no_packet_silences_no_check(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;latency 3s;for 40s;at 1s calm", "accuracy: "},
+        {"nodes 3;latency 3s;for 40s;at 1s calm;mtu 9000", "accuracy: "},
+        {"nodes 3;latency 3s;for 40s;at 1s network duplicate 0%", "accuracy: "},
+        {"nodes 3;node n1 label x;settle 1s;at 1s calm;mtu 9000", "convergence: n0"},
+        {"nodes 3;node n1 label x;settle 1s;at 1s network loss 50%;at 2s network loss 0%", "convergence: n0"},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_check_that_cannot_judge_says_so(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;at 1s calm", "Verdict: nothing wrong."},
+        {"nodes 3;at 1s calm", "Nothing to judge for: "},
+        {"nodes 3;latency 3s;for 40s;at 1s calm;loss 2%", "nothing wrong, but not all was checked"},
+        {"nodes 3;latency 3s;for 40s;at 1s calm;loss 2%", "lose more than 1 %"},
+        {"nodes 3;latency 3s;for 40s;at 1s calm;loss 11%", "convergence and reunion, because"},
+        {"nodes 3;latency 3s;for 40s;at 1s calm;mtu 1000", "convergence and reunion, because"},
+        {"nodes 3;latency 3s;for 40s;at 1s calm;bandwidth 1GiB", "convergence and reunion, because"},
+        {"nodes 3;at 1s network jitter 1ms;at 5s calm", "while \"network\" made the links worse"},
+        {"nodes 3;at 1s throw x at n0", "can be forged"},
+        {"nodes 65;for 1s;at 0s calm", "more than 64 nodes"},
+        {"nodes 3;at 1s partition n1;for 40s", "do not agree at the end, but a fault"},
+        {"nodes 3;node n1 label x;at 1s calm;for 40s", "do not agree at the end, but the check waits"},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -204,6 +237,8 @@ int main(void)
         cmocka_unit_test(test_the_verdict_is_that_of_the_worst_finding),
         cmocka_unit_test(test_a_line_that_can_do_nothing_gets_a_warning),
         cmocka_unit_test(test_a_profile_keeps_the_disk_of_an_agent),
+        cmocka_unit_test(test_what_harms_no_packet_silences_no_check),
+        cmocka_unit_test(test_a_check_that_cannot_judge_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
