@@ -266,10 +266,18 @@ static int make_links(struct br_run *run, struct bruit_sim_config *config, struc
     return 0;
 }
 
+#define BIT_OF(name) (UINT64_C(1) << br_check_id_##name)
+#define SERVED_BY_KEYS (BIT_OF(lifetimes) | BIT_OF(handover) | BIT_OF(replication) | BIT_OF(synced) | BIT_OF(complete))
+
 static int begin_checks(struct br_run *run)
 {
+    uint64_t off = run->scenario->checks_off;
+    if ((off & SERVED_BY_KEYS) != SERVED_BY_KEYS) { /* they need its ledger, but not its findings */
+        run->checks_muted |= off & BIT_OF(keys);
+        off &= ~BIT_OF(keys);
+    }
     for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
-        if (run->scenario->checks_off >> i & 1u)
+        if (off >> i & 1u)
             continue;
         if (br_checks[i]->begin != NULL && br_checks[i]->begin(run, &run->check_state[i]) != 0)
             return BRUIT_ENOMEM;

@@ -105,7 +105,7 @@ const char *br_web_load(uint32_t size)
         return bruit_strerror(BRUIT_ENOMEM);
     scenario->statements = statements;
     scenario->statement_capacity = BR_WEB_STATEMENTS_MAX;
-    scenario->checks_off = UINT32_MAX; /* they test the engine, and do not change the trace */
+    scenario->checks_off = UINT64_MAX; /* they test the engine, and do not change the trace */
 
     br_page_begin(scenario->config.nodes,
                   (double)br_watch_round(&scenario->config.engine, scenario->in_rounds),

@@ -39,6 +39,7 @@ enum bug {
     SERVES_THE_DEAD,     /* the services of a failed member go on passing */
     NEVER_RENEWS,        /* those of a member that has returned stay critical */
     NEVER_EXPIRES,       /* no owned value ends by itself */
+    CUTS_VALUES,         /* a read lacks the last byte of the value */
     NEVER_REVEALS,       /* a hidden value stays so when its owner is back */
     DOUBTS_NOTHING,      /* a minority's verdict about an owner ends its values */
     HIDES_AT_START,      /* a start hides the values whose grace had begun, as if the downtime counted */
@@ -237,6 +238,15 @@ PLANT(void, br_kv_lives_start, struct br_kv *kv)
         __real_br_kv_lives_on_serving(kv);
 }
 
+PLANT(int, br_native_kv_get, const struct bruit_engine *engine, struct bruit_bytes key, uint32_t sibling,
+      struct bruit_kv_entry *out)
+{
+    int status = __real_br_native_kv_get(engine, key, sibling, out);
+    if (planted_bug == CUTS_VALUES && status == 0 && out->value.size > 0)
+        out->value.size--;
+    return status;
+}
+
 PLANT(int, br_kv_store_reveal, struct br_kv_store *s, uint32_t sibling)
 {
     return planted_bug == NEVER_REVEALS ? 0 : __real_br_kv_store_reveal(s, sibling);
@@ -323,6 +333,7 @@ static const struct proof proofs[] = {
     {SERVES_THE_DEAD, "outage", "at 12s kill n0"},
     {NEVER_RENEWS, "renewal", "at 12s restart n0 after 10s"},
     {DOUBTS_NOTHING, "keys", "at 5s put n1 lease x owned\nat 12s partition n0 for 70s"},
+    {CUTS_VALUES, "keys", "for 10s\nat 5s put n1 colour red\nat 6s put n2 colour blue"},
     {NEVER_REVEALS, "keys", "at 5s put n1 lease x owned\nat 12s partition n1 for 45s"},
     {NEVER_EXPIRES, "lifetimes", "at 5s put n1 lease x owned\nat 12s kill n1"},
     {HIDES_AT_START, "keys", "at 5s put n1 lease x owned\nat 12s kill n1\nat 18s stop n0\nat 80s restart n0"},
@@ -344,6 +355,7 @@ static const struct proof proofs[] = {
     {TRUSTS_OLD_ENDS, "handover", "at 10s restart n2 after 5s\nat 12s partition n2\nat 20s leave n1\n"
                                   "at 30s put n0 colour red\nat 31s leave n0"},
     {STOPS_AT_ONCE, "topics", "at 11s bandwidth n0 375kB\nat 12s publish n0 rules 1MiB\nat 12s stop n0"},
+    {SYNCED_AT_ONCE, "synced", "without keys\nfor 20s\nat 5s put n1 colour red\nat 11999ms restart n0 without state"},
     {SAYS_STORES_EQUAL, "replication", "at 12s partition n0 for 20s\nat 13s put n1 colour red"},
     {SYNCED_AT_ONCE, "synced", "at 5s put n1 colour red\nat 11999ms restart n0 without state"},
     {HAS_NO_DOUBTS, "complete", "at 5s put n0 colour red\nat 10s kill all\nat 12s restart n1 without state join n0\n"

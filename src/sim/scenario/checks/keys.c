@@ -2,10 +2,11 @@
  * The ledger of replicated values, and the checks of what each node shows of them.
  *
  * Keys: a value that a node has shown stays there until it may end (lifetimes.c), also across a restart with its disk.
+ * Its bytes are those of a write to its key.
  * Replication: it reaches all nodes that are in touch with one that holds it.
  * Synced: a new process that says it is synced has what all its possible sources had at its start.
  *
- * The ledger also serves lifetimes.c, handover.c and complete.c, so `without keys` ends all six checks. It judges the
+ * The ledger also serves lifetimes.c, handover.c and complete.c, so it runs while any of the six is on. It judges the
  * keys that a scenario writes once; `bruit sim state` judges overwrites and deletes.
  */
 #include "base/bytes.h"
@@ -251,10 +252,35 @@ static bool has_given_up(const struct br_run *run, uint32_t node)
            bruit_kv_stat(bruit_sim_engine(run->sim, node), &stat) == 0 && stat.has_given_up;
 }
 
+static bool was_written(const struct br_run *run, struct bruit_bytes key, struct bruit_bytes bytes)
+{
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        const struct br_statement *s = &run->scenario->statements[i];
+        if (s->verb == BR_ACT_PUT && s->at <= br_run_now(run) &&
+            br_bytes_equal(br_bytes(s->text, (size_t)s->size), key) &&
+            br_bytes_equal(br_bytes(s->text + s->size, s->text_size - (size_t)s->size), bytes))
+            return true;
+    }
+    return false;
+}
+
+/* This holds for keys that are written again too, and for each of their siblings. */
+static void judge_bytes(struct br_run *run, struct value *value, uint32_t node)
+{
+    struct bruit_kv_entry entry;
+    if (!has_store(run, node) || value->is_garbled)
+        return;
+    for (uint32_t i = 0; bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), i, &entry) == 0; i++)
+        value->is_garbled |= !was_written(run, key_of(value), entry.value);
+    if (value->is_garbled)
+        find(run, &br_check_keys, value, node, "shows bytes that nobody has written");
+}
+
 static void judge_copy(struct br_run *run, struct value *value, uint32_t node)
 {
     struct copy *copy = &value->copies[node];
     struct bruit_kv_entry entry;
+    judge_bytes(run, value, node);
     if (!has_store(run, node) || run->nodes[node].is_odd || value->is_overwritten)
         return;
     copy->is_owed_when_synced = copy->is_owed_when_synced && !has_given_up(run, node);

@@ -30,6 +30,7 @@ struct value {
     uint32_t writer, writer_starts, owner;
     bruit_time written;
     bool is_overwritten;
+    bool is_garbled; /* some node has shown other bytes: one finding for one value */
     bool may_end;    /* for good */
     bool is_after_leave; /* its writer had heard the owner leave */
     bool was_hidden; /* perhaps, by some node */
