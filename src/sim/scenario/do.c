@@ -370,7 +370,8 @@ const struct br_statement *br_run_fault_of(const struct br_run *run, enum br_ver
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         const struct br_run_statement *st = &run->statements[i];
         const struct br_statement *s = &run->scenario->statements[i];
-        if (s->verb == verb && is_lasting(s) && place_of(st, node) < st->next && (latest == NULL || s->at >= latest->at))
+        if (s->verb == verb && is_lasting(s) && place_of(st, node) < st->next &&
+            (latest == NULL || s->at >= latest->at))
             latest = s;
     }
     return latest;

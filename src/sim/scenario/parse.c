@@ -563,7 +563,8 @@ static bool place_added_nodes(struct br_scenario *scenario)
     bool ok = is_retired != NULL && scenario->added_zones != NULL;
     if (ok)
         memset(scenario->added_zones, scenario->config.zones == 1 ? 0 : NO_ZONE, scenario->clones);
-    for (const struct br_statement *s = NULL; ok && scenario->config.zones > 1 && (s = next_adder(scenario, s)) != NULL;)
+    const struct br_statement *s = NULL;
+    while (ok && scenario->config.zones > 1 && (s = next_adder(scenario, s)) != NULL)
         for (uint32_t node = 0; node < nodes + added && added < scenario->clones; node++)
             if (!is_retired[node] && br_scenario_has(scenario, &s->who, scenario->config.seed, node)) {
                 is_retired[node] = s->verb == BR_ACT_RENEW;

@@ -189,7 +189,8 @@ static void list_idle_checks(struct br_report *report, const struct br_run *run)
     for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
         bool is_wanted = !(run->scenario->checks_off >> i & 1u) && (run->scenario->has_tls || !br_checks[i]->needs_tls);
         if (is_wanted && run->coverage.checks[i].runs == 0 && run->coverage.checks[i].found == 0)
-            used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used > 0 ? ", " : "", br_checks[i]->name);
+            used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used > 0 ? ", " : "",
+                                     br_checks[i]->name);
     }
     if (used > 0)
         br_report_note(report, "Nothing to judge for: %s.", names);
