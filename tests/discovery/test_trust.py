@@ -289,6 +289,25 @@ def test_the_move_from_a_shared_key_and_back_loses_nothing(lab: Any) -> None:
 
 
 @discovery()
+def test_doctor_advises_no_step_that_would_shut_a_member_out(lab: Any) -> None:
+    root, other = Pair(lab), Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2, encrypt_key=random_key(32), tls_mode="accept")
+    beta.show(Pair(lab, root, "DNS:beta.tset"))
+    beta.reload(tls_name="{name}.tset")
+    assert "beta ({name}.tset)" in alpha.says(0, "their tls_name differs: do not go on yet", "doctor")
+    beta.says(0, "their tls_name differs: do not go on yet", "doctor")
+    beta.trust(other)
+    beta.show(other.issue("beta"))
+    beta.reload(tls_name=PATTERN)
+    alpha.says(0, "their authorities differ: do not go on yet", "doctor")
+    beta.trust(root)
+    beta.show(root.issue("beta"))
+    beta.reload(tls_name="any.test," + PATTERN)
+    alpha.reload(tls_name=PATTERN + ",any.test")
+    alpha.says(0, "go on with send", "doctor")
+
+
+@discovery()
 def test_certificates_alone_do_not_split_a_running_cluster(lab: Any) -> None:
     alpha, _ = trusting_cluster(lab, Pair(lab), 2, tls_mode="off")
     alpha.write_settings(tls_mode=None)

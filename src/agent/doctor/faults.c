@@ -35,6 +35,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"tls-step", "the move to TLS is not finished, and these members are furthest behind",
          "Until all members require TLS, a host needs no certificate to get in, and a revocation keeps nobody out.",
          "Raise tls_mode by one step on all members, and reload. The check `tls` says when to take the next."},
+    [BR_FAULT_TLS_NAME] =
+        {"tls-name", "it has another tls_name than this agent",
+         "A member refuses each certificate that its own tls_name does not admit, so one of the two may drop out.",
+         "Give all members the same -tls-name, and certificates with that name, before you take another step."},
     [BR_FAULT_TLS_AUTHORITIES] =
         {"tls-authorities", "it trusts other authorities than this agent",
          "A change of authority is under way. A member refuses certificates of an authority that it lacks.",

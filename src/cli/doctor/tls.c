@@ -3,6 +3,7 @@
 
 #include "agent/config/options.h"
 #include "cli/reports.h"
+#include "codec/tls/pattern.h"
 
 #include <stdlib.h>
 
@@ -80,10 +81,20 @@ static void diagnose_steps(struct br_doctor *doctor, const struct br_reports *re
     }
 }
 
+/* At `accept` nobody dials with TLS, so a member that would be refused shows only by its settings. */
+static const char *find_obstacle(const struct br_diagnosis *diagnosis)
+{
+    if (diagnosis->findings[BR_FAULT_TLS_NAME].count > 0)
+        return "their tls_name differs";
+    if (diagnosis->findings[BR_FAULT_TLS_AUTHORITIES].count > 0)
+        return "their authorities differ";
+    return diagnosis->findings[BR_FAULT_TLS_EXPIRED].count > 0 ? "a certificate has expired" : NULL;
+}
+
 static void report_steps(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally)
 {
     size_t failed = br_members_count(&reports->members, "failed");
-    const char *word = br_tls_mode_word(tally->lowest_mode);
+    const char *word = br_tls_mode_word(tally->lowest_mode), *obstacle = find_obstacle(doctor->diagnosis);
     if (!is_uniform(tally))
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
                                      "%zu off, %zu accept, %zu send, %zu require, %zu unknown%s",
@@ -92,6 +103,10 @@ static void report_steps(struct br_doctor *doctor, const struct br_reports *repo
                                      tally->lowest_mode == BRUIT_TLS_REQUIRE ? "" : ": do not go on yet");
     else if (tally->lowest_mode == BRUIT_TLS_REQUIRE)
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu live members require it", tally->alive);
+    else if (obstacle != NULL)
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
+                                     "all %zu live members are at %s, but %s: do not go on yet", tally->alive, word,
+                                     obstacle);
     else if (tally->settling > 0 || failed > 0)
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
                                      "all %zu live members are at %s, but %zu %s: do not go on yet", tally->alive, word,
@@ -102,7 +117,7 @@ static void report_steps(struct br_doctor *doctor, const struct br_reports *repo
                                      tally->alive, word, br_tls_mode_word(tally->lowest_mode + 1));
 }
 
-/* ---- authorities ---- */
+/* ---- whom the members admit ---- */
 
 static bool trusts(const struct br_tls_report *report, const uint8_t *authority)
 {
@@ -118,6 +133,23 @@ static bool trusts_all_of(const struct br_tls_report *report, const struct br_tl
         if (!trusts(report, other->authorities.data + at))
             return false;
     return true;
+}
+
+static void diagnose_differences(struct br_doctor *doctor, const struct br_reports *reports)
+{
+    const struct br_tls_report *own = br_reports_find(reports, doctor->diagnosis->self->name);
+    for (size_t i = 0; own != NULL && i < reports->members.count; i++) {
+        const struct br_tls_report *report = report_with_tls(reports, i);
+        struct bruit_bytes name = reports->members.items[i].name;
+        if (report == NULL)
+            continue;
+        if (!trusts_all_of(report, own) || !trusts_all_of(own, report))
+            br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_AUTHORITIES, "%.*s", BR_PRINT_BYTES(name));
+        if (!br_tls_pattern_covers(report->pattern, own->pattern) ||
+            !br_tls_pattern_covers(own->pattern, report->pattern))
+            br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_NAME, "%.*s (%.*s)", BR_PRINT_BYTES(name),
+                             BR_PRINT_BYTES(report->pattern));
+    }
 }
 
 /*
@@ -147,12 +179,6 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
 {
     const struct br_tls_report *own = br_reports_find(reports, doctor->diagnosis->self->name);
     struct br_blob issued = BR_BLOB_EMPTY;
-    for (size_t i = 0; own != NULL && i < reports->members.count; i++) {
-        const struct br_tls_report *report = report_with_tls(reports, i);
-        if (report != NULL && (!trusts_all_of(report, own) || !trusts_all_of(own, report)))
-            br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_AUTHORITIES, "%.*s",
-                             BR_PRINT_BYTES(reports->members.items[i].name));
-    }
     if (doctor->diagnosis->findings[BR_FAULT_TLS_AUTHORITIES].count > 0) {
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
                                      "not all members trust the same authorities: do not go on yet");
@@ -230,13 +256,14 @@ bool br_doctor_check_tls(struct br_doctor *doctor)
         return true;
     if (doctor->diagnosis->is_isolated && doctor->members.count - br_members_count(&doctor->members, "left") > 1)
         return check_isolated_agent(doctor);
-    bool is_done = survey_members(doctor, &reports, &tally);
+    bool is_done = survey_members(doctor, &reports, &tally) &&
+                   (diagnose_certificates(doctor, &reports) ||
+                    br_session_fail(doctor->session, BRUIT_ENOMEM, "out of memory") == 0);
     if (is_done) {
+        diagnose_differences(doctor, &reports);
         diagnose_steps(doctor, &reports, &tally);
         report_steps(doctor, &reports, &tally);
         check_authorities(doctor, &reports, &tally);
-        is_done = diagnose_certificates(doctor, &reports) ||
-                  br_session_fail(doctor->session, BRUIT_ENOMEM, "out of memory") == 0;
     }
     br_reports_release(&reports);
     return is_done;

@@ -12,6 +12,7 @@ void br_tls_report_encode(struct br_writer *w, const struct br_tls_report *repor
     br_write_u16(w, report->in_chain);
     br_write_counted(w, report->authorities, BR_REPORT_AUTHORITY_SIZE);
     br_write_counted(w, report->seen, BR_REPORT_SEEN_SIZE);
+    br_write_counted(w, report->pattern, 1);
 }
 
 /* A later release may append fields. */
@@ -26,6 +27,7 @@ int br_tls_report_decode(struct br_tls_report *out, struct bruit_bytes bytes)
     out->in_chain = br_read_u16(&r);
     out->authorities = br_read_counted(&r, BR_REPORT_AUTHORITY_SIZE);
     out->seen = br_read_counted(&r, BR_REPORT_SEEN_SIZE);
+    out->pattern = br_read_counted(&r, 1);
     if (r.failed || out->mode > BRUIT_TLS_REQUIRE ||
         out->authorities.size > (size_t)BRUIT_TLS_AUTHORITIES_MAX * BR_REPORT_AUTHORITY_SIZE ||
         out->seen.size > (size_t)BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE)

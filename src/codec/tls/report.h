@@ -3,7 +3,7 @@
  *
  *     question   note[32]  name
  *     report     mode:u8  flags:u8  seconds_left:u32  key[32]  in_chain:u16  count:u8 authorities[8]...
- *                count:u8 (key[32] is_shared:u8)...
+ *                count:u8 (key[32] is_shared:u8)...  size:u8 pattern
  *
  * A report travels in a datagram, so any member can forge it. It informs an operator, and decides nothing by itself.
  */
@@ -39,6 +39,7 @@ struct br_tls_report {
     struct bruit_bytes authorities; /* that it trusts */
     /* The keys with which the member of the question has connected to it, and whether another name has had each. */
     struct bruit_bytes seen;
+    struct bruit_bytes pattern; /* only if the question names nobody, because there is no room for both */
 };
 
 void br_tls_report_encode(struct br_writer *w, const struct br_tls_report *report);

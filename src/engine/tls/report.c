@@ -113,7 +113,10 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
         describe_own_tls(tls, &report, authorities);
     if (report.mode != BRUIT_TLS_OFF && !r.failed) {
         report.flags |= br_tls_has_note(host->engine, note.data) ? BR_REPORT_HAS_NOTE : 0;
-        report.seen = list_seen_keys(tls, br_reader_rest(&r), seen);
+        if (br_reader_left(&r) == 0)
+            report.pattern = tls->pattern;
+        else
+            report.seen = list_seen_keys(tls, br_reader_rest(&r), seen);
     }
     br_writer_init(&w, buffer, sizeof buffer);
     br_tls_report_encode(&w, &report);
