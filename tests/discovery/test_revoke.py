@@ -243,6 +243,27 @@ def test_a_crl_revokes_and_its_successor_replaces_it(lab: Any) -> None:
 
 
 @discovery()
+def test_a_failed_member_that_a_crl_lists_has_left_unless_it_has_renewed(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta, gamma, delta = trusting_cluster(lab, root, 4)
+    for peer in (gamma, delta):
+        root.run_ca("-revoke", peer.own.certificate)
+    delta.says(0, "", "join", beta.gossip_address)
+    beta.pause()        # so it misses the renewal
+    delta.kill()
+    delta.show(root.issue("delta"))
+    delta.start()
+    for peer in (gamma, delta):
+        peer.says(0, "", "join", alpha.gossip_address)
+        peer.kill()
+    beta.resume()
+    await_cluster([alpha, beta])
+    result = beta.revoke(root, "-crl=" + write_file(lab, "it.crl", root.run_ca("-gencrl").decode()))
+    same([result[key] for key in ("complete", "also_out", "down")], [True, ["gamma"], ["delta"]])
+    becomes(lambda: [alpha.members()[name].status for name in ("gamma", "delta")], ["left", "failed"])
+
+
+@discovery()
 def test_a_crl_from_the_future_blocks_no_later_one(lab: Any) -> None:
     root = Pair(lab)
     alpha, _ = trusting_cluster(lab, root, 2)

@@ -55,7 +55,9 @@ static bool is_down(const struct outcome *outcome, const struct br_member *membe
 static bool is_also_out(const struct outcome *outcome, const struct br_member *member)
 {
     const struct br_revoke *job = outcome->job;
-    bool went_now = br_member_is(member, "left") && br_reports_find(&job->before, member->name) != NULL;
+    const struct br_member *before = /* a lift makes no first survey */
+        job->before.items == NULL ? NULL : br_members_find(&job->before.members, member->name, NULL);
+    bool went_now = br_member_is(member, "left") && before != NULL && !br_member_is(before, "left");
     return !is_named(job, member) && (job->crl.size > 0 ? went_now : had_key_among(job, member, &job->keys));
 }
 
@@ -139,6 +141,14 @@ static bool await_members(struct outcome *outcome)
     } while (count_members(outcome, is_unconfirmed) + count_members(outcome, is_unsaved) > 0 &&
              br_clock_now() < deadline);
     return true;
+}
+
+/* The members themselves end the live ones that a CRL lists, and all whose names are banned. */
+static bool dismiss_failed(struct br_revoke *job, struct outcome *outcome)
+{
+    return job->crl.size == 0 || count_members(outcome, is_down) == 0 ||
+           (br_revoke_dismiss_failed(job, &outcome->after.members) &&
+            br_reports_gather(&outcome->after, &job->cli->session, job->id, "", ROUND_TIME_MIN) == 0);
 }
 
 static void tell_note(const struct br_revoke *job)
@@ -279,7 +289,7 @@ static int tell_outcome(const struct outcome *outcome)
     size_t down = list_members(outcome, is_down, "down", "Not confirmed, because they have failed: ",
                                "\n  Each learns it when it meets a member that knows. Until then it acts as before.");
     if (down > 0 && outcome->job->crl.size > 0)
-        br_cli_line(cli, "  One that the CRL lists is shut out, but goes on showing as failed: revoke its name too.");
+        br_cli_line(cli, "  The members cannot tell that the CRL lists them. If it does, revoke their names too.");
     (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left: ",
                        "\n  Unless a CRL has it, one that returns acts as before, until it meets a member that knows.");
     is_incomplete |= tell_if_alone(outcome, confirmed);
@@ -299,7 +309,8 @@ int br_revoke_confirm(struct br_revoke *job)
     struct outcome outcome = {.job = job};
     tell_note(job);
     job->cli->failure = "The agent has taken it, but cannot ask the other members";
-    int code = await_members(&outcome) ? tell_outcome(&outcome) : br_cli_session_error(job->cli);
+    int code = await_members(&outcome) && dismiss_failed(job, &outcome) ? tell_outcome(&outcome)
+                                                                        : br_cli_session_error(job->cli);
     br_reports_release(&outcome.after);
     return code;
 }

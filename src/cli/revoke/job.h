@@ -4,6 +4,7 @@
  *     command.c   the flags, the list, and the order of the steps
  *     target.c    finds what a note shall ban or lift
  *     submit.c    signs a note and gives it to the agent
+ *     failed.c    marks the failed members of a CRL as left
  *     confirm.c   asks all members for it, and tells what is left to do
  *
  * Their functions print an error and return false if the command has to end.
@@ -77,6 +78,9 @@ bool br_revoke_find_twin(struct br_revoke *job);
 /* submit.c */
 bool br_revoke_open_signer(struct br_revoke *job);
 bool br_revoke_submit(struct br_revoke *job);
+
+/* failed.c: returns false, without a word, if the session has ended. */
+bool br_revoke_dismiss_failed(struct br_revoke *job, const struct br_members *members);
 
 /* confirm.c: returns the exit code. */
 int br_revoke_confirm(struct br_revoke *job);

@@ -5,7 +5,7 @@
  *     report     mode:u8  flags:u8  seconds_left:u32  key[32]  in_chain:u16  count:u8 authorities[8]...
  *                count:u8 (key[32] is_shared:u8)...  size:u8 pattern
  *
- * A report travels in a datagram, so any member can forge it. It informs an operator, and decides nothing by itself.
+ * A report travels in a datagram, so any member can forge it. So nothing rests on it that a member could not do anyway.
  */
 #ifndef BR_CODEC_TLS_REPORT_H
 #define BR_CODEC_TLS_REPORT_H
@@ -28,6 +28,8 @@ enum br_report_flag {
     BR_REPORT_SETTLING = 2, /* it still has links, or sends datagrams, as before its last change */
     BR_REPORT_HAS_NOTE = 4, /* the note of the question is in force */
     BR_REPORT_UNSAVED = 8,  /* it has a store, but not all of its notes are there yet */
+    /* its notes ban the certificate with which the member of the question has last connected to it */
+    BR_REPORT_SAW_BANNED = 16,
 };
 
 /* With the mode BRUIT_TLS_OFF, all else is zero. */

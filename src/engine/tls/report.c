@@ -2,7 +2,7 @@
  * What a member tells about its TLS: to the agent (engine/tls/view.h), and to other members (codec/tls/report.h).
  *
  * A revocation bans a public key, and the host that has it may be switched off, or lie. So each member remembers the
- * keys of its latest peers.
+ * keys of its latest peers. A CRL has no names, so the same table tells which failed member it lists.
  */
 #include "codec/tls/report.h"
 
@@ -18,6 +18,12 @@ static uint64_t hash_peer_name(struct bruit_bytes name)
     return br_siphash13(key, name) | 1; /* 0 is a free place */
 }
 
+void br_report_fini(struct br_tls *tls)
+{
+    for (size_t place = 0; place < BR_TLS_SEEN_MAX; place++)
+        br_buf_drop(&tls->core->alloc, tls->seen[place].marks);
+}
+
 /* The latest peer comes first, and the last is forgotten. */
 void br_report_note_peer(const struct br_tunnel *tunnel)
 {
@@ -25,8 +31,11 @@ void br_report_note_peer(const struct br_tunnel *tunnel)
     size_t place = 0;
     BR_ASSERT(tunnel->peer.marks.size >= sizeof peer.key);
     memcpy(peer.key, tunnel->peer.marks.data, sizeof peer.key);
-    while (place + 1 < BR_TLS_SEEN_MAX && seen[place].name_hash != 0 && memcmp(&seen[place], &peer, sizeof peer) != 0)
+    while (place + 1 < BR_TLS_SEEN_MAX && seen[place].name_hash != 0 &&
+           (seen[place].name_hash != peer.name_hash || memcmp(seen[place].key, peer.key, sizeof peer.key) != 0))
         place++;
+    br_buf_drop(&tunnel->tls->core->alloc, seen[place].marks);
+    peer.marks = br_buf_new(&tunnel->tls->core->alloc, tunnel->peer.marks);
     memmove(seen + 1, seen, place * sizeof *seen);
     seen[0] = peer;
 }
@@ -57,6 +66,15 @@ static struct bruit_bytes list_seen_keys(struct br_tls *tls, struct bruit_bytes 
                 br_write_u8(&w, has_other_name(tls, peer));
             }
     return br_writer_bytes(&w);
+}
+
+static bool was_last_seen_banned(const struct br_tls *tls, struct bruit_bytes name)
+{
+    uint64_t name_hash = hash_peer_name(name);
+    for (const struct br_seen_peer *peer = tls->seen; peer < tls->seen + BR_TLS_SEEN_MAX; peer++)
+        if (peer->name_hash == name_hash)
+            return br_notes_ban_marks(tls, br_buf_bytes(peer->marks));
+    return false;
 }
 
 /* ---- the answer to a member ---- */
@@ -113,10 +131,13 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
         describe_own_tls(tls, &report, authorities);
     if (report.mode != BRUIT_TLS_OFF && !r.failed) {
         report.flags |= br_tls_has_note(host->engine, note.data) ? BR_REPORT_HAS_NOTE : 0;
-        if (br_reader_left(&r) == 0)
+        struct bruit_bytes name = br_reader_rest(&r);
+        if (name.size == 0) {
             report.pattern = tls->pattern;
-        else
-            report.seen = list_seen_keys(tls, br_reader_rest(&r), seen);
+        } else {
+            report.seen = list_seen_keys(tls, name, seen);
+            report.flags |= was_last_seen_banned(tls, name) ? BR_REPORT_SAW_BANNED : 0;
+        }
     }
     br_writer_init(&w, buffer, sizeof buffer);
     br_tls_report_encode(&w, &report);

@@ -48,6 +48,7 @@ void br_tls_free(struct br_tls *tls)
     br_tunnels_fini(tls);
     br_keys_clear(tls);
     br_notes_fini(tls);
+    br_report_fini(tls);
     br_replay_fini(&tls->replay);
     br_alloc_free(&tls->core->alloc, tls, sizeof *tls);
 }

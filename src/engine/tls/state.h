@@ -27,6 +27,7 @@
 struct br_seen_peer {
     uint64_t name_hash;
     uint8_t key[BRUIT_TLS_MARK_SIZE];
+    struct br_buf *marks; /* of its chain, for a later CRL; NULL if memory was short */
 };
 
 struct br_kept_note {
@@ -220,7 +221,8 @@ void br_tunnels_tick(struct br_tls *tls);
 
 /* ---- report.c ---- */
 
-/* Remembers the name and the key of a peer whose hello was welcome. */
+void br_report_fini(struct br_tls *tls);
+/* Remembers the name and the certificate of a peer whose hello was welcome. */
 void br_report_note_peer(const struct br_tunnel *tunnel);
 
 /* ---- opening.c ---- */
