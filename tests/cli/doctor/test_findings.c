@@ -260,6 +260,47 @@ static void test_disk_limits_and_clocks_are_findings(void **state)
     assert_contains(output, "b (730 days ahead of this agent): the clocks differ");
 }
 
+static int run_doctor_at_generation(const char *generation)
+{
+    members("left");
+    reply("");
+    br_pack_map(&server.replies, NULL, 3);
+    text("agent");
+    br_pack_map(&server.replies, NULL, 1);
+    pair("name", "a");
+    text("runtime");
+    br_pack_map(&server.replies, NULL, 1);
+    pair("version", "bruit 0.4.0");
+    text("tls");
+    br_pack_map(&server.replies, NULL, 3);
+    pair("expires_in_seconds", "9999999");
+    pair("key_generation", generation);
+    pair("mode", "require");
+    memory(0);
+    pings();
+    for (int survey = 0; survey < 2; survey++) { /* which nobody answers */
+        members("left");
+        reply("");
+        ack("");
+    }
+    store(0);
+    return run_doctor();
+}
+
+static void test_the_last_honest_key_generation_is_no_finding(void **state)
+{
+    (void)state;
+    assert_int_equal(run_doctor_at_generation("2147483647"), 0);
+    assert_null(strstr(output, "tampered"));
+}
+
+static void test_a_higher_key_generation_is_a_warning(void **state)
+{
+    (void)state;
+    assert_int_equal(run_doctor_at_generation("2147483648"), 0);
+    assert_contains(output, "a (10.0.0.1:7946): a member has tampered with the generation");
+}
+
 /* The first agent of a cluster is healthy, but checks that need a second member must not say "ok". */
 static void test_checks_without_another_member_are_skipped(void **state)
 {
@@ -284,6 +325,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_unfinished_leave_is_a_finding, setup, teardown),
         cmocka_unit_test_setup_teardown(test_invalid_reply_is_an_error, setup, teardown),
         cmocka_unit_test_setup_teardown(test_disk_limits_and_clocks_are_findings, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_the_last_honest_key_generation_is_no_finding, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_higher_key_generation_is_a_warning, setup, teardown),
         cmocka_unit_test_setup_teardown(test_checks_without_another_member_are_skipped, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
