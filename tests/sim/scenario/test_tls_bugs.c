@@ -25,6 +25,9 @@ enum bug {
     IGNORES_LIFTS,     /* a note that undoes another has no effect */
     BANS_EVERYBODY,    /* a member with any note refuses all new connections */
     REFUSES_RENEWED,   /* so does one that has a new certificate */
+    KEEPS_THE_DROPPED, /* the connections of a dropped authority last until they are renewed */
+    NO_URGENT_KEY,     /* a dropped authority does not replace the key */
+    READS_OLD_KEY,     /* an urgent key does not end the one before it */
 };
 
 /* ------------------------------------------------------------------ the bugs */
@@ -80,6 +83,26 @@ PLANT(void, br_opening_begin, struct br_tunnel *tunnel)
         __real_br_opening_begin(tunnel);
 }
 
+PLANT(bool, br_opening_refuse_stranger, struct br_tunnel *tunnel)
+{
+    return planted_bug != KEEPS_THE_DROPPED && __real_br_opening_refuse_stranger(tunnel);
+}
+
+PLANT(void, br_keys_after_narrowing, struct br_tls *tls, bruit_time until)
+{
+    if (planted_bug != NO_URGENT_KEY)
+        __real_br_keys_after_narrowing(tls, until);
+}
+
+PLANT(struct br_datagram_key *, br_keys_in_use, struct br_tls *tls)
+{
+    struct br_datagram_key *used = __real_br_keys_in_use(tls);
+    for (unsigned i = 0; i < BR_TLS_KEYS_MAX && planted_bug == READS_OLD_KEY; i++)
+        if (tls->keys[i].prepared != NULL && tls->keys[i].read_until == 0)
+            tls->keys[i].read_until = tls->core->now + BRUIT_SECOND;
+    return used;
+}
+
 /* ------------------------------------------------------------------ finding them */
 
 /* A bug often trips several checks, and the first would end the run. So only one is heard. */
@@ -111,6 +134,16 @@ static void test_finds_a_key_that_a_revoked_member_has(void **state)
     (void)state;
     expect_found(KEEPS_OLD_KEY, "secrecy", "seals with a key", "at 12s revoke n3 by n0");
     expect_found(ADMITS_THE_BANNED, "secrecy", "tells n3 a key", "at 12s revoke n3 by n0 crl");
+}
+
+static void test_finds_a_dropped_authority_that_stays_in(void **state)
+{
+    static const char story[] =
+        "at 11s trust all both\nat 12s certify all but n3 by ca2\nat 20s trust all but n3 ca2\nfor 30s";
+    (void)state;
+    expect_found(KEEPS_THE_DROPPED, "secrecy", "has dropped the authority of n3", story);
+    expect_found(NO_URGENT_KEY, "secrecy", "with a key from before", story);
+    expect_found(READS_OLD_KEY, "secrecy", "opens a datagram with a key from before", story);
 }
 
 static void test_finds_keys_that_differ_or_last(void **state)
@@ -147,6 +180,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_finds_a_key_that_a_revoked_member_has),
+        cmocka_unit_test(test_finds_a_dropped_authority_that_stays_in),
         cmocka_unit_test(test_finds_keys_that_differ_or_last),
         cmocka_unit_test(test_finds_a_revocation_without_effect),
         cmocka_unit_test(test_finds_a_revocation_that_cannot_be_undone),

@@ -6,9 +6,13 @@
  * to be revoked. It writes nothing to that member but a hello and a refusal. And while it requires TLS, it sends no
  * datagram without its own seal.
  *
+ * A member that drops an authority writes nothing more to its certificates either. Their hosts may have each key that
+ * it has had, so after 3 s it neither seals nor opens a datagram with one of these.
+ *
  * The exception is that of docs/operating/certificates.md: the rules about keys hold "as long as all members trust the
  * authority that signed the note".
  */
+#include "base/time.h"
 #include "codec/tls/control.h"
 #include "codec/tls/envelope.h"
 #include "sim/scenario/tls/state.h"
@@ -18,12 +22,15 @@
 
 /* The keys of an update come first. */
 #define KEYS_END (BR_CONTROL_HEAD + 1 + BR_UPDATE_KEYS_MAX * BR_KEY_SIZE_MAX)
+#define DROPPING (3 * BRUIT_SECOND)
 
 struct key {
     uint8_t secret[BR_KEY_SECRET_SIZE];
     uint32_t maker;
     uint32_t bans;                     /* that the maker knew of */
     uint32_t told[BR_TRUTH_NODES_MAX]; /* by node: the serial number under which it was first told the key, or 0 */
+    uint64_t holders;                  /* the nodes whose present processes have had it */
+    bruit_time dropped_at[BR_TRUTH_NODES_MAX]; /* when such a process next dropped an authority, or 0 */
 };
 
 struct secrecy {
@@ -58,8 +65,10 @@ uint32_t br_tls_note_key(struct br_run *run, uint32_t node, struct bruit_bytes s
     if (secrecy == NULL)
         return UINT32_MAX;
     for (uint32_t i = secrecy->count; i-- > 0;)
-        if (br_bytes_equal(secret, br_bytes(secrecy->keys[i].secret, BR_KEY_SECRET_SIZE)))
+        if (br_bytes_equal(secret, br_bytes(secrecy->keys[i].secret, BR_KEY_SECRET_SIZE))) {
+            secrecy->keys[i].holders |= UINT64_C(1) << node;
             return i;
+        }
     if (secrecy->count == secrecy->capacity) {
         struct key *keys = realloc(secrecy->keys, (2 * (size_t)secrecy->capacity + 8) * sizeof *keys);
         if (keys == NULL) {
@@ -70,14 +79,51 @@ uint32_t br_tls_note_key(struct br_run *run, uint32_t node, struct bruit_bytes s
         secrecy->capacity = 2 * secrecy->capacity + 8;
     }
     struct key *key = &secrecy->keys[secrecy->count];
-    *key = (struct key){.maker = node, .bans = br_tls_bans_of(run, node)};
+    *key = (struct key){.maker = node, .bans = br_tls_bans_of(run, node), .holders = UINT64_C(1) << node};
     memcpy(key->secret, secret.data, sizeof key->secret);
     return secrecy->count++;
+}
+
+static void forget_keys_of(struct br_run *run, void *state, uint32_t node)
+{
+    struct secrecy *secrecy = state;
+    (void)run;
+    for (uint32_t i = 0; secrecy != NULL && i < secrecy->count; i++) {
+        secrecy->keys[i].holders &= ~(UINT64_C(1) << node);
+        secrecy->keys[i].dropped_at[node] = 0;
+    }
+}
+
+void br_tls_note_drop(struct br_run *run, uint32_t node)
+{
+    struct secrecy *secrecy = secrecy_of(run);
+    for (uint32_t i = 0; secrecy != NULL && i < secrecy->count; i++)
+        if (secrecy->keys[i].holders >> node & 1 && secrecy->keys[i].dropped_at[node] == 0)
+            secrecy->keys[i].dropped_at[node] = br_run_now(run);
+}
+
+static void judge_use_after_drop(struct br_run *run, uint32_t node, uint32_t number, const char *verb)
+{
+    const struct secrecy *secrecy = secrecy_of(run);
+    bruit_time dropped_at = secrecy == NULL || number >= secrecy->count ? 0 : secrecy->keys[number].dropped_at[node];
+    if (dropped_at == 0)
+        return;
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    br_run_applies(run, &br_check_secrecy);
+    if (truth->is_sound && br_truth_has_lasted(run, br_time_max(dropped_at, truth->sound_since), DROPPING))
+        br_run_find(run, &br_check_secrecy, "n%u dropped an authority %.1f s ago, and %s with a key from before",
+                    (unsigned)node, (double)(br_run_now(run) - dropped_at) / 1e9, verb);
+}
+
+void br_tls_note_open(struct br_run *run, uint32_t node, uint32_t number)
+{
+    judge_use_after_drop(run, node, number, "opens a datagram");
 }
 
 void br_tls_note_seal(struct br_run *run, uint32_t node, uint32_t number)
 {
     const struct secrecy *secrecy = secrecy_of(run);
+    judge_use_after_drop(run, node, number, "seals a datagram");
     uint32_t bans = secrecy == NULL || number >= secrecy->count ? 0 : br_tls_bans_of(run, node) & ~run->tls->disputed;
     if (bans == 0)
         return;
@@ -118,6 +164,10 @@ void br_tls_note_write(struct br_run *run, uint32_t node, const struct br_sim_ce
     if (br_tls_is_banned(run, br_tls_bans_of(run, node), peer))
         br_run_find(run, &br_check_secrecy, "n%u knows that n%u is revoked, and writes %zu bytes to it", (unsigned)node,
                     (unsigned)peer->node, plain.size);
+    const struct br_tls_host *host = &run->tls->hosts[node];
+    if (host->mode != BRUIT_TLS_OFF && !(host->provider.trusted >> peer->authority & 1))
+        br_run_find(run, &br_check_secrecy, "n%u has dropped the authority of n%u, and writes %zu bytes to it",
+                    (unsigned)node, (unsigned)peer->node, plain.size);
 }
 
 static void on_packet(struct br_run *run, void *state, const struct bruit_sim_packet *packet)
@@ -133,5 +183,6 @@ const struct br_check br_check_secrecy = {
     .needs_tls = true,
     .begin = begin,
     .end = end,
+    .on_start = forget_keys_of,
     .on_packet = on_packet,
 };

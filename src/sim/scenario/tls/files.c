@@ -32,13 +32,19 @@ static void on_seal(void *context, uint32_t key)
     br_tls_note_seal(host->run, host->node, key);
 }
 
+static void on_open(void *context, uint32_t key)
+{
+    const struct br_tls_host *host = context;
+    br_tls_note_open(host->run, host->node, key);
+}
+
 static void on_write(void *context, const struct br_sim_certificate *peer, struct bruit_bytes plain)
 {
     const struct br_tls_host *host = context;
     br_tls_note_write(host->run, host->node, peer, plain);
 }
 
-static const struct br_sim_tls_listener listener = {read_wall_clock, on_key, on_seal, on_write};
+static const struct br_sim_tls_listener listener = {read_wall_clock, on_key, on_seal, on_open, on_write};
 
 /* ---- files ---- */
 
@@ -98,6 +104,8 @@ static int read_files(struct br_run *run, uint32_t node)
         .is_renewed = host->mode != BRUIT_TLS_OFF && (host->provider.own.serial != files->certificate.serial ||
                                                       host->provider.trusted != files->trusted)};
     enum bruit_tls_mode before = host->mode;
+    if (before != BRUIT_TLS_OFF && host->provider.trusted & ~files->trusted)
+        br_tls_note_drop(run, node);
     host->provider.own = files->certificate;
     host->provider.trusted = files->trusted;
     host->mode = options.mode;

@@ -209,13 +209,14 @@ static int seal_datagram(void *context, void *key, const uint8_t nonce[12], stru
 static int open_datagram(void *context, void *key, const uint8_t nonce[12], struct bruit_bytes aad,
                          const uint8_t *sealed, size_t size, uint8_t *out)
 {
+    struct br_sim_provider *p = context;
     uint8_t tag[BR_SIM_TAG_SIZE];
-    (void)context;
     BR_ASSERT(size >= sizeof tag);
     size -= sizeof tag;
     tag_datagram(key, nonce, aad, br_bytes(sealed, size), tag);
     if (memcmp(tag, sealed + size, sizeof tag) != 0)
         return BRUIT_EKEY;
+    p->listener->on_open(p->context, ((const struct prepared_key *)key)->number);
     memmove(out, sealed, size);
     return 0;
 }

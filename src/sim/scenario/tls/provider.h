@@ -35,9 +35,10 @@ struct br_sim_identity {
 
 struct br_sim_tls_listener {
     uint64_t (*wall_clock)(void *context);
-    /* The engine has made a datagram key, or was told one. Returns a number for on_seal(). */
+    /* The engine has made a datagram key, or was told one. Returns a number for the next two. */
     uint32_t (*on_key)(void *context, struct bruit_bytes secret);
     void (*on_seal)(void *context, uint32_t key);
+    void (*on_open)(void *context, uint32_t key); /* of a datagram that is authentic */
     void (*on_write)(void *context, const struct br_sim_certificate *peer, struct bruit_bytes plain);
 };
 

@@ -93,7 +93,10 @@ bool br_tls_shuts_out(const struct br_run *run, uint32_t judge, uint32_t node);
 
 uint32_t br_tls_note_key(struct br_run *run, uint32_t node, struct bruit_bytes secret);
 void br_tls_note_seal(struct br_run *run, uint32_t node, uint32_t key);
+void br_tls_note_open(struct br_run *run, uint32_t node, uint32_t key);
 void br_tls_note_write(struct br_run *run, uint32_t node, const struct br_sim_certificate *peer,
                        struct bruit_bytes plain);
+/* The running process of `node` stops trusting an authority. */
+void br_tls_note_drop(struct br_run *run, uint32_t node);
 
 #endif
