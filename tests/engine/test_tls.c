@@ -179,6 +179,24 @@ static void restart(uint32_t node, const char *authorities, const char *name, co
     world_run(w, 2 * BRUIT_SECOND);
 }
 
+/* The key is only seconds old, and n2 has it until the last of the others has restarted. */
+static void test_the_last_restart_shuts_a_dropped_authority_out_at_once(void **state)
+{
+    (void)state;
+    cluster(3, BRUIT_TLS_REQUIRE);
+    provide(2, "both", "n2");
+    configure(2, BRUIT_TLS_REQUIRE, PATTERN, true);
+    restart(0, "both", "n0", PATTERN);
+    restart(1, "both", "new1", PATTERN);
+    restart(0, "ca2", "new0", PATTERN);
+    expect_one_key(3);
+    restart(1, "ca2", "new1", PATTERN);
+    expect_one_key(2);
+    uint64_t before = undecryptable(0) + undecryptable(1);
+    world_run(w, 3 * BRUIT_SECOND);
+    assert_true(undecryptable(0) + undecryptable(1) > before);
+}
+
 /*
  * Members without disks restart in turn, and then admit fewer. No process has both settings, and after the second
  * round none has even met one with the old. Keys last an hour.
@@ -198,7 +216,23 @@ static void expect_a_new_key_after_restarts(const char *authorities, const char 
         restart(i % 3, authorities, names[i % 3], pattern);
     world_run(w, 200 * BRUIT_SECOND);
     expect_one_key(3);
-    assert_int_equal(status_of(0).key_generation, generation + 1);
+    assert_int_equal(status_of(0).key_generation, generation + 3); /* one for each restart of the first round */
+}
+
+/* Nobody narrows after n1 has got its last key, which would last an hour. */
+static void test_replaces_the_last_key_of_a_member_that_admitted_more(void **state)
+{
+    (void)state;
+    cluster(3, BRUIT_TLS_REQUIRE);
+    restart(0, "ca", "n0", PATTERN);
+    restart(2, "ca", "n2", PATTERN);
+    restart(1, "both", "n1", PATTERN);
+    world_run(w, 5 * BRUIT_SECOND);
+    uint32_t its_key = status_of(1).key_id;
+    assert_int_equal(status_of(0).key_id, its_key);
+    world_kill(w, 1);
+    world_run(w, 70 * BRUIT_SECOND);
+    assert_int_not_equal(status_of(0).key_id, its_key);
 }
 
 static void test_restarts_that_drop_an_authority_replace_the_key(void **state)
@@ -364,6 +398,8 @@ int main(void)
         TEST(test_a_dropped_authority_loses_the_key),
         TEST(test_a_hasty_change_of_authority_fails_only_the_old_certificate),
         TEST(test_no_link_brings_a_new_key_to_a_dropped_authority),
+        TEST(test_the_last_restart_shuts_a_dropped_authority_out_at_once),
+        TEST(test_replaces_the_last_key_of_a_member_that_admitted_more),
         TEST(test_restarts_that_drop_an_authority_replace_the_key),
         TEST(test_restarts_that_narrow_the_pattern_replace_the_key),
         TEST(test_replaces_a_key_whose_notes_are_lost),

@@ -7,8 +7,9 @@
  * 4. The first live name replaces the key when its lifetime is over, and anybody does after twice that.
  * 5. A member that has dropped an authority, or changed its pattern, replaces every key that was made before by an
  *    *urgent* one. That is used after half a second, and after a second no other is read.
- * 6. A key is *exposed* once it has passed between two members of which one admits more. It then lasts a minute. This
- *    does the work of rule 5 for a member that gets its new settings by a restart, or just stops.
+ * 6. A key is *exposed* once it has passed between two members of which one admits more. It then lasts a minute, for
+ *    that member may just stop. A process that gets an exposed key from before its start follows rule 5, for its
+ *    predecessor may have been that member.
  *
  * Generations begin anew with each note, so a thief that has used them up leaves no damage behind.
  */
@@ -265,8 +266,12 @@ bool br_keys_take(struct br_tls *tls, const struct br_tls_update *update, struct
         return false;
     const struct br_tls_key *last = &update->keys[update->key_count - 1];
     bool is_peer_current = tls->newest != NULL && compare_keys(last, tls->newest) >= 0;
-    for (unsigned i = 0; i < update->key_count; i++)
-        take_datagram_key(tls, &update->keys[i], trusted, is_peer_current);
+    for (const struct br_tls_key *given = update->keys; given <= last; given++) {
+        take_datagram_key(tls, given, trusted, is_peer_current);
+        if (given->is_exposed && tls->narrowed_ms < tls->started_ms &&
+            given->age_ms >= (uint64_t)(br_tls_now_ms(tls) - tls->started_ms))
+            br_keys_after_narrowing(tls, (bruit_time)tls->started_ms * BRUIT_MILLISECOND);
+    }
     return tls->newest != NULL && compare_keys(last, tls->newest) < 0 &&
            br_notes_match(tls, last->ledger, br_bytes(NULL, 0));
 }

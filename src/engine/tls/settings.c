@@ -101,6 +101,8 @@ static void change_mode(struct br_tls *tls, enum bruit_tls_mode mode)
 {
     BR_ASSERT(mode != tls->mode);
     bool has_peers = br_is_anybody_else_live(tls->core);
+    if (tls->mode == BRUIT_TLS_OFF)
+        tls->started_ms = br_tls_now_ms(tls);
     tls->mode = mode;
     tls->last_plain = tls->engine->streams.last;
     if (mode == BRUIT_TLS_SEND && tls->engine->wire.wrapping == 0 && has_peers) {
