@@ -27,6 +27,8 @@
 /* When all members drop an authority at once, one of them makes a key in about this time. The others then need not. */
 #define NARROWING_TURN (200 * BRUIT_MILLISECOND)
 #define URGENT_TURNS_MAX (500 * BRUIT_MILLISECOND)
+/* Longer than an urgent key needs for its work. */
+#define OUTBID_PAUSE (3 * BRUIT_SECOND)
 
 static void drop_datagram_key(struct br_tls *tls, struct br_datagram_key *key)
 {
@@ -42,6 +44,7 @@ void br_keys_clear(struct br_tls *tls)
         drop_datagram_key(tls, &tls->keys[i]);
     tls->newest = tls->in_use = NULL;
     tls->awaits_urgent = false;
+    tls->outbid_at = 0;
     tls->replace_at = tls->spread_at = BRUIT_NEVER;
 }
 
@@ -236,6 +239,19 @@ static void correct_key_age(struct br_tls *tls, struct br_datagram_key *key, con
         announce_key(tls, true);
 }
 
+/*
+ * A revoked member never gets our notes, but a member that does not trust their authority passes keys both ways.
+ * Without a pause the two would outbid each other at the speed of the network. A key that we skip comes again, by the
+ * visit that its datagrams cause.
+ */
+static void outbid_key(struct br_tls *tls, const struct br_tls_key *given)
+{
+    if (tls->core->now < tls->outbid_at)
+        return;
+    tls->outbid_at = br_time_add(tls->core->now, OUTBID_PAUSE);
+    make_datagram_key(tls, given->generation + 1, given->ledger, given->is_urgent);
+}
+
 static void take_datagram_key(struct br_tls *tls, const struct br_tls_key *given, struct bruit_bytes trusted,
                               bool is_peer_current)
 {
@@ -243,7 +259,7 @@ static void take_datagram_key(struct br_tls *tls, const struct br_tls_key *given
     if (!br_notes_match(tls, given->ledger, br_bytes(NULL, 0))) {
         /* The peer drops it when it gets our notes, unless it does not trust their authority. */
         if (is_greater && given->generation < UINT32_MAX && br_notes_match(tls, given->ledger, trusted))
-            make_datagram_key(tls, given->generation + 1, given->ledger, given->is_urgent);
+            outbid_key(tls, given);
         return;
     }
     for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++)

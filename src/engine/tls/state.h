@@ -132,6 +132,7 @@ struct br_tls {
     struct br_datagram_key *newest; /* these two are NULL together */
     struct br_datagram_key *in_use;
     bruit_time key_lifetime;
+    bruit_time outbid_at; /* we may outbid a key again then */
     int64_t started_ms;  /* when TLS was switched on */
     int64_t narrowed_ms; /* keys born until then may have reached peers that we no longer trust */
     bool awaits_urgent;  /* no urgent key has come since then */
