@@ -21,7 +21,8 @@ TRIAL_SECTIONS = {
     "compose": sections_of("install.md", "Container", "Compose", "In the place of Consul's image") |
                sections_of("processes.md", "In a container"),
     "kubernetes": sections_of("kubernetes.md", "Install", "Use it", "Upgrade", "From the manifests of release 0.3",
-                              "Change a secret", "Tokens", "The gossip key", "Switch them on", "Renew and revoke"),
+                              "Change a secret", "Tokens", "The gossip key"),
+    "certificates": sections_of("kubernetes.md", "Switch them on", "Renew and revoke"),
 }
 sections_read: set[tuple[str, str]] = set()
 

@@ -12,14 +12,15 @@ NODE_NUMBERS = (1, 2)
 # Every pod needs a container that holds its namespaces.
 SAVE_IMAGES = r"""
 systemctl start docker
-for release in new old; do
-    docker build -t localhost/bruit:$release -f $release/packaging/Containerfile $release/build/container/root
+for root in */build/container/root; do
+    release=${root%%/*}
+    docker build -t localhost/bruit:$release -f $release/packaging/Containerfile $root
 done
 version=$(sed -n 's/^appVersion: //p' new/packaging/chart/Chart.yaml)
 docker tag localhost/bruit:new localhost/bruit:$version
 printf 'FROM localhost/bruit:new\nSTOPSIGNAL SIGKILL\nENTRYPOINT ["sleep", "2147483647"]\n' |
     docker build -t localhost/pause:1 -
-docker save localhost/pause:1 localhost/bruit:old localhost/bruit:$version >images.tar
+docker save localhost/pause:1 localhost/bruit >images.tar
 """
 # The lab's cgroups have no controllers, so limits of memory and CPU are not applied.
 CONTAINERD = """version = 2

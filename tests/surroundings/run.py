@@ -11,6 +11,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "docs", "release")]
 
+import trial_certificates  # noqa: E402
 import trial_compose  # noqa: E402
 import trial_kubernetes  # noqa: E402
 import trial_systemd  # noqa: E402
@@ -22,7 +23,7 @@ from supplies import ROOT, Release, fetch_programs, fetch_root, need, share_rele
 from support import RELEASES, program_of  # noqa: E402
 
 TRIALS = {"systemd": trial_systemd.run, "tarball": trial_systemd.run_tarball, "compose": trial_compose.run,
-          "kubernetes": trial_kubernetes.run}
+          "kubernetes": trial_kubernetes.run, "certificates": trial_certificates.run}
 FOLDER = ROOT / "build/surroundings"
 CANNOT_RUN = 77
 

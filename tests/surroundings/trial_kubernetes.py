@@ -7,7 +7,6 @@ from rig.waiting import now
 
 PAGE = "operating/kubernetes.md"
 CLONE = "/share/new"
-IMAGE_CONTEXT = CLONE + "/build/container/root"
 NEW_CERTIFICATE = """
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN={name} -keyout tls.key -out tls.crt
 kubectl create secret tls https --cert=tls.crt --key=tls.key --dry-run=client -o yaml | kubectl apply -f -
@@ -238,31 +237,10 @@ def try_crash(cluster: Cluster, daemons: Installation, stateful: Installation) -
         each.expect_keys()
 
 
-def try_certificates(stateful: Installation) -> None:
-    program = f'bruit() {{ {IMAGE_CONTEXT}/files/bin/bruit "$@"; }}\n'
-    make, move = section_blocks(PAGE, "Switch them on")
-    renew, revoke = section_blocks(PAGE, "Renew and revoke")
-    store = make[make.index("store() {"):make.rindex("store")]
-    with asking("Kubernetes, the move to certificates, and a renewal", stateful.console, stateful.questions()):
-        stateful.run(program + make + move)
-        files = stateful.run("kubectl exec bruit-1 -- sh -c 'ls /etc/bruit-tls; ls /all 2>/dev/null || true'")
-        assert sorted(files.split()) == ["bruit-1-key.pem", "bruit-1.pem", "ca.pem"], files
-        stateful.run(program + store + renew)
-        stateful.wait_for("kubectl exec bruit-0 -- cat /etc/bruit-tls/bruit-0.pem | cmp - members/bruit-0.pem")
-        # One pod has logged its start with accept, the two later steps, and the new files.
-        stateful.wait_for("test $(kubectl logs bruit-0 | grep -c 'TLS between members: .*trusted authorities') -ge 4")
-    stateful.expect_keys()
-    stateful.run(program + revoke)
-    stateful.run("kubectl exec bruit-0 -- bruit kv put -ack=2 after secret\n"
-                 "if kubectl exec bruit-2 -- bruit kv get after | grep secret; then exit 1; fi")
-    say("a revoked pod learns nothing")
-
-
 def run(lab: Lab) -> None:
     cluster = Cluster(lab)
     daemons = try_install(cluster)
     try_changes(daemons)
     stateful = try_stateful_set(cluster)
     try_crash(cluster, daemons, stateful)
-    try_certificates(stateful)
     try_manifests_of_last_release(cluster)

@@ -91,7 +91,7 @@ part_packages() {
 part_surroundings() {
     step "kubernetes manifests" python3 tests/surroundings/run.py manifests
     sh tools/needs surroundings
-    for trial in systemd tarball compose kubernetes; do
+    for trial in systemd tarball compose kubernetes certificates; do
         step "real surroundings: $trial" python3 tests/surroundings/run.py $trial
     done
 }

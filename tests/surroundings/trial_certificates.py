@@ -1,0 +1,55 @@
+"""The chart with certificates for its agents, under two kubelets, as kubernetes.md describes it."""
+from client import asking
+from kubelets import Cluster
+from lab import Lab, say
+from manual import section_blocks
+from trial_kubernetes import CLONE, PAGE, Installation
+
+IMAGE_CONTEXT = CLONE + "/build/container/root"
+PROGRAM = f'bruit() {{ {IMAGE_CONTEXT}/files/bin/bruit "$@"; }}\n'
+
+
+def try_folders_of_nodes(cluster: Cluster) -> None:
+    """A new cluster, which requires TLS from its start."""
+    daemons = Installation(cluster, "daemons", "daemonset")
+    names = " ".join(node.name for node in cluster.nodes)
+    daemons.run(f"{PROGRAM}mkdir /share/nodes\ncd /share/nodes\nbruit tls ca\nbruit tls cert {names}")
+    for node in cluster.nodes:
+        node.run(f"install -D -o 65532 -m 600 -t /etc/members ca.pem {node.name}.pem {node.name}-key.pem",
+                 "/share/nodes")
+    daemons.run("helm install bruit packaging/chart --wait --set tls.mode=require,tls.hostPath=/etc/members")
+    daemons.fill()
+    daemons.wait_for("kubectl exec service/bruit -- bruit doctor | grep 'all 2 live members require it'")
+    daemons.expect_keys()
+    daemons.run("helm uninstall bruit")
+
+
+def try_secret(cluster: Cluster) -> None:
+    stateful = Installation(cluster, "stateful", "statefulset")
+    cluster.add_volumes([cluster.nodes[0], *cluster.nodes])
+    stateful.run("kubectl label namespace stateful pod-security.kubernetes.io/enforce=restricted\n"
+                 "helm install bruit packaging/chart --wait --set kind=StatefulSet")
+    stateful.fill()
+    make, move = section_blocks(PAGE, "Switch them on")
+    renew, revoke = section_blocks(PAGE, "Renew and revoke")
+    store = make[make.index("store() {"):make.rindex("store")]
+    with asking("Kubernetes, the move to certificates, and a renewal", stateful.console, stateful.questions()):
+        stateful.run(PROGRAM + make + move)
+        say("all pods require TLS")
+        files = stateful.run("kubectl exec bruit-1 -- sh -c 'ls /etc/bruit-tls; ls /all 2>/dev/null || true'")
+        assert sorted(files.split()) == ["bruit-1-key.pem", "bruit-1.pem", "ca.pem"], files
+        stateful.run(PROGRAM + store + renew)
+        stateful.wait_for("kubectl exec bruit-0 -- cat /etc/bruit-tls/bruit-0.pem | cmp - members/bruit-0.pem")
+        # One pod has logged its start with accept, the two later steps, and the new files.
+        stateful.wait_for("test $(kubectl logs bruit-0 | grep -c 'TLS between members: .*trusted authorities') -ge 4")
+    stateful.expect_keys()
+    stateful.run(PROGRAM + revoke)
+    stateful.run("kubectl exec bruit-0 -- bruit kv put -ack=2 after secret\n"
+                 "if kubectl exec bruit-2 -- bruit kv get after | grep secret; then exit 1; fi")
+    say("a revoked pod learns nothing")
+
+
+def run(lab: Lab) -> None:
+    cluster = Cluster(lab)
+    try_folders_of_nodes(cluster)
+    try_secret(cluster)
