@@ -146,6 +146,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     br_note_running(run, ledger, node);
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
     bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_service_module);
+    bool continues_without_disk = ledger->was_stopping[node] && !has_disk;
     ledger->was_stopping[node] &= has_disk;
     ledger->keeps_its_values[node] &= has_disk;
     br_follow_start(run, ledger, node, has_disk);
@@ -167,7 +168,9 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         value->may_end |= lifetime_of(value) == BRUIT_KV_EXPIRES && has_disk && ledger->has_wrong_wall_clock;
         if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node || ledger->keeps_its_values[node])
             continue;
-        if ((!value->may_end || value->is_after_leave) && !ledger->was_stopping[node])
+        /* "An announced restart continues the life. Without a disk", it ends "only if the first sync brings it". */
+        bool may_stay = continues_without_disk && value->writer != node && !copy->is_owed_when_synced;
+        if ((!value->may_end || value->is_after_leave) && !ledger->was_stopping[node] && !may_stay)
             value->owner_replaced = br_run_now(run);
         value->is_after_leave = false;
         value->may_end = true;
