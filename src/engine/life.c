@@ -65,6 +65,7 @@ void br_life_follow_version(struct bruit_engine *engine, uint32_t slot)
 {
     if (br_process_follow_version(&engine->core, slot))
         br_hosts_told(engine, slot, BRUIT_CHANGE_PEER);
+    br_life_tell_modules(engine, slot);
 }
 
 int br_life_announce(struct bruit_engine *engine, struct br_life life)
