@@ -107,7 +107,8 @@ static void test_a_partial_sync_wakes_the_engine_and_an_older_successor_gets_a_f
     for (uint32_t is_older = 0; is_older <= 1; is_older++) {
         uint64_t connections = w->connections;
         if (is_older)
-            br_view_set_life(&engine->core.view, br_successors_first(&engine->gossip.successors), 0);
+            br_life_heard(engine, br_successors_first(&engine->gossip.successors), BR_HEARD_MEMBER,
+                          (struct br_life){0});
         br_partial_heard_join(&engine->partial, BR_JOIN_CALM, false);
         world_run_until(w, br_partial_deadline(&engine->partial));
         assert_int_equal(w->connections, connections + 1 + is_older);

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/time.h"
 #include "engine/engine.h"
+#include "support/mirror.h"
 
 #include <bruit/cipher.h>
 
@@ -150,9 +151,11 @@ int world_start(struct world *w, uint32_t i)
     node->config.seed++; /* a process that comes back does not repeat itself */
     node->life++;
     int status = bruit_engine_new(&node->engine, &node->config, &env, w->now);
-    if (status == 0)
-        world_settle(w, i);
-    return status;
+    if (status != 0)
+        return status;
+    node->mirror = mirror_new(node->engine);
+    world_settle(w, i);
+    return 0;
 }
 
 /* As if the tests had looked into the engine: the one thing public functions cannot tell. */
@@ -162,6 +165,7 @@ static void stop(struct world *w, struct world_node *node)
         return;
     if (!br_view_is_consistent(&node->engine->core.view))
         die(w, "an inconsistent view");
+    mirror_free(node->mirror);
     bruit_engine_free(node->engine);
     node->engine = NULL;
     if (node->memory.in_use != 0)
@@ -532,6 +536,12 @@ static void note_event(struct world *w, struct world_node *node, const struct br
              event->join.results[0].text.size == 0 ? "" : (const char *)event->join.results[0].text.data);
 }
 
+static void die_if_untold(const struct world *w, const char *untold)
+{
+    if (untold != NULL)
+        die(w, untold);
+}
+
 /* Small tests get the whole-structure checks after each step. Longer ones pay for them as the engine does. */
 static void verify(struct world_node *node)
 {
@@ -542,6 +552,7 @@ static void verify(struct world_node *node)
     }
     br_engine_verify_when_due(node->engine, &ticks_left);
     node->verify_debt += ticks_left;
+    die_if_untold(node->world, mirror_compare_hooks(node->mirror));
 }
 
 static void pull(struct world *w, uint32_t i)
@@ -576,7 +587,9 @@ static void pull(struct world *w, uint32_t i)
         if (w->hears != NULL)
             w->hears(w, i, &event);
         note_event(w, node, &event);
+        mirror_take_event(node->mirror, &event);
     }
+    die_if_untold(w, mirror_compare_events(node->mirror));
 }
 
 void world_settle(struct world *w, uint32_t i)

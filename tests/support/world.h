@@ -5,7 +5,8 @@
  * test (support/peer.h plays whoever lives there). Everything follows from the seed, which is printed whenever a
  * word here finds something wrong. Words that wait return false when what they wait for did not happen.
  *
- * In every test, the world also runs the engine's whole-structure checks, and compares its statistics with the truth.
+ * In every test, the world also runs the engine's whole-structure checks, compares its statistics with the truth, and
+ * compares what it answers with what it has told (mirror.h).
  */
 #ifndef BR_TEST_SUPPORT_WORLD_H
 #define BR_TEST_SUPPORT_WORLD_H
@@ -52,6 +53,7 @@ struct world_node {
     bool is_touched; /* has to be pulled */
     uint64_t ticks;
     size_t verify_debt;
+    struct mirror *mirror;
     uint64_t trace_hash; /* over all its records */
     uint8_t nonce[12];
     struct world_event *events;
