@@ -144,7 +144,6 @@ struct bruit_host {
     void *state;
     struct bruit_hooks hooks;
     struct br_rng rng;
-    size_t (*verify)(const void *self); /* or NULL */
     br_recall_fn recall;                /* or NULL */
     void (*on_revocation)(void *self);  /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
@@ -495,10 +494,11 @@ void br_hosts_wake(struct bruit_engine *engine, bool fresh);
 bruit_time br_hosts_deadline(const struct bruit_engine *engine);
 void br_hosts_tick(struct bruit_engine *engine);
 
-/* ---- verify/walk.c ---- */
+/* ---- verify/ ---- */
 
 /* Call it after each tick. It counts `*ticks_left` down, and at 0 asserts that all structures agree. */
 void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_left);
+void br_engine_verify_parts(const struct bruit_engine *engine);
 
 /* ---- stop/stages.c ---- */
 

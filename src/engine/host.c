@@ -287,11 +287,6 @@ bool br_host_has_capabilities(const struct bruit_host *host)
     return host->engine->core.capabilities != 0;
 }
 
-void br_host_set_verify(struct bruit_host *host, size_t (*verify)(const void *self))
-{
-    host->verify = verify;
-}
-
 void br_host_tell_modules(struct bruit_host *host, bruit_node node, uint32_t changes)
 {
     for (size_t i = 0; i < host->engine->host_count; i++) {

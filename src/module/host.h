@@ -84,9 +84,6 @@ void br_host_set_on_revocation(struct bruit_host *host, void (*on_revocation)(vo
 /* Does the engine carry a module that other members must know of, such as replicated state? */
 bool br_host_has_capabilities(const struct bruit_host *host);
 
-/* Adds the module's state to the checks of engine/verify/. `verify` asserts, and returns how many items it visited. */
-void br_host_set_verify(struct bruit_host *host, size_t (*verify)(const void *self));
-
 /* As bruit_host_store(), but holds the first `size` bytes of `value` instead of copying them. NULL deletes the key. */
 struct br_buf;
 int br_host_store_buf(struct bruit_host *host, struct bruit_bytes key, struct br_buf *value, size_t size,

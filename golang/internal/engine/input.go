@@ -56,6 +56,7 @@ package engine
 // #include "engine/tls/report.c"
 // #include "engine/tls/settings.c"
 // #include "engine/tls/tunnel.c"
+// #include "engine/verify/parts.c"
 // #include "engine/verify/walk.c"
 // #include "engine/veto.c"
 // #include "engine/watch.c"

@@ -54,5 +54,6 @@ package engine
 // #include "module/kv/store/slots.c"
 // #include "module/kv/store/tree.c"
 // #include "module/kv/upgrade.c"
+// #include "module/kv/verify.c"
 // #include "module/kv/waits.c"
 import "C"

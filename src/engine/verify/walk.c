@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "engine/engine.h"
 #include "module/direct/state.h"
+#include "module/kv/core.h"
+#include "module/serf/status/core.h"
 #include "module/service/core.h"
 #include "module/topic/state.h"
 
@@ -31,6 +33,7 @@ static void verify_streams(const struct br_streams *streams)
     uint32_t theirs = 0, syncs = 0, users = 0;
     for (uint32_t i = 0; i < streams->count; i++) {
         const struct br_stream *stream = streams->items[i];
+        BR_ASSERT((stream->stage == BR_STREAM_CLOSED) == (stream->deadline == BRUIT_NEVER));
         BR_ASSERT(stream->in_size <= stream->in.capacity);
         BR_ASSERT(stream->out_sent <= stream->out.bytes.size);
         theirs += stream->purpose == BR_STREAM_THEIRS && stream->stage != BR_STREAM_CLOSED;
@@ -45,13 +48,15 @@ static void verify_streams(const struct br_streams *streams)
 /* The standard modules are named here, so that a release without these checks does not contain theirs either. */
 static size_t verify_module(const struct bruit_host *host)
 {
+    if (host->module == &bruit_kv_module)
+        return br_kv_verify(host->state);
     if (host->module == &bruit_topic_module)
         return br_topic_verify(host->state);
     if (host->module == &bruit_direct_module)
         return br_direct_verify(host->state);
     if (host->module == &bruit_service_module)
         return br_services_verify(host->state);
-    return host->verify == NULL ? 0 : host->verify(host->state);
+    return host->module == &bruit_status_module ? br_status_verify(host->state) : 0;
 }
 
 void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_left)
@@ -66,6 +71,7 @@ void br_engine_verify_when_due(const struct bruit_engine *engine, size_t *ticks_
     br_watch_verify(&engine->watch);
     br_suspicion_verify(&engine->suspicion);
     br_gossip_verify(&engine->gossip);
+    br_engine_verify_parts(engine);
     *ticks_left =
         TICKS_MIN + (size_t)engine->core.roster->record_count + engine->streams.count + engine->gossip.used;
     *ticks_left += br_broadcast_verify(&engine->broadcast);

@@ -18,6 +18,7 @@
  *     health.c        whether we are behind or full, and which peer is full or has a wrong clock
  *     module.c        options and hooks
  *     reserved.c      the keys of module/service, which includes only reserved.h
+ *     verify.c        the whole-structure check
  *     api.c           the functions of <bruit/kv.h>
  *
  * One rule applies everywhere: no other member sees our write before it is durable here. A crash would otherwise
@@ -99,6 +100,9 @@ struct br_writer br_kv_scratch_writer(struct br_kv *kv, size_t size);
 void br_kv_start(struct br_kv *kv);
 /* Call this after each change of the store. */
 void br_kv_notify_watchers(struct br_kv *kv);
+
+/* Asserts that all parts agree. Returns how many items it has visited. */
+size_t br_kv_verify(const struct br_kv *kv);
 
 static inline bruit_time br_kv_now(const struct br_kv *kv)
 {

@@ -292,21 +292,10 @@ void bruit_kv_wall_time(struct bruit_engine *engine, uint64_t unix_ns, bruit_tim
 
 /* ------------------------------------------------------------------ the module */
 
-static size_t verify_store(const void *self)
-{
-    const struct br_kv *kv = self;
-    BR_ASSERT(br_kv_store_is_consistent(&kv->store));
-    BR_ASSERT(br_ring_count(&kv->waits.ring) >= kv->waits.deletes);
-    BR_ASSERT(br_ring_count(&kv->log.segments) > 0 || kv->log.size == 0);
-    BR_ASSERT(kv->disk.state != BR_KV_DISK_WORKING || kv->disk.stored < kv->disk.token || kv->disk.bytes == 0);
-    return (size_t)kv->store.keys.used + kv->store.context.actor_count;
-}
-
 static int kv_init(void *self, struct bruit_host *host)
 {
     struct br_kv *kv = self;
     kv->host = host;
-    br_host_set_verify(host, verify_store);
     kv->tracer = br_host_tracer(host);
     kv->alloc = br_host_alloc(host);
     kv->requests.due_at = kv->feeds.due_at = kv->gossip.expire_at = BRUIT_NEVER;

@@ -177,6 +177,7 @@ struct br_kv_log {
 
 void br_kv_log_init(struct br_kv *kv);
 void br_kv_log_fini(struct br_kv *kv);
+void br_kv_log_verify(const struct br_kv *kv);
 /* Copies an exposed write into the log. Returns false without memory or without a peer. */
 bool br_kv_log_append(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes item);
 bruit_time br_kv_log_deadline(const struct br_kv *kv);
@@ -201,6 +202,7 @@ struct br_kv_feeds {
 
 void br_kv_feeds_fini(struct br_kv *kv);
 void br_kv_feeds_tick(struct br_kv *kv);
+void br_kv_feeds_verify(const struct br_kv *kv);
 /* Sends our exposed write to the others: by gossip, or as part of a burst. */
 void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
 /* Are we pulling the writes of this actor? And does any feed know of writes that we lack? */

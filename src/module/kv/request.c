@@ -345,3 +345,28 @@ void br_kv_requests_tick(struct br_kv *kv)
     }
     kv->requests.due_at = next;
 }
+
+void br_kv_requests_verify(const struct br_kv *kv)
+{
+    const struct br_kv_requests *requests = &kv->requests;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < requests->capacity; i++) {
+        const struct br_kv_request *r = &requests->slots[i];
+        if (r->number == 0)
+            continue;
+        count++;
+        BR_ASSERT(find_request(kv, r->number) == r);
+        BR_ASSERT(requests->due_at <= request_deadline(r));
+        BR_ASSERT((r->state == STORING) == (r->retry_at == BRUIT_NEVER));
+        BR_ASSERT(r->state != ASKING || r->held < r->wanted);
+        for (uint32_t j = 0; j < r->asked_count; j++) {
+            BR_ASSERT(r->asked[j].asked_at != BRUIT_NEVER); /* so only peers were chosen */
+            for (uint32_t k = 0; k < j; k++)
+                BR_ASSERT(r->asked[k].node != r->asked[j].node);
+        }
+    }
+    BR_ASSERT(count == requests->count);
+    for (uint32_t i = 0; i < BR_KV_RESPONDERS_MAX; i++)
+        for (uint32_t j = 0; j < i && requests->responders[i] != 0; j++)
+            BR_ASSERT(requests->responders[j] != requests->responders[i]);
+}

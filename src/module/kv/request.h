@@ -21,6 +21,7 @@ struct br_kv_requests {
 
 void br_kv_requests_fini(struct br_kv *kv);
 void br_kv_requests_tick(struct br_kv *kv);
+void br_kv_requests_verify(const struct br_kv *kv);
 
 /*
  * Returns the number of a new request, or 0 at the limit or without memory. `timeout` 0: options.ack_timeout for the

@@ -299,8 +299,12 @@ PLANT(void, br_kv_disk_mark_incomplete, struct br_kv_disk *disk)
 
 PLANT(void, br_kv_health_synced, struct br_kv *kv, bruit_node node, bool is_peer_complete)
 {
-    if (planted_bug == FORGETS_REFUSALS)
+    if (planted_bug == FORGETS_REFUSALS) { /* thoroughly, or the whole-structure check would find it first */
         kv->health.limit = BRUIT_KV_LIMIT_NONE;
+        kv->health.has_refused_more = false;
+        memset(kv->health.refused, 0, sizeof kv->health.refused);
+        br_kv_health_review_room(kv);
+    }
     __real_br_kv_health_synced(kv, node, is_peer_complete);
 }
 

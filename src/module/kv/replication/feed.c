@@ -409,3 +409,22 @@ void br_kv_feeds_tick(struct br_kv *kv)
         feeds->due_at = br_time_min(feeds->due_at, br_time_min(feed->due_at, feed->offer_at));
     }
 }
+
+void br_kv_feeds_verify(const struct br_kv *kv)
+{
+    for (uint32_t i = 0; i < kv->feeds.count; i++) {
+        const struct br_kv_feed *feed = &kv->feeds.items[i];
+        BR_ASSERT(find_feed(kv, feed->actor) == feed);
+        BR_ASSERT(kv->feeds.due_at <= br_time_min(feed->due_at, feed->offer_at));
+        BR_ASSERT(feed->state == IDLE || feed->source != 0);
+        BR_ASSERT(feed->state != PULLING || feed->attempts > 0);
+        BR_ASSERT(feed->attempts <= ATTEMPTS_MAX);
+        BR_ASSERT(feed->spare == 0 || feed->spare != feed->source);
+        BR_ASSERT(feed->spare == 0 || feed->spare_counter <= feed->newest);
+        BR_ASSERT(feed->batch_size >= BATCH_SIZE_MIN);
+        BR_ASSERT(feed->batch_size <= BR_KV_BULK_MAX);
+        BR_ASSERT(feed->offer_at != BRUIT_NEVER || feed->last_item == NULL);
+        BR_ASSERT(feed->offer_at != BRUIT_NEVER || feed->offered_at >= feed->logged_at);
+    }
+    BR_ASSERT(count_pulls(kv) <= PULLS_MAX);
+}

@@ -198,3 +198,16 @@ void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r)
     if (!batch.w.failed && br_kv_send(kv, from, br_writer_bytes(&batch.w)) == 0 && batch.count > 0)
         br_kv_budget_take(&kv->budget, br_writer_size(&batch.w));
 }
+
+void br_kv_log_verify(const struct br_kv *kv)
+{
+    size_t size = 0;
+    for (uint32_t i = 0; i < br_ring_count(&kv->log.segments); i++) {
+        const struct segment *segment = br_ring_at(&kv->log.segments, i);
+        BR_ASSERT(segment->size <= segment->capacity);
+        BR_ASSERT((segment->size == 0) == (segment->last.counter == 0));
+        BR_ASSERT(segment->capacity <= SEGMENT_SIZE || segment->capacity == segment->size);
+        size += segment->capacity;
+    }
+    BR_ASSERT(size == kv->log.size);
+}

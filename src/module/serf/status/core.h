@@ -172,8 +172,8 @@ void br_status_on_stop(void *self, enum bruit_stop_kind kind);
 
 /* ---- verify.c ---- */
 
-/* For br_host_set_verify(). */
-size_t br_status_verify(const void *self);
+/* Asserts that all parts agree. Returns how many items it has visited. */
+size_t br_status_verify(const struct br_status *s);
 
 /* ---- intent.c ---- */
 

@@ -1,5 +1,9 @@
-/* The whole-structure check of the status module: the member table agrees with itself and with the engine. */
+/*
+ * The whole-structure check of the status module: the member table agrees with itself, with the engine and with what we
+ * say of a cut, and each duty has a timer. It holds between any two calls of the engine.
+ */
 #include "base/check.h"
+#include "member/reach.h"
 #include "module/serf/status/core.h"
 
 #include <string.h>
@@ -18,9 +22,36 @@ static void verify_entry(const struct br_roll *roll, uint32_t entry)
     BR_ASSERT((member.state >= BRUIT_DEAD) == (e->status >= BRUIT_STATUS_LEFT));
 }
 
-size_t br_status_verify(const void *self)
+static void verify_status_timers(const struct br_status *s)
 {
-    const struct br_status *s = self;
+    const uint32_t *count = s->roll.count;
+    const bruit_time timers[] = {s->goodbye_deadline, s->reap_at,        s->reconnect_at,
+                                 s->reach.review_at,  s->stored.save_at, br_rejoin_deadline(s)};
+    bool needs_reap = count[BRUIT_STATUS_FAILED] + count[BRUIT_STATUS_LEFT] + s->intents.count + s->pruned.count > 0;
+    for (size_t i = 0; i < sizeof timers / sizeof timers[0]; i++)
+        BR_ASSERT(bruit_status_module.deadline(s) <= timers[i]);
+    BR_ASSERT(count[BRUIT_STATUS_FAILED] == 0 || s->reconnect_at != BRUIT_NEVER || s->options.reconnect_interval == 0);
+    BR_ASSERT(!(needs_reap || s->is_behind || s->has_untold) || s->reap_at != BRUIT_NEVER ||
+              s->options.reap_interval == 0);
+    BR_ASSERT(s->goodbye == 0 || s->goodbye_deadline != BRUIT_NEVER);
+}
+
+/* A cut does not outlast its reason, and has a timer for its end. */
+static void verify_reach(const struct br_status *s)
+{
+    const struct br_reach *reach = &s->reach;
+    struct bruit_reach count;
+    if (s->leaving || reach->review_at <= bruit_host_now(s->host))
+        return;
+    bruit_reach_get(s->roll.engine, &count);
+    BR_ASSERT(!reach->is_minority || !br_is_majority(count.reached, count.total) || reach->proof_until != 0);
+    BR_ASSERT(reach->is_minority || !reach->is_cut_off);
+    BR_ASSERT(!reach->is_cut_off || reach->review_at != BRUIT_NEVER);
+    BR_ASSERT(reach->proof_until == 0 || reach->review_at <= reach->ask_at);
+}
+
+size_t br_status_verify(const struct br_status *s)
+{
     uint32_t counts[BRUIT_STATUS_FAILED + 1] = {0};
     uint32_t holes = 0, copies = 0, prunes = 0;
     for (uint32_t i = 0; i < s->roll.used; i++) {
@@ -29,6 +60,7 @@ size_t br_status_verify(const void *self)
         if (!e->used)
             continue;
         verify_entry(&s->roll, i);
+        BR_ASSERT(!e->is_unsaved || !s->stored.is_on || s->stored.save_at != BRUIT_NEVER);
         BR_ASSERT(e->untold == 0 || s->has_untold);
         counts[e->status]++;
         copies += e->copy != NULL;
@@ -43,5 +75,7 @@ size_t br_status_verify(const void *self)
     BR_ASSERT(copies == br_roll_kept(&s->roll));
     BR_ASSERT(prunes == s->prune_count);
     BR_ASSERT(s->intents.count == br_table_count(&s->intents.by_name));
+    verify_status_timers(s);
+    verify_reach(s);
     return s->roll.used;
 }

@@ -1,0 +1,120 @@
+/*
+ * The whole-structure checks of the parts that have too little state for a file of their own: each counter
+ * equals what it stands for, and whatever is awaited is under way. They hold between any two calls of the engine.
+ */
+#include "base/check.h"
+#include "engine/engine.h"
+
+/* A stream without a seed draws only zeros, and all members would act in step. */
+static void verify_random_streams(const struct bruit_engine *e)
+{
+    const struct br_rng *const all[] = {&e->rng,       &e->sync.rng,  &e->partial.rng, &e->courier.rng,
+                                        &e->seeds.rng, &e->links.rng, &e->gossip.rng,  &e->gossip.queue.rng};
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
+        BR_ASSERT((all[i]->state[0] | all[i]->state[1]) != 0);
+    for (size_t i = 0; i < e->host_count; i++)
+        BR_ASSERT((e->hosts[i].rng.state[0] | e->hosts[i].rng.state[1]) != 0);
+}
+
+static void verify_syncs(const struct bruit_engine *engine)
+{
+    const struct br_sync *sync = &engine->sync;
+    const struct br_partial *partial = &engine->partial;
+    BR_ASSERT((sync->early_owed == 0) == (sync->early_at == BRUIT_NEVER));
+    BR_ASSERT(sync->early_owed <= BR_SYNC_EARLY_MAX);
+    BR_ASSERT(sync->early_owed > 0 || !sync->owes_document);
+    BR_ASSERT((partial->due_at == BRUIT_NEVER) == (partial->latest == BRUIT_NEVER));
+    BR_ASSERT(partial->due_at != BRUIT_NEVER || !partial->owes_random);
+    BR_ASSERT(partial->due_at != BRUIT_NEVER || partial->older_served == 0);
+}
+
+static void verify_path(const struct br_path *path)
+{
+    BR_ASSERT(path->size <= path->size_confirmed);
+    BR_ASSERT(path->size_confirmed <= path->core->config.packet_size_max);
+    BR_ASSERT((path->size_confirmed == path->core->config.packet_size_max) == (path->widen_at == BRUIT_NEVER));
+    BR_ASSERT(path->check != BR_PATH_IDLE || path->owed == 0);
+    BR_ASSERT(path->check != BR_PATH_IDLE || path->size == path->size_confirmed);
+}
+
+static void verify_probe(const struct br_probe *probe)
+{
+    BR_ASSERT((probe->stage == BR_PROBE_IDLE) == (probe->name == 0));
+    BR_ASSERT(probe->stage != BR_PROBE_TAKEN);
+    BR_ASSERT(probe->stage == BR_PROBE_ASKED || !probe->stream_ping_wanted);
+    BR_ASSERT(probe->stage == BR_PROBE_IDLE || probe->stage == BR_PROBE_ASKED || probe->relay_count == 0);
+    BR_ASSERT(probe->relays_taken <= probe->relay_count);
+    BR_ASSERT((probe->relays_failed | probe->relays_nack) >> probe->relay_count == 0);
+}
+
+/* A look or a join that nobody counts would be repeated, and one that is counted for ever would block all others. */
+static void verify_looks(const struct bruit_engine *engine)
+{
+    const struct br_seeds *seeds = &engine->seeds;
+    uint32_t looks[BR_LOOK_RIVAL + 1] = {0}, joins = 0, pending = 0;
+    bool has_request_of_seeds = false;
+    for (uint32_t i = 0; i < engine->streams.count; i++) {
+        const struct br_stream *stream = engine->streams.items[i];
+        bool is_open = stream->stage != BR_STREAM_CLOSED;
+        looks[stream->look.reason] += is_open && stream->purpose == BR_STREAM_LOOK;
+        joins += is_open && stream->purpose == BR_STREAM_JOIN;
+    }
+    for (size_t i = 0; i < BR_JOIN_PLACES; i++) {
+        const struct br_join_request *request = &engine->join.requests[i];
+        pending += request->pending;
+        has_request_of_seeds |= request->pending > 0 && request->number == seeds->request;
+    }
+    BR_ASSERT(pending == joins + looks[BR_LOOK_JOIN]);
+    BR_ASSERT(has_request_of_seeds == (seeds->request != 0));
+    BR_ASSERT(looks[BR_LOOK_SEED] == seeds->looks);
+    BR_ASSERT(looks[BR_LOOK_ATTEMPT] == engine->search.attempt_looks);
+    BR_ASSERT(looks[BR_LOOK_RIVAL] == engine->name_wait.is_looking);
+    for (uint32_t i = 0; i < seeds->count && engine->leave_stage == BR_LEAVE_NOT; i++)
+        BR_ASSERT(!seeds->items[i].is_looking || seeds->looks > 0);
+}
+
+static void verify_items(const struct br_items *items)
+{
+    BR_ASSERT(br_table_count(&items->by_slot) == items->count);
+    for (const struct br_items_owner *owner = items->owners; owner != items->owners + items->count; owner++) {
+        uint32_t live = 0, bytes = 0;
+        for (uint32_t i = 0; i < owner->count; i++) {
+            const struct br_item *item = &owner->items[i];
+            BR_ASSERT(i == 0 || item[-1].version < item->version);
+            live += !item->is_deleted;
+            bytes += item->is_deleted ? 0 : item->data->size;
+        }
+        BR_ASSERT(live == owner->live);
+        BR_ASSERT(bytes == owner->bytes);
+    }
+}
+
+static void verify_heartbeats(const struct bruit_engine *engine)
+{
+    const struct br_digest *digest = &engine->digest;
+    const struct br_view *view = &engine->core.view;
+    BR_ASSERT(br_table_count(&engine->heartbeat.grave_by_id) == engine->heartbeat.grave_count);
+    BR_ASSERT(digest->count == view->count);
+    for (uint32_t i = 0; i < digest->count; i++)
+        BR_ASSERT(br_view_is_listed(view, digest->order[i]));
+    for (uint32_t i = 0; i < digest->news_count; i++) {
+        BR_ASSERT(br_view_is_listed(view, digest->news[i].slot));
+        for (uint32_t j = 0; j < i; j++)
+            BR_ASSERT(digest->news[j].slot != digest->news[i].slot);
+    }
+    for (uint32_t i = 0; i < engine->core.items.count; i++)
+        BR_ASSERT(br_view_is_listed(view, engine->core.items.owners[i].slot));
+    verify_items(&engine->core.items);
+}
+
+void br_engine_verify_parts(const struct bruit_engine *engine)
+{
+    verify_random_streams(engine);
+    verify_syncs(engine);
+    verify_path(&engine->path);
+    verify_probe(&engine->probe);
+    verify_looks(engine);
+    BR_ASSERT((br_ring_count(&engine->courier.deliveries) == 0) == (engine->courier.bytes == 0));
+    if (engine->core.config.detector == BRUIT_DETECTOR_HEARTBEAT)
+        verify_heartbeats(engine);
+}
