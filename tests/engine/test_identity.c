@@ -152,10 +152,37 @@ static void test_a_member_follows_its_address(void **state)
     world_free(w);
 }
 
+static int join_n1_as(struct world *w, const char *name)
+{
+    struct bruit_join_target target = {.addr = w->nodes[1].addr, .name = world_bytes(name)};
+    uint32_t request;
+    w->nodes[0].event_count = 0;
+    assert_int_equal(bruit_join(w->nodes[0].engine, &target, 1, BRUIT_JOIN_EXPECT_NAMES, &request, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, S);
+    assert_int_equal(world_events(w, 0, BRUIT_EVENT_JOIN_DONE, NULL, 0), 1);
+    return world_last_event(w, 0, BRUIT_EVENT_JOIN_DONE)->error;
+}
+
+static void test_a_join_that_expects_a_name_tells_a_stranger_nothing(void **state)
+{
+    (void)state;
+    struct world *w = world_with_status(9);
+    for (uint32_t i = 0; i < 2; i++)
+        assert_int_equal(world_start(w, world_add(w)), 0);
+    assert_int_equal(join_n1_as(w, "another"), BRUIT_EREFUSED);
+    assert_int_equal(world_state(w, 0, 1), WORLD_UNKNOWN);
+    assert_int_equal(world_state(w, 1, 0), WORLD_UNKNOWN);
+    assert_int_equal(join_n1_as(w, "n1"), 0);
+    assert_true(world_all_alive(w));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_restart_does_not_end_a_cut),
+        cmocka_unit_test(test_a_join_that_expects_a_name_tells_a_stranger_nothing),
         cmocka_unit_test(test_a_member_follows_its_address),
         cmocka_unit_test(test_a_leave_forgets_all_members),
         cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),

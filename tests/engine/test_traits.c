@@ -1,6 +1,7 @@
 /* Traits beyond the first eight reach all members on every path, and release 0.3 reads the messages that carry them. */
 #include "codec/memberlist.h"
 #include "codec/msgpack.h"
+#include "member/traits.h"
 #include "support/world.h"
 
 #include <setjmp.h>
@@ -43,6 +44,15 @@ static void test_further_traits_reach_everybody(void **state)
     assert_all_know_the_trait(start_members(BRUIT_DETECTOR_HEARTBEAT, BRUIT_WATCH_OFF));
 }
 
+/* A program may have been compiled with a later header. */
+static void test_nobody_has_a_trait_that_the_library_does_not_know(void **state)
+{
+    (void)state;
+    for (unsigned trait = 0; trait < 64; trait++)
+        assert_int_equal(br_life_has_trait((struct br_life){UINT32_MAX, UINT32_MAX}, (enum bruit_trait)trait),
+                         trait <= BRUIT_TRAIT_DISK);
+}
+
 /* The table is the one with which release 0.3 reads an ack. Its other messages use the same decoder. */
 static void test_release_0_3_skips_the_key(void **state)
 {
@@ -70,6 +80,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_further_traits_reach_everybody),
+        cmocka_unit_test(test_nobody_has_a_trait_that_the_library_does_not_know),
         cmocka_unit_test(test_release_0_3_skips_the_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -186,11 +186,39 @@ static void test_what_a_peer_lacks_comes_oldest_first(void **state)
     end(&lab);
 }
 
+/* Rounded down, an item would expire on its way; and 0 says that it never does. */
+static void test_a_peer_is_told_the_rest_of_each_lifetime(void **state)
+{
+    static const uint32_t ttls[] = {0, 7, 1, 0};
+    struct lab lab;
+    uint8_t buffer[100];
+    struct br_writer w;
+    struct br_heartbeat_item item;
+    uint32_t last;
+    bool whole;
+    (void)state;
+    begin(&lab);
+    assert_int_equal(put(&lab, 1, "lasting", "x", 0, S), 0);
+    assert_int_equal(put(&lab, 1, "lease", "x", 10, S), 0);
+    assert_int_equal(put(&lab, 1, "expired", "x", 1, S), 0);
+    assert_int_equal(put(&lab, 1, "deleted", "x", 10, S), 0);
+    assert_int_equal(put(&lab, 1, "deleted", NULL, 0, S), 0);
+    br_writer_init(&w, buffer, sizeof buffer);
+    assert_int_equal(br_items_write(br_items_find(&lab.items, 1), 0, &w, 4 * S + 1, &last, &whole), 4);
+    struct bruit_bytes left = br_writer_bytes(&w);
+    for (size_t i = 0; i < 4; i++) {
+        assert_true(br_heartbeat_item_next(&left, &item));
+        assert_int_equal(item.ttl, ttls[i]);
+    }
+    end(&lab);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_keys_are_set_changed_and_deleted),
         cmocka_unit_test(test_bounds_hold),
+        cmocka_unit_test(test_a_peer_is_told_the_rest_of_each_lifetime),
         cmocka_unit_test(test_others_hold_twice_as_much),
         cmocka_unit_test(test_tombstones_are_bounded),
         cmocka_unit_test(test_lives_end),

@@ -583,6 +583,8 @@ static void pull(struct world *w, uint32_t i)
     verify(node);
     if (w->has_disks)
         take_writes(w, i);
+    if (node->takes_no_events)
+        return;
     while (bruit_next_event(node->engine, &event)) {
         if (w->hears != NULL)
             w->hears(w, i, &event);

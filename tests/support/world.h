@@ -49,6 +49,7 @@ struct world_node {
     char name[16];
     uint8_t *buffer; /* of exactly the size that engines are promised */
     bool is_paused;
+    bool takes_no_events; /* its program is busy, while its driver goes on */
     int dial_error;  /* what others get when they dial it: 0, BRUIT_EREFUSED, or BRUIT_ETIMEOUT for silence */
     bool is_touched; /* has to be pulled */
     uint64_t ticks;

@@ -1019,6 +1019,35 @@ static void test_a_stale_store_stays_so_until_it_meets_a_current_one(void **stat
     }
 }
 
+/* Returns how many values n0 sends of the first of their keys. The id 0 marks a fetch after an announcement. */
+static uint32_t count_fetched(uint64_t id)
+{
+    struct br_kv_key_head head;
+    struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
+    begin_session(1, BR_KV_WANT, id, 0);
+    br_kv_write_want(&out, &(struct br_kv_want){.key = bruit_text(key_name(1))});
+    say(1);
+    br_kv_read_key_head(&EXPECT_ONE(1, BR_KV_KEYS)->body, &head, gone);
+    return head.sibling_count;
+}
+
+static void test_a_stale_store_gives_a_fetch_only_what_it_has_announced(void **state)
+{
+    (void)state;
+    w->has_disks = w->config.has_store = true;
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    engine = w->nodes[0].engine;
+    assert_int_equal(bruit_kv_configure(engine, &options), 0);
+    assert_int_equal(load_doubts(5, 6), 0);
+    w->config.has_store = false;
+    puppets_start(w, &bruit_kv_module, 1);
+    begin_session(1, BR_KV_KEYS, 0, BR_KV_PUSH);
+    write_their_key(1, 3);
+    say(1);
+    assert_int_equal(count_fetched(0), 0);
+    assert_int_equal(count_fetched(7), 1);
+}
+
 /* ---- lifetimes ---- */
 
 #define MORTALS 40
@@ -1242,6 +1271,7 @@ int main(void)
         TEST(test_a_newcomer_founds_no_cluster_while_a_peer_lists_more_members),
         TEST(test_a_peer_with_a_source_extends_the_wait_by_30_seconds),
         TEST(test_a_join_that_has_found_nobody_leaves_the_store_synced_without_an_event),
+        TEST(test_a_stale_store_gives_a_fetch_only_what_it_has_announced),
         TEST(test_a_stale_store_stays_so_until_it_meets_a_current_one),
         TEST(test_an_expired_value_is_removed_by_its_first_peer_and_later_by_anybody),
         TEST(test_the_values_of_an_owner_that_is_gone_are_hidden_and_then_removed_in_turns),
