@@ -10,8 +10,9 @@ from dataclasses import dataclass
 import tree_sitter
 import tree_sitter_c
 
-# A bug in an assertion or in a line of the log is no bug of a protocol.
+# A bug in an assertion, in a whole-structure check or in a line of the log is no bug of a protocol.
 SPARED_CALLS = (b"BR_ASSERT", b"BR_TRACE", b"_Static_assert")
+SPARED_FUNCTIONS = re.compile(rb"\W*br_\w+_(verify|is_consistent)")
 UNUSED_MARK = re.compile(rb"\(void\)\w+;")
 OTHER_OPERATOR = {"==": "!=", "!=": "==", "<": "<=", "<=": "<", ">": ">=", ">=": ">", "&&": "||", "||": "&&"}
 OTHER_TRUTH = {"true": "false", "false": "true"}
@@ -90,7 +91,8 @@ def nodes_below(node: tree_sitter.Node) -> Iterator[tree_sitter.Node]:
 def bugs_in(path: str, source: bytes) -> Iterator[Bug]:
     tree = tree_sitter.Parser(tree_sitter.Language(tree_sitter_c.language())).parse(source)
     bodies = (function.child_by_field_name("body") for function in tree.root_node.named_children
-              if function.type == "function_definition")
+              if function.type == "function_definition" and "/verify" not in path
+              and not SPARED_FUNCTIONS.match(text_of(function.child_by_field_name("declarator"))))
     for body in filter(None, bodies):
         for node in nodes_below(body):
             if b"\n" not in text_of(node):

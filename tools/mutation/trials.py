@@ -29,6 +29,8 @@ CAMPAIGNS = {"campaign/stories": "stories --nodes 3 --steps 2",
              "campaign/longer-stories": "stories --nodes 5 --steps 3 --every 100",
              "campaign/swarm": "swarm --seeds 200",
              "campaign/topics": "swarm --from 1000M --seeds 200",
+             "campaign/tls": "swarm --from 3000M --seeds 50",
+             "campaign/tls-stories": "stories --tls --every 20",
              "campaign/state": "state --nodes 10 --keys 20 --seeds 24"}
 
 ALL_MODULES = r"engine/(limits|shortage|memory|stop|misuse)|sim/world/(stop|verify)|"
@@ -42,13 +44,13 @@ ROOMS = {
     "detect": MEMBERSHIP,
     "link": TOPICS + r"|engine/(direct|hostile|watch|kv/(burst|rules))|sim/world/watch|fuzz/(watch|direct|link)",
     "spread": MEMBERSHIP + r"|engine/kv/rules",
-    "engine": MEMBERSHIP + r"|engine/|fuzz/(direct|topic|kv_module)",
+    "engine": MEMBERSHIP + r"|engine/|fuzz/(direct|topic|kv_module|tunnel)|campaign/tls",
     "module/kv": ALL_MODULES + r"module/kv/|engine/(kv/|service)|sim/world/(store|service)|scenario/.*(key|stop|leave)"
                  r"|fuzz/kv|campaign/(state|stories|swarm)",
     "module/topic": TOPICS,
     "module/direct": ALL_MODULES + r"engine/(direct|requests|links)|fuzz/direct|campaign/stories",
     "module/service": ALL_MODULES + r"engine/service|sim/world/service|scenario/(?!topic)|fuzz/service"
-                      r"|campaign/(.*stories|swarm)",
+                      r"|campaign/(stories|longer-stories|swarm)",
     "module/serf/status": MEMBERSHIP,
 }
 
