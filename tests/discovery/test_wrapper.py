@@ -740,3 +740,27 @@ def test_a_killed_wrapper_ends_a_command_that_is(lab: Any, mode: int) -> None:
     await_passing(node)
     wrapper.kill()
     assert select.select([wrapper.stdout], [], [], SECONDS)[0], "the command runs on"
+
+
+@discovery({"pid": {"is_wrapper": False}, "wrapper": {"is_wrapper": True}})
+def test_a_wrapper_whose_service_has_timed_out_spares_a_restored_successor_with(lab: Any, is_wrapper: bool) -> None:
+    """Nothing has dismissed the first wrapper, and with -pid the service is defined as it defines it."""
+    node = Node(lab, flags=["-data-dir=" + folder(lab)], config={"check_deregister_interval_min": "100ms"})
+    web = Wrapped(lab, node, "-drain=50ms")
+    web.await_log("is registered")
+    freeze(lab, web)
+    restart(node)
+    node.put("agent/check/register", {"Name": "x", "ServiceID": "web", "TTL": "1h",
+                                      "DeregisterCriticalServiceAfter": "100ms"})
+    becomes(lambda: ports(node), [])
+    if is_wrapper:
+        successor = Wrapped(lab, node, "-drain=0s", "-ttl=1h")
+        freeze(lab, successor)
+    else:
+        run(*command(node, "register"), "-name=web", f"-address={web.address}", f"-port={PORT}", "-ttl=1h",
+            f"-pid={sleeper(lab).pid}")
+    restart(node)
+    web.wrapper.send_signal(signal.SIGCONT)
+    web.await_log("deregistered or replaced")
+    web.stop()
+    same(sorted(states(node)), ["process", "ttl"])

@@ -238,17 +238,17 @@ static bool rename_check(struct br_local *local, json_t *check, const struct br_
 }
 
 /* Checks and maintenance of a service that the files no longer define are dropped. Returns false without memory. */
-static bool restore_entries(struct br_local *local, json_t *set, json_t *maintenance)
+static bool restore_entries(struct br_local *local, json_t *set, const json_t *root)
 {
     const char *id;
-    json_t *value;
+    json_t *value, *maintenance = json_object_get(root, "maintenance");
     bool is_complete = true;
     json_object_foreach(json_object_get(set, "services"), id, value)
     {
         if (br_local_service(local, id) != NULL)
             continue;
         if (br_local_put_service(local, value, BR_FROM_CLIENT))
-            br_local_service(local, id)->is_restored = true;
+            br_local_service(local, id)->may_have_lost_tie = !br_schema_has(root, "processes");
         else
             is_complete = false;
     }
@@ -291,7 +291,7 @@ static int restore_file(struct br_local *local, struct br_json_file *file, const
     br_definitions_add(&set, &reader, "checks", json_object_get(file->root, "checks"));
     reader.may_replace = true; /* the stand-ins */
     br_definitions_add(&set, &reader, "checks", json_object_get(file->root, "processes"));
-    if (reader.error == 0 && !restore_entries(local, set, json_object_get(file->root, "maintenance")))
+    if (reader.error == 0 && !restore_entries(local, set, file->root))
         reader.error = br_why(why, BRUIT_ENOMEM, "out of memory");
     json_decref(set);
     return reader.error;

@@ -50,7 +50,7 @@ struct br_local_service {
     bruit_time publish_at;      /* BRUIT_NEVER: the cluster has all of it */
     uint8_t miss_count;         /* attempts in a row after which the store lacked it; see entry.c */
     char untied_process[BR_PID_IDENTITY_MAX]; /* whom the results are about since its check has gone, or "" */
-    bool is_restored;           /* it comes from -data-dir, and nobody has registered it since */
+    bool may_have_lost_tie;     /* release 0.3 has saved it, and nobody has registered it since */
     bool has_untied_gap;                      /* that check had found no process */
     bool is_starting;           /* a wrapper's new service is published only once it is healthy */
 };

@@ -5,6 +5,9 @@
  * -data-dir. Any other registration of that ID, or its deregistration, *dismisses* the wrapper for good. So a wrapper
  * resumes or removes only what carries its token. It registers anew only where nothing has the ID: the agent has
  * restarted without a disk, or has removed the service after a long absence.
+ *
+ * A dismissal may be missing, so its absence proves nothing. The disk may have lost the wrapper's own registration, and
+ * that must be shown by what it has instead: an older token, or a file of a release that knew none.
  */
 #include "agent/service/state.h"
 
@@ -99,7 +102,7 @@ static int validate_wrapped_set(json_t *set, const char *token, char *why)
     size_t size = strlen(token);
     if (size == 0 || size > BR_LOCAL_TOKEN_MAX || strspn(token, "0123456789abcdef") != size)
         return br_why(why, BRUIT_EINVAL,
-                      "Invalid Token: give up to %d random hexadecimal digits in lower case",
+                      "Invalid Token: give up to %d hexadecimal digits in lower case",
                       BR_LOCAL_TOKEN_MAX);
     if (json_object_size(services) != 1)
         return br_why(why, BRUIT_EINVAL, "A process has one service: define exactly one");
@@ -118,10 +121,11 @@ static int validate_claim(struct br_local *local, const json_t *set, const char 
 {
     const struct br_local_service *old = br_local_service(local, id);
     const struct br_local_check *rival = find_wrapper_check(local, old);
-    /* A successor on the disk would have come with our dismissal. This is a predecessor: a crash lost our save. */
-    bool is_outdated = rival != NULL && !rival->has_met_wrapper;
+    /* A crash has lost our save, and left that of a predecessor. A token begins with the start of its wrapper. */
+    bool is_outdated = rival != NULL && !rival->has_met_wrapper &&
+                       strcmp(br_schema_text(rival->definition, "wrapper_token"), claim->token) < 0;
     /* Release 0.3 has saved the wrapper's own service without its token. */
-    bool is_untied = rival == NULL && old != NULL && old->is_restored &&
+    bool is_untied = rival == NULL && old != NULL && old->may_have_lost_tie &&
                      json_equal(old->definition, json_object_get(json_object_get(set, "services"), id));
     if (br_schema_has(local->dismissed, claim->token) ||
         (claim->returns && old != NULL && !is_outdated && !is_untied))
@@ -131,7 +135,7 @@ static int validate_claim(struct br_local *local, const json_t *set, const char 
             why, BRUIT_EBUSY,
             "Another \"bruit service run\" has the ID \"%s\" on this agent: give each instance its own -id",
             BR_ESCAPED(br_bytes_string(id)));
-    if (is_outdated && !claim->returns && rival->is_awaited)
+    if (rival != NULL && !claim->returns && rival->is_awaited)
         return br_why(why, BRUIT_EBUSY, BR_DEFINITION_RESERVED);
     if (br_schema_has(json_object_get(local->filed, "services"), id)) /* the next reload would take it back */
         return br_why(

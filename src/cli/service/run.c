@@ -67,7 +67,7 @@ struct wrapper {
     struct br_child child;
     struct br_blob definitions;
     const char *id;
-    char token[17]; /* 64 random bits */
+    char token[33]; /* the time of our start, so that a successor's sorts behind it, and 64 random bits */
     char port[300]; /* "host:port" to wait for, or "" */
     enum phase phase;
     bruit_time started_at, drained_at;
@@ -449,7 +449,11 @@ static int run_service(struct br_cli *cli)
     uint64_t random;
     if (bruit_entropy_os(NULL, (uint8_t *)&random, sizeof random) != 0)
         return br_cli_error(cli, "Error reading random data: the operating system gave none");
-    (void)snprintf(w.token, sizeof w.token, "%016llx", (unsigned long long)random);
+    struct timespec now = {0};
+    (void)clock_gettime(CLOCK_REALTIME, &now); /* the monotonic clock differs between hosts and boots */
+    (void)snprintf(w.token, sizeof w.token, "%016llx%016llx",
+                   (unsigned long long)now.tv_sec * BRUIT_SECOND + (unsigned long long)now.tv_nsec,
+                   (unsigned long long)random);
     int code = read_service(&w, &set, why) != 0 ? br_cli_error(cli, "%s", why) : run_command(&w);
     br_blob_release(&w.definitions);
     json_decref(set);
