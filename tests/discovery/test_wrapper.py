@@ -14,7 +14,7 @@ from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
 from processes import (PORT, Wrapped, await_passing, command, need_pid_namespaces, refused, restart, run, sleeper,
                        states, tie, write)
 from programs import start
-from rig.rpc import Rpc
+from rig.rpc import Rpc, RpcError
 from support import Failure, Skip, until
 
 
@@ -764,3 +764,25 @@ def test_a_wrapper_whose_service_has_timed_out_spares_a_restored_successor_with(
     web.await_log("deregistered or replaced")
     web.stop()
     same(sorted(states(node)), ["process", "ttl"])
+
+
+@discovery()
+def test_a_crash_loop_does_not_push_out_the_dismissal_of_another_service(lab: Any) -> None:
+    node = Node(lab)
+    client = lab.cleanup.enter_context(contextlib.closing(Rpc(node.rpc_address)))
+
+    def wrap(name: str, token: int) -> None:
+        with contextlib.closing(Rpc(node.rpc_address)) as connection:
+            connection.call("service-wrap", {"Definitions": json.dumps({"service": {"name": name}}),
+                                             "Token": f"{token:x}", "Return": True})
+        client.call("service-deregister", {"ID": name})
+
+    wrap("web", 0)
+    for token in range(1, 1026):
+        wrap("other", token)
+    try:
+        wrap("web", 0)
+    except RpcError as error:
+        assert "deregistered or replaced" in str(error), error
+    else:
+        raise Failure("the deregistered service is back")

@@ -2,7 +2,7 @@
  * Keeps what clients registered in DATA-DIR/services.state. It is a definition file with more keys:
  *
  *     {"version": 1, "services": [...], "checks": [...], "processes": [...],
- *      "maintenance": {service ID or "": reason}, "dismissed": {token of a wrapper: true}}
+ *      "maintenance": {service ID or "": reason}, "dismissed": {token of a wrapper: service ID}}
  *
  * Checks of the type "process" have a list of their own, which releases before 0.4 ignore. Without any check their
  * service would pass there for ever, so "checks" then has a stand-in with the same ID.
@@ -257,7 +257,8 @@ static bool restore_entries(struct br_local *local, json_t *set, const json_t *r
         const struct br_local_service *service = br_local_service(local, br_schema_text(value, "service_id"));
         (void)json_object_del(value, "status");
         if (service != NULL && service->origin == BR_FROM_FILE && br_schema_has(value, "wrapper")) {
-            br_local_dismiss_token(local, br_schema_text(value, "wrapper_token")); /* as at a reload */
+            br_local_dismiss_token(local, br_schema_text(value, "wrapper_token"),
+                                   service->view.id); /* as at a reload */
             continue;
         }
         const struct br_local_check *rival = br_local_check(local, id);
@@ -286,7 +287,7 @@ static int restore_file(struct br_local *local, struct br_json_file *file, const
         return br_why(why, BRUIT_EFORMAT, "it is not of version %d", FILE_VERSION);
     json_t *dismissed = json_object_get(file->root, "dismissed");
     for (void *at = json_object_iter(dismissed); at != NULL; at = json_object_iter_next(dismissed, at))
-        br_local_dismiss_token(local, json_object_iter_key(at));
+        br_local_dismiss_token(local, json_object_iter_key(at), br_schema_text(dismissed, json_object_iter_key(at)));
     br_definitions_add(&set, &reader, "services", json_object_get(file->root, "services"));
     br_definitions_add(&set, &reader, "checks", json_object_get(file->root, "checks"));
     reader.may_replace = true; /* the stand-ins */

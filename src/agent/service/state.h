@@ -103,7 +103,7 @@ struct br_local {
     size_t service_count, check_count, alias_count;
     size_t definitions_size;        /* the sum of their `size` */
     json_t *filed;                  /* owned; the set of definitions that the files had at the last reload */
-    json_t *dismissed;              /* owned; keys: the tokens of dismissed wrappers, oldest first */
+    json_t *dismissed;              /* owned; {token of a dismissed wrapper: ID of its service}, oldest first */
     struct br_runners *runners;     /* NULL until a check needs them */
     struct br_local_store *store;   /* NULL without -data-dir */
     struct br_local_states *states; /* likewise */
@@ -261,7 +261,7 @@ int br_local_unwrap(struct br_local *local, const char *id, const char *token, c
 
 /* Call it for each check of a service that somebody registers or deregisters. Its wrapper's return will be refused. */
 void br_local_dismiss_wrapper(struct br_local_check *check);
-void br_local_dismiss_token(struct br_local *local, const char *token);
+void br_local_dismiss_token(struct br_local *local, const char *token, const char *service_id);
 
 /* Tells a connected wrapper that its service is removed. It accepts any check. */
 void br_local_release_wrapper(struct br_local_check *check);

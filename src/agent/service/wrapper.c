@@ -17,7 +17,7 @@
 /* A crashed instance stays listed this long, so that people and alerts see it. Then nobody else would remove it. */
 #define WRAPPER_DEREGISTER_AFTER "10m0s"
 
-/* Crashed wrappers never return, so the oldest dismissal is forgotten. Nothing is special about this number. */
+/* Crashed wrappers never return, so dismissals are forgotten in the end. Nothing is special about this number. */
 #define DISMISSED_MAX 1024
 
 bool br_local_is_wrapped(const struct br_local_check *check)
@@ -284,22 +284,44 @@ int br_local_refuse_untying(const struct br_local_check *check, char why[BR_WHY_
         BR_ESCAPED(br_bytes_string(check->id)));
 }
 
-void br_local_dismiss_token(struct br_local *local, const char *token)
+/* Forgets the oldest dismissal of the service that has the most, so that a crash loop pushes out only its own. */
+static void forget_dismissal(json_t *dismissed)
+{
+    const char *token, *oldest = NULL;
+    json_t *id, *counts = json_object();
+    json_int_t most = -1;
+    json_object_foreach(dismissed, token, id)
+    {
+        json_int_t count = json_integer_value(json_object_get(counts, json_string_value(id)));
+        (void)json_object_set_new(counts, json_string_value(id), json_integer(count + 1)); /* or it counts less */
+    }
+    json_object_foreach(dismissed, token, id)
+    {
+        json_int_t count = json_integer_value(json_object_get(counts, json_string_value(id)));
+        oldest = count > most ? token : oldest;
+        most = count > most ? count : most;
+    }
+    (void)json_object_del(dismissed, oldest); /* it is there */
+    json_decref(counts);
+}
+
+void br_local_dismiss_token(struct br_local *local, const char *token, const char *service_id)
 {
     if (token == NULL || token[0] == 0 || strlen(token) > BR_LOCAL_TOKEN_MAX)
         return;
     if (local->dismissed == NULL)
         local->dismissed = json_object();
     /* Without memory, the wrapper registers again if its ID is free. */
-    (void)json_object_set_new(local->dismissed, token, json_true());
+    (void)json_object_set_new(local->dismissed, token, json_string(service_id));
     if (json_object_size(local->dismissed) > DISMISSED_MAX)
-        (void)json_object_del(local->dismissed, json_object_iter_key(json_object_iter(local->dismissed)));
+        forget_dismissal(local->dismissed);
 }
 
 /* A connected wrapper is noted too, because its connection may break before it has heard. */
 void br_local_dismiss_wrapper(struct br_local_check *check)
 {
-    br_local_dismiss_token(check->local, br_schema_text(check->definition, "wrapper_token"));
+    br_local_dismiss_token(check->local, br_schema_text(check->definition, "wrapper_token"),
+                           check->service->view.id);
     if (br_local_is_wrapped(check) && check->wrapper == NULL && check->process[0] != 0)
         br_local_report_process(check, false, "\"bruit service run\" has not come back");
     if (br_local_is_wrapped(check)) /* also while the wrapper is away */
