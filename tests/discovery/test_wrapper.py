@@ -440,15 +440,19 @@ def test_a_restarted_agent_keeps_the_id_for_a_wrapper_that(lab: Any, how: str) -
 
 
 @discovery()
-def test_a_frozen_agent_does_not_delay_the_signal_beyond_the_limit(lab: Any) -> None:
-    """The limit is 4 s and the drain. One more wait for an answer would add 2 s."""
+def test_a_silent_agent_does_not_delay_the_signal_beyond_the_limit(lab: Any) -> None:
+    """The limit is 4 s and the drain. The wait for an answer during which it comes, or one more, would add 2 s."""
     node = Node(lab)
     web = Wrapped(lab, node, "-drain=50ms")
     web.await_log("is registered")
-    node.pause()
-    lab.cleanup.callback(node.resume)
-    web.wrapper.send_signal(signal.SIGTERM)
-    same(web.wrapper.wait(5.9), 7)
+    node.agent.kill()
+    with socket.create_server(node.rpc_address) as silent, silent.accept()[0] as connection:
+        connection.recv(4096)
+        sent_at = time.time()
+        web.wrapper.send_signal(signal.SIGTERM)
+        web.await_note("signal")
+    assert os.path.getmtime(web.path("signal")) - sent_at < 5.5
+    same(web.wrapper.wait(SECONDS), 7)
 
 
 @discovery()
@@ -786,3 +790,22 @@ def test_a_crash_loop_does_not_push_out_the_dismissal_of_another_service(lab: An
         assert "deregistered or replaced" in str(error), error
     else:
         raise Failure("the deregistered service is back")
+
+
+@discovery()
+def test_a_late_answer_promises_no_signal_that_the_command_has_got(lab: Any) -> None:
+    node = Node(lab)
+    wrapper = start(lab, *command(node, "run"), "-name=web", "-drain=1h", "--", "sh", "-c",
+                    "trap '' TERM; trap 'echo got; read line; exit' INT; echo ready; read line",
+                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    lab.cleanup.callback(wrapper.stdin.close)
+    assert "is registered" in wrapper.stderr.readline()
+    wrapper.stdout.readline()
+    node.pause()
+    wrapper.terminate()
+    time.sleep(0.2)     # for the request to be on its way; if it is not, the test proves less
+    wrapper.send_signal(signal.SIGINT)
+    wrapper.stdout.readline()
+    node.resume()
+    note = wrapper.stderr.readline()
+    assert "or at the next one" not in note, note

@@ -35,6 +35,7 @@ static const int caught_signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, 
 static int signal_pipe[2];
 static atomic_int command_pid; /* 0 unless the command runs */
 static atomic_int stop_count, stop_signal;
+static bruit_time first_stop_at; /* written once, before stop_count tells of it */
 static sigset_t caught_set, original_mask;
 static bool has_signal_thread;
 
@@ -46,6 +47,8 @@ static bool count_stop(int number)
     if (number == atomic_load(&stop_signal) && now < stopped_at + ECHO_TIME)
         return false;
     stopped_at = now;
+    if (atomic_load(&stop_count) == 0)
+        first_stop_at = now;
     atomic_store(&stop_signal, number);
     return atomic_fetch_add(&stop_count, 1) > 0;
 }
@@ -238,8 +241,17 @@ bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
     for (char bytes[64]; read(signal_pipe[0], bytes, sizeof bytes) > 0;)
         continue;
     collect_children(child);
-    child->stop_count = atomic_load(&stop_count);
     return count > 0 && ready[0].revents != 0;
+}
+
+int br_child_stop_count(void)
+{
+    return atomic_load(&stop_count);
+}
+
+bruit_time br_child_stopped_at(void)
+{
+    return atomic_load(&stop_count) == 0 ? BRUIT_NEVER : first_stop_at;
 }
 
 void br_child_pass_first_stop(const struct br_child *child)

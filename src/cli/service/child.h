@@ -14,8 +14,7 @@
 struct br_child {
     pid_t pid;
     bool has_ended;
-    int status;     /* of waitpid(), once it has ended */
-    int stop_count; /* how often SIGTERM or SIGINT came. Only the first is held back, and no other signal */
+    int status; /* of waitpid(), once it has ended */
 };
 
 /* Call it before anything that may take long: the kernel drops each signal for PID 1 that has no handler. */
@@ -32,6 +31,12 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
 
 /* Waits for a signal, for `deadline`, or for `fd` (-1: none), and updates `child`. Returns whether `fd` is readable. */
 bool br_child_wait(struct br_child *child, int fd, bruit_time deadline);
+
+/* How often SIGTERM or SIGINT has come up to this moment. Only the first is held back, and no other signal. */
+int br_child_stop_count(void);
+
+/* When the first of them came, or BRUIT_NEVER. */
+bruit_time br_child_stopped_at(void);
 
 /* Gives the command the signal that was held back, unless a second one has overtaken it. */
 void br_child_pass_first_stop(const struct br_child *child);

@@ -73,6 +73,7 @@ struct wrapper {
     bruit_time started_at, drained_at;
     bruit_time complain_at;        /* about a slow start, or BRUIT_NEVER */
     bruit_time lost_at, redial_at; /* of the agent; BRUIT_NEVER while we have it, or need it no more */
+    bool holds_signal;             /* the command runs, and the first stop has not been passed on */
     bool was_accepted;             /* by this agent or an earlier one */
     bool agent_knows;              /* that the command serves */
     bool was_known;  /* to this agent or an earlier one, so it must be taken out */
@@ -96,7 +97,10 @@ static void start_drain(struct wrapper *w, const char *how)
     const struct options *options = w->cli->options;
     char drain[32];
     br_duration_format(options->drain, drain);
-    br_note("%s %s; the command gets the signal in %s, or at the next one", w->id, how, drain);
+    if (br_child_stop_count() > 1)
+        br_note("%s %s; the command has got the second signal", w->id, how);
+    else
+        br_note("%s %s; the command gets the signal in %s, or at the next one", w->id, how, drain);
     w->drained_at = br_time_add(br_clock_now(), options->drain);
 }
 
@@ -120,10 +124,18 @@ static void on_agent_record(void *context, struct br_reply record)
     }
 }
 
+/* When the command gets the first signal if no agent answers. It counts from the signal, whatever we did just then. */
+static bruit_time stop_deadline(const struct wrapper *w)
+{
+    const struct options *options = w->cli->options;
+    return br_time_add(br_child_stopped_at(),
+                       options->drain > 0 ? br_time_add(REMOVAL_PATIENCE, options->drain) : AGENT_PATIENCE);
+}
+
 /* A silent agent must not delay the signal for the command. */
 static bruit_time answer_deadline(const struct wrapper *w)
 {
-    return br_time_min(br_clock_now() + AGENT_PATIENCE, w->drained_at);
+    return br_time_min(br_clock_now() + AGENT_PATIENCE, w->holds_signal ? stop_deadline(w) : BRUIT_NEVER);
 }
 
 static int call_agent(struct wrapper *w, const char *command, struct br_reply *reply)
@@ -238,7 +250,7 @@ static void read_agent_record(struct wrapper *w)
 {
     struct br_reply record;
     uint64_t seq;
-    w->cli->session.deadline = br_clock_now() + AGENT_PATIENCE;
+    w->cli->session.deadline = w->is_removed ? br_clock_now() + AGENT_PATIENCE : answer_deadline(w);
     if (br_session_read_record(&w->cli->session, &seq, &record) == 0)
         on_agent_record(w, record);
     else
@@ -270,20 +282,18 @@ static void complain_of_slow_start(struct wrapper *w)
 
 static void take_instance_out(struct wrapper *w)
 {
-    const struct options *options = w->cli->options;
     char patience[32];
     w->phase = DRAINING;
     if (w->is_removed) {
         start_drain(w, "was deregistered or replaced before");
         return;
     }
-    bruit_time limit = br_time_add(REMOVAL_PATIENCE, options->drain);
-    w->drained_at = br_time_add(br_clock_now(), limit);
+    w->drained_at = stop_deadline(w);
     w->redial_at = 0;
     update_agent(w);
-    if (w->is_removed)
+    if (w->is_removed || br_child_stop_count() > 1)
         return;
-    br_duration_format(limit, patience);
+    br_duration_format(br_time_since(br_child_stopped_at(), w->drained_at), patience);
     br_note("cannot take %s out yet (%s); the drain begins when the agent at %s answers. Otherwise the "
             "command gets the signal within %s, or at the next one",
             w->id, w->last_trouble, w->cli->rpc_addr, patience);
@@ -292,12 +302,12 @@ static void take_instance_out(struct wrapper *w)
 static void follow_stop_signals(struct wrapper *w)
 {
     const struct options *options = w->cli->options;
-    if (w->child.stop_count == 0 || w->phase == STOPPING)
+    if (br_child_stop_count() == 0 || w->phase == STOPPING)
         return;
     bool may_get_requests = w->phase < DRAINING && (w->was_known || w->is_removed); /* also for a replacement */
     if (may_get_requests && options->drain > 0)
         take_instance_out(w);
-    if (w->phase == DRAINING && w->child.stop_count == 1 && br_clock_now() < w->drained_at)
+    if (w->phase == DRAINING && br_child_stop_count() == 1 && br_clock_now() < w->drained_at)
         return;
     if (w->phase == DRAINING && !w->is_removed)
         br_note("no agent has confirmed that %s is out; the command gets the signal now", w->id);
@@ -306,11 +316,13 @@ static void follow_stop_signals(struct wrapper *w)
     if (w->cli->session.state == BR_SESSION_OPEN)
         update_agent(w);
     br_child_pass_first_stop(&w->child);
+    w->holds_signal = false;
 }
 
 static void supervise(struct wrapper *w)
 {
     const struct br_session *session = &w->cli->session;
+    w->holds_signal = true;
     while (!w->child.has_ended) {
         follow_stop_signals(w);
         if (w->phase == STARTING && (w->port[0] == 0 || does_port_accept(w)))
@@ -326,6 +338,7 @@ static void supervise(struct wrapper *w)
         if (br_child_wait(&w->child, session->state == BR_SESSION_OPEN ? session->fd : -1, deadline))
             read_agent_record(w);
     }
+    w->holds_signal = false;
 }
 
 /* An agent that has just restarted would keep the service in until it gives us up, so this dials once more. */
@@ -333,7 +346,7 @@ static void report_end(struct wrapper *w)
 {
     char how[BR_WHY_MAX];
     bool must_dial = w->was_known && w->phase == SERVING;
-    if (w->child.stop_count > 0) /* a second signal may have ended the command before we saw the first */
+    if (br_child_stop_count() > 0) /* a second signal may have ended the command before we saw the first */
         w->phase = STOPPING;
     if (w->is_removed || (w->cli->session.state != BR_SESSION_OPEN && (!must_dial || connect_to_agent(w) != 0)))
         return;
