@@ -809,3 +809,15 @@ def test_a_late_answer_promises_no_signal_that_the_command_has_got(lab: Any) -> 
     node.resume()
     note = wrapper.stderr.readline()
     assert "or at the next one" not in note, note
+
+
+@discovery()
+def test_a_wrapper_drains_though_the_answer_to_its_first_report_was_lost(lab: Any) -> None:
+    node = Node(lab)
+    web = Wrapped(lab, node, "-drain=1h", listens=False)
+    node.pause()
+    web.listen()
+    web.await_log("trying again")
+    node.agent.kill()
+    web.wrapper.terminate()
+    web.await_log("cannot take web out yet")

@@ -76,7 +76,7 @@ struct wrapper {
     bool holds_signal;             /* the command runs, and the first stop has not been passed on */
     bool was_accepted;             /* by this agent or an earlier one */
     bool agent_knows;              /* that the command serves */
-    bool was_known;  /* to this agent or an earlier one, so it must be taken out */
+    bool was_known;  /* an agent was told so, if only without an answer, so it must be taken out */
     bool may_be_listed; /* an agent has said so, or may have while we could not hear it */
     bool is_removed; /* by us or by somebody else; we do not register again */
     char last_trouble[BR_WHY_MAX]; /* so that each is said once */
@@ -230,8 +230,9 @@ static void update_agent(struct wrapper *w)
         error = remove_service(w);
     } else if (error == 0 && w->phase == SERVING && (!w->agent_knows || !is_connected) &&
                br_child_runs(&w->child)) {
+        w->was_known = true;
         error = report_process(w, true, "The command runs");
-        w->was_known |= w->agent_knows = error == 0;
+        w->agent_knows = error == 0;
     }
     if (error != 0) {
         lose_agent(w);
