@@ -219,3 +219,11 @@ def test_the_path_of_a_pid_file_must_be_utf_8(lab: Any) -> None:
     write(place + "/\u00e9.pid", sleeper(lab).pid)
     node.register("web", pid_file=place + "/\u00e9.pid")
     becomes(lambda: states(node), {"process": "passing"})
+
+
+@discovery()
+def test_a_new_alias_does_not_pass_on_its_status_for_the_next_process(lab: Any) -> None:
+    node = Node(lab)
+    node.register("web", Pid=sleeper(lab).pid)
+    node.register("web", Pid=sleeper(lab).pid, Check={"AliasService": "absent", "Status": "passing"})
+    same(node.instances("web?passing"), [])

@@ -50,6 +50,12 @@ static bool is_reported_before(const struct br_local_check *check, bruit_time ti
     return br_schema_has(check->definition, "ttl") && check->reported_at < time;
 }
 
+/* Whether its state is only the "status" of its definition, or what a restart has carried over. */
+static bool lacks_result(const struct br_local_check *check)
+{
+    return (check->runner != NULL || check->is_alias) && check->streak == 0;
+}
+
 /* Voids the results that the agent has fetched itself, and the reports from before `reports_since`. */
 static void void_results(struct br_local *local, const struct br_local_service *service, bruit_time reports_since,
                          const char *output)
@@ -58,7 +64,7 @@ static void void_results(struct br_local *local, const struct br_local_service *
         return;
     for (size_t i = 0; i < service->view.check_count; i++) {
         struct br_local_check *other = check_at(local, service, i);
-        if (other->runner != NULL || is_reported_before(other, reports_since))
+        if (other->runner != NULL || lacks_result(other) || is_reported_before(other, reports_since))
             void_result(other, output);
     }
 }
@@ -69,9 +75,8 @@ static void void_unproven_states(struct br_local_check *process)
     const struct br_local_service *service = process->service;
     for (size_t i = 0; service->view.id[0] != 0 && i < service->view.check_count; i++) {
         struct br_local_check *other = check_at(process->local, service, i);
-        bool lacks_result = (other->runner != NULL || other->is_alias) && other->streak == 0;
         if (service->checks[i].health != BRUIT_HEALTH_CRITICAL &&
-            (lacks_result || is_reported_before(other, process->started_at)))
+            (lacks_result(other) || is_reported_before(other, process->started_at)))
             void_result(other, NO_RESULT_YET);
     }
 }
