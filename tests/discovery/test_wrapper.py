@@ -821,3 +821,10 @@ def test_a_wrapper_drains_though_the_answer_to_its_first_report_was_lost(lab: An
     node.agent.kill()
     web.wrapper.terminate()
     web.await_log("cannot take web out yet")
+
+
+@discovery()
+def test_a_wrapper_that_is_killed_during_the_start_is_not_said_to_start(lab: Any) -> None:
+    node = Node(lab)
+    Wrapped(lab, node, listens=False).wrapper.kill()
+    becomes(lambda: "has ended" in node.read("agent/checks")["service:web:process"]["Output"], True)

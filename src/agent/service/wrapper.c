@@ -20,6 +20,8 @@
 /* Crashed wrappers never return, so dismissals are forgotten in the end. Nothing is special about this number. */
 #define DISMISSED_MAX 1024
 
+#define COMMAND_STARTS "The command is starting"
+
 bool br_local_is_wrapped(const struct br_local_check *check)
 {
     return br_schema_has(check->definition, "wrapper");
@@ -206,7 +208,7 @@ int br_local_wrap(struct br_local *local, json_t *set, const struct br_local_cla
     br_local_note_state(local, true); /* the connection is saved */
     check->service->publish_at = 0;
     br_local_report_process(check, claim->resumes,
-                            claim->resumes ? "The command runs" : "The command is starting");
+                            claim->resumes ? "The command runs" : COMMAND_STARTS);
     *out = check;
     return 0;
 }
@@ -269,9 +271,12 @@ void br_local_lose_wrapper(struct br_local_check *check)
     if (has_waited) /* the time of a slow start does not count */
         br_local_delay_deregistration(local, check->service);
     /* The command may still run, so the results of its checks stay until another registration takes the ID. */
-    if (br_local_check_view(check)->health != BRUIT_HEALTH_CRITICAL)
+    const struct bruit_check *view = br_local_check_view(check);
+    bool has_told_end = view->health == BRUIT_HEALTH_CRITICAL && strcmp(view->output, COMMAND_STARTS) != 0;
+    if (!has_told_end)
         br_local_set_health(check, BRUIT_HEALTH_CRITICAL,
                             br_bytes_text("\"bruit service run\" has ended, or has lost its connection"));
+    check->service->publish_at = 0;
     br_local_publish(local);
 }
 
