@@ -828,3 +828,13 @@ def test_a_wrapper_that_is_killed_during_the_start_is_not_said_to_start(lab: Any
     node = Node(lab)
     Wrapped(lab, node, listens=False).wrapper.kill()
     becomes(lambda: "has ended" in node.read("agent/checks")["service:web:process"]["Output"], True)
+
+
+@discovery({"same": {"is_same": True}, "another": {"is_same": False}})
+def test_a_report_outlasts_the_wrapper_only_if_the_new_tie_names_the_command(lab: Any, is_same: bool) -> None:
+    node = Node(lab)
+    web, other = Wrapped(lab, node, "-ttl=1h"), sleeper(lab)
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
+    node.put("agent/check/pass/service:web")
+    node.register("web", Pid=web.pid if is_same else other.pid, Check={"TTL": "1h"})
+    same(states(node), {"process": "passing", "ttl": "passing" if is_same else "critical"})

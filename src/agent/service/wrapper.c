@@ -329,6 +329,8 @@ void br_local_dismiss_wrapper(struct br_local_check *check)
                            check->service->view.id);
     if (br_local_is_wrapped(check) && check->wrapper == NULL && check->process[0] != 0)
         br_local_report_process(check, false, "\"bruit service run\" has not come back");
+    else if (br_local_is_wrapped(check) && check->process[0] != 0 && check->process_number != 0)
+        memcpy(check->process, check->process_identity, sizeof check->process); /* the next tie may name it */
     if (br_local_is_wrapped(check)) /* also while the wrapper is away */
         set_starting(check->local, check->service, false);
     br_local_release_wrapper(check);
