@@ -227,3 +227,22 @@ def test_a_new_alias_does_not_pass_on_its_status_for_the_next_process(lab: Any) 
     node.register("web", Pid=sleeper(lab).pid)
     node.register("web", Pid=sleeper(lab).pid, Check={"AliasService": "absent", "Status": "passing"})
     same(node.instances("web?passing"), [])
+
+
+@discovery({"later": {"is_down": False}, "meanwhile": {"is_down": True}})
+def test_the_end_of_a_replaced_process_voids_a_report_over_a_restart(lab: Any, is_down: bool) -> None:
+    node, old = Node(lab, flags=["-data-dir=" + folder(lab)]), sleeper(lab)
+    for process in (old, sleeper(lab)):
+        node.register("web", Pid=process.pid, Check={"TTL": "1h"})
+    node.put("agent/check/pass/service:web")
+    node.agent.stop(signal.SIGTERM)
+    if not is_down:
+        node.start()
+        same(states(node)["ttl"], "passing")
+    end(old)
+    if is_down:
+        node.start()
+    becomes(lambda: states(node)["ttl"], "critical")
+    node.put("agent/check/pass/service:web")
+    restart(node)
+    same(states(node)["ttl"], "passing")

@@ -352,10 +352,10 @@ def test_a_broken_connection_voids_no_report(lab: Any) -> None:
     same(states(node), {"process": "passing", "ttl": "passing"})
 
 
-@discovery({how: {"how": how} for how in ("from_pid", "to_pid", "kill", "drain")})
+@discovery({how: {"how": how} for how in ("from_pid", "to_pid", "kill", "drain", "restart")})
 def test_the_end_of_a_predecessor_voids_its_answers(lab: Any, how: str) -> None:
     """The test answers in the place of the predecessor, which ignores SIGTERM."""
-    node, address = Node(lab), (lab.block.address(9), PORT)
+    node, address = Node(lab, flags=["-data-dir=" + folder(lab)]), (lab.block.address(9), PORT)
     flags = ["-name=web", f"-tcp={address[0]}:{PORT}", "-interval=1h"]
 
     def wrap(drain: str) -> tuple[Any, int]:
@@ -372,9 +372,12 @@ def test_the_end_of_a_predecessor_voids_its_answers(lab: Any, how: str) -> None:
     with socket.create_server(address):
         first, pid = register() if how == "from_pid" else wrap("1h")
         await_passing(node)
-        if how in ("kill", "drain"):
+        if how in ("kill", "drain", "restart"):
             first.send_signal(signal.SIGKILL if how == "kill" else signal.SIGTERM)
             becomes(lambda: node.instances("web?passing"), [])
+        if how == "restart":
+            becomes(lambda: ports(node), [])
+            restart(node)
         _, successor = register() if how == "to_pid" else wrap("0s")
         becomes(lambda: tie(node), ("passing", f"Process {successor} runs" if how == "to_pid" else "The command runs"))
         becomes(lambda: states(node), {"process": "passing", "tcp": "passing"})

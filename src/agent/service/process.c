@@ -17,6 +17,8 @@
  */
 #include "agent/service/state.h"
 
+#include "text/json.h"
+
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -172,25 +174,31 @@ struct br_local_predecessor {
     struct br_local *local;
     struct br_tie *tie; /* owned; NULL during its start */
     bool has_ended;
+    bool was_saved; /* so it may have answered until an end that we find at once */
     char identity[BR_PID_IDENTITY_MAX];
     char service_id[];
 };
 
-static void on_predecessor_result(void *context, int number, const char *identity, bruit_time started_at,
-                                  const char *output)
+static void note_predecessor_end(const struct br_local_predecessor *old)
 {
-    struct br_local_predecessor *old = context;
     const struct br_local_service *service = br_local_service(old->local, old->service_id);
-    (void)identity, (void)started_at, (void)output;
-    old->has_ended = number == 0;
-    if (!old->has_ended || old->tie == NULL)
-        return;
+    br_local_note_state(old->local, true);
     for (size_t i = 0; service != NULL && i < service->view.check_count; i++) {
         struct br_local_check *check = check_at(old->local, service, i);
         /* It may have reported too. If it is the service again, its own tie has seen the end. */
         if (br_local_is_process(check) && strcmp(check->process_identity, old->identity) != 0)
             void_other_results(check, BRUIT_NEVER);
     }
+}
+
+static void on_predecessor_result(void *context, int number, const char *identity, bruit_time started_at,
+                                  const char *output)
+{
+    struct br_local_predecessor *old = context;
+    (void)identity, (void)started_at, (void)output;
+    old->has_ended = number == 0;
+    if (old->has_ended && (old->tie != NULL || old->was_saved))
+        note_predecessor_end(old);
 }
 
 /* Keeps the newest `count` of those that still run. */
@@ -209,26 +217,50 @@ static void prune_predecessors(struct br_local *local, size_t count)
 }
 
 /* Without memory, the next run of each check finds it out. */
-static void watch_predecessor(const struct br_local_check *check, int number, const char *identity)
+static void watch_predecessor(struct br_local *local, const char *service_id, int number, const char *identity,
+                              bool was_saved)
 {
-    struct br_local *local = check->local;
     struct br_tie_config config = {.number = number, .path = "", .identity = identity};
-    size_t size = strlen(check->service->view.id) + 1;
+    size_t size = strlen(service_id) + 1;
     struct br_local_predecessor *old = malloc(sizeof *old + size);
     if (old == NULL)
         return;
-    *old = (struct br_local_predecessor){.next = local->predecessors, .local = local};
+    *old = (struct br_local_predecessor){.next = local->predecessors, .local = local, .was_saved = was_saved};
     (void)snprintf(old->identity, sizeof old->identity, "%s", identity);
-    memcpy(old->service_id, check->service->view.id, size);
+    memcpy(old->service_id, service_id, size);
     local->predecessors = old;
     old->tie = br_tie_start(&local->agent->loop, &config, on_predecessor_result, old);
     prune_predecessors(local, BR_LOCAL_PREDECESSORS_MAX);
 }
 
+void br_local_print_predecessors(const struct br_local *local, struct br_json *json)
+{
+    for (const struct br_local_predecessor *old = local->predecessors; old != NULL; old = old->next) {
+        if (old->has_ended)
+            continue;
+        br_json_object(json, NULL);
+        br_json_string(json, "service", old->service_id);
+        br_json_string(json, "process", old->identity);
+        br_json_close(json);
+    }
+}
+
+void br_local_recall_predecessors(struct br_local *local, const json_t *saved)
+{
+    for (size_t i = json_array_size(saved); i-- > 0;) {
+        const char *identity = br_schema_text(json_array_get(saved, i), "process");
+        long number = strtol(identity, NULL, 10); /* an identity begins with the number */
+        if (number > 0 && number <= INT32_MAX)
+            watch_predecessor(local, br_schema_text(json_array_get(saved, i), "service"), (int)number, identity,
+                              true);
+    }
+}
+
 void br_local_succeed_process(struct br_local_check *check, int number, const char *identity)
 {
     if (check->process_number != 0 && strcmp(identity, check->process_identity) != 0)
-        watch_predecessor(check, check->process_number, check->process_identity);
+        watch_predecessor(check->local, check->service->view.id, check->process_number, check->process_identity,
+                          false);
     check->process_number = number;
     (void)snprintf(check->process_identity, sizeof check->process_identity, "%s", identity);
 }
@@ -240,7 +272,7 @@ void br_local_recall_process(struct br_local_check *check, const char *identity)
     if (br_local_is_wrapped(check))
         br_local_succeed_process(check, number, identity);
     else if (strcmp(identity, check->process_identity) != 0)
-        watch_predecessor(check, number, identity);
+        watch_predecessor(check->local, check->service->view.id, number, identity, false);
 }
 
 void br_local_meet_command(struct br_local_check *check, int number, const char *claimed)

@@ -7,6 +7,7 @@
  *                      "held": true while the record is still that of the life before}},
  *      "processes": {ID of a check: the identity of its process, "wrapped", or "" if none runs},
  *      "untied": {ID of a service: the identity of the process whose check has gone},
+ *      "replaced": [{"service": its ID, "process": the identity of a former process that still runs}], newest first,
  *      "ended": {ID of a check with "pid": the identity of its process, which has ended},
  *      "pid_files": {ID of a check with a tie: the PID file that it followed, or ""},
  *      "writes": {ID of a check with "pid_file": "NUMBER@TIME" of the last write of that file},
@@ -104,6 +105,9 @@ static void print_processes(struct br_json *json, const struct br_local *local)
     for (size_t i = 0; i < local->service_count; i++)
         if (local->services[i]->untied_process[0] != 0)
             br_json_string(json, local->services[i]->view.id, local->services[i]->untied_process);
+    br_json_close(json);
+    br_json_array(json, "replaced");
+    br_local_print_predecessors(local, json);
     br_json_close(json);
     br_json_object(json, "pid_files");
     for (size_t i = 0; i < local->check_count; i++)
@@ -470,12 +474,13 @@ int br_local_resume(struct br_local *local, char why[BR_WHY_MAX])
     compare_with_records(local, saved);
     compare_with_processes(local, saved);
     await_wrappers(local, saved);
+    br_local_recall_predecessors(local, json_object_get(saved, "replaced"));
     bruit_time hold = HOLD_TIME;
     if (br_schema_has(saved, "hold_ms"))
         hold = br_time_min(hold, br_time_since(time_since_save(saved), read_duration(saved, "hold_ms")));
     json_decref(saved);
     local->states = states;
-    if (local->check_count > 0)
+    if (local->check_count > 0 || local->predecessors != NULL)
         br_local_note_state(local, false);
     local->hold_until = br_agent_now(agent) + hold;
     br_local_wake(local, 0);

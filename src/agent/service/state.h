@@ -213,6 +213,11 @@ void br_local_succeed_process(struct br_local_check *check, int number, const ch
 /* The same for the command of a wrapper, if the agent sees the process that the wrapper has seen. */
 void br_local_meet_command(struct br_local_check *check, int number, const char *claimed);
 
+/* The replaced processes that still run, as the items of an array. An end while the agent was down counts now. */
+struct br_json;
+void br_local_print_predecessors(const struct br_local *local, struct br_json *json);
+void br_local_recall_predecessors(struct br_local *local, const json_t *saved);
+
 /* At the stop: ends the watch of replaced processes, and begins no other. */
 void br_local_forget_predecessors(struct br_local *local);
 
