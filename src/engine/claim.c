@@ -660,5 +660,7 @@ void br_claim_reap(struct bruit_engine *engine)
         br_hosts_changed(engine, slot, BRUIT_CHANGE_FORGOTTEN);
         engine->detector->forget(engine, slot);
         br_view_remove(&core->view, slot);
+        /* The same members may return in other slots, and the view would have the same checksum again. */
+        engine->gossip.successors.checksum = 0;
     }
 }

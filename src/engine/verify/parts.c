@@ -1,9 +1,11 @@
 /*
- * The whole-structure checks of the parts that have too little state for a file of their own: each counter
+ * The whole-structure checks of the parts that have too little state for a file of their own: each cache and counter
  * equals what it stands for, and whatever is awaited is under way. They hold between any two calls of the engine.
  */
 #include "base/check.h"
 #include "engine/engine.h"
+
+#include <string.h>
 
 /* A stream without a seed draws only zeros, and all members would act in step. */
 static void verify_random_streams(const struct bruit_engine *e)
@@ -14,6 +16,17 @@ static void verify_random_streams(const struct bruit_engine *e)
         BR_ASSERT((all[i]->state[0] | all[i]->state[1]) != 0);
     for (size_t i = 0; i < e->host_count; i++)
         BR_ASSERT((e->hosts[i].rng.state[0] | e->hosts[i].rng.state[1]) != 0);
+}
+
+static void verify_successors(const struct br_successors *cached)
+{
+    struct br_successors fresh = {.core = cached->core, .checksum = ~cached->checksum};
+    if (cached->checksum != cached->core->view.checksum)
+        return;
+    BR_ASSERT(memcmp(br_successors_find(&fresh), cached->nearest, sizeof fresh.nearest) == 0);
+    if (cached->capabilities != 0)
+        BR_ASSERT(memcmp(br_successors_find_peers(&fresh, cached->capabilities), cached->peers,
+                         sizeof fresh.peers) == 0);
 }
 
 static void verify_syncs(const struct bruit_engine *engine)
@@ -110,6 +123,7 @@ static void verify_heartbeats(const struct bruit_engine *engine)
 void br_engine_verify_parts(const struct bruit_engine *engine)
 {
     verify_random_streams(engine);
+    verify_successors(&engine->gossip.successors);
     verify_syncs(engine);
     verify_path(&engine->path);
     verify_probe(&engine->probe);
