@@ -48,12 +48,24 @@ static void test_members_that_were_forced_out_make_no_minority(void **state)
     expect_finding("", "nodes 5\nlike agent\nat 20s partition n0 for 200s\nat 21s force-leave n1..n4 by n0\n");
 }
 
+#define AGENTS "nodes 3\nlike agent\nfor 50s\n"
+
+static void test_a_clock_that_gains_may_end_a_value_early(void **state)
+{
+    (void)state;
+    expect_finding("", AGENTS "at 1s put n0 k v ttl 1m\nat 5s clock n1 forward 50s\n");
+    expect_finding("", AGENTS "at 1s put n0 k v ttl 1m\nat 0s clock n1 drift 50%\n");
+    expect_finding("", AGENTS "at 1s put n0 k v ttl 1m\nat 5s wall n1 ahead 50s\nat 6s restart n1\n");
+    expect_finding("", AGENTS "at 1s put n0 k v owned\nat 10200ms kill n0\nat 10500ms clock n1 forward 28s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_slow_node_excuses_no_verdict_of_others),
         cmocka_unit_test(test_a_lost_node_excuses_no_dissent_of_others),
         cmocka_unit_test(test_members_that_were_forced_out_make_no_minority),
+        cmocka_unit_test(test_a_clock_that_gains_may_end_a_value_early),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,6 +40,7 @@ enum bug {
     NEVER_RENEWS,        /* those of a member that has returned stay critical */
     NEVER_EXPIRES,       /* no owned value ends by itself */
     CUTS_VALUES,         /* a read lacks the last byte of the value */
+    EXPIRES_EARLY,       /* a read lacks a value in the last 40 s of its time */
     NEVER_REVEALS,       /* a hidden value stays so when its owner is back */
     DOUBTS_NOTHING,      /* a minority's verdict about an owner ends its values */
     HIDES_AT_START,      /* a start hides the values whose grace had begun, as if the downtime counted */
@@ -244,6 +245,8 @@ PLANT(int, br_native_kv_get, const struct bruit_engine *engine, struct bruit_byt
     int status = __real_br_native_kv_get(engine, key, sibling, out);
     if (planted_bug == CUTS_VALUES && status == 0 && out->value.size > 0)
         out->value.size--;
+    if (planted_bug == EXPIRES_EARLY && status == 0 && out->ttl > 0 && out->ttl < 40 * BRUIT_SECOND)
+        return BRUIT_ENOENT;
     return status;
 }
 
@@ -316,6 +319,8 @@ struct proof {
     const char *story; /* of three nodes like agents, unless it says otherwise */
 };
 
+#define SESSION "for 30s\nat 5s put n1 session x ttl 1m\n"
+
 static const struct proof proofs[] = {
     {CRASHES_LEAVE, "causes", "at 12s kill n0"},
     {SILENCE_IS_CRASH, "causes", "at 12s partition n0 for 30s"},
@@ -338,6 +343,12 @@ static const struct proof proofs[] = {
     {NEVER_RENEWS, "renewal", "at 12s restart n0 after 10s"},
     {DOUBTS_NOTHING, "keys", "at 5s put n1 lease x owned\nat 12s partition n0 for 70s"},
     {CUTS_VALUES, "keys", "for 10s\nat 5s put n1 colour red\nat 6s put n2 colour blue"},
+    /* A wrong clock excuses only as much as it has gained since the write, or since the owner was lost. */
+    {EXPIRES_EARLY, "keys", SESSION "at 6s clock n2 back 1ms\nat 7s clock n2 drift 1%\nat 1h clock n2 forward 1h"},
+    {EXPIRES_EARLY, "keys", SESSION "at 1s clock n2 forward 1h\nat 6s clock n0 forward 10s"},
+    {EXPIRES_EARLY, "keys", SESSION "at 6s wall n2 ahead 1h\nat 8s wall n0 ahead 10s\nat 9s restart n0"},
+    {HIDES_AT_START, "keys", "at 1s clock n2 forward 1m\nat 5s put n1 lease x owned\nat 12s kill n1\n"
+                             "at 18s stop n0\nat 80s restart n0"},
     {NEVER_REVEALS, "keys", "at 5s put n1 lease x owned\nat 12s partition n1 for 45s"},
     {NEVER_EXPIRES, "lifetimes", "at 5s put n1 lease x owned\nat 12s kill n1"},
     {HIDES_AT_START, "keys", "at 5s put n1 lease x owned\nat 12s kill n1\nat 18s stop n0\nat 80s restart n0"},

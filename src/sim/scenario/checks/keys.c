@@ -30,11 +30,8 @@ static int begin(struct br_run *run, void **state)
     if (ledger == NULL ||
         (ledger->gone_since = calloc((size_t)run->capacity * run->capacity, sizeof(bruit_time))) == NULL)
         return BRUIT_ENOMEM;
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
-        ledger->has_wrong_clock |= run->scenario->statements[i].verb == BR_ACT_CLOCK;
-        ledger->has_wrong_wall_clock |= run->scenario->statements[i].verb == BR_ACT_WALL;
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
         ledger->has_rejections |= run->scenario->statements[i].rule.refuse;
-    }
     return 0;
 }
 
@@ -79,6 +76,7 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
+    br_follow_clocks(run, ledger);
     if (put->number == BRUIT_KV_OWNED && owner == node)
         note_serving(ledger, node, SERVING_BEGUN);
     for (uint32_t i = 0; i < ledger->count; i++)
@@ -104,6 +102,12 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
     value->may_end = lifetime_of(value) == BRUIT_KV_OWNED && owner != node && may_miss_life(run, node, owner);
     value->is_after_leave = value->may_end && has_heard_leave(run, node, owner);
     ledger->values[ledger->count++] = value;
+}
+
+static void on_act(struct br_run *run, void *state)
+{
+    if (state != NULL)
+        br_follow_clocks(run, state);
 }
 
 static void on_stop(struct br_run *run, void *state, uint32_t node)
@@ -164,8 +168,6 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         /* A process that is "synced at once if it has nobody to join" may be the source of the others. */
         for (uint32_t other = 0; other < run->count && !copy->is_owed && !copy->is_owed_when_synced; other++)
             value->copies[other].is_owed_when_synced = false;
-        /* A wrong clock changes "when an expiring value ends on a member that has restarted". */
-        value->may_end |= lifetime_of(value) == BRUIT_KV_EXPIRES && has_disk && ledger->has_wrong_wall_clock;
         if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node || ledger->keeps_its_values[node])
             continue;
         /* "An announced restart continues the life. Without a disk", it ends "only if the first sync brings it". */
@@ -321,6 +323,7 @@ static void look(struct br_run *run, void *state)
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
+    br_follow_clocks(run, ledger);
     br_follow_verdicts(run, ledger);
     for (uint32_t node = 0; node < run->count; node++)
         if (has_store(run, node))
@@ -352,6 +355,7 @@ const struct br_check br_check_keys = {
     .on_start = on_start,
     .on_stop = on_stop,
     .on_put = on_put,
+    .on_act = on_act,
     .on_event = on_event,
     .look = look,
 };

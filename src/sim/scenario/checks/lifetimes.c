@@ -17,6 +17,53 @@
 /* A member that "was suspended or stalled counts them from when it woke". It surely notices a pause this long. */
 #define SLEEP_MIN (5 * BRUIT_SECOND)
 
+/* ------------------------------------------------------------------ wrong clocks */
+
+/*
+ * "A member whose clock runs fast, or jumps ahead, ends a value early." It passes that on to the others, so the clock
+ * that has gained most since the last call counts for all.
+ */
+void br_follow_clocks(const struct br_run *run, struct ledger *ledger)
+{
+    bruit_time gain = 0;
+    for (uint32_t node = 0; node < run->count; node++) {
+        bruit_time clock = bruit_sim_clock(run->sim, node);
+        bruit_time right = br_time_add(ledger->clocks[node], br_run_now(run) - ledger->clocks_read_at);
+        if (ledger->clocks[node] != 0 && br_run_has_module(run, node, &bruit_kv_module)) {
+            gain = br_time_max(gain, br_time_since(right, clock));
+            ledger->lag[node] = br_time_add(ledger->lag[node], br_time_since(clock, right));
+        }
+        ledger->clocks[node] = clock;
+    }
+    ledger->clocks_read_at = br_run_now(run);
+    for (uint32_t i = 0; i < ledger->count; i++)
+        ledger->values[i]->lead = br_time_add(ledger->values[i]->lead, gain);
+    for (uint32_t owner = 0; owner < run->count; owner++)
+        ledger->grace_lead[owner] = br_time_add(ledger->grace_lead[owner], gain);
+}
+
+/*
+ * A wrong clock changes "when an expiring value ends on a member that has restarted", by as much as that member can be
+ * wrong about its downtime. Between two readings of the wall clock it goes by the monotonic one.
+ */
+static bruit_time downtime_error_max(const struct br_run *run, const struct ledger *ledger, uint32_t node)
+{
+    const struct br_scenario *scenario = run->scenario;
+    bruit_time error = ledger->lag[node];
+    for (uint32_t i = 0; i < scenario->statement_count; i++) {
+        const struct br_statement *s = &scenario->statements[i];
+        if (s->verb == BR_ACT_WALL && s->at <= br_run_now(run) &&
+            br_scenario_has(scenario, &s->who, scenario->config.seed, node))
+            error = br_time_add(error, (bruit_time)(s->jump < 0 ? -s->jump : s->jump));
+    }
+    return error;
+}
+
+static bruit_time grace_min(const struct ledger *ledger, uint32_t owner)
+{
+    return br_time_since(ledger->grace_lead[owner], OWNER_GRACE_MIN);
+}
+
 /* ------------------------------------------------------------------ values may end */
 
 /* Whether the node has taken the owner for gone for so long: rightly, or while it may have been in the majority. */
@@ -31,23 +78,18 @@ static bool has_missed_for(const struct br_run *run, const struct ledger *ledger
     return br_truth_runs(run, node) && br_truth_has_lasted(run, since, duration);
 }
 
-/* "A member whose clock runs fast, or jumps ahead, ends a value early." */
-static bruit_time grace_min(const struct ledger *ledger)
-{
-    return ledger->has_wrong_clock ? 0 : OWNER_GRACE_MIN;
-}
-
 static bool is_given_up(const struct br_run *run, const struct ledger *ledger, uint32_t owner)
 {
     const struct br_run_node *process = &run->nodes[owner];
-    if (process->is_odd || (process->has_left && br_truth_has_lasted(run, process->stopped, grace_min(ledger))))
+    bruit_time grace = grace_min(ledger, owner);
+    if (process->is_odd || (process->has_left && br_truth_has_lasted(run, process->stopped, grace)))
         return true;
     for (uint32_t i = 0; i < run->count; i++) {
         if (!has_store(run, i) || !br_run_has_module(run, i, &bruit_status_module))
             continue;
         bruit_time timeout = bruit_status_reconnect_timeout(bruit_sim_engine(run->sim, i));
         bool has_left = process->has_left || process->forced_out != 0;
-        if (has_missed_for(run, ledger, i, owner, has_left ? grace_min(ledger) : timeout - timeout / 8))
+        if (has_missed_for(run, ledger, i, owner, has_left ? grace : timeout - timeout / 8))
             return true;
     }
     return false;
@@ -58,8 +100,9 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
 {
     for (uint32_t node = 0; node < run->count && lifetime_of(value) == BRUIT_KV_OWNED; node++) {
         struct copy *copy = &value->copies[node];
-        bool hides = has_missed_for(run, ledger, node, value->owner, grace_min(ledger)) &&
-                     br_truth_has_lasted(run, ledger->emptied_at[node], grace_min(ledger));
+        bruit_time grace = grace_min(ledger, value->owner);
+        bool hides = has_missed_for(run, ledger, node, value->owner, grace) &&
+                     br_truth_has_lasted(run, ledger->emptied_at[node], grace);
         /* It shows "30 s after the owner has said that it is synced", which it says only to a node it lists. */
         bruit_time met_since = br_time_max(br_truth_known_since(run, node, value->owner),
                                            br_truth_known_since(run, value->owner, node));
@@ -69,6 +112,16 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
         copy->may_hide |= hides || (value->was_hidden && !copy->has_shown && node != value->owner);
         copy->may_hide &= !is_back;
     }
+}
+
+static bool is_missed(const struct br_run *run, const struct ledger *ledger, uint32_t subject)
+{
+    for (uint32_t observer = 0; observer < run->count; observer++) {
+        bruit_time since = ledger->gone_since[(size_t)observer * run->capacity + subject];
+        if (since != 0 && since != BRUIT_NEVER)
+            return true;
+    }
+    return !br_run_is_member(run, subject);
 }
 
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
@@ -90,6 +143,9 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
                            !(is_minority && pair->must_count);
             *since = is_gone ? br_time_min(*since == 0 ? BRUIT_NEVER : *since, br_run_now(run)) : BRUIT_NEVER;
         }
+    for (uint32_t owner = 0; owner < run->count; owner++)
+        if (!is_missed(run, ledger, owner))
+            ledger->grace_lead[owner] = 0;
 }
 
 /*
@@ -104,6 +160,8 @@ void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t n
         since[subject] = since[subject] == 0 ? 0 : br_time_add(since[subject], downtime);
     if (!has_disk)
         ledger->emptied_at[node] = br_run_now(run);
+    for (uint32_t i = 0; i < ledger->count && has_disk; i++)
+        ledger->values[i]->lead = br_time_add(ledger->values[i]->lead, downtime_error_max(run, ledger, node));
 }
 
 bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value)
@@ -114,7 +172,7 @@ bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, co
     case BRUIT_KV_EXPIRES: break;
     }
     /* "Each member measures these times on its own monotonic clock." */
-    return ledger->has_wrong_clock || br_run_now(run) + IN_FLIGHT >= value->written + value->put->time;
+    return br_time_add(br_run_now(run) + IN_FLIGHT, value->lead) >= value->written + value->put->time;
 }
 
 /* ------------------------------------------------------------------ values must end */

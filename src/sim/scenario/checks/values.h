@@ -29,6 +29,7 @@ struct value {
     const struct br_statement *put;
     uint32_t writer, writer_starts, owner;
     bruit_time written;
+    bruit_time lead; /* by how much wrong clocks may have aged it */
     bool is_overwritten;
     bool is_garbled; /* some node has shown other bytes: one finding for one value */
     bool may_end;    /* for good */
@@ -52,7 +53,10 @@ enum serving {
 
 struct ledger {
     uint32_t count;
-    bool has_wrong_clock, has_wrong_wall_clock, has_rejections;
+    bool has_rejections;
+    bruit_time clocks[BR_TRUTH_NODES_MAX], clocks_read_at; /* 0: not read yet */
+    bruit_time lag[BR_TRUTH_NODES_MAX];        /* what its monotonic clock has lost in all */
+    bruit_time grace_lead[BR_TRUTH_NODES_MAX]; /* by owner: what clocks have gained since it was last well */
     bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its disk has an announced restart */
     bool was_stopping[BR_TRUTH_NODES_MAX];     /* or may have: a process ended in or after a SIGTERM */
     enum serving serving[BR_TRUTH_NODES_MAX];
@@ -69,7 +73,8 @@ struct ledger {
     struct value *values[]; /* one at most for each statement */
 };
 
-/* lifetimes.c. Follow the verdicts and the hiding at each look, before asking the other two. */
+/* lifetimes.c. Follow the clocks, the verdicts and the hiding at each look, before asking the other two. */
+void br_follow_clocks(const struct br_run *run, struct ledger *ledger); /* also at each action and write */
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger);
 void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t node, bool has_disk);
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value);
