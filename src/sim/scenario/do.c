@@ -304,10 +304,12 @@ static void give_seeds(struct br_run_statement *st, uint32_t node)
     br_run_look_up_seeds(st->run, node);
 }
 
-static void clone(struct br_run *run, uint32_t node)
+/* The run has room for one node more for each statement. */
+static void clone(struct br_run_statement *st, uint32_t node)
 {
+    struct br_run *run = st->run;
     uint32_t copy;
-    if (run->count == run->capacity || bruit_sim_clone(run->sim, node, &copy) != 0)
+    if (node != st->nodes[0] || run->count == run->capacity || bruit_sim_clone(run->sim, node, &copy) != 0)
         return;
     run->count = bruit_sim_count(run->sim);
     run->nodes[copy].is_odd = run->nodes[node].is_odd = true;
@@ -419,7 +421,8 @@ static void undo(struct br_run_statement *st, uint32_t node)
     }
     if (other != NULL)
         impose(run, other, node);
-    br_run_relief(run, node);
+    if (!br_statement_is_void(st->statement))
+        br_run_relief(run, node);
 }
 
 /* What this statement did and has not been set right yet. */
@@ -463,6 +466,10 @@ static void impair(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
     const struct br_statement *s = st->statement;
+    if (br_statement_is_void(s)) { /* it is no fault, and must excuse nothing */
+        impose(run, s, node);
+        return;
+    }
     br_run_trouble(run, node);
     if (s->verb == BR_ACT_PAUSE) {
         bruit_sim_pause(run->sim, node);
@@ -495,6 +502,8 @@ static void do_to(struct br_run_statement *st, uint32_t node)
             (void)release(st, node); /* it is on it */
         return;
     }
+    bool had_effect = st->has_effect;
+    uint64_t refused = run->nodes[node].refused;
     br_run_note_act(st, node);
     switch (st->statement->verb) {
     case BR_ACT_START: br_run_start(st, node); break;
@@ -524,10 +533,12 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_UNREVOKE: br_run_tls_act(st, node); break;
     case BR_ACT_RESUME: resume(run, node); break;
     case BR_ACT_MOVE: move(st, node); break;
-    case BR_ACT_CLONE: clone(run, node); break;
+    case BR_ACT_CLONE: clone(st, node); break;
     case BR_ACT_WIPE: wipe(run, node); break;
     default: br_run_ask(st, node); break;
     }
+    if (!had_effect && st->has_effect && run->nodes[node].refused > refused)
+        br_run_note_refusal(st, node);
 }
 
 static bool is_of_nodes(enum br_verb verb)

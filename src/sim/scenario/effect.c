@@ -25,6 +25,32 @@ static const struct bruit_module *module_of(enum br_verb verb)
     }
 }
 
+bool br_statement_is_void(const struct br_statement *s)
+{
+    switch (s->verb) {
+    case BR_ACT_CPU: return s->time == 0;
+    case BR_ACT_MEMORY: return s->number == 0;
+    case BR_ACT_BANDWIDTH: return s->size == 0;
+    case BR_ACT_CLOCK:
+    case BR_ACT_WALL: return s->jump == 0 && s->drift == 0;
+    default: return false;
+    }
+}
+
+/* A fault of the size 0 does something only in the place of a larger one. */
+static bool replaces_fault(const struct br_run_statement *st, uint32_t node)
+{
+    const struct br_scenario *scenario = st->run->scenario;
+    enum br_verb verb = st->statement->verb;
+    for (uint32_t i = 0; i < scenario->statement_count && verb != BR_ACT_CLOCK; i++) {
+        const struct br_statement *s = &scenario->statements[i];
+        if (s->verb == verb && !br_statement_is_void(s) && s->at <= br_run_now(st->run) &&
+            br_scenario_has(scenario, &s->who, scenario->config.seed, node))
+            return true;
+    }
+    return verb == BR_ACT_BANDWIDTH && scenario->config.bandwidth_up != 0;
+}
+
 static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
 {
     const struct br_run *run = st->run;
@@ -37,22 +63,26 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     case BR_ACT_PAUSE:
     case BR_ACT_SUSPEND:
     case BR_ACT_FLUSH: return runs;
-    case BR_ACT_RESUME: return runs && !is_awake;
+    case BR_ACT_RESUME:
+        return br_run_fault_of(run, BR_ACT_PAUSE, node) != NULL || br_run_fault_of(run, BR_ACT_SUSPEND, node) != NULL;
     case BR_ACT_THROW: return is_awake;
     case BR_ACT_LEAVE:
     case BR_ACT_STOP:
     case BR_ACT_META:
     case BR_ACT_EVENT:
-    case BR_ACT_PUT:
     case BR_ACT_PUBLISH:
     case BR_ACT_QUERY: return takes_requests;
+    case BR_ACT_PUT:
+        return takes_requests && (!st->statement->has_whom ||
+                                  br_run_first(run, &st->statement->whom, BRUIT_SIM_NOBODY) != BRUIT_SIM_NOBODY);
     case BR_ACT_JOIN:
     case BR_ACT_FORGET:
         return takes_requests && br_run_first(run, &st->statement->whom, node) != BRUIT_SIM_NOBODY;
     case BR_ACT_KEY:
     case BR_ACT_REVOKE:
     case BR_ACT_UNREVOKE: return false; /* until a member has taken it */
-    default: return true; /* it changes the machine, also for a process that starts later */
+    default: /* it changes the machine, also for a process that starts later */
+        return !br_statement_is_void(st->statement) || replaces_fault(st, node);
     }
 }
 
@@ -64,6 +94,18 @@ void br_run_note_act(struct br_run_statement *st, uint32_t node)
         return;
     st->has_effect = module == NULL || br_run_has_module(st->run, node, module);
     st->hindrance = "its nodes lack the module for it; name that in \"modules\", or write \"like agent\"";
+}
+
+void br_run_note_refusal(struct br_run_statement *st, uint32_t node)
+{
+    const struct br_scenario *scenario = st->run->scenario;
+    if (br_run_fault_of(st->run, BR_ACT_MEMORY, node) != NULL)
+        return; /* the scenario has asked for that */
+    for (uint32_t i = 0; i < scenario->statement_count; i++)
+        if (scenario->statements[i].verb == BR_EXPECT_REFUSED)
+            return;
+    st->has_effect = false;
+    st->hindrance = "the engines refused it, for example for its size; if that is meant, write \"expect refused\"";
 }
 
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule)
@@ -118,8 +160,14 @@ bool br_run_has_witness(const struct br_run_statement *st)
 void br_run_note_observers(struct br_run_statement *st)
 {
     const struct br_statement *s = st->statement;
-    if (s->verb >= BR_NEVER_CHANGE && !st->has_effect && br_run_now(st->run) >= s->at)
+    bruit_time now = br_run_now(st->run);
+    if (s->verb >= BR_NEVER_CHANGE && !st->has_effect && now >= s->at && now < s->until)
         st->has_effect = br_run_has_witness(st);
+}
+
+static bool has_turns_left(const struct br_run_statement *st)
+{
+    return st->statement->verb < BR_ACT_RULE && st->statement->every == 0 && st->next < st->count;
 }
 
 const char *br_run_warning(const struct br_run_statement *st)
@@ -133,7 +181,7 @@ const char *br_run_warning(const struct br_run_statement *st)
         return "the run ends before \"stays\" is over; make \"for\" longer";
     if (is_prohibition && s->until <= s->at)
         return "\"until\" is not after \"from\", so it never applies";
-    if (st->has_effect)
+    if (st->has_effect || has_turns_left(st))
         return NULL;
     if (st->hindrance != NULL)
         return st->hindrance;
@@ -147,9 +195,39 @@ const char *br_run_warning(const struct br_run_statement *st)
         return NULL; /* heal, network and calm name no nodes */
     if (st->count == 0)
         return "it names no node; a share is drawn from the seed and may be empty";
+    if (br_statement_is_void(s))
+        return "a fault of the size 0 changes nothing";
     if (s->verb == BR_ACT_REVOKE || s->verb == BR_ACT_UNREVOKE)
         return "no node has taken a note: one behind \"by\" must run with TLS, and only a revocation can be undone";
     return s->verb == BR_ACT_START    ? "all of its nodes run already"
-           : s->verb == BR_ACT_RESUME ? "none of its nodes is paused"
+           : s->verb == BR_ACT_RESUME ? "none of its nodes is paused or suspended; \"heal\" ends a freeze"
                                       : "none of its nodes runs at that time, or it names no other node";
+}
+
+static bool names_several_contacts(const struct br_run_statement *st)
+{
+    const struct br_scenario *scenario = st->run->scenario;
+    const struct br_statement *s = st->statement;
+    uint32_t count = 0;
+    if (s->verb != BR_ACT_JOIN && s->join != BR_JOIN_WHOM)
+        return false;
+    for (uint32_t i = 0; i < st->run->count; i++)
+        count += br_scenario_has(scenario, &s->whom, scenario->config.seed, i) && (st->count > 1 || i != st->nodes[0]);
+    return count > 1;
+}
+
+const char *br_run_shortfall(const struct br_run_statement *st)
+{
+    const struct br_statement *s = st->statement;
+    if (st->was_unobserved)
+        return "for some of \"stays\", none of its observers runs";
+    if (s->verb >= BR_NEVER_CHANGE && s->until != BRUIT_NEVER && s->until > br_run_now(st->run))
+        return "the run ends before \"until\"; make \"for\" longer";
+    if (has_turns_left(st))
+        return "the run ends before all its nodes have had their turn; make \"for\" longer";
+    if (s->verb == BR_ACT_CLONE && st->count > 1)
+        return "it copies only its first node; write a line for each";
+    if (st->count > 0 && names_several_contacts(st))
+        return "each node asks only the first of the others to let it join; write a line for each, or use \"seed\"";
+    return NULL;
 }

@@ -148,7 +148,9 @@ static bool holds_values(const struct br_run_statement *st, char why[WHY_MAX])
     struct bruit_bytes key = {st->statement->text, st->statement->text_size};
     for (uint32_t o = 0; o < run->count; o++) {
         struct bruit_kv_entry entry;
-        if (!is_observer(st, o) || !br_run_is_member(run, o))
+        bool is_older = br_scenario_carries(run->scenario, &bruit_kv_module) &&
+                        !br_run_has_module(run, o, &bruit_kv_module);
+        if (!is_observer(st, o) || !br_run_is_member(run, o) || is_older)
             continue;
         uint32_t count =
             bruit_kv_get(bruit_sim_engine(run->sim, o), key, 0, &entry) == 0 ? entry.sibling_count : 0;
@@ -183,6 +185,34 @@ static bool is_expectation(const struct br_run_statement *st)
     return st->statement->verb >= BR_EXPECT_ONE_VIEW && st->statement->verb <= BR_EXPECT_REFUSED;
 }
 
+/* With `within`, these wait for a counter to rise. Without, they ask whether it ever has. */
+static bool awaits_counter(const struct br_statement *s)
+{
+    return (s->verb == BR_EXPECT_DROP || s->verb == BR_EXPECT_REFUSED) && s->within > 0;
+}
+
+static uint64_t read_counter(const struct br_run_statement *st)
+{
+    const struct br_run *run = st->run;
+    struct bruit_stats stats;
+    uint64_t sum = 0;
+    for (uint32_t o = 0; o < run->count; o++) {
+        if (!is_observer(st, o) || bruit_sim_engine(run->sim, o) == NULL)
+            continue;
+        bruit_stats_get(bruit_sim_engine(run->sim, o), &stats);
+        sum += st->statement->verb == BR_EXPECT_DROP ? stats.drops[st->statement->number] : run->nodes[o].refused;
+    }
+    return sum;
+}
+
+/* The sum falls when a process ends. */
+static bool has_counter_risen(struct br_run_statement *st)
+{
+    uint64_t before = st->counter;
+    st->counter = read_counter(st);
+    return st->counter > before;
+}
+
 static void disappointed(struct br_run_statement *st, const char *what, const char *why)
 {
     BR_ASSERT(!st->is_over);
@@ -202,18 +232,27 @@ static void judge(struct br_run_statement *st, bool is_end)
         return;
     }
     st->has_begun = true;
-    bool is_held = holds(st, why), is_due = is_end || now >= s->at + s->within;
+    bool is_held = st->is_seen || holds(st, why), is_due = is_end || now >= s->at + s->within;
     if (!is_held && (held_before || is_due)) {
         if (s->verb == BR_EXPECT_ONE_VIEW)
             explain_dissent(st->run, why);
         disappointed(st, held_before ? "did not last" : "is not so", why);
         return;
     }
+    if (awaits_counter(s) && !held_before) {
+        st->has_effect |= has_counter_risen(st);
+        st->is_seen = is_held;
+        is_held = is_held && st->has_effect;
+        if (st->is_seen)
+            st->hindrance = "only what happened before its time meets it; leave \"within\" out if that is meant";
+    }
     /* What is true only because nobody is there to say otherwise is not met. At its deadline it gets a warning. */
-    if (is_held && !held_before && br_run_has_witness(st)) {
+    bool has_witness = is_held && br_run_has_witness(st);
+    if (has_witness && !held_before) {
         st->held_since = now;
         st->has_effect = true;
     }
+    st->was_unobserved |= held_before && !has_witness && now - st->held_since < s->stays;
     st->is_over = st->held_since == BRUIT_NEVER ? is_due : now - st->held_since >= s->stays;
 }
 
@@ -222,6 +261,8 @@ void br_run_judge(struct br_run *run, bool is_end)
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         struct br_run_statement *st = &run->statements[i];
         br_run_note_observers(st);
+        if (awaits_counter(st->statement) && br_run_now(run) < st->statement->at)
+            st->counter = read_counter(st);
         if (is_expectation(st) && !st->is_over && (is_end || br_run_now(run) >= st->statement->at))
             judge(st, is_end);
     }
@@ -272,6 +313,12 @@ bruit_time br_run_next_judging(const struct br_run *run)
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         const struct br_run_statement *st = &run->statements[i];
         const struct br_statement *s = st->statement;
+        /* A prohibition may be over before the next look, and a counter is read just before its time. */
+        bruit_time start = s->verb >= BR_NEVER_CHANGE ? br_time_max(s->at, 1)
+                           : awaits_counter(s)        ? br_time_since(1, s->at)
+                                                      : 0;
+        if (start > br_run_now(run))
+            next = br_time_min(next, start);
         if (!is_expectation(st) || st->is_over)
             continue;
         bruit_time end = st->held_since == BRUIT_NEVER ? s->at + s->within : st->held_since + s->stays;

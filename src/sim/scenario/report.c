@@ -172,9 +172,10 @@ static void list_warnings(struct br_report *report, const struct br_run *run)
                        run->scenario->idle_settings[i].why);
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         const char *warning = br_run_warning(&run->statements[i]);
-        if (warning != NULL && count++ < WARNINGS_MAX)
-            br_report_note(report, "Warning: line %u proves nothing: %s.",
-                           (unsigned)run->statements[i].statement->line, warning);
+        const char *why = warning != NULL ? warning : br_run_shortfall(&run->statements[i]);
+        if (why != NULL && count++ < WARNINGS_MAX)
+            br_report_note(report, "Warning: line %u %s: %s.", (unsigned)run->statements[i].statement->line,
+                           warning != NULL ? "proves nothing" : "counts only in part", why);
     }
     if (count > WARNINGS_MAX)
         br_report_note(report, "%u more warnings are not listed.", (unsigned)(count - WARNINGS_MAX));

@@ -89,7 +89,9 @@ struct br_run_statement {
     bool is_over;
     bool has_effect; /* it has hit or observed some node: effect.c */
     const char *hindrance; /* why it has had none, if the general reasons do not say; or NULL */
-    bool is_seen;    /* expect trace */
+    bool is_seen;    /* expect: something has happened that meets it for good */
+    bool was_unobserved; /* expect: for a part of `stays` */
+    uint64_t counter;    /* expect drop, expect refused: the sum of its observers, when it was last read */
 };
 
 /* Follows a run in order to show it. Each function may be NULL, and none may change the world. */
@@ -306,15 +308,21 @@ void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event
 void br_run_put(struct br_run_statement *st, uint32_t node);
 
 /* effect.c */
+/* Whether it is a fault of a host with the size 0, which can at most take the place of another. */
+bool br_statement_is_void(const struct br_statement *s);
 /* Note whether a statement has an effect: an action just before it reaches `node`, a rule when it begins. */
 void br_run_note_act(struct br_run_statement *st, uint32_t node);
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule);
-/* The same for a prohibition, while it applies. */
+/* The engine has refused the request that br_run_note_act() took for its first effect. */
+void br_run_note_refusal(struct br_run_statement *st, uint32_t node);
+/* Notes whether a prohibition has an observer, while it applies. */
 void br_run_note_observers(struct br_run_statement *st);
 /* Whether a node runs now that could disappoint the expectation or prohibition. */
 bool br_run_has_witness(const struct br_run_statement *st);
 /* After a whole run: why the statement proved nothing, or NULL. */
 const char *br_run_warning(const struct br_run_statement *st);
+/* Likewise why only a part of it was carried out or judged. */
+const char *br_run_shortfall(const struct br_run_statement *st);
 
 /* judge.c */
 void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_change *told);

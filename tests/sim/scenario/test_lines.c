@@ -53,7 +53,7 @@ static void try_all(const struct example *examples, size_t count)
     for (size_t i = 0; i < count; i++) {
         char told[16384];
         tell(examples[i].lines, told, sizeof told);
-        bool must_warn = strstr(examples[i].words, "nothing: ") != NULL;
+        bool must_warn = strstr(examples[i].words, "nothing: ") != NULL || strstr(examples[i].words, "part: ") != NULL;
         if (strstr(told, examples[i].words) != NULL && must_warn == (strstr(told, "Warning") != NULL))
             continue;
         print_error("[%s] lacks \"%s\", or warns wrongly:\n%s", examples[i].lines, examples[i].words, told);
@@ -138,6 +138,41 @@ static void test_an_expectation_needs_somebody_who_could_disappoint_it(void **st
         {"nodes 3;at 1s restart n0 after 2s;at 2s expect n2 alive at n0 within 10s", PASSES},
         {"nodes 3;like agent;node n2 like serf;at 2s expect messages 100 at n2", "line 4 proves nothing: "},
         {"nodes 3;at 2s expect values k 0", "line 2 proves nothing: "},
+        {"nodes 3;at 2s expect values k 1", "is not so"},
+        {"nodes 3;like agent;node n2 like serf;at 1s put n0 k v;at 5s expect values k 1", PASSES},
+        {"nodes 3;at 1s expect n1 alive at n0 stays 9s;at 2s kill n0", "line 2 counts only in part: "},
+        {"nodes 3;at 1s kill n0;never failed n1 at n0 from 2s until 4s;at 5s restart n0", "line 3 proves nothing: "},
+        {"nodes 3;never failed n1 from 2100ms until 2200ms;never failed n1 until 1ms", PASSES},
+        {"nodes 3;at 1s kill n0;never failed n1 at n0 from 2s until 2500ms;at 2100ms restart n0", PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_what_came_before_its_time_meets_an_expectation_only_with_a_warning(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;at 1s throw \"\" at n0;at 1001ms expect drop EMPTY within 1s", "line 3 proves nothing: only what"},
+        {"nodes 3;at 1s throw \"\" at n0;at 1s expect drop EMPTY within 1s;at 5s expect drop EMPTY", PASSES},
+        {"nodes 3;at 1s throw \"\" at n0;at 5s expect drop EMPTY within 2s;at 6s throw \"\" at n1", PASSES},
+        {"nodes 3;like agent;at 1s event n0 x 100kB;at 5s expect refused at n0 within 1s",
+         "line 4 proves nothing: only what"},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_line_that_is_carried_out_in_part_gets_a_warning(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;for 10s;never failed n1 until 1m", "line 3 counts only in part: the run ends"},
+        {"nodes 3;for 10s;never failed n1 until 10s", PASSES},
+        {"nodes 3;for 10s;at 1s kill all over 1m", "line 3 counts only in part: the run ends"},
+        {"nodes 3;for 10s;at 1s restart n1 after 1m", "line 3 counts only in part: the run ends"},
+        {"nodes 3;begin alone;at 1s join n0 to n1,n2", "line 3 counts only in part: each node asks"},
+        {"nodes 3;at 1s kill n0;at 2s start n0 join n1,n2", "line 3 counts only in part: each node asks"},
+        {"nodes 3;begin alone;at 1s join all to n0;at 2s join n0 to n0,n1", PASSES},
+        {"nodes 3;at 1s clone n0,n1;at 2s replace n2", "line 2 counts only in part: it copies"},
     };
     (void)state;
     TRY_ALL(examples);
@@ -167,6 +202,19 @@ static void test_a_line_that_can_do_nothing_gets_a_warning(void **state)
         {"nodes 3;at 1s mtu 1 of all streams", "line 2 proves nothing: TCP hides"},
         {"nodes 3;at 1s duplicate 100% of all streams", "line 2 proves nothing: TCP hides"},
         {"nodes 3;at 1s lose 0% of all", "line 2 proves nothing: a fault of the size 0"},
+        {"nodes 3;at 1s cpu n1 0s", "line 2 proves nothing: a fault of the size 0"},
+        {"nodes 3;at 1s memory n1 0%", "line 2 proves nothing: a fault of the size 0"},
+        {"nodes 3;at 1s bandwidth n1 0", "line 2 proves nothing: a fault of the size 0"},
+        {"nodes 3;at 1s clock n1 forward 0s", "line 2 proves nothing: a fault of the size 0"},
+        {"nodes 3;at 1s wall n1 ahead 0s", "line 2 proves nothing: a fault of the size 0"},
+        {"nodes 3;at 1s cpu n1 1ms;at 2s cpu n1 0s;at 1s wall n1 ahead 1s;at 2s wall n1 ahead 0s", PASSES},
+        {"nodes 3;bandwidth 1MB;at 1s bandwidth n1 0", PASSES},
+        {"nodes 3;at 1s freeze n1 for 5s;at 2s resume n1", "line 3 proves nothing: none of its nodes is paused"},
+        {"nodes 3;at 1s pause n1;at 1s suspend n2;at 2s resume n1;at 2s resume n2", PASSES},
+        {"nodes 3;like agent;at 1s event n0 x 100kB", "line 3 proves nothing: the engines refused"},
+        {"nodes 3;like agent;at 1s event n0 x 100kB;at 1s expect refused at n0", PASSES},
+        {"nodes 3;like agent;at 1s put all \"\" v", "line 3 proves nothing: the engines refused"},
+        {"nodes 3;like agent;at 1s put n0 k v owned by 0%", "line 3 proves nothing: "},
         {"nodes 3;at 1s delay 2h of n1", "line 2 proves nothing: it was dropped"},
         {"nodes 3;at 1s network latency 2h", "line 2 proves nothing: it was dropped"},
         {"nodes 3;like agent;tied n99;at 1s calm", "line 3 proves nothing: it names a node that does not exist"},
@@ -198,6 +246,8 @@ static void test_what_harms_no_packet_silences_no_check(void **state)
         {"nodes 3;latency 3s;for 40s;at 1s calm", "accuracy: "},
         {"nodes 3;latency 3s;for 40s;at 1s calm;mtu 9000", "accuracy: "},
         {"nodes 3;latency 3s;for 40s;at 1s network duplicate 0%", "accuracy: "},
+        {"nodes 3;latency 3s;for 40s;at 0s cpu all 0s",
+         "proves nothing: a fault of the size 0 changes nothing.\nVerdict: correctness"},
         {"nodes 3;node n1 label x;settle 1s;at 1s calm;mtu 9000", "convergence: n0"},
         {"nodes 3;node n1 label x;settle 1s;at 1s network loss 50%;at 2s network loss 0%", "convergence: n0"},
     };
@@ -235,6 +285,8 @@ int main(void)
         cmocka_unit_test(test_an_expectation_is_judged_between_the_looks_too),
         cmocka_unit_test(test_an_expectation_needs_somebody_who_could_disappoint_it),
         cmocka_unit_test(test_the_verdict_is_that_of_the_worst_finding),
+        cmocka_unit_test(test_what_came_before_its_time_meets_an_expectation_only_with_a_warning),
+        cmocka_unit_test(test_a_line_that_is_carried_out_in_part_gets_a_warning),
         cmocka_unit_test(test_a_line_that_can_do_nothing_gets_a_warning),
         cmocka_unit_test(test_a_profile_keeps_the_disk_of_an_agent),
         cmocka_unit_test(test_what_harms_no_packet_silences_no_check),
