@@ -212,6 +212,24 @@ static const char *limit_of_truth(const struct br_run *run)
     return run->had_odd_network ? ", while \"network\" made the links worse" : NULL;
 }
 
+/* Returns whether there was a node or a path of which the checks could demand nothing. */
+static bool list_doubt(struct br_report *report, const struct br_run *run)
+{
+    char what[64];
+    if (run->truth == NULL || run->truth->first_doubt.time == BRUIT_NEVER)
+        return false;
+    const struct br_doubt *doubt = &run->truth->first_doubt;
+    if (doubt->node == doubt->peer)
+        (void)snprintf(what, sizeof what, "n%u", (unsigned)doubt->node);
+    else
+        (void)snprintf(what, sizeof what, "the link between n%u and n%u", (unsigned)doubt->node, (unsigned)doubt->peer);
+    br_report_note(report,
+                   "Not checked: accuracy and the other checks of what nodes in touch must know, for nodes and links "
+                   "while they were neither sound nor down, however small the fault. The first was %s, at %.3f s.",
+                   what, (double)doubt->time / 1e9);
+    return true;
+}
+
 /* Why the nodes may disagree at the end without a finding; NULL if they agree. */
 static const char *limit_of_convergence(const struct br_run *run)
 {
@@ -234,9 +252,10 @@ static bool list_limits(struct br_report *report, const struct br_run *run)
     if (of_truth != NULL)
         br_report_note(report, "Not checked: accuracy and the other checks of what nodes in touch must know%s.",
                        of_truth);
+    bool has_doubt = list_doubt(report, run);
     if (of_convergence != NULL)
         br_report_note(report, "Not checked: convergence. The nodes do not agree at the end, but %s.", of_convergence);
-    return of_truth != NULL || of_convergence != NULL;
+    return of_truth != NULL || has_doubt || of_convergence != NULL;
 }
 
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole)

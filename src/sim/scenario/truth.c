@@ -25,6 +25,12 @@
 
 /* ------------------------------------------------------------------ machines and paths */
 
+static void note_doubt(const struct br_run *run, uint32_t node, uint32_t peer)
+{
+    if (run->truth->first_doubt.time == BRUIT_NEVER && br_truth_runs(run, node) && br_truth_runs(run, peer))
+        run->truth->first_doubt = (struct br_doubt){br_run_now(run), node, peer};
+}
+
 /* A clock that was set back stands still until the time has caught up, and the engine's timers with it. */
 static void read_clock(const struct br_run *run, uint32_t node)
 {
@@ -49,8 +55,10 @@ static void update_machine(const struct br_run *run, uint32_t node)
     truth->sound_since =
         truth->is_sound ? br_time_max(br_time_min(truth->sound_since, now), process->well_since) : BRUIT_NEVER;
     truth->paused_since = is_paused ? br_time_min(truth->paused_since, now) : BRUIT_NEVER;
-    if (br_truth_runs(run, node) && !truth->is_sound && !is_paused)
+    if (br_truth_runs(run, node) && !truth->is_sound && !is_paused) {
         truth->slow_until = now + run->truth->memory;
+        note_doubt(run, node, node);
+    }
     truth->has_ever_left |= process->has_left;
 }
 
@@ -92,6 +100,8 @@ static void update_path(const struct br_run *run, uint32_t a, uint32_t b)
         path = BRUIT_SIM_PATH_IMPAIRED;
     if (path != BRUIT_SIM_PATH_BLOCKED && br_run_tls_path(run, a, b) != BRUIT_SIM_PATH_CLEAR)
         path = br_run_tls_path(run, a, b);
+    if (path == BRUIT_SIM_PATH_IMPAIRED && run->truth->is_fair && !run->has_odd_network)
+        note_doubt(run, b, a);
     struct br_truth_pair *forth = br_truth_pair(run, a, b), *back = br_truth_pair(run, b, a);
     forth->path = back->path = path;
     forth->clear_since = back->clear_since =
@@ -539,6 +549,7 @@ int br_truth_begin(struct br_run *run)
         return BRUIT_ENOMEM;
     for (size_t i = 0; i < count; i++)
         truth->nodes[i].sound_since = truth->nodes[i].paused_since = BRUIT_NEVER;
+    truth->first_doubt.time = BRUIT_NEVER;
     read_scenario(run);
     return 0;
 }

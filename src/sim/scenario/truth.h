@@ -66,7 +66,15 @@ struct br_truth_pair {
     bool is_witness;
 };
 
+/* Something that is neither sound nor down, so that the checks demand nothing of it. */
+struct br_doubt {
+    bruit_time time; /* BRUIT_NEVER: there was none */
+    uint32_t node;
+    uint32_t peer; /* at the other end of the path; `node` again if it is about the node itself */
+};
+
 struct br_truth {
+    struct br_doubt first_doubt;
     bool is_fair;     /* the links lose so little that a false verdict is a mistake, and not chance */
     bool is_lossless; /* they lose nothing */
     bruit_time memory; /* how long a suspicion or a verdict can be on its way */

@@ -159,7 +159,8 @@ static void look(struct br_run *run, void *state)
     bruit_time limit = LIMIT + br_run_detection_max(run);
     if (still == BRUIT_NEVER || !run->has_fair_network || !(run->scenario->modules & 1u))
         return;
-    br_run_applies(run, &br_check_convergence); /* the run settles until all agree, or until this finds */
+    if (run->scenario->settle > 0 || now >= still + limit) /* a run settles until all agree, or until this finds */
+        br_run_applies(run, &br_check_convergence);
     if (now < still + limit - LAPSE)
         return;
     if (br_run_agrees(run) || do_islands_agree(run, convergence->islands))
