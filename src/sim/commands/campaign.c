@@ -52,3 +52,9 @@ bool br_campaign_save(const char *command, const char *path, const char *title,
         (void)br_tool_fail(command, "cannot write %s: %s.", path, strerror(errno));
     return is_good;
 }
+
+int br_campaign_end(const char *command, struct br_report *report, const struct br_tool_output *output)
+{
+    int code = br_tool_end(command, report, output);
+    return code == 0 || code == BR_TOOL_INTERRUPTED ? code : BR_OUTCOME_REFUSED;
+}

@@ -1,4 +1,4 @@
-/* What the commands `swarm` and `stories` share: the flag --without, and the tables of failures and checks. */
+/* What the commands that judge runs share: the flag --without, the tables of failures and checks, and the end. */
 #ifndef BR_SIM_COMMANDS_CAMPAIGN_H
 #define BR_SIM_COMMANDS_CAMPAIGN_H
 
@@ -14,5 +14,8 @@ void br_campaign_list_checks(struct br_report *report, const struct br_coverage 
 /* Writes a failing scenario behind a comment that names it and its finding. Returns false, with a sentence. */
 bool br_campaign_save(const char *command, const char *path, const char *title,
                       const struct br_judgement *verdict, const char *text);
+
+/* As br_tool_end(), but a report that cannot be written gives BR_OUTCOME_REFUSED: here 1 means a finding. */
+int br_campaign_end(const char *command, struct br_report *report, const struct br_tool_output *output);
 
 #endif

@@ -1,4 +1,5 @@
 /* bruit-sim replay: runs the recorded inputs of one engine again. */
+#include "sim/commands/campaign.h"
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
 #include "sim/tool/command.h"
@@ -73,7 +74,7 @@ static int run_command(int argc, char **argv)
     else
         br_report_note(report, "The recording was cut short, so there is nothing to compare with.");
     br_tool_begin(report, &options.output);
-    int code = br_tool_end(COMMAND, report, &options.output);
+    int code = br_campaign_end(COMMAND, report, &options.output);
     br_report_free(report);
     return is_same ? code : BR_OUTCOME_WRONG;
 }

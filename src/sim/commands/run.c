@@ -5,6 +5,7 @@
  * exit code is 0 for no finding, 1 for correctness, 2 for liveness, 3 for a crash, 4 for a refused scenario, and 130
  * for Ctrl-C.
  */
+#include "sim/commands/campaign.h"
 #include "sim/scenario/record.h"
 #include "sim/scenario/report.h"
 #include "sim/tool/command.h"
@@ -99,6 +100,16 @@ static int open_record(const char *text, const struct br_scenario *scenario, str
     return 0;
 }
 
+static bool is_short_of_memory(const struct br_scenario *scenario, uint32_t node)
+{
+    for (uint32_t i = 0; i < scenario->statement_count; i++) {
+        const struct br_statement *s = &scenario->statements[i];
+        if (s->verb == BR_ACT_MEMORY && br_scenario_has(scenario, &s->who, scenario->config.seed, node))
+            return true;
+    }
+    return false;
+}
+
 /* Ctrl-C is for the world that runs. */
 static struct bruit_sim *running;
 
@@ -140,16 +151,20 @@ static int run_scenario(const struct options *options, const char *path, const s
     bool is_whole = br_run_all(run);
     running = NULL;
     br_tool_progress_end();
+    if (run_options.recorder != NULL && is_short_of_memory(scenario, br_recorder_node(run_options.recorder)))
+        br_report_note(report, "Warning: a replay may decide otherwise, because the fault \"memory\" is not recorded.");
     br_run_summarize(report, run, is_whole);
     if (run_options.recorder != NULL)
         br_report_note(report, "Recorded %" PRIu64 " inputs; the node's trace hash is %016" PRIx64 ".",
                        br_recorder_inputs(run_options.recorder), br_recorder_hash(run_options.recorder));
-    int code = br_tool_end(COMMAND, report, &options->output);
+    int code = br_campaign_end(COMMAND, report, &options->output);
     enum br_outcome outcome = br_run_outcome(run);
     br_report_free(report);
     br_run_free(run);
-    if (br_recorder_close(run_options.recorder) != 0)
-        code = br_tool_fail(COMMAND, "the recording could not be written: is the disk full?");
+    if (br_recorder_close(run_options.recorder) != 0) {
+        (void)br_tool_fail(COMMAND, "the recording could not be written: is the disk full?");
+        code = BR_OUTCOME_REFUSED;
+    }
     return outcome != BR_OUTCOME_GOOD ? (int)outcome : !is_whole ? BR_TOOL_INTERRUPTED : code;
 }
 

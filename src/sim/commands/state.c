@@ -1,4 +1,5 @@
 /* bruit-sim state: tests replicated state under faults, and measures its cost. */
+#include "sim/commands/campaign.h"
 #include "sim/tool/machine.h"
 #include "sim/scenario/report.h"
 #include "sim/state/campaign.h"
@@ -256,10 +257,10 @@ static int run_seeds(struct options *options)
                    "%" PRIu64 " seeds, %" PRIu64 " writes, %" PRIu64 " engine events, %" PRIu64 " failed.",
                    result.done, result.figures[BR_STATE_WRITES], result.events, result.failed);
     br_report_mark_verdict(report);
-    int code = br_tool_end(COMMAND, report, &options->output);
+    int code = br_campaign_end(COMMAND, report, &options->output);
     br_report_free(report);
     if (result.failure_count > 0)
-        return (int)result.failures[0].verdict.outcome;
+        return (int)result.outcome;
     if (br_tool_stopped())
         return BR_TOOL_INTERRUPTED;
     if (result.done > 0)

@@ -154,8 +154,11 @@ static void list_failures(struct br_report *report, const struct br_swarm_result
         summarize(&shelf->story, summary);
         (void)snprintf(title, sizeof title, "Story %" PRIu64 " of %u nodes", shelf->number,
                        (unsigned)shelf->story.nodes);
-        (void)snprintf(path, sizeof path, "%s/story-%u-%" PRIu64 "%s%s.scn", shelf->options->into,
-                       (unsigned)shelf->story.nodes, shelf->number, shelf->options->tls ? "-tls" : "",
+        char seed[32] = "";
+        if (shelf->options->seeds > 1)
+            (void)snprintf(seed, sizeof seed, "-seed-%" PRIu64, failure->seed / 2 % shelf->options->seeds + 1);
+        (void)snprintf(path, sizeof path, "%s/story-%u-%" PRIu64 "%s%s%s.scn", shelf->options->into,
+                       (unsigned)shelf->story.nodes, shelf->number, seed, shelf->options->tls ? "-tls" : "",
                        watches ? "" : "-probes");
         bool is_written = br_campaign_save(COMMAND, path, title, &failure->verdict, text);
         br_sheet_text(sheet, "%s",
@@ -206,9 +209,9 @@ static int conclude(struct br_report *report, const struct br_swarm_result *resu
                    result->done / 2 / options->seeds, result->done, result->failed,
                    is_worse ? ", but watching is worse than probes alone" : "");
     br_report_mark_verdict(report);
-    int code = br_tool_end(COMMAND, report, &options->output);
+    int code = br_campaign_end(COMMAND, report, &options->output);
     if (result->failure_count > 0)
-        return (int)result->failures[0].verdict.outcome;
+        return (int)result->outcome;
     if (is_worse && !(shelf->without >> br_check_id_watching & 1u))
         return BR_OUTCOME_WRONG;
     return br_tool_stopped() ? BR_TOOL_INTERRUPTED : code;

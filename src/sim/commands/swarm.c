@@ -145,15 +145,20 @@ static bool has_fallen_idle(const struct br_coverage *coverage, size_t check)
  * The seeds about topics draw no services and no values, and few faults of members. Those that all run like agents
  * draw no second cluster. Those about TLS draw few other incidents, and no others draw TLS.
  */
-static bool is_aimed_at(const struct br_swarm_options *wanted, size_t check)
+static bool does_seed_aim_at(uint64_t seed, size_t check)
 {
-    if (wanted->without >> check & 1u)
-        return false;
-    if (wanted->first >= BR_SWARM_TLS_SEEDS || br_checks[check]->needs_tls)
-        return wanted->first >= BR_SWARM_TLS_SEEDS && (br_checks[check]->needs_tls || check == br_check_id_accuracy);
-    if (wanted->first >= BR_SWARM_AGENT_SEEDS)
+    if (seed >= BR_SWARM_TLS_SEEDS || br_checks[check]->needs_tls)
+        return seed >= BR_SWARM_TLS_SEEDS && (br_checks[check]->needs_tls || check == br_check_id_accuracy);
+    if (seed >= BR_SWARM_AGENT_SEEDS)
         return check != br_check_id_separation;
-    return wanted->first < BR_SWARM_TOPIC_SEEDS || check == br_check_id_topics;
+    return seed < BR_SWARM_TOPIC_SEEDS || check == br_check_id_topics;
+}
+
+/* The shares are of all runs. So in a swarm that crosses a border, only the checks of both sides count. */
+static bool is_aimed_at(const struct br_swarm_options *wanted, uint64_t runs, size_t check)
+{
+    uint64_t last = wanted->first + runs - (runs > 0);
+    return !(wanted->without >> check & 1u) && does_seed_aim_at(wanted->first, check) && does_seed_aim_at(last, check);
 }
 
 /* Names each check that had almost nothing to judge, and returns whether there is one that chance does not explain. */
@@ -162,7 +167,7 @@ static bool report_idle_checks(struct br_report *report, const struct br_swarm_o
 {
     bool is_idle = false, is_sample = coverage->runs < IDLE_RUNS;
     for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
-        if (!is_aimed_at(wanted, i) || !has_fallen_idle(coverage, i))
+        if (!is_aimed_at(wanted, coverage->runs, i) || !has_fallen_idle(coverage, i))
             continue;
         is_idle = true;
         if (!is_sample)
@@ -208,10 +213,10 @@ static int run_swarm(const struct options *options, uint64_t without)
     br_report_note(report, "%" PRIu64 " seeds, %" PRIu64 " engine events, %" PRIu64 " failed.", result.done,
                    result.events, result.failed);
     br_report_mark_verdict(report);
-    int code = br_tool_end(COMMAND, report, &options->output);
+    int code = br_campaign_end(COMMAND, report, &options->output);
     br_report_free(report);
     if (result.failure_count > 0)
-        return (int)result.failures[0].verdict.outcome;
+        return (int)result.outcome;
     return is_idle ? BR_OUTCOME_STUCK : br_tool_stopped() ? BR_TOOL_INTERRUPTED : code;
 }
 

@@ -230,6 +230,13 @@ int br_report_print_table(const struct br_report *report, const char *name, cons
     return BRUIT_ENOENT;
 }
 
+void br_report_print_warnings(const struct br_report *report, FILE *out)
+{
+    for (size_t i = 0; i < report->note_count; i++)
+        if (strncmp(report->notes[i], "Warning", 7) == 0 || strncmp(report->notes[i], "Not checked", 11) == 0)
+            (void)fprintf(out, "%s\n", report->notes[i]);
+}
+
 int br_report_print_csv(const struct br_report *report, FILE *out)
 {
     (void)fprintf(out, "# %s\n", report->title);

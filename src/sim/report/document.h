@@ -97,6 +97,8 @@ int br_report_print_html(const struct br_report *report, FILE *out);
  */
 int br_report_print_table(const struct br_report *report, const char *name, const char *commit,
                           const char *command, FILE *out);
+/* The notes that begin with "Warning" or "Not checked", one a line. CSV has no place for them. */
+void br_report_print_warnings(const struct br_report *report, FILE *out);
 /* The name of table number `index`, "curves" included; NULL past the last. */
 const char *br_report_table_name(const struct br_report *report, size_t index);
 

@@ -116,6 +116,11 @@ int br_recorder_close(struct br_recorder *r)
     return is_bad ? BRUIT_EIO : 0;
 }
 
+uint32_t br_recorder_node(const struct br_recorder *r)
+{
+    return r->node;
+}
+
 uint64_t br_recorder_hash(const struct br_recorder *r)
 {
     return r->hash;

@@ -19,6 +19,7 @@ struct br_recorder;
 int br_recorder_new(struct br_recorder **out, uint32_t node, const char *path, char *why, size_t why_size);
 /* Writes the end and closes the file: 0, or BRUIT_EIO when something could not be written. Frees it. */
 int br_recorder_close(struct br_recorder *recorder);
+uint32_t br_recorder_node(const struct br_recorder *recorder);
 /* The hash of what the node traced so far, and how many inputs it got. */
 uint64_t br_recorder_hash(const struct br_recorder *recorder);
 uint64_t br_recorder_inputs(const struct br_recorder *recorder);

@@ -143,6 +143,7 @@ struct board {
     atomic_ullong events;
     atomic_ullong figures[BR_FIGURES_MAX];
     atomic_ullong failed;
+    atomic_uint outcomes; /* bits of enum br_outcome */
     atomic_uint failures; /* places taken; those beyond the array are counted only */
     atomic_bool stop;
     struct {
@@ -174,6 +175,7 @@ static bool has_enough_like(const struct board *board, uint64_t seed, const stru
 static void note_failure(struct board *board, uint64_t seed, const struct br_judgement *verdict)
 {
     (void)atomic_fetch_add(&board->failed, 1);
+    (void)atomic_fetch_or(&board->outcomes, 1u << verdict->outcome);
     if (has_enough_like(board, seed, verdict))
         return;
     unsigned place = atomic_fetch_add(&board->failures, 1);
@@ -306,12 +308,22 @@ static int by_seed(const void *left, const void *right)
     return a->seed < b->seed ? -1 : a->seed > b->seed;
 }
 
+static enum br_outcome worst_of(unsigned outcomes)
+{
+    static const enum br_outcome order[] = {BR_OUTCOME_WRONG, BR_OUTCOME_CRASH, BR_OUTCOME_REFUSED, BR_OUTCOME_STUCK};
+    for (size_t i = 0; i < sizeof order / sizeof order[0]; i++)
+        if (outcomes >> order[i] & 1u)
+            return order[i];
+    return BR_OUTCOME_GOOD;
+}
+
 static void collect(struct board *board, const struct br_swarm_options *options,
                     struct br_swarm_result *result)
 {
     *result = (struct br_swarm_result){.done = atomic_load(&board->done),
                                        .events = atomic_load(&board->events),
                                        .failed = atomic_load(&board->failed)};
+    result->outcome = worst_of(atomic_load(&board->outcomes));
     result->is_whole = result->done >= options->count;
     for (size_t i = 0; i < BR_FIGURES_MAX; i++)
         result->figures[i] = atomic_load(&board->figures[i]);

@@ -78,6 +78,7 @@ struct br_swarm_result {
     uint64_t failed;                                         /* all of them, also those not listed */
     struct br_swarm_failure failures[BR_SWARM_FAILURES_MAX]; /* in the order of their seeds */
     uint32_t failure_count;
+    enum br_outcome outcome; /* the worst of all: correctness, then a crash, a refusal, liveness */
     bool is_whole; /* all seeds were run */
 };
 

@@ -105,6 +105,8 @@ static int print_report(const char *command, const struct br_report *report,
 {
     if (output->json)
         return br_report_print_json(report, stdout);
+    if (output->table != NULL || output->csv)
+        br_report_print_warnings(report, stderr);
     if (output->table != NULL)
         return print_table(command, report, output->table);
     if (!output->csv)

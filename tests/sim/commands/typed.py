@@ -235,12 +235,30 @@ def a_few_seeds_do_not_fail_for_checks_that_had_nothing_to_judge(lab):
         assert "That is usual with fewer than 100 seeds" in done.stdout, done.stdout
 
 
-def a_swarm_of_100_seeds_fails_if_a_check_had_nothing_to_judge(lab):
-    # All checks are expected of a swarm that begins below 1000M, but only its first seed is not about topics.
-    done = lab.run("swarm", "--seeds", "100", "--from", "999999999")
-    idle = set(re.findall(r'"(\w+)" has fallen idle', done.stdout))
-    assert done.returncode == STUCK and "keys" in idle and "topics" not in idle, done.stdout
-    assert set(re.findall(r"^  (\w+) +0\.0 +0\.0 +0$", done.stdout, re.MULTILINE)) <= idle, done.stdout
+def a_result_that_cannot_be_written_is_no_finding(lab):
+    path = lab.write("good.scn", "nodes 3\nfor 1s\n")
+    assert lab.run("run", "--record", "n0=/dev/full", path).returncode == REFUSED
+    assert lab.run("run", "--record", "n0=n0.rec", path).returncode == GOOD
+    for words in (["run", path], ["replay", "n0.rec"], ["swarm", "--seeds", "1"],
+                  ["stories", "--steps", "1", "--every", "16"],
+                  ["state", "--nodes", "5", "--keys", "5", "--seeds", "1"]):
+        with open("/dev/full", "w", encoding="utf-8") as full:
+            done = subprocess.run([lab.program, *words], stdout=full, stderr=subprocess.PIPE, text=True, check=False,
+                                  cwd=lab.folder.name)
+        assert done.returncode == REFUSED and "could not be written" in done.stderr, (words, done)
+
+
+def a_table_hides_no_warning(lab):
+    path = lab.write("idle.scn", "nodes 3\nloss 2%\nat 1s start n0\n")
+    for words in (["--table", "totals"], ["--csv"]):
+        done = lab.run("run", *words, path)
+        assert "Warning: line 3" in done.stderr and "Not checked" in done.stderr and "Warning" not in done.stdout, done
+
+
+def a_recording_that_may_not_replay_says_so(lab):
+    path = lab.write("memory.scn", "nodes 3\nat 1s memory n0 50% for 1s\n")
+    assert "Warning: a replay" in lab.run("run", "--record", "n0=n0.rec", path).stdout
+    assert "Warning" not in lab.run("run", "--record", "n1=n1.rec", path).stdout
 
 
 def a_failing_scenario_is_shrunk_to_what_matters(lab):
@@ -294,7 +312,9 @@ def main():
                the_trace_is_lines_with_time_and_node, a_recording_is_replayed_with_the_same_hash,
                stories_are_counted_shown_and_replayed, a_swarm_counts_seeds_and_events,
                a_few_seeds_do_not_fail_for_checks_that_had_nothing_to_judge,
-               a_swarm_of_100_seeds_fails_if_a_check_had_nothing_to_judge, a_failing_scenario_is_shrunk_to_what_matters,
+               a_result_that_cannot_be_written_is_no_finding, a_table_hides_no_warning,
+               a_recording_that_may_not_replay_says_so,
+               a_failing_scenario_is_shrunk_to_what_matters,
                replicated_state_is_put_through_faults,
                aggregates_are_within_two_percent_under_loss_and_churn]
     for story in stories:
