@@ -32,9 +32,10 @@ const struct br_check *const br_checks[BR_CHECK_COUNT] = {
 
 static void add_finding(struct br_run *run, struct br_finding finding, const char *format, va_list arguments)
 {
+    bool is_expectation = finding.kind == BR_OUTCOME_STUCK && finding.check == NULL;
     run->finding_total++;
     run->has_wrong |= finding.kind == BR_OUTCOME_WRONG;
-    run->is_stopping = run->is_stopping || run->wants_stop;
+    run->is_stopping = run->is_stopping || (run->wants_stop && !(is_expectation && run->outlasts_expectations));
     if (run->finding_count == BR_FINDINGS_MAX)
         return;
     finding.time = br_run_now(run);
@@ -373,6 +374,7 @@ int br_run_new(struct br_run **out, const struct br_scenario *scenario, const st
     run->scenario = scenario;
     run->limits = br_scenario_limits(scenario);
     run->wants_stop = options->stop_at_first;
+    run->outlasts_expectations = options->outlasts_expectations;
     run->checks_muted = options->checks_muted;
     run->trace = options->trace;
     run->observer = options->observer;

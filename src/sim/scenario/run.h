@@ -148,6 +148,7 @@ struct br_run {
     const struct bruit_module *older_modules[16]; /* of the older member that is being started */
     bruit_time end;                      /* when it is over, as far as that is known */
     bool wants_stop;                     /* at the first finding */
+    bool outlasts_expectations;          /* but not at one that is only an expectation */
     bool is_stopping;
     struct br_recorder *recorder;      /* or NULL */
     FILE *trace;                       /* or NULL */
@@ -156,6 +157,7 @@ struct br_run {
 
 struct br_run_options {
     bool stop_at_first;
+    bool outlasts_expectations; /* with stop_at_first: a failed expectation does not stop it */
     uint64_t checks_muted;
     uint64_t memory_max;               /* 0: what the machine has free */
     FILE *trace;                       /* or NULL: every record as a line */

@@ -94,6 +94,16 @@ static void copy_line(struct bruit_bytes text, uint32_t line, char out[LINE_MAX]
     }
 }
 
+static bool differ_only_in_numbers(const char *a, const char *b)
+{
+    for (;; a++, b++) {
+        a += strspn(a, "0123456789");
+        b += strspn(b, "0123456789");
+        if (*a != *b || *a == 0)
+            return *a == *b;
+    }
+}
+
 static bool is_same_failure(struct shrink *s, struct bruit_bytes text, const struct br_judgement *verdict)
 {
     char line[LINE_MAX];
@@ -101,6 +111,9 @@ static bool is_same_failure(struct shrink *s, struct bruit_bytes text, const str
         return false;
     if (verdict->line == 0)
         return s->wanted.line == 0;
+    /* Most expectations also fail without the fault that they are about, but then for another reason. */
+    if (verdict->outcome == BR_OUTCOME_STUCK && !differ_only_in_numbers(verdict->text, s->wanted.text))
+        return false;
     copy_line(text, verdict->line, line);
     return strcmp(line, s->violated) == 0;
 }

@@ -29,6 +29,9 @@ static void note_finding(const struct br_run *run, struct br_judgement *verdict)
 {
     const struct br_finding *finding = &run->findings[0];
     struct bruit_sim_stats stats;
+    for (uint32_t i = 1; i < run->finding_count && finding->kind != br_run_outcome(run); i++)
+        if (run->findings[i].kind == br_run_outcome(run))
+            finding = &run->findings[i];
     bruit_sim_stats_get(run->sim, &stats);
     verdict->events = stats.events;
     verdict->hash = bruit_sim_hash(run->sim);
@@ -50,14 +53,8 @@ static void refuse(struct br_judgement *verdict, uint32_t line, const char *text
     (void)snprintf(verdict->text, sizeof verdict->text, "%.*s", BR_FINDING_TEXT_MAX - 1, text);
 }
 
-void br_swarm_judge(struct bruit_bytes text, struct br_judgement *verdict)
+static void judge_text(struct bruit_bytes text, struct br_run_options options, struct br_judgement *verdict)
 {
-    br_swarm_judge_without(text, 0, verdict);
-}
-
-void br_swarm_judge_without(struct bruit_bytes text, uint64_t checks, struct br_judgement *verdict)
-{
-    struct br_run_options options = {.stop_at_first = true, .checks_muted = checks};
     struct br_scenario_error error;
     struct br_scenario *scenario;
     struct br_run *run;
@@ -75,6 +72,16 @@ void br_swarm_judge_without(struct bruit_bytes text, uint64_t checks, struct br_
         br_run_free(run);
     }
     br_scenario_free(scenario);
+}
+
+void br_swarm_judge(struct bruit_bytes text, struct br_judgement *verdict)
+{
+    br_swarm_judge_without(text, 0, verdict);
+}
+
+void br_swarm_judge_without(struct bruit_bytes text, uint64_t checks, struct br_judgement *verdict)
+{
+    judge_text(text, (struct br_run_options){.stop_at_first = true, .checks_muted = checks}, verdict);
 }
 
 /* What a status of waitpid() says in words; the outcome is a crash. */
@@ -110,7 +117,7 @@ static void judge_in_child(struct bruit_bytes text, unsigned seconds, int fd)
     struct br_judgement verdict;
     (void)alarm(seconds);
     (void)signal(SIGALRM, SIG_DFL);
-    br_swarm_judge(text, &verdict);
+    judge_text(text, (struct br_run_options){.stop_at_first = true, .outlasts_expectations = true}, &verdict);
     bool is_told = write(fd, &verdict, sizeof verdict) == (ssize_t)sizeof verdict;
     _exit(is_told ? 0 : 1);
 }

@@ -46,7 +46,7 @@ void br_swarm_judge(struct bruit_bytes text, struct br_judgement *verdict);
 void br_swarm_judge_without(struct bruit_bytes text, uint64_t checks, struct br_judgement *verdict);
 /*
  * As br_swarm_judge(), in a process of its own, so that a crash is a verdict, too; so is not coming to an end in
- * `seconds`.
+ * `seconds`. It goes on after a failed expectation, which must not hide a finding of correctness.
  */
 void br_swarm_judge_apart(struct bruit_bytes text, unsigned seconds, struct br_judgement *verdict);
 

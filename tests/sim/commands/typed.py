@@ -261,6 +261,15 @@ def a_recording_that_may_not_replay_says_so(lab):
     assert "Warning" not in lab.run("run", "--record", "n1=n1.rec", path).stdout
 
 
+def shrinking_keeps_the_failure_that_the_run_reports(lab):
+    both = "nodes 3\nat 1s expect n1 dead within 1s\nat 5s kill n2\nnever failed n2\nfor 30s\n"
+    short = lab.run("shrink", lab.write("both.scn", both)).stdout
+    assert lab.run("run", lab.write("short.scn", short)).returncode == WRONG, short
+    late = "nodes 5\nat 10s kill n3\nat 10s expect n3 dead within 3s\n"
+    short = lab.run("shrink", lab.write("late.scn", late)).stdout
+    assert "kill n3" in short, short
+
+
 def a_failing_scenario_is_shrunk_to_what_matters(lab):
     seed = lab.run("swarm", "--show", "3").stdout
     path = lab.write("long.scn", seed + "for 5m\nat 40s kill n0\nnever trace suspicion_expired\n")
@@ -314,7 +323,7 @@ def main():
                a_few_seeds_do_not_fail_for_checks_that_had_nothing_to_judge,
                a_result_that_cannot_be_written_is_no_finding, a_table_hides_no_warning,
                a_recording_that_may_not_replay_says_so,
-               a_failing_scenario_is_shrunk_to_what_matters,
+               shrinking_keeps_the_failure_that_the_run_reports, a_failing_scenario_is_shrunk_to_what_matters,
                replicated_state_is_put_through_faults,
                aggregates_are_within_two_percent_under_loss_and_churn]
     for story in stories:
