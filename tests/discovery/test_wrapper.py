@@ -841,3 +841,17 @@ def test_a_report_outlasts_the_wrapper_only_if_the_new_tie_names_the_command(lab
     node.put("agent/check/pass/service:web")
     node.register("web", Pid=web.pid if is_same else other.pid, Check={"TTL": "1h"})
     same(states(node), {"process": "passing", "ttl": "passing" if is_same else "critical"})
+
+
+@discovery({"serving": {"listens": True}, "starting": {"listens": False}})
+def test_a_wrapper_without_a_drain_finds_an_agent_that_has_just_returned(lab: Any, listens: bool) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node, "-drain=0s", listens=listens)
+    becomes(lambda: len(ports(node)), 1)
+    node.agent.stop(signal.SIGTERM)
+    web.await_log("cannot tell the agent")
+    time.sleep(4.1)  # the pause between two dials grows to its longest; the test passes after any time
+    node.start()
+    web.wrapper.terminate()
+    web.wrapper.wait(SECONDS)
+    same(ports(node), [])

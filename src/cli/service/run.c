@@ -314,8 +314,10 @@ static void follow_stop_signals(struct wrapper *w)
         br_note("no agent has confirmed that %s is out; the command gets the signal now", w->id);
     w->phase = STOPPING;
     w->drained_at = BRUIT_NEVER;
-    if (w->cli->session.state == BR_SESSION_OPEN)
+    if (w->was_accepted) { /* the agent may have come back since our last attempt */
+        w->redial_at = 0;
         update_agent(w);
+    }
     br_child_pass_first_stop(&w->child);
     w->holds_signal = false;
 }
@@ -346,7 +348,7 @@ static void supervise(struct wrapper *w)
 static void report_end(struct wrapper *w)
 {
     char how[BR_WHY_MAX];
-    bool must_dial = w->was_known && w->phase == SERVING;
+    bool must_dial = w->was_accepted && w->phase <= SERVING;
     if (br_child_stop_count() > 0) /* a second signal may have ended the command before we saw the first */
         w->phase = STOPPING;
     if (w->is_removed || (w->cli->session.state != BR_SESSION_OPEN && (!must_dial || connect_to_agent(w) != 0)))
