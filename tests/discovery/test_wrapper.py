@@ -855,3 +855,13 @@ def test_a_wrapper_without_a_drain_finds_an_agent_that_has_just_returned(lab: An
     web.wrapper.terminate()
     web.wrapper.wait(SECONDS)
     same(ports(node), [])
+
+
+@discovery()
+def test_a_restarted_agent_does_not_say_that_a_command_starts(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node, listens=False)
+    becomes(lambda: len(ports(node)), 1)
+    freeze(lab, web)
+    restart(node)
+    same("starting" in node.read("agent/checks")["service:web:process"]["Output"], False)

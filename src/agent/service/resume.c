@@ -292,8 +292,8 @@ static void restore_check_state(struct br_local_check *check, const json_t *save
         br_runner_report_within(check->runner, left);
     } else if (check->runner != NULL) {
         br_local_resume_check(check, BRUIT_HEALTH_CRITICAL, "");
-    } else if (br_local_is_wrapped(check) && health == BRUIT_HEALTH_CRITICAL) {
-        br_local_resume_check(check, health, output); /* it says how the command has ended */
+    } else if (br_local_is_wrapped(check) && br_local_tells_end(health, output)) {
+        br_local_resume_check(check, health, output);
     } else if (check->expires_at != BRUIT_NEVER) {
         bool has_expired = left == 0 && health != BRUIT_HEALTH_CRITICAL;
         br_local_resume_check(check, has_expired ? BRUIT_HEALTH_CRITICAL : health,

@@ -277,6 +277,9 @@ int br_local_refuse_untying(const struct br_local_check *check, char why[BR_WHY_
 /* The connection of the check's wrapper has ended. The service stays, and is critical. */
 void br_local_lose_wrapper(struct br_local_check *check);
 
+/* Does this result of a wrapper's check say how the command or the wrapper has ended? Then it outlasts the wrapper. */
+bool br_local_tells_end(enum bruit_health health, const char *output);
+
 /* Before a publication: whether it must wait, which ends for good when the service is healthy. And after it. */
 bool br_local_is_starting(struct br_local *local, struct br_local_service *service);
 void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service);

@@ -257,6 +257,11 @@ int br_local_unwrap(struct br_local *local, const char *id, const char *token, c
     return 0;
 }
 
+bool br_local_tells_end(enum bruit_health health, const char *output)
+{
+    return health == BRUIT_HEALTH_CRITICAL && strcmp(output, COMMAND_STARTS) != 0;
+}
+
 void br_local_lose_wrapper(struct br_local_check *check)
 {
     struct br_local *local = check->local;
@@ -272,8 +277,7 @@ void br_local_lose_wrapper(struct br_local_check *check)
         br_local_delay_deregistration(local, check->service);
     /* The command may still run, so the results of its checks stay until another registration takes the ID. */
     const struct bruit_check *view = br_local_check_view(check);
-    bool has_told_end = view->health == BRUIT_HEALTH_CRITICAL && strcmp(view->output, COMMAND_STARTS) != 0;
-    if (!has_told_end)
+    if (!br_local_tells_end(view->health, view->output))
         br_local_set_health(check, BRUIT_HEALTH_CRITICAL,
                             br_bytes_text("\"bruit service run\" has ended, or has lost its connection"));
     check->service->publish_at = 0;
