@@ -367,11 +367,12 @@ PLANT(struct br_owner_entry, br_owner_entry, struct bruit_bytes name, bruit_node
 
 PLANT(void, br_hosts_changed, struct bruit_engine *engine, uint32_t slot, uint32_t changes)
 {
-    const struct bruit_host *mirror = &engine->hosts[engine->host_count - 1];
-    if (planted_bug == KEEPS_THE_DEAD && changes == BRUIT_CHANGE_FAILED) /* the mirror must not find it first */
+    if (planted_bug == KEEPS_THE_DEAD && changes == BRUIT_CHANGE_FAILED) { /* the mirror must not find it first */
+        const struct bruit_host *mirror = &engine->hosts[engine->host_count - 1];
         mirror->module->on_member(mirror->state, slot, changes);
-    else
-        __real_br_hosts_changed(engine, slot, changes | (planted_bug == DROPS_SUSPECTS ? BRUIT_CHANGE_UPDATED : 0));
+        return;
+    }
+    __real_br_hosts_changed(engine, slot, changes | (planted_bug == DROPS_SUSPECTS ? BRUIT_CHANGE_UPDATED : 0));
 }
 
 PLANT(bruit_node, bruit_member_next, const struct bruit_engine *engine, bruit_node node)

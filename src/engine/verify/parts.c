@@ -89,7 +89,8 @@ static void verify_looks(const struct bruit_engine *engine)
 static void verify_items(const struct br_items *items)
 {
     BR_ASSERT(br_table_count(&items->by_slot) == items->count);
-    for (const struct br_items_owner *owner = items->owners; owner != items->owners + items->count; owner++) {
+    for (uint32_t index = 0; index < items->count; index++) {
+        const struct br_items_owner *owner = &items->owners[index];
         uint32_t live = 0, bytes = 0;
         for (uint32_t i = 0; i < owner->count; i++) {
             const struct br_item *item = &owner->items[i];
