@@ -31,7 +31,7 @@ extern "C" {
 /* A verified chain of certificates. */
 struct bruit_tls_identity {
     struct bruit_bytes names; /* the DNS names and URIs of the first certificate; each is a byte of size and its text */
-    struct bruit_bytes marks; /* of all keys and serial numbers from it up to the authority; its key is the first */
+    struct bruit_bytes marks; /* of the chain's keys and serial numbers: its key first, the root's key last */
     bruit_time lasts;         /* from now until the first of them expires */
 };
 

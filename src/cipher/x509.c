@@ -116,6 +116,7 @@ bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *ro
             !mark_serial(ssl, issuer, ssl->X509_get0_serialNumber(certificate), mark + BRUIT_TLS_MARK_SIZE))
             return false;
     }
+    out->marks_size -= BRUIT_TLS_MARK_SIZE; /* a root is its key: members may list it with different serial numbers */
     void *list = ssl->X509_get_ext_d2i(ssl->OPENSSL_sk_value(chain, 0), NID_ALT_NAME, NULL, NULL);
     out->names = ssl->CRYPTO_zalloc(write_names(ssl, list, NULL) + 1, "", 0);
     if (out->names != NULL)

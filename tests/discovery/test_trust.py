@@ -336,6 +336,18 @@ def test_a_change_of_authority_loses_nothing(lab: Any) -> None:
 
 
 @discovery()
+def test_an_intermediate_keeps_nobody_in_without_its_root(lab: Any) -> None:
+    old, new = Pair(lab), Pair(lab)
+    middle = Pair(lab, old)
+    alpha = Peer(lab, "alpha", [old, middle, new], new.issue("alpha"))
+    await_cluster([alpha, Peer(lab, "beta", [old, middle, new], middle.issue("beta"), alpha)])
+    alpha.trust(middle, new)
+    alpha.reload()
+    alpha.logs("an authority that we no longer trust")
+    becomes(alpha.alive, ["alpha"], 2 * SECONDS)
+
+
+@discovery()
 def test_a_flood_of_handshakes_fails_no_member(lab: Any) -> None:
     """The client only repeats one hello, so it can ask for more than the agent can answer."""
     root = Pair(lab)

@@ -39,15 +39,18 @@ static void send_tls_hello(struct br_tunnel *tunnel)
     br_tunnel_write(tunnel, BR_CONTROL_HELLO, br_writer_bytes(&w));
 }
 
-/* The provider has verified the chain with the authorities that we had when the handshake began. */
+/*
+ * The provider has verified the chain with the authorities that we had when the handshake began. As in a handshake,
+ * only its root counts: a listed intermediate admits nobody by itself.
+ */
 bool br_opening_refuse_stranger(struct br_tunnel *tunnel)
 {
     const struct br_tls *tls = tunnel->tls;
     struct bruit_bytes authorities = tls->provider->authorities(tls->provider->context);
     struct bruit_bytes name = br_buf_bytes(tunnel->stage > BR_TUNNEL_HELLO ? tunnel->name : NULL);
-    bool is_trusted = false;
-    for (size_t at = 0; at < authorities.size; at += BRUIT_TLS_MARK_SIZE)
-        is_trusted |= br_marks_have(tunnel->peer.marks, authorities.data + at);
+    struct bruit_bytes marks = tunnel->peer.marks;
+    BR_ASSERT(marks.size >= BRUIT_TLS_MARK_SIZE);
+    bool is_trusted = br_marks_have(authorities, marks.data + marks.size - BRUIT_TLS_MARK_SIZE);
     if (is_trusted && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, name))
         return false;
     br_opening_refuse(tunnel, is_trusted ? BR_REFUSAL_NAME : BR_REFUSAL_AUTHORITY);
