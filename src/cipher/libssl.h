@@ -50,6 +50,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void *, d2i_X509, (void *, const uint8_t **, long))                                          \
     X(void, X509_free, (void *))                                                                   \
     X(int, X509_check_ca, (void *))                                                                \
+    X(int, X509_self_signed, (void *, int))                                                        \
     X(int, X509_subject_name_cmp, (const void *, const void *))                                    \
     X(int, X509_verify, (void *, void *))                                                          \
     X(int, X509_pubkey_digest, (const void *, const void *, uint8_t *, unsigned *))                \
@@ -66,6 +67,13 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(int, X509_STORE_CTX_set_purpose, (void *, int))                                              \
     X(int, X509_STORE_CTX_get_error, (const void *))                                               \
     X(void *, X509_STORE_CTX_get0_chain, (const void *))                                           \
+    X(void *, X509_STORE_CTX_get1_chain, (const void *))                                           \
+    X(void, X509_STORE_CTX_set0_verified_chain, (void *, void *))                                  \
+    X(void *, X509_STORE_CTX_get0_cert, (const void *))                                            \
+    X(void *, X509_STORE_CTX_get0_untrusted, (const void *))                                       \
+    X(void *, X509_STORE_CTX_get0_param, (const void *))                                           \
+    X(int, X509_VERIFY_PARAM_set1, (void *, const void *))                                         \
+    X(void, X509_STORE_CTX_set0_trusted_stack, (void *, void *))                                   \
     X(int, X509_verify_cert, (void *))                                                             \
     X(void *, d2i_X509_CRL, (void *, const uint8_t **, long))                                      \
     X(void, X509_CRL_free, (void *))                                                               \
@@ -92,6 +100,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void, SSL_CTX_set_security_level, (void *, int))                                             \
     X(void, SSL_CTX_set_verify, (void *, int, int (*)(int, void *)))                               \
     X(void, SSL_CTX_set_verify_depth, (void *, int))                                               \
+    X(void, SSL_CTX_set_cert_verify_callback, (void *, int (*)(void *, void *), void *))           \
     X(void *, SSL_CTX_get_cert_store, (const void *))                                              \
     X(int, SSL_CTX_use_cert_and_key, (void *, void *, void *, void *, int))                        \
     X(void *, SSL_new, (void *))                                                                   \

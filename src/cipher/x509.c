@@ -134,6 +134,42 @@ struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct
         .lasts = left <= 0 ? 0 : left > UINT32_MAX ? BRUIT_NEVER : (bruit_time)left * BRUIT_SECOND};
 }
 
+/*
+ * X509_verify_cert(), but the intermediates that a member shows come before our copies of them. Copies differ between
+ * members, who would then disagree on whom a CRL lists and on when a chain expires. Ours only stand in for a missing
+ * or invalid one.
+ */
+static bool verify_as_shown(const struct br_ssl *ssl, const void *listed, void *check)
+{
+    void *roots = ssl->OPENSSL_sk_new_null(), *shown = ssl->X509_STORE_CTX_new(), *chain = NULL;
+    bool is_ready =
+        roots != NULL && shown != NULL &&
+        ssl->X509_STORE_CTX_init(shown, NULL, ssl->X509_STORE_CTX_get0_cert(check),
+                                 ssl->X509_STORE_CTX_get0_untrusted(check)) == 1 &&
+        ssl->X509_VERIFY_PARAM_set1(ssl->X509_STORE_CTX_get0_param(shown), ssl->X509_STORE_CTX_get0_param(check)) == 1;
+    for (int i = 0; i < ssl->OPENSSL_sk_num(listed) && is_ready; i++) {
+        void *one = ssl->OPENSSL_sk_value(listed, i);
+        is_ready = ssl->X509_self_signed(one, 0) != 1 || ssl->OPENSSL_sk_push(roots, one) > 0;
+    }
+    if (is_ready) {
+        ssl->X509_STORE_CTX_set0_trusted_stack(shown, roots);
+        chain = ssl->X509_verify_cert(shown) == 1 ? ssl->X509_STORE_CTX_get1_chain(shown) : NULL;
+    }
+    ssl->X509_STORE_CTX_free(shown);
+    ssl->OPENSSL_sk_free(roots);
+    ssl->ERR_clear_error(); /* SSL_get_error() would take what is left for a failure */
+    if (chain == NULL)
+        return ssl->X509_verify_cert(check) == 1;
+    ssl->X509_STORE_CTX_set0_verified_chain(check, chain);
+    return true;
+}
+
+static int verify_in_handshake(void *check, void *context)
+{
+    const struct br_ssl *ssl = context;
+    return verify_as_shown(ssl, ssl->files.roots, check);
+}
+
 /* Verifies the first of `certificates` for a purpose. Returns 0, or an X509_V_ERR. */
 static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *files, void *certificates, int purpose,
                         struct br_ssl_identity *out)
@@ -144,7 +180,7 @@ static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *fil
         ssl->X509_STORE_CTX_init(check, ssl->SSL_CTX_get_cert_store(files->context),
                                  ssl->OPENSSL_sk_value(certificates, 0), certificates) == 1 &&
         ssl->X509_STORE_CTX_set_purpose(check, purpose) == 1) {
-        if (ssl->X509_verify_cert(check) == 1)
+        if (verify_as_shown(ssl, files->roots, check))
             error = out != NULL && !br_ssl_identify(ssl, ssl->X509_STORE_CTX_get0_chain(check), files->roots, out);
         else if (ssl->X509_STORE_CTX_get_error(check) != 0)
             error = ssl->X509_STORE_CTX_get_error(check);
@@ -208,7 +244,7 @@ void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
 }
 
 /* The group is pinned because P-384 takes four times as long. */
-static bool set_up_context(const struct br_ssl *ssl, void *context)
+static bool set_up_context(struct br_ssl *ssl, void *context)
 {
     char groups[] = "X25519:P-256";
     (void)ssl->SSL_CTX_ctrl(context, CTRL_MODE, MODE_RELEASE_BUFFERS | MODE_NO_AUTO_CHAIN, NULL); /* these four */
@@ -217,6 +253,7 @@ static bool set_up_context(const struct br_ssl *ssl, void *context)
     (void)ssl->SSL_CTX_ctrl(context, CTRL_CERT_LIST, CHAIN_SIZE_MAX, NULL);
     ssl->SSL_CTX_set_security_level(context, 2);
     ssl->SSL_CTX_set_verify(context, VERIFY_BOTH_SIDES, NULL);
+    ssl->SSL_CTX_set_cert_verify_callback(context, verify_in_handshake, ssl);
     ssl->SSL_CTX_set_verify_depth(context, BR_SSL_CHAIN_MAX - 2);
     return ssl->SSL_CTX_ctrl(context, CTRL_OLDEST, TLS_1_3, NULL) == 1 &&
            ssl->SSL_CTX_ctrl(context, CTRL_GROUPS, 0, groups) == 1 && ssl->SSL_CTX_set_num_tickets(context, 0) == 1 &&

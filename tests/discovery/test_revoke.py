@@ -305,6 +305,24 @@ def test_a_root_that_is_issued_again_keeps_its_revocations(lab: Any) -> None:
 
 
 @discovery()
+def test_a_crl_counts_against_the_certificates_that_a_member_shows(lab: Any) -> None:
+    """Beta still lists earlier certificates of the root and of the intermediate, which nobody shows."""
+    old_root = Pair(lab)
+    old = Pair(lab, old_root)
+    root, middle = old_root.again(old_root), old.again(old_root)
+    alpha = Peer(lab, "alpha", [root, middle], middle.issue("alpha"))
+    beta = Peer(lab, "beta", [old_root, old], middle.issue("beta"), alpha)
+    await_cluster([alpha, beta])
+    for outdated in (old, old_root):
+        root.run_ca("-revoke", outdated.certificate)
+    same(alpha.revoke(root, "-crl=" + crl_of(root, 2020))["confirmed"], 2)
+    beta.says(0, "", "join", alpha.gossip_address)
+    for name, forged in (("gamma", old.again(Pair(lab))), ("delta", old.again(root, days=-1))):
+        thief = Peer(lab, name, [root, middle], forged.issue(name))     # beta's own copy vouches for it
+        thief.says(1, "this member has been revoked", "join", beta.gossip_address)
+
+
+@discovery()
 def test_an_intermediate_that_a_crl_has_revoked_cannot_undo_that(lab: Any) -> None:
     root = Pair(lab)
     middle = Pair(lab, root)

@@ -170,6 +170,25 @@ def test_a_root_lasts_as_long_as_its_extension_in_the_same_file(lab: Any) -> Non
 
 
 @discovery()
+def test_a_chain_ends_at_the_first_listed_root(lab: Any) -> None:
+    old, new = Pair(lab), Pair(lab)
+    alpha = Peer(lab, "alpha", [old, new], new.again(old).issue("alpha"))
+    alpha.says(0, "0 from no. 1, 1 from no. 2", "doctor")
+
+
+@discovery()
+def test_an_intermediate_lasts_as_long_as_the_listed_or_the_shown_certificate(lab: Any) -> None:
+    root = Pair(lab)
+    middle = Pair(lab, root)
+    expired = middle.again(root, days=-1)
+    alpha = Peer(lab, "alpha", [root, expired], root.issue("alpha"))
+    Peer(lab, "beta", [root], middle.issue("beta")).says(0, "", "join", alpha.gossip_address)
+    alpha.trust(root, middle)
+    alpha.reload()
+    Peer(lab, "gamma", [root, middle], expired.issue("gamma")).says(0, "", "join", alpha.gossip_address)
+
+
+@discovery()
 def test_bad_files_and_lost_settings_leave_the_old_ones(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta = trusting_cluster(lab, root, 2)

@@ -49,6 +49,18 @@ class Pair:
     def issue(self, member: str, **options: Any) -> Pair:
         return Pair(self.lab, self, f"DNS:{member}.test", **options)
 
+    def again(self, issuer: Pair, days: int = 90) -> Pair:
+        """This authority's name and key in another certificate. A root is its own issuer."""
+        other = Pair(self.lab)
+        signer = ["-key", self.key] if issuer is self else ["-CA", issuer.certificate, "-CAkey", issuer.key]
+        request = openssl("x509", "-x509toreq", "-copy_extensions", "copy", "-ext", "basicConstraints", "-in",
+                          self.certificate, "-key", self.key)
+        own = openssl("x509", "-req", *signer, "-days", str(days), "-copy_extensions", "copy", text=request).decode()
+        other.chain = "" if issuer is self else own + issuer.chain
+        replace(other.certificate, other.chain or own)
+        replace(other.key, text_of(self.key))
+        return other
+
     def run_ca(self, *words: str, text: bytes = b"") -> bytes:
         """Only `openssl ca` makes CRLs, and certificates that last for seconds."""
         if not os.path.exists(self.folder + "/index"):
