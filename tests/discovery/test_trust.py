@@ -322,8 +322,11 @@ def test_doctor_advises_no_step_that_would_shut_a_member_out(lab: Any) -> None:
     beta.trust(root)
     beta.show(root.issue("beta"))
     beta.reload(tls_name="any.test," + PATTERN)
-    alpha.reload(tls_name=PATTERN + ",any.test")
+    alpha.reload(tls_name=PATTERN + ",Any.test")
     alpha.says(0, "go on with send", "doctor")
+    alpha.reload(tls_name=PATTERN + ",spiffe://test/Prod/{name}")
+    beta.reload(tls_name=PATTERN + ",spiffe://test/prod/{name}")
+    alpha.says(0, "their tls_name differs: do not go on yet", "doctor")
 
 
 @discovery()

@@ -12,6 +12,7 @@ struct name_form {
     struct bruit_bytes before;
     struct bruit_bytes after;
     bool has_place;
+    bool is_uri;
 };
 
 static bool text_has(struct bruit_bytes text, char c)
@@ -29,6 +30,7 @@ static bool read_name_form(struct br_reader *r, struct name_form *out)
         size++;
     (void)br_read_bytes(r, size + (size < rest.size));
     *out = (struct name_form){.whole = br_bytes(rest.data, size), .before = br_bytes(rest.data, size)};
+    out->is_uri = text_has(out->whole, ':');
     for (size_t at = 0; at + NAME_PLACE_SIZE <= size && !out->has_place; at++) {
         if (memcmp(rest.data + at, NAME_PLACE, NAME_PLACE_SIZE) != 0)
             continue;
@@ -73,19 +75,22 @@ bool br_tls_names_equal(struct bruit_bytes a, struct bruit_bytes b)
     return true;
 }
 
+static bool are_equal_in(const struct name_form *form, struct bruit_bytes a, struct bruit_bytes b)
+{
+    return form->is_uri ? br_bytes_equal(a, b) : br_tls_names_equal(a, b);
+}
+
 static bool form_admits(const struct name_form *form, struct bruit_bytes given, struct bruit_bytes name)
 {
-    bool is_uri = text_has(form->whole, ':');
-    bool (*equal)(struct bruit_bytes, struct bruit_bytes) = is_uri ? br_bytes_equal : br_tls_names_equal;
     size_t fixed = form->before.size + form->after.size;
     if (!form->has_place)
-        return equal(form->whole, given);
+        return are_equal_in(form, form->whole, given);
     /* A URI that ends like the pattern, such as https://web.prod.example, is no DNS name. */
-    if (given.size <= fixed || text_has(given, '*') || text_has(given, ':') != is_uri)
+    if (given.size <= fixed || text_has(given, '*') || text_has(given, ':') != form->is_uri)
         return false;
-    return equal(form->before, br_bytes(given.data, form->before.size)) &&
-           equal(form->after, br_bytes(given.data + given.size - form->after.size, form->after.size)) &&
-           (name.size == 0 || equal(name, br_bytes(given.data + form->before.size, given.size - fixed)));
+    return are_equal_in(form, form->before, br_bytes(given.data, form->before.size)) &&
+           are_equal_in(form, form->after, br_bytes(given.data + given.size - form->after.size, form->after.size)) &&
+           (name.size == 0 || are_equal_in(form, name, br_bytes(given.data + form->before.size, given.size - fixed)));
 }
 
 bool br_tls_pattern_admits(struct bruit_bytes pattern, struct bruit_bytes names, struct bruit_bytes name)
@@ -108,7 +113,7 @@ bool br_tls_patterns_meet(struct bruit_bytes a, struct bruit_bytes b)
     struct name_form one, other;
     for (br_reader_init(&ours, a); read_name_form(&ours, &one);)
         for (br_reader_init(&theirs, b); read_name_form(&theirs, &other);)
-            if (br_tls_names_equal(one.whole, other.whole))
+            if (are_equal_in(&one, one.whole, other.whole))
                 return true;
     return false;
 }
