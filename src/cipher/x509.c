@@ -426,7 +426,8 @@ static bool read_crl(struct br_ssl *ssl, void *key, const struct bruit_tls_proof
         is_good = mark_serial(ssl, out->issuer, ssl->X509_REVOKED_get0_serialNumber(entry),
                               ssl->serials + (size_t)i * BRUIT_TLS_MARK_SIZE);
     }
-    out->issued = is_good ? (uint64_t)seconds_of(ssl, ssl->X509_CRL_get0_lastUpdate(crl)) : 0;
+    int64_t issued = is_good ? seconds_of(ssl, ssl->X509_CRL_get0_lastUpdate(crl)) : 0;
+    out->issued = issued > 0 ? (uint64_t)issued : 0; /* a date before 1970 must not wrap around to the newest */
     if (is_good)
         read_crl_number(ssl, crl, out->number);
     out->marks = br_bytes(ssl->serials, size);

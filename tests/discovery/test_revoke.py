@@ -272,6 +272,14 @@ def test_a_crl_from_the_future_blocks_no_later_one(lab: Any) -> None:
 
 
 @discovery()
+def test_a_crl_from_before_1970_blocks_no_later_one(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _ = trusting_cluster(lab, root, 2)
+    same([alpha.revoke(root, "-crl=" + crl_of(root, year)).get("complete") for year in (1969, 2020, 1968)],
+         [True, True, None])
+
+
+@discovery()
 def test_of_crls_from_one_second_the_greater_number_wins(lab: Any) -> None:
     root = Pair(lab)
     alpha, _ = trusting_cluster(lab, root, 2)
