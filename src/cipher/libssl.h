@@ -80,6 +80,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void *, X509_CRL_get_ext_d2i, (const void *, int, int *, int *))                             \
     X(int, X509_CRL_verify, (void *, void *))                                                      \
     X(int, X509_CRL_get_ext_by_critical, (const void *, int, int))                                 \
+    X(int, X509_CRL_get_ext_by_NID, (const void *, int, int))                                      \
     X(const void *, X509_CRL_get0_lastUpdate, (const void *))                                      \
     X(void *, X509_CRL_get_REVOKED, (void *))                                                      \
     X(const void *, X509_REVOKED_get0_serialNumber, (const void *))                                \
@@ -171,6 +172,8 @@ bool br_ssl_has_whole_blocks(struct bruit_bytes pem);
 /* Does a stack have two certificates that are no authority's? Only the first would count. */
 bool br_ssl_has_second_leaf(const struct br_ssl *ssl, const void *chain);
 bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out);
+/* False for what may be a delta or a part, which must not replace the whole. */
+bool br_ssl_is_complete_crl(const struct br_ssl *ssl, const void *crl);
 /* The digest with which this key signs a note. */
 const void *br_ssl_digest_for(const struct br_ssl *ssl, const void *key);
 

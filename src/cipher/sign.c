@@ -107,8 +107,9 @@ const char *br_signer_take_crl(struct br_signer *signer, struct bruit_bytes cert
     const char *wrong = size <= 0 ? "the file has no CRL, neither in PEM nor in DER"
                         : !is_single
                             ? "the file has several CRLs, or a damaged rest: give each in a file of its own"
-                        : ssl->X509_CRL_get_ext_by_critical(list, 1, -1) >= 0
-                            ? "the CRL has a critical extension, as a delta or a part has: give a complete one"
+                        : !br_ssl_is_complete_crl(ssl, list)
+                            ? "the CRL is a delta, or has an issuing distribution point or a critical extension, as "
+                              "a part has: give a complete one without these"
                             : take_chain(signer, certificates, list);
     ssl->X509_CRL_free(list);
     return wrong;

@@ -7,6 +7,7 @@
 
 /* Constants of OpenSSL's headers, which are part of its ABI. */
 enum { NID_ALT_NAME = 85, NID_CRL_NUMBER = 88, NAME_DNS = 2, NAME_URI = 6, PURPOSE_CLIENT = 1, PURPOSE_SERVER = 2 };
+enum { NID_DELTA_CRL = 140, NID_ISSUING_DISTRIBUTION_POINT = 770 };
 enum { CTRL_MODE = 33, CTRL_READ_AHEAD = 41, CTRL_CACHE = 44, CTRL_CERT_LIST = 51 };
 enum { CTRL_GROUPS = 92, CTRL_OLDEST = 123 };
 #define MODE_NO_AUTO_CHAIN 0x8
@@ -410,12 +411,18 @@ static void *join_crl(const struct br_ssl *ssl, const struct bruit_tls_proof *pr
     return crl;
 }
 
-/* A critical extension makes a CRL a delta or a part, which must not replace the whole. */
+/* RFC 5280 wants both extensions critical (5.2.4, 5.2.5), but they mean the same if an issuer forgets that. */
+bool br_ssl_is_complete_crl(const struct br_ssl *ssl, const void *crl)
+{
+    return ssl->X509_CRL_get_ext_by_critical(crl, 1, -1) < 0 &&
+           ssl->X509_CRL_get_ext_by_NID(crl, NID_DELTA_CRL, -1) < 0 &&
+           ssl->X509_CRL_get_ext_by_NID(crl, NID_ISSUING_DISTRIBUTION_POINT, -1) < 0;
+}
+
 static bool read_crl(struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof, struct bruit_tls_crl *out)
 {
     void *crl = join_crl(ssl, proof);
-    bool is_good =
-        crl != NULL && ssl->X509_CRL_verify(crl, key) == 1 && ssl->X509_CRL_get_ext_by_critical(crl, 1, -1) < 0;
+    bool is_good = crl != NULL && ssl->X509_CRL_verify(crl, key) == 1 && br_ssl_is_complete_crl(ssl, crl);
     int count = is_good ? ssl->OPENSSL_sk_num(ssl->X509_CRL_get_REVOKED(crl)) : 0;
     size_t size = count > 0 ? (size_t)count * BRUIT_TLS_MARK_SIZE : 0;
     ssl->CRYPTO_free(ssl->serials, "", 0);

@@ -280,6 +280,15 @@ def test_a_crl_from_before_1970_blocks_no_later_one(lab: Any) -> None:
 
 
 @discovery()
+def test_a_delta_or_a_part_replaces_no_crl_even_if_not_marked_critical(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    for extension in ("2.5.29.27=DER:020101", "2.5.29.28=DER:30038201FF", "1.2.3.4=critical,DER:0500"):
+        crl = write_file(lab, "it.crl", root.run_ca("-gencrl", "-crlexts", "e", extensions=extension).decode())
+        assert "give a complete one" in alpha.revoke(root, "-crl=" + crl).get("error", ""), extension
+
+
+@discovery()
 def test_of_crls_from_one_second_the_greater_number_wins(lab: Any) -> None:
     root = Pair(lab)
     alpha, _ = trusting_cluster(lab, root, 2)

@@ -61,14 +61,14 @@ class Pair:
         replace(other.key, text_of(self.key))
         return other
 
-    def run_ca(self, *words: str, text: bytes = b"") -> bytes:
-        """Only `openssl ca` makes CRLs, and certificates that last for seconds."""
+    def run_ca(self, *words: str, text: bytes = b"", extensions: str = "") -> bytes:
+        """Only `openssl ca` makes CRLs, and certificates that last for seconds. `extensions` is the section e."""
         if not os.path.exists(self.folder + "/index"):
             replace(self.folder + "/index", "")
         number = f"crlnumber={self.folder}/number\n" if os.path.exists(self.folder + "/number") else ""
         replace(self.folder + "/conf", f"[ca]\ndefault_ca=c\n[c]\ndatabase={self.folder}/index\ndefault_md=sha256\n"
                 f"default_crl_days=1\nnew_certs_dir={self.folder}\ncopy_extensions=copy\nrand_serial=yes\npolicy=p\n"
-                f"{number}[p]\ncommonName=supplied\n")
+                f"{number}[p]\ncommonName=supplied\n[e]\n{extensions}\n")
         return openssl("ca", "-batch", "-config", self.folder + "/conf", "-cert", self.certificate,
                        "-keyfile", self.key, *words, text=text)
 
