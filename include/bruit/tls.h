@@ -88,6 +88,9 @@ struct bruit_tls_provider {
     bool (*peer)(void *session, struct bruit_tls_identity *out);
     /* Why the session has failed: a static sentence. */
     const char *(*failure)(void *session);
+
+    /* From now until the last listed certificate of the authority with this mark expires. May be NULL. */
+    bruit_time (*authority_lasts)(void *context, const uint8_t mark[BRUIT_TLS_MARK_SIZE]);
 };
 
 /* ------------------------------------------------------------------ the provider on OpenSSL: libbruit-openssl */

@@ -182,6 +182,7 @@ void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files);
 /* It verifies nothing. `roots`, or NULL, may extend the expiry. The caller frees out->names, also after false. */
 bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *roots, struct br_ssl_identity *out);
 struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct br_ssl_identity *identity);
+bruit_time br_ssl_authority_lasts(void *context, const uint8_t mark[BRUIT_TLS_MARK_SIZE]);
 int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl);
 /* The sentence for an X509_V_ERR, about our own certificate or the peer's. */
 const char *br_ssl_verify_text(long error, bool is_ours);

@@ -299,7 +299,8 @@ int bruit_tls_openssl(struct bruit_tls_provider *out, const struct bruit_tls_pem
                                        .read = read_session,
                                        .write = write_session,
                                        .peer = describe_peer,
-                                       .failure = failure_of_session};
+                                       .failure = failure_of_session,
+                                       .authority_lasts = br_ssl_authority_lasts};
     ssl->epoch = ssl->ASN1_TIME_set(NULL, 0);
     int error = ssl->epoch == NULL || !define_transport(ssl) ? BRUIT_ENOMEM : bruit_cipher_openssl(&ssl->cipher);
     if (error == 0)

@@ -126,13 +126,29 @@ bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *ro
     return out->names != NULL;
 }
 
+static bruit_time time_until_expiry(const struct br_ssl *ssl, int64_t expires)
+{
+    int64_t left = expires - seconds_of(ssl, NULL);
+    return left <= 0 ? 0 : left > UINT32_MAX ? BRUIT_NEVER : (bruit_time)left * BRUIT_SECOND;
+}
+
 struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct br_ssl_identity *identity)
 {
-    int64_t left = identity->expires - seconds_of(ssl, NULL);
-    return (struct bruit_tls_identity){
-        .names = br_bytes(identity->names, identity->names_size),
-        .marks = br_bytes(identity->marks, identity->marks_size),
-        .lasts = left <= 0 ? 0 : left > UINT32_MAX ? BRUIT_NEVER : (bruit_time)left * BRUIT_SECOND};
+    return (struct bruit_tls_identity){.names = br_bytes(identity->names, identity->names_size),
+                                       .marks = br_bytes(identity->marks, identity->marks_size),
+                                       .lasts = time_until_expiry(ssl, identity->expires)};
+}
+
+bruit_time br_ssl_authority_lasts(void *context, const uint8_t mark[BRUIT_TLS_MARK_SIZE])
+{
+    const struct br_ssl *ssl = context;
+    for (int i = 0; i < ssl->OPENSSL_sk_num(ssl->files.roots); i++) {
+        const void *listed = ssl->OPENSSL_sk_value(ssl->files.roots, i);
+        uint8_t key[BRUIT_TLS_MARK_SIZE];
+        if (br_ssl_mark_key(ssl, listed, key) && memcmp(key, mark, sizeof key) == 0)
+            return time_until_expiry(ssl, last_expiry(ssl, listed, ssl->files.roots));
+    }
+    return 0;
 }
 
 /*

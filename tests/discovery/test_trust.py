@@ -170,6 +170,19 @@ def test_a_root_lasts_as_long_as_its_extension_in_the_same_file(lab: Any) -> Non
 
 
 @discovery()
+def test_doctor_warns_of_an_outdated_copy_of_another_members_root(lab: Any) -> None:
+    one, other, unused = Pair(lab), Pair(lab), Pair(lab, days=2)
+    outdated = one.again(one, days=2)
+    alpha = Peer(lab, "alpha", [one, other, unused], one.issue("alpha"))
+    await_cluster([alpha, beta := Peer(lab, "beta", [other, unused, outdated], other.issue("beta"), alpha)])
+    alpha.says(0, "Warning: beta (authority no. 1): its certificate of that authority", "doctor")
+    beta.says(0, "Warning: beta (authority no. 3): its certificate of that authority", "doctor")
+    beta.trust(other, unused, outdated, one)
+    beta.reload()
+    assert "Warning" not in alpha.says(0, "", "doctor")
+
+
+@discovery()
 def test_a_chain_ends_at_the_first_listed_root(lab: Any) -> None:
     old, new = Pair(lab), Pair(lab)
     alpha = Peer(lab, "alpha", [old, new], new.again(old).issue("alpha"))

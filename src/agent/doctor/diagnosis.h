@@ -48,6 +48,7 @@ enum br_fault {
     BR_FAULT_FAILED,
     BR_FAULT_FLAPPING,
     BR_FAULT_TLS_EXPIRING,
+    BR_FAULT_TLS_OUTDATED,
     BR_FAULT_TLS_REFUSAL,
     BR_FAULT_TLS_STEP,
     BR_FAULT_TLS_NAME,
@@ -147,5 +148,8 @@ bool br_store_is_fetching(struct br_reply stat);
 
 /* Replaces symptoms by their cause, completes the subjects, and writes "healthy" and "findings". Call it once. */
 void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json);
+
+/* How long before a certificate expires the warnings begin. */
+#define BR_EXPIRY_WARNING_SECONDS (30 * 86400u)
 
 #endif

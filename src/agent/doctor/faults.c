@@ -27,6 +27,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"tls-expiring", "its certificate, or one of its chain, expires within 30 days",
          "The member then drops out of the cluster.",
          "Replace its files; that needs no restart. If a tool renews them in time, nothing is to do."},
+    [BR_FAULT_TLS_OUTDATED] =
+        {"tls-outdated", "its certificate of that authority has expired or does within 30 days, unlike other members'",
+         "It then refuses the members below that authority, unless that is an intermediate which they show.",
+         "Give it the -tls-ca-file of those members."},
     [BR_FAULT_TLS_REFUSAL] =
         {"tls-refusal", "TLS with this address failed in the last two minutes",
          "That host is no member, or one whose certificate or settings are wrong. The log has all such addresses.",

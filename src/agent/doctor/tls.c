@@ -4,7 +4,6 @@
 #include <inttypes.h>
 
 #define DAY_SECONDS UINT64_C(86400)
-#define EXPIRY_WARNING_SECONDS (30 * DAY_SECONDS)
 /* A change of authority takes time, and repeats the notes that shall stay. */
 #define NOTES_WARNING_PERCENT 75
 /* With a new key each second, honest members get here after 68 years. */
@@ -15,7 +14,7 @@ void br_diagnose_expiry(struct br_diagnosis *diagnosis, struct bruit_bytes name,
     bool is_days = seconds_left >= 2 * DAY_SECONDS;
     if (seconds_left == 0)
         br_diagnosis_add(diagnosis, BR_FAULT_TLS_EXPIRED, "%.*s", BR_PRINT_BYTES(name));
-    else if (seconds_left < EXPIRY_WARNING_SECONDS)
+    else if (seconds_left < BR_EXPIRY_WARNING_SECONDS)
         br_diagnosis_add(diagnosis, BR_FAULT_TLS_EXPIRING, "%.*s (in %" PRIu64 " %s)", BR_PRINT_BYTES(name),
                          seconds_left / (is_days ? DAY_SECONDS : 60), is_days ? "days" : "min");
 }

@@ -12,6 +12,8 @@
 /* After a change, a member replaces its links within 5 s. */
 #define SETTLING_TIME (8 * BRUIT_SECOND)
 #define SETTLING_PAUSE (200 * BRUIT_MILLISECOND)
+/* Members count the time left of one certificate by their own clocks. Nothing special about an hour. */
+#define CLOCKS_APART_SECONDS 3600
 
 struct tally {
     size_t modes[BRUIT_TLS_REQUIRE + 1];
@@ -237,6 +239,35 @@ static bool diagnose_certificates(struct br_doctor *doctor, const struct br_repo
     return true;
 }
 
+/* For how many seconds some member needs this authority. */
+static uint32_t longest_need(const struct br_reports *reports, const uint8_t *authority)
+{
+    uint32_t longest = 0;
+    for (size_t i = 0; i < reports->members.count; i++) {
+        const struct br_tls_report *report = report_with_tls(reports, i);
+        if (report != NULL && report->seconds_left > longest && br_tls_report_has_in_chain(report, authority))
+            longest = report->seconds_left;
+    }
+    return longest;
+}
+
+/* A member's own expiry does not show that its copy of the authority of others ends before their certificates do. */
+static void diagnose_outdated_copies(struct br_doctor *doctor, const struct br_reports *reports)
+{
+    const struct br_tls_report *own = br_reports_find(reports, doctor->diagnosis->self->name);
+    for (size_t place = 0; own != NULL && place < own->authorities.size / BR_REPORT_AUTHORITY_SIZE; place++) {
+        const uint8_t *authority = own->authorities.data + place * BR_REPORT_AUTHORITY_SIZE;
+        uint32_t need = longest_need(reports, authority);
+        for (size_t i = 0; i < reports->members.count; i++) {
+            const struct br_tls_report *report = report_with_tls(reports, i);
+            uint32_t left = report != NULL ? br_tls_report_expiry_of(report, authority) : UINT32_MAX;
+            if (left < BR_EXPIRY_WARNING_SECONDS && left + CLOCKS_APART_SECONDS < need)
+                br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_OUTDATED, "%.*s (authority no. %zu)",
+                                 BR_PRINT_BYTES(reports->members.items[i].name), place + 1);
+        }
+    }
+}
+
 /* The test of TCP may have been the agent's first connection since the others began to refuse it. */
 static bool check_isolated_agent(struct br_doctor *doctor)
 {
@@ -261,6 +292,7 @@ bool br_doctor_check_tls(struct br_doctor *doctor)
                     br_session_fail(doctor->session, BRUIT_ENOMEM, "out of memory") == 0);
     if (is_done) {
         diagnose_differences(doctor, &reports);
+        diagnose_outdated_copies(doctor, &reports);
         diagnose_steps(doctor, &reports, &tally);
         report_steps(doctor, &reports, &tally);
         check_authorities(doctor, &reports, &tally);

@@ -13,6 +13,8 @@ void br_tls_report_encode(struct br_writer *w, const struct br_tls_report *repor
     br_write_counted(w, report->authorities, BR_REPORT_AUTHORITY_SIZE);
     br_write_counted(w, report->seen, BR_REPORT_SEEN_SIZE);
     br_write_counted(w, report->pattern, 1);
+    if (report->expiries.size > 0)
+        br_write_counted(w, report->expiries, BR_REPORT_EXPIRY_SIZE);
 }
 
 /* A later release may append fields. */
@@ -28,6 +30,7 @@ int br_tls_report_decode(struct br_tls_report *out, struct bruit_bytes bytes)
     out->authorities = br_read_counted(&r, BR_REPORT_AUTHORITY_SIZE);
     out->seen = br_read_counted(&r, BR_REPORT_SEEN_SIZE);
     out->pattern = br_read_counted(&r, 1);
+    out->expiries = br_reader_left(&r) > 0 ? br_read_counted(&r, BR_REPORT_EXPIRY_SIZE) : br_bytes(NULL, 0);
     if (r.failed || out->mode > BRUIT_TLS_REQUIRE ||
         out->authorities.size > (size_t)BRUIT_TLS_AUTHORITIES_MAX * BR_REPORT_AUTHORITY_SIZE ||
         out->seen.size > (size_t)BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE)
@@ -42,4 +45,16 @@ bool br_tls_report_has_in_chain(const struct br_tls_report *report, const uint8_
         if (memcmp(report->authorities.data + i * BR_REPORT_AUTHORITY_SIZE, authority, BR_REPORT_AUTHORITY_SIZE) == 0)
             return report->in_chain >> i & 1;
     return false;
+}
+
+uint32_t br_tls_report_expiry_of(const struct br_tls_report *report, const uint8_t *authority)
+{
+    struct br_reader r;
+    br_reader_init(&r, report->expiries);
+    for (size_t at = 0; at < report->authorities.size && br_reader_left(&r) > 0; at += BR_REPORT_AUTHORITY_SIZE) {
+        uint32_t seconds_left = br_read_u32(&r);
+        if (memcmp(report->authorities.data + at, authority, BR_REPORT_AUTHORITY_SIZE) == 0)
+            return seconds_left;
+    }
+    return UINT32_MAX;
 }

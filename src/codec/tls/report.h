@@ -3,7 +3,7 @@
  *
  *     question   note[32]  name
  *     report     mode:u8  flags:u8  seconds_left:u32  key[32]  in_chain:u16  count:u8 authorities[8]...
- *                count:u8 (key[32] is_shared:u8)...  size:u8 pattern
+ *                count:u8 (key[32] is_shared:u8)...  size:u8 pattern  [count:u8 expiries:u32...]
  *
  * A report travels in a datagram, so any member can forge it. So nothing rests on it that a member could not do anyway.
  */
@@ -19,6 +19,7 @@
 
 /* The start of a mark is enough to tell 16 authorities apart. */
 #define BR_REPORT_AUTHORITY_SIZE 8
+#define BR_REPORT_EXPIRY_SIZE 4
 #define BR_REPORT_SEEN_SIZE (BRUIT_TLS_MARK_SIZE + 1)
 #define BR_REPORT_SEEN_MAX 8
 #define BR_REPORT_SIZE_MAX 512
@@ -42,6 +43,7 @@ struct br_tls_report {
     /* The keys with which the member of the question has connected to it, and whether another name has had each. */
     struct bruit_bytes seen;
     struct bruit_bytes pattern; /* only if the question names nobody, because there is no room for both */
+    struct bruit_bytes expiries; /* for each of `authorities`, the seconds left of its copy; or empty */
 };
 
 void br_tls_report_encode(struct br_writer *w, const struct br_tls_report *report);
@@ -50,5 +52,7 @@ int br_tls_report_decode(struct br_tls_report *out, struct bruit_bytes bytes);
 
 /* Is the authority with this mark, or this start of one, trusted and above the member's certificate? */
 bool br_tls_report_has_in_chain(const struct br_tls_report *report, const uint8_t *authority);
+/* The seconds until the member's certificate of that authority expires; UINT32_MAX if it has none, or does not say. */
+uint32_t br_tls_report_expiry_of(const struct br_tls_report *report, const uint8_t *authority);
 
 #endif

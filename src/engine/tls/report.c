@@ -91,6 +91,25 @@ static bool is_tls_settling(const struct br_tls *tls)
     return tls->wrap_at != BRUIT_NEVER;
 }
 
+static uint32_t seconds_in_report(bruit_time lasts)
+{
+    return lasts / BRUIT_SECOND < UINT32_MAX ? (uint32_t)(lasts / BRUIT_SECOND) : UINT32_MAX;
+}
+
+static struct bruit_bytes list_expiries(const struct bruit_tls_provider *provider,
+                                        uint8_t buffer[BRUIT_TLS_AUTHORITIES_MAX * BR_REPORT_EXPIRY_SIZE])
+{
+    uint8_t marks[BRUIT_TLS_AUTHORITIES_MAX * BRUIT_TLS_MARK_SIZE];
+    struct bruit_bytes listed = provider->authorities(provider->context);
+    struct br_writer w;
+    BR_ASSERT(listed.size <= sizeof marks);
+    memcpy(marks, listed.data, listed.size); /* the next call of the provider may overwrite them */
+    br_writer_init(&w, buffer, (size_t)BRUIT_TLS_AUTHORITIES_MAX * BR_REPORT_EXPIRY_SIZE);
+    for (size_t at = 0; at < listed.size && provider->authority_lasts != NULL; at += BRUIT_TLS_MARK_SIZE)
+        br_write_u32(&w, seconds_in_report(provider->authority_lasts(provider->context, marks + at)));
+    return br_writer_bytes(&w);
+}
+
 static void describe_own_tls(const struct br_tls *tls, struct br_tls_report *out, uint8_t *authorities)
 {
     const struct bruit_tls_provider *provider = tls->provider;
@@ -109,7 +128,7 @@ static void describe_own_tls(const struct br_tls *tls, struct br_tls_report *out
             if (memcmp(authorities + i * BR_REPORT_AUTHORITY_SIZE, self.marks.data + at, BR_REPORT_AUTHORITY_SIZE) == 0)
                 out->in_chain |= (uint16_t)(1u << i);
     out->mode = (uint8_t)tls->mode;
-    out->seconds_left = self.lasts / BRUIT_SECOND < UINT32_MAX ? (uint32_t)(self.lasts / BRUIT_SECOND) : UINT32_MAX;
+    out->seconds_left = seconds_in_report(self.lasts);
     out->flags = is_tls_settling(tls) ? BR_REPORT_SETTLING : 0;
     if (tls->core->config.has_store)
         out->flags |= br_notes_are_unsaved(tls) ? BR_REPORT_UNSAVED : BR_REPORT_STORES;
@@ -120,6 +139,7 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
     struct br_tls *tls = host->engine->tls;
     uint8_t authorities[BRUIT_TLS_AUTHORITIES_MAX * BR_REPORT_AUTHORITY_SIZE];
     uint8_t seen[BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE], buffer[BR_REPORT_SIZE_MAX];
+    uint8_t expiries[BRUIT_TLS_AUTHORITIES_MAX * BR_REPORT_EXPIRY_SIZE];
     struct br_tls_report report = {.mode = BRUIT_TLS_OFF};
     struct br_reader r;
     struct br_writer w;
@@ -134,6 +154,7 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
         struct bruit_bytes name = br_reader_rest(&r);
         if (name.size == 0) {
             report.pattern = tls->pattern;
+            report.expiries = list_expiries(tls->provider, expiries);
         } else {
             report.seen = list_seen_keys(tls, name, seen);
             report.flags |= was_last_seen_banned(tls, name) ? BR_REPORT_SAW_BANNED : 0;
