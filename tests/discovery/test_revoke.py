@@ -533,7 +533,7 @@ def test_what_ends_with_an_authority_is_announced(lab: Any) -> None:
     alpha = Peer(lab, "alpha", [old, new], new.issue("alpha"))
     await_cluster([alpha, Peer(lab, "beta", [old, new], new.issue("beta"), alpha)])
     alpha.revoke(old, "gamma")
-    alpha.says(0, "gamma: it is revoked only by an authority", "doctor")
+    assert "first see the warnings" in alpha.says(0, "gamma: it is revoked only by an authority", "doctor")
     alpha.revoke(new, "gamma")
     assert "revoked only by" not in alpha.run("doctor")[1]
     stolen = "-cert=" + new.issue("delta").certificate

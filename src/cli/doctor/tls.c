@@ -190,12 +190,15 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
         bool is_partial = common != in_use.in_chain;
         bool is_unfinished = !br_doctor_diagnose_outgoing(doctor, &in_use) || common == 0 ||
                              tally->silent + tally->settling > 0 || br_members_count(&reports->members, "failed") > 0;
+        bool would_notes_end = doctor->diagnosis->findings[BR_FAULT_TLS_OUTGOING].count > 0 ||
+                               doctor->diagnosis->findings[BR_FAULT_TLS_RETURNING].count > 0;
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
-                                     "all trust the same %zu authorities; certificates: %s: %s",
+                                     "all trust the same %zu authorities; certificates: %s: %s%s",
                                      own->authorities.size / BR_REPORT_AUTHORITY_SIZE, br_blob_string(&issued),
                                      is_unfinished ? "do not go on yet"
                                      : is_partial  ? "go on, but drop only those with 0"
-                                                   : "go on");
+                                                   : "go on",
+                                     would_notes_end ? "; first see the warnings of revocations below" : "");
     }
     br_blob_release(&issued);
 }
