@@ -9,7 +9,7 @@ set(folders base codec member link detect spread module engine sim/world sim/sce
 list(TRANSFORM folders REPLACE ".+" "${root}/src/\\0/*.c")
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folders} ${root}/src/sim/watch/message.c ${root}/src/text/word.c)
 # No scenario reaches these, and some need processes or signals.
-list(FILTER sources EXCLUDE REGEX "/src/sim/scenario/(swarm|shrink|rep)")
+list(FILTER sources EXCLUDE REGEX "/src/sim/scenario/(swarm|shrink|report|recording/replay)")
 
 add_executable(engine.wasm ${sources})
 target_include_directories(engine.wasm PRIVATE ${root}/include ${root}/src)

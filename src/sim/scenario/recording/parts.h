@@ -26,8 +26,8 @@
  *
  * Bytes are a u32 and so many bytes; an address is its size u8, 16 bytes, port u16.
  */
-#ifndef BR_SIM_SCENARIO_RECORD_PARTS_H
-#define BR_SIM_SCENARIO_RECORD_PARTS_H
+#ifndef BR_SIM_SCENARIO_RECORDING_PARTS_H
+#define BR_SIM_SCENARIO_RECORDING_PARTS_H
 
 #include "sim/scenario/record.h"
 

@@ -1,6 +1,6 @@
-/* Reads a recording and runs its engine again; see record.h and record_parts.h. */
+/* Reads a recording and runs its engine again; see record.h and parts.h. */
 #include "sim/scenario/older.h"
-#include "sim/scenario/record_parts.h"
+#include "sim/scenario/recording/parts.h"
 #include "sim/scenario/topics.h"
 
 #include "base/bytes.h"

@@ -1,5 +1,5 @@
-/* Writing a recording; see record.h, and record_parts.h for the file. */
-#include "sim/scenario/record_parts.h"
+/* Writing a recording; see record.h, and parts.h for the file. */
+#include "sim/scenario/recording/parts.h"
 #include "sim/scenario/topics.h"
 
 #include "base/bytes.h"
