@@ -6,6 +6,7 @@
  * a failed join, and exit after leaving.
  */
 #include "base/check.h"
+#include "sim/scenario/faults.h"
 #include "sim/scenario/hosts.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
@@ -46,11 +47,9 @@ void br_run_note_start(struct br_run *run, uint32_t node)
     entry->has_left = entry->has_announced = entry->has_ended_in_order = entry->is_wiped = false;
 }
 
-static void end_pauses(struct br_run *run, uint32_t node);
-
 void br_run_note_stop(struct br_run *run, uint32_t node)
 {
-    end_pauses(run, node);
+    br_faults_end_pauses(run, node);
     run->nodes[node].stopped = run->nodes[node].last_stopped = run->changed = br_run_now(run);
 }
 
@@ -317,173 +316,7 @@ static void clone(struct br_run_statement *st, uint32_t node)
     br_run_note_contact(run, copy, node); /* they have one name */
 }
 
-/* ------------------------------------------------------------------ setting right */
-
-static void impose(struct br_run *run, const struct br_statement *s, uint32_t node)
-{
-    switch (s->verb) {
-    case BR_ACT_CPU: bruit_sim_set_cpu(run->sim, node, s->time); break;
-    case BR_ACT_STARVE: bruit_sim_starve(run->sim, node, s->time, s->stall); break;
-    case BR_ACT_MEMORY: bruit_sim_fail_memory(run->sim, node, s->number); break;
-    case BR_ACT_BANDWIDTH: bruit_sim_set_bandwidth(run->sim, node, s->size, s->size); break;
-    default: break;
-    }
-}
-
-static bool is_lasting(const struct br_statement *s)
-{
-    switch (s->verb) {
-    case BR_ACT_PAUSE:
-    case BR_ACT_SUSPEND:
-    case BR_ACT_FIREWALL:
-    case BR_ACT_CPU:
-    case BR_ACT_STARVE:
-    case BR_ACT_MEMORY:
-    case BR_ACT_BANDWIDTH: return true;
-    case BR_ACT_CLOCK: return s->drift != 0;
-    case BR_ACT_PROXY: return s->number == BRUIT_SIM_PROXY_DEAD;
-    default: return false;
-    }
-}
-
-/* The place of `node` among those on which the statement still lies; `st->next` if it is not there. */
-static uint32_t place_of(const struct br_run_statement *st, uint32_t node)
-{
-    uint32_t place = st->undone;
-    while (place < st->next && st->nodes[place] != node)
-        place++;
-    return place;
-}
-
-/* Takes `node` off the statement, without touching the world. False: it was not on it. */
-static bool release(struct br_run_statement *st, uint32_t node)
-{
-    uint32_t place = place_of(st, node);
-    if (place == st->next)
-        return false;
-    st->nodes[place] = st->nodes[st->undone];
-    st->nodes[st->undone++] = node;
-    return true;
-}
-
-const struct br_statement *br_run_fault_of(const struct br_run *run, enum br_verb verb, uint32_t node)
-{
-    const struct br_statement *latest = NULL;
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
-        const struct br_run_statement *st = &run->statements[i];
-        const struct br_statement *s = &run->scenario->statements[i];
-        if (s->verb == verb && is_lasting(s) && place_of(st, node) < st->next &&
-            (latest == NULL || s->at >= latest->at))
-            latest = s;
-    }
-    return latest;
-}
-
-void br_run_wake(struct br_run *run, uint32_t node)
-{
-    if (run->nodes[node].freezes == 0 && br_run_fault_of(run, BR_ACT_PAUSE, node) == NULL)
-        bruit_sim_resume(run->sim, node);
-}
-
-/* A pause is of the process, so it ends with it. The other faults are of the host. */
-static void end_pauses(struct br_run *run, uint32_t node)
-{
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
-        if (run->scenario->statements[i].verb == BR_ACT_PAUSE && release(&run->statements[i], node))
-            br_run_relief(run, node);
-}
-
-/* The statement no longer lies on `node`. Another one of its kind may, and then that one applies again. */
-static void undo(struct br_run_statement *st, uint32_t node)
-{
-    struct br_run *run = st->run;
-    const struct br_statement *other = br_run_fault_of(run, st->statement->verb, node);
-    switch (st->statement->verb) {
-    case BR_ACT_PAUSE: br_run_wake(run, node); break;
-    case BR_ACT_SUSPEND: bruit_sim_suspend(run->sim, node, other != NULL); break;
-    case BR_ACT_FIREWALL:
-        if (other == NULL)
-            bruit_sim_set_firewall(run->sim, node, false);
-        break;
-    case BR_ACT_CPU: bruit_sim_set_cpu(run->sim, node, 0); break;
-    case BR_ACT_STARVE: bruit_sim_starve(run->sim, node, 0, 0); break;
-    case BR_ACT_CLOCK: bruit_sim_set_clock(run->sim, node, 0, other == NULL ? 0 : other->drift); break;
-    case BR_ACT_MEMORY: bruit_sim_fail_memory(run->sim, node, 0); break;
-    case BR_ACT_BANDWIDTH:
-        bruit_sim_set_bandwidth(run->sim, node, run->scenario->config.bandwidth_up,
-                                run->scenario->config.bandwidth_down);
-        break;
-    case BR_ACT_PROXY:
-        if (other == NULL)
-            br_run_set_proxy(run, node, BRUIT_SIM_PROXY_RUNS);
-        return;
-    default: return;
-    }
-    if (other != NULL)
-        impose(run, other, node);
-    if (!br_statement_is_void(st->statement))
-        br_run_relief(run, node);
-}
-
-/* What this statement did and has not been set right yet. */
-static void undo_all(struct br_run_statement *st)
-{
-    while (is_lasting(st->statement) && st->undone < st->next)
-        undo(st, st->nodes[st->undone++]);
-}
-
-/* Ends what lies between the nodes: rules, other links, firewalls, narrow lines and dead proxies. */
-static void heal(struct br_run *run)
-{
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
-        enum br_verb verb = run->scenario->statements[i].verb;
-        if (verb == BR_ACT_FIREWALL || verb == BR_ACT_BANDWIDTH || verb == BR_ACT_PROXY)
-            undo_all(&run->statements[i]);
-    }
-    br_run_heal(run);
-}
-
-static void calm(struct br_run *run)
-{
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
-        undo_all(&run->statements[i]);
-    br_run_heal(run);
-}
-
-static void resume(struct br_run *run, uint32_t node)
-{
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
-        struct br_run_statement *st = &run->statements[i];
-        if ((st->statement->verb == BR_ACT_PAUSE || st->statement->verb == BR_ACT_SUSPEND) && release(st, node))
-            undo(st, node);
-    }
-}
-
 /* ------------------------------------------------------------------ doing */
-
-/* What makes a node slow or odd until it is set right. */
-static void impair(struct br_run_statement *st, uint32_t node)
-{
-    struct br_run *run = st->run;
-    const struct br_statement *s = st->statement;
-    if (br_statement_is_void(s)) { /* it is no fault, and must excuse nothing */
-        impose(run, s, node);
-        return;
-    }
-    br_run_trouble(run, node);
-    if (s->verb == BR_ACT_PAUSE) {
-        bruit_sim_pause(run->sim, node);
-        if (bruit_sim_engine(run->sim, node) == NULL)
-            end_pauses(run, node);
-    } else if (s->verb == BR_ACT_CLOCK) {
-        const struct br_statement *drifting = br_run_fault_of(run, BR_ACT_CLOCK, node);
-        bruit_sim_set_clock(run->sim, node, s->jump, drifting == NULL ? 0 : drifting->drift);
-        if (s->drift == 0)
-            br_run_relief(run, node); /* it is right again, but for what the jump has done */
-    } else {
-        impose(run, s, node);
-    }
-}
 
 static void join(struct br_run_statement *st, uint32_t node)
 {
@@ -498,8 +331,7 @@ static void do_to(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
     if (node >= run->count || run->nodes[node].is_retired) { /* not made yet, or gone */
-        if (is_lasting(st->statement))
-            (void)release(st, node); /* it is on it */
+        br_faults_spare(st, node);
         return;
     }
     bool had_effect = st->has_effect;
@@ -519,7 +351,7 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_STARVE:
     case BR_ACT_CLOCK:
     case BR_ACT_MEMORY:
-    case BR_ACT_BANDWIDTH: impair(st, node); break;
+    case BR_ACT_BANDWIDTH: br_faults_impair(st, node); break;
     case BR_ACT_PROXY: br_run_set_proxy(run, node, (enum bruit_sim_proxy)st->statement->number); break;
     case BR_ACT_FIREWALL:
     case BR_ACT_FLUSH:
@@ -531,7 +363,7 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_TRUST:
     case BR_ACT_REVOKE:
     case BR_ACT_UNREVOKE: br_run_tls_act(st, node); break;
-    case BR_ACT_RESUME: resume(run, node); break;
+    case BR_ACT_RESUME: br_faults_resume(run, node); break;
     case BR_ACT_MOVE: move(st, node); break;
     case BR_ACT_CLONE: clone(st, node); break;
     case BR_ACT_WIPE: wipe(run, node); break;
@@ -550,9 +382,9 @@ static void do_once(struct br_run_statement *st)
 {
     switch (st->statement->verb) {
     case BR_ACT_RULE: br_run_add_rule(st); break;
-    case BR_ACT_HEAL: heal(st->run); break;
+    case BR_ACT_HEAL: br_faults_heal(st->run); break;
     case BR_ACT_NETWORK: br_run_change_network(st); break;
-    case BR_ACT_CALM: calm(st->run); break;
+    case BR_ACT_CALM: br_faults_calm(st->run); break;
     default: break;
     }
 }
@@ -572,7 +404,7 @@ static void set_right(struct bruit_sim *sim, void *context)
     if (st->statement->verb == BR_ACT_RULE)
         br_run_remove_rule(st);
     else
-        undo_all(st);
+        br_faults_undo_all(st);
     br_run_note_acted(st->run);
 }
 

@@ -1,6 +1,6 @@
 /*
  * The declarations shared by the files of the parser: parse.c (lines and settings), keys.c (the
- * engine's keys and the links), acts.c (actions), wants.c (expectations).
+ * engine's keys and the links), acts.c (actions), wants.c (expectations), sets.c (who is in a set).
  */
 #ifndef BR_SIM_SCENARIO_PARTS_H
 #define BR_SIM_SCENARIO_PARTS_H
@@ -58,6 +58,9 @@ void br_read_end_for(struct br_words *w, struct br_statement *s);
 
 /* Reads what stands behind `node NODES like`. */
 void br_read_older(struct br_words *w, const struct br_node_set *who);
+
+/* Gives each added node the zone of the one that it copies or replaces. False: out of memory. */
+bool br_place_added_nodes(struct br_scenario *scenario);
 
 /* A copy of a text in the statement. */
 void br_statement_text(struct br_words *w, struct br_statement *s, const uint8_t *text, size_t size);

@@ -253,16 +253,18 @@ void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *e
 void br_run_trouble(struct br_run *run, uint32_t node);
 void br_run_relief(struct br_run *run, uint32_t node);
 void br_run_shock(struct br_run *run, uint32_t node);
-/* Of the lasting faults with this verb that lie on the node now, the one that began last; or NULL. */
-const struct br_statement *br_run_fault_of(const struct br_run *run, enum br_verb verb, uint32_t node);
-/* Lets its process go on, unless a pause or a freeze still lies on it. */
-void br_run_wake(struct br_run *run, uint32_t node);
 /* Starts a process without state, which joins as the statement says. */
 void br_run_start(struct br_run_statement *st, uint32_t node);
 /* An address that nobody ever had. */
 struct bruit_addr br_run_new_address(struct br_run *run);
 void br_run_note_start(struct br_run *run, uint32_t node);
 void br_run_note_stop(struct br_run *run, uint32_t node);
+
+/* faults.c; the rest is in faults.h */
+/* Of the lasting faults with this verb that lie on the node now, the one that began last; or NULL. */
+const struct br_statement *br_run_fault_of(const struct br_run *run, enum br_verb verb, uint32_t node);
+/* Lets its process go on, unless a pause or a freeze still lies on it. */
+void br_run_wake(struct br_run *run, uint32_t node);
 
 /* network.c */
 bool br_run_has_fair_links(const struct br_run *run); /* those of the settings */
