@@ -10,12 +10,10 @@
 #include "sim/scenario/hosts.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
+#include "sim/world/process.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-/* After a leave, agents linger for Serf's leave_propagate_delay. */
-#define LINGER BRUIT_SECOND
 
 /* ------------------------------------------------------------------ the ledger, written */
 
@@ -55,18 +53,6 @@ void br_run_note_stop(struct br_run *run, uint32_t node)
 
 /* ------------------------------------------------------------------ joining */
 
-/* Somebody else who runs, at random; NOBODY when there is nobody. */
-static uint32_t somebody(struct br_run *run, uint32_t but)
-{
-    uint32_t start = (uint32_t)bruit_sim_random(run->sim, run->count);
-    for (uint32_t i = 0; i < run->count; i++) {
-        uint32_t node = (start + i) % run->count;
-        if (node != but && br_run_is_member(run, node) && bruit_sim_addr(run->sim, node).size != 0)
-            return node;
-    }
-    return BRUIT_SIM_NOBODY;
-}
-
 static void retry_join(struct bruit_sim *sim, void *context);
 
 /* As agents with -retry-join: asks again later. */
@@ -79,25 +65,13 @@ static void ask_again(struct br_run *run, uint32_t node)
         bruit_sim_at(run->sim, br_run_now(run) + run->scenario->retry_join, retry_join, entry) == 0;
 }
 
-/*
- * Whom an agent's configuration would name: the same one as everybody's, which keeps those who start together from
- * making islands, and another, in case that one cannot be reached.
- */
 static size_t contacts(struct br_run *run, uint32_t node, uint32_t targets[2])
 {
-    size_t count = 0;
     const struct br_run_node *entry = &run->nodes[node];
-    if (entry->join == BR_JOIN_WHOM) {
-        targets[0] = entry->target;
-        return entry->target != BRUIT_SIM_NOBODY;
-    }
-    for (uint32_t i = 0; i < run->count && count == 0; i++)
-        if (i != node && br_run_is_member(run, i) && bruit_sim_addr(run->sim, i).size != 0)
-            targets[count++] = i;
-    uint32_t other = somebody(run, node);
-    if (count > 0 && other != BRUIT_SIM_NOBODY && other != targets[0])
-        targets[count++] = other;
-    return count;
+    if (entry->join != BR_JOIN_WHOM)
+        return br_sim_pick_contacts(run->sim, node, targets);
+    targets[0] = entry->target;
+    return entry->target != BRUIT_SIM_NOBODY;
 }
 
 static void join_as_told(struct br_run *run, uint32_t node)
@@ -144,24 +118,18 @@ static void end_process(struct bruit_sim *sim, void *context)
     bruit_sim_kill(sim, node);
 }
 
-static void end_after(struct br_run *run, uint32_t node, bruit_time delay)
+static void end_soon(struct br_run *run, uint32_t node)
 {
     struct br_run_node *entry = &run->nodes[node];
+    bruit_time delay = br_sim_time_to_exit(run->sim, entry->has_announced ? BRUIT_STOP_RESTART : BRUIT_STOP_LEAVE);
     entry->ending_life = bruit_sim_starts(run->sim, node);
     (void)bruit_sim_at(run->sim, br_run_now(run) + delay, end_process, entry);
-}
-
-/* A driver finishes the transaction that is under way, and writes what waits, before it ends. */
-static bruit_time time_to_close(const struct br_run *run)
-{
-    const struct bruit_sim_config *config = &run->scenario->config;
-    return config->engine.has_store ? 2 * (config->disk_latency + config->disk_jitter) : 0;
 }
 
 void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *event)
 {
     if (event->type == BRUIT_EVENT_STOP_DONE)
-        end_after(run, node, run->nodes[node].has_announced ? time_to_close(run) : LINGER);
+        end_soon(run, node);
     else if (event->type == BRUIT_EVENT_JOIN_DONE && event->join.contacted == 0)
         ask_again(run, node);
     else if (event->type == BRUIT_EVENT_SEEDS_DUE)
@@ -190,11 +158,7 @@ void br_run_start(struct br_run_statement *st, uint32_t node)
 
 struct bruit_addr br_run_new_address(struct br_run *run)
 {
-    uint32_t number = run->addresses++;
-    return (struct bruit_addr){
-        .ip = {172, (uint8_t)(16 + (number >> 16 & 15)), (uint8_t)(number >> 8), (uint8_t)number},
-        .port = 7946,
-        .size = 4};
+    return br_sim_spare_address(run->addresses++);
 }
 
 static void take_settings(struct br_run_statement *st, uint32_t node)

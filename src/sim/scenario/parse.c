@@ -10,6 +10,7 @@
 
 #include "module/remembered.h"
 #include "sim/scenario/check.h"
+#include "sim/world/process.h"
 
 const struct br_scenario_module br_scenario_modules[] = {
     {"status", &bruit_status_module, br_remembered_load},
@@ -537,7 +538,7 @@ static struct br_scenario *new_scenario(void)
     bruit_sim_config_default(&scenario->config);
     scenario->config.nodes = 10;
     scenario->modules = 1;
-    scenario->retry_join = 10 * BRUIT_SECOND;
+    scenario->retry_join = BR_SIM_RETRY_JOIN;
     return scenario;
 }
 

@@ -9,7 +9,7 @@
  *     clock.h    the clock of a node                   packet.c   memory of packets
  *     store.c    the disk of a node                    slab.c     memory of the shared roster
  *     path.c     the truth about the network           firewall.c a node that can only dial out
- *     suspend.c  a host that sleeps
+ *     suspend.c  a host that sleeps                    process.c  what an agent does around its engine
  *
  * Nothing may depend on the distribution of nodes over shards. Each node has its own random stream and counts what it
  * sends. It learns of other nodes only through packets, whose order is time, sender, counter.
@@ -303,6 +303,9 @@ struct bruit_sim {
     bruit_time window_end;
     /* Shows each packet that the network will deliver, for pictures of a world with one shard; or NULL. */
     void (*on_launch)(const struct br_sim_packet *packet, bruit_time arrival);
+    /* Shows each event to the story that is being played, on the thread of its node; or NULL. */
+    void (*on_story_event)(void *story, uint32_t node, const struct bruit_event *event);
+    void *story;
 
     /* shard.c: work for all threads */
     void (*job)(struct br_sim_shard *shard);
@@ -484,6 +487,8 @@ void br_sim_die(struct br_sim_node *node);
 
 const char *br_sim_shards_init(struct bruit_sim *sim);
 void br_sim_shards_fini(struct bruit_sim *sim);
+/* Advances to a later `time`, at which nothing has happened yet. That is the world as bruit_sim_at() shows it. */
+void br_sim_run_to_start_of(struct bruit_sim *sim, bruit_time time);
 /* Does `job` for all shards, on their threads, and waits until all are done. */
 void br_sim_parallel(struct bruit_sim *sim, void (*job)(struct br_sim_shard *shard));
 

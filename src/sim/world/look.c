@@ -177,6 +177,8 @@ void br_sim_tell(struct br_sim_node *node, const struct bruit_event *event)
         keep(node, event);
     if (config->on_event != NULL)
         config->on_event(config->context, node->sim, node->index, event);
+    if (node->sim->on_story_event != NULL)
+        node->sim->on_story_event(node->sim->story, node->index, event);
 }
 
 struct told {

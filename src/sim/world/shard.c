@@ -218,6 +218,13 @@ bruit_time bruit_sim_now(const struct bruit_sim *sim)
     return sim->is_running ? sim->shards[0].now : sim->now;
 }
 
+static void set_now(struct bruit_sim *sim, bruit_time time)
+{
+    sim->now = time;
+    for (uint32_t i = 0; i < sim->shard_count; i++)
+        sim->shards[i].now = time;
+}
+
 static void run_acts_until(struct bruit_sim *sim, bruit_time time)
 {
     for (bruit_time act; (act = next_act(sim)) <= time && !is_interrupted(sim);) {
@@ -226,9 +233,7 @@ static void run_acts_until(struct bruit_sim *sim, bruit_time time)
         if (is_interrupted(sim))
             return;
         /* A callback may have asked for an earlier moment, even one that had begun. */
-        sim->now = br_time_max(next_act(sim), sim->now);
-        for (uint32_t i = 0; i < sim->shard_count; i++)
-            sim->shards[i].now = sim->now;
+        set_now(sim, br_time_max(next_act(sim), sim->now));
         do_acts(sim);
     }
 }
@@ -240,6 +245,14 @@ void bruit_sim_run_until(struct bruit_sim *sim, bruit_time time)
         if (time >= sim->now && !is_interrupted(sim))
             run_events(sim, time);
     } while (next_act(sim) <= time && !is_interrupted(sim));
+}
+
+void br_sim_run_to_start_of(struct bruit_sim *sim, bruit_time time)
+{
+    BR_ASSERT(time > sim->now);
+    bruit_sim_run_until(sim, time - 1);
+    if (!is_interrupted(sim))
+        set_now(sim, time);
 }
 
 void bruit_sim_run(struct bruit_sim *sim, bruit_time duration)

@@ -15,7 +15,7 @@ static inline bool br_story_is_fault(enum bruit_sim_action action)
     return action >= BRUIT_SIM_PAUSE && action < BRUIT_SIM_HEAL;
 }
 
-/* How long an operator waits for the command to return. The pause begins after that. */
+/* How long the command usually takes. The pause begins after that, also if the process still hands over. */
 static inline bruit_time br_story_duration(enum bruit_sim_action action)
 {
     return action == BRUIT_SIM_LEAVE     ? 3 * BRUIT_SECOND

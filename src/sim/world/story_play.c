@@ -1,12 +1,18 @@
-/* A story happens to a simulation, or becomes the text of a scenario in which the same happens. */
+/*
+ * A story happens to a simulation, or becomes the text of a scenario in which the same happens.
+ *
+ * So the player does for each node what scenario/do.c does, at the same moments: it repeats a join that has reached
+ * nobody, and ends a process whose stop is done. tests/sim/scenario/test_story_text.c compares the two runs.
+ */
 #include "base/check.h"
 #include "base/text.h"
+#include "base/time.h"
+#include "sim/world/core.h"
+#include "sim/world/process.h"
 #include "sim/world/story.h"
 
 #include <stdio.h>
 
-#define LEAVE_TIMEOUT (5 * BRUIT_SECOND)
-#define RETRY_JOIN (10 * BRUIT_SECOND)
 /* Members that have failed each other try again every 30 s, and by chance. */
 #define AGREEMENT_MAX (600 * BRUIT_SECOND)
 /* Owned values end up to three periods of grace after their owner. */
@@ -30,44 +36,90 @@ static bruit_time end_of_fault(const struct bruit_sim_story *story, uint32_t ind
 
 /* ---- playing ---- */
 
+struct process {
+    uint32_t stopping_life; /* the number of the start that the story has told to stop, or 0 */
+    enum bruit_stop_kind stop_kind;
+    bruit_time exit_at;  /* BRUIT_NEVER until that stop is done */
+    bruit_time retry_at; /* of a join, or BRUIT_NEVER */
+};
+
 struct play {
     struct bruit_sim *sim;
     const struct bruit_sim_story *story;
     bruit_sim_predicate holds;
     void *context;
+    struct process processes[BRUIT_SIM_STORY_NODES_MAX];
     uint32_t rules[BRUIT_SIM_STORY_STEPS_MAX];
+    uint32_t addresses; /* how many spare ones are taken */
     int error;
 };
 
-static void join_the_others(const struct play *play, uint32_t node)
+static bool is_stopping(const struct play *play, uint32_t node)
 {
-    uint32_t others[BRUIT_SIM_STORY_NODES_MAX], count = 0;
-    for (uint32_t i = 0; i < play->story->nodes; i++)
-        if (i != node && bruit_sim_engine(play->sim, i) != NULL)
-            others[count++] = i;
-    if (count > 0)
-        (void)bruit_sim_join(play->sim, node, others, count, NULL); /* it tries again while it is alone */
+    return bruit_sim_engine(play->sim, node) != NULL &&
+           play->processes[node].stopping_life == bruit_sim_starts(play->sim, node);
 }
 
-static void join_if_alone(const struct play *play)
+static void ask_again(struct play *play, uint32_t node)
 {
-    for (uint32_t i = 0; i < play->story->nodes; i++)
-        if (bruit_sim_condition(play->sim, i) == BRUIT_SIM_RUNNING &&
-            bruit_member_alive_count(bruit_sim_engine(play->sim, i)) == 1)
-            join_the_others(play, i);
+    if (play->processes[node].retry_at == BRUIT_NEVER)
+        play->processes[node].retry_at = bruit_sim_time(play->sim, node) + BR_SIM_RETRY_JOIN;
 }
 
-/* Asks the predicate at each whole second. */
+static void hear(void *context, uint32_t node, const struct bruit_event *event)
+{
+    struct play *play = context;
+    if (node >= play->story->nodes) /* the program has added it */
+        return;
+    struct process *process = &play->processes[node];
+    if (event->type == BRUIT_EVENT_STOP_DONE && is_stopping(play, node))
+        process->exit_at = bruit_sim_time(play->sim, node) + br_sim_time_to_exit(play->sim, process->stop_kind);
+    else if (event->type == BRUIT_EVENT_JOIN_DONE && event->join.contacted == 0)
+        ask_again(play, node);
+}
+
+static void join(struct play *play, uint32_t node)
+{
+    uint32_t targets[2];
+    size_t count = br_sim_pick_contacts(play->sim, node, targets);
+    if (count == 0 || bruit_sim_join(play->sim, node, targets, count, NULL) != 0)
+        ask_again(play, node);
+}
+
+/* Does what is due for the process, and returns when something is due again. */
+static bruit_time tend(struct play *play, uint32_t node)
+{
+    struct process *process = &play->processes[node];
+    if (process->exit_at <= bruit_sim_now(play->sim)) {
+        process->exit_at = BRUIT_NEVER;
+        if (is_stopping(play, node))
+            bruit_sim_kill(play->sim, node);
+    }
+    if (process->retry_at <= bruit_sim_now(play->sim)) {
+        process->retry_at = BRUIT_NEVER;
+        if (br_sim_is_member(play->sim, node) && bruit_member_alive_count(bruit_sim_engine(play->sim, node)) == 1)
+            join(play, node);
+    }
+    return br_time_min(process->exit_at, process->retry_at);
+}
+
+/* Ends at the very start of `time`, where a scenario acts too. Asks the predicate at each whole second. */
 static void pass_until(struct play *play, bruit_time time)
 {
-    while (play->error == 0 && bruit_sim_now(play->sim) < time) {
-        bruit_time second = (bruit_sim_now(play->sim) / BRUIT_SECOND + 1) * BRUIT_SECOND;
-        bruit_sim_run_until(play->sim, second < time ? second : time);
-        if (second > time)
-            return;
-        if (second % RETRY_JOIN == 0)
-            join_if_alone(play);
-        if (play->holds != NULL && !play->holds(play->sim, play->context))
+    struct bruit_sim *sim = play->sim;
+    while (play->error == 0 && bruit_sim_now(sim) < time) {
+        bruit_time second = (bruit_sim_now(sim) / BRUIT_SECOND + 1) * BRUIT_SECOND;
+        bruit_time next = br_time_min(second, time);
+        bool may_exit = false; /* at any moment, so none may be skipped */
+        for (uint32_t node = 0; node < play->story->nodes; node++) {
+            next = br_time_min(next, tend(play, node));
+            may_exit = may_exit || is_stopping(play, node);
+        }
+        if (!may_exit || !bruit_sim_step(sim, next - 1))
+            br_sim_run_to_start_of(sim, next);
+        if (atomic_load(&sim->interrupted))
+            play->error = BRUIT_ETIMEOUT;
+        else if (bruit_sim_now(sim) == second && play->holds != NULL && !play->holds(sim, play->context))
             play->error = BRUIT_ECHANGED;
     }
 }
@@ -88,30 +140,45 @@ static int block(struct play *play, uint32_t index)
     return bruit_sim_rule_add(play->sim, &rule, &play->rules[index]);
 }
 
-static int start(const struct play *play, uint32_t index)
+static int start(struct play *play, const struct bruit_sim_step *step)
 {
-    const struct bruit_sim_step *step = &play->story->steps[index];
-    struct bruit_addr elsewhere = {.ip = {172, 16, 0, (uint8_t)index}, .size = 4, .port = 7946};
-    int error =
-        step->action == BRUIT_SIM_START_ELSEWHERE ? bruit_sim_set_addr(play->sim, step->node, &elsewhere) : 0;
+    int error = 0;
+    bruit_sim_kill(play->sim, step->node); /* it may still be handing over */
+    if (step->action == BRUIT_SIM_START_ELSEWHERE) {
+        struct bruit_addr elsewhere = br_sim_spare_address(play->addresses++);
+        error = bruit_sim_set_addr(play->sim, step->node, &elsewhere);
+    }
     if (error == 0)
         error = bruit_sim_restart(play->sim, step->node, step->action != BRUIT_SIM_START_EMPTY);
     if (error == 0)
-        join_the_others(play, step->node);
+        join(play, step->node);
     return error;
+}
+
+static int stop(struct play *play, uint32_t node, enum bruit_stop_kind kind)
+{
+    struct process *process = &play->processes[node];
+    process->stopping_life = bruit_sim_starts(play->sim, node);
+    process->stop_kind = kind;
+    process->exit_at = BRUIT_NEVER;
+    return bruit_sim_stop(play->sim, node, kind);
 }
 
 static int act(struct play *play, uint32_t index)
 {
     const struct bruit_sim_step *step = &play->story->steps[index];
+    int error = 0;
     switch (step->action) {
-    case BRUIT_SIM_CRASH:
     case BRUIT_SIM_HEAL: return 0;
-    case BRUIT_SIM_SIGTERM: return bruit_sim_announce_restart(play->sim, step->node);
-    case BRUIT_SIM_LEAVE: return bruit_sim_leave(play->sim, step->node, LEAVE_TIMEOUT);
+    case BRUIT_SIM_POWER_OFF: error = block(play, index); break;
+    case BRUIT_SIM_CRASH: break;
+    case BRUIT_SIM_SIGTERM: return stop(play, step->node, BRUIT_STOP_RESTART);
+    case BRUIT_SIM_LEAVE: return stop(play, step->node, BRUIT_STOP_LEAVE);
     case BRUIT_SIM_PAUSE: bruit_sim_pause(play->sim, step->node); return 0;
-    default: return br_story_is_start(step->action) ? start(play, index) : block(play, index);
+    default: return br_story_is_start(step->action) ? start(play, step) : block(play, index);
     }
+    bruit_sim_kill(play->sim, step->node);
+    return error;
 }
 
 static void end_faults(const struct play *play, uint32_t count)
@@ -136,9 +203,6 @@ static void play_step(struct play *play, uint32_t index)
         return;
     end_faults(play, index);
     play->error = act(play, index);
-    pass_until(play, step->at + br_story_duration(step->action));
-    if (play->error == 0 && step->action <= BRUIT_SIM_POWER_OFF)
-        bruit_sim_kill(play->sim, step->node);
 }
 
 int bruit_sim_story_play(struct bruit_sim *sim, const struct bruit_sim_story *story,
@@ -147,6 +211,10 @@ int bruit_sim_story_play(struct bruit_sim *sim, const struct bruit_sim_story *st
     struct play play = {.sim = sim, .story = story, .holds = holds, .context = context};
     if (story->count == 0 || bruit_sim_count(sim) != story->nodes || bruit_sim_now(sim) > story->steps[0].at)
         return BRUIT_EINVAL;
+    for (uint32_t node = 0; node < story->nodes; node++)
+        play.processes[node] = (struct process){.exit_at = BRUIT_NEVER, .retry_at = BRUIT_NEVER};
+    sim->on_story_event = hear;
+    sim->story = &play;
     for (uint32_t i = 0; i < story->count; i++)
         play_step(&play, i);
     pass_until(&play, story->end);
@@ -156,6 +224,8 @@ int bruit_sim_story_play(struct bruit_sim *sim, const struct bruit_sim_story *st
            bruit_sim_now(sim) < story->end + AGREEMENT_MAX)
         pass_until(&play, bruit_sim_now(sim) + BRUIT_SECOND);
     pass_until(&play, bruit_sim_now(sim) + AFTERWARDS);
+    sim->on_story_event = NULL;
+    sim->story = NULL;
     return play.error;
 }
 

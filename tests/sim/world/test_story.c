@@ -1,4 +1,5 @@
 /* The stories of <bruit/sim.h>: their order, and that a played story and its scenario say the same. */
+#include <bruit/bruit.h>
 #include <bruit/sim.h>
 
 #include <setjmp.h>
@@ -103,12 +104,95 @@ static void test_a_played_story_does_what_its_text_says(void **state)
     assert_int_equal(play(&story, 4, &seconds), BRUIT_EINVAL);
 }
 
+/* A module whose hand-over takes longer than an operator usually waits. */
+#define HANDOVER (4 * BRUIT_SECOND)
+
+struct slow {
+    struct bruit_host *host;
+    bruit_time stopped;
+};
+
+static bool has_handed_over;
+
+static void slow_stop(void *state, enum bruit_stop_kind kind)
+{
+    struct slow *slow = state;
+    (void)kind;
+    slow->stopped = bruit_host_now(slow->host);
+}
+
+static void slow_hand_over(void *state, struct bruit_handover *handover)
+{
+    struct slow *slow = state;
+    handover->progress = bruit_host_now(slow->host) - slow->stopped;
+    has_handed_over = handover->progress >= HANDOVER;
+    handover->count = handover->is_waiting = !has_handed_over;
+}
+
+static int slow_init(void *state, struct bruit_host *host)
+{
+    struct bruit_hooks hooks = {.struct_size = sizeof hooks, .on_stop = slow_stop, .hand_over = slow_hand_over};
+    ((struct slow *)state)->host = host;
+    return bruit_host_hooks(host, &hooks);
+}
+
+static struct bruit_sim *new_slow_world(uint32_t shards)
+{
+    static const struct bruit_module slow = {
+        .struct_size = sizeof slow, .name = "slow", .state_size = sizeof(struct slow), .init = slow_init};
+    static const struct bruit_module *const modules[] = {&bruit_status_module, &slow};
+    struct bruit_sim_config config;
+    struct bruit_sim *sim;
+    bruit_sim_config_default(&config);
+    config.nodes = 3;
+    config.shards = shards;
+    config.engine.modules = modules;
+    config.engine.module_count = 2;
+    assert_int_equal(bruit_sim_new(&sim, &config, NULL, 0), 0);
+    assert_int_equal(bruit_sim_preload(sim), 0);
+    return sim;
+}
+
+static void test_a_stop_in_a_story_lasts_until_all_is_handed_over(void **state)
+{
+    (void)state;
+    const char *const texts[] = {"nodes 3\nat 12000ms stop n0\n", "nodes 3\nat 12000ms leave n0\n"};
+    for (uint32_t i = 0; i < 4; i++) {
+        struct bruit_sim_story story = find_story(3, texts[i % 2]);
+        struct bruit_sim *sim = new_slow_world(1 + i / 2);
+        has_handed_over = false;
+        assert_int_equal(bruit_sim_story_play(sim, &story, NULL, NULL), 0);
+        assert_true(has_handed_over);
+        assert_int_equal(bruit_sim_condition(sim, 0), BRUIT_SIM_STOPPED);
+        bruit_sim_free(sim);
+    }
+}
+
+static bool interrupt(struct bruit_sim *sim, void *context)
+{
+    (void)context;
+    bruit_sim_interrupt(sim);
+    return true;
+}
+
+static void test_an_interrupt_ends_a_story(void **state)
+{
+    (void)state;
+    struct bruit_sim_story story = find_story(3, "nodes 3\nat 12000ms kill n0\n");
+    struct bruit_sim *sim = new_slow_world(1);
+    assert_int_equal(bruit_sim_story_play(sim, &story, interrupt, NULL), BRUIT_ETIMEOUT);
+    assert_true(bruit_sim_interrupted(sim));
+    bruit_sim_free(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nodes_that_are_alike_make_one_story),
         cmocka_unit_test(test_only_a_node_that_is_down_starts),
         cmocka_unit_test(test_a_played_story_does_what_its_text_says),
+        cmocka_unit_test(test_a_stop_in_a_story_lasts_until_all_is_handed_over),
+        cmocka_unit_test(test_an_interrupt_ends_a_story),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,25 @@
+/* What an agent does around its engine. Scenarios and played stories both take it from here, so that they agree. */
+#ifndef BR_SIM_WORLD_PROCESS_H
+#define BR_SIM_WORLD_PROCESS_H
+
+#include <bruit/sim.h>
+
+/* A join that has reached nobody is repeated after this time, as with -retry-join. */
+#define BR_SIM_RETRY_JOIN (10 * BRUIT_SECOND)
+
+/* Whether the node has a process that is not stopping. It may be paused. */
+bool br_sim_is_member(const struct bruit_sim *sim, uint32_t node);
+
+/*
+ * Whom an agent's configuration would name: the same one as everybody's, which keeps those who start together from
+ * making islands, and another at random, in case that one cannot be reached. Returns how many there are.
+ */
+size_t br_sim_pick_contacts(struct bruit_sim *sim, uint32_t node, uint32_t targets[2]);
+
+/* From BRUIT_EVENT_STOP_DONE to the end of the process. */
+bruit_time br_sim_time_to_exit(const struct bruit_sim *sim, enum bruit_stop_kind kind);
+
+/* The addresses that no node has at first, numbered from 0. */
+struct bruit_addr br_sim_spare_address(uint32_t number);
+
+#endif
