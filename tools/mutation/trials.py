@@ -26,11 +26,11 @@ BUILDS = {"dev": (["--preset", "dev"], "all"),
                     "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -g1"], "bruit-sim-program")}
 # Those of part_campaigns in ./check.
 CAMPAIGNS = {"campaign/stories": "stories --nodes 3 --steps 2",
-             "campaign/longer-stories": "stories --nodes 5 --steps 3 --every 100",
+             "campaign/longer-stories": "stories --nodes 5 --steps 3 --every 170",
              "campaign/swarm": "swarm --seeds 200",
              "campaign/topics": "swarm --from 1000M --seeds 200",
              "campaign/tls": "swarm --from 3000M --seeds 50",
-             "campaign/tls-stories": "stories --tls --every 20",
+             "campaign/tls-stories": "stories --tls --every 25",
              "campaign/state": "state --nodes 10 --keys 20 --seeds 24"}
 
 ALL_MODULES = r"engine/(limits|shortage|memory|stop|misuse)|sim/world/(stop|verify)|"

@@ -16,78 +16,101 @@ static const bruit_time pauses[] = {50 * BRUIT_MILLISECOND, 5 * BRUIT_SECOND, 70
 /* What the steps so far have done. */
 struct stage {
     struct {
-        bool is_down, is_paused, is_cut_off;
-        uint32_t history; /* for each step, one bit if it concerned the node */
+        bool is_down, is_powered_off, is_paused, is_cut_off;
+        uint32_t cut_lines; /* to which nodes, one bit each */
+        uint32_t history;   /* for each step, one bit if it concerned the node */
     } nodes[BRUIT_SIM_STORY_NODES_MAX];
     bool has_fault; /* that HEAL would end */
-    bool has_split; /* or a line that is down: more than one of these is left to the swarm */
+    bool has_split, has_cut_line;
 };
 
-/* ---- what makes sense ---- */
+/* ---- what makes sense; <bruit/sim.h> and the manual list these rules ---- */
 
-static bool is_first_of_its_kind(const struct stage *stage, uint32_t node, uint32_t but)
+/* Whether the set passes over a node for a later one that is alike. */
+static bool skips_a_node(const struct stage *stage, uint32_t set)
 {
-    for (uint32_t i = 0; i < node; i++)
-        if (i != but && stage->nodes[i].history == stage->nodes[node].history)
-            return false;
-    return true;
+    for (uint32_t node = 0; node < BRUIT_SIM_STORY_NODES_MAX; node++)
+        for (uint32_t i = 0; i < node && (set >> node & 1u); i++)
+            if (!(set >> i & 1u) && stage->nodes[i].history == stage->nodes[node].history)
+                return true;
+    return false;
 }
 
-static bool is_up(const struct stage *stage, uint32_t node)
+/* It is the host that has a cable, whether its process runs or not. */
+static bool is_connected(const struct stage *stage, uint32_t node)
 {
-    return !stage->nodes[node].is_down && !stage->nodes[node].is_paused && !stage->nodes[node].is_cut_off;
+    return !stage->nodes[node].is_cut_off && !stage->nodes[node].is_powered_off;
 }
 
-/* A side of one node is UNPLUG. The nodes that earlier steps took are the first ones, so the side has them or not. */
-static bool does_split_make_sense(const struct stage *stage, uint32_t nodes,
-                                  const struct bruit_sim_step *step)
+/* A side of one node is UNPLUG. Of two sides, the smaller one is named, or else that of the first node. */
+static bool is_side(uint32_t side, uint32_t nodes)
 {
-    if (stage->has_split || step->other <= step->node)
-        return false;
-    uint32_t size = step->other - step->node + 1;
-    if (step->node == 0)
-        return 2 * size <= nodes;
-    return step->other == nodes - 1 && 2 * size < nodes && stage->nodes[0].history != 0;
+    uint32_t size = 0;
+    for (uint32_t i = 0; i < nodes; i++)
+        size += side >> i & 1u;
+    return size >= 2 && (2 * size < nodes || (2 * size == nodes && (side & 1u)));
+}
+
+static bool can_cut_line(const struct stage *stage, uint32_t node, uint32_t other)
+{
+    return !stage->has_split && node < other && is_connected(stage, node) && is_connected(stage, other) &&
+           !(stage->nodes[node].cut_lines >> other & 1u);
+}
+
+static bool can_happen_to(const struct stage *stage, uint32_t node, enum bruit_sim_action action)
+{
+    bool is_down = stage->nodes[node].is_down;
+    switch (action) {
+    case BRUIT_SIM_CRASH:
+    case BRUIT_SIM_POWER_OFF: return !is_down;
+    case BRUIT_SIM_SIGTERM:
+    case BRUIT_SIM_LEAVE:
+    case BRUIT_SIM_PAUSE: return !is_down && !stage->nodes[node].is_paused;
+    case BRUIT_SIM_UNPLUG:
+    case BRUIT_SIM_REJECT: return is_connected(stage, node);
+    default: return is_down;
+    }
 }
 
 static bool makes_sense(const struct stage *stage, uint32_t nodes, const struct bruit_sim_step *step)
 {
-    if (step->action == BRUIT_SIM_SPLIT)
-        return does_split_make_sense(stage, nodes, step);
-    if (step->action == BRUIT_SIM_HEAL)
-        return stage->has_fault && step->node == 0 && step->other == 0;
-    if (!is_first_of_its_kind(stage, step->node, BRUIT_SIM_NOBODY))
+    if (skips_a_node(stage, br_story_nodes(step)))
         return false;
-    if (step->action == BRUIT_SIM_CUT_LINE)
-        return nodes > 2 && !stage->has_split && step->other > step->node && is_up(stage, step->node) &&
-               is_up(stage, step->other) && is_first_of_its_kind(stage, step->other, step->node);
-    if (step->other != step->node || stage->nodes[step->node].is_down != br_story_is_start(step->action))
-        return false;
-    if (br_story_is_fault(step->action))
-        return is_up(stage, step->node);
-    return !stage->nodes[step->node].is_paused || step->action == BRUIT_SIM_CRASH;
+    switch (step->action) {
+    case BRUIT_SIM_HEAL: return stage->has_fault;
+    case BRUIT_SIM_SPLIT: return !stage->has_split && !stage->has_cut_line && is_side(step->side, nodes);
+    case BRUIT_SIM_CUT_LINE: return nodes > 2 && can_cut_line(stage, step->node, step->other);
+    default: return can_happen_to(stage, step->node, step->action);
+    }
+}
+
+static void heal(struct stage *stage)
+{
+    for (uint32_t i = 0; i < BRUIT_SIM_STORY_NODES_MAX; i++) {
+        stage->nodes[i].is_paused = stage->nodes[i].is_cut_off = false;
+        stage->nodes[i].cut_lines = 0;
+    }
+    stage->has_fault = stage->has_split = stage->has_cut_line = false;
 }
 
 static void perform(struct stage *stage, const struct bruit_sim_step *step, uint32_t index)
 {
-    for (uint32_t i = 0; i < BRUIT_SIM_STORY_NODES_MAX; i++) {
-        bool is_between = step->action == BRUIT_SIM_SPLIT && i > step->node && i < step->other;
-        if (step->action == BRUIT_SIM_HEAL)
-            stage->nodes[i].is_paused = stage->nodes[i].is_cut_off = false;
-        else if (i == step->node || i == step->other || is_between)
-            stage->nodes[i].history |= 1u << index;
-    }
-    stage->has_fault =
-        step->action != BRUIT_SIM_HEAL && (stage->has_fault || br_story_is_fault(step->action));
+    for (uint32_t i = 0; i < BRUIT_SIM_STORY_NODES_MAX; i++)
+        stage->nodes[i].history |= (br_story_nodes(step) >> i & 1u) << index;
+    stage->has_fault = stage->has_fault || br_story_is_fault(step->action);
     switch (step->action) {
-    case BRUIT_SIM_HEAL: stage->has_split = false; break;
-    case BRUIT_SIM_SPLIT:
-    case BRUIT_SIM_CUT_LINE: stage->has_split = true; break;
+    case BRUIT_SIM_HEAL: heal(stage); break;
+    case BRUIT_SIM_SPLIT: stage->has_split = true; break;
+    case BRUIT_SIM_CUT_LINE:
+        stage->has_cut_line = true;
+        stage->nodes[step->node].cut_lines |= 1u << step->other;
+        break;
     case BRUIT_SIM_UNPLUG:
     case BRUIT_SIM_REJECT: stage->nodes[step->node].is_cut_off = true; break;
     case BRUIT_SIM_PAUSE: stage->nodes[step->node].is_paused = true; break;
     default:
         stage->nodes[step->node].is_down = !br_story_is_start(step->action);
+        stage->nodes[step->node].is_powered_off = step->action == BRUIT_SIM_POWER_OFF;
         stage->nodes[step->node].is_paused = false;
         break;
     }
@@ -109,12 +132,24 @@ static bool next_pause(const struct stage *before, struct bruit_sim_story *story
     return false;
 }
 
-static bool next_action(struct bruit_sim_step *step, uint32_t nodes)
+/* Moves to the next nodes that the action could name. After the last, it returns false and is back at the first. */
+static bool next_nodes(struct bruit_sim_step *step, uint32_t nodes)
 {
-    if (++step->other < nodes)
+    if (step->action == BRUIT_SIM_HEAL)
+        return false;
+    if (step->action == BRUIT_SIM_SPLIT) {
+        step->side = (step->side + 1) % (1u << nodes);
+        return step->side > 0;
+    }
+    if (step->action == BRUIT_SIM_CUT_LINE && ++step->other < nodes)
         return true;
     step->other = step->node = (step->node + 1) % nodes;
-    if (step->node > 0)
+    return step->node > 0;
+}
+
+static bool next_action(struct bruit_sim_step *step, uint32_t nodes)
+{
+    if (next_nodes(step, nodes))
         return true;
     step->action = (enum bruit_sim_action)(step->action + 1);
     return step->action <= BRUIT_SIM_HEAL;

@@ -28,7 +28,7 @@ static bruit_time end_of_fault(const struct bruit_sim_story *story, uint32_t ind
         bool is_same_node = step->node == fault->node;
         if (is_dead_host ? br_story_is_start(step->action) && is_same_node : step->action == BRUIT_SIM_HEAL)
             return step->at;
-        if (fault->action == BRUIT_SIM_PAUSE && step->action == BRUIT_SIM_CRASH && is_same_node)
+        if (fault->action == BRUIT_SIM_PAUSE && step->action <= BRUIT_SIM_POWER_OFF && is_same_node)
             return step->at;
     }
     return is_dead_host ? BRUIT_NEVER : story->end;
@@ -127,10 +127,11 @@ static void pass_until(struct play *play, bruit_time time)
 static int block(struct play *play, uint32_t index)
 {
     const struct bruit_sim_step *step = &play->story->steps[index];
-    uint32_t side[BRUIT_SIM_STORY_NODES_MAX] = {step->node}, count = 1;
+    uint32_t side[BRUIT_SIM_STORY_NODES_MAX], count = 0;
     struct bruit_sim_rule rule;
-    for (; step->action == BRUIT_SIM_SPLIT && step->node + count <= step->other; count++)
-        side[count] = step->node + count;
+    for (uint32_t i = 0; i < play->story->nodes; i++)
+        if (step->action == BRUIT_SIM_SPLIT ? (step->side >> i & 1u) != 0 : i == step->node)
+            side[count++] = i;
     bruit_sim_rule_default(&rule);
     rule.from = (struct bruit_sim_set){side, count, false};
     rule.to = step->action == BRUIT_SIM_CUT_LINE ? (struct bruit_sim_set){&step->other, 1, false}
@@ -233,28 +234,35 @@ int bruit_sim_story_play(struct bruit_sim *sim, const struct bruit_sim_story *st
 
 static void tell_action(const struct bruit_sim_step *step, char *text, size_t size)
 {
-    /* The second node is used only by the two actions that have one. */
+    /* Before the nodes, between them, and behind them. */
     static const char *const words[][3] = {
-        [BRUIT_SIM_CRASH] = {"kill", NULL, ""},
-        [BRUIT_SIM_SIGTERM] = {"stop", NULL, ""},
-        [BRUIT_SIM_LEAVE] = {"leave", NULL, ""},
-        [BRUIT_SIM_POWER_OFF] = {"partition", NULL, ""},
-        [BRUIT_SIM_START] = {"restart", NULL, ""},
-        [BRUIT_SIM_START_EMPTY] = {"restart", NULL, " without state"},
-        [BRUIT_SIM_START_ELSEWHERE] = {"restart", NULL, " at new address"},
-        [BRUIT_SIM_PAUSE] = {"pause", NULL, ""},
-        [BRUIT_SIM_UNPLUG] = {"partition", NULL, ""},
-        [BRUIT_SIM_REJECT] = {"cut refusing of", NULL, ""},
-        [BRUIT_SIM_SPLIT] = {"partition", "..", ""},
+        [BRUIT_SIM_CRASH] = {"kill", "", ""},
+        [BRUIT_SIM_SIGTERM] = {"stop", "", ""},
+        [BRUIT_SIM_LEAVE] = {"leave", "", ""},
+        [BRUIT_SIM_POWER_OFF] = {"partition", "", ""},
+        [BRUIT_SIM_START] = {"restart", "", ""},
+        [BRUIT_SIM_START_EMPTY] = {"restart", "", " without state"},
+        [BRUIT_SIM_START_ELSEWHERE] = {"restart", "", " at new address"},
+        [BRUIT_SIM_PAUSE] = {"pause", "", ""},
+        [BRUIT_SIM_UNPLUG] = {"partition", "", ""},
+        [BRUIT_SIM_REJECT] = {"cut refusing of", "", ""},
+        [BRUIT_SIM_SPLIT] = {"partition", ",", ""},
         [BRUIT_SIM_CUT_LINE] = {"cut between", " and ", ""},
     };
     BR_ASSERT(step->action < BRUIT_SIM_HEAL);
     const char *const *word = words[step->action];
-    if (word[1] == NULL)
-        (void)snprintf(text, size, "%s n%u%s", word[0], (unsigned)step->node, word[2]);
-    else
-        (void)snprintf(text, size, "%s n%u%sn%u", word[0], (unsigned)step->node, word[1],
-                       (unsigned)step->other);
+    const char *before = " ";
+    struct br_text out;
+    br_text_init(&out, text, size);
+    br_text_string(&out, word[0]);
+    for (uint32_t i = 0; i < BRUIT_SIM_STORY_NODES_MAX; i++)
+        if (br_story_nodes(step) >> i & 1u) {
+            br_text_string(&out, before);
+            br_text_string(&out, (const char[]){'n', (char)('0' + i), 0});
+            before = word[1];
+        }
+    br_text_string(&out, word[2]);
+    (void)br_text_end(&out); /* the longest has 25 bytes */
 }
 
 static unsigned milliseconds(bruit_time time)

@@ -5,6 +5,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -38,7 +39,44 @@ static void test_nodes_that_are_alike_make_one_story(void **state)
     assert_int_equal(count_stories(3, 1), 4 + 4 * 3);
     assert_int_equal(count_stories(4, 1), 4 + 5 * 3);
     assert_int_equal(count_stories(6, 1), 4 + 6 * 3);
-    assert_true(count_stories(3, 2) > 30 * count_stories(3, 1));
+}
+
+static void test_there_are_as_many_stories_as_the_manual_says(void **state)
+{
+    (void)state;
+    assert_int_equal(count_stories(2, 2), 583);
+    assert_int_equal(count_stories(3, 2), 823);
+    assert_int_equal(count_stories(5, 2), 1090);
+    assert_int_equal(count_stories(2, 3), 20284);
+    assert_int_equal(count_stories(3, 3), 43708);
+    assert_int_equal(count_stories(5, 3), 72145);
+}
+
+static void test_a_split_puts_members_that_were_hit_on_any_side(void **state)
+{
+    (void)state;
+    const char *const sides[] = {"n0,n1", "n0,n2", "n1,n2", "n2,n3"};
+    for (size_t i = 0; i < 4; i++) {
+        char text[200];
+        (void)snprintf(text, sizeof text,
+                       "nodes 5\nat 12000ms kill n0\nat 12050ms kill n1\nat 12100ms partition %s for 50ms\n", sides[i]);
+        (void)find_story(5, text);
+    }
+}
+
+static void test_faults_meet_at_one_member(void **state)
+{
+    (void)state;
+    const char *const texts[] = {
+        "nodes 3\nat 12000ms kill n0\nat 17000ms partition n0 for 10000ms\nat 22000ms restart n0\n",
+        "nodes 3\nat 12000ms kill n0\nat 12050ms cut refusing of n0 for 5000ms\n",
+        "nodes 3\nat 12000ms kill n0\nat 12050ms cut between n0 and n1 for 5000ms\n",
+        "nodes 3\nat 12000ms cut between n0 and n1 for 10000ms\nat 17000ms cut between n0 and n2 for 5000ms\n",
+        "nodes 3\nat 12000ms partition n0 for 10000ms\nat 17000ms pause n0 for 5000ms\n",
+        "nodes 3\nat 12000ms pause n0 for 5000ms\nat 17000ms partition n0\nat 17000ms kill n0\n",
+    };
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        (void)find_story(3, texts[i]);
 }
 
 static void test_only_a_node_that_is_down_starts(void **state)
@@ -189,6 +227,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_nodes_that_are_alike_make_one_story),
+        cmocka_unit_test(test_there_are_as_many_stories_as_the_manual_says),
+        cmocka_unit_test(test_a_split_puts_members_that_were_hit_on_any_side),
+        cmocka_unit_test(test_faults_meet_at_one_member),
         cmocka_unit_test(test_only_a_node_that_is_down_starts),
         cmocka_unit_test(test_a_played_story_does_what_its_text_says),
         cmocka_unit_test(test_a_stop_in_a_story_lasts_until_all_is_handed_over),
