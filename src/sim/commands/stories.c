@@ -199,7 +199,7 @@ static int conclude(struct br_report *report, const struct br_swarm_result *resu
     const struct options *options = shelf->options;
     br_campaign_list_checks(report, &result->coverage);
     /* A run that fails ends early, and so lacks some of its figures. */
-    bool is_worse = !compare_detection(report, result->figures) && result->is_whole && result->failed == 0;
+    bool is_worse = !compare_detection(report, result->figures) && result->failed == 0;
     if (result->failure_count > 0)
         list_failures(report, result, shelf);
     if (!result->is_whole)
@@ -232,6 +232,7 @@ static int run_stories(struct shelf *shelf, uint64_t stories)
     struct br_swarm_options wanted = {.count = stories / options->every * options->seeds * 2,
                                       .jobs = (uint32_t)options->jobs,
                                       .most = options->minutes * 60 * BRUIT_SECOND,
+                                      .in_pairs = true,
                                       .keep_going = options->keep_going,
                                       .judge = judge_run,
                                       .context = shelf,

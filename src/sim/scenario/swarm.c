@@ -214,16 +214,25 @@ static void add_coverage(struct br_coverage *sum, const struct br_coverage *part
     }
 }
 
+/* Takes the number of the next run. Returns false if the work is over. */
+static bool take_number(struct board *board, const struct br_swarm_options *options, uint64_t *number)
+{
+    *number = atomic_load(&board->next);
+    do {
+        bool is_owed = options->in_pairs && *number % 2 == 1 && atomic_load(&board->failed) == 0;
+        if (*number >= options->count || (atomic_load(&board->stop) && !is_owed))
+            return false;
+    } while (!atomic_compare_exchange_weak(&board->next, number, *number + 1));
+    return true;
+}
+
 static void work(struct board *board, const struct br_swarm_options *options, uint32_t job)
 {
     struct br_judgement verdict;
     (void)signal(SIGALRM, SIG_DFL);
     (void)signal(SIGINT, SIG_IGN); /* the parent says when */
     the_board = board;
-    while (!atomic_load(&board->stop)) {
-        uint64_t number = atomic_fetch_add(&board->next, 1);
-        if (number >= options->count)
-            break;
+    for (uint64_t number; take_number(board, options, &number);) {
         uint64_t seed = options->first + number;
         atomic_store(&board->at[job].seed, seed + 1);
         (void)alarm(options->seconds_max > 0 ? options->seconds_max : SECONDS_MAX);

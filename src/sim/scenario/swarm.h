@@ -60,6 +60,7 @@ struct br_swarm_options {
     uint64_t count;
     uint32_t jobs;
     bruit_time most; /* real time; 0: any */
+    bool in_pairs;   /* unless a run has failed, an early end comes after an even number of runs */
     bool keep_going; /* after the first failure */
     uint64_t without; /* see br_swarm_judge_without() */
     /* Another judge than br_swarm_judge() of br_swarm_text(); NULL: that one. And how long one run may take. */
