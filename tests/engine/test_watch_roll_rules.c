@@ -411,7 +411,8 @@ static void test_a_random_target_that_does_not_answer_twice_is_replaced(void **s
     play(STEP);
     assert_true(notes_of(BR_NOTE_VERDICTS, &receivers) == 6 && receivers == 3);
     play(4 * STEP);
-    assert_true(notes_of(BR_NOTE_VERDICTS, &receivers) == 12 && receivers == 4);
+    assert_int_equal(notes_of(BR_NOTE_VERDICTS, &receivers), 12);
+    assert_in_range(receivers, 4, 5); /* a tick between two steps replaces a target at once */
 }
 
 static void test_a_list_of_verdicts_that_fills_a_datagram_goes_on_after_its_receipt(void **state)

@@ -115,6 +115,7 @@ static void test_a_witness_speaks_from_its_view_of_members_that_it_does_not_exam
     while (victim == subject || victim == asker)
         victim++;
     subject = asker;
+    victim->acks = false;
     tell_verdict(victim, BRUIT_CAUSE_CRASHED);
     subject = victim;
     for (uint32_t seconds = 1; seconds <= 3; seconds++) {
@@ -123,7 +124,7 @@ static void test_a_witness_speaks_from_its_view_of_members_that_it_does_not_exam
         EXPECT_REPORT(BR_FOUND_SILENT);
         assert_int_equal(asker->notes[BR_NOTE_REPORT].silence_ms, seconds < 2 ? 2000 : seconds * 1000);
     }
-    assert_int_equal(victim->pings, 0);
+    assert_int_equal(victim->dials, 0);
 }
 
 static void test_notes_of_strangers_and_about_strangers_are_ignored(void **state)
@@ -498,21 +499,21 @@ static void test_the_verdict_of_a_crash_lasts_three_windows_unless_it_is_refuted
 {
     (void)state;
     begin(MEMBERS);
+    asker->acks = false;
     tell_verdict(asker, BRUIT_CAUSE_CRASHED);
     play(3 * WINDOW - 2 * STEP);
     assert_true(subject->counts[BR_NOTE_VERDICTS] == 3 * WINDOW / STEP - 1 && subject->verdicts == 1);
-    assert_int_equal(asker->pings, 0);
+    assert_int_equal(asker->dials, 0);
     announce(asker, 2, LIFE);
     play(WINDOW);
     assert_true(subject->counts[BR_NOTE_VERDICTS] == 3 * WINDOW / STEP && subject->verdicts == 0);
 }
 
-static void test_the_unreachable_are_pinged_and_an_ack_brings_one_sync(void **state)
+static void expect_pings_and_one_sync_for_an_ack(enum bruit_cause cause)
 {
-    (void)state;
     begin(3);
     asker->acks = false;
-    tell_verdict(asker, BRUIT_CAUSE_UNREACHABLE);
+    tell_verdict(asker, cause);
     play(10 * S);
     assert_true(asker->pings > 0 && asker->dials == 0 && subject->pings == 0);
     for (unsigned i = 1; i <= 2; i++) {
@@ -525,6 +526,18 @@ static void test_the_unreachable_are_pinged_and_an_ack_brings_one_sync(void **st
     unsigned pings = asker->pings;
     play(10 * S);
     assert_true(asker->pings == pings && engine->watch.deadline == BRUIT_NEVER);
+}
+
+static void test_the_unreachable_are_pinged_and_an_ack_brings_one_sync(void **state)
+{
+    (void)state;
+    expect_pings_and_one_sync_for_an_ack(BRUIT_CAUSE_UNREACHABLE);
+}
+
+static void test_the_crashed_are_pinged_and_an_ack_brings_one_sync(void **state)
+{
+    (void)state;
+    expect_pings_and_one_sync_for_an_ack(BRUIT_CAUSE_CRASHED);
 }
 
 static void test_a_member_that_was_found_unreachable_asks_for_patience_for_an_hour(void **state)
@@ -591,6 +604,7 @@ int main(void)
         TEST(test_a_verdict_is_repeated_until_its_receipt_or_its_end),
         TEST(test_the_verdict_of_a_crash_lasts_three_windows_unless_it_is_refuted),
         TEST(test_the_unreachable_are_pinged_and_an_ack_brings_one_sync),
+        TEST(test_the_crashed_are_pinged_and_an_ack_brings_one_sync),
         TEST(test_a_member_that_was_found_unreachable_asks_for_patience_for_an_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

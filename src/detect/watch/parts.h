@@ -33,7 +33,7 @@ static inline uint32_t br_note_token(enum br_note_kind kind, unsigned flag)
 /* These return false without room. */
 bool br_watch_act(struct br_watch *w, struct br_watch_act act);
 bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number);
-/* Pings unreachable members for a while, to notice when they are back. */
+/* Pings crashed and unreachable members for a while, to notice when they are back. */
 void br_watch_recall(struct br_watch *w);
 
 /* ---- exam.c ---- */

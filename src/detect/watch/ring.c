@@ -170,7 +170,10 @@ static void beat(struct br_watch *w)
 
 /* ---- members that may come back ---- */
 
-/* Nobody probes the dead. Without these pings, the halves of a short partition would wait for a reconnect. */
+/*
+ * Nobody probes the dead, and an examination ends long before a suspicion would. Without these pings, the halves of a
+ * short partition would wait for a reconnect, and so would a crashed member that returns and knows nobody.
+ */
 #define RECALL_DRAWS 3
 #define RECALL_INTERVAL BRUIT_SECOND
 
@@ -179,7 +182,7 @@ static bool is_missed(const struct br_watch *w, uint32_t slot)
     const struct br_view *view = &w->core->view;
     if (view->state[slot] != BRUIT_DEAD)
         return br_watch_is_absent(w, slot);
-    return br_cause_kind(view->cause[slot]) == BRUIT_CAUSE_UNREACHABLE &&
+    return br_cause_is_examined(view->cause[slot]) &&
            br_time_since(view->since[slot], w->core->now) <= w->core->config.gossip_to_the_dead;
 }
 

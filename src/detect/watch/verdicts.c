@@ -99,8 +99,7 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
     BR_ASSERT(br_cause_is_examined(core->view.cause[slot]));
     if (!br_watch_is_on(w) || accuser.size == 0)
         return;
-    if (br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_UNREACHABLE)
-        br_watch_recall(w);
+    br_watch_recall(w);
     uint32_t name = br_ring_reserve(&log->entries, 1) == 0 ? br_roster_name_intern(core->roster, accuser) : 0;
     if (name == 0)
         return;
