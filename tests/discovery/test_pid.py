@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from harness import Node, becomes, discovery, folder, same, write_file
-from processes import PORT, command, end, need_pid_namespaces, refused, restart, sleeper, states, tie, write
+from processes import PORT, command, end, need_pid_namespaces, refused, restart, run, sleeper, states, tie, write
 from programs import start
 from stories import Site
 
@@ -246,3 +246,15 @@ def test_the_end_of_a_replaced_process_voids_a_report_over_a_restart(lab: Any, i
     node.put("agent/check/pass/service:web")
     restart(node)
     same(states(node)["ttl"], "passing")
+
+
+@discovery({"register": {"verb": "register"}, "run": {"verb": "run"}})
+def test_a_number_means_no_process_that_is_newer_than_the_file_of(lab: Any, verb: str) -> None:
+    node = Node(lab)
+    path = write_file(lab, "web.json", {"service": {"name": "web", "check": {"pid": sleeper(lab).pid}}})
+    argv = [*command(node, verb), *([path] if verb == "register" else ["-file=" + path, "--", "true"])]
+    os.utime(path, (time.time() - 60,) * 2)     # as if the number had been used again since
+    refused(argv, f"it started after {path} was written")
+    same(states(node), {})
+    os.utime(path)
+    same(run(*argv)[0], 0)

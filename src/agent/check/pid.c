@@ -12,6 +12,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#ifdef __APPLE__
+#define st_mtim st_mtimespec
+#endif
+
 static bruit_time read_clock(clockid_t clock)
 {
     struct timespec now = {0};
@@ -134,6 +138,13 @@ bool br_pid_matches_claim(const struct br_pid *pid, const char *claimed)
     BR_ASSERT(start != NULL);
     const char *end = start + 1 + strcspn(start + 1, "/");
     return strncmp(claimed, pid->identity, (size_t)(end - pid->identity) + 1) == 0;
+}
+
+/* Some file systems store whole seconds. */
+bruit_time br_pid_latest_write(const struct stat *file)
+{
+    return (bruit_time)file->st_mtim.tv_sec * BRUIT_SECOND + (bruit_time)file->st_mtim.tv_nsec +
+           (file->st_mtim.tv_nsec == 0 ? BRUIT_SECOND : BR_FILE_CLOCK_LAG);
 }
 
 int br_pid_parse(const char *text)

@@ -7,7 +7,12 @@
 
 #include "text/value.h"
 
+#include <sys/stat.h>
+
 #define BR_PID_IDENTITY_MAX 96
+
+/* The kernel stamps files with a clock that lags by up to 10 ms. */
+#define BR_FILE_CLOCK_LAG (10 * BRUIT_MILLISECOND)
 
 struct br_pid {
     int fd;                /* becomes readable when the process ends; the caller closes it */
@@ -29,6 +34,9 @@ int br_pid_open(struct br_pid *out, int number, char why[BR_WHY_MAX]);
  * a container of systemd-nspawn, a sandboxed unit sees another boot ID than the programs outside its sandbox.
  */
 bool br_pid_matches_claim(const struct br_pid *pid, const char *claimed);
+
+/* The latest time at which a file can have been written. A number in it means no process that started later. */
+bruit_time br_pid_latest_write(const struct stat *file);
 
 /* Reads a process number, with optional blanks around it. Returns 0 if `text` is something else. */
 int br_pid_parse(const char *text);

@@ -14,13 +14,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#ifdef __APPLE__
-#define st_mtim st_mtimespec
-#endif
-
-/* The kernel stamps files with a clock that lags by up to 10 ms. */
-#define FILE_CLOCK_LAG (10 * BRUIT_MILLISECOND)
-
 /*
  * A tie looks again by itself after a failure of the system, such as a lack of descriptors, and while its PID file
  * names no process that runs: no watch reports that a higher folder was replaced, or that something was mounted there.
@@ -80,13 +73,6 @@ static void on_process_ended(uv_poll_t *poll, int status, int events)
     review_tie(tie); /* the file may name a successor already */
 }
 
-/* The latest time at which the file can have been written. Some file systems store whole seconds. */
-static bruit_time latest_write(const struct stat *file)
-{
-    return (bruit_time)file->st_mtim.tv_sec * BRUIT_SECOND + (bruit_time)file->st_mtim.tv_nsec +
-           (file->st_mtim.tv_nsec == 0 ? BRUIT_SECOND : FILE_CLOCK_LAG);
-}
-
 /* Makes the process with this number ours, if it is believed. `written_at` is 0 if no file names it. */
 static int adopt_process(struct br_tie *tie, int number, bruit_time written_at, char *why)
 {
@@ -134,7 +120,7 @@ static int read_pid_file(const char *path, int *number, bruit_time *written_at, 
     (void)close(fd);
     text[strcspn(text, "\n")] = 0;
     *number = is_read ? br_pid_parse(text) : 0;
-    *written_at = is_read ? latest_write(&file) : 0;
+    *written_at = is_read ? br_pid_latest_write(&file) : 0;
     return *number != 0 ? 0 : br_why(why, BRUIT_ENOENT, "%.300s holds no process number", path);
 }
 
@@ -260,11 +246,11 @@ static bruit_time time_of_source(const char *path)
     struct stat file;
     struct br_pid agent;
     if (stat(path, &file) == 0)
-        return latest_write(&file);
+        return br_pid_latest_write(&file);
     if (br_pid_open(&agent, getpid(), (char[BR_WHY_MAX]){0}) != 0)
         return 0;
     (void)close(agent.fd);
-    return agent.started_at + FILE_CLOCK_LAG;
+    return agent.started_at + BR_FILE_CLOCK_LAG;
 }
 
 static int follow_number(struct br_tie *tie, char *why)

@@ -1,7 +1,10 @@
 /* Definitions from flags and files; see definition.h. Files are checked here, so that a mistake gets its line. */
 #include "cli/service/definition.h"
 
+#include "agent/check/pid.h"
 #include "agent/config/hcl.h"
+
+#include <unistd.h>
 
 bool br_cli_has_service_flags(const struct br_service_flags *o)
 {
@@ -109,6 +112,44 @@ int br_cli_read_service_file(json_t **set, const char *path, char why[BR_WHY_MAX
     br_definitions_add_file(set, &reader);
     br_json_file_release(&file);
     return reader.error == 0 ? 0 : br_why(why, reader.error, "Error reading '%.300s': %s", path, why);
+}
+
+/* `path` is "" for a flag. The time of a pipe may be that of its making, so it says nothing about its content. */
+static bool is_newer_than_file(const struct br_pid *pid, const char *path)
+{
+    struct stat file;
+    return stat(path, &file) == 0 && S_ISREG(file.st_mode) && pid->started_at > br_pid_latest_write(&file);
+}
+
+int br_cli_identify_processes(json_t *set, char why[BR_WHY_MAX])
+{
+    const char *id;
+    json_t *check;
+    json_object_foreach(json_object_get(set, "checks"), id, check)
+    {
+        struct br_pid pid;
+        int number = (int)json_integer_value(json_object_get(check, "pid"));
+        if (number == 0)
+            continue;
+        int error = br_pid_open(&pid, number, why);
+        if (error == BRUIT_ENOENT)
+            return br_why(why, error, "%s: start it first, or use -pid-file or \"bruit service run\"", why);
+        if (error != 0)
+            return br_why(why, error,
+                          "This command cannot see process %d, so it cannot tell whether the agent means the same "
+                          "one: give it pidfd_open() and a whole /proc, or use -pid-file or \"bruit service run\"",
+                          number);
+        (void)close(pid.fd);
+        const char *source = br_schema_text(json_object_get(set, "sources"), id);
+        if (is_newer_than_file(&pid, source))
+            return br_why(why, BRUIT_EINVAL,
+                          "Process %d is not the service: it started after %.300s was written. If it is, "
+                          "touch the file",
+                          number, source);
+        if (json_object_set_new(check, "pid_identity", json_string(pid.identity)) != 0)
+            return br_why(why, BRUIT_ENOMEM, "out of memory");
+    }
+    return 0;
 }
 
 static void print_warning(void *cli, const char *sentence)

@@ -44,6 +44,12 @@ bool br_cli_has_service_flags(const struct br_service_flags *flags);
 int br_cli_read_service_flags(json_t **set, const struct br_service_flags *options, char why[BR_WHY_MAX]);
 int br_cli_read_service_file(json_t **set, const char *path, char why[BR_WHY_MAX]);
 
+/*
+ * Adds to each `pid` of a set which process it means here, and refuses one that is newer than its file. Otherwise the
+ * agent would follow a stranger that has got the number, or that has it in another PID namespace.
+ */
+int br_cli_identify_processes(json_t *set, char why[BR_WHY_MAX]);
+
 /* Prints the likely mistakes of a set, which the agent cannot see in its canonical form. */
 void br_cli_warn_of_definitions(struct br_cli *cli, const json_t *set);
 

@@ -38,35 +38,6 @@ static int read_process_flags(struct br_service_flags *service, const struct opt
     return 0;
 }
 
-/*
- * Adds to each number which process it means here. In another PID namespace the agent would otherwise follow a
- * stranger.
- */
-static int identify_processes(json_t *set, char *why)
-{
-    const char *id;
-    json_t *check;
-    json_object_foreach(json_object_get(set, "checks"), id, check)
-    {
-        struct br_pid pid;
-        int number = (int)json_integer_value(json_object_get(check, "pid"));
-        if (number == 0)
-            continue;
-        int error = br_pid_open(&pid, number, why);
-        if (error == BRUIT_ENOENT)
-            return br_why(why, error, "%s: start it first, or use -pid-file or \"bruit service run\"", why);
-        if (error != 0)
-            return br_why(why, error,
-                          "This command cannot see process %d, so it cannot tell whether the agent means the same "
-                          "one: give it pidfd_open() and a whole /proc, or use -pid-file or \"bruit service run\"",
-                          number);
-        (void)close(pid.fd);
-        if (json_object_set_new(check, "pid_identity", json_string(pid.identity)) != 0)
-            return br_why(why, BRUIT_ENOMEM, "out of memory");
-    }
-    return 0;
-}
-
 /* Appends the IDs of the services or checks of a set to the result. */
 static void write_group(struct br_cli *cli, const json_t *set, const char *group)
 {
@@ -111,7 +82,7 @@ static int register_services(struct br_cli *cli)
     for (int i = 0; i < cli->word_count && error == 0; i++)
         error = br_cli_read_service_file(&set, cli->words[i], why);
     if (error == 0)
-        error = identify_processes(set, why);
+        error = br_cli_identify_processes(set, why);
     if (error == 0)
         error = br_cli_print_definitions(&body, set, why);
     int code = error != 0 ? br_cli_error(cli, "%s", why) : send_definitions(cli, set, &body);

@@ -448,6 +448,8 @@ static int read_service(struct wrapper *w, json_t **set, char *why)
         (void)snprintf(w->port, sizeof w->port, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
     br_cli_warn_of_definitions(w->cli, *set);
     error = refuse_foreign_checks(*set, w->id, why);
+    if (error == 0)
+        error = br_cli_identify_processes(*set, why);
     return error != 0 ? error : br_cli_print_definitions(&w->definitions, *set, why);
 }
 
