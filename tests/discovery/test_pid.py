@@ -258,3 +258,14 @@ def test_a_number_means_no_process_that_is_newer_than_the_file_of(lab: Any, verb
     same(states(node), {})
     os.utime(path)
     same(run(*argv)[0], 0)
+
+
+@discovery()
+def test_an_empty_pid_file_is_refused_and_null_is_none(lab: Any) -> None:
+    node = Node(lab)
+    for keys in {"pid_file": ""}, {"check": {"ttl": "1h", "pid_file": ""}}:
+        service = {"name": "web", **keys}
+        refused([*command(node, "register"), write_file(lab, "web.json", {"service": service})], "for 'pid_file'")
+        node.put("agent/service/register", service, status=400)
+    node.register("web", pid_file=None)
+    same((node.instances("web"), states(node)), (["web"], {}))

@@ -22,6 +22,7 @@ enum value_type {
     TEXTS,
     NUMBER,
     PROCESS,
+    PID_FILE,
     SWITCH,
     DURATION,
     HEALTH,
@@ -42,7 +43,8 @@ static const struct {
     enum value_type type;
     const char *keys;
 } rows[] = {
-    {BR_SCHEMA_SERVICE, TEXT, "id name address socket_path pid_file"},
+    {BR_SCHEMA_SERVICE, TEXT, "id name address socket_path"},
+    {BR_SCHEMA_SERVICE, PID_FILE, "pid_file"},
     {BR_SCHEMA_SERVICE, PROCESS, "pid"},
     {BR_SCHEMA_SERVICE, TEXTS, "tags"},
     {BR_SCHEMA_SERVICE, NUMBER, "port"},
@@ -57,7 +59,8 @@ static const struct {
     {BR_SCHEMA_CHECK, TEXT,
      "id check_id=id name notes service_id http method body tcp grpc tls_server_name alias_service alias_node"},
     {BR_SCHEMA_CHECK, PROCESS, "pid"},
-    {BR_SCHEMA_CHECK, TEXT, "pid_file pid_identity wrapper_token"},
+    {BR_SCHEMA_CHECK, PID_FILE, "pid_file"},
+    {BR_SCHEMA_CHECK, TEXT, "pid_identity wrapper_token"},
     {BR_SCHEMA_CHECK, SWITCH, "wrapper"},
     {BR_SCHEMA_CHECK, TEXTS, "args script_args=args"},
     {BR_SCHEMA_CHECK, NUMBER,
@@ -255,6 +258,9 @@ static json_t *read_value(struct br_schema_reader *reader, enum value_type type,
             br_schema_fail(reader, "Invalid check status: '%.60s': write passing, warning or critical",
                            json_string_value(value));
         return read_value(reader, TEXT, key, value);
+    case PID_FILE: /* an unset variable of a template must not register a service without its tie */
+        (void)expect_value(reader, json_string_length(value) > 0, key, "a path such as \"/run/web.pid\"");
+        return read_value(reader, TEXT, key, value);
     case TEXT:
         (void)expect_value(reader, is_plain_text(value), key,
                            "one text in double quotes, without zero bytes");
@@ -348,7 +354,7 @@ static void read_member(struct br_schema_reader *reader, enum br_schema schema, 
     }
     if (reader->path != NULL && type != CHECKS)
         value = unwrap_object(value);
-    if (type == NUMBER || type == PROCESS ? json_is_null(value) : is_empty_value(value))
+    if (type == NUMBER || type == PROCESS || type == PID_FILE ? json_is_null(value) : is_empty_value(value))
         return;
     if (br_schema_has(out, key) && reader->path != NULL)
         br_schema_fail(reader, "'%s' is there twice, in two spellings", key);

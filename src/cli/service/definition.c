@@ -34,7 +34,8 @@ static void write_flag_service(struct br_json *json, const struct br_service_fla
     br_json_double(json, "port", (double)options->port);
     if (options->pid != 0)
         br_json_uint(json, "pid", (uint64_t)options->pid);
-    br_json_string(json, "pid_file", options->pid_file == NULL ? "" : options->pid_file);
+    if (options->pid_file != NULL)
+        br_json_string(json, "pid_file", options->pid_file);
     br_json_array(json, "tags");
     for (size_t i = 0; i < options->tags.count; i++)
         br_json_string(json, NULL, options->tags.items[i]);
