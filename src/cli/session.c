@@ -92,7 +92,7 @@ int br_session_send(struct br_session *session, struct bruit_bytes bytes)
             continue;
         if (size <= 0)
             return br_session_fail(session, BRUIT_ERESET,
-                                   size < 0 && errno == EAGAIN ? "i/o timeout" : "client closed");
+                                   size < 0 && errno == EAGAIN ? "i/o timeout" : BR_SESSION_LOST);
         bytes = br_bytes(bytes.data + size, bytes.size - (size_t)size);
     }
     return 0;
@@ -191,7 +191,7 @@ static int receive_input(struct br_session *session)
         return error;
     ssize_t size = recv(session->fd, place, READ_SIZE, 0);
     if (size <= 0)
-        return size < 0 && errno == EINTR ? 0 : br_session_fail(session, BRUIT_ERESET, "client closed");
+        return size < 0 && errno == EINTR ? 0 : br_session_fail(session, BRUIT_ERESET, BR_SESSION_LOST);
     session->input.size += (size_t)size;
     return 0;
 }

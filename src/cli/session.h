@@ -15,6 +15,9 @@
 #include "text/reply.h"
 #include "text/value.h"
 
+/* The `why` after the end of the connection, in the words of Serf's client. */
+#define BR_SESSION_LOST "client closed"
+
 enum br_session_state { BR_SESSION_CLOSED, BR_SESSION_OPEN, BR_SESSION_BROKEN };
 
 struct br_session {

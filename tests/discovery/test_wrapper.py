@@ -154,7 +154,7 @@ def test_the_drain_begins_when_the_agent_is_back(lab: Any) -> None:
     web.await_log("is registered")
     node.agent.stop(signal.SIGTERM)
     web.wrapper.send_signal(signal.SIGTERM)
-    web.await_log("cannot take web out yet")
+    web.await_log("has not confirmed yet that web is out")
     node.start()
     same((web.wrapper.wait(SECONDS), ports(node)), (7, []))
     web.await_log("web is taken out")
@@ -465,9 +465,10 @@ def test_a_service_that_has_never_passed_keeps_its_maintenance(lab: Any) -> None
     node.put("agent/service/maintenance/web?enable=true")
     os.kill(first.pid, signal.SIGKILL)
     first.wrapper.wait(SECONDS)
-    Wrapped(lab, node)
+    second = Wrapped(lab, node)
     becomes(lambda: sorted(states(node).values()), ["critical", "passing"])
     same(node.instances("web?passing"), [])
+    second.await_log("or it is in maintenance")
 
 
 @discovery({"stopped": {"number": signal.SIGTERM}, "killed": {"number": signal.SIGKILL}})
@@ -687,8 +688,8 @@ def test_the_removal_is_confirmed_only_once_it_is_saved(lab: Any) -> None:
     node.put("agent/maintenance?enable=false")  # answered once all is saved
     os.mkdir(data + "/services.state.new")
     web.wrapper.send_signal(signal.SIGTERM)
-    web.await_log(" out")
-    same(("in effect, but not saved" in web.read("log"), node.instances("web")), (True, []))
+    web.await_log("has not confirmed yet that web is out (The change is in effect, but not saved")
+    same(node.instances("web"), [])
     os.rmdir(data + "/services.state.new")
     web.await_log("web is taken out")
     restart(node, signal.SIGKILL)
@@ -823,7 +824,7 @@ def test_a_wrapper_drains_though_the_answer_to_its_first_report_was_lost(lab: An
     web.await_log("trying again")
     node.agent.kill()
     web.wrapper.terminate()
-    web.await_log("cannot take web out yet")
+    web.await_log("has not confirmed yet that web is out")
 
 
 @discovery()
@@ -865,3 +866,12 @@ def test_a_restarted_agent_does_not_say_that_a_command_starts(lab: Any) -> None:
     freeze(lab, web)
     restart(node)
     same("starting" in node.read("agent/checks")["service:web:process"]["Output"], False)
+
+
+@discovery()
+def test_a_wrapper_says_that_it_has_lost_its_agent(lab: Any) -> None:
+    node = Node(lab)
+    web = Wrapped(lab, node)
+    web.await_log("is registered")
+    node.agent.stop(signal.SIGKILL)
+    web.await_log("(the connection was lost); trying again")

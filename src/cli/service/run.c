@@ -194,9 +194,10 @@ static int remove_service(struct wrapper *w)
 static void lose_agent(struct wrapper *w)
 {
     struct br_session *session = &w->cli->session;
-    if (!w->is_removed && w->phase < DRAINING && strcmp(session->why, w->last_trouble) != 0)
-        br_note("cannot tell the agent at %s of %s (%s); trying again", w->cli->rpc_addr, w->id, session->why);
-    memcpy(w->last_trouble, session->why, sizeof w->last_trouble);
+    const char *why = strcmp(session->why, BR_SESSION_LOST) == 0 ? "the connection was lost" : session->why;
+    if (!w->is_removed && w->phase < DRAINING && strcmp(why, w->last_trouble) != 0)
+        br_note("cannot tell the agent at %s of %s (%s); trying again", w->cli->rpc_addr, w->id, why);
+    (void)snprintf(w->last_trouble, sizeof w->last_trouble, "%s", why);
     br_session_close(session);
     w->may_be_listed |= w->was_known;
     w->lost_at = br_time_min(w->lost_at, br_clock_now());
@@ -277,7 +278,8 @@ static void complain_of_slow_start(struct wrapper *w)
                 "give -address, a check, or -no-wait",
                 w->id, w->port);
     else if (w->phase == SERVING && w->agent_knows && !w->is_removed)
-        br_note("%s is not registered yet, because a check fails: \"bruit check list\" says why",
+        br_note("%s is not registered yet, because a check fails or it is in maintenance: \"bruit check "
+                "list\" says which",
                 w->id);
 }
 
@@ -295,9 +297,9 @@ static void take_instance_out(struct wrapper *w)
     if (w->is_removed || br_child_stop_count() > 1)
         return;
     br_duration_format(br_time_since(br_child_stopped_at(), w->drained_at), patience);
-    br_note("cannot take %s out yet (%s); the drain begins when the agent at %s answers. Otherwise the "
-            "command gets the signal within %s, or at the next one",
-            w->id, w->last_trouble, w->cli->rpc_addr, patience);
+    br_note("the agent at %s has not confirmed yet that %s is out (%s); the drain begins when it does. "
+            "Otherwise the command gets the signal within %s, or at the next one",
+            w->cli->rpc_addr, w->id, w->last_trouble, patience);
 }
 
 static void follow_stop_signals(struct wrapper *w)
