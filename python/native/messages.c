@@ -62,7 +62,10 @@ bool br_py_pack_messages(struct br_blob *out, struct bruit_engine *engine, struc
 
 static int set_checked(struct br_py_context *c)
 {
-    int error = bruit_topic_check(c->engine, c->call->name, c->call->number != 0, c->now);
+    const uint32_t *flags = c->call->options;
+    BR_ASSERT(flags != NULL);
+    int error = (*flags & BRUIT_TOPIC_EXACT ? bruit_topic_check_exact : bruit_topic_check)(
+        c->engine, c->call->name, c->call->number != 0, c->now);
     if (error == BRUIT_EFULL)
         (void)snprintf(c->why, sizeof c->why, "at most %d topics have a check: subscribe to a common prefix",
                        BRUIT_TOPIC_CHECKS_MAX);
@@ -193,7 +196,7 @@ static int set_plain_state(struct br_py_context *c)
 const struct br_py_operation br_py_message_operations[] = {
     {"publish", publish_message, &bruit_topic_module},    /* name, value -> false for back-pressure */
     {"subscribe", subscribe_reader, &bruit_topic_module}, /* name, number: how long ago, options: reader */
-    {"check", set_checked, &bruit_topic_module},          /* name: prefix, number: is checked */
+    {"check", set_checked, &bruit_topic_module},          /* name, number: is checked, options: reader's flags */
     {"unchecked", take_unchecked, &bruit_topic_module},   /* -> ticket and message, or nothing */
     {"judge", judge_message, &bruit_topic_module},        /* number: ticket, options: verdict */
     {"topics", list_topics, &bruit_topic_module},         /* -> topics */

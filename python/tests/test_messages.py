@@ -84,6 +84,26 @@ async def test_a_check_that_raises_no_ordinary_exception_holds_nothing_up(caplog
         assert "the check of the topic" in caplog.text
 
 
+async def test_busy_checks_of_a_topic_do_not_hold_up_one_with_a_longer_name():
+    running = []
+
+    async def never(message):
+        running.append(message)
+        await asyncio.Event().wait()
+
+    b = member("b")
+    b.topic("room1", check=never)
+    other = b.topic("room10")
+    async with member("a") as a, b:
+        b.subscribe("room1", check=never).close()
+        await b.join(a.addr)
+        for _ in range(65):
+            await a.topic("room1").publish("waits")
+        await until(lambda: len(running) == 64)
+        await a.topic("room10").publish("passes")
+        assert (await asyncio.wait_for(anext(other), PATIENCE)).payload == b"passes"
+
+
 async def test_a_check_decides_what_is_read(caplog):
     async def check(message):
         await asyncio.sleep(0.01 if message.payload == b"slow" else 0)

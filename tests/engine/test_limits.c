@@ -363,6 +363,7 @@ static void test_an_engine_without_messages_or_status_says_so(void **state)
     MISSING(bruit_topic_publish(engine, name, name, w->now));
     MISSING(bruit_topic_subscribe(engine, &reader, name, 0, w->now));
     MISSING(bruit_topic_check(engine, name, true, w->now));
+    MISSING(bruit_topic_check_exact(engine, name, true, w->now));
     MISSING(bruit_topic_judge(engine, 1, BRUIT_TOPIC_ACCEPT, w->now));
     MISSING(bruit_topic_stats_get(engine, &(struct bruit_topic_stats){0}));
     assert_false(bruit_topic_read(engine, &reader, &message, w->now) || bruit_topic_newest(engine) != 0);

@@ -183,7 +183,7 @@ class Judge:
             raise TypeError(f"check must be a function of the message, not {check!r}")
         if self._inbox.has_started:
             self._inbox.require_open()
-        self._inbox.prepare(lambda: self._inbox.engine.call("check", subscription.name, number=True))
+        self._set_checked(subscription, True)
         checks = self._checks.setdefault((subscription._raw_name, subscription._flags), {})
         checks[subscription] = next(self._numbers), check
         self._inbox.prepare(self._start)
@@ -194,9 +194,13 @@ class Judge:
         if checks.pop(subscription, None) is None or checks:
             return
         self._checks.pop((name, subscription._flags), None)
-        if (name, Subscription._flags) not in self._checks and (name, Topic._flags) not in self._checks:
-            with contextlib.suppress(Closed):
-                self._inbox.prepare(lambda: self._inbox.engine.call("check", subscription.name, number=False))
+        with contextlib.suppress(Closed):
+            self._set_checked(subscription, False)
+
+    def _set_checked(self, subscription: Subscription, is_checked: bool) -> None:
+        flags = ffi.new("uint32_t *", subscription._flags)
+        self._inbox.prepare(
+            lambda: self._inbox.engine.call("check", subscription.name, number=is_checked, options=flags))
 
     def _checks_of(self, topic: str) -> list[tuple[int, Check]]:
         name = to_bytes(topic)

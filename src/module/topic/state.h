@@ -218,7 +218,11 @@ enum br_topic_timer {
     BR_TOPIC_TIMERS,
 };
 
+/* Which topics a checked name stands for. It may be checked in both ways, which end apart. */
+enum br_topic_scope { BR_TOPIC_SCOPE_PREFIX = 1, BR_TOPIC_SCOPE_EXACT = 2 };
+
 struct br_topic_prefix {
+    uint8_t scopes; /* bits of enum br_topic_scope; at least one */
     uint8_t size;
     uint8_t data[BRUIT_TOPIC_NAME_MAX];
 };

@@ -11,9 +11,12 @@
 
 bool br_topic_is_checked(const struct br_topic *t, struct bruit_bytes name)
 {
-    for (uint32_t i = 0; i < t->check_count; i++)
-        if (br_topic_has_prefix(name, br_bytes(t->checks[i].data, t->checks[i].size)))
+    for (uint32_t i = 0; i < t->check_count; i++) {
+        const struct br_topic_prefix *check = &t->checks[i];
+        if (br_topic_has_prefix(name, br_bytes(check->data, check->size)) &&
+            (check->scopes & BR_TOPIC_SCOPE_PREFIX || name.size == check->size))
             return true;
+    }
     return false;
 }
 
@@ -191,6 +194,7 @@ static int add_checked_prefix(struct br_topic *t, struct bruit_bytes prefix)
     if (checks == NULL)
         return BRUIT_ENOMEM;
     t->checks = checks;
+    checks[t->check_count].scopes = 0;
     checks[t->check_count].size = (uint8_t)prefix.size;
     if (prefix.size > 0)
         memcpy(checks[t->check_count].data, prefix.data, prefix.size);
@@ -212,23 +216,37 @@ static void apply_checks(struct br_topic *t)
     br_topic_flush(t);
 }
 
-int bruit_topic_check(struct bruit_engine *engine, struct bruit_bytes prefix, bool is_checked, bruit_time now)
+static int set_checked(struct bruit_engine *engine, struct bruit_bytes prefix, enum br_topic_scope scope,
+                       bool is_checked, bruit_time now)
 {
     struct br_topic *t = bruit_engine_module(engine, &bruit_topic_module);
     if (t == NULL)
         return BRUIT_ENOENT;
     bruit_host_input(t->host, now);
-    if (prefix.size > BRUIT_TOPIC_NAME_MAX)
+    if (prefix.size > BRUIT_TOPIC_NAME_MAX || (prefix.size == 0 && scope == BR_TOPIC_SCOPE_EXACT))
         return BRUIT_EINVAL;
     uint32_t i = 0;
     while (i < t->check_count && !br_bytes_equal(br_bytes(t->checks[i].data, t->checks[i].size), prefix))
         i++;
-    if ((i < t->check_count) == is_checked)
+    if ((i < t->check_count && t->checks[i].scopes & scope) == is_checked)
         return 0;
-    int status = is_checked ? add_checked_prefix(t, prefix) : 0;
-    if (!is_checked)
+    int status = i == t->check_count ? add_checked_prefix(t, prefix) : 0;
+    if (status != 0)
+        return status;
+    t->checks[i].scopes ^= (uint8_t)scope;
+    if (t->checks[i].scopes == 0)
         t->checks[i] = t->checks[--t->check_count];
-    if (status == 0)
-        apply_checks(t);
-    return status;
+    apply_checks(t);
+    return 0;
+}
+
+int bruit_topic_check(struct bruit_engine *engine, struct bruit_bytes prefix, bool is_checked, bruit_time now)
+{
+    return set_checked(engine, prefix, BR_TOPIC_SCOPE_PREFIX, is_checked, now);
+}
+
+int bruit_topic_check_exact(struct bruit_engine *engine, struct bruit_bytes name, bool is_checked,
+                            bruit_time now)
+{
+    return set_checked(engine, name, BR_TOPIC_SCOPE_EXACT, is_checked, now);
 }

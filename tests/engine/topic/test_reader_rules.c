@@ -220,6 +220,24 @@ static void test_the_end_of_a_check_accepts_its_messages_and_no_others(void **st
     assert_true(stats().unchecked == 1 && stats().received == 2);
 }
 
+static void test_an_exact_check_holds_no_longer_name_and_ends_apart_from_the_prefix(void **state)
+{
+    (void)state;
+    begin(1);
+    assert_int_equal(bruit_topic_check_exact(engine, bruit_text(""), true, w->now), BRUIT_EINVAL);
+    assert_int_equal(bruit_topic_check_exact(engine, bruit_text("new"), true, w->now), 0);
+    send_piece(1, 1, 10, 0);
+    assert_true(stats().unchecked == 0 && stats().received == 1);
+    check("news", true);
+    assert_int_equal(bruit_topic_check_exact(engine, bruit_text("news"), false, w->now), 0);
+    send_piece(1, 2, 10, 0);
+    assert_int_equal(bruit_topic_check_exact(engine, bruit_text("news"), true, w->now), 0);
+    check("news", false);
+    assert_true(stats().unchecked == 1 && stats().received == 1);
+    assert_int_equal(bruit_topic_check_exact(engine, bruit_text("news"), false, w->now), 0);
+    assert_true(stats().unchecked == 0 && stats().received == 2);
+}
+
 static void test_a_message_that_a_verdict_has_removed_needs_no_other(void **state)
 {
     (void)state;
@@ -279,6 +297,7 @@ int main(void)
         TEST(test_the_judge_is_called_once_until_it_has_asked_again),
         TEST(test_each_message_without_a_verdict_is_ignored_keep_time_after_its_last_piece),
         TEST(test_the_end_of_a_check_accepts_its_messages_and_no_others),
+        TEST(test_an_exact_check_holds_no_longer_name_and_ends_apart_from_the_prefix),
         TEST(test_a_message_that_a_verdict_has_removed_needs_no_other),
         TEST(test_a_verdict_is_an_input_with_its_own_time),
         TEST(test_no_gap_overtakes_a_message_that_waits_for_its_verdict),
