@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import time
+from pathlib import Path
 from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
@@ -875,3 +876,17 @@ def test_a_wrapper_says_that_it_has_lost_its_agent(lab: Any) -> None:
     web.await_log("is registered")
     node.agent.stop(signal.SIGKILL)
     web.await_log("(the connection was lost); trying again")
+
+
+@discovery()
+def test_the_entry_point_of_the_manual_takes_the_first_of_two_addresses(lab: Any) -> None:
+    manual = (Path(__file__).resolve().parents[2] / "docs/operating/processes.md").read_text(encoding="utf-8")
+    entry_point = json.loads(manual.split("ENTRYPOINT ")[1].splitlines()[0])
+    node, place = Node(lab), folder(lab)
+    os.symlink(os.path.abspath(node.program), place + "/bruit")
+    for name, script in ("hostname", '[ "$1" = -i ] && echo 127.0.0.5 127.0.0.6 || echo box'), ("server", "exit 7"):
+        write(f"{place}/{name}", f"#!/bin/sh\n{script}\n")
+        os.chmod(f"{place}/{name}", 0o755)
+    variables = {"PATH": place + ":" + os.environ["PATH"], "BRUIT_RPC_ADDR": node.rpc_text}
+    same(subprocess.run(entry_point, cwd=place, env=variables, timeout=SECONDS, check=False).returncode, 7)
+    same(node.read("agent/services")["web-box"]["Address"], "127.0.0.5")
