@@ -286,7 +286,9 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
         on_member_gone(services, &member);
     else if (!member.is_self && changes & BRUIT_CHANGE_JOINED)
         on_member_back(services, &member);
-    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_EVIDENCE))
+    /* During a cut a suspect can be out of reach, and is back when it refutes. */
+    bool is_back = services->cut_since != BRUIT_NEVER && changes & BRUIT_CHANGE_CLEARED;
+    if (is_back || changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_EVIDENCE))
         br_service_note_change(services, member.name);
 }
 

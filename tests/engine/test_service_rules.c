@@ -1,0 +1,284 @@
+/* The rules of module/service for shortages, holds, cuts and sweeps, which the stories of real life seldom meet. */
+#include "module/service/core.h"
+#include "support/kv.h"
+#include "support/peer.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+static struct world *w;
+static struct bruit_engine *engine;
+static struct br_services *services;
+
+static void begin(uint32_t count, enum bruit_watch watch)
+{
+    static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module,
+                                                         &bruit_service_module};
+    w = world_new(9);
+    w->config.modules = modules;
+    w->config.module_count = 3;
+    w->config.watch = watch;
+    world_cluster(w, count);
+    assert_true(world_wait_all_alive(w, 10 * S));
+    world_run(w, 10 * S);
+    engine = w->nodes[0].engine;
+    services = bruit_engine_module(engine, &bruit_service_module);
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    world_free(w);
+    return 0;
+}
+
+static int try_to_put(uint32_t node, const char *id, enum bruit_health health)
+{
+    struct bruit_service service = {.struct_size = sizeof service,
+                                    .id = id,
+                                    .name = id[0] == 0 ? NULL : "web",
+                                    .checks = &(struct bruit_check){.health = health},
+                                    .check_count = 1};
+    int status = bruit_service_put(w->nodes[node].engine, &service, w->now);
+    world_settle(w, node);
+    return status;
+}
+
+static void put(uint32_t node, const char *id)
+{
+    assert_int_equal(try_to_put(node, id, BRUIT_HEALTH_PASSING), 0);
+}
+
+static void put_everywhere(void)
+{
+    for (uint32_t node = 0; node < w->count; node++)
+        put(node, "a");
+    world_run(w, S);
+}
+
+static bool lists(uint32_t node, const char *member, const char *id)
+{
+    return bruit_service_find(w->nodes[node].engine, bruit_text(member), id) != NULL;
+}
+
+static int count_passing(void)
+{
+    return bruit_service_count(engine, "web", BRUIT_HEALTH_PASSING);
+}
+
+static enum bruit_presence presence(uint32_t node)
+{
+    return bruit_service_presence(engine, bruit_text(w->nodes[node].name));
+}
+
+/* ---- shortages ---- */
+
+static void test_a_count_without_memory_is_an_error_and_never_too_low(void **state)
+{
+    (void)state;
+    begin(2, BRUIT_WATCH_ON);
+    put(1, "a");
+    world_run(w, S);
+    for (uint64_t nth = 1; nth <= 2; nth++) { /* the reader, and the lists of a service */
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + nth;
+        assert_int_equal(count_passing(), BRUIT_ENOMEM);
+    }
+    assert_int_equal(count_passing(), 1);
+}
+
+static void test_a_service_does_not_pass_if_the_checks_of_its_member_cannot_be_read(void **state)
+{
+    (void)state;
+    begin(2, BRUIT_WATCH_ON);
+    put(1, "a");
+    assert_int_equal(try_to_put(1, "", BRUIT_HEALTH_CRITICAL), 0);
+    world_run(w, S);
+    assert_false(lists(0, "n0", "a"));
+    w->nodes[0].memory.fail_at = w->nodes[0].memory.count + 1;
+    const struct bruit_instance *instance = bruit_service_find(engine, bruit_text("n1"), "a");
+    assert_true(instance->health == BRUIT_HEALTH_CRITICAL && instance->last_health == BRUIT_HEALTH_CRITICAL);
+}
+
+static void test_a_store_that_lacks_room_says_so_instead_of_a_count_and_tells_when_that_changes(void **state)
+{
+    struct bruit_bytes member;
+    (void)state;
+    begin(2, BRUIT_WATCH_ON);
+    put_everywhere();
+    assert_int_equal(bruit_kv_set_limits(engine, 2, 1000000), 0);
+    assert_int_equal(try_to_put(0, "b", BRUIT_HEALTH_PASSING), BRUIT_EFULL);
+    for (int has_room = 0; has_room <= 1; has_room++) {
+        while (bruit_service_next_change(engine, &member))
+            continue;
+        size_t events = world_events(w, 0, BRUIT_EVENT_SERVICE_CHANGED, NULL, 0);
+        if (has_room)
+            assert_int_equal(bruit_kv_set_limits(engine, 100, 1000000), 0);
+        else
+            kv_put(w, 1, "key", "value");
+        world_run(w, 30 * S);
+        assert_int_equal(count_passing(), has_room ? 2 : BRUIT_EFULL);
+        assert_int_equal(world_events(w, 0, BRUIT_EVENT_SERVICE_CHANGED, NULL, 0), events + 1);
+        assert_true(bruit_service_next_change(engine, &member) && member.size == 0);
+    }
+}
+
+/* ---- holds ---- */
+
+static void restart_with_hold(uint32_t node)
+{
+    world_kill(w, node);
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(bruit_service_hold(w->nodes[node].engine, 600 * S, w->now), 0);
+    assert_int_equal(world_join(w, node, 0), 0);
+    world_run(w, 5 * S);
+}
+
+static void test_a_removal_or_a_leave_does_not_wait_for_the_end_of_a_hold(void **state)
+{
+    (void)state;
+    begin(3, BRUIT_WATCH_ON);
+    put(1, "a");
+    put(1, "b");
+    world_run(w, S);
+    restart_with_hold(1);
+    assert_int_equal(bruit_service_remove(w->nodes[1].engine, "a", w->now), BRUIT_ENOENT);
+    world_settle(w, 1);
+    world_run(w, S);
+    assert_true(!lists(0, "n1", "a") && lists(0, "n1", "b"));
+    assert_int_equal(bruit_stop(w->nodes[1].engine, BRUIT_STOP_LEAVE, 5 * S, S, w->now), 0);
+    assert_false(lists(1, "n1", "b"));
+}
+
+static void test_each_call_is_an_input(void **state)
+{
+    struct bruit_service service = {.struct_size = sizeof service, .id = "a", .name = "web"};
+    (void)state;
+    begin(1, BRUIT_WATCH_ON);
+    assert_true(bruit_service_put(engine, &service, ++w->now) == 0 && bruit_host_now(services->host) == w->now);
+    assert_true(bruit_service_remove(engine, "a", ++w->now) == 0 && bruit_host_now(services->host) == w->now);
+    assert_true(bruit_service_hold(engine, S, ++w->now) == 0 && bruit_host_now(services->host) == w->now);
+    assert_true(bruit_kv_expect_join(engine, false, ++w->now) == 0 && bruit_host_now(services->host) == w->now);
+    bruit_kv_wall_time(engine, 1000 * S, ++w->now);
+    assert_true(bruit_host_now(services->host) == w->now);
+}
+
+/* ---- cuts ---- */
+
+/* Without a roll call the members behind a cut fail one by one. */
+static void test_no_member_behind_a_cut_is_absent_before_the_cut_is_known(void **state)
+{
+    (void)state;
+    begin(5, BRUIT_WATCH_OFF);
+    put_everywhere();
+    world_partition(w, 1, true);
+    for (bruit_time end = w->now + 60 * S; w->now < end; world_run(w, 50 * MS))
+        for (uint32_t node = 1; node < w->count; node++)
+            assert_int_not_equal(presence(node), BRUIT_ABSENT);
+    assert_true(bruit_is_cut_off(engine) && presence(4) == BRUIT_OUT_OF_REACH);
+}
+
+static void test_a_minority_that_fails_is_absent_and_no_cut_is_assumed(void **state)
+{
+    (void)state;
+    begin(5, BRUIT_WATCH_OFF);
+    put_everywhere();
+    world_partition(w, 3, true);
+    for (bruit_time end = w->now + 40 * S; w->now < end; world_run(w, 50 * MS))
+        assert_true(bruit_service_cut_since(engine) == BRUIT_NEVER);
+    assert_true(presence(3) == BRUIT_ABSENT && presence(4) == BRUIT_ABSENT && count_passing() == 3);
+}
+
+static void test_a_member_that_had_failed_before_a_cut_stays_absent(void **state)
+{
+    (void)state;
+    begin(5, BRUIT_WATCH_ON);
+    put_everywhere();
+    world_pause(w, 4);
+    world_run(w, 40 * S);
+    world_partition(w, 1, true);
+    world_run(w, 40 * S);
+    assert_true(presence(4) == BRUIT_ABSENT && presence(3) == BRUIT_OUT_OF_REACH);
+}
+
+static bool has_changed(const char *name)
+{
+    bool has = false;
+    for (struct bruit_bytes member; bruit_service_next_change(engine, &member);)
+        has |= member.size == 0 || br_bytes_equal(member, bruit_text(name));
+    return has;
+}
+
+static bool is_n1_out_of_reach(const struct world *world)
+{
+    (void)world;
+    return presence(1) == BRUIT_OUT_OF_REACH;
+}
+
+static void test_a_suspect_that_refutes_during_a_cut_is_a_change(void **state)
+{
+    (void)state;
+    begin(5, BRUIT_WATCH_ON);
+    put_everywhere();
+    world_partition(w, 1, true);
+    assert_true(world_wait(w, is_n1_out_of_reach, 30 * S));
+    struct peer *peer = peer_new(w, 0, "peer", 1);
+    uint32_t incarnation = world_incarnation_of(w, 0, "n1");
+    peer_suspect(peer, "n1", incarnation, "n2");
+    assert_int_equal(peer_send(peer), 0);
+    assert_true(world_state(w, 0, 1) == BRUIT_SUSPECT && is_n1_out_of_reach(w) && has_changed("n1"));
+    struct br_alive alive = peer_other(peer, "n1", 1, incarnation + 1);
+    alive.addr = br_bytes(w->nodes[1].addr.ip, 4);
+    peer_add_alive(peer, &alive);
+    assert_int_equal(peer_send(peer), 0);
+    assert_int_equal(presence(1), BRUIT_PRESENT);
+    assert_true(has_changed("n1"));
+    peer_free(peer);
+}
+
+/* ---- sweeps ---- */
+
+static void test_each_absence_is_found_among_many_and_goes_with_the_records(void **state)
+{
+    static const uint32_t order[] = {8, 5, 7, 6};
+    uint32_t request;
+    (void)state;
+    begin(9, BRUIT_WATCH_ON);
+    put_everywhere();
+    for (size_t i = 0; i < 4; i++) {
+        world_kill(w, order[i]);
+        world_run(w, 3 * S);
+    }
+    assert_true(count_passing() == 5 && services->absence_count == 4);
+    for (size_t i = 0; i < 4; i++) {
+        assert_int_equal(bruit_force_leave(engine, bruit_text(w->nodes[order[i]].name), false, &request, w->now), 0);
+        world_settle(w, 0);
+    }
+    world_run(w, 320 * S); /* two sweeps */
+    struct br_services *other = bruit_engine_module(w->nodes[1].engine, &bruit_service_module);
+    assert_true(other->absence_count == 0 && other->sweep_at == BRUIT_NEVER);
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_count_without_memory_is_an_error_and_never_too_low),
+        TEST(test_a_service_does_not_pass_if_the_checks_of_its_member_cannot_be_read),
+        TEST(test_a_store_that_lacks_room_says_so_instead_of_a_count_and_tells_when_that_changes),
+        TEST(test_a_removal_or_a_leave_does_not_wait_for_the_end_of_a_hold),
+        TEST(test_each_call_is_an_input),
+        TEST(test_no_member_behind_a_cut_is_absent_before_the_cut_is_known),
+        TEST(test_a_minority_that_fails_is_absent_and_no_cut_is_assumed),
+        TEST(test_a_member_that_had_failed_before_a_cut_stays_absent),
+        TEST(test_a_suspect_that_refutes_during_a_cut_is_a_change),
+        TEST(test_each_absence_is_found_among_many_and_goes_with_the_records),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
