@@ -252,6 +252,98 @@ static void test_a_member_that_stops_says_so_in_its_answer_and_another_passes_th
     assert_false(EXPECT_ONE(1, BR_KV_CONTEXT)->session.flags & BR_KV_LAST);
 }
 
+static void stop_now(enum bruit_stop_kind kind)
+{
+    forget_heard();
+    assert_int_equal(bruit_stop(engine, kind, 60 * S, 3 * S, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 5 * MS);
+}
+
+static void test_while_an_heir_works_one_other_peer_is_asked_in_a_round(void **state)
+{
+    (void)state;
+    stop_with_writes(4, 10);
+    for (uint32_t node = 1; node <= 4; node++)
+        (void)EXPECT_ONE(node, BR_KV_DIGEST);
+    world_run(w, S);
+    answer(1, ANSWER, 1);
+    forget_heard();
+    world_run(w, 2 * S);
+    assert_in_range(count_of(1, BR_KV_DIGEST), 7, 8);
+    assert_in_range(count_of(2, BR_KV_DIGEST) + count_of(3, BR_KV_DIGEST) + count_of(4, BR_KV_DIGEST), 1, 8);
+}
+
+static void test_only_answers_to_the_questions_of_the_stop_confirm_writes(void **state)
+{
+    (void)state;
+    stop_with_writes(1, 10);
+    uint64_t id = EXPECT_ONE(1, BR_KV_DIGEST)->session.id;
+    struct br_kv_digest ours = br_kv_own_digest(br_kv_of(engine), 0);
+    say_digest(1, id + 1, ANSWER, ours);
+    say_digest(1, id - 1, ANSWER, ours);
+    world_run(w, 50 * MS);
+    assert_true(stop_done() == NULL && remains() == 10);
+    say_digest(1, id, ANSWER, ours);
+    answer(1, ANSWER, 1); /* late, and no longer of interest */
+    world_run(w, 50 * MS);
+    assert_true(stop_done() != NULL && stop_done()->error == 0 && malformed() == 0);
+}
+
+static void test_an_heir_whose_context_changes_is_waited_for(void **state)
+{
+    (void)state;
+    stop_with_writes(1, 10);
+    for (uint64_t others = 0; others < 8; others++) {
+        answer_holding(1, ANSWER, 1, (struct br_kv_run){20, 20 + others});
+        world_run(w, 2 * S);
+    }
+    assert_null(stop_done());
+    for (unsigned round = 0; round < 6 && stop_done() == NULL; round++) {
+        answer_holding(1, ANSWER, 1, (struct br_kv_run){20, 27});
+        world_run(w, 2 * S);
+    }
+    assert_true(stop_done() != NULL && stop_done()->error == BRUIT_EUNSENT);
+}
+
+static void test_an_heir_with_another_archive_is_compared_with_once(void **state)
+{
+    (void)state;
+    stop_with_writes(1, 10);
+    answer_with_archive(0);
+    assert_int_equal(br_kv_of(engine)->sync.state, BR_KV_SYNC_IDLE);
+    answer_with_archive(77);
+    assert_int_equal(br_kv_of(engine)->sync.state, BR_KV_SYNC_DIGEST);
+}
+
+static void test_a_failed_disk_is_reported_although_a_peer_without_one_has_the_writes(void **state)
+{
+    char text[200];
+    (void)state;
+    begin_with_a_disk(1);
+    kv_put_many(w, 0, 0, 10, 1);
+    world_run(w, 5 * S);
+    w->nodes[0].disk_error = BRUIT_EIO;
+    stop_now(BRUIT_STOP_RESTART);
+    answer(1, ANSWER, 10);
+    world_run(w, 10 * S);
+    assert_true(stop_done() != NULL && stop_done()->error == BRUIT_EUNSENT);
+    assert_int_equal(bruit_stop_remains(engine, text, sizeof text), 1);
+    assert_non_null(strstr(text, "only in memory"));
+}
+
+static void test_a_peer_that_stops_with_our_context_confirms_our_writes(void **state)
+{
+    (void)state;
+    begin(1);
+    kv_put_many(w, 0, 0, 10, 1);
+    say_digest(1, 7, BR_KV_STOPPING, br_kv_own_digest(br_kv_of(engine), 0));
+    kv_put_many(w, 0, 10, 5, 1);
+    say_digest(1, 8, BR_KV_STOPPING, (struct br_kv_digest){.context = 1});
+    stop_now(BRUIT_STOP_RESTART);
+    assert_int_equal(remains(), 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -266,6 +358,12 @@ int main(void)
         TEST(test_if_all_stop_a_member_without_a_disk_reports_what_none_of_them_has),
         TEST(test_writes_that_a_comparison_has_confirmed_are_not_reported),
         TEST(test_a_member_that_stops_says_so_in_its_answer_and_another_passes_the_writes_on),
+        TEST(test_while_an_heir_works_one_other_peer_is_asked_in_a_round),
+        TEST(test_only_answers_to_the_questions_of_the_stop_confirm_writes),
+        TEST(test_an_heir_whose_context_changes_is_waited_for),
+        TEST(test_an_heir_with_another_archive_is_compared_with_once),
+        TEST(test_a_failed_disk_is_reported_although_a_peer_without_one_has_the_writes),
+        TEST(test_a_peer_that_stops_with_our_context_confirms_our_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

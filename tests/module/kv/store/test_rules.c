@@ -410,6 +410,61 @@ static void test_ranges_of_an_archive_merge_when_they_touch_and_have_the_sum_of_
     assert_true(sum.count == 2 && br_kv_archive_base(&other.archive, 77) == 0);
 }
 
+/* Paths deeper than a bucket are asked for only when a cluster has had some 100,000 writers. */
+static void test_at_every_depth_a_path_of_the_archive_is_the_sum_of_its_children(void **state)
+{
+    static uint8_t whole[4096], parts[4096];
+    struct br_writer of_whole, of_parts;
+    struct br_kv_path path = {0};
+    (void)state;
+    for (uint64_t actor = 1; other.archive.count < 40; actor++)
+        if (mix(actor) >> 52 == mix(77) >> 52)
+            assert_int_equal(br_kv_archive_add(&other.archive, actor, (struct br_kv_run){1, actor}), BR_KV_ACCEPTED);
+    for (; path.depth < 16; path = br_kv_path_child(path, mix(77) >> (60 - 4 * path.depth) & 15)) {
+        struct br_kv_archive_sum sum = br_kv_archive_sum(&other.archive, path), total = {0};
+        br_writer_init(&of_whole, whole, sizeof whole);
+        br_writer_init(&of_parts, parts, sizeof parts);
+        br_kv_archive_write(&other.archive, path, &of_whole);
+        for (uint32_t child = 0; child < 16; child++) {
+            struct br_kv_archive_sum part = br_kv_archive_sum(&other.archive, br_kv_path_child(path, child));
+            total = (struct br_kv_archive_sum){total.sum ^ part.sum, total.count + part.count, total.size + part.size};
+            br_kv_archive_write(&other.archive, br_kv_path_child(path, child), &of_parts);
+        }
+        assert_true(sum.count > 0 && sum.count == total.count && sum.sum == total.sum && sum.size == total.size);
+        assert_true(br_writer_size(&of_whole) == sum.size && br_writer_size(&of_parts) == sum.size);
+        assert_memory_equal(whole, parts, sum.size);
+    }
+}
+
+#define assert_check_finds(field, wrong)                 \
+    do {                                                 \
+        uint64_t right = (field);                        \
+        (field) = (wrong);                               \
+        assert_false(br_kv_store_is_consistent(&store)); \
+        (field) = right & UINT32_MAX;                    \
+    } while (0)
+
+/* All other tests rely on this check. */
+static void test_the_whole_structure_check_finds_each_wrong_count(void **state)
+{
+    (void)state;
+    assert_int_equal(merge(value("a", 1, 1, 3)) + merge(value("a", 2, 1, 3)) + merge(value("b", 2, 5, 3)), 0);
+    struct br_kv_actor *actor = &store.context.actors[br_kv_context_find(&store.context, 2)];
+    struct br_kv_sibling *winner =
+        br_kv_sibling_at(&store.siblings, br_kv_store_first(&store, br_kv_store_find(&store, br_bytes_text("a"))));
+    uint32_t *const counts[] = {&store.live_keys,       &store.live_siblings, &store.empty_keys,
+                                &store.tombstone_count, &store.owned_count,   &actor->sibling_count};
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++)
+        assert_check_finds(*counts[i], *counts[i] + 1);
+    assert_check_finds(store.bytes, store.bytes + 1);
+    assert_check_finds(store.deleted_bytes, 1);
+    assert_check_finds(store.context.run_count, 2);
+    assert_check_finds(actor->base, 4); /* its run would touch the base */
+    assert_check_finds(actor->id, 1);
+    assert_check_finds(winner->hlc, 0);
+    assert_check_finds(winner->key, winner->key + 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -436,6 +491,8 @@ int main(void)
         TEST(test_an_archived_actor_is_listed_again_only_for_new_dots),
         TEST(test_a_joined_archive_closes_the_gaps_of_listed_actors),
         TEST(test_ranges_of_an_archive_merge_when_they_touch_and_have_the_sum_of_the_wire_page),
+        TEST(test_at_every_depth_a_path_of_the_archive_is_the_sum_of_its_children),
+        TEST(test_the_whole_structure_check_finds_each_wrong_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

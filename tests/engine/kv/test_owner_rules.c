@@ -1,0 +1,240 @@
+/* The phases of an owner that is away (module/kv/owners.c), at their exact times. The peers are the owners. */
+#include "engine/kv/puppets.h"
+
+#define GRACE (30 * S)
+
+static void begin_without_lives(uint32_t peers)
+{
+    w->config.watch = BRUIT_WATCH_OFF;
+    begin_with_a_disk(peers);
+}
+
+static void put_for(const char *owner, const char *key)
+{
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED, .owner = bruit_text(owner)};
+    assert_int_equal(kv_put_how(w, 0, key, "x", &how, NULL), 0);
+}
+
+static void tell_owned(const char *owner, uint64_t counter)
+{
+    begin_message(BR_KV_WRITE);
+    br_kv_write_tell(&out, &(struct br_kv_tell){0});
+    br_kv_write_item(&out,
+                     &(struct br_kv_write){.key = bruit_text(key_name(counter)),
+                                           .dot = their_dot(counter),
+                                           .hlc = counter,
+                                           .life = BR_KV_OWNED,
+                                           .owner = bruit_text(owner)},
+                     true);
+    say(1);
+}
+
+static bool shows(const char *key)
+{
+    return kv_get(w, 0, key) != NULL;
+}
+
+static void isolate(uint32_t node, bool is_cut)
+{
+    for (uint32_t other = 0; other < w->count; other++)
+        world_cut(w, node, other, is_cut);
+}
+
+/* Returns when n0 has seen the failure. */
+static bruit_time lose(uint32_t node)
+{
+    isolate(node, true);
+    while (world_state(w, 0, node) != BRUIT_DEAD)
+        world_run(w, 10 * MS);
+    return w->now;
+}
+
+static void bring_back(uint32_t node)
+{
+    isolate(node, false);
+    assert_int_equal(world_join(w, node, 0), 0);
+    while (world_state(w, 0, node) != BRUIT_ALIVE)
+        world_run(w, 10 * MS);
+}
+
+/* The puppet's link has ended with its failure. */
+static void pong(uint32_t node, uint8_t flags)
+{
+    begin_session(node, BR_KV_LEAVES, 0, ANSWER | flags);
+    bruit_host_input(br_kv_of(engine)->host, w->now);
+    br_kv_dispatch(br_kv_of(engine), member_of(node), br_writer_bytes(&out));
+}
+
+static void assert_turns_at(const char *key, bruit_time time, bool shows_then)
+{
+    world_run_until(w, time - 15 * MS);
+    assert_int_equal(shows(key), !shows_then);
+    world_run_until(w, time);
+    assert_int_equal(shows(key), shows_then);
+}
+
+static const struct br_kv_owners *owners(void)
+{
+    return &br_kv_of(engine)->owners;
+}
+
+static uint64_t disk_writes(void)
+{
+    return br_kv_of(engine)->disk.token;
+}
+
+static void test_each_owner_has_a_grace_of_its_own(void **state)
+{
+    static const uint32_t order[] = {3, 1, 2};
+    bruit_time lost[3];
+    (void)state;
+    begin_without_lives(3);
+    for (uint32_t node = 1; node <= 3; node++)
+        put_for(w->nodes[node].name, w->nodes[node].name);
+    options.owner_grace = br_kv_of(engine)->options.owner_grace = 100 * S + 500 * MS;
+    for (size_t i = 0; i < 3; i++)
+        lost[i] = lose(order[i]);
+    for (size_t i = 0; i < 3; i++)
+        assert_turns_at(w->nodes[order[i]].name, lost[i] + options.owner_grace, false);
+}
+
+static void test_a_stall_begins_the_grace_anew_and_shows_no_hidden_value(void **state)
+{
+    (void)state;
+    begin_without_lives(3);
+    put_for("n2", "hidden");
+    put_for("n3", "in grace");
+    world_run_until(w, lose(2) + GRACE);
+    world_run_until(w, lose(3) + 20 * S);
+    world_pause(w, 0);
+    world_run(w, 3 * S);
+    world_resume(w, 0);
+    bruit_time end = w->now + GRACE;
+    world_run(w, 5 * S);
+    assert_false(shows("hidden"));
+    assert_turns_at("in grace", end, false);
+}
+
+static void test_a_value_that_comes_after_the_end_begins_another_grace(void **state)
+{
+    (void)state;
+    begin_without_lives(2);
+    tell_owned("n2", 1);
+    world_run_until(w, lose(2) + GRACE + 5 * S);
+    tell_owned("n2", 2);
+    bruit_time came = w->now;
+    world_run(w, 10 * S);
+    tell_owned("n2", 3); /* but none prolongs one */
+    assert_false(shows(key_name(1)));
+    assert_turns_at(key_name(2), came + GRACE, false);
+    assert_false(shows(key_name(3)));
+}
+
+static void test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets_a_grace_to_delete(void **state)
+{
+    (void)state;
+    begin_without_lives(2);
+    put_for("n2", "job");
+    for (int round = 0; round < 2; round++) {
+        world_run_until(w, lose(2) + GRACE + S);
+        bring_back(2);
+        world_run(w, 40 * S);
+        pong(2, BR_KV_UNSYNCED);
+        forget_heard();
+        world_run(w, 20 * S);
+        assert_true(count_of(2, PING) == 4 && !shows("job"));
+        pong(2, 0);
+        assert_turns_at("job", w->now + GRACE, true);
+        EXPECT_NONE(2, PING);
+    }
+}
+
+static void test_the_disk_learns_of_an_absence_whenever_it_has_doubled(void **state)
+{
+    (void)state;
+    begin_without_lives(2);
+    put_for("n2", "job");
+    bruit_time lost = lose(2);
+    world_run_until(w, lost + 3500 * MS);
+    for (bruit_time seconds = 4; seconds <= 16; seconds *= 2) {
+        uint64_t before = disk_writes();
+        world_run_until(w, lost + seconds * S - 500 * MS);
+        assert_int_equal(disk_writes(), before);
+        world_run(w, 1500 * MS);
+        assert_int_equal(disk_writes(), before + 1);
+    }
+}
+
+static void test_one_tick_hides_256_values(void **state)
+{
+    (void)state;
+    begin_without_lives(2);
+    for (uint64_t i = 0; i < 300; i++)
+        put_for("n2", key_name(i));
+    world_run_until(w, lose(2) + GRACE - 15 * MS);
+    while (shows(key_name(0))) {
+        w->now += MS;
+        assert_int_equal(bruit_tick(engine, w->now), 0);
+    }
+    assert_true(!shows(key_name(255)) && shows(key_name(256)));
+    world_run(w, MS);
+    assert_false(shows(key_name(299)));
+}
+
+static void test_a_value_is_hidden_soon_after_a_shortage_of_memory(void **state)
+{
+    (void)state;
+    w->config.watch = BRUIT_WATCH_OFF;
+    begin(2);
+    for (uint64_t i = 0; i < 40; i++)
+        put_for("n2", key_name(i));
+    world_run_until(w, lose(2) + GRACE - 15 * MS);
+    w->nodes[0].memory.fail_one_in = 1;
+    world_run(w, 50 * MS);
+    assert_true(shows(key_name(39))); /* there is no room to note the change */
+    w->nodes[0].memory.fail_one_in = 0;
+    world_run(w, 200 * MS);
+    assert_false(shows(key_name(39)));
+}
+
+static void test_an_owner_without_values_costs_neither_memory_nor_time(void **state)
+{
+    (void)state;
+    begin_without_lives(3);
+    (void)lose(3);
+    assert_true(owners()->count == 0 && br_kv_owners_deadline(br_kv_of(engine)) == BRUIT_NEVER);
+    put_for("n2", "job");
+    world_run_until(w, lose(2) + 2 * GRACE);
+    assert_int_equal(owners()->count, 1);
+    kv_delete(w, 0, "job");
+    world_run(w, 61 * S);
+    assert_true(owners()->capacity == 0 && br_kv_owners_deadline(br_kv_of(engine)) == BRUIT_NEVER);
+}
+
+static void test_the_grace_of_an_unknown_owner_runs_only_in_company(void **state)
+{
+    (void)state;
+    begin_without_lives(1);
+    tell_owned("stranger", 1);
+    assert_turns_at(key_name(1), w->now + GRACE, false);
+    tell_owned("another", 2);
+    (void)lose(1);
+    world_run(w, 3 * GRACE);
+    assert_true(shows(key_name(2)));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_each_owner_has_a_grace_of_its_own),
+        TEST(test_a_stall_begins_the_grace_anew_and_shows_no_hidden_value),
+        TEST(test_a_value_that_comes_after_the_end_begins_another_grace),
+        TEST(test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets_a_grace_to_delete),
+        TEST(test_the_disk_learns_of_an_absence_whenever_it_has_doubled),
+        TEST(test_one_tick_hides_256_values),
+        TEST(test_a_value_is_hidden_soon_after_a_shortage_of_memory),
+        TEST(test_an_owner_without_values_costs_neither_memory_nor_time),
+        TEST(test_the_grace_of_an_unknown_owner_runs_only_in_company),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
