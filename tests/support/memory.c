@@ -60,8 +60,10 @@ void *test_memory_resize(void *context, void *old, size_t old_size, size_t new_s
     }
     struct header *after = NULL;
     if (new_size > 0) {
-        if (must_fail(memory))
+        if (must_fail(memory)) {
+            memory->has_failed = true;
             return NULL;
+        }
         after = malloc(sizeof *after + new_size + guard_size);
         if (after == NULL)
             abort();

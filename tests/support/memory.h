@@ -14,6 +14,7 @@ struct test_memory {
     bool fail_after;  /* and all calls after it */
     uint32_t fail_one_in; /* fail one of so many calls, at random; 0: none */
     uint64_t dice;        /* for that */
+    bool has_failed;      /* a call has */
 };
 
 void test_memory_init(struct test_memory *memory);

@@ -4,6 +4,7 @@
 #include "support/mirror.h"
 
 #include "engine/engine.h"
+#include "module/kv/core.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -176,6 +177,10 @@ void mirror_take_event(struct mirror *mirror, const struct bruit_event *event)
 
 const char *mirror_compare_events(struct mirror *mirror)
 {
+    const struct br_kv *kv = br_kv_of(mirror->engine);
+    if (kv != NULL && kv->is_started && !kv->is_loaded && !kv->is_change_notified &&
+        br_kv_store_cursor(&kv->store) != kv->change_notified)
+        return "the program was not told that a key has changed";
     bool was_told_of_sync = mirror->is_synced;
     mirror->is_synced = bruit_kv_is_synced(mirror->engine);
     if (mirror->is_synced && !was_told_of_sync)

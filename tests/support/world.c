@@ -7,6 +7,7 @@
 #include "base/time.h"
 #include "engine/engine.h"
 #include "support/mirror.h"
+#include "support/rehearsal.h"
 
 #include <bruit/cipher.h>
 
@@ -150,6 +151,7 @@ int world_start(struct world *w, uint32_t i)
     node->buffer = malloc(node->config.packet_size_max + 8);
     node->config.seed++; /* a process that comes back does not repeat itself */
     node->life++;
+    node->had_records = node->record_count > 0;
     int status = bruit_engine_new(&node->engine, &node->config, &env, w->now);
     if (status != 0)
         return status;
@@ -165,6 +167,9 @@ static void stop(struct world *w, struct world_node *node)
         return;
     if (!br_view_is_consistent(&node->engine->core.view))
         die(w, "an inconsistent view");
+    const char *loss = rehearse_restart(node);
+    if (loss != NULL)
+        die(w, loss);
     mirror_free(node->mirror);
     bruit_engine_free(node->engine);
     node->engine = NULL;
@@ -344,6 +349,7 @@ static void take_writes(struct world *w, uint32_t i)
                                        .key_size = op.key.size,
                                        .value_size = op.value.size,
                                        .is_delete = op.is_delete,
+                                       .is_of_kv = br_bytes_equal(op.space, world_bytes("kv")),
                                        .bytes = malloc(op.key.size + op.value.size)};
         memcpy(write->bytes, op.key.data, op.key.size);
         if (op.value.size > 0)

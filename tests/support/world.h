@@ -6,7 +6,7 @@
  * word here finds something wrong. Words that wait return false when what they wait for did not happen.
  *
  * In every test, the world also runs the engine's whole-structure checks, compares its statistics with the truth, and
- * compares what it answers with what it has told (mirror.h).
+ * compares what it answers with what it has told (mirror.h), and what it holds with what its disk has (rehearsal.h).
  */
 #ifndef BR_TEST_SUPPORT_WORLD_H
 #define BR_TEST_SUPPORT_WORLD_H
@@ -36,6 +36,7 @@ struct world_record {
     size_t key_size;
     size_t value_size;
     bool is_delete;
+    bool is_of_kv;
     uint8_t *bytes; /* key, then value */
 };
 
@@ -64,6 +65,8 @@ struct world_node {
     struct world_record *writes; /* fetched and not on it yet: lost with the process */
     size_t write_count;
     int disk_error; /* what the disk says to all further writes, which it does not keep */
+    bool had_records; /* at its start */
+    bool loads_other_records; /* the test gives its engines something else than its disk has */
     uint32_t life;  /* how often it was started */
 };
 

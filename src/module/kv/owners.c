@@ -612,3 +612,35 @@ void br_kv_owners_tick(struct br_kv *kv)
     if (o->cursor != BR_KV_NONE)
         continue_walk(kv);
 }
+
+/* Each phase follows from the view and has its timer, and the values show it unless a walk is to come. */
+void br_kv_owners_verify(const struct br_kv *kv)
+{
+    const struct br_kv_owners *o = &kv->owners;
+    bool is_walking = o->cursor != BR_KV_NONE || o->walk_at <= br_kv_now(kv);
+    BR_ASSERT((o->absent == NULL) == (o->capacity == 0));
+    BR_ASSERT(o->count == 0 || o->review_at <= br_time_add(br_kv_now(kv), TIDY_EVERY));
+    BR_ASSERT(o->count == 0 || is_walking || o->walk_at <= br_time_add(br_kv_now(kv), TIDY_EVERY));
+    for (uint32_t i = 0; i < o->count; i++) {
+        const struct br_kv_absent_owner *owner = &o->absent[i];
+        struct bruit_bytes name = br_buf_bytes(owner->name);
+        BR_ASSERT(i == 0 || br_bytes_compare(br_buf_bytes(owner[-1].name), name) < 0);
+        BR_ASSERT(owner->carried <= owner->noted);
+        BR_ASSERT(owner->phase >= OWNER_RETURNED || !(owner->is_synced || owner->is_awaited));
+        BR_ASSERT(!owner->is_synced || !owner->is_awaited);
+        BR_ASSERT(o->review_at == 0 || !is_owner_alive(kv, name) || owner->phase >= OWNER_RETURNED);
+        BR_ASSERT(!owner->is_awaited || o->review_at <= br_time_add(br_kv_now(kv), ASK_EVERY));
+        BR_ASSERT(owner->phase != OWNER_GRACE || o->review_at <= br_time_add(br_kv_now(kv), REVIEW_EVERY));
+    }
+    for (uint32_t slot = 0, index; slot < kv->store.siblings.used && kv->is_started; slot++) {
+        const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, slot);
+        if (value->key == BR_KV_NONE || value->life != BR_KV_OWNED)
+            continue;
+        struct bruit_bytes name = br_kv_store_owner(&kv->store, slot);
+        const struct br_kv_absent_owner *owner = find_absent_owner(kv, name, &index);
+        bool is_ended = owner != NULL && (owner->phase == OWNER_ENDED || owner->phase == OWNER_GIVEN_UP);
+        BR_ASSERT(owner != NULL || is_walking || o->walk_at != BRUIT_NEVER || is_owner_alive(kv, name) ||
+                  br_bytes_equal(name, br_kv_own_name(kv)));
+        BR_ASSERT(!is_ended || is_walking || value->is_expired || o->walk_at <= br_kv_now(kv) + WALK_AGAIN);
+    }
+}

@@ -17,6 +17,7 @@ struct br_kv_owners {
 
 void br_kv_owners_init(struct br_kv *kv);
 void br_kv_owners_fini(struct br_kv *kv);
+void br_kv_owners_verify(const struct br_kv *kv);
 
 /* Sets the absence (codec/kv.h) of an owned value, also on the disk. False: the disk or the memory has no room now. */
 bool br_kv_set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence);

@@ -27,6 +27,9 @@ static void verify_kv_disk(const struct br_kv_disk *disk)
     BR_ASSERT(disk->mark_bytes <= disk->bytes);
     BR_ASSERT(!is_working || disk->stored < disk->token || disk->bytes == 0);
     BR_ASSERT(!is_working || disk->awaited == 0);
+    BR_ASSERT(!is_working || disk->mark <= disk->token);
+    BR_ASSERT(!is_working || disk->stored >= disk->token || (disk->mark > disk->stored && disk->mark_bytes > 0));
+    BR_ASSERT((disk->dirty == NULL) == (disk->dirty_capacity == 0));
     BR_ASSERT(disk->state != BR_KV_DISK_NONE || disk->token == 0);
     BR_ASSERT(disk->state != BR_KV_DISK_NONE || !disk->is_marked);
     BR_ASSERT(disk->state != BR_KV_DISK_RECOVERING || disk->awaited != 0 || disk->has_dropped_op);
@@ -74,6 +77,7 @@ static void verify_kv_sync(const struct br_kv *kv)
     BR_ASSERT(sync->state != BR_KV_SYNC_DIGEST || sync->pushed + sync->peer_flags + sync->bulk == 0);
     BR_ASSERT(!has_context || sync->differed_at >= sync->began_at);
     BR_ASSERT(sync->next != 0 || !sync->next_is_turn);
+    BR_ASSERT(sync->is_in_use || kv->writes + kv->merged == 0);
     BR_ASSERT(sync->fresh_since <= sync->equal_at);
     BR_ASSERT(sync->count == 0 || sync->equal_at != 0);
     BR_ASSERT((sync->result == BRUIT_KV_EQUAL) == (sync->count > 0 && sync->failures == 0));
@@ -100,6 +104,8 @@ static void verify_kv_catchup(const struct br_kv *kv)
     BR_ASSERT(c->is_active || !c->has_given_up);
     BR_ASSERT(c->is_active || (c->contacts == NULL && c->lost_peer == NULL));
     BR_ASSERT(!c->is_active || !c->is_done);
+    BR_ASSERT((c->contacts == NULL) == (c->contact_count == 0));
+    BR_ASSERT(!c->is_active || c->round_at != BRUIT_NEVER || br_kv_next_peer(kv, 0) == 0);
     BR_ASSERT(!c->is_done || !c->was_incomplete || kv->health.limit != BRUIT_KV_LIMIT_NONE);
 }
 
@@ -116,6 +122,33 @@ static void verify_kv_health(const struct br_kv *kv)
     }
 }
 
+static void verify_kv_lives(const struct br_kv *kv)
+{
+    const struct br_kv_lives *lives = &kv->lives;
+    BR_ASSERT(!lives->is_unused || (lives->is_continued && !lives->is_restarting));
+    BR_ASSERT(!lives->is_unused || kv->catchup.is_awaited || is_kv_woken_by(kv, 0));
+    BR_ASSERT(!kv->is_started || lives->is_continued || lives->earlier_count == 0);
+    BR_ASSERT(!kv->is_loaded || kv->is_started || is_kv_woken_by(kv, 0));
+}
+
+/* What the options say is what the store enforces. */
+static void verify_kv_limits(const struct br_kv *kv)
+{
+    const struct br_kv_store *s = &kv->store;
+    BR_ASSERT(s->limits.keys_max == kv->options.keys_max);
+    BR_ASSERT(s->limits.bytes_max == kv->options.bytes_max);
+    BR_ASSERT(s->context.actors_max == kv->options.actors_max);
+    BR_ASSERT(s->context.runs_max == s->limits.runs_max);
+}
+
+static void verify_kv_handover(const struct br_kv *kv)
+{
+    const struct br_kv_handover *h = &kv->handover;
+    BR_ASSERT(h->is_on == kv->is_leaving);
+    BR_ASSERT(!h->is_on || h->missing_anywhere <= h->missing);
+    BR_ASSERT(h->unconfirmed == 0 || h->unsettled_at != 0);
+}
+
 size_t br_kv_verify(const struct br_kv *kv)
 {
     BR_ASSERT(br_kv_store_is_consistent(&kv->store));
@@ -127,9 +160,13 @@ size_t br_kv_verify(const struct br_kv *kv)
     verify_kv_server(&kv->server);
     verify_kv_catchup(kv);
     verify_kv_health(kv);
+    verify_kv_lives(kv);
+    verify_kv_limits(kv);
+    verify_kv_handover(kv);
+    br_kv_owners_verify(kv);
     br_kv_requests_verify(kv);
     br_kv_feeds_verify(kv);
     br_kv_log_verify(kv);
-    return (size_t)kv->store.keys.used + kv->store.context.actor_count + br_ring_count(&kv->waits.ring) +
-           kv->requests.count + kv->sync.wanted_count;
+    return (size_t)kv->store.keys.used + kv->owners.count + kv->store.context.actor_count +
+           br_ring_count(&kv->waits.ring) + kv->requests.count + kv->sync.wanted_count;
 }

@@ -200,7 +200,7 @@ static void test_outdated_and_silent_mirrors_do_no_harm(void **state)
     struct world *w = kv_cluster_with(11, 3, &options, false);
     kv_put_many(w, 0, 0, 1000, 50);
     assert_true(world_wait(w, kv_all_equal, 2 * S));
-    br_kv_of(w->nodes[1].engine)->store.limits.bytes_max = (size_t)kv_stat(w, 1).bytes;
+    assert_int_equal(bruit_kv_set_limits(w->nodes[1].engine, 1000000, (size_t)kv_stat(w, 1).bytes), 0);
     kv_put_many(w, 0, 0, 1000, 100);
     world_run(w, 10 * S);
     kv_start(w, world_add(w));

@@ -905,6 +905,7 @@ static void test_a_key_that_is_left_out_counts_as_deleted(void **state)
         world_run(w, 60 * S);
         world_kill(w, 0);
         struct world_node *node = &w->nodes[0];
+        node->loads_other_records = true;
         assert_int_equal(world_start(w, 0), 0);
         kv_tell_time(w, 0, 0);
         for (size_t i = 0; i < node->record_count && !skips_all; i++) {
@@ -952,6 +953,7 @@ static void test_many_tombstones_on_disk_are_no_burst(void **state)
     enum { COUNT = 45000, SIZE = 400 };
     struct world *w = disk_cluster(14, 2);
     world_kill(w, 0);
+    w->nodes[0].loads_other_records = true;
     assert_int_equal(world_start(w, 0), 0);
     uint8_t key[1 + SIZE] = {'k'}, value[64];
     memset(key + 1, 'x', SIZE);

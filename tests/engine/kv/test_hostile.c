@@ -345,6 +345,7 @@ static void add_writers(struct world *w, uint64_t total)
         struct br_kv_merged merged;
         assert_int_equal(br_kv_store_merge(store, &write, w->now, &merged), 0);
     }
+    br_kv_notify_watchers(br_kv_of(w->nodes[0].engine));
 }
 
 static void test_old_members_get_no_more_writers_than_they_hold(void **state)

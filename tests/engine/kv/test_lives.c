@@ -149,6 +149,7 @@ static void test_a_twin_ends_no_value_of_the_holder_of_its_name(void **state)
     uint32_t twin = world_add(w);
     const struct world_node *holder = &w->nodes[1];
     w->nodes[twin].config.name = world_bytes(holder->name);
+    w->nodes[twin].loads_other_records = true;
     assert_int_equal(world_start(w, twin), 0);
     struct bruit_engine *engine = w->nodes[twin].engine;
     for (size_t i = 0; i < holder->record_count; i++) {

@@ -2,57 +2,7 @@
  * The records of docs/internals/wire/kv.md: when each is written, and what a start makes of it. In a cluster the peers
  * give back what a disk has lost, so these tests read the disk itself, or restart a member that stays alone.
  */
-#include "engine/kv/puppets.h"
-
-static const struct world_record *find_record(struct bruit_bytes key)
-{
-    world_run(w, 250 * MS);
-    for (size_t i = 0; i < w->nodes[0].record_count; i++)
-        if (br_bytes_equal(br_bytes(w->nodes[0].records[i].bytes, w->nodes[0].records[i].key_size), key))
-            return &w->nodes[0].records[i];
-    return NULL;
-}
-
-static bool is_recorded(const char *key)
-{
-    return find_record(bruit_text(key)) != NULL;
-}
-
-static unsigned count_records(char letter)
-{
-    unsigned count = 0;
-    world_run(w, 250 * MS);
-    for (size_t i = 0; i < w->nodes[0].record_count; i++)
-        count += w->nodes[0].records[i].bytes[0] == (uint8_t)letter;
-    return count;
-}
-
-static void restart(void)
-{
-    world_run(w, 250 * MS);
-    world_kill(w, 0);
-    kv_restart(w, 0, 0);
-    engine = w->nodes[0].engine;
-    world_settle(w, 0);
-}
-
-static bool has_seen(struct br_kv_dot dot)
-{
-    return br_kv_context_covers(&br_kv_of(engine)->store.context, dot);
-}
-
-static void tell(struct br_kv_write write)
-{
-    begin_message(BR_KV_WRITE);
-    br_kv_write_tell(&out, &(struct br_kv_tell){0});
-    br_kv_write_item(&out, &write, true);
-    say(1);
-}
-
-static void tell_empty_delete(struct br_kv_dot dot)
-{
-    tell((struct br_kv_write){.key = bruit_text("nothing"), .dot = dot, .hlc = 1, .is_delete = true});
-}
+#include "engine/kv/records.h"
 
 /* ---- keys and dots ---- */
 
@@ -356,6 +306,7 @@ static void load_old_value(uint64_t number, struct br_kv_dot dot)
 /* Its own actor 5 has written two values, of which others have seen `seen`. It last compared `age` ago. */
 static void load_old_disk(uint64_t seen, bruit_time age)
 {
+    w->nodes[0].loads_other_records = true;
     load_old_value(1, (struct br_kv_dot){5, 1});
     load_old_value(2, (struct br_kv_dot){5, 2});
     br_writer_init(&out, buffer, sizeof buffer);

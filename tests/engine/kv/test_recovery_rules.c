@@ -1,0 +1,102 @@
+/* The disk gets every accepted change after an outage, and whichever allocation fails. */
+#include "engine/kv/records.h"
+
+static void test_a_key_that_is_written_during_a_recovery_reaches_the_disk(void **state)
+{
+    (void)state;
+    begin_with_a_disk(0);
+    kv_put_many(w, 0, 0, 60, 60000);
+    w->nodes[0].disk_error = BRUIT_EIO;
+    kv_put_many(w, 0, 60, 60, 60000);
+    world_run(w, S);
+    kv_put_many(w, 0, 120, 120, 60000);
+    w->nodes[0].disk_error = 0;
+    for (bruit_time end = w->now + 20 * S; br_kv_of(engine)->disk.state != BR_KV_DISK_RECOVERING; world_run(w, 10 * MS))
+        assert_true(w->now < end);
+    kv_put(w, 0, key_name(0), "new"); /* the recovery has passed both keys */
+    kv_delete(w, 0, key_name(1));
+    world_run(w, 2 * S);
+    restart();
+    assert_true(kv_has(w, 0, key_name(0), "new") && stat_now().keys == 239);
+}
+
+static void test_a_recovery_writes_the_archive_and_the_announcement_of_a_restart(void **state)
+{
+    (void)state;
+    options.actors_kept = 0;
+    begin_with_a_disk(1);
+    w->nodes[0].disk_error = BRUIT_EIO;
+    tell_empty_delete(their_dot(1));
+    kv_put(w, 0, "key", "value");
+    world_run(w, S);
+    br_kv_actors_archive(br_kv_of(engine));
+    assert_int_equal(bruit_announce_restart(engine, w->now), 0);
+    assert_int_equal(w->nodes[0].record_count, 0);
+    w->nodes[0].disk_error = 0;
+    world_run(w, 11 * S);
+    assert_true(is_recorded("r") && count_records('w') > 0);
+    restart();
+    assert_true(has_seen(their_dot(1)));
+}
+
+/* Each allocation of one change fails in turn. A write that was accepted is on the disk in the end. */
+static void test_no_single_failed_allocation_keeps_a_change_from_the_disk(void **state)
+{
+    (void)state;
+    for (uint64_t nth = 1; nth <= 14; nth++) {
+        (void)tear_down(NULL);
+        (void)set_up(NULL);
+        begin_with_a_disk(0);
+        kv_put(w, 0, "gone", "value");
+        world_run(w, S);
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + nth;
+        bool is_deleted = bruit_kv_delete(engine, bruit_text("gone"), NULL, NULL, w->now) == 0;
+        bool is_put = bruit_kv_put(engine, bruit_text("new"), bruit_text("value"), NULL, NULL, w->now) == 0;
+        world_settle(w, 0);
+        world_run(w, 45 * S);
+        w->nodes[0].memory.fail_at = 0;
+        assert_int_equal(br_kv_of(engine)->disk.state, BR_KV_DISK_WORKING);
+        restart();
+        assert_true(kv_has(w, 0, "gone", "value") == !is_deleted && kv_has(w, 0, "new", "value") == is_put);
+    }
+}
+
+static void test_each_failed_allocation_of_a_load_is_reported_as_such(void **state)
+{
+    (void)state;
+    options.actors_kept = 0;
+    begin_with_a_disk(1);
+    tell_empty_delete((struct br_kv_dot){5, 1});
+    br_kv_actors_archive(br_kv_of(engine));
+    tell_empty_delete(their_dot(7));
+    kv_put(w, 0, "kept", "value");
+    kv_put(w, 0, "gone", "value");
+    kv_delete(w, 0, "gone");
+    assert_true(count_records('w') && count_records('c') && count_records('d') && count_records('k') == 2);
+    struct world_node *node = &w->nodes[0];
+    int status = BRUIT_ENOMEM;
+    for (uint64_t nth = 1; status != 0; nth++) {
+        assert_int_equal(status, BRUIT_ENOMEM);
+        world_kill(w, 0);
+        assert_int_equal(world_start(w, 0), 0);
+        engine = node->engine;
+        node->memory.fail_at = node->memory.count + nth;
+        status = 0;
+        for (const struct world_record *r = node->records; r < node->records + node->record_count && status == 0; r++)
+            status = bruit_kv_load(engine, br_bytes(r->bytes, r->key_size),
+                                   br_bytes(r->bytes + r->key_size, r->value_size));
+        node->memory.fail_at = 0;
+    }
+    assert_true(has_seen((struct br_kv_dot){5, 1}) && has_seen(their_dot(7)) && kv_has(w, 0, "kept", "value"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_key_that_is_written_during_a_recovery_reaches_the_disk),
+        TEST(test_a_recovery_writes_the_archive_and_the_announcement_of_a_restart),
+        TEST(test_no_single_failed_allocation_keeps_a_change_from_the_disk),
+        TEST(test_each_failed_allocation_of_a_load_is_reported_as_such),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
