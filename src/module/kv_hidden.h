@@ -1,4 +1,4 @@
-/* For the agent, which must not pass over values that do not show: their owner is away, or they found no room. */
+/* For the agent, which must not pass over values that do not show: they are hidden, found no room, or are to come. */
 #ifndef BR_MODULE_KV_HIDDEN_H
 #define BR_MODULE_KV_HIDDEN_H
 
@@ -13,5 +13,9 @@ struct bruit_bytes br_kv_next_deletable(const struct bruit_engine *engine, struc
 uint64_t br_kv_count_hidden(const struct bruit_engine *engine);
 /* Has the store had no room for a write of others, which it still lacks? */
 bool br_kv_is_too_small(const struct bruit_engine *engine);
+/* Do we reach at most half of the members, for however long? */
+bool br_kv_is_cut_off(const struct bruit_engine *engine);
+/* Is there a sign that peers have writes which we lack? Unlike BRUIT_KV_BEHIND, being ahead of them does not count. */
+bool br_kv_is_catching_up(const struct bruit_engine *engine);
 
 #endif

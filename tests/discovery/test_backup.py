@@ -1,7 +1,9 @@
 """bruit backup and restore, and the export and import of Consul's command."""
+import fcntl
 import json
 import os
 import random
+import select
 import subprocess
 
 from harness import Node, discovery, folder, same
@@ -41,6 +43,19 @@ def contents(node):
             values = [entry] if entry["Count"] == 1 else call(node, "kv-get", Key=entry["Key"], All=True)["Entries"]
             found[entry["Key"]] = [(v["Value"], v["Flags"], v["Lifetime"], v["Owner"]) for v in values]
     return {key: values for key, values in found.items() if not key.startswith(b".consul-flags/")}
+
+
+def expect_caveat(lab, node, clause, backup=None):
+    """Each command says that the agent cannot vouch for its store, and a restore relies on no comparison."""
+    if backup is None:
+        put(node, b"app/key", b"good")
+        code, backup, err = run(lab, "backup", "-rpc-addr=" + node.rpc_text, "-stale", "-")
+        assert code == 0 and clause in err, err
+    assert clause in consul(lab, node, "export", "-stale")[2]
+    assert clause in command(lab, node, "restore", "-prune", "-prefix=app/", "-", code=1, data=backup)
+    for flags in ([], ["-prune", "-stale"]):
+        code, out, err = run(lab, "restore", "-rpc-addr=" + node.rpc_text, "-prefix=app/", *flags, "-", data=backup)
+        assert code == 0 and clause in err and b"are equal" not in out and b"can know: 1 keys wr" in out, (out, err)
 
 
 def write_at_random(node, chance, count):
@@ -147,10 +162,48 @@ def test_an_agent_that_lacks_keys_replaces_no_backup(lab):
     same((os.stat(path).st_ino, os.listdir(os.path.dirname(path))), (before.st_ino, ["keys"]))
 
 
+# The agent has no room for the write that is to be undone, so its own copy still equals the backup.
+@discovery()
+def test_a_restore_at_a_full_agent_undoes_what_it_has_refused(lab):
+    node = Node(lab)
+    put(node, b"app/key", b"good")
+    small = Node(lab, name="small", flags=["-kv-memory=20kB"], join=node.agent)
+    until(lambda: call(small, "readiness")["Synced"] and call(node, "kv-stat")["peers"] == 1, 40, "both hold keys")
+    code, backup, err = run(lab, "backup", "-rpc-addr=" + node.rpc_text, "-")
+    same((code, err), (0, ""))  # although the cluster has just formed
+    put(node, b"app/key", b"bad" * 20000)
+    until(lambda: call(small, "kv-stat")["complete"] == "no", 40, "it is full")
+    expect_caveat(lab, small, "incomplete", backup)
+    until(lambda: contents(node)[b"app/key"][0][0] == b"good", 40, "the restored value wins")
+
+
+# The plan is longer than its pipe holds, so the restore stands still between its comparison and its writes.
+@discovery()
+def test_a_prune_fails_if_keys_change_behind_its_back(lab):
+    node, other, path = Node(lab), Node(lab, name="other"), os.path.join(folder(lab), "keys")
+    put(node, b"app/key", b"good")
+    command(lab, node, "backup", path)
+    for number in range(10):
+        put(node, b"\xff" * 200 + b"%d" % number, b"junk")
+    reader, writer = os.pipe()
+    fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, 4096)
+    with subprocess.Popen([lab.binaries["ours"], "restore", "-rpc-addr=" + node.rpc_text, "-prune", "-prefix=", path],
+                          stdout=writer, stderr=subprocess.PIPE) as restore, open(reader, "rb") as output:
+        os.close(writer)
+        assert select.select([output], [], [], 40)[0]
+        command(lab, other, "join", node.agent.gossip_address)
+        until(lambda: b"app/key" in contents(other), 40, "both have the key")
+        call(other, "kv-delete", Key=b"app/key")
+        until(lambda: b"app/key" not in contents(node), 40, "the delete arrives")
+        output.read()
+        assert b"1 keys differ from the backup again" in restore.stderr.read()
+    same(restore.returncode, 1)
+
+
 # A restore leaves out the value of a failed owner, and must not take that for a key which the backup lacks.
 @discovery(long=True)
 def test_a_prune_spares_the_keys_of_a_failed_owner(lab):
-    node = Node(lab)
+    node = Node(lab, config={"cut_off_timeout": "2s"})
     owner, third = (Node(lab, name=name, join=node.agent) for name in ("owner", "third"))
     put(owner, b"owned", b"1", Lifetime="owned")
     until(lambda: b"owned" in contents(node), 40, "the key arrives")
@@ -161,6 +214,8 @@ def test_a_prune_spares_the_keys_of_a_failed_owner(lab):
     third.agent.pause()
     until(lambda: call(node, "readiness")["CutOff"], 60, "the agent is cut off")
     assert "cut off" in command(lab, node, "restore", "-prune", "-prefix=", "-", code=1, data=backup)
+    until(lambda: not call(node, "readiness")["CutOff"], 60, "cut_off_timeout has passed")
+    expect_caveat(lab, node, "cut off")
     third.agent.resume()
 
 
@@ -205,6 +260,7 @@ def test_an_agent_that_gave_up_on_its_seeds_needs_stale(lab):
     assert "-stale" in consul(lab, node, "export")[2]
     assert b"only" in command(lab, node, "backup", "-stale", "-")
     assert b"only" in consul(lab, node, "export", "-stale")[1]
+    expect_caveat(lab, node, "has not been synced")
 
 
 @discovery(long=True)
@@ -225,7 +281,7 @@ def test_an_agent_that_fetches_late_says_so(lab):
     def ask(name, *words):
         return subprocess.run([lab.binaries["ours"], name, "-rpc-addr=" + late.rpc_text, *words], capture_output=True,
                               timeout=120, check=False, preexec_fn=lambda: enter(network.sides[1]))
-    assert b"was catching up" in ask("backup", "-stale", "-").stderr
+    assert b"may lack writes" in ask("backup", "-stale", "-").stderr
     assert b"store-behind" in ask("doctor", "-format=json").stdout
     same(ask("wait", "-synced", "-timeout=100s").returncode, 0)
     same(call(late, "kv-stat")["keys"], 40)

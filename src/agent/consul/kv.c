@@ -5,6 +5,7 @@
 #include "agent/consul/consul.h"
 
 #include "agent/consul/flags.h"
+#include "agent/core/caveat.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
 #include "module/kv_hidden.h"
@@ -157,19 +158,11 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
 {
     struct bruit_engine *engine = request->agent->engine;
     struct bruit_kv_entry entry = {.key = after};
-    struct bruit_kv_stat stat = {0};
+    enum br_caveat caveat = br_caveat_of(engine);
+    const char *remedy = br_caveat_refuse_copy(caveat, br_http_param(request, "stale") != NULL);
     bool has_more = true;
-    if (bruit_kv_stat(engine, &stat) == 0 && stat.is_incomplete) {
-        br_http_fail(request, 500,
-                     "This agent's store is incomplete, because it has refused keys of other members: ask another "
-                     "agent, or raise the limit that \"bruit kv stat\" names");
-        return;
-    }
-    if (stat.has_given_up && br_http_param(request, "stale") == NULL) {
-        br_http_fail(
-            request, 500,
-            "No member with the whole state has synced this agent since its start, so it may lack keys: ask "
-            "another agent, or export what it has with -stale");
+    if (remedy != NULL) {
+        br_http_fail(request, 500, "This agent %s: %s", br_caveat_clause(caveat), remedy);
         return;
     }
     br_json_array(&request->json, NULL);
@@ -186,6 +179,8 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
         write_kv_entry(request, &entry);
     }
     br_http_add_header(request, "X-Bruit-Page", has_more ? "more" : "last");
+    if (caveat != BR_CAVEAT_NONE)
+        br_http_add_header(request, "X-Bruit-Caveat", "%s", br_caveat_word(caveat));
 }
 
 static void render_kv(struct br_http_request *request, struct br_source_mark *mark)

@@ -1,11 +1,12 @@
 /*
  * Whether the agent is synced (<bruit/kv.h>), and the requests that wait for that (agent/core/gate.h).
  *
- *     readiness               -> {CutOff: bool, Synced: bool}, and Why: text if a seed holds the sync back
- *     GET /v1/bruit/ready     the same; status 503 until the agent is synced, and while it is shut out
+ *     readiness               -> {Caveat: text, CutOff: bool, Synced: bool}; Why: text if a seed holds the sync back
+ *     GET /v1/bruit/ready     the same without Caveat; status 503 until the agent is synced, and while it is shut out
  */
 #include "agent/features/list.h"
 
+#include "agent/core/caveat.h"
 #include "agent/core/gate.h"
 #include "agent/dns/feature.h"
 #include "agent/http/feature.h"
@@ -116,7 +117,8 @@ static const char *execute_readiness(struct br_request *request)
 {
     char why[BRUIT_KV_WHY_MAX];
     bool is_held_back = bruit_kv_is_held_back(request->agent->engine, why, sizeof why);
-    br_pack_map(request->out, NULL, 2u + is_held_back);
+    br_pack_map(request->out, NULL, 3u + is_held_back);
+    br_pack_string(request->out, "Caveat", br_caveat_word(br_caveat_of(request->agent->engine)));
     br_pack_bool(request->out, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
     br_pack_bool(request->out, "Synced", br_agent_is_synced(request->agent));
     if (is_held_back)

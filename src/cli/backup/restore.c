@@ -2,7 +2,11 @@
  * bruit restore: writes the keys of a backup to a running cluster.
  *
  * It walks the file and the store side by side, one key at a time. The first walk checks the whole file and counts.
- * The second one makes room: it deletes with -prune, and replaces the values that shrink. The last one writes the rest.
+ * The second one makes room: it deletes with -prune, and replaces the values that shrink. The third one writes the
+ * rest. If writes of other members have arrived meanwhile, a last one compares again.
+ *
+ * A comparison is only as good as the agent's store (agent/core/caveat.h). An agent that cannot vouch for it gets all
+ * keys written, also those that look equal, and prunes only with -stale.
  */
 #include "cli/backup/writer.h"
 
@@ -19,10 +23,12 @@
 /* Without -dry-run, the plan names so many keys of each kind. */
 #define NAMES_MAX 10
 
+#define DIFFERING "writes of other members have arrived meanwhile, and %" PRIu64 " keys differ from the backup again"
+
 struct options {
     const char *prefix;
     int64_t ack;
-    bool prune, dry_run;
+    bool prune, dry_run, stale;
 };
 
 static const struct br_flag flags[] = {
@@ -36,9 +42,11 @@ static const struct br_flag flags[] = {
     {"prune", BR_FLAG_SWITCH, offsetof(struct options, prune), NULL, NULL,
      "Make the prefix equal to the backup: also delete the keys below it that the backup lacks. It needs -prefix; "
      "write -prefix= for all keys."},
+    {"stale", BR_FLAG_SWITCH, offsetof(struct options, stale), NULL, NULL,
+     "Let -prune delete the keys that the agent knows, even if it cannot know all, as after the loss of all disks."},
 };
 
-enum walk { WALK_PLAN, WALK_MAKE_ROOM, WALK_WRITE };
+enum walk { WALK_PLAN, WALK_MAKE_ROOM, WALK_WRITE, WALK_VERIFY };
 enum change { CHANGE_ADD, CHANGE_REPLACE, CHANGE_DELETE, CHANGE_NONE, CHANGE_COUNT };
 static const char *const change_names[] = {"add", "replace", "delete", "equal"};
 
@@ -59,7 +67,8 @@ struct restoring {
 
     uint64_t planned[CHANGE_COUNT], expired, orphaned;
     bool can_make_room;
-    uint64_t deleted, written;
+    bool is_blind; /* the agent had a caveat when the plan was made */
+    uint64_t deleted, written, differing;
     bruit_time told_at;
 };
 
@@ -196,7 +205,7 @@ static void plan_change(struct restoring *r, enum change change, struct bruit_by
 /* Only a write tells how many members hold a key. An equal one may be left from a restore that too few confirmed. */
 static bool needs_write(const struct restoring *r, enum change change)
 {
-    return change != CHANGE_NONE || r->options->ack > 1;
+    return change != CHANGE_NONE || r->options->ack > 1 || r->is_blind;
 }
 
 static uint64_t count_writes(const struct restoring *r)
@@ -239,6 +248,8 @@ static int visit_key(struct restoring *r, enum walk walk)
     r->can_make_room |= is_wanted && makes_room;
     if (is_wanted && walk == WALK_PLAN)
         plan_change(r, change, key);
+    else if (walk == WALK_VERIFY)
+        r->differing += is_wanted && change != CHANGE_NONE;
     else if (error == 0 && is_wanted && needs_write(r, change) &&
              (walk == WALK_MAKE_ROOM ? makes_room : change != CHANGE_DELETE))
         error = make_change(r, change, key, stored.has_flags);
@@ -267,7 +278,18 @@ static int walk_keys(struct restoring *r, enum walk walk)
     return error;
 }
 
-/* An agent cannot prune the keys that it has refused. */
+static int check_before_writing(struct restoring *r, bruit_time patience)
+{
+    int error = br_backup_source_check(&r->source, r->cli, patience);
+    r->is_blind = r->source.caveat != BR_CAVEAT_NONE;
+    if (error != 0 || !r->is_blind || !r->options->prune || r->options->stale)
+        return error;
+    return br_why(r->source.why, BRUIT_EBUSY,
+                  "the agent %s, so it cannot know what -prune must delete: ask another agent, or delete what it "
+                  "knows with -stale",
+                  br_caveat_clause(r->source.caveat));
+}
+
 static int make_plan(struct restoring *r)
 {
     struct br_session *session = &r->writer.session;
@@ -276,14 +298,9 @@ static int make_plan(struct restoring *r)
         return br_why_errno(r->source.why, "open", r->cli->words[0]);
     int error = br_backup_source_open(&r->source, r->cli);
     if (error == 0)
-        error = br_backup_source_check(&r->source, r->cli, !r->options->prune);
+        error = check_before_writing(r, BR_CAVEAT_PATIENCE);
     if (error != 0)
         return error;
-    if (r->options->prune && r->source.is_cut_off)
-        return br_why(
-            r->source.why, BRUIT_EBUSY,
-            "the agent is cut off from most members, so it cannot know what -prune must delete: ask another "
-            "agent with -rpc-addr");
     if ((uint64_t)r->options->ack > r->source.store_count)
         return br_why(r->source.why, BRUIT_ENOENT,
                       "-ack is %" PRId64 ", but only %" PRIu64
@@ -292,7 +309,10 @@ static int make_plan(struct restoring *r)
     error = br_session_open(session, r->cli->rpc_addr, r->cli->rpc_auth);
     if (error == 0)
         error = br_members_fetch(session, &r->members);
-    return error != 0 ? br_why(r->source.why, error, "%s", session->why) : walk_keys(r, WALK_PLAN);
+    if (error != 0)
+        return br_why(r->source.why, error, "%s", session->why);
+    error = walk_keys(r, WALK_PLAN);
+    return error == 0 && r->options->dry_run ? check_before_writing(r, r->is_blind ? 0 : BR_CAVEAT_PATIENCE) : error;
 }
 
 static void tell_plan(struct restoring *r)
@@ -306,9 +326,9 @@ static void tell_plan(struct restoring *r)
     (void)br_kv_format_stamp(br_time_mul(BRUIT_MILLISECOND, r->backup.taken_ms), taken);
     br_cli_line(cli,
                 "The backup of %s has %" PRIu64 " keys to add, %" PRIu64 " to replace and %" PRIu64
-                " to delete; %" PRIu64 " are equal.",
+                " to delete; %" PRIu64 " %s.",
                 taken, r->planned[CHANGE_ADD], r->planned[CHANGE_REPLACE], r->planned[CHANGE_DELETE],
-                r->planned[CHANGE_NONE]);
+                r->planned[CHANGE_NONE], r->is_blind ? "look equal here, and are written too" : "are equal");
     if (r->expired + r->orphaned > 0)
         br_cli_line(cli, "Left out: %" PRIu64 " values that have expired, and %" PRIu64 " whose owner is not alive.",
                     r->expired, r->orphaned);
@@ -320,17 +340,41 @@ static void tell_plan(struct restoring *r)
     br_cli_print_progress(cli);
 }
 
+/* A restore that has relied on a comparison fails if that has turned out to be unsound. */
+static int check_after_writing(struct restoring *r)
+{
+    uint64_t merged_count = r->source.merged_count;
+    bool must_be_equal = r->options->prune && !r->options->stale;
+    bool has_skipped_keys = r->planned[CHANGE_NONE] > 0 && !needs_write(r, CHANGE_NONE);
+    int error = br_backup_source_check(&r->source, r->cli, r->is_blind ? 0 : BR_CAVEAT_PATIENCE);
+    if (error == 0 && r->source.caveat != BR_CAVEAT_NONE && (must_be_equal || has_skipped_keys))
+        return br_why(r->source.why, BRUIT_EBUSY, "the agent now %s, so it cannot know whether the keys are equal",
+                      br_caveat_clause(r->source.caveat));
+    if (error == 0 && r->source.merged_count != merged_count)
+        error = walk_keys(r, WALK_VERIFY);
+    if (error == 0 && r->differing > 0 && must_be_equal)
+        return br_why(r->source.why, BRUIT_ECHANGED, DIFFERING, r->differing);
+    return error;
+}
+
+static void tell_caveat(struct restoring *r)
+{
+    if (r->source.caveat == BR_CAVEAT_NONE)
+        return;
+    br_cli_warn(r->cli, "the agent %s, so it cannot know what the others hold, and these writes may reach them late",
+                br_caveat_clause(r->source.caveat));
+    br_json_string(&r->cli->json, "caveat", br_caveat_word(r->source.caveat));
+}
+
 /* Returns the exit code. */
 static int plan_and_restore(struct restoring *r)
 {
     if (make_plan(r) != 0)
         return br_cli_error(r->cli, "Nothing was changed: %s", r->source.why);
-    if (r->source.is_cut_off)
-        br_cli_warn(r->cli,
-                    "this agent is cut off from most members, who get these writes only when the cut ends");
     tell_plan(r);
     if (r->options->dry_run) {
         br_cli_line(r->cli, "Nothing was changed, because of -dry-run.");
+        tell_caveat(r);
         return 0;
     }
     int error = r->can_make_room ? walk_keys(r, WALK_MAKE_ROOM) : 0;
@@ -338,9 +382,18 @@ static int plan_and_restore(struct restoring *r)
         r->written = 0;
     if (error == 0 && count_writes(r) > 0)
         error = walk_keys(r, WALK_WRITE);
+    if (error == 0)
+        error = check_after_writing(r);
     if (error != 0)
         return br_cli_error(r->cli, "The restore is unfinished: %s. Mend that, and run it again", r->source.why);
-    br_cli_line(r->cli, "Restored: %" PRIu64 " keys written, %" PRIu64 " deleted.", r->written, r->deleted);
+    br_cli_line(r->cli, "%s: %" PRIu64 " keys written, %" PRIu64 " deleted.",
+                r->source.caveat == BR_CAVEAT_NONE ? "Restored" : "Restored as far as this agent can know",
+                r->written, r->deleted);
+    tell_caveat(r);
+    if (r->differing > 0) {
+        br_cli_warn(r->cli, DIFFERING, r->differing);
+        br_json_uint(&r->cli->json, "differing", r->differing);
+    }
     br_json_uint(&r->cli->json, "written", r->written);
     br_json_uint(&r->cli->json, "deleted", r->deleted);
     return 0;
@@ -360,6 +413,7 @@ static int restore_backup(struct br_cli *cli)
     r->options = options;
     r->prefix = br_bytes_string(options->prefix == NULL ? "" : options->prefix);
     r->writer.ack = (uint32_t)options->ack;
+    r->source.allows_full = true;
     r->told_at = br_clock_now();
     int code = plan_and_restore(r);
     if (r->backup.file != NULL)

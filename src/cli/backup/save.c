@@ -109,16 +109,15 @@ static int spare_former_backup(struct saving *saving)
                   saving->cli->words[0]);
 }
 
-static int check_agent(struct saving *saving)
+static int check_agent(struct saving *saving, bruit_time patience)
 {
     const struct options *options = saving->cli->options;
-    int error = br_backup_source_check(&saving->source, saving->cli, false);
-    if (error != 0 || !saving->source.has_given_up || options->stale)
+    int error = br_backup_source_check(&saving->source, saving->cli, patience);
+    const char *remedy = br_caveat_refuse_copy(saving->source.caveat, options->stale);
+    if (error != 0 || remedy == NULL)
         return error;
-    return br_why(
-        saving->source.why, BRUIT_EBUSY,
-        "no member with the whole state has synced the agent, so it may lack keys: ask another agent with "
-        "-rpc-addr, or save what it has with -stale");
+    return br_why(saving->source.why, BRUIT_EBUSY, "the agent %s: %s", br_caveat_clause(saving->source.caveat),
+                  remedy);
 }
 
 /* A slip of the hand must not cost a database or a keyring. An empty file passes, because mktemp(1) makes one. */
@@ -134,7 +133,7 @@ static int spare_other_file(struct saving *saving)
         name);
 }
 
-/* The agent is checked afterwards too, because it may refuse keys meanwhile. */
+/* The agent is checked afterwards too, without patience: what it catches up on then is not in the file. */
 static int save_keys(struct saving *saving)
 {
     struct br_backup_source *source = &saving->source;
@@ -143,7 +142,7 @@ static int save_keys(struct saving *saving)
     if (error == 0)
         error = br_backup_source_open(source, saving->cli);
     if (error == 0)
-        error = check_agent(saving);
+        error = check_agent(saving, BR_CAVEAT_PATIENCE);
     if (error != 0)
         return error;
     saving->backup.file = open_output(saving, saving->cli->words[0]);
@@ -155,7 +154,7 @@ static int save_keys(struct saving *saving)
         br_backup_tell_progress(saving->cli, &told_at, saving->keys, source->key_count);
     }
     if (error == 0)
-        error = check_agent(saving);
+        error = check_agent(saving, 0);
     if (error != 0)
         return error;
     if (!br_backup_write_end(&saving->backup))
@@ -187,11 +186,8 @@ static int save_backup(struct br_cli *cli)
     br_backup_source_close(&saving.source);
     if (error != 0)
         return br_cli_error(cli, "No backup was made: %s", saving.source.why);
-    if (saving.source.is_cut_off)
-        br_cli_warn(cli, "this agent is cut off from most members, so the backup may lack their newest writes");
-    else if (saving.source.was_fetching)
-        br_cli_warn(
-            cli, "this agent was catching up with other members, so the backup may lack their newest writes");
+    if (saving.source.caveat != BR_CAVEAT_NONE)
+        br_cli_warn(cli, "the agent %s, so the backup may lack writes", br_caveat_clause(saving.source.caveat));
     if (saving.source.hidden_count > 0)
         br_cli_warn(cli,
                     "the backup lacks values that are hidden while their owner is away: %" PRIu64
@@ -203,6 +199,8 @@ static int save_backup(struct br_cli *cli)
                 saving.keys == 1 ? "" : "s", saving.bytes, cli->words[0]);
     br_json_uint(&cli->json, "keys", saving.keys);
     br_json_uint(&cli->json, "bytes", saving.bytes);
+    if (saving.source.caveat != BR_CAVEAT_NONE)
+        br_json_string(&cli->json, "caveat", br_caveat_word(saving.source.caveat));
     if (saving.source.hidden_count > 0)
         br_json_uint(&cli->json, "hidden", saving.source.hidden_count);
     return 0;

@@ -95,8 +95,17 @@ void br_backup_source_close(struct br_backup_source *source)
     br_session_close(&source->flags);
 }
 
-/* Releases before 0.3 cannot tell, and end the connection after a command that they do not know. */
-static int check_synced(struct br_backup_source *source, const struct br_cli *cli)
+/* Agents before 0.4 name no caveat, but show some of its signs. */
+static enum br_caveat guess_caveat(struct br_reply stat, bool is_cut_off)
+{
+    if (!br_reply_is(stat, "complete", "yes"))
+        return BR_CAVEAT_FULL;
+    return is_cut_off ? BR_CAVEAT_CUT_OFF : br_store_is_fetching(stat) ? BR_CAVEAT_CATCHING_UP : BR_CAVEAT_NONE;
+}
+
+/* Releases before 0.3 do not know `readiness`, and end the connection after such a command. */
+static int ask_for_caveat(struct br_backup_source *source, const struct br_cli *cli, struct br_reply stat,
+                          enum br_caveat *out)
 {
     struct br_session session;
     struct br_reply reply;
@@ -106,30 +115,37 @@ static int check_synced(struct br_backup_source *source, const struct br_cli *cl
     if (error == 0 && !br_reply_bool(reply, "Synced"))
         error = br_why(source->why, BRUIT_EBUSY,
                        "the agent is not synced, so it may lack keys: \"bruit wait -synced\" waits for that");
-    source->is_cut_off = error == 0 && br_reply_bool(reply, "CutOff");
+    if (error == 0 && br_reply_type(reply, "Caveat") != BR_MP_INVALID)
+        *out = br_caveat_parse(br_reply_text(reply, "Caveat"));
+    else
+        *out = guess_caveat(stat, error == 0 && br_reply_bool(reply, "CutOff"));
     br_session_close(&session);
     return error == BRUIT_EREMOTE ? 0 : error;
 }
 
-int br_backup_source_check(struct br_backup_source *source, const struct br_cli *cli, bool allows_full)
+/* The counters are read last, so that they include a catch-up that has just ended. */
+int br_backup_source_check(struct br_backup_source *source, const struct br_cli *cli, bruit_time patience)
 {
     struct br_reply stat;
-    source->allows_full = allows_full;
-    int error = check_synced(source, cli);
+    enum br_caveat caveat = BR_CAVEAT_NONE;
+    int error;
+    for (bruit_time until = br_clock_now() + patience;; br_clock_sleep(BR_CAVEAT_PAUSE)) {
+        error = ask_agent(source, &source->flags, "kv-stat", NULL, &stat);
+        if (error == 0)
+            error = ask_for_caveat(source, cli, stat, &caveat);
+        if (error != 0 || caveat != BR_CAVEAT_CATCHING_UP || br_clock_now() >= until)
+            break;
+    }
     if (error == 0)
         error = ask_agent(source, &source->flags, "kv-stat", NULL, &stat);
     if (error != 0)
         return error;
+    source->caveat = caveat > source->caveat ? caveat : source->caveat;
     source->key_count = br_reply_uint(stat, "keys");
+    source->merged_count = br_reply_uint(stat, "merged");
     uint64_t hidden = br_reply_type(stat, "hidden") == BR_MP_INVALID ? 0 : br_reply_uint(stat, "hidden");
     source->hidden_count = hidden > source->hidden_count ? hidden : source->hidden_count;
     source->store_count = 1 + br_reply_uint(stat, "peers");
-    source->was_fetching |= br_store_is_fetching(stat);
-    source->has_given_up = br_reply_is(stat, "seeds", "silent");
-    if (!allows_full && !br_reply_is(stat, "complete", "yes"))
-        return br_why(source->why, BRUIT_EFULL,
-                      "the agent's store is incomplete, because it has refused keys of other members: ask another "
-                      "agent with -rpc-addr, or raise the limit that \"bruit kv stat\" names");
     return 0;
 }
 

@@ -6,6 +6,7 @@
 #ifndef BR_CLI_BACKUP_SOURCE_H
 #define BR_CLI_BACKUP_SOURCE_H
 
+#include "agent/core/caveat.h"
 #include "cli/backup/format.h"
 #include "cli/kv/entry.h"
 
@@ -19,14 +20,13 @@ struct br_backup_source {
     struct br_replies page, values; /* the winners of one page; all values of the current key */
     size_t next;                    /* in `page` */
     bool is_last_page;
-    bool allows_full;            /* as the last check was told */
-    bool is_cut_off;             /* from most members, at the last check */
-    bool has_given_up;           /* on its seeds, at the last check */
-    bool was_fetching;           /* keys of other members, at any check */
+    bool allows_full;            /* set by the caller: what a full agent does not know is read as missing */
+    enum br_caveat caveat;       /* the worst at any check */
     bool has_flags;              /* the store has a key of flags */
     uint64_t page_ms, values_ms; /* the wall time at which each was read */
     uint64_t key_count;          /* in the whole store, for progress */
     uint64_t hidden_count;       /* values of absent owners, which no read shows; the most at any check */
+    uint64_t merged_count;       /* writes of other members that the agent has stored, at the last check */
     uint64_t store_count;        /* alive members that hold keys, with this agent */
     struct bruit_bytes key;      /* the current key; empty at the end */
     char why[BR_WHY_MAX];
@@ -39,8 +39,8 @@ uint64_t br_backup_wall_ms(void);
 int br_backup_source_open(struct br_backup_source *source, const struct br_cli *cli);
 void br_backup_source_close(struct br_backup_source *source);
 
-/* Fails if the agent is not synced, or knows that it lacks keys. `allows_full` accepts a store at its limit. */
-int br_backup_source_check(struct br_backup_source *source, const struct br_cli *cli, bool allows_full);
+/* Fails if the agent is not synced. Otherwise it updates `caveat`, and waits up to `patience` for a catch-up to end. */
+int br_backup_source_check(struct br_backup_source *source, const struct br_cli *cli, bruit_time patience);
 
 /* These make the first key with this prefix, or the next one, the current key. */
 int br_backup_source_first(struct br_backup_source *source, struct bruit_bytes prefix);

@@ -103,6 +103,8 @@ static size_t take_reply_header(char *line, size_t size, size_t count, void *con
         (void)snprintf(call->index, sizeof call->index, "%.*s", (int)strspn(text + 16, "0123456789"), text + 16);
     if (strncasecmp(text, "X-Bruit-Page: ", 14) == 0)
         (void)snprintf(call->page, sizeof call->page, "%.4s", text + 14);
+    if (strncasecmp(text, "X-Bruit-Caveat: ", 16) == 0)
+        (void)snprintf(call->caveat, sizeof call->caveat, "%.*s", (int)strcspn(text + 16, "\r\n"), text + 16);
     return size * count;
 }
 
@@ -245,7 +247,7 @@ static long send_request(struct br_invocation *call, const char *method)
 bool br_invocation_try(struct br_invocation *call, const char *method)
 {
     call->text.size = 0;
-    call->index[0] = call->page[0] = 0;
+    call->index[0] = call->page[0] = call->caveat[0] = 0;
     long status = call->http_status = send_request(call, method);
     bool is_done = status == 200 || (status == 404 && call->allows_404);
     json_decref(call->reply);

@@ -1,7 +1,9 @@
 /* consul kv: get, put, delete, export and import. */
 #include "cli/consul/invocation.h"
 
+#include "agent/core/caveat.h"
 #include "agent/dropin/watch_config.h"
+#include "cli/clock.h"
 #include "text/json.h"
 
 #define MISSING_KEY "Error! Missing KEY argument"
@@ -90,18 +92,31 @@ static bool print_export_entry(const struct br_invocation *call, const json_t *e
     return true;
 }
 
+/* Asks for the keys behind `last`. The first page waits for an agent that is catching up. */
+static bool fetch_export_page(struct br_invocation *call, struct br_blob *last, enum br_caveat *caveat)
+{
+    for (bruit_time until = br_clock_now() + BR_CAVEAT_PATIENCE;; br_clock_sleep(BR_CAVEAT_PAUSE)) {
+        br_invocation_begin(call, "kv/", key_argument(call));
+        br_invocation_param(call, "recurse", "true");
+        br_blob_text(&call->target, "&bruit-after=");
+        br_url_add_escaped(&call->target, br_blob_string(last));
+        bool is_sound = br_invocation_send(call, "GET", QUERY_FAILED);
+        *caveat = br_caveat_parse(br_bytes_string(call->caveat));
+        if (!is_sound || last->size > 0 || *caveat != BR_CAVEAT_CATCHING_UP || br_clock_now() >= until)
+            return is_sound;
+    }
+}
+
 /* After an error the list stays open, so that no import takes it for a whole one. */
 int br_invoke_kv_export(struct br_invocation *call)
 {
     struct br_blob last = BR_BLOB_EMPTY;
+    enum br_caveat caveat, worst = BR_CAVEAT_NONE;
     bool is_sound = true;
     call->allows_404 = true;
     do {
-        br_invocation_begin(call, "kv/", key_argument(call));
-        br_invocation_param(call, "recurse", "true");
-        br_blob_text(&call->target, "&bruit-after=");
-        br_url_add_escaped(&call->target, br_blob_string(&last));
-        is_sound = br_invocation_send(call, "GET", QUERY_FAILED);
+        is_sound = fetch_export_page(call, &last, &caveat);
+        worst = caveat > worst ? caveat : worst;
         for (size_t i = 0; is_sound && i < json_array_size(call->reply); i++) {
             const json_t *entry = json_array_get(call->reply, i);
             is_sound = print_export_entry(call, entry, last.size == 0);
@@ -111,6 +126,8 @@ int br_invoke_kv_export(struct br_invocation *call)
     } while (is_sound && strcmp(call->page, "more") == 0);
     if (is_sound)
         (void)puts(last.size == 0 ? "[]" : "\n]");
+    if (is_sound && worst != BR_CAVEAT_NONE)
+        (void)br_invocation_fail("Warning: the agent %s, so the export may lack writes", br_caveat_clause(worst));
     br_blob_release(&last);
     return is_sound ? 0 : 1;
 }

@@ -292,11 +292,43 @@ void br_kv_health_on_keys(struct br_kv *kv, bruit_node from, uint64_t count)
     kv->health.keys_until = br_time_add(br_kv_now(kv), CLAIM_LIFETIME);
 }
 
+static bool is_repairing(const struct br_kv *kv)
+{
+    return kv->sync.state != BR_KV_SYNC_IDLE && kv->sync.state != BR_KV_SYNC_DIGEST;
+}
+
 static bool is_behind(const struct br_kv *kv)
 {
     bool lacks_keys = br_kv_now(kv) < kv->health.keys_until && kv->store.live_keys < kv->health.expected_keys;
-    bool is_repairing = kv->sync.state != BR_KV_SYNC_IDLE && kv->sync.state != BR_KV_SYNC_DIGEST;
-    return lacks_keys || is_repairing || count_expected(kv) > 0 || br_kv_feeds_are_behind(kv);
+    return lacks_keys || is_repairing(kv) || count_expected(kv) > 0 || br_kv_feeds_are_behind(kv);
+}
+
+static bool is_compared_peer_ahead(const struct br_kv *kv)
+{
+    const struct br_kv_context *theirs = &kv->sync.theirs;
+    for (uint32_t i = 0; is_repairing(kv) && i < theirs->slot_count; i++) {
+        const struct br_kv_actor *actor = &theirs->actors[i];
+        if (actor->is_used && actor->base > 0 && is_lacking(kv, (struct br_kv_dot){actor->id, actor->base}))
+            return true;
+    }
+    return false;
+}
+
+/* Comparisons with a full peer may never finish, so they prove nothing either way. */
+bool br_kv_is_catching_up(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    if (kv == NULL || br_kv_next_peer(kv, 0) == 0)
+        return false;
+    bool is_compared = kv->sync.result == BRUIT_KV_EQUAL && kv->sync.fresh_since >= kv->sync.met_at;
+    return (!is_compared && br_kv_health_full_peer(kv) == 0) || is_compared_peer_ahead(kv) ||
+           count_expected(kv) > 0 || br_kv_feeds_are_behind(kv);
+}
+
+bool br_kv_is_cut_off(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    return kv != NULL && br_kv_is_in_minority(kv);
 }
 
 /* ------------------------------------------------------------------ clocks */

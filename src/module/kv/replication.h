@@ -314,6 +314,7 @@ struct br_kv_sync {
     bool is_in_use;            /* we or a peer have had a write */
     bruit_node yielded_to;     /* the last newcomer that we left to compare with us */
     bruit_time differed_at;    /* when a peer's digest last differed from ours */
+    bruit_time met_at;         /* when a peer last joined or returned */
     bruit_time began_at;       /* of the last one, or of the present one */
     bruit_time fresh_since;    /* the beginning of the last complete one */
     bruit_time equal_at;       /* and its end */

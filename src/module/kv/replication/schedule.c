@@ -87,6 +87,7 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
         count_failed_member(kv);
     if (!(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) || !bruit_host_is_peer(kv->host, node))
         return;
+    kv->sync.met_at = br_kv_now(kv);
     br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
 }
 
