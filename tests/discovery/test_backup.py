@@ -206,17 +206,23 @@ def test_a_prune_spares_the_keys_of_a_failed_owner(lab):
     node = Node(lab, config={"cut_off_timeout": "2s"})
     owner, third = (Node(lab, name=name, join=node.agent) for name in ("owner", "third"))
     put(owner, b"owned", b"1", Lifetime="owned")
-    until(lambda: b"owned" in contents(node), 40, "the key arrives")
+    put(node, b"shared", b"mine")
+    put(owner, b"shared", b"theirs", Lifetime="owned", Mode="seen")
+    until(lambda: len(contents(node)) == 2 and len(contents(node)[b"shared"]) == 2, 40, "the keys arrive")
     backup = command(lab, node, "backup", "-")
-    owner.agent.kill()
+    owner.agent.pause()
     until(lambda: node.agent.members()[owner.agent.name].status == "failed", 60, "the owner fails")
-    assert b"0 deleted" in command(lab, node, "restore", "-prune", "-prefix=", "-", data=backup)
+    assert b"0 keys written, 0 deleted" in command(lab, node, "restore", "-prune", "-prefix=", "-", data=backup)
+    put(node, b"shared", b"later", Mode="seen")
+    assert b"1 keys written, 0 deleted" in command(lab, node, "restore", "-prune", "-prefix=", "-", data=backup)
+    same([value[0] for value in contents(node)[b"shared"]], [b"mine", b"theirs"])
     third.agent.pause()
     until(lambda: call(node, "readiness")["CutOff"], 60, "the agent is cut off")
     assert "cut off" in command(lab, node, "restore", "-prune", "-prefix=", "-", code=1, data=backup)
     until(lambda: not call(node, "readiness")["CutOff"], 60, "cut_off_timeout has passed")
     expect_caveat(lab, node, "cut off")
     third.agent.resume()
+    owner.agent.resume()
 
 
 # A key that is equal here may be on no other member.
@@ -237,17 +243,22 @@ def test_a_restore_with_ack_confirms_every_key(lab):
 def test_hidden_keys_are_counted_by_a_backup_and_can_be_deleted(lab):
     node = Node(lab)
     owner, _ = (Node(lab, name=name, join=node.agent) for name in ("owner", "third"))
+    put(node, b"stays", b"0")
+    backup = command(lab, node, "backup", "-")
+    until(lambda: contents(owner), 40, "the owner has the key")
     for key in (b"one", b"tree/a", b"tree/b", b"stays"):
         put(owner, key, b"1", Lifetime="owned")
-    until(lambda: len(contents(node)) == 4, 40, "the keys arrive")
+    until(lambda: contents(node) == contents(owner), 40, "the keys arrive")
     owner.agent.pause()
     until(lambda: not contents(node), 90, "the keys are hidden")
     assert "hidden while their owner is away: 4" in run(lab, "backup", "-rpc-addr=" + node.rpc_text, "-")[2]
     same(consul(lab, node, "delete", "one")[0], 0)
     same(consul(lab, node, "delete", "-recurse", "tree/")[0], 0)
     same(call(node, "kv-stat")["keys"], 1)
+    command(lab, node, "restore", "-", data=backup)
     owner.agent.resume()
     until(lambda: list(contents(node)) == list(contents(owner)) == [b"stays"], 60, "only one key is back")
+    until(lambda: [value[0] for value in contents(node)[b"stays"]] == [b"0", b"1"], 60, "the restore has spared it")
 
 
 # An agent waits 30 s for its seeds.

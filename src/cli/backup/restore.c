@@ -64,6 +64,8 @@ struct restoring {
     struct br_backup_record values[SIBLINGS_MAX];
     struct br_blob copies[SIBLINGS_MAX];
     size_t count;
+    struct br_blob orphan_key; /* of the last record that was left out for its owner */
+    uint8_t names[SIBLINGS_MAX * BR_BACKUP_NAME_SIZE];
 
     uint64_t planned[CHANGE_COUNT], expired, orphaned;
     bool can_make_room;
@@ -129,6 +131,10 @@ static int keep_ahead(struct restoring *r)
     bool is_orphaned = lacks_owner(r, &record);
     r->expired += is_expired;
     r->orphaned += is_orphaned;
+    if (is_orphaned) {
+        r->orphan_key.size = 0;
+        br_blob_add(&r->orphan_key, record.key);
+    }
     if (is_expired || is_orphaned)
         return 0;
     BR_ASSERT(r->count < SIBLINGS_MAX);
@@ -166,30 +172,49 @@ static bool is_same_value(const struct br_backup_record *a, const struct br_back
            br_bytes_equal(a->owner, b->owner) && apart <= EXPIRY_TOLERANCE_MS;
 }
 
+/*
+ * An owner that is not alive may only be out of reach. Its values take no part in a comparison, and no write replaces
+ * them. They end by themselves if it has really failed.
+ */
 struct stored_key {
     bool is_equal; /* to the file's current key */
     bool has_flags;
     bool shrinks;     /* its values are larger than those of the file */
     bool is_orphaned; /* the owner of one of its values is not alive */
+    bool may_hide;    /* it may also have such values that do not show */
+    struct bruit_bytes replaceable; /* names the other values; in `names` of the restore */
 };
 
 static int compare_values(struct restoring *r, struct stored_key *out)
 {
     struct br_backup_record stored;
-    int error = 0;
-    size_t size = 0, new_size = 0;
+    struct br_writer names;
+    bool is_orphan = false;
+    size_t size = 0, new_size = 0, count = 0;
     for (size_t i = 0; i < r->count; i++)
         new_size += r->values[i].value.size;
-    out->is_equal = r->source.values.count == r->count;
-    for (size_t i = 0; i < r->source.values.count && error == 0; i++) {
-        error = br_backup_source_value(&r->source, i, &stored);
-        out->is_equal = out->is_equal && is_same_value(&stored, &r->values[i]);
+    br_writer_init(&names, r->names, sizeof r->names);
+    out->is_equal = true;
+    for (size_t i = 0; i < r->source.values.count; i++) {
+        int error = br_backup_source_value(&r->source, i, &stored);
+        if (error != 0)
+            return error;
+        is_orphan = lacks_owner(r, &stored);
+        out->is_orphaned |= is_orphan;
+        if (is_orphan)
+            continue;
+        out->is_equal = out->is_equal && count < r->count && is_same_value(&stored, &r->values[count]);
         out->has_flags |= stored.flags != 0;
-        out->is_orphaned |= lacks_owner(r, &stored);
+        br_backup_source_name_value(&r->source, i, &names);
         size += stored.value.size;
+        count++;
     }
+    /* The last value is the winner. One that the backup cannot have had must not go on covering the backup's. */
+    out->is_equal &= count == r->count && (!is_orphan || br_bytes_equal(br_blob_bytes(&r->orphan_key), stored.key));
     out->shrinks = size > new_size;
-    return error;
+    out->may_hide &= br_backup_source_has_unshown(&r->source);
+    out->replaceable = br_writer_bytes(&names);
+    return 0;
 }
 
 static void plan_change(struct restoring *r, enum change change, struct bruit_bytes key)
@@ -214,16 +239,20 @@ static uint64_t count_writes(const struct restoring *r)
            (needs_write(r, CHANGE_NONE) ? r->planned[CHANGE_NONE] : 0);
 }
 
-/* Flags of a value that goes would stay behind as a key of their own. */
-static int make_change(struct restoring *r, enum change change, struct bruit_bytes key, bool had_flags)
+/* Flags of a value that goes would stay behind as a key of their own. That key also has those of spared values. */
+static int make_change(struct restoring *r, enum change change, struct bruit_bytes key,
+                       const struct stored_key *stored)
 {
-    int error = had_flags ? br_backup_delete(&r->writer, BR_KV_FLAGS_KEY(key)) : 0;
+    struct bruit_bytes nothing = br_bytes_text("");
+    const struct bruit_bytes *seen = stored->is_orphaned || stored->may_hide ? &stored->replaceable : NULL;
+    int error = stored->has_flags && seen == NULL ? br_backup_delete(&r->writer, BR_KV_FLAGS_KEY(key), NULL) : 0;
     if (change == CHANGE_DELETE && error == 0)
-        error = br_backup_delete(&r->writer, key);
+        error = br_backup_delete(&r->writer, key, seen);
     for (size_t i = 0; change != CHANGE_DELETE && i < r->count && error == 0; i++) {
         uint64_t left = remaining_ms(r, &r->values[i]);
         bruit_time ttl = br_time_mul(BRUIT_MILLISECOND, left > 0 ? left : 1);
-        error = br_backup_put(&r->writer, &r->values[i], r->values[i].lifetime == BRUIT_KV_EXPIRES ? ttl : 0, i > 0);
+        error = br_backup_put(&r->writer, &r->values[i], r->values[i].lifetime == BRUIT_KV_EXPIRES ? ttl : 0,
+                              i == 0 ? seen : &nothing);
     }
     r->deleted += change == CHANGE_DELETE;
     r->written += change != CHANGE_DELETE;
@@ -238,11 +267,11 @@ static int visit_key(struct restoring *r, enum walk walk)
     int order = r->count == 0 ? 1 : r->source.key.size == 0 ? -1 : br_bytes_compare(r->values[0].key, r->source.key);
     struct bruit_bytes key = order < 0 ? r->values[0].key : r->source.key;
     bool is_wanted = order <= 0 || r->options->prune;
-    struct stored_key stored = {0};
+    struct stored_key stored = {.may_hide = r->source.hidden_count > 0 || r->orphaned > 0};
     int error = order >= 0 && is_wanted ? compare_values(r, &stored) : 0;
     enum change in_both = stored.is_equal ? CHANGE_NONE : CHANGE_REPLACE;
     enum change change = order < 0 ? CHANGE_ADD : order > 0 ? CHANGE_DELETE : in_both;
-    /* The backup may have such a key, which we have left out. It ends by itself if its owner has really failed. */
+    /* The backup may have such a key, which we have left out. */
     is_wanted &= !(change == CHANGE_DELETE && stored.is_orphaned);
     bool makes_room = change == CHANGE_DELETE || (change == CHANGE_REPLACE && stored.shrinks);
     r->can_make_room |= is_wanted && makes_room;
@@ -252,7 +281,7 @@ static int visit_key(struct restoring *r, enum walk walk)
         r->differing += is_wanted && change != CHANGE_NONE;
     else if (error == 0 && is_wanted && needs_write(r, change) &&
              (walk == WALK_MAKE_ROOM ? makes_room : change != CHANGE_DELETE))
-        error = make_change(r, change, key, stored.has_flags);
+        error = make_change(r, change, key, &stored);
     if (error == 0 && order >= 0)
         error = br_backup_source_next(&r->source);
     return error == 0 && order <= 0 ? read_key(r) : error;
@@ -420,6 +449,7 @@ static int restore_backup(struct br_cli *cli)
         (void)fclose(r->backup.file); /* it was only read */
     for (size_t i = 0; i < SIBLINGS_MAX; i++)
         br_blob_release(&r->copies[i]);
+    br_blob_release(&r->orphan_key);
     br_blob_release(&r->backup.part);
     br_blob_release(&r->writer.requests);
     br_members_release(&r->members);

@@ -220,3 +220,17 @@ int br_backup_source_value(struct br_backup_source *source, size_t index, struct
     out->flags = br_reply_uint(item, "Flags");
     return 0;
 }
+
+void br_backup_source_name_value(const struct br_backup_source *source, size_t index, struct br_writer *out)
+{
+    BR_ASSERT(index < source->values.count);
+    struct br_kv_entry entry = br_kv_entry_decode(source->values.items[source->values.count - 1 - index]);
+    br_write_u64(out, entry.actor);
+    br_write_u64(out, entry.counter);
+}
+
+bool br_backup_source_has_unshown(const struct br_backup_source *source)
+{
+    BR_ASSERT(source->values.count > 0);
+    return br_reply_text(source->values.items[0], "Seen").size > BR_BACKUP_NAME_SIZE * source->values.count;
+}

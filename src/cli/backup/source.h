@@ -13,6 +13,9 @@
 /* An agent that answers nothing for so long is given up. */
 #define BR_BACKUP_PATIENCE (60 * BRUIT_SECOND)
 
+/* The bytes that name one value in `Seen`: its actor and its counter. */
+#define BR_BACKUP_NAME_SIZE 16
+
 /* Replies are borrowed from their connection, so each kind of request has its own. */
 struct br_backup_source {
     struct br_session pages, siblings, flags;
@@ -48,6 +51,12 @@ int br_backup_source_next(struct br_backup_source *source);
 
 /* One of the `values.count` values of the current key, in the order of a backup. It lives until the next key. */
 int br_backup_source_value(struct br_backup_source *source, size_t index, struct br_backup_record *out);
+
+/* Adds the bytes that name this value of the current key in a write with BRUIT_KV_SEEN. */
+void br_backup_source_name_value(const struct br_backup_source *source, size_t index, struct br_writer *out);
+
+/* Does the agent hold more for the current key than its `values`? Those may be hidden ones. */
+bool br_backup_source_has_unshown(const struct br_backup_source *source);
 
 /* Tells a person or a log how far the work is, once a second. `told_at` begins as the time of the start. */
 void br_backup_tell_progress(const struct br_cli *cli, bruit_time *told_at, uint64_t done, uint64_t all);

@@ -25,21 +25,23 @@ static void begin_request(struct br_backup_writer *writer, const char *command, 
 }
 
 static void begin_write(struct br_backup_writer *writer, const char *command, struct bruit_bytes key,
-                        size_t more_fields)
+                        const struct bruit_bytes *seen, size_t more_fields)
 {
-    begin_request(writer, command, key, 2 + more_fields);
+    begin_request(writer, command, key, (seen != NULL ? 4 : 2) + more_fields);
+    if (seen != NULL) {
+        br_pack_string(&writer->requests, "Mode", "seen");
+        br_pack_bin(&writer->requests, "Seen", *seen);
+    }
     br_pack_uint(&writer->requests, "Ack", writer->ack);
     br_pack_uint(&writer->requests, "Timeout", WRITE_TIMEOUT);
 }
 
-/* The mode "seen" with nothing seen replaces nothing. */
 static void add_put(struct br_backup_writer *writer, const struct br_backup_record *record, bruit_time ttl,
-                    bool is_sibling)
+                    const struct bruit_bytes *seen)
 {
     static const char *const lifetimes[] = {"", "expires", "owned"};
-    begin_write(writer, "kv-put", record->key, 5);
+    begin_write(writer, "kv-put", record->key, seen, 4);
     br_pack_string(&writer->requests, "Lifetime", lifetimes[record->lifetime]);
-    br_pack_string(&writer->requests, "Mode", is_sibling ? "seen" : "");
     br_pack_bin(&writer->requests, "Owner", record->owner);
     br_pack_uint(&writer->requests, "TTL", ttl);
     br_pack_bin(&writer->requests, "Value", record->value);
@@ -93,6 +95,7 @@ static int exchange_batch(struct br_backup_writer *writer)
 
 int br_backup_flush(struct br_backup_writer *writer)
 {
+    struct bruit_bytes nothing = br_bytes_text("");
     int error = exchange_batch(writer);
     for (size_t i = 0; error == 0 && i < writer->flagged_count; i++) {
         const struct br_backup_flagged *flagged = &writer->flagged[i];
@@ -102,7 +105,7 @@ int br_backup_flush(struct br_backup_writer *writer)
         struct br_backup_record record = {.key = BR_KV_FLAGS_KEY(br_bytes(flagged->key, flagged->key_size)),
                                           .value = br_bytes_string(text)};
         if (flagged->actor != 0)
-            add_put(writer, &record, 0, flagged->is_sibling);
+            add_put(writer, &record, 0, flagged->is_sibling ? &nothing : NULL);
     }
     writer->flagged_count = 0;
     return error != 0 ? error : exchange_batch(writer);
@@ -115,11 +118,11 @@ static int flush_if_full(struct br_backup_writer *writer)
 }
 
 int br_backup_put(struct br_backup_writer *writer, const struct br_backup_record *record, bruit_time ttl,
-                  bool is_sibling)
+                  const struct bruit_bytes *seen)
 {
     BR_ASSERT(record->key.size <= BRUIT_KV_KEY_MAX);
     BR_ASSERT(writer->flagged_count < BR_BACKUP_BATCH_MAX);
-    add_put(writer, record, ttl, is_sibling);
+    add_put(writer, record, ttl, seen);
     if (record->flags != 0) {
         begin_request(writer, "kv-get", record->key, 0);
         struct br_backup_flagged *flagged = &writer->flagged[writer->flagged_count++];
@@ -127,14 +130,14 @@ int br_backup_put(struct br_backup_writer *writer, const struct br_backup_record
                                               .flags = record->flags,
                                               .seq = writer->session.seq,
                                               .value_checksum = br_crc32(record->value),
-                                              .is_sibling = is_sibling};
+                                              .is_sibling = seen != NULL};
         memcpy(flagged->key, record->key.data, record->key.size);
     }
     return flush_if_full(writer);
 }
 
-int br_backup_delete(struct br_backup_writer *writer, struct bruit_bytes key)
+int br_backup_delete(struct br_backup_writer *writer, struct bruit_bytes key, const struct bruit_bytes *seen)
 {
-    begin_write(writer, "kv-delete", key, 0);
+    begin_write(writer, "kv-delete", key, seen, 0);
     return flush_if_full(writer);
 }

@@ -28,12 +28,12 @@ struct br_backup_writer {
     size_t flagged_count;
 };
 
-/* `ttl` is for a value that expires. A sibling is added to the values of its key; any other value replaces them. */
+/* `ttl` is for a value that expires. It replaces the values that `seen` names (BRUIT_KV_SEEN), or with NULL all. */
 int br_backup_put(struct br_backup_writer *writer, const struct br_backup_record *record, bruit_time ttl,
-                  bool is_sibling);
+                  const struct bruit_bytes *seen);
 
-/* A key that does not exist is no error. */
-int br_backup_delete(struct br_backup_writer *writer, struct bruit_bytes key);
+/* Deletes the values that `seen` names, or with NULL all. A key that does not exist is no error. */
+int br_backup_delete(struct br_backup_writer *writer, struct bruit_bytes key, const struct bruit_bytes *seen);
 
 /* Waits until the agent has confirmed all writes. */
 int br_backup_flush(struct br_backup_writer *writer);
