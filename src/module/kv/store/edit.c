@@ -188,7 +188,8 @@ uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_
     if (write->life == BR_KV_OWNED)
         br_kv_store_note_absence(s, at, br_kv_read_absence(write));
     if (write->life == BR_KV_EXPIRES) {
-        bruit_time expires = br_time_add(now, br_time_mul(BRUIT_MILLISECOND, write->ttl_ms));
+        /* The formats have no ttl of 0, so a value whose time is over comes with 1 ms. It must not show again. */
+        bruit_time expires = write->ttl_ms <= 1 ? now : br_time_add(now, br_time_mul(BRUIT_MILLISECOND, write->ttl_ms));
         br_store_u64(data + write->value.size, expires);
         uint32_t reprieve = br_kv_read_reprieve(write);
         s->has_new_attributes |= reprieve > 0;
