@@ -38,7 +38,7 @@ class Promises(unittest.TestCase):
     rows = ROW.findall(PAGE.read_text())
 
     def test_each_line_of_the_table_is_a_row(self) -> None:
-        self.assertEqual(len(self.rows), PAGE.read_text().count("\n| ") - 1)
+        self.assertEqual(len(self.rows), PAGE.read_text().partition("\n## ")[0].count("\n| ") - 1)
 
     def test_each_promise_is_on_its_page(self) -> None:
         self.assertEqual([(page, words) for page, words, _, _ in self.rows
@@ -68,7 +68,8 @@ class Promises(unittest.TestCase):
     def test_checks_quote_their_exceptions_from_the_manual(self) -> None:
         pages = [*CONCEPTS, *ROOT.glob("docs/operating/*.md")]
         manual = spoken(" ".join(path.read_text() for path in pages))
-        sources = [*ROOT.glob("src/sim/scenario/checks/*"), ROOT / "src/sim/scenario/truth.c"]
+        sources = [*ROOT.glob("src/sim/scenario/checks/*"),
+                   *(ROOT / f"src/sim/scenario/{name}.c" for name in ("truth", "exposure", "silence"))]
         quotes = [(path.name, spoken(quote).rstrip(". ")) for path in sources
                   for comment in re.findall(r"/\*.*?\*/", path.read_text(), re.DOTALL)
                   for quote in re.findall(r'"([^"]+)"', comment)]

@@ -118,12 +118,13 @@ static void list_failures(struct br_report *report, const struct br_swarm_result
     }
 }
 
-/* These judge an instant, such as a verdict or a stop, so their share of the time says nothing. */
+/* These judge an instant, such as a verdict, a stop or a deadline, so their share of the time says nothing. */
 static bool judges_instants(size_t check)
 {
     return check == br_check_id_departure || check == br_check_id_crashes || check == br_check_id_restarts ||
            check == br_check_id_handover || check == br_check_id_synced || check == br_check_id_evidence ||
-           check == br_check_id_resurrection;
+           check == br_check_id_resurrection || check == br_check_id_replication || check == br_check_id_lifetimes ||
+           check == br_check_id_convergence || check == br_check_id_reunion || check == br_check_id_readmission;
 }
 
 /* Fewer than one seed in six draws what these need. */

@@ -5,8 +5,8 @@
  * violations of *safety* (nothing wrong ever happens) or *liveness* (the right state is reached in time).
  *
  * The checks of what users read know the truth of the run (truth.h), and judge during faults too. They allow an
- * exception only where the manual states one. Whenever a check could find something, it says so with br_run_applies();
- * the swarm fails if one falls idle.
+ * exception only where the manual or docs/internals/promises.md states one. Whenever a check could find something, it
+ * says so with br_run_applies(); the swarm fails if one falls idle.
  */
 #ifndef BR_SIM_SCENARIO_CHECK_H
 #define BR_SIM_SCENARIO_CHECK_H

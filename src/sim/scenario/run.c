@@ -131,6 +131,12 @@ bruit_time br_run_still_since(const struct br_run *run)
     return since < run->changed ? run->changed : since;
 }
 
+bool br_run_begins_to_settle(const struct br_run *run)
+{
+    bruit_time start = br_time_since(run->scenario->settle, run->end), now = br_run_now(run);
+    return run->scenario->settle > 0 && now > start && now - start <= CHECK_EVERY;
+}
+
 bool br_run_is_member(const struct br_run *run, uint32_t node)
 {
     return run->nodes[node].stopped == BRUIT_NEVER && !run->nodes[node].has_left &&

@@ -210,6 +210,9 @@ bruit_time br_run_still_since(const struct br_run *run);
 /* Whether all who run believe exactly those here who run (sim/scenario/checks/convergence.c). */
 bool br_run_agrees(const struct br_run *run);
 
+/* Whether this is the first look of `settle`, which lasts until all agree or a check finds. That is one test. */
+bool br_run_begins_to_settle(const struct br_run *run);
+
 /* True time. */
 bruit_time br_run_now(const struct br_run *run);
 /* Whether a node takes part: its engine runs, and it has neither said goodbye nor announced a restart. */

@@ -1,16 +1,17 @@
 /*
  * Keeps the truth of a run; see truth.h.
  *
- * An update goes from the machines to the paths, the sides, who counts for whom, and who is exposed. It reads one
- * belief of the engines, whom they list: a member that a node has never met cannot count for it.
+ * An update goes from the machines to the paths, the sides, who counts for whom, and who is exposed
+ * (exposure.c). It reads one belief of the engines, whom they list: a member that a node has never met cannot
+ * count for it.
  */
 #include "sim/scenario/truth.h"
 
 #include "base/bytes.h"
-#include "base/num.h"
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
+#include "sim/scenario/exposure.h"
 
 #include <bruit/status.h>
 
@@ -60,6 +61,7 @@ static void update_machine(const struct br_run *run, uint32_t node)
         note_doubt(run, node, node);
     }
     truth->has_ever_left |= process->has_left;
+    truth->has_ever_announced |= process->has_announced;
 }
 
 static bool can_decrypt(const struct bruit_engine *reader, const struct bruit_engine *writer)
@@ -130,7 +132,7 @@ static void find_sides(const struct br_run *run)
 }
 
 /* Whether somebody on the observer's side can reach the subject's machine, with or without a process. */
-static bool is_machine_in_reach(const struct br_run *run, uint32_t observer, uint32_t subject)
+bool br_truth_is_machine_in_reach(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct br_truth_node *nodes = run->truth->nodes;
     for (uint32_t i = 0; i < run->count; i++)
@@ -167,7 +169,7 @@ static bool is_written_off(const struct br_run *run, uint32_t observer, uint32_t
 {
     const struct br_truth_node *truth = &run->truth->nodes[observer];
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
-    bruit_time round = (2 * (bruit_time)run->count + run->limits.awareness_max) * run->limits.probe_interval;
+    bruit_time round = br_truth_two_rounds(run);
     return run->limits.detector == BRUIT_DETECTOR_SWIM && round > 0 && !pair->lists &&
            truth->standing == BR_STANDING_MAJORITY &&
            br_truth_has_lasted(run, br_time_max(pair->lists_since, truth->standing_since), round);
@@ -205,13 +207,33 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
         pair->may_count = false;
     inherit_count(run, observer, subject);
     if (!br_run_is_member(run, subject)) {
-        pair->must_count = pair->must_count && !is_machine_in_reach(run, observer, subject);
+        pair->must_count = pair->must_count && !br_truth_is_machine_in_reach(run, observer, subject);
     } else if (br_truth_known_since(run, observer, subject) != BRUIT_NEVER) {
         pair->must_count = true;
         pair->lost_at = br_run_now(run);
     } else if (is_forced_out(run, observer, subject)) {
         pair->must_count = false;
     }
+}
+
+/* Neither a short pause is a cut, nor the moment that a new process needs to meet the others. */
+static void update_wholeness(const struct br_run *run, uint32_t node)
+{
+    struct br_truth_node *truth = &run->truth->nodes[node];
+    bool is_new = !br_truth_has_lasted(run, run->nodes[node].started, BRUIT_SECOND);
+    uint32_t in = 1, out = 0;
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, node, i);
+        bool is_met = pair->lists ? !pair->lists_old_address : is_new && pair->lists_since == run->nodes[node].started;
+        if (i == node)
+            continue;
+        if (is_met && br_run_is_member(run, i) && br_truth_is_awake(run, i) && pair->path == BRUIT_SIM_PATH_CLEAR)
+            in += pair->lists || pair->may_count;
+        else
+            out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
+    }
+    bool is_whole = truth->standing == BR_STANDING_MAJORITY || (br_truth_is_awake(run, node) && in > out);
+    truth->whole_since = is_whole ? br_time_min(truth->whole_since, br_run_now(run)) : BRUIT_NEVER;
 }
 
 static void update_standing(const struct br_run *run, uint32_t node)
@@ -240,126 +262,11 @@ static void update_standing(const struct br_run *run, uint32_t node)
     if (standing != truth->standing)
         truth->standing_since = br_run_now(run);
     truth->standing = standing;
+    update_wholeness(run, node);
     /* A node that may be in the majority may write off every member that it does not reach. */
     for (uint32_t i = 0; i < run->count && !br_truth_is_cut_off(run, node); i++)
         if (br_truth_known_since(run, node, i) == BRUIT_NEVER)
             br_truth_pair(run, node, i)->must_count = false;
-}
-
-/* ------------------------------------------------------------------ who may be declared failed */
-
-/* "Timers that leave gossip no time for that fail healthy members." */
-static bool has_time_to_refute(const struct br_run *run)
-{
-    const struct bruit_config *config = &run->scenario->config.engine;
-    return config->detector != BRUIT_DETECTOR_SWIM ||
-           (config->gossip_interval > 0 &&
-            br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval) >=
-                5 * config->gossip_interval);
-}
-
-/* "So may a retransmit_mult of 1, with which a refutation can be sent only once." */
-static bool do_refutations_arrive(const struct br_run *run)
-{
-    return run->scenario->config.engine.retransmit_mult > 1 && has_time_to_refute(run);
-}
-
-/*
- * "A member that is itself too slow may miss the refutation." That excuses the verdicts that it holds, and no others:
- * its mere suspicions are refuted.
- */
-static bool has_missed_refutation(const struct br_run *run, uint32_t accuser, uint32_t subject)
-{
-    return br_run_now(run) < run->truth->nodes[accuser].slow_until && !run->nodes[accuser].is_silenced &&
-           (!br_truth_pair(run, accuser, subject)->lists || !do_refutations_arrive(run));
-}
-
-/*
- * "A broken line between two parts of the network fails nobody, as long as other members reach both." One is too few.
- */
-static bool is_bridged(const struct br_run *run, uint32_t a, uint32_t b)
-{
-    const struct br_truth_node *nodes = run->truth->nodes;
-    uint32_t bridges = 0;
-    if (!nodes[a].watches || !nodes[b].watches || !nodes[a].is_sound || !do_refutations_arrive(run))
-        return false;
-    for (uint32_t i = 0; i < run->count; i++) {
-        if (i == a || i == b)
-            continue;
-        bridges += nodes[i].watches && br_run_is_member(run, i) && br_truth_known_since(run, a, i) != BRUIT_NEVER &&
-                   br_truth_known_since(run, i, b) != BRUIT_NEVER;
-    }
-    return bridges >= 2;
-}
-
-/*
- * A minority that watches accuses nobody, but may have gossiped suspicions before it knew. A paused node keeps what it
- * was about to say.
- */
-static bool may_accuse(const struct br_run *run, uint32_t accuser, uint32_t subject)
-{
-    const struct br_truth_node *truth = &run->truth->nodes[accuser];
-    const struct br_truth_pair *pair = br_truth_pair(run, accuser, subject);
-    if (accuser == subject || !br_truth_runs(run, accuser) || !(pair->may_count || pair->lists) ||
-        run->nodes[accuser].is_silenced)
-        return false;
-    if (truth->paused_since != BRUIT_NEVER)
-        return run->truth->nodes[subject].exposed_until > truth->paused_since;
-    if (has_missed_refutation(run, accuser, subject) || pair->lists_old_address)
-        return true;
-    if (pair->path == BRUIT_SIM_PATH_CLEAR || (pair->lists && is_bridged(run, accuser, subject)))
-        return false;
-    return !truth->is_sound || !truth->watches || truth->standing != BR_STANDING_MINORITY ||
-           !has_time_to_refute(run) || is_machine_in_reach(run, accuser, subject);
-}
-
-/* "If the new process comes within the suspicion, the others notice no change." */
-static bruit_time quiet_restart_max(const struct br_run *run)
-{
-    const struct bruit_config *config = &run->scenario->config.engine;
-    return br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval);
-}
-
-/* "An announcement that reaches nobody has no effect." */
-static bool was_announcement_heard(const struct br_run *run, uint32_t node)
-{
-    bruit_time announced = br_time_since(BRUIT_RESTART_LEAD, run->nodes[node].stopped);
-    for (uint32_t i = 0; i < run->count; i++) {
-        const struct br_truth_pair *pair = br_truth_pair(run, node, i);
-        if (i != node && pair->lists && !pair->lists_old_address &&
-            br_time_max(pair->clear_since, run->truth->nodes[i].sound_since) <= announced)
-            return true;
-    }
-    return false;
-}
-
-static bool is_in_quiet_restart(const struct br_run *run, uint32_t node)
-{
-    const struct br_run_node *process = &run->nodes[node];
-    if (!process->has_announced || !run->truth->nodes[node].watches || process->well_since == BRUIT_NEVER)
-        return false;
-    return br_truth_runs(run, node) || (process->has_ended_in_order && was_announcement_heard(run, node) &&
-                                        !br_truth_has_lasted(run, process->stopped, quiet_restart_max(run)));
-}
-
-static void expose(const struct br_run *run, uint32_t node)
-{
-    run->truth->nodes[node].exposed_until = br_run_now(run) + run->truth->memory;
-}
-
-static void update_exposure(const struct br_run *run, uint32_t node)
-{
-    bool is_well = run->truth->nodes[node].is_sound && br_run_is_member(run, node);
-    bool is_exposed = !is_well && bruit_sim_starts(run->sim, node) > 0 && !is_in_quiet_restart(run, node);
-    is_exposed =
-        is_exposed || (run->nodes[node].forced_out != 0 && run->nodes[node].forced_out == br_run_now(run));
-    bool is_accused = false;
-    for (uint32_t i = 0; i < run->count && !is_accused; i++)
-        is_accused = may_accuse(run, i, node);
-    if (is_accused)
-        run->truth->nodes[node].accused_at = br_run_now(run);
-    if (is_exposed || is_accused)
-        expose(run, node);
 }
 
 void br_truth_update(struct br_run *run)
@@ -373,6 +280,7 @@ void br_truth_update(struct br_run *run)
             update_path(run, a, b);
     }
     find_sides(run);
+    br_truth_follow_silences(run);
     for (uint32_t observer = 0; observer < run->count; observer++) {
         if (!br_truth_runs(run, observer))
             continue;
@@ -382,7 +290,7 @@ void br_truth_update(struct br_run *run)
         update_standing(run, observer);
     }
     for (uint32_t node = 0; node < run->count; node++)
-        update_exposure(run, node);
+        br_truth_update_exposure(run, node);
 }
 
 /* ------------------------------------------------------------------ what the runner tells */
@@ -406,9 +314,9 @@ void br_truth_told(struct br_run *run, uint32_t node, uint32_t about)
     if (run->truth == NULL || about == BRUIT_SIM_NOBODY || about == node)
         return;
     read_belief(run, node, about);
-    if (has_missed_refutation(run, node, about)) {
+    if (br_truth_has_missed_refutation(run, node, about)) {
         run->truth->nodes[about].accused_at = br_run_now(run);
-        expose(run, about);
+        br_truth_expose(run, about);
     }
     for (uint32_t subject = 0; subject < run->count; subject++)
         inherit_count(run, node, subject);
@@ -490,11 +398,20 @@ void br_truth_started(struct br_run *run, uint32_t node)
     struct bruit_addr addr = bruit_sim_addr(run->sim, node);
     bool remembers = bruit_sim_disk_count(run->sim, node) > 0;
     bool can_return = br_addr_equal(&addr, &truth->addr) && (remembers || run->nodes[node].join != BR_JOIN_ALONE);
-    truth->is_quiet_restart = is_in_quiet_restart(run, node) && can_return;
+    truth->is_quiet_restart = br_truth_is_in_quiet_restart(run, node) && can_return;
     if (!truth->is_quiet_restart && bruit_sim_starts(run->sim, node) > 1)
-        expose(run, node);
+        br_truth_expose(run, node);
     truth->addr = addr;
-    truth->watches = br_watch_is_on(&bruit_sim_engine(run->sim, node)->watch);
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    truth->watches = br_watch_is_on(&engine->watch);
+    if (truth->watches)
+        run->truth->window = br_time_min(run->truth->window, engine->watch.window);
+    run->truth->do_all_watch &= truth->watches;
+    run->truth->has_fast_watch |= engine->core.config.watch == BRUIT_WATCH_FAST;
+    /* A disk keeps a cut whose end its process had not noticed yet. */
+    bool may_be_cut_off = truth->whole_since != 0 &&
+                          br_time_since(truth->whole_since, run->nodes[node].last_stopped) < br_truth_two_rounds(run);
+    truth->whole_since = remembers && may_be_cut_off ? BRUIT_NEVER : 0;
     truth->sound_since = BRUIT_NEVER;
     truth->standing = BR_STANDING_UNSURE;
     for (uint32_t i = 0; i < run->count; i++) {
@@ -516,7 +433,7 @@ static bool loses_at_most(const struct br_scenario *scenario, uint32_t loss)
 
 bool br_truth_is_fair(const struct br_run *run)
 {
-    uint32_t loss_max = do_refutations_arrive(run) ? FAIR_LOSS : 0;
+    uint32_t loss_max = br_truth_do_refutations_arrive(run) ? FAIR_LOSS : 0;
     return run->has_fair_network && !run->is_forgeable && loses_at_most(run->scenario, loss_max);
 }
 
@@ -533,6 +450,7 @@ static void read_scenario(const struct br_run *run)
         truth->memory = br_run_detection_max(run);
     for (uint32_t i = 0; i < scenario->statement_count; i++) {
         const struct br_statement *s = &scenario->statements[i];
+        truth->has_resets |= s->rule.refuse || s->verb == BR_ACT_FLUSH || s->verb == BR_ACT_PROXY;
         for (uint32_t node = 0; node < run->capacity && s->verb == BR_ACT_PROXY; node++)
             truth->nodes[node].has_proxy |= br_scenario_has(scenario, &s->who, scenario->config.seed, node);
     }
@@ -548,7 +466,12 @@ int br_truth_begin(struct br_run *run)
         (truth->pairs = calloc(count * count, sizeof *truth->pairs)) == NULL)
         return BRUIT_ENOMEM;
     for (size_t i = 0; i < count; i++)
-        truth->nodes[i].sound_since = truth->nodes[i].paused_since = BRUIT_NEVER;
+        truth->nodes[i].sound_since = truth->nodes[i].paused_since = truth->nodes[i].exposed_from = BRUIT_NEVER;
+    for (size_t i = 0; i < count * count; i++)
+        truth->pairs[i].silence =
+            (struct br_silence){.due = BRUIT_NEVER, .overdue_at = BRUIT_NEVER, .ended = BRUIT_NEVER};
+    truth->window = BRUIT_NEVER;
+    truth->do_all_watch = true;
     truth->first_doubt.time = BRUIT_NEVER;
     read_scenario(run);
     return 0;

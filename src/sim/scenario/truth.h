@@ -33,7 +33,7 @@ struct br_truth_node {
     bool is_sound;
     bool watches;
     bool has_proxy;
-    bool has_ever_left;
+    bool has_ever_left, has_ever_announced;
     bool is_crash_alone; /* no other process ended close to its last one, so its watchers lived to see it */
     bool is_quiet_restart; /* it is between SIGTERM and a successor that comes in time, or is that successor */
     uint32_t side;         /* the first node of its side */
@@ -42,6 +42,9 @@ struct br_truth_node {
     bruit_time sound_since;
     bruit_time cut_since;     /* in a minority: when it lost the first of those who must count */
     bruit_time exposed_until; /* until then somebody may rightly say that it has failed */
+    bruit_time exposed_from;  /* and after this time, if the present silence goes on; BRUIT_NEVER: there is none */
+    bruit_time doubted_until; /* until then somebody may rightly suspect it */
+    bruit_time whole_since;   /* nothing that could be a cut has kept it from a majority; BRUIT_NEVER: something does */
     bruit_time accused_at;    /* when a fault of another node, or of a path, last exposed it */
     bruit_time slow_until;    /* until then it may be too slow to hear a refutation */
     bruit_time paused_since;  /* BRUIT_NEVER if it is not paused */
@@ -50,11 +53,21 @@ struct br_truth_node {
     struct bruit_addr addr; /* of its last process */
 };
 
+/* A time in which the subject is paused, or its path to the observer has a fault (silence.c). */
+struct br_silence {
+    bruit_time due;        /* after this time it may be taken for a failure; BRUIT_NEVER: there is no silence */
+    bruit_time overdue_at; /* the last update that found it to be that long; BRUIT_NEVER: none has */
+    bruit_time ended;      /* of the last one; BRUIT_NEVER: there was none */
+    bruit_time since;      /* moved back by the length of those just before it */
+};
+
 /* What is true between an observer and a subject. */
 struct br_truth_pair {
     enum bruit_sim_path path; /* both directions together: blocked only if both are */
     bruit_time clear_since;   /* BRUIT_NEVER while the path is not clear */
     bruit_time lost_at;       /* when they were last in touch */
+    struct br_silence silence; /* between a node and itself: its pauses */
+    bool accuses_from_afar;   /* its side gossips against the subject, and has no way to it */
     bool lists;               /* the observer takes the subject for alive or suspect */
     bool lists_old_address;   /* but at an address that the subject has left */
     bruit_time lists_since;   /* when either last changed */
@@ -77,6 +90,9 @@ struct br_truth {
     struct br_doubt first_doubt;
     bool is_fair;     /* the links lose so little that a false verdict is a mistake, and not chance */
     bool is_lossless; /* they lose nothing */
+    bool has_resets;  /* the scenario ends or refuses connections, which starts examinations at once */
+    bool do_all_watch, has_fast_watch; /* of all processes so far */
+    bruit_time window; /* the shortest that a process has had; BRUIT_NEVER: none has watched */
     bruit_time memory; /* how long a suspicion or a verdict can be on its way */
     struct br_truth_node *nodes;
     struct br_truth_pair *pairs;
@@ -129,6 +145,12 @@ bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subj
 bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* Whether the node is in a minority, and for a shorter time than cut_off_timeout. */
 bool br_truth_is_cut_off(const struct br_run *run, uint32_t node);
+/* Whether a silence of the subject has been too long for the observer, now or less than `duration` ago. */
+bool br_truth_was_silent(const struct br_run *run, uint32_t observer, uint32_t subject, bruit_time duration);
+/* On the links of the settings. */
+bruit_time br_truth_round_trip_max(const struct br_run *run);
+/* How long a member may need to hear from the others again. */
+bruit_time br_truth_two_rounds(const struct br_run *run);
 /* Whether somebody may rightly say now that the node has failed. */
 bool br_truth_is_exposed(const struct br_run *run, uint32_t node);
 

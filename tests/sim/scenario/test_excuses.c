@@ -27,6 +27,73 @@ static void test_a_slow_node_excuses_no_verdict_of_others(void **state)
                                "at 0s cpu n4 1us\n");
 }
 
+/* With this latency, healthy nodes fail each other, and take themselves for cut off. */
+static void test_a_short_pause_or_cut_excuses_nothing(void **state)
+{
+    (void)state;
+    expect_finding("accuracy", "nodes 5\nlatency 2s\nfor 30s\nat 0s pause all for 1ms\n");
+    expect_finding("accuracy", "nodes 5\nlatency 2s\nfor 30s\nat 0s partition n0..n1 for 1ms\n");
+    expect_finding("majority",
+                   "nodes 5\nlike agent\nwithout accuracy\nlatency 2s\nfor 18s\nat 1s pause all for 1ms\n");
+}
+
+static void test_pauses_add_up(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nfor 30s\nat 10s freeze n0 for 2s\nat 12001ms freeze n0 for 2s\n"
+                       "at 14002ms freeze n0 for 2s\n");
+}
+
+static void test_a_minority_without_watching_may_mislead_when_the_cut_ends(void **state)
+{
+    (void)state;
+    expect_finding("", "seed 3\nnodes 5\nlike agent\nwatch off\nfor 70s\nat 20s partition n0..n1 for 20s\n");
+}
+
+static void test_a_minority_excuses_no_verdict_while_the_cut_lasts(void **state)
+{
+    (void)state;
+    expect_finding("accuracy", "nodes 7\nlatency 2s\nfor 60s\nat 0s partition n0\n");
+}
+
+static void test_a_crash_is_known_after_round_trips_and_no_fixed_time(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 12\nlike agent\nprofile wan\nwatch_window 20s\nlatency 1200ms\n"
+                       "for 90s\nat 60s kill n1\n");
+}
+
+/* Whether the check had something to judge. */
+static bool does_apply(enum br_check_id check, const char *text)
+{
+    struct br_scenario *scenario;
+    struct br_scenario_error error;
+    struct br_run *run;
+    char why[BR_FINDING_TEXT_MAX];
+    struct bruit_bytes bytes = {(const uint8_t *)text, strlen(text)};
+    assert_int_equal(br_scenario_parse(&scenario, bytes, &error), 0);
+    assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, why, sizeof why), 0);
+    assert_true(br_run_all(run));
+    uint64_t seconds = run->coverage.checks[check].seconds;
+    br_run_free(run);
+    br_scenario_free(scenario);
+    return seconds > 0;
+}
+
+static void test_a_check_applies_only_from_its_deadline_on(void **state)
+{
+    (void)state;
+#define THREE "nodes 3\nlike agent\n"
+    assert_false(does_apply(br_check_id_isolation, THREE "at 1s unplug n0\nfor 5s\n"));
+    assert_true(does_apply(br_check_id_isolation, THREE "at 1s unplug n0\nfor 120s\n"));
+    assert_false(does_apply(br_check_id_replication, THREE "at 1s put n0 k v\nfor 5s\n"));
+    assert_true(does_apply(br_check_id_replication, THREE "at 1s put n0 k v\nfor 100s\n"));
+    assert_false(does_apply(br_check_id_lifetimes, THREE "at 1s put n0 k v ttl 10s\nfor 5s\n"));
+    assert_true(does_apply(br_check_id_lifetimes, THREE "at 1s put n0 k v ttl 10s\nfor 20s\n"));
+    assert_false(does_apply(br_check_id_outage, THREE "at 10s kill n0\nfor 12s\n"));
+    assert_true(does_apply(br_check_id_outage, THREE "at 10s kill n0\nfor 20s\n"));
+}
+
 /* A wrong key parts n4 from the others for good. */
 #define PARTED                                                     \
     "nodes 5\nkeys 000102030405060708090a0b0c0d0e0f\nfor 1500s\n"  \
@@ -63,6 +130,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_slow_node_excuses_no_verdict_of_others),
+        cmocka_unit_test(test_a_short_pause_or_cut_excuses_nothing),
+        cmocka_unit_test(test_pauses_add_up),
+        cmocka_unit_test(test_a_minority_without_watching_may_mislead_when_the_cut_ends),
+        cmocka_unit_test(test_a_minority_excuses_no_verdict_while_the_cut_lasts),
+        cmocka_unit_test(test_a_crash_is_known_after_round_trips_and_no_fixed_time),
+        cmocka_unit_test(test_a_check_applies_only_from_its_deadline_on),
         cmocka_unit_test(test_a_lost_node_excuses_no_dissent_of_others),
         cmocka_unit_test(test_members_that_were_forced_out_make_no_minority),
         cmocka_unit_test(test_a_clock_that_gains_may_end_a_value_early),

@@ -36,6 +36,11 @@ enum bug {
     HIDES_FAILURES,      /* modules are not told that a member has failed */
     HIDES_JOINS,         /* programs are not told that one has joined again */
     TRUSTS_ONE_WATCHER,  /* one report of a watcher fails a member, without witnesses */
+    HAS_SHORT_WINDOW,    /* silence counts after half of the window */
+    SPARES_DEAD_HOSTS,   /* the services of a dead host get the grace of a restart */
+    RENEWS_TTL,          /* a value goes to the disk and to a newcomer with its whole ttl */
+    HIDES_EARLY,         /* an owned value ends 27 s after the verdict */
+    HIDES_LATE,          /* or 33 s after it */
     SERVES_THE_DEAD,     /* the services of a failed member go on passing */
     NEVER_RENEWS,        /* those of a member that has returned stay critical */
     NEVER_EXPIRES,       /* no owned value ends by itself */
@@ -144,6 +149,24 @@ PLANT(void, br_exam_report, struct br_watch *w, uint32_t from, uint32_t subject,
     (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_DECLARE, .slot = subject, .cause = cause});
 }
 
+PLANT(bruit_time, br_watch_window_for, const struct br_watch *w, unsigned doublings)
+{
+    return __real_br_watch_window_for(w, doublings) / (planted_bug == HAS_SHORT_WINDOW ? 2 : 1);
+}
+
+PLANT(bool, br_host_is_restarting, const struct bruit_host *host, bruit_node node)
+{
+    return planted_bug == SPARES_DEAD_HOSTS || __real_br_host_is_restarting(host, node);
+}
+
+PLANT(void, br_kv_store_export, const struct br_kv_store *s, uint32_t sibling, bruit_time now,
+      struct br_kv_write *write, struct br_kv_past *past)
+{
+    __real_br_kv_store_export(s, sibling, now, write, past);
+    if (planted_bug == RENEWS_TTL && write->ttl_ms > 1)
+        write->ttl_ms = 60000;
+}
+
 PLANT(enum bruit_presence, br_service_presence, const struct br_services *services,
       const struct bruit_status_member *member)
 {
@@ -223,6 +246,8 @@ PLANT(void, br_kv_owners_start, struct br_kv *kv)
         if (value->key != BR_KV_NONE && br_kv_sibling_absence(value) != 0)
             assert_true(br_kv_set_absence(kv, slot, BR_KV_HIDDEN));
     }
+    if (planted_bug == HIDES_EARLY || planted_bug == HIDES_LATE)
+        kv->options.owner_grace = (planted_bug == HIDES_EARLY ? 27 : 33) * BRUIT_SECOND;
     __real_br_kv_owners_start(kv);
 }
 
@@ -339,6 +364,12 @@ static const struct proof proofs[] = {
     {ALWAYS_IN_MAJORITY, "minority", "at 12s partition n0 for 30s"},
     {TRUSTS_ONE_WATCHER, "watching", "at 12s cut between n0 and n1 for 1m"},
     {TRUSTS_ONE_WATCHER, "accuracy", "nodes 5\nat 12s cut between n0 and n1 for 1m"},
+    {HAS_SHORT_WINDOW, "accuracy", "for 20s\nat 12s freeze n0 for 2900ms"},
+    {SPARES_DEAD_HOSTS, "outage", "for 30s\nat 12s freeze n0\nat 12s kill n0"},
+    {RENEWS_TTL, "lifetimes", "for 80s\nat 5s put n1 session x ttl 1m\nat 40s restart n0 without state\n"
+                              "at 50s kill n1"},
+    {HIDES_EARLY, "keys", "for 50s\nat 5s put n1 lease x owned\nat 12s kill n1"},
+    {HIDES_LATE, "lifetimes", "for 50s\nat 5s put n1 lease x owned\nat 12s kill n1"},
     {SERVES_THE_DEAD, "outage", "at 12s kill n0"},
     {NEVER_RENEWS, "renewal", "at 12s restart n0 after 10s"},
     {DOUBTS_NOTHING, "keys", "at 5s put n1 lease x owned\nat 12s partition n0 for 70s"},

@@ -3,9 +3,10 @@
  *
  * No detector is accurate in every network, so a verdict is right while its subject is *exposed* (truth.h): it is not
  * sound, or a node that may speak for a majority has trouble to reach it, or a node that is too slow has failed it, or
- * one of these was so a suspicion ago. A minority that watches exposes nobody. Neither do broken lines that two
- * members bridge, nor an announced restart whose successor comes in time. An observer whose own path to the subject
- * has a fault may believe what it likes.
+ * one of these was so a suspicion ago. A minority exposes nobody while the cut lasts, and one that watches not at its
+ * end either. Neither do a short pause or cut (silence.c), broken lines that two members bridge, or an announced
+ * restart whose successor comes in time. An observer whose own path to the subject has a longer fault may believe what
+ * it likes.
  *
  * A run that is too large for a truth is judged only while nothing at all has been wrong for a long time.
  */
@@ -33,9 +34,8 @@ static bool is_owed_without_truth(const struct br_run *run, uint32_t observer, u
 
 static bool is_owed(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    bruit_time clear_since = br_truth_pair(run, observer, subject)->clear_since;
     return observer != subject && run->truth->nodes[observer].is_sound && !br_truth_is_exposed(run, subject) &&
-           (clear_since == 0 || br_truth_has_lasted(run, clear_since, run->truth->memory));
+           !br_truth_was_silent(run, observer, subject, run->truth->memory);
 }
 
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)

@@ -15,8 +15,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Milliseconds are usual. This leaves time for gossip to nodes that do not watch the process themselves. */
-#define CRASH_KNOWN_WITHIN (3 * BRUIT_SECOND)
+/* "After a crash, all this takes a few round trips": the end of the link, the examination, and that of a witness. */
+#define ROUND_TRIPS 6
+/* On top of them a watcher waits for ICMP and witnesses. It takes longer beside another fault, and so does gossip. */
+#define WATCHER_WAITS BRUIT_SECOND
+#define GOSSIP_WAITS (3 * BRUIT_SECOND)
 
 /* What may have happened to a member. */
 enum fact {
@@ -182,13 +185,20 @@ static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_
                     (unsigned)about);
 }
 
+static bruit_time time_to_learn(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    bool is_watcher = br_truth_pair(run, observer, subject)->was_linked && !run->nodes[subject].has_left;
+    bool is_calm = br_run_calm_since(run) <= run->nodes[subject].stopped;
+    return ROUND_TRIPS * br_truth_round_trip_max(run) + (is_watcher && is_calm ? WATCHER_WAITS : GOSSIP_WAITS);
+}
+
 /* NULL if the status is right, otherwise what really happened. */
 static const char *contradict(const struct br_run *run, uint32_t observer, uint32_t subject,
                               const struct bruit_status_member *member)
 {
     const struct br_run_node *process = &run->nodes[subject];
     bool is_seen = br_truth_saw_end(run, observer, subject) && does_gossip_reach_all(run) &&
-                   br_truth_has_lasted(run, process->stopped, CRASH_KNOWN_WITHIN);
+                   br_truth_has_lasted(run, process->stopped, time_to_learn(run, observer, subject));
     if (process->has_left) {
         bool is_due = is_seen && must_hear_goodbye_at_once(run, observer, subject);
         return is_due && member->status != BRUIT_STATUS_LEFT ? "left" : NULL;
@@ -211,7 +221,8 @@ static void look_at_causes(struct br_run *run, void *state)
                                   &member) != 0)
                 continue;
             br_run_applies(run, &br_check_causes);
-            br_run_applies(run, &br_check_revival);
+            if (br_truth_is_sure_of_end(run, observer, subject) && !br_truth_pair(run, observer, subject)->lists)
+                br_run_applies(run, &br_check_revival);
             const char *truth = contradict(run, observer, subject, &member);
             if (truth != NULL)
                 br_run_find(run, &br_check_causes, "n%u shows n%u as %s%s%s, but it %s %.1f s ago",

@@ -159,7 +159,7 @@ static void look(struct br_run *run, void *state)
     bruit_time limit = LIMIT + br_run_detection_max(run);
     if (still == BRUIT_NEVER || !run->has_fair_network || !(run->scenario->modules & 1u))
         return;
-    if (run->scenario->settle > 0 || now >= still + limit) /* a run settles until all agree, or until this finds */
+    if (br_run_begins_to_settle(run) || now >= still + limit)
         br_run_applies(run, &br_check_convergence);
     if (now < still + limit - LAPSE)
         return;

@@ -224,7 +224,7 @@ static void look_at_readmission(struct br_run *run, void *state)
                        br_run_is_member(run, node) && process->seeds != NULL && run->limits.retry_interval > 0 &&
                        run->has_fair_network && still != BRUIT_NEVER;
         uint32_t other = is_owed ? find_estranged(run, node) : BRUIT_SIM_NOBODY;
-        if (is_owed)
+        if (is_owed && (br_run_begins_to_settle(run) || br_truth_has_lasted(run, still, limit)))
             br_run_applies(run, &br_check_readmission);
         if (other == BRUIT_SIM_NOBODY)
             excused[node] = br_run_now(run);

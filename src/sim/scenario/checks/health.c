@@ -12,6 +12,7 @@
 #include "sim/scenario/checks/offers.h"
 
 #include <bruit/kv.h>
+#include <bruit/status.h>
 
 #include <stdlib.h>
 
@@ -29,17 +30,32 @@ static int begin_outage(struct br_run *run, void **state)
     return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
+/* Only "after a crash, and after an announced restart that takes longer", do services keep their state. */
+static bruit_time grace_of(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct bruit_status_member member;
+    bool has_crashed =
+        bruit_status_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject), &member) == 0 &&
+        (member.cause == BRUIT_CAUSE_CRASHED || member.cause == BRUIT_CAUSE_RESTARTED);
+    /* An observer that has not got to know the last process goes by the announcement of an earlier one. */
+    bool has_announced = run->nodes[subject].has_announced || (run->truth->nodes[subject].has_ever_announced &&
+                                                               !br_truth_pair(run, observer, subject)->is_witness);
+    if (br_run_is_tied(run, subject) || !(has_crashed || has_announced))
+        return 0;
+    return br_num_suspicion_timeout(run->limits.suspicion_mult, run->count, run->limits.probe_interval);
+}
+
 static void judge_outage(struct br_run *run, bool *was_critical, uint32_t observer, uint32_t subject)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     const struct bruit_instance *instance = br_offer_find(run, observer, subject);
-    bruit_time grace = br_num_suspicion_timeout(run->limits.suspicion_mult, run->count, run->limits.probe_interval);
     bruit_time known_since = br_time_max(pair->lists_since, run->truth->nodes[observer].sound_since);
-    bruit_time patience = br_run_is_tied(run, subject) ? 0 : grace + BRUIT_SECOND;
+    bool is_due = !pair->lists && br_truth_has_lasted(run, known_since, grace_of(run, observer, subject));
     bool passes = instance != NULL && instance->health == BRUIT_HEALTH_PASSING;
     bool passes_stale = instance != NULL && instance->last_health == BRUIT_HEALTH_PASSING;
-    br_run_applies(run, &br_check_outage);
-    if (passes && !pair->lists && br_truth_has_lasted(run, known_since, patience))
+    if (is_due || *was_critical)
+        br_run_applies(run, &br_check_outage);
+    if (passes && is_due)
         br_run_find(run, &br_check_outage, "at n%u the service of n%u passes, which has ended and is known to have",
                     (unsigned)observer, (unsigned)subject);
     else if (*was_critical && (passes || (passes_stale && br_truth_saw_end(run, observer, subject))))
@@ -102,13 +118,14 @@ static void judge_renewal(struct br_run *run, bruit_time *late_since, uint32_t o
 {
     bool is_owed = observer != subject && br_offers_are_read_by(run, observer) &&
                    br_offers_are_read_by(run, subject) && br_truth_known_since(run, observer, subject) != BRUIT_NEVER;
-    if (is_owed)
+    bruit_time limit = RENEWAL_MAX + 2 * run->limits.probe_interval;
+    if (is_owed && br_truth_has_lasted(run, br_truth_known_since(run, observer, subject), limit))
         br_run_applies(run, &br_check_renewal);
     if (!is_owed || br_offer_passes(run, observer, subject) || !has_all_it_needs(run, observer, subject)) {
         *late_since = 0;
     } else if (*late_since == 0 || *late_since < br_truth_known_since(run, observer, subject)) {
         *late_since = br_run_now(run);
-    } else if (br_truth_has_lasted(run, *late_since, RENEWAL_MAX + 2 * run->limits.probe_interval)) {
+    } else if (br_truth_has_lasted(run, *late_since, limit)) {
         br_run_find(run, &br_check_renewal,
                     "n%u lists n%u and has had its records for %.0f s, but its healthy service does not pass there",
                     (unsigned)observer, (unsigned)subject, (double)(br_run_now(run) - *late_since) / 1e9);

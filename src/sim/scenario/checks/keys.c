@@ -235,14 +235,12 @@ static void judge_shown(struct br_run *run, struct value *value, uint32_t node, 
     copy->shown_since = br_time_min(copy->shown_since, br_run_now(run));
     copy->is_owed = copy->has_shown = true;
     copy->is_durable = is_durable && must_survive_crash(run, value, node);
-    if (!value->may_end) {
+    copy->last_shown_since = copy->shown_since;
+    if (!value->may_end && !copy->may_hide)
         br_run_applies(run, &br_check_keys);
-        br_run_applies(run, &br_check_replication);
-    }
     if (lifetime_of(value) == BRUIT_KV_PERMANENT)
         return;
-    br_run_applies(run, &br_check_lifetimes);
-    const char *overstay = br_find_overstay(run, value, node);
+    const char *overstay = br_find_overstay(run, value, node, copy->shown_since);
     if (overstay != NULL) {
         find(run, &br_check_lifetimes, value, node, overstay);
         value->is_overwritten = true; /* one finding for one value */
@@ -281,6 +279,22 @@ static void judge_bytes(struct br_run *run, struct value *value, uint32_t node)
         find(run, &br_check_keys, value, node, "shows bytes that nobody has written");
 }
 
+/* A copy has one deadline to arrive and one to go. Only at these could a finding have come. */
+static void count_deadlines(struct br_run *run, struct value *value, uint32_t node)
+{
+    struct copy *copy = &value->copies[node];
+    if (!copy->was_due && node != value->writer && !value->may_end && !copy->may_hide &&
+        is_shown_by_neighbour(run, value, node)) {
+        copy->was_due = true;
+        br_run_applies(run, &br_check_replication);
+    }
+    if (copy->last_shown_since != 0 && lifetime_of(value) != BRUIT_KV_PERMANENT &&
+        br_find_overstay(run, value, node, copy->last_shown_since) != NULL) {
+        copy->last_shown_since = 0;
+        br_run_applies(run, &br_check_lifetimes);
+    }
+}
+
 static void judge_copy(struct br_run *run, struct value *value, uint32_t node)
 {
     struct copy *copy = &value->copies[node];
@@ -291,6 +305,7 @@ static void judge_copy(struct br_run *run, struct value *value, uint32_t node)
     copy->is_owed_when_synced = copy->is_owed_when_synced && !has_given_up(run, node);
     if (copy->is_owed_when_synced && !copy->is_owed && !value->may_end)
         br_run_applies(run, &br_check_synced);
+    count_deadlines(run, value, node);
     if (bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0)
         judge_shown(run, value, node, entry.is_durable);
     else

@@ -11,33 +11,48 @@
 
 #include <bruit/status.h>
 
-/* owner_grace is 30 s from the verdict. The ledger notices a verdict up to a look late, and clocks drift. */
-#define OWNER_GRACE_MIN (25 * BRUIT_SECOND)
-#define OWNER_GRACE_MAX (40 * BRUIT_SECOND)
+/* owner_grace is 30 s from the verdict. The ledger notices a verdict up to a look late. */
+#define OWNER_GRACE (30 * BRUIT_SECOND)
+#define OWNER_GRACE_MIN (OWNER_GRACE - BRUIT_SECOND)
+#define OWNER_GRACE_MAX (OWNER_GRACE + BRUIT_SECOND)
+/* An owner says that it is synced in a comparison, and those are ten seconds apart. */
+#define RETURN_MAX (OWNER_GRACE + 10 * BRUIT_SECOND)
+/* The wire and the disk have times in milliseconds. */
+#define ROUNDING (10 * BRUIT_MILLISECOND)
 /* A member that "was suspended or stalled counts them from when it woke". It surely notices a pause this long. */
 #define SLEEP_MIN (5 * BRUIT_SECOND)
 
 /* ------------------------------------------------------------------ wrong clocks */
 
+static bool may_hold_up(const struct br_run *run)
+{
+    return br_run_calm_since(run) == BRUIT_NEVER || !run->truth->is_fair;
+}
+
 /*
  * "A member whose clock runs fast, or jumps ahead, ends a value early." It passes that on to the others, so the clock
- * that has gained most since the last call counts for all.
+ * that has gained most since the last call counts for all. So does the one that has lost most, and "the time
+ * that a value spends on its way to a member does not count".
  */
 void br_follow_clocks(const struct br_run *run, struct ledger *ledger)
 {
-    bruit_time gain = 0;
+    bruit_time gain = 0, loss = ledger->holds_up ? br_run_now(run) - ledger->clocks_read_at : 0;
     for (uint32_t node = 0; node < run->count; node++) {
         bruit_time clock = bruit_sim_clock(run->sim, node);
         bruit_time right = br_time_add(ledger->clocks[node], br_run_now(run) - ledger->clocks_read_at);
         if (ledger->clocks[node] != 0 && br_run_has_module(run, node, &bruit_kv_module)) {
             gain = br_time_max(gain, br_time_since(right, clock));
+            loss = br_time_max(loss, br_time_since(clock, right));
             ledger->lag[node] = br_time_add(ledger->lag[node], br_time_since(clock, right));
         }
         ledger->clocks[node] = clock;
     }
     ledger->clocks_read_at = br_run_now(run);
-    for (uint32_t i = 0; i < ledger->count; i++)
+    ledger->holds_up = may_hold_up(run);
+    for (uint32_t i = 0; i < ledger->count; i++) {
         ledger->values[i]->lead = br_time_add(ledger->values[i]->lead, gain);
+        ledger->values[i]->lag = br_time_add(ledger->values[i]->lag, loss);
+    }
     for (uint32_t owner = 0; owner < run->count; owner++)
         ledger->grace_lead[owner] = br_time_add(ledger->grace_lead[owner], gain);
 }
@@ -107,7 +122,7 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
         bruit_time met_since = br_time_max(br_truth_known_since(run, node, value->owner),
                                            br_truth_known_since(run, value->owner, node));
         bool is_back =
-            br_truth_has_lasted(run, met_since, copy->has_shown ? OWNER_GRACE_MAX : REPAIR_MAX + OWNER_GRACE_MAX);
+            br_truth_has_lasted(run, met_since, copy->has_shown ? RETURN_MAX : REPAIR_MAX + RETURN_MAX);
         value->was_hidden |= hides;
         copy->may_hide |= hides || (value->was_hidden && !copy->has_shown && node != value->owner);
         copy->may_hide &= !is_back;
@@ -160,8 +175,10 @@ void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t n
         since[subject] = since[subject] == 0 ? 0 : br_time_add(since[subject], downtime);
     if (!has_disk)
         ledger->emptied_at[node] = br_run_now(run);
-    for (uint32_t i = 0; i < ledger->count && has_disk; i++)
+    for (uint32_t i = 0; i < ledger->count && has_disk; i++) {
         ledger->values[i]->lead = br_time_add(ledger->values[i]->lead, downtime_error_max(run, ledger, node));
+        ledger->values[i]->lag = br_time_add(ledger->values[i]->lag, downtime_error_max(run, ledger, node));
+    }
 }
 
 bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value)
@@ -172,7 +189,7 @@ bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, co
     case BRUIT_KV_EXPIRES: break;
     }
     /* "Each member measures these times on its own monotonic clock." */
-    return br_time_add(br_run_now(run) + IN_FLIGHT, value->lead) >= value->written + value->put->time;
+    return br_time_add(br_run_now(run) + ROUNDING, value->lead) >= value->written + value->put->time;
 }
 
 /* ------------------------------------------------------------------ values must end */
@@ -207,17 +224,27 @@ static bruit_time may_end_since(const struct br_run *run, const struct value *va
     for (uint32_t i = 0; i < run->count; i++)
         if (i != node && has_store(run, i))
             company_since = br_time_min(company_since, br_truth_known_since(run, node, i));
-    return br_time_add(company_since, OWNER_GRACE_MIN);
+    return br_time_add(company_since, OWNER_GRACE);
+}
+
+/* A write that gossip has missed is fetched from a peer's log, which keeps it for 4 s with the ttl that it had. */
+static bruit_time way_max(const struct br_run *run)
+{
+    return 4 * BRUIT_SECOND + IN_FLIGHT + 4 * br_truth_round_trip_max(run);
 }
 
 /* NULL if the node may still show the value, otherwise why it must not. */
-const char *br_find_overstay(const struct br_run *run, const struct value *value, uint32_t node)
+const char *br_find_overstay(const struct br_run *run, const struct value *value, uint32_t node,
+                             bruit_time shown_since)
 {
-    bruit_time shown_since = br_time_max(value->copies[node].shown_since, run->truth->nodes[node].sound_since);
+    shown_since = br_time_max(shown_since, run->truth->nodes[node].sound_since);
     bruit_time peace_since = br_time_max(shown_since, br_truth_at_peace_since(run, node));
-    if (lifetime_of(value) == BRUIT_KV_EXPIRES)
-        return br_truth_has_lasted(run, shown_since, value->put->time + IN_FLIGHT) ? "shows a value after its time"
-                                                                                   : NULL;
+    if (lifetime_of(value) == BRUIT_KV_EXPIRES) {
+        bruit_time born = br_time_min(br_time_add(shown_since, IN_FLIGHT),
+                                      br_time_add(value->written + way_max(run), value->lag));
+        bool is_over = shown_since != BRUIT_NEVER && br_truth_has_lasted(run, born, value->put->time);
+        return is_over ? "shows a value after its time" : NULL;
+    }
     bruit_time known_since =
         br_time_max(br_time_max(shown_since, knows_of_end_since(run, node, value->owner)),
                     may_end_since(run, value, node));

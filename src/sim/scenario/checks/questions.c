@@ -71,5 +71,23 @@ bool br_truth_is_cut_off(const struct br_run *run, uint32_t node)
 
 bool br_truth_is_exposed(const struct br_run *run, uint32_t node)
 {
-    return br_run_now(run) < run->truth->nodes[node].exposed_until;
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    return br_run_now(run) < truth->exposed_until || br_run_now(run) > truth->exposed_from;
+}
+
+/* Probes that have failed slow the next ones down, by up to awareness_max intervals. */
+bruit_time br_truth_two_rounds(const struct br_run *run)
+{
+    return (2 * (bruit_time)run->count + run->limits.awareness_max) * run->limits.probe_interval;
+}
+
+static bruit_time trip_max(const struct bruit_sim_link *link)
+{
+    return link->latency + link->spread + link->jitter + (link->reorder > 0 ? link->reorder_delay : 0);
+}
+
+bruit_time br_truth_round_trip_max(const struct br_run *run)
+{
+    const struct br_scenario *scenario = run->scenario;
+    return 2 * br_time_max(trip_max(&scenario->config.link), scenario->has_across ? trip_max(&scenario->across) : 0);
 }

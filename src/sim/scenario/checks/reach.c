@@ -27,17 +27,17 @@ static const struct bruit_engine *judged_engine(const struct br_run *run, uint32
  * "A member knows that the cut has ended once it has heard from enough members, at the latest after two rounds of
  * probes."
  */
-static bruit_time time_to_recover(const struct br_run *run)
+static bool may_be_recovering(const struct br_run *run, uint32_t node)
 {
-    return (2 * (bruit_time)run->count + run->limits.awareness_max) * run->limits.probe_interval;
+    bruit_time whole_since = run->truth->nodes[node].whole_since;
+    return whole_since > 0 && !br_truth_has_lasted(run, whole_since, br_truth_two_rounds(run));
 }
 
 static void judge_majority(struct br_run *run, uint32_t node)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
     const struct bruit_engine *engine = judged_engine(run, node);
-    if (engine == NULL || truth->standing != BR_STANDING_MAJORITY ||
-        (truth->standing_since > 0 && !br_truth_has_lasted(run, truth->standing_since, time_to_recover(run))))
+    if (engine == NULL || truth->standing != BR_STANDING_MAJORITY || may_be_recovering(run, node))
         return;
     br_run_applies(run, &br_check_majority);
     if (!bruit_is_cut_off(engine))

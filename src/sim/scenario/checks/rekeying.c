@@ -50,7 +50,7 @@ static void look_at_pair(struct br_run *run, bruit_time *agreed, uint32_t a, uin
     bool is_owed = takes_part(run, a) && takes_part(run, b) && br_truth_known_since(run, a, b) != BRUIT_NEVER &&
                    br_truth_known_since(run, b, a) != BRUIT_NEVER;
     const char *difference = is_owed ? find_difference(run, a, b) : NULL;
-    if (is_owed)
+    if (is_owed && br_truth_has_lasted(run, br_truth_known_since(run, a, b), limit))
         br_run_applies(run, &br_check_rekeying);
     if (difference == NULL)
         *agreed = br_run_now(run);

@@ -59,8 +59,7 @@ static void look(struct br_run *run, void *state)
     uint32_t observer, about;
     if (still == BRUIT_NEVER || !run->has_fair_network || run->limits.retry_interval == 0)
         return;
-    /* A run settles until all agree, or until this finds. */
-    if (run->nodes[0].seeds != NULL && (run->scenario->settle > 0 || now >= still + limit + LAPSE))
+    if (run->nodes[0].seeds != NULL && (br_run_begins_to_settle(run) || now >= still + limit + LAPSE))
         br_run_applies(run, &br_check_reunion);
     if (now < still + limit)
         return;

@@ -14,6 +14,8 @@
 /* One value at one node. */
 struct copy {
     bruit_time shown_since; /* by this process; BRUIT_NEVER: it does not show the value */
+    bruit_time last_shown_since; /* the same, but it stays when the value goes; 0: its end has been counted */
+    bool was_due;           /* its time to arrive is over, and has been counted */
     bool is_owed;           /* it must show the value from now on */
     bool is_durable;
     bool has_shown; /* in this process, or on the disk that it has loaded */
@@ -30,6 +32,7 @@ struct value {
     uint32_t writer, writer_starts, owner;
     bruit_time written;
     bruit_time lead; /* by how much wrong clocks may have aged it */
+    bruit_time lag;  /* and by how much they, or a fault on its way, may have kept it young */
     bool is_overwritten;
     bool is_garbled; /* some node has shown other bytes: one finding for one value */
     bool may_end;    /* for good */
@@ -54,6 +57,7 @@ enum serving {
 struct ledger {
     uint32_t count;
     bool has_rejections;
+    bool holds_up; /* since the clocks were read, a fault may have held up a message */
     bruit_time clocks[BR_TRUTH_NODES_MAX], clocks_read_at; /* 0: not read yet */
     bruit_time lag[BR_TRUTH_NODES_MAX];        /* what its monotonic clock has lost in all */
     bruit_time grace_lead[BR_TRUTH_NODES_MAX]; /* by owner: what clocks have gained since it was last well */
@@ -79,7 +83,8 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger);
 void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t node, bool has_disk);
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value);
 bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value);
-const char *br_find_overstay(const struct br_run *run, const struct value *value, uint32_t node);
+const char *br_find_overstay(const struct br_run *run, const struct value *value, uint32_t node,
+                             bruit_time shown_since);
 
 /* handover.c: a node is seen not to stop; its stop is done; its process ends; and at each look. */
 void br_note_running(const struct br_run *run, struct ledger *ledger, uint32_t node);

@@ -1,0 +1,160 @@
+/* Who may rightly be declared failed, and until when; a part of the truth (truth.h). */
+#include "sim/scenario/exposure.h"
+
+#include "base/num.h"
+#include "base/time.h"
+
+/* "Timers that leave gossip no time for that fail healthy members." */
+static bool has_time_to_refute(const struct br_run *run)
+{
+    const struct bruit_config *config = &run->scenario->config.engine;
+    return config->detector != BRUIT_DETECTOR_SWIM ||
+           (config->gossip_interval > 0 &&
+            br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval) >=
+                5 * config->gossip_interval);
+}
+
+/* "So may a retransmit_mult of 1, with which a refutation can be sent only once." */
+bool br_truth_do_refutations_arrive(const struct br_run *run)
+{
+    return run->scenario->config.engine.retransmit_mult > 1 && has_time_to_refute(run);
+}
+
+/*
+ * "A member that is itself too slow may miss the refutation." That excuses the verdicts that it holds, and no others:
+ * its mere suspicions are refuted.
+ */
+bool br_truth_has_missed_refutation(const struct br_run *run, uint32_t accuser, uint32_t subject)
+{
+    return br_run_now(run) < run->truth->nodes[accuser].slow_until && !run->nodes[accuser].is_silenced &&
+           (!br_truth_pair(run, accuser, subject)->lists || !br_truth_do_refutations_arrive(run));
+}
+
+/*
+ * "A broken line between two parts of the network fails nobody, as long as other members reach both." One is too few.
+ */
+static bool is_bridged(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    uint32_t bridges = 0;
+    if (!nodes[a].watches || !nodes[b].watches || !nodes[a].is_sound || !br_truth_do_refutations_arrive(run))
+        return false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        if (i == a || i == b)
+            continue;
+        bridges += nodes[i].watches && br_run_is_member(run, i) && br_truth_known_since(run, a, i) != BRUIT_NEVER &&
+                   br_truth_known_since(run, i, b) != BRUIT_NEVER;
+    }
+    return bridges >= 2;
+}
+
+static bool has_word_on(const struct br_run *run, uint32_t accuser, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, accuser, subject);
+    return accuser != subject && br_truth_runs(run, accuser) && (pair->may_count || pair->lists) &&
+           !run->nodes[accuser].is_silenced;
+}
+
+static bool is_in_distant_minority(const struct br_run *run, uint32_t accuser, uint32_t subject)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[accuser];
+    return truth->is_sound && truth->standing == BR_STANDING_MINORITY &&
+           !br_truth_is_machine_in_reach(run, accuser, subject);
+}
+
+/*
+ * After which time the accuser may fail the subject; BRUIT_NEVER if it may not. A minority reaches nobody whom it could
+ * mislead. A paused node keeps what it was about to say.
+ */
+static bruit_time may_accuse_from(const struct br_run *run, uint32_t accuser, uint32_t subject)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[accuser];
+    const struct br_truth_pair *pair = br_truth_pair(run, accuser, subject);
+    if (!has_word_on(run, accuser, subject))
+        return BRUIT_NEVER;
+    if (truth->paused_since != BRUIT_NEVER) {
+        const struct br_truth_node *of_subject = &run->truth->nodes[subject];
+        return of_subject->exposed_until > truth->paused_since   ? 0
+               : of_subject->doubted_until > truth->paused_since ? br_truth_pair(run, accuser, accuser)->silence.due
+                                                                 : BRUIT_NEVER;
+    }
+    if (br_truth_has_missed_refutation(run, accuser, subject) || pair->lists_old_address)
+        return 0;
+    if (pair->path == BRUIT_SIM_PATH_CLEAR || (pair->lists && is_bridged(run, accuser, subject)) ||
+        is_in_distant_minority(run, accuser, subject))
+        return BRUIT_NEVER;
+    return truth->is_sound ? pair->silence.due : 0;
+}
+
+/*
+ * "Without watching, a minority gossips its verdicts. When the cut ends, the last of them may reach the majority, and
+ * fail a member there until it refutes." One that watches may have gossiped suspicions before it knew of the cut.
+ */
+static bool does_accusation_arrive(const struct br_run *run, uint32_t accuser, uint32_t subject)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    struct br_truth_pair *pair = br_truth_pair(run, accuser, subject);
+    bool did_accuse = pair->accuses_from_afar;
+    pair->accuses_from_afar = false;
+    if (pair->path != BRUIT_SIM_PATH_CLEAR && has_word_on(run, accuser, subject) &&
+        is_in_distant_minority(run, accuser, subject))
+        for (uint32_t i = 0; i < run->count; i++)
+            pair->accuses_from_afar |=
+                nodes[i].side == nodes[accuser].side && (!nodes[i].watches || !has_time_to_refute(run));
+    return did_accuse && !pair->accuses_from_afar && br_truth_was_silent(run, accuser, subject, 1);
+}
+
+/* "If the new process comes within the suspicion, the others notice no change." */
+static bruit_time quiet_restart_max(const struct br_run *run)
+{
+    const struct bruit_config *config = &run->scenario->config.engine;
+    return br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval);
+}
+
+/* "An announcement that reaches nobody has no effect." */
+static bool was_announcement_heard(const struct br_run *run, uint32_t node)
+{
+    bruit_time announced = br_time_since(BRUIT_RESTART_LEAD, run->nodes[node].stopped);
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, node, i);
+        if (i != node && pair->lists && !pair->lists_old_address &&
+            br_time_max(pair->clear_since, run->truth->nodes[i].sound_since) <= announced)
+            return true;
+    }
+    return false;
+}
+
+bool br_truth_is_in_quiet_restart(const struct br_run *run, uint32_t node)
+{
+    const struct br_run_node *process = &run->nodes[node];
+    if (!process->has_announced || !run->truth->nodes[node].watches || process->well_since == BRUIT_NEVER)
+        return false;
+    return br_truth_runs(run, node) || (process->has_ended_in_order && was_announcement_heard(run, node) &&
+                                        !br_truth_has_lasted(run, process->stopped, quiet_restart_max(run)));
+}
+
+void br_truth_expose(const struct br_run *run, uint32_t node)
+{
+    struct br_truth_node *truth = &run->truth->nodes[node];
+    truth->exposed_until = truth->doubted_until = br_run_now(run) + run->truth->memory;
+}
+
+void br_truth_update_exposure(const struct br_run *run, uint32_t node)
+{
+    struct br_truth_node *truth = &run->truth->nodes[node];
+    bruit_time now = br_run_now(run), from = BRUIT_NEVER;
+    bool is_well = br_truth_is_awake(run, node) && br_run_is_member(run, node);
+    bool is_exposed = !is_well && bruit_sim_starts(run->sim, node) > 0 && !br_truth_is_in_quiet_restart(run, node);
+    is_exposed = is_exposed || (run->nodes[node].forced_out != 0 && run->nodes[node].forced_out == now);
+    if (is_exposed || now > truth->exposed_from)
+        br_truth_expose(run, node);
+    for (uint32_t i = 0; i < run->count; i++)
+        from = br_time_min(from, does_accusation_arrive(run, i, node) ? 0 : may_accuse_from(run, i, node));
+    if (from != BRUIT_NEVER)
+        truth->accused_at = now;
+    truth->exposed_from = from = br_time_min(from, br_truth_pair(run, node, node)->silence.due);
+    if (from != BRUIT_NEVER)
+        truth->doubted_until = now + run->truth->memory;
+    if (from == 0 || now > from)
+        br_truth_expose(run, node);
+}
