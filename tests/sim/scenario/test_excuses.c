@@ -37,6 +37,13 @@ static void test_a_short_pause_or_cut_excuses_nothing(void **state)
                    "nodes 5\nlike agent\nwithout accuracy\nlatency 2s\nfor 18s\nat 1s pause all for 1ms\n");
 }
 
+static void test_a_witness_behind_a_new_cut_may_find_a_crash_as_silence(void **state)
+{
+    (void)state;
+    expect_finding("", "seed 687\nnodes 3\nlike agent\nfor 20s\nat 12s cut between n0 and n1 for 5050ms\n"
+                       "at 12050ms put n0 k v\nat 12050ms kill n0\n");
+}
+
 static void test_pauses_add_up(void **state)
 {
     (void)state;
@@ -131,6 +138,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_slow_node_excuses_no_verdict_of_others),
         cmocka_unit_test(test_a_short_pause_or_cut_excuses_nothing),
+        cmocka_unit_test(test_a_witness_behind_a_new_cut_may_find_a_crash_as_silence),
         cmocka_unit_test(test_pauses_add_up),
         cmocka_unit_test(test_a_minority_without_watching_may_mislead_when_the_cut_ends),
         cmocka_unit_test(test_a_minority_excuses_no_verdict_while_the_cut_lasts),
