@@ -80,6 +80,8 @@ def test_a_restore_counts_the_keys_that_it_does_not_name(lab):
     for i in range(25, 35):
         node.put(f"kv/{i:02}", "later")
     assert b" more" not in command(lab, node, "restore", "-dry-run", path)
+    same(json.loads(command(lab, node, "restore", "-dry-run", "-format=json", path))["changes"],
+         [{"change": "add" if i < 25 else "replace", "key": f"{i:02}"} for i in range(35)])
     lines = command(lab, node, "restore", path).decode().splitlines()
     same([line for line in lines if " more" in line], ["add      and 15 more; -dry-run lists all"])
 

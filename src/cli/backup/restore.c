@@ -220,8 +220,15 @@ static int compare_values(struct restoring *r, struct stored_key *out)
 static void plan_change(struct restoring *r, enum change change, struct bruit_bytes key)
 {
     r->planned[change]++;
-    if (change == CHANGE_NONE || r->cli->is_json || (!r->options->dry_run && r->planned[change] > NAMES_MAX))
+    if (change == CHANGE_NONE || (!r->options->dry_run && r->planned[change] > NAMES_MAX))
         return;
+    if (r->cli->is_json && r->options->dry_run) {
+        br_json_object(&r->cli->json, NULL);
+        br_json_string(&r->cli->json, "change", change_names[change]);
+        br_json_bytes(&r->cli->json, "key", key);
+        br_json_close(&r->cli->json);
+        return;
+    }
     br_blob_printf(&r->cli->text, "%-7s  ", change_names[change]);
     br_kv_quote_key(&r->cli->text, key);
     br_blob_text(&r->cli->text, "\n");
@@ -340,8 +347,12 @@ static int make_plan(struct restoring *r)
         error = br_members_fetch(session, &r->members);
     if (error != 0)
         return br_why(r->source.why, error, "%s", session->why);
+    if (!r->options->dry_run)
+        return walk_keys(r, WALK_PLAN);
+    br_json_array(&r->cli->json, "changes");
     error = walk_keys(r, WALK_PLAN);
-    return error == 0 && r->options->dry_run ? check_before_writing(r, r->is_blind ? 0 : BR_CAVEAT_PATIENCE) : error;
+    br_json_close(&r->cli->json);
+    return error != 0 ? error : check_before_writing(r, r->is_blind ? 0 : BR_CAVEAT_PATIENCE);
 }
 
 static void tell_plan(struct restoring *r)
