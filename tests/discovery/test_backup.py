@@ -164,6 +164,18 @@ def test_an_agent_that_lacks_keys_replaces_no_backup(lab):
     same((os.stat(path).st_ino, os.listdir(os.path.dirname(path))), (before.st_ino, ["keys"]))
 
 
+# The backup is longer than its pipe holds, so it stands still while the agent ends.
+@discovery()
+def test_a_backup_says_that_its_agent_has_stopped(lab):
+    node = Node(lab)
+    put(node, b"large", bytes(200000))
+    with subprocess.Popen([lab.binaries["ours"], "backup", "-rpc-addr=" + node.rpc_text, "-"], stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE) as backup:
+        backup.stdout.read(1)
+        node.agent.kill()
+        assert b"No backup was made: the agent has stopped" in backup.communicate(timeout=120)[1]
+
+
 # The agent has no room for the write that is to be undone, so its own copy still equals the backup.
 @discovery()
 def test_a_restore_at_a_full_agent_undoes_what_it_has_refused(lab):

@@ -265,7 +265,7 @@ static int make_change(struct restoring *r, enum change change, struct bruit_byt
     r->written += change != CHANGE_DELETE;
     br_backup_tell_progress(r->cli, &r->told_at, r->deleted + r->written,
                             count_writes(r) + r->planned[CHANGE_DELETE]);
-    return error == 0 ? 0 : br_why(r->source.why, error, "%s", r->writer.session.why);
+    return error == 0 ? 0 : br_backup_source_blame(&r->source, &r->writer.session, error);
 }
 
 /* Handles the lower of the two current keys, and moves past it. */
@@ -310,7 +310,7 @@ static int walk_keys(struct restoring *r, enum walk walk)
     while (error == 0 && (r->count > 0 || (r->options->prune && r->source.key.size > 0)))
         error = visit_key(r, walk);
     if (error == 0 && (error = br_backup_flush(&r->writer)) != 0)
-        (void)br_why(r->source.why, error, "%s", r->writer.session.why);
+        (void)br_backup_source_blame(&r->source, &r->writer.session, error);
     return error;
 }
 
@@ -346,7 +346,7 @@ static int make_plan(struct restoring *r)
     if (error == 0)
         error = br_members_fetch(session, &r->members);
     if (error != 0)
-        return br_why(r->source.why, error, "%s", session->why);
+        return br_backup_source_blame(&r->source, session, error);
     if (!r->options->dry_run)
         return walk_keys(r, WALK_PLAN);
     br_json_array(&r->cli->json, "changes");

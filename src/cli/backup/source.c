@@ -21,11 +21,19 @@ void br_backup_tell_progress(const struct br_cli *cli, bruit_time *told_at, uint
     br_cli_warn(cli, "%" PRIu64 " of about %" PRIu64 " keys", done, all > done ? all : done);
 }
 
+/* A session says "client closed", as Serf's does, which sounds like a fault of the command. */
+int br_backup_source_blame(struct br_backup_source *source, const struct br_session *session, int error)
+{
+    if (strcmp(session->why, "client closed") == 0)
+        return br_why(source->why, error, "the agent has stopped or closed the connection: its log says why");
+    return br_why(source->why, error, "%s", session->why);
+}
+
 /* Passes the result of a session on, with its sentence. */
 static int adopt_error(struct br_backup_source *source, struct br_session *session, int error)
 {
     error = error != 0 ? error : br_session_check_replies(session);
-    return error == 0 ? 0 : br_why(source->why, error, "%s", session->why);
+    return error == 0 ? 0 : br_backup_source_blame(source, session, error);
 }
 
 static int ask_agent(struct br_backup_source *source, struct br_session *session, const char *command,

@@ -58,6 +58,9 @@ void br_backup_source_name_value(const struct br_backup_source *source, size_t i
 /* Does the agent hold more for the current key than its `values`? Those may be hidden ones. */
 bool br_backup_source_has_unshown(const struct br_backup_source *source);
 
+/* Passes an error of a session on, with its sentence in `why`. */
+int br_backup_source_blame(struct br_backup_source *source, const struct br_session *session, int error);
+
 /* Tells a person or a log how far the work is, once a second. `told_at` begins as the time of the start. */
 void br_backup_tell_progress(const struct br_cli *cli, bruit_time *told_at, uint64_t done, uint64_t all);
 
