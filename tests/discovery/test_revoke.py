@@ -60,7 +60,7 @@ def test_the_revoked_agent_learns_nothing_also_through_a_member_that_was_down(la
     expect_shut_out(thief, [gamma], "after")
     same(alpha.revoke(root, "delta")["id"], result["id"])
     same(states(gamma), [("delta", "revoked")])
-    alpha.says(0, "No faults found", "doctor")
+    alpha.says(0, "(it has been revoked): TLS with this address failed", "doctor")
 
 
 @discovery()

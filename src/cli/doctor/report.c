@@ -28,7 +28,12 @@ void br_doctor_report_findings(struct br_doctor *doctor)
     br_json_close(&cli->json);
     br_diagnosis_conclude(doctor->diagnosis, &cli->json);
     unsigned count = br_diagnosis_count(doctor->diagnosis);
-    if (count == 0)
+    unsigned warnings = 0;
+    for (int i = 0; i < BR_FAULT_COUNT; i++)
+        warnings += doctor->diagnosis->findings[i].count > 0 && br_fault_is_warning(i);
+    if (count == 0 && warnings > 0)
+        br_cli_line(cli, "\n%u warning%s:", warnings, warnings == 1 ? "" : "s");
+    else if (count == 0)
         br_cli_line(cli, "\nNo faults found, as far as this agent can tell.");
     else
         br_cli_line(cli, "\n%u finding%s:", count, count == 1 ? "" : "s, the most serious first");

@@ -210,6 +210,8 @@ static void test_spare_keys_and_flaps_are_warnings(void **state)
     assert_int_equal(run_doctor(), 0);
     assert_contains(output, "\nWarning: b (10.0.0.2:7946): it failed, returned and failed again");
     assert_contains(output, "\nWarning: 2 keys: more than one key is installed\n");
+    assert_contains(output, "\n2 warnings:\n");
+    assert_null(strstr(output, "No faults found"));
 }
 
 /* A member has six seconds to finish its leave. */
