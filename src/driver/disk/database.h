@@ -37,6 +37,7 @@ struct br_sqlite {
     bool is_sealed;           /* false for a file of 0.3 or earlier, until its seal is written */
     bool is_unproven;         /* at the start: a file without a seal lay beside a write-ahead log */
     bool lacked_wal;          /* at the start, although the last user had not closed the file */
+    bool had_damaged_wal;     /* at the start */
     struct br_seal seal;      /* as of the last commit */
     struct br_wal wal;
     dev_t device; /* of the file that is open: these two say which one it is */

@@ -67,6 +67,8 @@ int br_disk_load(struct br_sqlite *store, struct bruit_engine *engine, struct br
     int error = br_sqlite_read(store, load_record, &load, why);
     if (error == 0 && br_sqlite_lacked_wal(store))
         bruit_kv_load_outdated(engine, "state.db was not closed, and its log state.db-wal is gone");
+    if (error == 0 && br_sqlite_had_damaged_wal(store))
+        bruit_kv_load_outdated(engine, "the log state.db-wal is damaged, or a crash has torn its last write");
     if (error == 0 && br_sqlite_was_unproven(store))
         bruit_kv_load_outdated(
             engine, "an older release did not close state.db, and nothing proves that state.db-wal "

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "driver/disk/database.h"
 #include "driver/disk/folder.h"
+#include "driver/disk/frames.h"
 #include "driver/disk/library.h"
 #include "driver/disk/tables.h"
 
@@ -87,6 +88,11 @@ const char *br_sqlite_path(const struct br_sqlite *store)
 bool br_sqlite_lacked_wal(const struct br_sqlite *store)
 {
     return store->lacked_wal;
+}
+
+bool br_sqlite_had_damaged_wal(const struct br_sqlite *store)
+{
+    return store->had_damaged_wal;
 }
 
 bool br_sqlite_was_unproven(const struct br_sqlite *store)
@@ -347,6 +353,7 @@ static int open_file(struct br_sqlite *store, char *why)
 {
     int64_t format = 0;
     bool has_wal = br_wal_exists(store);
+    store->had_damaged_wal = has_wal && br_frames_are_damaged(store->path);
     uint64_t serial_min = has_wal ? br_seal_serial_without_wal(store) : 0;
     int code = connect_to_file(store, has_wal);
     if (code != SQLITE_OK)

@@ -54,6 +54,9 @@ bool br_sqlite_is_in_place(const struct br_sqlite *store);
  */
 bool br_sqlite_lacked_wal(const struct br_sqlite *store);
 
+/* The same for a log that was there, and of which SQLite could not read all commits. */
+bool br_sqlite_had_damaged_wal(const struct br_sqlite *store);
+
 /* Whether nothing proved at this start that the file and its write-ahead log belong together (seal.h). */
 bool br_sqlite_was_unproven(const struct br_sqlite *store);
 

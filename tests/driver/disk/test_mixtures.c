@@ -41,6 +41,7 @@ static char folder[64], database_path[96], log_path[96], why[BR_WHY_MAX];
 static struct copy copies[COPIES_MAX];
 static size_t copy_count;
 static uint64_t random_state;
+static bool had_damaged_log; /* at the last start */
 
 static uint32_t below(size_t limit)
 {
@@ -217,6 +218,7 @@ static int start(uint64_t *content)
     int error = br_sqlite_open(&store, folder, words, why);
     if (error == 0)
         error = br_sqlite_read(store, add_fingerprint, content, why);
+    had_damaged_log = error == 0 && br_sqlite_had_damaged_wal(store);
     br_sqlite_close(store);
     return error;
 }
@@ -245,6 +247,26 @@ static void test_files_of_one_moment_open_whole(void **state)
         if (start(&content) != 0)
             fail_msg("copy %td: %s", copy - copies, why);
         assert_int_equal(content, copy->content);
+        assert_false(had_damaged_log);
+    }
+}
+
+/* After a crash, one byte of the log changes: each of its header and of the first frame's head, then any. */
+static void test_a_changed_byte_in_the_log_loses_nothing_in_silence(void **state)
+{
+    uint64_t content;
+    (void)state;
+    for (size_t i = 0; i < 120;) {
+        struct copy *copy = &copies[below(copy_count)];
+        if (copy->log.size == 0)
+            continue;
+        size_t at = i < 56 ? i : below(copy->log.size);
+        copy->log.data[at] ^= 0x40;
+        put_files(br_blob_bytes(&copy->database), br_blob_bytes(&copy->log));
+        copy->log.data[at] ^= 0x40;
+        if (start(&content) == 0 && content != copy->content && !had_damaged_log)
+            fail_msg("byte %zu of the log of copy %td has cost records in silence", at, copy - copies);
+        i++;
     }
 }
 
@@ -326,6 +348,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_files_of_one_moment_open_whole),
+        cmocka_unit_test(test_a_changed_byte_in_the_log_loses_nothing_in_silence),
         cmocka_unit_test(test_a_log_of_another_time_is_harmless_or_refused),
         cmocka_unit_test(test_pages_of_two_times_are_harmless_or_refused),
         cmocka_unit_test(test_planted_bugs_are_found),
