@@ -97,8 +97,8 @@ static void on_database_closed(void *context)
     struct store *store = context;
     store->sqlite = NULL;
     if (store->was_removed)
-        BR_LOG(store->agent, ERROR, "state.db was moved away or deleted while this agent ran: keys that no other "
-                                    "member has are gone");
+        BR_LOG(store->agent, ERROR, "state.db was cut short, moved away or deleted while this agent ran: keys that "
+                                    "no other member has are gone");
 }
 
 /* Closes the database with a job, because closing writes to the disk too. */

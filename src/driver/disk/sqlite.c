@@ -386,11 +386,12 @@ int br_sqlite_read(struct br_sqlite *store, br_sqlite_record_fn fn, void *contex
     return code == SQLITE_OK ? error : explain_error(store, code, why);
 }
 
-/* What goes into a file that was deleted is written, synced, and gone. */
+/* What goes into a file that was deleted or emptied is written, synced, and gone. */
 bool br_sqlite_is_in_place(const struct br_sqlite *store)
 {
     struct stat about;
-    return stat(store->path, &about) == 0 && about.st_dev == store->device && about.st_ino == store->inode;
+    return stat(store->path, &about) == 0 && about.st_dev == store->device && about.st_ino == store->inode &&
+           about.st_size >= store->wal.size_min;
 }
 
 /* Checks that both files are still those that a start would find. Returns 0, or an error with a sentence in `why`. */
@@ -402,7 +403,7 @@ static int secure_files(struct br_sqlite *store, char *why)
         return code == SQLITE_OK ? 0 : explain_error(store, code, why);
     (void)snprintf(why, BR_WHY_MAX,
                    "%.300s%s while this %s uses it: restart the %s, and the other members give back what they have",
-                   store->path, is_there ? "-wal was cut short" : " was moved away or deleted",
+                   store->path, is_there ? "-wal was cut short" : " was cut short, moved away or deleted",
                    store->words.user, store->words.user);
     return BRUIT_EIO;
 }

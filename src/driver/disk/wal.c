@@ -40,6 +40,13 @@ int br_wal_keep_at_close(struct br_sqlite *store, bool keeps)
     return store->db_config(store->database, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, (int)keeps, (int *)NULL);
 }
 
+static void note_database_size(struct br_sqlite *store)
+{
+    struct stat about;
+    if (stat(store->path, &about) == 0)
+        store->wal.size_min = about.st_size;
+}
+
 /* SQLite opens the log at the first read. */
 static int note_wal(struct br_sqlite *store)
 {
@@ -50,6 +57,7 @@ static int note_wal(struct br_sqlite *store)
         return code != SQLITE_OK ? code : SQLITE_CANTOPEN;
     store->wal.inode = about.st_ino;
     store->wal.size = about.st_size;
+    note_database_size(store);
     return SQLITE_OK;
 }
 
@@ -88,7 +96,9 @@ int br_wal_checkpoint(struct br_sqlite *store, bool truncates)
     store->wal.has_header = false; /* after a checkpoint, SQLite writes the log from its start */
     if (truncates)
         store->wal.size = 0;
-    return br_database_execute(store, truncates ? "PRAGMA wal_checkpoint(TRUNCATE)" : "PRAGMA wal_checkpoint");
+    int code = br_database_execute(store, truncates ? "PRAGMA wal_checkpoint(TRUNCATE)" : "PRAGMA wal_checkpoint");
+    note_database_size(store);
+    return code;
 }
 
 /* ------------------------------------------------------------------ room */

@@ -19,6 +19,7 @@ struct br_sqlite;
 struct br_wal {
     ino_t inode;       /* of the file that SQLite has open */
     off_t size;        /* after our last change */
+    off_t size_min;    /* of state.db, which only a checkpoint shortens */
     int frames;        /* pages in it after the last commit */
     bool has_header;   /* it has the first page of the database, and SQLite will append to it */
     bool is_cut;       /* somebody else has shortened it, so neither file can be trusted */

@@ -602,6 +602,19 @@ static void test_a_log_that_is_emptied_in_use_ends_all_writes(void **state)
     br_sqlite_close(store);
 }
 
+/* Commits go to the log, so SQLite does not notice that state.db is empty. A start would not find them. */
+static void test_a_file_that_is_emptied_in_use_ends_all_writes(void **state)
+{
+    (void)state;
+    struct br_sqlite *store = open_store();
+    assert_int_equal(write_one(store, "early"), 0);
+    assert_int_equal(truncate(br_sqlite_path(store), 0), 0);
+    assert_int_equal(write_one(store, "late"), BRUIT_EIO);
+    assert_non_null(strstr(why, "cut short"));
+    assert_false(br_sqlite_is_in_place(store));
+    br_sqlite_close(store);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -626,6 +639,7 @@ int main(void)
         TEST(test_a_log_that_is_removed_in_use_is_replaced),
         TEST(test_a_log_that_is_removed_after_a_crash_is_missed),
         TEST(test_a_log_that_is_emptied_in_use_ends_all_writes),
+        TEST(test_a_file_that_is_emptied_in_use_ends_all_writes),
     };
     return cmocka_run_group_tests_name("sqlite", tests, NULL, NULL);
 }
