@@ -68,8 +68,7 @@ class Promises(unittest.TestCase):
     def test_checks_quote_their_exceptions_from_the_manual(self) -> None:
         pages = [*CONCEPTS, *ROOT.glob("docs/operating/*.md")]
         manual = spoken(" ".join(path.read_text() for path in pages))
-        sources = [*ROOT.glob("src/sim/scenario/checks/*"),
-                   *(ROOT / f"src/sim/scenario/{name}.c" for name in ("truth", "exposure", "silence"))]
+        sources = [*ROOT.glob("src/sim/scenario/checks/*"), ROOT / "src/sim/scenario/truth.c"]
         quotes = [(path.name, spoken(quote).rstrip(". ")) for path in sources
                   for comment in re.findall(r"/\*.*?\*/", path.read_text(), re.DOTALL)
                   for quote in re.findall(r'"([^"]+)"', comment)]

@@ -7,12 +7,12 @@
 /* truth.c */
 bool br_truth_is_machine_in_reach(const struct br_run *run, uint32_t observer, uint32_t subject);
 
-/* silence.c. Follow the silences when the machines and paths are up to date. */
+/* checks/silence.c. Follow the silences when the machines and paths are up to date. */
 void br_truth_follow_silences(const struct br_run *run);
 /* Sound, but for a pause that is too short to be reported. */
 bool br_truth_is_awake(const struct br_run *run, uint32_t node);
 
-/* exposure.c. Update a node when the standings of all are up to date. */
+/* checks/exposure.c. Update a node when the standings of all are up to date. */
 void br_truth_update_exposure(const struct br_run *run, uint32_t node);
 void br_truth_expose(const struct br_run *run, uint32_t node);
 bool br_truth_do_refutations_arrive(const struct br_run *run);

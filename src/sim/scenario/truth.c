@@ -2,7 +2,7 @@
  * Keeps the truth of a run; see truth.h.
  *
  * An update goes from the machines to the paths, the sides, who counts for whom, and who is exposed
- * (exposure.c). It reads one belief of the engines, whom they list: a member that a node has never met cannot
+ * (checks/exposure.c). It reads one belief of the engines, whom they list: a member that a node has never met cannot
  * count for it.
  */
 #include "sim/scenario/truth.h"
