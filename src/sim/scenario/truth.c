@@ -11,7 +11,6 @@
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
-#include "sim/scenario/exposure.h"
 
 #include <bruit/status.h>
 

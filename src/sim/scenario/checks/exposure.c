@@ -1,8 +1,7 @@
 /* Who may rightly be declared failed, and until when; a part of the truth (truth.h). */
-#include "sim/scenario/exposure.h"
-
 #include "base/num.h"
 #include "base/time.h"
+#include "sim/scenario/truth.h"
 
 /* "Timers that leave gossip no time for that fail healthy members." */
 static bool has_time_to_refute(const struct br_run *run)

@@ -6,7 +6,7 @@
  */
 #include "base/num.h"
 #include "base/time.h"
-#include "sim/scenario/exposure.h"
+#include "sim/scenario/truth.h"
 
 /* "A host may pause for 2.9 s without being reported, which is the window and 0.9 s more." */
 #define BEYOND_WINDOW (900 * BRUIT_MILLISECOND)
