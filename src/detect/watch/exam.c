@@ -24,8 +24,11 @@
 #define REDIALS_MAX 4
 /* Nearly all examinations of a healthy member end within these steps, and then nothing is gossiped. */
 #define STEPS_BEFORE_SUSPICION 4
-/* Within the default window, this asks some fifty members. */
+/* So many members are asked to relay before a verdict. Three at each step are enough for the default window. */
+#define RELAYS_WANTED 48
 #define RELAYS_A_STEP 3
+/* What all examinations together may ask at a step to keep up, so that a large partition causes no flood. */
+#define RELAYS_IN_HASTE 192
 
 static const char *finding_text(unsigned finding)
 {
@@ -49,6 +52,14 @@ static struct br_exam *find_exam(const struct br_watch *w, uint32_t slot)
 static bruit_time exam_window(const struct br_watch *w, uint32_t slot)
 {
     return br_watch_window_for(w, br_patience_of(w->core, slot));
+}
+
+/* When the silence has lasted long enough. Without a witness, that of a roll call is too little: we may be slow. */
+static bruit_time window_end(const struct br_watch *w, const struct br_exam *exam)
+{
+    bruit_time least = exam->witness_count == 0 ? w->window : w->window / 4;
+    return br_time_max(br_time_add(exam->silent_since, exam_window(w, exam->slot)),
+                       br_time_add(exam->started, least));
 }
 
 static void note_evidence(const struct br_watch *w, struct br_exam *exam, uint32_t bit)
@@ -229,13 +240,30 @@ static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
 }
 
 /*
+ * How many relays to ask at this step. The window of `fast` has few steps, and after a roll call only one may be left.
+ * If there is time, the first step asks none, because the witnesses nearly always settle the matter.
+ */
+static uint32_t relays_due(const struct br_watch *w, const struct br_exam *exam)
+{
+    uint32_t wanted = w->core->view.count < RELAYS_WANTED ? w->core->view.count : RELAYS_WANTED;
+    uint32_t left = wanted > exam->relay_place ? wanted - exam->relay_place : 0;
+    bruit_time steps = br_time_since(w->core->now + 1, window_end(w, exam)) / w->step + 1;
+    if (exam->steps == 1 && steps > 1)
+        return 0;
+    uint32_t due = (uint32_t)((left + steps - 1) / steps), most = RELAYS_IN_HASTE / w->exam_count;
+    due = due < most ? due : most;
+    return due > RELAYS_A_STEP ? due : RELAYS_A_STEP;
+}
+
+/*
  * Few members may still reach the subject, and five witnesses easily miss them. So others relay pings in turn, also
  * those that take no part in watching: they cannot testify to silence, but they can show that a member lives.
  */
 static void ask_relays(struct br_watch *w, struct br_exam *exam)
 {
     const struct br_view *view = &w->core->view;
-    for (uint32_t seen = 0, asked = 0; seen < view->count && asked < RELAYS_A_STEP; seen++) {
+    uint32_t due = relays_due(w, exam);
+    for (uint32_t seen = 0, asked = 0; seen < view->count && asked < due; seen++) {
         uint32_t slot = view->order[exam->relay_place++ % view->count];
         if (slot == w->core->self || view->state[slot] != BRUIT_ALIVE || slot == exam->slot ||
             is_witness(exam, slot) || !br_roll_call_admits_witness(w, slot))
@@ -322,14 +350,6 @@ static bool have_all_reported(const struct br_watch *w, const struct br_exam *ex
 static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *exam)
 {
     return w->core->now < w->roll.deferred_until && w->roll.caller != exam->slot;
-}
-
-/* When the silence has lasted long enough. Without a witness, that of a roll call is too little: we may be slow. */
-static bruit_time window_end(const struct br_watch *w, const struct br_exam *exam)
-{
-    bruit_time least = exam->witness_count == 0 ? w->window : w->window / 4;
-    return br_time_max(br_time_add(exam->silent_since, exam_window(w, exam->slot)),
-                       br_time_add(exam->started, least));
 }
 
 /* The majority of the roll call stands if it was counted at or after `since`, or if all our witnesses report. */
@@ -573,8 +593,7 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
     if (exam->steps < ICMP_TRIES)
         ask_for_icmp(w, exam);
     ask_witnesses(w, exam);
-    if (exam->steps > 1)
-        ask_relays(w, exam);
+    ask_relays(w, exam);
     /* A member that anybody reaches hears of the suspicion, and its refutation ends the examination in time. */
     if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
         w->core->view.state[exam->slot] == BRUIT_ALIVE && count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)
