@@ -57,6 +57,19 @@ static void write_tls(struct writer *w, const struct bruit_sim_story *story, uin
     write_line(w, "at %ums unrevoke n%u by all but n%u\n", end + 10000, thief, thief);
 }
 
+/* Whether the node of step `index` is paused then. */
+static bool is_paused(const struct bruit_sim_story *story, unsigned index)
+{
+    bool is = false;
+    for (unsigned i = 0; i < index; i++) {
+        const struct bruit_sim_step *step = &story->steps[i];
+        bool is_same_node = step->node == story->steps[index].node;
+        if (step->action == BRUIT_SIM_HEAL || (step->action <= BRUIT_SIM_PAUSE && is_same_node))
+            is = step->action == BRUIT_SIM_PAUSE;
+    }
+    return is;
+}
+
 /* Statements of the same time happen in the order of their lines. */
 size_t br_swarm_story_text(const struct bruit_sim_story *story, uint64_t seed, bool watches, bool has_tls,
                            char text[BR_SWARM_TEXT_MAX])
@@ -67,7 +80,7 @@ size_t br_swarm_story_text(const struct bruit_sim_story *story, uint64_t seed, b
     write_beginning(&w, story->nodes);
     for (unsigned i = 0; i < story->count; i++) {
         const struct bruit_sim_step *step = &story->steps[i];
-        if (step->action <= BRUIT_SIM_POWER_OFF)
+        if (step->action <= BRUIT_SIM_POWER_OFF && !is_paused(story, i))
             write_line(&w, "at %ums put n%u last-%u x\nat %ums publish n%u news 200\n", in_ms(step->at),
                        (unsigned)step->node, i, in_ms(step->at), (unsigned)step->node);
     }

@@ -373,6 +373,7 @@ static void test_a_statement_without_effect_gets_a_warning(void **state)
         {"at 1s cut of n1\nat 1s cut between n1 and n1", "no link"},
         {"for 2s\nat 1s expect one view\nat 3s kill n3", "ends before its time"},
         {"at 1s kill n3\nat 2s leave n3", "none of its nodes runs"},
+        {"at 1s pause n3\nat 2s leave n3", "one that is paused"},
         {"at 1s start n3", "run already"},
         {"at 1s pause n3\nat 2s resume n3\nat 3s resume n3", "is paused"},
         {"at 1s expect n1 alive\nat 1s expect 5% dead", "no other node"},

@@ -2,12 +2,13 @@
  * A story has two players: bruit_sim_story_play(), and the runner of the scenario that it prints. Every packet and
  * every trace record must be the same in both, at the same time.
  */
-#include "sim/scenario/run.h"
+#include "sim/scenario/swarm.h"
 
 #include <bruit/status.h>
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -87,8 +88,24 @@ static void test_a_story_and_its_scenario_are_the_same_run(void **state)
     compare_sample(5, 3, 1201);
 }
 
+/* Such a line would get a warning that it proves nothing. */
+static void test_a_paused_process_is_not_asked_for_a_last_write(void **state)
+{
+    (void)state;
+    char text[BR_SWARM_TEXT_MAX];
+    struct bruit_sim_story story = {.nodes = 3, .count = 2, .steps = {{.action = BRUIT_SIM_PAUSE}}};
+    (void)br_swarm_story_text(&story, 1, true, false, text);
+    assert_null(strstr(text, "put n0 last"));
+    story.steps[0].node = story.steps[0].other = 1;
+    (void)br_swarm_story_text(&story, 1, true, false, text);
+    assert_non_null(strstr(text, "put n0 last"));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_a_story_and_its_scenario_are_the_same_run)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_story_and_its_scenario_are_the_same_run),
+        cmocka_unit_test(test_a_paused_process_is_not_asked_for_a_last_write),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
