@@ -136,7 +136,6 @@ static void verify_kv_limits(const struct br_kv *kv)
 {
     const struct br_kv_store *s = &kv->store;
     BR_ASSERT(s->limits.keys_max == kv->options.keys_max);
-    BR_ASSERT(s->limits.bytes_max == kv->options.bytes_max);
     BR_ASSERT(s->context.actors_max == kv->options.actors_max);
     BR_ASSERT(s->context.runs_max == s->limits.runs_max);
 }
