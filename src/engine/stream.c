@@ -507,7 +507,7 @@ static bool take_op(struct bruit_engine *engine, struct br_stream *stream, struc
     *out = (struct bruit_stream_op){.stream = stream->number, .to = stream->peer};
     if (stream->stage == BR_STREAM_CLOSED) {
         /* The driver never heard of a stream whose OPEN is owed, and one without a number has become a link. */
-        bool is_known = !stream->is_open_owed && stream->number != 0;
+        bool is_known = !stream->is_open_owed && !stream->is_open_withheld && stream->number != 0;
         stream_free(engine, stream);
         out->type = BRUIT_STREAM_CLOSE;
         return is_known;

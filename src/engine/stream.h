@@ -68,6 +68,7 @@ struct br_stream {
     uint8_t purpose;  /* enum br_stream_purpose */
     uint8_t stage;    /* enum br_stream_stage */
     bool is_open_owed;
+    bool is_open_withheld; /* TLS had no memory for it, so the driver never hears of this stream */
     bool has_opened;
     bool is_chunk_out; /* the driver has a chunk and has not said that it is sent */
     bool is_with_heir; /* SYNC: of br_host_ask_heir() */

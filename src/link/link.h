@@ -117,6 +117,7 @@ struct br_link {
     uint8_t purpose;                    /* enum br_link_purpose */
     uint8_t stage;                      /* enum br_link_stage */
     bool is_dialled;                    /* by us */
+    bool is_open_withheld;              /* TLS had no memory for it, so the driver never hears of this link */
     bool is_chunk_out;                  /* the driver has `out`, and has not said that it is sent */
     bool we_want;
     bool they_want;

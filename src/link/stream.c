@@ -109,8 +109,9 @@ static bool take_link_op(struct br_links *links, struct br_link *link, struct br
             return false;
     }
     out->type = BRUIT_STREAM_CLOSE;
+    bool is_known = link->number != 0 && !link->is_open_withheld; /* otherwise the driver never heard of it */
     br_link_free(links, link);
-    return out->stream != 0; /* otherwise the driver never heard of it */
+    return is_known;
 }
 
 bool br_links_next_op(struct br_links *links, struct bruit_stream_op *out)

@@ -440,8 +440,10 @@ static bool dial_tunnel(struct br_tls *tls, const struct bruit_stream_op *op)
     uint32_t slot = link != NULL ? link->slot : has_slot ? stream->index : 0;
     struct br_tunnel *tunnel =
         new_tunnel(tls, op->stream, &op->to, br_view_is_known(&tls->core->view, slot) ? slot : 0);
-    if (tunnel == NULL)
+    if (tunnel == NULL) {
+        *(link != NULL ? &link->is_open_withheld : &stream->is_open_withheld) = true;
         return false;
+    }
     tunnel->is_dialled = tunnel->has_stream = true;
     *(link != NULL ? &link->wire : &stream->reader.wire) = &tls->wire;
     return true;
