@@ -4,6 +4,7 @@
  */
 #include "base/check.h"
 #include "engine/engine.h"
+#include "engine/tls/state.h"
 
 #include <string.h>
 
@@ -121,6 +122,71 @@ static void verify_heartbeats(const struct bruit_engine *engine)
     verify_items(&engine->core.items);
 }
 
+static void verify_tls_keys(const struct br_tls *tls)
+{
+    BR_ASSERT((tls->newest == NULL) == (tls->in_use == NULL));
+    BR_ASSERT((tls->newest == NULL) == (tls->replace_at == BRUIT_NEVER));
+    BR_ASSERT(tls->newest == NULL || tls->mode != BRUIT_TLS_OFF);
+    BR_ASSERT(tls->newest != NULL || (!tls->awaits_urgent && tls->spread_at == BRUIT_NEVER));
+    for (const struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++) {
+        bool is_held = key == tls->newest || key == tls->in_use;
+        BR_ASSERT((key->prepared == NULL) == (key->ledger == NULL));
+        BR_ASSERT(key->prepared == NULL ? !is_held && key->read_until == 0 : tls->newest != NULL);
+        BR_ASSERT(is_held == (key->read_until == BRUIT_NEVER));
+        BR_ASSERT(key->prepared == NULL || key->generation <= tls->newest->generation);
+    }
+}
+
+static void verify_tls_notes(const struct br_tls *tls)
+{
+    size_t size = 0;
+    for (const struct br_kept_note *note = tls->notes; note != NULL && note < tls->notes + tls->note_count; note++) {
+        BR_ASSERT(note == tls->notes || memcmp(note[-1].id, note->id, sizeof note->id) < 0);
+        BR_ASSERT(note->arrival <= tls->arrivals);
+        BR_ASSERT(note->is_given || !note->is_only_here);
+        size += note->bytes->size;
+    }
+    BR_ASSERT(size == tls->notes_size);
+}
+
+static void verify_tls_tunnel(const struct br_tunnel *tunnel)
+{
+    const struct br_tls *tls = tunnel->tls;
+    bool is_open = tunnel->stage == BR_TUNNEL_OPEN, is_ending = tunnel->stage == BR_TUNNEL_ENDING;
+    BR_ASSERT(br_tunnel_find(tls, tunnel->number) == tunnel);
+    BR_ASSERT(tunnel->has_stream == (tunnel->deadline == BRUIT_NEVER));
+    BR_ASSERT(br_tls_deadline(tls) <= (tunnel->is_broken ? tls->core->now : tunnel->deadline));
+    BR_ASSERT(!is_ending || !tunnel->has_stream);
+    BR_ASSERT(tunnel->stage != BR_TUNNEL_DIALLING || tunnel->is_dialled);
+    BR_ASSERT(tunnel->stage != BR_TUNNEL_WAITING || tls->turn_at != BRUIT_NEVER);
+    BR_ASSERT(tunnel->frame_left > 0 || tunnel->frame.size == 0);
+    BR_ASSERT(is_ending || !tunnel->has_data_flying || tunnel->flying.size > 0);
+    BR_ASSERT(is_ending || !tunnel->has_data_out || tunnel->out.size > 0 || tunnel->is_broken);
+    if (!is_open)
+        return;
+    BR_ASSERT(tunnel->has_stream && tunnel->held.size == 0 && tunnel->name != NULL);
+    BR_ASSERT(!br_notes_ban_peer(tunnel));
+    BR_ASSERT(tunnel->told_version <= tls->version && tunnel->told_arrivals <= tls->arrivals);
+    BR_ASSERT(tunnel->told_version != tls->version || tunnel->told_arrivals == tls->arrivals);
+    BR_ASSERT(tls->renew_at != BRUIT_NEVER || (tunnel->epoch == tls->epoch && tunnel->expires_at == BRUIT_NEVER));
+}
+
+static void verify_tls(const struct br_tls *tls)
+{
+    const bruit_time timers[] = {tls->replace_at, tls->spread_at, tls->renew_at,
+                                 tls->save_at,    tls->wrap_at,   tls->turn_at};
+    for (size_t i = 0; i < sizeof timers / sizeof timers[0]; i++)
+        BR_ASSERT(br_tls_deadline(tls) <= timers[i]);
+    BR_ASSERT((tls->engine->wire.wrapping != 0) == (tls->mode >= BRUIT_TLS_SEND && tls->wrap_at == BRUIT_NEVER));
+    BR_ASSERT(tls->wrap_at == BRUIT_NEVER || tls->mode == BRUIT_TLS_SEND);
+    BR_ASSERT(tls->wire.keyring == NULL && tls->version > 0);
+    BR_ASSERT((tls->rng.state[0] | tls->rng.state[1]) != 0);
+    verify_tls_keys(tls);
+    verify_tls_notes(tls);
+    for (uint32_t i = 0; i < tls->tunnel_count; i++)
+        verify_tls_tunnel(tls->tunnels[i]);
+}
+
 void br_engine_verify_parts(const struct bruit_engine *engine)
 {
     verify_random_streams(engine);
@@ -132,4 +198,6 @@ void br_engine_verify_parts(const struct bruit_engine *engine)
     BR_ASSERT((br_ring_count(&engine->courier.deliveries) == 0) == (engine->courier.bytes == 0));
     if (engine->core.config.detector == BRUIT_DETECTOR_HEARTBEAT)
         verify_heartbeats(engine);
+    if (engine->tls != NULL)
+        verify_tls(engine->tls);
 }

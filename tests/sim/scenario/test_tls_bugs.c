@@ -51,7 +51,7 @@ PLANT(bool, br_keys_take, struct br_tls *tls, const struct br_tls_update *update
 PLANT(void, br_keys_replace, struct br_tls *tls)
 {
     if (planted_bug == NEVER_REPLACES)
-        tls->replace_at = BRUIT_NEVER;
+        tls->replace_at = BRUIT_NEVER - 1;
     else
         __real_br_keys_replace(tls);
 }
