@@ -34,6 +34,7 @@ static void test_each_input_takes_its_time(void **state)
     assert_is_input(
         bruit_next_datagram(engine, w->nodes[0].buffer, 1408, &(struct bruit_datagram){.size = 0}, w->now));
     assert_is_input(bruit_leave(engine, S, w->now));
+    assert_is_input(bruit_stop_hurry(engine, w->now));
 }
 
 static void test_the_statistics_count_messages_and_waiting_rumours_and_keep_the_peak_of_memory(void **state)

@@ -1,4 +1,5 @@
 /* The disk gets every accepted change after an outage, and whichever allocation fails. */
+#include "engine/engine.h"
 #include "engine/kv/records.h"
 
 static void test_a_key_that_is_written_during_a_recovery_reaches_the_disk(void **state)
@@ -90,6 +91,21 @@ static void test_each_failed_allocation_of_a_load_is_reported_as_such(void **sta
     assert_true(has_seen((struct br_kv_dot){5, 1}) && has_seen(their_dot(7)) && kv_has(w, 0, "kept", "value"));
 }
 
+/* A context that followed a lost record would say that its key was deleted. */
+static void test_writes_that_the_driver_has_not_fetched_become_void_when_the_disk_fails(void **state)
+{
+    struct bruit_store_op op;
+    (void)state;
+    begin_with_a_disk(0);
+    w->has_disks = false;
+    kv_put(w, 0, "lost", "value");
+    assert_true(bruit_next_store_op(engine, &op));
+    kv_put(w, 0, "queued", "value");
+    assert_int_equal(bruit_stored(engine, op.token, BRUIT_EIO, w->now), 0);
+    assert_true(bruit_next_store_op(engine, &op) && op.is_delete && op.value.size == 0 && op.key.data[0] == '?');
+    assert_true(!bruit_next_store_op(engine, &op) && engine->store_size == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -97,6 +113,7 @@ int main(void)
         TEST(test_a_recovery_writes_the_archive_and_the_announcement_of_a_restart),
         TEST(test_no_single_failed_allocation_keeps_a_change_from_the_disk),
         TEST(test_each_failed_allocation_of_a_load_is_reported_as_such),
+        TEST(test_writes_that_the_driver_has_not_fetched_become_void_when_the_disk_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
