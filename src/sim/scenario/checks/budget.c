@@ -4,8 +4,8 @@
  *
  * A member may also answer each suspicion about itself with its alive, and each about a leaver with the goodbye.
  *
- * Encrypted packets are measured but not decoded. If the same news returns because the member was forgotten or dead
- * meanwhile, it has a new limit.
+ * Packets that a keyring encrypts are measured but not decoded. If the same news returns because the member was
+ * forgotten or dead meanwhile, it has a new limit.
  */
 #include "sim/scenario/run.h"
 
@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/num.h"
 #include "codec/packet.h"
+#include "codec/tls/envelope.h"
 
 #include <stdlib.h>
 
@@ -141,8 +142,11 @@ static void on_packet(struct br_run *run, void *state, const struct bruit_sim_pa
     budget->from = packet->from;
     budget->to = packet->to;
     struct br_reader r;
-    br_reader_init(&r, packet->bytes);
-    if (packet->bytes.size > CRC_SIZE && packet->bytes.data[0] == BR_HAS_CRC)
+    struct bruit_bytes plain = packet->bytes;
+    if (br_envelope_begins(plain) && plain.size > BR_ENVELOPE_OVERHEAD) /* the stand-in for TLS hides nothing */
+        plain = br_bytes(plain.data + BR_ENVELOPE_LEAD, plain.size - BR_ENVELOPE_OVERHEAD);
+    br_reader_init(&r, plain);
+    if (plain.size > CRC_SIZE && plain.data[0] == BR_HAS_CRC)
         (void)br_read_bytes(&r, CRC_SIZE); /* the receiver verifies the checksum */
     (void)br_packet_open(&wire, &budget->scratch, br_reader_rest(&r), &sink, NULL);
 }
