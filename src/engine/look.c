@@ -74,6 +74,12 @@ static bool listing_next(struct listing *listing, struct bruit_bytes *name, stru
     return false;
 }
 
+/* Only bruit writes these keys. Serf's members come in any order. */
+static bool begins_with_sender(const struct listing *listing)
+{
+    return listing->pushpull.header.capabilities.size > 0 || listing->pushpull.header.lives.size > 0;
+}
+
 /* ---- looks ---- */
 
 void br_look_write(const struct bruit_engine *engine, struct br_writer *w)
@@ -96,7 +102,8 @@ void br_look_write(const struct bruit_engine *engine, struct br_writer *w)
  * address there is none; then the first member stands for the cluster, and in bruit's states that is the sender.
  *
  * The expected member has answered if it is the only live one at its address. The member that took an address over may
- * not know yet that its predecessor is dead.
+ * not know yet that its predecessor is dead. Nor may it know yet that its own address has changed. A rival costs us our
+ * name, so for that the state must not be known to come from another member.
  */
 void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const struct br_their_state *state)
 {
@@ -111,7 +118,8 @@ void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const s
     listing_begin(&listing, state);
     while (listing_next(&listing, &name, &member)) {
         uint32_t slot = br_view_find_text(&core->view, name);
-        live_count++;
+        if (live_count++ == 0 && look->reason == BR_LOOK_RIVAL && begins_with_sender(&listing))
+            has_other = member.name != look->expected.name;
         look->lists_us |= slot == core->self;
         look->has_news |= slot == 0 || !br_view_is_live(&core->view, slot);
         if (look->answerer.addr.size == 0 || br_addr_equal(&member.addr, &stream->peer))
