@@ -33,6 +33,7 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
     edge->floor = br_topic_position(br_topic_messages_at(have->offer) - have->kept, 0);
     edge->lost_born = now - have->lost_age;
     edge->has_failed = have->declines;
+    edge->is_refused = have->is_refused;
     edge->has_missed = have->has_missed;
     if (have->asks)
         take_topic_ask(t, feed, peer, have);
@@ -121,6 +122,7 @@ static void take_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uin
     t->peers[peer].piece_at = br_topic_now(t);
     if (edge->offer == 0 || edge->floor > start) {
         edge->floor = start;
+        edge->is_refused = false;
         edge->lost_born = br_topic_now(t) - piece->age;
     }
     edge->offer = end > edge->offer ? end : edge->offer;

@@ -3,8 +3,9 @@
  * names, and one in the order of their addresses, because near addresses are often near machines. Each member wants
  * the next one on both sides of each ring. So the graph is connected without any negotiation.
  *
- * A member that turns out to lack this module is stepped over. If a neighbour cannot be reached, we also want the
- * member behind it. A member without feeds wants nobody, unless those with feeds may be unable to reach it.
+ * A member that turns out to lack this module is stepped over. If a neighbour cannot be reached, or has no room for a
+ * feed that we miss, we also want the member behind it. A member without feeds wants nobody, unless those with feeds
+ * may be unable to reach it.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -175,7 +176,7 @@ static struct ring_wants list_ring_wants(struct br_topic *t)
             if (is_served[side] || node == 0)
                 continue;
             const struct br_topic_peer *peer = br_topic_peer_find(t, node);
-            is_served[side] = peer == NULL || !peer->has_failed;
+            is_served[side] = peer == NULL || !(peer->has_failed || peer->lacks_feed);
             if (!is_in_wants(&wants, node) && needs_session(t, node))
                 wants.nodes[wants.count++] = node;
         }

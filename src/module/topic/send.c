@@ -196,6 +196,8 @@ static int send_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8
                                             .lost_age = now - feed->lost_born,
                                             .declines = edge->mode != BR_TOPIC_PUSH &&
                                                         (edge->owes_decline || br_topic_is_crowded(t, feed)),
+                                            .is_refused = feed->skipped_as_refused &&
+                                                          feed->skipped == feed->head - feed->kept.count,
                                             .has_missed = feed->skipped == feed->head && feed->head > 0,
                                             .is_last = br_topic_is_last_holder(t, feed),
                                             .asks = edge->owes_ask || !edge->is_named}};

@@ -89,7 +89,7 @@ void br_topic_peer_reset(struct br_topic *t, struct br_topic_peer *peer)
 {
     close_session(t, peer);
     peer->they_want = peer->has_greeted = peer->is_blocked = false;
-    peer->is_stopping = peer->says_heir = false;
+    peer->is_stopping = peer->says_heir = peer->lacks_feed = false;
     peer->owes_hello = true;
     if (!peer->we_want) {
         peer->node = 0;

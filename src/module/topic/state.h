@@ -87,6 +87,7 @@ struct br_topic_edge {
     bool owes_decline;
     bool has_failed; /* it was slow or has declined, and has been silent since: no candidate for parent */
     bool is_spoiled; /* it sent the message that the program has rejected */
+    bool is_refused; /* the message before `floor` was refused, by it or on the way to it */
     bool has_missed; /* it has a gap in the place of the newest message that it offers */
 };
 
@@ -152,6 +153,7 @@ struct br_topic_feed {
     bool is_own;
     bool is_admitted; /* it counts towards feeds_max */
     bool is_refused;
+    bool skipped_as_refused; /* the reason of our last gap */
     bool follows_gap;  /* we took the parent at a gap, and have not caught up since */
     bool has_readers;  /* readers have had a message or a gap of it */
     bool is_last_told; /* we have told a neighbour that nobody else may have all of it */
@@ -172,6 +174,7 @@ struct br_topic_peer {
     bool owes_hello;
     bool is_blocked; /* the link is full */
     bool has_failed; /* it cannot be reached, or has no room */
+    bool lacks_feed; /* a refusal has kept a feed from it for which we have room */
     bool hands_over; /* these three are from its last hello */
     bool is_stopping;
     bool says_heir;

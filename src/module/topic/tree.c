@@ -82,6 +82,7 @@ bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head
         continue;
     br_ring_trim(&feed->kept, 0);
     feed->head = feed->skipped = head;
+    feed->skipped_as_refused = gap == BRUIT_GAP_REFUSED;
     feed->lost_born = br_topic_later(feed->lost_born, born);
     br_topic_spread(t, feed);
     return true;
@@ -185,11 +186,23 @@ static int64_t await_or_skip(struct br_topic *t, struct br_topic_feed *feed, con
         return due;
     uint8_t next = is_outrun ? feed->parent : c->skipper;
     edge = &feed->edges[next];
-    if (!br_topic_skip(t, feed, br_topic_messages_at(edge->floor), edge->lost_born, BRUIT_GAP_EXPIRED))
+    enum bruit_gap gap = edge->is_refused ? BRUIT_GAP_REFUSED : BRUIT_GAP_EXPIRED;
+    if (!br_topic_skip(t, feed, br_topic_messages_at(edge->floor), edge->lost_born, gap))
         return now + TREE_RETRY;
     br_topic_adopt(t, feed, next);
     feed->follows_gap = !is_history;
     return now;
+}
+
+/* Neighbours without room for the feed will never bring it, so we look behind them. */
+static void look_behind_refusals(struct br_topic *t, const struct br_topic_feed *feed)
+{
+    for (uint8_t i = 0; i < t->peer_end; i++) {
+        if (!feed->edges[i].is_refused || t->peers[i].lacks_feed)
+            continue;
+        t->peers[i].lacks_feed = true;
+        br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0);
+    }
 }
 
 /* We have no parent that keeps our next piece. */
@@ -200,8 +213,10 @@ static int64_t seek_parent(struct br_topic *t, struct br_topic_feed *feed, const
         br_topic_adopt(t, feed, c->server);
         return now;
     }
-    if (c->skipper != BR_TOPIC_NO_PARENT)
+    if (c->skipper != BR_TOPIC_NO_PARENT) {
+        look_behind_refusals(t, feed);
         return await_or_skip(t, feed, c);
+    }
     if (!c->has_spoiled || now < feed->wait_since + TREE_LONG_PATIENCE)
         return now + BR_TOPIC_SECOND;
     for (uint8_t i = 0; i < t->peer_end; i++)

@@ -59,6 +59,7 @@ struct br_topic_have {
     int64_t age;      /* of the newest message */
     int64_t lost_age; /* of the newest one that is not kept */
     bool declines;    /* the sender takes no further child at present */
+    bool is_refused;  /* the newest one that is not kept was refused, by the sender or on the way to it */
     bool has_missed;  /* the sender has a gap in the place of the newest message */
     bool is_last;     /* the sender stops, and perhaps nobody else has all that it offers */
     bool asks;        /* `mode` and `from` are set */

@@ -1,6 +1,6 @@
 /*
  * Is the reason that a gap gives true? Each function quotes its row of the table of gaps in docs/concepts/topics.md,
- * and allows nothing else. A limit or a fault of a third member excuses no gap.
+ * and allows nothing else. A limit or a fault of a third member excuses no gap, except as `refused`.
  */
 #include "sim/scenario/checks/topic_truth.h"
 
@@ -115,6 +115,21 @@ static const char *judge_ignored(const struct br_run *run, const struct br_topic
     return message->is_condemned ? NULL : "as ignored, but no verdict was against it";
 }
 
+/* ---- refused: "This member had no room for their feed, or its neighbours lack it because others had none." ---- */
+
+static const char *judge_refused(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
+                                 const struct br_true_feed *feed, const struct bruit_topic_message *gap)
+{
+    if (truth->readers[node].least.feeds_max < truth->count)
+        return NULL;
+    if (gap->age == 0 && is_kept_by_neighbour(run, node, feed, gap->number))
+        return "as refused, but it has room for all feeds, and a neighbour keeps it";
+    for (uint32_t other = 0; other < run->count; other++)
+        if (truth->readers[other].least.feeds_max < truth->count)
+            return NULL;
+    return "as refused, but all members have room for all feeds";
+}
+
 const char *br_truth_judge_gap(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
                                const struct br_true_feed *feed, const struct bruit_topic_message *gap)
 {
@@ -123,9 +138,7 @@ const char *br_truth_judge_gap(const struct br_run *run, const struct br_topic_t
         return judge_expired(run, truth, node, feed, gap);
     if (gap->gap == BRUIT_GAP_IGNORED)
         return judge_ignored(run, truth, feed, gap);
-    /* "This member had no room for their feed." */
-    return truth->readers[node].least.feeds_max < truth->count ? NULL
-                                                               : "as refused, but it has room for all feeds";
+    return judge_refused(run, truth, node, feed, gap);
 }
 
 /* ---- overrun: "The reader's cursor is older than the kept messages, or is from before a restart." ---- */
