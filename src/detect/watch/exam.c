@@ -24,6 +24,8 @@
 #define REDIALS_MAX 4
 /* Nearly all examinations of a healthy member end within these steps, and then nothing is gossiped. */
 #define STEPS_BEFORE_SUSPICION 4
+/* No verdict of silence comes earlier, so that relays and the suspicion get their turn. Each window has so many. */
+#define STEPS_MIN 6
 /* So many members are asked to relay before a verdict. Three at each step are enough for the default window. */
 #define RELAYS_WANTED 48
 #define RELAYS_A_STEP 3
@@ -57,7 +59,7 @@ static bruit_time exam_window(const struct br_watch *w, uint32_t slot)
 /* When the silence has lasted long enough. Without a witness, that of a roll call is too little: we may be slow. */
 static bruit_time window_end(const struct br_watch *w, const struct br_exam *exam)
 {
-    bruit_time least = exam->witness_count == 0 ? w->window : w->window / 4;
+    bruit_time least = exam->witness_count == 0 ? w->window : br_time_max(w->window / 4, STEPS_MIN * w->step);
     return br_time_max(br_time_add(exam->silent_since, exam_window(w, exam->slot)),
                        br_time_add(exam->started, least));
 }
