@@ -53,6 +53,7 @@ static int take_indirect_ping(struct bruit_engine *engine, struct bruit_bytes bo
     if (br_indirect_ping_decode(&request, body) != 0)
         return malformed(engine);
     (void)br_answer_indirect(&engine->answer, &request, engine->packet_from, engine->core.now); /* likewise */
+    br_watch_relaying(&engine->watch, request.node);
     return 0;
 }
 

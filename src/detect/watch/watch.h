@@ -87,11 +87,12 @@ struct br_roll_call {
     bool is_follower;     /* we call only to learn whether we are cut off */
 };
 
-#define BR_VERDICT_TARGETS 3 /* both successors, and a random member */
+#define BR_VERDICT_TARGETS 4 /* both successors, a random member, and one that we ping for another */
 
 struct br_verdict_log {
     struct br_ring entries; /* verdicts.c */
     bruit_time resend_at;
+    bruit_time crash_until; /* until then, one of the entries is that of a crash */
     uint32_t first; /* the number of the first entry */
     struct br_verdict_target {
         uint32_t slot;
@@ -178,6 +179,8 @@ bruit_time br_watch_window_for(const struct br_watch *w, unsigned doublings);
 void br_watch_member_changed(struct br_watch *w, uint32_t slot);
 /* A verdict from an examination, ours or another's, has failed this member. */
 void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser);
+/* Somebody who does not reach this member has asked us to ping it. */
+void br_watch_relaying(struct br_watch *w, struct bruit_bytes name);
 /* Has this member answered us so lately that "unreachable" must come from the other side of a partition? */
 bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot);
 
