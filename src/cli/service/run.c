@@ -72,7 +72,7 @@ struct wrapper {
     enum phase phase;
     bruit_time started_at, drained_at;
     bruit_time complain_at;        /* about a slow start, or BRUIT_NEVER */
-    bruit_time lost_at, redial_at; /* of the agent; BRUIT_NEVER while we have it, or need it no more */
+    bruit_time lost_at, redial_at; /* of the agent; BRUIT_NEVER while we have it */
     bool holds_signal;             /* the command runs, and the first stop has not been passed on */
     bool was_accepted;             /* by this agent or an earlier one */
     bool agent_knows;              /* that the command serves */
@@ -201,7 +201,7 @@ static void lose_agent(struct wrapper *w)
     br_session_close(session);
     w->may_be_listed |= w->was_known;
     w->lost_at = br_time_min(w->lost_at, br_clock_now());
-    w->redial_at = w->is_removed ? BRUIT_NEVER : next_attempt(w->lost_at);
+    w->redial_at = next_attempt(w->lost_at);
 }
 
 static int report_process(struct wrapper *w, bool runs, const char *output)
@@ -337,7 +337,9 @@ static void supervise(struct wrapper *w)
             read_agent_record(w);
         if (w->complain_at <= br_clock_now())
             complain_of_slow_start(w);
-        bruit_time deadline = br_time_min(br_time_min(w->drained_at, w->redial_at), w->complain_at);
+        bruit_time deadline = br_time_min(w->drained_at, w->complain_at);
+        if (!w->is_removed) /* after that we need no agent */
+            deadline = br_time_min(deadline, w->redial_at);
         if (w->phase == STARTING)
             deadline = br_time_min(deadline, next_attempt(w->started_at));
         if (br_child_wait(&w->child, session->state == BR_SESSION_OPEN ? session->fd : -1, deadline))

@@ -1,0 +1,37 @@
+"""What a stop costs under `bruit service run`: how long the command waits for its signal, and the wrapper's CPU."""
+import signal
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from harness import SECONDS, Node, discovery
+from processes import command
+from programs import start
+from support import until
+
+LINGERS = "trap 'echo got; read line; exit' TERM; echo ready; read line"
+
+
+def is_asleep(pid: int) -> bool:
+    return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "S"
+
+
+def wrap_lingering_command(lab: Any, node: Node, drain: str) -> Any:
+    wrapper = start(lab, *command(node, "run"), "-name=web", "-drain=" + drain, "--", "sh", "-c", LINGERS,
+                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    lab.cleanup.callback(wrapper.stdin.close)
+    assert "is registered" in wrapper.stderr.readline()
+    wrapper.stdout.readline()
+    return wrapper
+
+
+@discovery({"drained": {"how": "drained"}, "deregistered": {"how": "deregistered"}, "at_once": {"how": "at_once"}})
+def test_a_wrapper_sleeps_while_its_command_ends_that_was(lab: Any, how: str) -> None:
+    node = Node(lab)
+    wrapper = wrap_lingering_command(lab, node, "0s" if how == "at_once" else "10ms")
+    if how == "deregistered":
+        subprocess.run([*command(node, "deregister"), "web"], check=True, capture_output=True)
+        assert "was deregistered" in wrapper.stderr.readline()
+    wrapper.send_signal(signal.SIGTERM)
+    assert "got" in wrapper.stdout.readline()
+    until(lambda: all(is_asleep(wrapper.pid) for _ in range(100)), SECONDS, lambda: "the wrapper sleeps")
