@@ -293,6 +293,7 @@ def test_a_missing_program_touches_no_registration_also_without_a_path(lab: Any)
     node = Node(lab)
     node.register("web", Port=9090)
     refused(["env", "-u", "PATH", *command(node, "run"), "-name=web", "--", "absent"], "No such file", 127)
+    refused([*command(node, "run"), "-name=web", "--", ""], "No such file", 127)
     same((ports(node), run("env", "-u", "PATH", *command(node, "run"), "-name=b", "--", "true")[0]), ([9090], 0))
 
 

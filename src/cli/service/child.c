@@ -164,7 +164,7 @@ int br_child_find(const char *program, char why[BR_WHY_MAX])
     char standard[256] = "";
     (void)confstr(_CS_PATH, standard, sizeof standard); /* where execvp() searches without PATH */
     const char *folders = getenv("PATH") != NULL ? getenv("PATH") : standard;
-    bool is_path = strchr(program, '/') != NULL;
+    bool is_path = program[0] == 0 || strchr(program, '/') != NULL; /* an empty name would find the folders */
     int error = is_path ? judge_program(program) : ENOENT;
     while (!is_path && error != 0 && folders != NULL) {
         char path[PATH_MAX];
