@@ -135,7 +135,8 @@ static int validate_claim(struct br_local *local, const json_t *set, const char 
     if (rival != NULL && rival->wrapper != NULL)
         return br_why(
             why, BRUIT_EBUSY,
-            "Another \"bruit service run\" has the ID \"%s\" on this agent: give each instance its own -id",
+            "Another \"bruit service run\" has the ID \"%s\" on this agent: give each instance its own -id. "
+            "If that wrapper's host is gone, the ID is free after 5 s",
             BR_ESCAPED(br_bytes_string(id)));
     if (rival != NULL && !claim->returns && rival->is_awaited)
         return br_why(why, BRUIT_EBUSY, BR_DEFINITION_RESERVED);
