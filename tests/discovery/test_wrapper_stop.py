@@ -1,6 +1,7 @@
 """What a stop costs under `bruit service run`: how long the command waits for its signal, and the wrapper's CPU."""
 import signal
 import subprocess
+import time
 from pathlib import Path
 from typing import Any
 
@@ -35,3 +36,17 @@ def test_a_wrapper_sleeps_while_its_command_ends_that_was(lab: Any, how: str) ->
     wrapper.send_signal(signal.SIGTERM)
     assert "got" in wrapper.stdout.readline()
     until(lambda: all(is_asleep(wrapper.pid) for _ in range(100)), SECONDS, lambda: "the wrapper sleeps")
+
+
+@discovery()
+def test_a_late_confirmation_shortens_the_drain(lab: Any) -> None:
+    node = Node(lab)
+    wrapper = wrap_lingering_command(lab, node, "1h")
+    lab.cleanup.callback(wrapper.send_signal, signal.SIGINT)
+    node.agent.kill()
+    wrapper.send_signal(signal.SIGTERM)
+    assert any("has not confirmed yet" in note for note in wrapper.stderr)
+    time.sleep(4.1)     # the input: longer than the wrapper allows for an absent agent
+    node.start()
+    note = wrapper.stderr.readline()
+    assert "the command gets the signal in 59m" in note, note

@@ -91,24 +91,34 @@ static bruit_time next_attempt(bruit_time since)
 
 /* ------------------------------------------------------------------ the agent */
 
-/* `how` is a clause about the service. */
+/* When the command gets the first signal at the latest. It counts from the signal, whatever we did just then. */
+static bruit_time stop_deadline(const struct wrapper *w)
+{
+    const struct options *options = w->cli->options;
+    return br_time_add(br_child_stopped_at(),
+                       options->drain > 0 ? br_time_add(REMOVAL_PATIENCE, options->drain) : AGENT_PATIENCE);
+}
+
+/* `how` is a clause about the service. A late start shortens the drain, or `docker stop` would kill the command. */
 static void start_drain(struct wrapper *w, const char *how)
 {
     const struct options *options = w->cli->options;
+    bruit_time now = br_clock_now(), left = br_time_since(now, stop_deadline(w));
+    bruit_time length = br_time_min(options->drain, left - left % BRUIT_MILLISECOND);
     char drain[32];
-    br_duration_format(options->drain, drain);
+    br_duration_format(length, drain);
     if (br_child_stop_count() > 1)
         br_note("%s %s; the command has got the second signal", w->id, how);
     else
         br_note("%s %s; the command gets the signal in %s, or at the next one", w->id, how, drain);
-    w->drained_at = br_time_add(br_clock_now(), options->drain);
+    w->drained_at = br_time_add(now, length);
 }
 
 static void accept_removal(struct wrapper *w)
 {
     if (w->phase >= DRAINING) /* the answer to service-unwrap says whose doing it was */
         return;
-    br_note("%s was deregistered or replaced at the agent; the command keeps running", w->id);
+    br_note("%s was deregistered or replaced at the agent, whose log says why; the command keeps running", w->id);
     w->is_removed = true;
 }
 
@@ -122,14 +132,6 @@ static void on_agent_record(void *context, struct br_reply record)
     } else if (br_reply_is(record, "State", "removed")) {
         accept_removal(w);
     }
-}
-
-/* When the command gets the first signal if no agent answers. It counts from the signal, whatever we did just then. */
-static bruit_time stop_deadline(const struct wrapper *w)
-{
-    const struct options *options = w->cli->options;
-    return br_time_add(br_child_stopped_at(),
-                       options->drain > 0 ? br_time_add(REMOVAL_PATIENCE, options->drain) : AGENT_PATIENCE);
 }
 
 /* A silent agent must not delay the signal for the command. */
@@ -298,7 +300,7 @@ static void take_instance_out(struct wrapper *w)
         return;
     br_duration_format(br_time_since(br_child_stopped_at(), w->drained_at), patience);
     br_note("the agent at %s has not confirmed yet that %s is out (%s); the drain begins when it does. "
-            "Otherwise the command gets the signal within %s, or at the next one",
+            "In any case the command gets the signal within %s, or at the next one",
             w->cli->rpc_addr, w->id, w->last_trouble, patience);
 }
 
