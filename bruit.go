@@ -79,7 +79,7 @@ type Query struct {
 	query   bruit.Query
 }
 
-// NameLost means that another member keeps our name. Call Close, not Leave.
+// NameLost means that another member keeps our name. Call CloseForRestart, which reports what stays behind.
 type NameLost struct{}
 
 func (MemberEvent) isEvent() {}

@@ -30,7 +30,8 @@ type CutOff struct{ IsCutOff bool }
 // Synced reports that this member has got the replicated state; see [Member.WaitSynced].
 type Synced struct{}
 
-// NameLost means that another member keeps our name. Call Close: a leave would remove the other member.
+// NameLost means that another member keeps our name. Call CloseForRestart: it hands over what this member has
+// accepted, or reports what stays behind.
 type NameLost struct{}
 
 // Missed stands in the place of events that found the channel full. Read [Member.Members] again.

@@ -5,6 +5,7 @@ import logging
 import os
 import threading
 import time
+import types
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -221,6 +222,17 @@ async def test_the_second_member_of_a_name_stops():
         with pytest.raises(bruit.Closed, match="another member has the name 'a'"):
             async with member("a", join=b.addr, config={}) as twin:
                 await next_event(twin, bruit.Reaped)
+
+
+async def test_a_member_that_loses_its_name_says_what_stays_behind(monkeypatch):
+    monkeypatch.setattr("bruit._inbox.lib", types.SimpleNamespace(BRUIT_STOP_LIMIT=10**8))
+    async with cluster("a", "b") as (_, b):
+        with pytest.raises(bruit.Unsent, match="writes: 1"):
+            async with member("a", config={}) as twin:
+                await twin.kv.put("order", os.urandom(3000))
+                with pytest.raises(bruit.Closed, match="another member has the name 'a'.*writes: 1"):
+                    await twin.join(b.addr)
+                    await next_event(twin, bruit.Reaped)
 
 
 async def test_the_trace_goes_to_logging(caplog):

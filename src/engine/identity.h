@@ -70,6 +70,7 @@ struct br_name_wait {
     bruit_time retry_at; /* likewise */
     uint8_t free_answers; /* in a row */
     bool has_live_holder; /* in the latest answer */
+    bool is_lost;         /* by a vote, and no answer has shown it free since */
     bool is_logged;
     bool is_looking; /* at a rival */
 };

@@ -61,6 +61,8 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
     if (is_home(core, peer))
         return;
     wait->has_live_holder = own->holder.size != 0 && own->state <= BR_ENTRY_SUSPECT;
+    /* A stop asks whom it can reach, and that may be the minority that has voted for us. */
+    wait->is_lost &= wait->has_live_holder || bruit_is_stopping(engine);
     if (own->holder.size == 0 || own->state > BR_ENTRY_DEAD) {
         if (wait->is_logged)
             BR_TRACE(&core->tracer, name_free, .name = core->config.name);
@@ -145,9 +147,14 @@ bool br_host_is_name_held(const struct bruit_host *host)
     return host->engine->name_wait.since != BRUIT_NEVER;
 }
 
+void br_host_note_name_lost(struct bruit_host *host)
+{
+    host->engine->name_wait.is_lost = true;
+}
+
 bool br_name_is_anothers(const struct bruit_engine *engine)
 {
-    return engine->name_wait.has_live_holder;
+    return engine->name_wait.has_live_holder || engine->name_wait.is_lost;
 }
 
 void br_name_claimed(struct bruit_engine *engine, const struct bruit_addr *rival)

@@ -43,6 +43,8 @@ bool br_host_awaits_members(const struct bruit_host *host);
 
 /* Do others list our name at another address? They then send their messages for us there. */
 bool br_host_is_name_held(const struct bruit_host *host);
+/* The cluster has decided for another member of our name. A leave then says no goodbye, which would remove that one. */
+void br_host_note_name_lost(struct bruit_host *host);
 
 /* As bruit_host_reconnect(), but the two sides merge only if the member of this name answers. */
 int br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr);

@@ -151,6 +151,34 @@ def test_a_write_that_a_stop_cuts_short_gets_a_true_answer(lab: Any) -> None:
     becomes(lambda: [alpha.get("kv/" + key).status for key in ("half", "unconfirmed")], [404, 200])
 
 
+@discovery({"with nothing": {"writes": False, "way": None}, "with a write": {"writes": True, "way": None},
+            "amid a leave": {"writes": True, "way": "SIGINT"}}, once=True)
+def test_an_agent_that_loses_its_name(lab: Any, writes: bool, way: str | None) -> None:
+    alpha = Node(lab, "alpha")
+    Node(lab, "beta", join=alpha)
+    lab.agree()
+    twin = Node(lab, "beta", ["-stop-timeout=" + ("4s" if way else "100ms")])
+    if writes:
+        twin.put("kv/order", os.urandom(3000))   # too large for gossip
+    twin.rpc().send("join", {"Existing": [alpha.address], "Replay": False})
+    if way:
+        becomes(lambda: len(twin.log_since(0, "Names must be unique")) > 0, True)
+        begin_stop(twin, way)
+    same(exit_code(twin), UNSENT if writes else 1)
+    becomes(lambda: len(twin.log_since(0, "choose another -node")) > 0, True)
+    becomes(lambda: len(twin.log_since(0, "before another member had all.*writes: 1")), int(writes))
+    same([member["Status"] for member in alpha.read("agent/members")], [1, 1])
+
+
+@discovery()
+def test_an_agent_that_gives_up_on_its_seeds_says_what_stays_behind(lab: Any) -> None:
+    seed = Node(lab, "seed")
+    seed.kill()
+    node = Node(lab, flags=["-retry-join=" + seed.address, "-retry-interval=1s", "-retry-max=2"])
+    node.put("kv/order", b"paid")
+    same(exit_code(node), UNSENT)
+
+
 @discovery({"stays full": {"gets_room": False}, "gets room": {"gets_room": True}})
 def test_a_stop_saves_a_registration_or_says_so_if_the_disk(lab: Any, gets_room: bool) -> None:
     node = Node(lab, flags=["-data-dir=" + folder(lab)])

@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 from ._convert import to_nanoseconds
 from ._errors import Closed, Error, Timeout
 from ._events import MEMBER_EVENTS, Backlog, CutOff, Lost, Peer, Query, Reconnected, RemoteState, UserEvent
+from ._ffi import lib
 from ._thread import EngineThread
 from ._worker import Worker
 
@@ -49,6 +50,8 @@ class Inbox:
         self.waiting_publishers = 0
         self.open_joins = 0  # attempts of the driver, also those that nobody waits for any more
         self.has_lost_name = False
+        self.is_giving_up = False  # it has lost its name, and stops without the program
+        self.remains: str | None = None  # what an orderly stop has left behind, once it is over
         self.is_stopping = False  # because the program asked for it
         self.stopped: asyncio.Future[None] | None = None
         self._name = name
@@ -156,10 +159,21 @@ class Inbox:
     def _on_wakeup(self) -> None:
         self._read_news()
         if self.has_lost_name:
-            self.engine.why_closed = (f"another member has the name {self._name!r}: choose a unique name; processes "
-                                      "that share a host can add os.getpid()")
-            self._log(logging.ERROR, "name_lost", self.engine.why_closed)
+            self.has_lost_name = False
+            self._give_up_name()
+        if self.is_giving_up and self.remains is not None:
+            if self.remains:
+                self.engine.why_closed += f". No other member has all that this one had accepted ({self.remains})"
             self.close()
+
+    def _give_up_name(self) -> None:
+        """Begins a hand-over, unless one is under way."""
+        self.engine.why_closed = (f"another member has the name {self._name!r}: choose a unique name; processes "
+                                  "that share a host can add os.getpid()")
+        self._log(logging.ERROR, "name_lost", self.engine.why_closed)
+        if not self.is_stopping and not self.is_giving_up:
+            self.is_giving_up = True
+            self.engine.call("stop to restart", number=lib.BRUIT_STOP_LIMIT)
 
     def _read_news(self) -> None:
         records, dropped = self.engine.take_news()
@@ -211,6 +225,8 @@ class Inbox:
             case ("joined" | "asked" | "written" | "left" | "forced" | "keys" | "direct") as kind, request, *result:
                 if kind == "direct":
                     self.wake("direct done")
+                elif kind == "left":
+                    self.remains = result[-1]
                 self.open_joins -= kind == "joined"
                 future = self._requests.get((kind, request))
                 if future is not None and not future.done():

@@ -199,11 +199,13 @@ class Member(LocalMember):
                 with contextlib.suppress(Closed):
                     self._inbox.require_open()
                     self._inbox.is_stopping = True
-                    self._engine.call(operation, number=nanoseconds)
-                    [remains] = await self._inbox.result("left", 0, cancel="hurry stop")
-                    if remains:
-                        raise Unsent(f"{self.name} has stopped before another member had all that it had accepted "
-                                     f"({remains})")
+                    if not self._inbox.is_giving_up:
+                        self._engine.call(operation, number=nanoseconds)
+                    await self._inbox.result("left", 0, cancel="hurry stop")
+                remains, self._inbox.remains = self._inbox.remains, None  # also of a stop that the member began itself
+                if remains:
+                    raise Unsent(f"{self.name} has stopped before another member had all that it had accepted "
+                                 f"({remains})")
             finally:
                 await self._stop()
 

@@ -3,9 +3,9 @@
  *
  *     from                 to        when
  *     STARTING             RUNNING   -join has finished
- *     STARTING, RUNNING    LEAVING   a client or a signal asks for an orderly stop
+ *     STARTING, RUNNING    LEAVING   a client or a signal asks for an orderly stop, or the agent cannot go on
  *     LEAVING              LEFT      the leave has had its time to spread
- *     any                  STOPPED   after the orderly stop, or at once after a second signal or a fatal error
+ *     any                  STOPPED   after the orderly stop, or at once after a second signal or a failed start
  */
 #include "agent/core/agent.h"
 
@@ -62,12 +62,21 @@ _Noreturn void br_agent_abandon_disk(struct br_agent *agent)
     BR_ASSERT(agent->state == BR_AGENT_STOPPED);
     br_log_note(&agent->log, "Exiting although a disk hangs: the latest changes may not be saved");
     br_log_fini(&agent->log);
-    _exit(1);
+    _exit(agent->exit_code == BR_EXIT_UNSENT ? BR_EXIT_UNSENT : 1);
 }
 
 static void on_store_timeout(uv_timer_t *timer)
 {
     br_agent_abandon_disk(timer->data);
+}
+
+void br_agent_give_up(struct br_agent *agent)
+{
+    if (agent->state >= BR_AGENT_LEAVING)
+        return;
+    BR_CALL_FEATURES(agent, give_up, agent);
+    if (agent->state < BR_AGENT_LEAVING) /* no feature has begun an orderly stop */
+        br_agent_stop(agent, 1);
 }
 
 void br_agent_stop(struct br_agent *agent, int exit_code)

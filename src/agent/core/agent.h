@@ -45,6 +45,7 @@ struct br_feature {
                     const struct br_event *event);                    /* a cluster event, after coalescing */
     void (*reload)(struct br_agent *agent, struct br_options *fresh); /* SIGHUP */
     void (*leave)(struct br_agent *agent);                            /* a graceful leave has begun */
+    void (*give_up)(struct br_agent *agent);                          /* begins the stop for br_agent_give_up() */
 
     void (*driver_closed)(struct br_agent *agent); /* the last batch is stored; a job may still start */
 
@@ -102,6 +103,9 @@ void br_agent_start(struct br_agent *agent, const struct br_feature *const *feat
 
 /* The exit code if something stays behind: EX_UNAVAILABLE of <sysexits.h>. The systemd unit has it too. */
 #define BR_EXIT_UNSENT 69
+
+/* The agent cannot go on: it hands over, and exits with 1 if nothing stays behind. A stop under way just continues. */
+void br_agent_give_up(struct br_agent *agent);
 
 /* Closes everything and ends the loop. Only the first call counts. */
 void br_agent_stop(struct br_agent *agent, int exit_code);

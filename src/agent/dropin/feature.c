@@ -298,7 +298,7 @@ static void meet_consul(struct br_agent *agent, const struct bruit_event *event)
         struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
         if (br_time_since(dropin->started_at, br_agent_now(agent)) <= SETTLED_AFTER) /* it is part of the start */
             br_takeover_revoke(&dropin->takeover);
-        br_agent_stop(agent, 1);
+        br_agent_give_up(agent);
     } else if (kind == CONSUL_SERVER || kind == CONSUL_CLIENT) {
         BR_LOG(agent, WARN,
                "'%s' still runs Consul, and shares no services or keys with bruit: see " BR_CONSUL_PAGE,

@@ -177,7 +177,7 @@ static void on_join_event(struct br_agent *agent, const struct bruit_event *even
         return;
     br_log_note(&agent->log, "This host no longer has the advertised address: start the agent with the new one, or "
                              "without -bind and -advertise, and it follows such changes");
-    br_agent_stop(agent, 1);
+    br_agent_give_up(agent);
 }
 
 void br_join_write_stats(const struct br_agent *agent, struct br_blob *out)
@@ -292,7 +292,7 @@ static void retry_later(struct br_agent *agent, struct retry *retry, const struc
     if (!retry->has_reached_itself && agent->options.retry_max > 0 &&
         retry->failures > agent->options.retry_max) {
         BR_LOG(agent, ERROR, "maximum retry join attempts made, exiting");
-        br_agent_stop(agent, 1);
+        br_agent_give_up(agent);
         return;
     }
     bruit_time delay = br_join_retry_delay(agent, &retry->waited);
@@ -370,9 +370,7 @@ static void on_startup_join_done(struct br_agent *agent, const struct br_join_re
         return;
     if (result->error != NULL) {
         br_log_note(&agent->log, "%s", result->error);
-        if (br_options_has_data(&agent->options)) /* remembered members may have synced us meanwhile */
-            (void)bruit_announce_restart(agent->engine, br_agent_now(agent)); /* else it counts as a crash */
-        br_agent_stop(agent, 1);
+        br_agent_give_up(agent);
         return;
     }
     br_log_detail(&agent->log, "Join completed. Synced with %u initial agents", result->contacted);

@@ -43,7 +43,7 @@ static void on_leave_event(struct br_agent *agent, const struct bruit_event *eve
                     "Another address has the name '%s', and the member there lives: choose another -node, "
                     "or stop that member",
                     agent->options.name);
-        br_agent_stop(agent, 1); /* a leave would remove the member that keeps the name */
+        br_agent_give_up(agent);
     }
 }
 

@@ -13,6 +13,7 @@ struct stop {
     struct br_calls leave_calls;
     struct br_list leave_requests; /* over HTTP */
     uv_timer_t linger_timer;
+    bool is_failure; /* nobody has asked for the stop: the agent cannot go on */
     bool has_ended; /* the engine's stop has; the agent may still linger */
 };
 
@@ -85,6 +86,14 @@ void br_stop_at_once(struct br_agent *agent)
         end_agent(agent, 1);
 }
 
+/* It is a restart, because a supervisor will try one, and because a leave would take services and a name away. */
+static void stop_for_failure(struct br_agent *agent)
+{
+    struct stop *stop = br_feature_state(agent, &br_feature_stop);
+    stop->is_failure = true;
+    (void)br_stop_begin(agent, BRUIT_STOP_RESTART); /* after an error, the caller ends the agent at once */
+}
+
 static void on_linger_timer(uv_timer_t *timer)
 {
     br_agent_set_state(timer->data, BR_AGENT_LEFT);
@@ -99,7 +108,7 @@ static void on_stop_event(struct br_agent *agent, const struct bruit_event *even
         return;
     if (stop->kind == BRUIT_STOP_RESTART) {
         /* Serf ends with 1 here, which systemd would take for a failure at every `systemctl restart`. */
-        end_agent(agent, br_systemd_is_manager(agent) ? 0 : 1);
+        end_agent(agent, br_systemd_is_manager(agent) && !stop->is_failure ? 0 : 1);
         return;
     }
     if (event->error == BRUIT_ETIMEOUT)
@@ -163,5 +172,6 @@ const struct br_feature br_feature_stop = {
     .commands = commands,
     .routes = routes,
     .open = open_stop,
+    .give_up = stop_for_failure,
     .engine_event = on_stop_event,
 };

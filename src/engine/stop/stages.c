@@ -39,7 +39,8 @@ static void leave_member(struct bruit_engine *engine)
     core->leaving = true;
     engine->leave_stage = BR_LEAVE_MEMBER;
     engine->stop.deadline = br_time_min(br_time_add(core->now, engine->stop.timeout), engine->stop.end_at);
-    if (engine->detector->leave(engine) == 0 && br_is_anybody_else_live(core))
+    /* The name may have been lost while the modules said goodbye. */
+    if (!br_name_is_anothers(engine) && engine->detector->leave(engine) == 0 && br_is_anybody_else_live(core))
         engine->stop.ticket = engine->detector->follow(engine);
     if (engine->stop.ticket == 0)
         end_leave(engine, 0);

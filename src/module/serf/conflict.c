@@ -65,6 +65,7 @@ static void count_votes(struct conflict *c)
         return;
     }
     BR_TRACE(c->tracer, name_lost, .matching = c->matching, .responses = c->responses);
+    br_host_note_name_lost(c->host);
     struct bruit_event event = {
         .type = BRUIT_EVENT_NAME_LOST, .changes = c->matching, .request = c->responses};
     if (br_host_conclude(c->host, &event) != 0)
