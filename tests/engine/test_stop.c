@@ -708,6 +708,25 @@ static void test_member_that_is_away_will_miss_what_came_later(void **state)
     }
 }
 
+/* n2 restarts with a write, or just after a short cut in which it has missed it. The others leave. */
+static void test_member_that_is_away_has_only_what_it_has_confirmed(void **state)
+{
+    for (unsigned round = 0; round < 4; round++) {
+        bool has_missed = round & 1;
+        struct world *w = watching_world(state, 3, true);
+        world_partition(w, 2, has_missed);
+        assert_int_equal(put(w, 1, "k", 1), 0);
+        world_settle(w, 1);
+        world_run(w, has_missed ? 300 * MS : 2 * S);
+        world_partition(w, 2, false);
+        assert_int_equal(restart(w, 2), 0);
+        world_run(w, round & 2 ? 100 * S : 2 * S);
+        assert_int_equal(leave(w, 1), 0);
+        assert_int_equal(leave(w, 0), has_missed ? BRUIT_EUNSENT : 0);
+        world_free(w);
+    }
+}
+
 /* n1 deletes its only key behind a cut and crashes. The delete is then only on a disk that a leave gives up. */
 static void test_leave_reports_a_disk_that_has_only_deletes(void **state)
 {
@@ -969,6 +988,7 @@ int main(void)
         TEST(test_events_that_have_grown_old_in_a_cut_are_reported),
         TEST(test_last_member_of_a_shutdown_is_alone),
         TEST(test_member_that_is_away_will_miss_what_came_later),
+        TEST(test_member_that_is_away_has_only_what_it_has_confirmed),
         TEST(test_stop_asks_whether_an_ended_member_runs_again),
         TEST(test_the_same_holds_without_the_status_module),
         TEST(test_member_without_the_status_module_tells_alone_from_cut_off),

@@ -4,7 +4,7 @@
  *
  * All modules follow one rule. A thing is handed over when a member that is not stopping confirms it during the stop.
  * Without that it is reported, unless nobody can stay, or it had spread before any member fell silent.
- * A member that has announced a restart confirms nothing, but it will be back, and lacks what came after it went.
+ * A member that has announced a restart will be back, with what it had confirmed by then. It has fallen silent too.
  *
  * For a module without the hook hand_over, the engine answers: what it still holds of that module's messages, on links
  * and on streams, would stay behind.
@@ -214,7 +214,8 @@ bool br_handover_look(struct bruit_engine *engine)
     bool is_waiting = false;
     stop->remains = 0;
     note_missing_members(engine);
-    bruit_time unreached_at = unreached_since(engine), silent_at = br_time_min(unreached_at, stop->began_at);
+    bruit_time unreached_at = unreached_since(engine);
+    bruit_time silent_at = br_time_min(br_time_min(unreached_at, stop->away_since), stop->began_at);
     for (unsigned i = 0; i < engine->host_count; i++) {
         struct bruit_host *host = &engine->hosts[i];
         host->handover =

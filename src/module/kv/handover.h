@@ -9,6 +9,12 @@
 
 struct br_kv;
 
+/* What a peer has shown in its own stop. */
+struct br_kv_stopper {
+    bruit_time had_all_at; /* it had all that we had then; 0: never */
+    bool is_away;          /* it has announced a restart since, and is not back */
+};
+
 struct br_kv_handover {
     /* At all times. */
     struct br_kv_dot written; /* the program's last write */
@@ -19,8 +25,11 @@ struct br_kv_handover {
      * 0: never. Services do not count, because their members publish them again.
      */
     bruit_time unsettled_at;
+    struct br_kv_stopper *stoppers; /* owned; by node */
+    uint32_t stopper_capacity;
 
     /* During a stop. */
+    bruit_time began_at;
     bool is_on;
     bool is_restart;
     bool is_done;
@@ -58,9 +67,10 @@ void br_kv_handover_on_write(struct br_kv *kv);
 void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs);
 /* A write of a peer, or of ours, has changed this key. */
 void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key);
-void br_kv_handover_on_member(struct br_kv *kv, uint32_t changes);
+void br_kv_handover_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
+void br_kv_handover_on_process(struct br_kv *kv, bruit_node node);
 /* A peer that stops has asked for our context, and has told the digest of its own. */
-void br_kv_handover_on_question(struct br_kv *kv, uint64_t context);
+void br_kv_handover_on_question(struct br_kv *kv, bruit_node peer, uint64_t context);
 /* Takes an answer of a comparison if it is for the hand-over. `r` stands behind the peer's life. */
 bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
                                 bruit_node from, struct br_reader *r);

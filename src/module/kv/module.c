@@ -81,7 +81,13 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
     br_kv_disks_on_member(kv, node, changes);
-    br_kv_handover_on_member(kv, changes);
+    br_kv_handover_on_member(kv, node, changes);
+}
+
+static void kv_on_process(void *self, bruit_node node)
+{
+    br_kv_owners_on_process(self, node);
+    br_kv_handover_on_process(self, node);
 }
 
 static void kv_on_joined(void *self, uint32_t contacted, uint32_t flags)
@@ -311,7 +317,7 @@ static int kv_init(void *self, struct bruit_host *host)
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
     struct bruit_hooks hooks = {.struct_size = sizeof hooks,
                                 .on_restart = kv_on_restart,
-                                .on_process = br_kv_owners_on_process,
+                                .on_process = kv_on_process,
                                 .on_stall = kv_on_stall,
                                 .on_stop = br_kv_on_stop,
                                 .hand_over = br_kv_hand_over};

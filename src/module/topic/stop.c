@@ -11,6 +11,7 @@
  */
 #include "base/check.h"
 #include "base/time.h"
+#include "module/host.h"
 #include "module/topic/state.h"
 
 /* Our uplink is shared by all children. After this time the best child of each feed is known, and gets it alone. */
@@ -19,8 +20,6 @@
 #define STOP_WIDEN_AFTER (1500 * BR_TOPIC_MS)
 /* After so many members that stop too, we take it that all do. */
 #define STOP_ASKED_MAX 256
-/* Members that get their signals at once begin to stop within this time. */
-#define STOP_TOGETHER BRUIT_SECOND
 /* A link that has been up so long since a message was sent has delivered it: a stalled one would have been replaced. */
 #define STOP_SETTLED (30 * BR_TOPIC_SECOND)
 
@@ -221,7 +220,7 @@ static bool may_be_unspread(const struct br_topic *t, const struct br_topic_feed
 static bool is_missed_by_absentee(const struct br_topic *t, const struct br_topic_feed *feed,
                                   bruit_time away_since)
 {
-    return br_time_add(away_since, STOP_TOGETHER) < t->started + (bruit_time)t->stop.began_at &&
+    return br_time_add(away_since, BR_STOP_TOGETHER) < t->started + (bruit_time)t->stop.began_at &&
            may_be_unspread(t, feed, away_since);
 }
 

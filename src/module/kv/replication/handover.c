@@ -11,6 +11,9 @@
  * We owe the writes of other actors too, however old: the only member that stays may be a newcomer. If none that stays
  * answers, we report our own unconfirmed writes, or that others may not have spread.
  *
+ * If no peer stays but one is away for a restart, we report what no such peer has confirmed. It confirms by the digest
+ * in the questions of its own stop. Its announcement proves nothing, because it may have been behind.
+ *
  * A peer without a disk takes the writes for stored on ours, and may stop last without a report. So if our disk has
  * failed, we go on to a peer that has one, or report them.
  *
@@ -39,6 +42,7 @@ void br_kv_handover_fini(struct br_kv *kv)
     struct br_kv_handover *h = &kv->handover;
     br_alloc_free(kv->alloc, h->owed, h->owed_count * sizeof *h->owed);
     br_alloc_free(kv->alloc, h->marks, h->mark_capacity);
+    br_alloc_free(kv->alloc, h->stoppers, h->stopper_capacity * sizeof *h->stoppers);
 }
 
 /* ---- before a stop ---- */
@@ -89,15 +93,42 @@ void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key)
         unsettle_store(kv);
 }
 
-void br_kv_handover_on_member(struct br_kv *kv, uint32_t changes)
+void br_kv_handover_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
+    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_LEFT) && node < kv->handover.stopper_capacity)
+        kv->handover.stoppers[node] = (struct br_kv_stopper){0};
     if (changes & BRUIT_CHANGE_JOINED && may_hold_writes_of_programs(kv))
         unsettle_store(kv);
 }
 
-void br_kv_handover_on_question(struct br_kv *kv, uint64_t context)
+void br_kv_handover_on_process(struct br_kv *kv, bruit_node node)
 {
-    if (context == br_kv_context_digest(&kv->store.context) && !br_kv_is_in_minority(kv))
+    if (node >= kv->handover.stopper_capacity)
+        return;
+    struct br_kv_stopper *stopper = &kv->handover.stoppers[node];
+    bool is_away = br_host_is_restarting(kv->host, node);
+    if (stopper->is_away && !is_away) /* its successor may have another disk */
+        stopper->had_all_at = 0;
+    stopper->is_away = is_away;
+}
+
+static void note_stopper_has_all(struct br_kv *kv, bruit_node peer)
+{
+    struct br_kv_handover *h = &kv->handover;
+    struct br_kv_stopper *stoppers =
+        br_array_reserve(kv->alloc, h->stoppers, &h->stopper_capacity, peer + 1, sizeof *stoppers);
+    if (stoppers == NULL) /* our stop may then report needlessly */
+        return;
+    h->stoppers = stoppers;
+    stoppers[peer] = (struct br_kv_stopper){br_kv_now(kv), br_host_is_restarting(kv->host, peer)};
+}
+
+void br_kv_handover_on_question(struct br_kv *kv, bruit_node peer, uint64_t context)
+{
+    bool has_all = context == br_kv_context_digest(&kv->store.context);
+    if (has_all)
+        note_stopper_has_all(kv, peer);
+    if (has_all && !br_kv_is_in_minority(kv))
         kv->handover.unconfirmed = 0;
     if (!kv->is_leaving)
         br_kv_sync_soon(kv, 0, HANDOVER_SPREAD_DELAY);
@@ -116,6 +147,7 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
         !kv->has_joined) /* the program still tries its seeds */
         br_host_note_unreached(kv->host, 0);
     kv->is_leaving = h->is_on = true;
+    h->began_at = br_kv_now(kv);
     h->is_restart = kind == BRUIT_STOP_RESTART;
     if (has_unspread_disk && may_hold_writes_of_programs(kv))
         unsettle_store(kv);
@@ -293,13 +325,35 @@ static uint64_t count_unconfirmed(const struct br_kv_handover *h, bruit_time spr
     return h->unconfirmed > 0 ? h->unconfirmed : h->unsettled_at > spread_until;
 }
 
-/* All peers stop too, or are away. Our disk is as good as theirs, but after a leave it is lost to those that return. */
-static uint64_t count_without_heirs(const struct br_kv_handover *h, bool has_disk, bruit_time away_since)
+/* Has no member that is away for a restart confirmed our newest write, nor had the time to get it? */
+static bool may_absentees_lack_writes(const struct br_kv_handover *h, const struct bruit_handover *out)
 {
-    if (has_disk && (h->is_restart || away_since == BRUIT_NEVER))
+    if (out->away_since == BRUIT_NEVER)
+        return false;
+    /* Members that restart together cannot wait for each other's announcements. */
+    bool is_together = h->is_restart && br_time_since(out->away_since, h->began_at) <= BR_STOP_TOGETHER;
+    bool may_lack = h->unsettled_at > (is_together ? out->away_since : out->spread_until);
+    for (uint32_t node = 0; node < h->stopper_capacity && may_lack; node++)
+        may_lack = !h->stoppers[node].is_away || h->stoppers[node].had_all_at <= h->unsettled_at;
+    return may_lack;
+}
+
+static bool does_member_without_store_stay(const struct br_kv *kv)
+{
+    for (bruit_node node = 0; (node = bruit_member_next(bruit_host_engine(kv->host), node)) != 0;)
+        if (bruit_host_is_staying(kv->host, node) && !bruit_host_is_peer(kv->host, node))
+            return true;
+    return false;
+}
+
+/* No peer stays. Our disk is as good as theirs, but after a leave it is lost to a cluster that goes on or returns. */
+static uint64_t count_without_heirs(const struct br_kv *kv, bool has_disk, const struct bruit_handover *out)
+{
+    const struct br_kv_handover *h = &kv->handover;
+    if (has_disk && (h->is_restart || (out->away_since == BRUIT_NEVER && !does_member_without_store_stay(kv))))
         return 0;
     uint64_t missing = h->missing_anywhere != UINT64_MAX ? h->missing_anywhere : h->unconfirmed;
-    return missing > 0 ? missing : h->unsettled_at > away_since;
+    return missing > 0 ? missing : may_absentees_lack_writes(h, out);
 }
 
 /*
@@ -352,10 +406,8 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     out->is_waiting |= peer != 0;
     if (peer != 0 || out->has_unreached || br_host_awaits_members(kv->host))
         out->count = count_unconfirmed(h, out->spread_until);
-    else if (br_kv_next_peer(kv, 0) == 0 && br_host_does_anybody_stay(kv->host)) /* and has no store */
-        out->count = h->unconfirmed;
     else
-        out->count = count_without_heirs(h, has_disk, out->away_since);
+        out->count = count_without_heirs(kv, has_disk, out);
     if (br_kv_disk_is_failed(&kv->disk))
         count_failed_disk(kv, out);
 }

@@ -142,6 +142,23 @@ static bool has_stayed(const struct br_run *run, const struct ledger *ledger, co
            pair->clear_since <= ledger->stop_began[node];
 }
 
+/* "A member that has announced a restart will be back. So even while it is down, a stop reports what it has missed." */
+static bool will_miss(const struct br_run *run, const struct ledger *ledger, const struct value *value,
+                      uint32_t node, uint32_t other)
+{
+    const struct br_run_node *process = &run->nodes[other];
+    if (!process->has_announced || !process->has_ended_in_order || process->is_odd ||
+        !run->truth->nodes[other].watches || !run->truth->nodes[node].watches || !knows_of(run, ledger, node, other))
+        return false;
+    /* The announcement must have reached the process that stops now. */
+    if (br_time_max(ledger->clear_at_stop[other][node], run->nodes[node].started) > ledger->stop_began[other])
+        return false;
+    /* Without a disk it forgets what it had, so only what came later is missed. */
+    if (!run->scenario->config.engine.has_store)
+        return value->written > process->last_stopped;
+    return value->written + RECENT > ledger->stop_began[other];
+}
+
 static void judge_last_holder(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node)
 {
     value->copies[node].was_held_at_stop = is_held_by(run, value, node);
@@ -152,7 +169,8 @@ static void judge_last_holder(struct br_run *run, const struct ledger *ledger, s
         value->crashed_at >= ledger->stop_began[node] || is_held_elsewhere(run, ledger, value))
         return;
     for (uint32_t other = 0; other < run->count; other++)
-        if (other != node && has_stayed(run, ledger, value, node, other)) {
+        if (other != node &&
+            (has_stayed(run, ledger, value, node, other) || will_miss(run, ledger, value, node, other))) {
             find(run, &br_check_handover, value, node, "was the last to hold a value, and has stopped in silence");
             return;
         }
@@ -162,6 +180,8 @@ void br_judge_stop(struct br_run *run, struct ledger *ledger, uint32_t node, int
 {
     ledger->has_owned_up[node] = error != 0;
     ledger->has_stopped[node] = true;
+    for (uint32_t other = 0; other < run->count; other++)
+        ledger->clear_at_stop[node][other] = br_truth_pair(run, other, node)->clear_since;
     for (uint32_t i = 0; i < ledger->count; i++)
         judge_last_holder(run, ledger, ledger->values[i], node);
 }

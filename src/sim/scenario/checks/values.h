@@ -68,6 +68,8 @@ struct ledger {
     bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
     bool must_know[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* by observer and subject, at that time */
+    /* By the node that stops and another: since when the path between them was clear when that stop was done. */
+    bruit_time clear_at_stop[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
     bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
     /*
      * By observer and subject: since when the observer has taken the subject for gone and may have been right. A start
