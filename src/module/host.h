@@ -41,9 +41,6 @@ bool br_host_is_join_target(const struct bruit_host *host, bruit_node node);
 /* Is a join under way, and has none been answered? Gossip may have told of some members, but not of all. */
 bool br_host_awaits_members(const struct bruit_host *host);
 
-/* Members that get their signals at once begin to stop within this time. */
-#define BR_STOP_TOGETHER BRUIT_SECOND
-
 /* Do others list our name at another address? They then send their messages for us there. */
 bool br_host_is_name_held(const struct bruit_host *host);
 /* The cluster has decided for another member of our name. A leave then says no goodbye, which would remove that one. */

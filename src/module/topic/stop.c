@@ -11,7 +11,6 @@
  */
 #include "base/check.h"
 #include "base/time.h"
-#include "module/host.h"
 #include "module/topic/state.h"
 
 /* Our uplink is shared by all children. After this time the best child of each feed is known, and gets it alone. */
@@ -20,6 +19,8 @@
 #define STOP_WIDEN_AFTER (1500 * BR_TOPIC_MS)
 /* After so many members that stop too, we take it that all do. */
 #define STOP_ASKED_MAX 256
+/* Members that get their signals at once begin to stop within this time. */
+#define STOP_TOGETHER BRUIT_SECOND
 /* A link that has been up so long since a message was sent has delivered it: a stalled one would have been replaced. */
 #define STOP_SETTLED (30 * BR_TOPIC_SECOND)
 
@@ -209,19 +210,20 @@ static bool has_heir(const struct br_topic *t)
     return false;
 }
 
-/* Also when we keep no message of it, because a member that has missed some would get its gap from us. */
-static bool may_be_unspread(const struct br_topic *t, const struct br_topic_feed *feed,
-                            bruit_time spread_until)
+/*
+ * May a member that stays or returns lack a message that was born then? Also if we no longer keep it, because that
+ * member would get its gap from us. One that is away will ask for what it has missed, unless all stop together.
+ */
+static bool may_be_unspread(const struct br_topic *t, int64_t born, bool may_anybody_stay,
+                            const struct bruit_handover *out)
 {
-    return feed->head > 0 && t->started + (bruit_time)br_topic_later(feed->born, 0) >= spread_until;
-}
-
-/* A member that is away will ask for what it has missed, unless all stop together and keep no message. */
-static bool is_missed_by_absentee(const struct br_topic *t, const struct br_topic_feed *feed,
-                                  bruit_time away_since)
-{
-    return br_time_add(away_since, BR_STOP_TOGETHER) < t->started + (bruit_time)t->stop.began_at &&
-           may_be_unspread(t, feed, away_since);
+    bruit_time born_at = t->started + (bruit_time)br_topic_later(born, 0);
+    if (t->stop.had_heir)
+        return false;
+    if (may_anybody_stay)
+        return born_at >= out->spread_until;
+    return born_at >= out->away_since &&
+           br_time_add(out->away_since, STOP_TOGETHER) < t->started + (bruit_time)t->stop.began_at;
 }
 
 /* What only members have that stop too is at stake while anybody may stay, and otherwise as safe as can be. */
@@ -251,13 +253,16 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
             if (feed->is_last_told)
                 tell_neighbours(t, feed);
         }
-        bool needs_heir = !t->stop.had_heir && (may_anybody_stay ? may_be_unspread(t, feed, out->spread_until)
-                                                                 : is_missed_by_absentee(t, feed, out->away_since));
+        bool needs_heir = feed->head > 0 && may_be_unspread(t, feed->born, may_anybody_stay, out);
         if (feed->owed == 0 && !needs_heir)
             continue;
         uint64_t count = count_at_stake(t, feed, may_anybody_stay);
         out->count += count > 0 ? count : needs_heir;
         out->progress += sent_position(t, feed) + messages_at_heirs(t, feed, false);
+        out->is_waiting |= has_hope;
+    }
+    if (t->has_horizon && may_be_unspread(t, t->horizon, may_anybody_stay, out)) {
+        out->count++; /* of the feeds that we have forgotten we know only the newest time, so they count as one */
         out->is_waiting |= has_hope;
     }
     br_topic_send_counts(t);

@@ -34,6 +34,8 @@
 #define HANDOVER_FETCHES_MAX 4
 /* How soon an heir passes on what it has fetched. Values that come by a comparison are not gossiped. */
 #define HANDOVER_SPREAD_DELAY (500 * BRUIT_MILLISECOND)
+/* Members that get their signals at once begin to stop within this time. */
+#define HANDOVER_TOGETHER BRUIT_SECOND
 
 enum handover_mark { HANDOVER_STOPS_TOO = 1, HANDOVER_WAS_HEIR = 2 };
 
@@ -331,7 +333,7 @@ static bool may_absentees_lack_writes(const struct br_kv_handover *h, const stru
     if (out->away_since == BRUIT_NEVER)
         return false;
     /* Members that restart together cannot wait for each other's announcements. */
-    bool is_together = h->is_restart && br_time_since(out->away_since, h->began_at) <= BR_STOP_TOGETHER;
+    bool is_together = h->is_restart && br_time_since(out->away_since, h->began_at) <= HANDOVER_TOGETHER;
     bool may_lack = h->unsettled_at > (is_together ? out->away_since : out->spread_until);
     for (uint32_t node = 0; node < h->stopper_capacity && may_lack; node++)
         may_lack = !h->stoppers[node].is_away || h->stoppers[node].had_all_at <= h->unsettled_at;

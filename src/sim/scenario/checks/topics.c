@@ -14,6 +14,8 @@
 #include "base/siphash.h"
 #include "base/time.h"
 
+#include <bruit/status.h>
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -254,6 +256,18 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
 
 /* ---- the end of a process ---- */
 
+/* "Silence does not prove that a member is down": one that has run all along counts while it is listed as failed. */
+static bool may_inherit_feed(const struct br_run *run, const struct br_true_feed *feed, uint32_t other)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, feed->publisher);
+    struct bruit_status_member member;
+    if (bruit_sim_belief(run->sim, feed->publisher, other) == BRUIT_ALIVE)
+        return true;
+    return run->nodes[other].last_stopped == BRUIT_NEVER && br_run_is_member(run, other) &&
+           bruit_status_find(engine, bruit_sim_name(run->sim, other), &member) == 0 &&
+           member.status == BRUIT_STATUS_FAILED;
+}
+
 static void on_stop(struct br_run *run, void *state, uint32_t node)
 {
     struct br_topic_truth *topics = state;
@@ -274,7 +288,7 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
         feed->is_ended = true;
         feed->is_handed_over = is_orderly;
         for (uint32_t other = 0; other < run->count; other++)
-            feed->at[other].is_heir = is_orderly && bruit_sim_belief(run->sim, node, other) == BRUIT_ALIVE;
+            feed->at[other].is_heir = is_orderly && may_inherit_feed(run, feed, other);
     }
 }
 
