@@ -727,10 +727,11 @@ static void test_member_that_is_away_has_only_what_it_has_confirmed(void **state
     }
 }
 
-/* n1 deletes its only key behind a cut and crashes. The delete is then only on a disk that a leave gives up. */
+/* n1 deletes its only key behind a cut and crashes. The delete is then only on its disk: a restart warns. */
 static void test_leave_reports_a_disk_that_has_only_deletes(void **state)
 {
-    for (unsigned has_written = 0; has_written < 2; has_written++) {
+    for (unsigned round = 0; round < 4; round++) {
+        bool has_written = round & 1, leaves = round & 2;
         struct world *w = watching_world(state, 2, true);
         struct world_node *node = &w->nodes[1];
         assert_int_equal(has_written ? put(w, 1, "k", 1) : 0, 0);
@@ -748,7 +749,9 @@ static void test_leave_reports_a_disk_that_has_only_deletes(void **state)
         assert_int_equal(bruit_kv_expect_join(ENGINE(1), true, w->now), 0);
         world_settle(w, 1);
         world_run(w, S);
-        assert_int_equal(leave(w, 1), has_written ? BRUIT_EUNSENT : 0);
+        assert_int_equal(leaves ? leave(w, 1) : restart(w, 1), has_written && leaves ? BRUIT_EUNSENT : 0);
+        if (has_written && !leaves)
+            assert_true(world_expect_trace(w, 1, "keep that disk"));
         world_free(w);
     }
 }

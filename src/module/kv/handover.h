@@ -33,6 +33,7 @@ struct br_kv_handover {
     bool is_on;
     bool is_restart;
     bool is_done;
+    bool has_warned;        /* of writes on our disk that we cannot count */
     bool is_in_memory;      /* the peer that has confirmed our writes has no disk, so ours must keep them */
     bool owes_archive;      /* it was not empty when the stop began */
     uint64_t disk_test;     /* the operation that shows whether our disk still works, or 0 */

@@ -138,20 +138,24 @@ void br_kv_handover_on_question(struct br_kv *kv, bruit_node peer, uint64_t cont
 
 /* ---- what we owe ---- */
 
+/* A disk does not say which of its writes another member has. */
+static bool may_disk_be_unspread(const struct br_kv *kv)
+{
+    return kv->is_loaded && kv->sync.equal_at == 0 && may_hold_writes_of_programs(kv);
+}
+
 void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_kv *kv = self;
     struct br_kv_handover *h = &kv->handover;
     const struct br_kv_context *context = &kv->store.context;
-    /* After a restart, the disk still has what no peer has seen. After a leave, nobody reads it again. */
-    bool has_unspread_disk = kind == BRUIT_STOP_LEAVE && kv->is_loaded && kv->sync.equal_at == 0;
     if (kv->catchup.is_expected && !kv->catchup.is_done &&
         !kv->has_joined) /* the program still tries its seeds */
         br_host_note_unreached(kv->host, 0);
     kv->is_leaving = h->is_on = true;
     h->began_at = br_kv_now(kv);
     h->is_restart = kind == BRUIT_STOP_RESTART;
-    if (has_unspread_disk && may_hold_writes_of_programs(kv))
+    if (!h->is_restart && may_disk_be_unspread(kv)) /* after a leave, nobody reads it again */
         unsettle_store(kv);
     h->owes_archive = context->archive.count > 0;
     h->is_done = !has_seen_writes(kv);
@@ -383,6 +387,17 @@ static void seek_heir_with_disk(struct br_kv_handover *h)
     h->ask_at = 0;
 }
 
+/* Only a warning, because a report would fail each restart of a member whose cluster is not up yet. */
+static void warn_of_unspread_disk(struct br_kv *kv)
+{
+    if (kv->handover.has_warned || !may_disk_be_unspread(kv))
+        return;
+    kv->handover.has_warned = true;
+    bruit_host_trace(kv->host, BRUIT_TRACE_WARN,
+                     "This member has not compared its keys with another since its start. Its disk may have writes "
+                     "that no other member has: keep that disk");
+}
+
 void br_kv_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_kv *kv = self;
@@ -412,6 +427,8 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
         out->count = count_without_heirs(kv, has_disk, out);
     if (br_kv_disk_is_failed(&kv->disk))
         count_failed_disk(kv, out);
+    if (peer == 0 && out->has_unreached && out->count == 0)
+        warn_of_unspread_disk(kv);
 }
 
 /* ---- answers ---- */
