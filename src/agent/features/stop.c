@@ -42,8 +42,8 @@ static bool explain_remains(const struct br_agent *agent, char sentence[2 * BR_W
     char what[BR_WHY_MAX];
     bool has_remains = bruit_stop_remains(agent->engine, what, sizeof what) > 0;
     (void)snprintf(sentence, 2 * BR_WHY_MAX,
-                   "The agent has stopped before another member had all that it had accepted (%s). Check the "
-                   "network to the other members; on a slow one, raise -stop-timeout",
+                   "The agent has stopped before another member had all that it had accepted (%s). The others "
+                   "may be full or out of reach: run `bruit doctor` there. On a slow network, raise -stop-timeout",
                    what);
     return has_remains;
 }

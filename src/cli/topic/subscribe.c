@@ -56,7 +56,7 @@ static void write_gap(struct br_blob *out, struct br_reply record)
 {
     static const char *const reasons[][2] = {
         {"overrun", "the agent dropped them before they were read, or has restarted"},
-        {"expired", "the agent was cut off, stopped or too slow, and no neighbour kept them"},
+        {"expired", "no neighbour has them: their publisher stopped too soon, or the agent was cut off, down or slow"},
         {"refused", "the agent, or those on the way to it, had no room for their feed: raise -topic-feeds"},
         {"ignored", "a member's check was against them"},
         {"unknown", "members have forgotten their feed"},
