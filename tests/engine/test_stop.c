@@ -514,6 +514,22 @@ static int leave_with_seed(struct world *w, bool is_own_seed, bool is_kept_by_en
     return await_end(w, node, 10 * S);
 }
 
+/* The newcomer no longer counts as alive once it has left. Its catch-up must not take that for being alone. */
+static void test_newcomer_leaves_while_its_only_peer_is_paused(void **state)
+{
+    struct world *w = world_new(12);
+    w->config = ((struct world *)*state)->config;
+    w->latency = MS;
+    world_cluster(w, 1);
+    uint32_t node = world_add(w);
+    assert_int_equal(world_start(w, node) + world_join(w, node, 0), 0);
+    while (bruit_member_alive_count(ENGINE(node)) < 2)
+        world_run(w, MS / 2);
+    world_pause(w, 0);
+    assert_int_equal(leave(w, node), 0);
+    world_free(w);
+}
+
 static void test_member_whose_seeds_are_silent_is_not_alone(void **state)
 {
     struct world *w = *state;
@@ -1001,6 +1017,7 @@ int main(void)
         TEST(test_failed_disk_relies_on_no_member_that_stops_too),
         TEST(test_failed_disk_relies_on_no_member_without_a_disk),
         TEST(test_member_that_fell_silent_before_a_restart_may_stay),
+        TEST(test_newcomer_leaves_while_its_only_peer_is_paused),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
         TEST(test_subscribers_get_the_counts_that_a_second_signal_leaves_on_the_link),

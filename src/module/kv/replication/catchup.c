@@ -115,9 +115,10 @@ static void begin_catchup(struct br_kv *kv)
                                .round_at = BRUIT_NEVER};
 }
 
+/* After our own leave we are no longer among the alive. */
 static bool knows_others(const struct br_kv *kv)
 {
-    return bruit_member_alive_count(bruit_host_engine(kv->host)) > 1;
+    return bruit_member_alive_count(bruit_host_engine(kv->host)) > 1 || br_kv_next_peer(kv, 0) != 0;
 }
 
 /* From now on the program is told that the store is not synced, unless it has caught up before. */
