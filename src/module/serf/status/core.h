@@ -50,7 +50,7 @@ struct br_reach {
     uint32_t answers_owed;  /* before the tally is counted again; 0: there is no tally */
     bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
     bool is_cut_off;
-    bool may_have_absent; /* some live member may be absent from a roll call */
+    bool may_miss_live; /* some live member may not be reached: it is absent from a roll call, or restarts */
 };
 
 struct br_stored {

@@ -126,7 +126,7 @@ void br_reach_settle(struct br_status *s)
 void br_reach_review_soon(struct br_status *s)
 {
     const uint32_t *count = s->roll.count;
-    if (s->reach.is_minority || s->reach.may_have_absent ||
+    if (s->reach.is_minority || s->reach.may_miss_live ||
         count[BRUIT_STATUS_FAILED] >= count[BRUIT_STATUS_ALIVE])
         s->reach.review_at = 0;
 }
@@ -212,7 +212,7 @@ void br_reach_review(struct br_status *s)
     if (!is_minority && reach->is_minority && count.reached < count.total)
         call_stragglers(s, count.total - count.reached);
     reach->is_minority = is_minority;
-    reach->may_have_absent &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
+    reach->may_miss_live &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
     bruit_time end = br_time_add(reach->since, s->options.cut_off_timeout);
     bool is_cut_off = is_minority && now < end;
     reach->review_at = is_cut_off ? end : BRUIT_NEVER;
