@@ -17,8 +17,6 @@
 /* A random target that does not answer twice may be on the other side of the partition. */
 #define RANDOM_TRIES_MAX 2
 #define RANDOM_TARGET 2
-/* Behind a silent successor, the ring is broken. So many further random members get the verdicts, one at each step. */
-#define STAND_INS_MAX 16
 #define RELAYED_TARGET 3
 /* From its third try on, each try of a successor asks relays too: some fifty in all, as an examination does. */
 #define DETOUR_TRIES_MIN 2
@@ -87,19 +85,6 @@ static bool fits_target(const void *context, uint32_t slot)
     return br_watch_takes_part(w, slot) && slot != w->successors[0] && slot != w->successors[1];
 }
 
-static bool is_silent(const struct br_watch *w, const struct br_verdict_target *target)
-{
-    return target->tries >= RANDOM_TRIES_MAX && lacks_verdicts(w, target);
-}
-
-/* Where many lines are down, a member may be reached neither by its predecessors nor by gossip. */
-static bool needs_stand_in(const struct br_watch *w)
-{
-    const struct br_verdict_target *targets = w->log.targets;
-    return w->log.stand_ins < STAND_INS_MAX && !lacks_verdicts(w, &targets[RANDOM_TARGET]) &&
-           (is_silent(w, &targets[0]) || is_silent(w, &targets[1]));
-}
-
 void br_verdicts_retarget(struct br_watch *w)
 {
     const struct br_verdict_target *random = &w->log.targets[RANDOM_TARGET];
@@ -108,9 +93,7 @@ void br_verdicts_retarget(struct br_watch *w)
         return;
     set_target(w, 0, w->successors[0]);
     set_target(w, 1, w->successors[1]);
-    if (needs_stand_in(w))
-        w->log.stand_ins++;
-    else if (br_watch_takes_part(w, random->slot) && random->tries < RANDOM_TRIES_MAX)
+    if (br_watch_takes_part(w, random->slot) && random->tries < RANDOM_TRIES_MAX)
         return;
     (void)br_pick(&w->core->view, &w->rng, 1, fits_target, w, &slot);
     set_target(w, RANDOM_TARGET, slot);
@@ -128,10 +111,8 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
     uint32_t name = br_ring_reserve(&log->entries, 1) == 0 ? br_roster_name_intern(core->roster, accuser) : 0;
     if (name == 0)
         return;
-    if (br_ring_count(&log->entries) == 0) {
+    if (br_ring_count(&log->entries) == 0)
         memset(log->targets, 0, sizeof log->targets);
-        log->stand_ins = 0;
-    }
     bool is_crash = br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_CRASHED;
     bruit_time lifetime =
         br_time_mul(br_time_max(w->window, VERDICT_LIFETIME_MIN), is_crash ? CRASH_LIFETIME_FACTOR : 1);

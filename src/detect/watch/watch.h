@@ -100,7 +100,6 @@ struct br_verdict_log {
         uint8_t tries;
         bool is_owed;
     } targets[BR_VERDICT_TARGETS];
-    uint8_t stand_ins; /* random targets that were taken for a silent successor, since the log was empty */
 };
 
 enum br_watch_act_kind {
