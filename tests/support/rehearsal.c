@@ -10,14 +10,23 @@
 /* The tests with more records are about bursts, and would take twice as long. */
 #define RECORDS_MAX 3000
 
+/* The bases may differ: a load leaves a run of dots beside the archive's, which the running store has joined. */
+static bool has_same_dots(const struct br_kv_context *a, const struct br_kv_context *b, uint64_t id)
+{
+    uint64_t one = br_kv_context_base(a, id), other = br_kv_context_base(b, id);
+    for (uint64_t counter = one < other ? one : other; counter < (one < other ? other : one); counter++) {
+        struct br_kv_dot dot = {id, counter + 1};
+        if (br_kv_context_covers(a, dot) != br_kv_context_covers(b, dot))
+            return false;
+    }
+    return br_kv_context_last(a, id) == br_kv_context_last(b, id);
+}
+
 static const char *compare_contexts(const struct br_kv_context *running, const struct br_kv_context *loaded)
 {
-    for (uint32_t i = 0; i < running->actor_count; i++) {
-        uint64_t id = running->actors[running->order[i]].id;
-        if (br_kv_context_base(running, id) != br_kv_context_base(loaded, id) ||
-            br_kv_context_last(running, id) != br_kv_context_last(loaded, id))
+    for (uint32_t i = 0; i < running->actor_count; i++)
+        if (!has_same_dots(running, loaded, running->actors[running->order[i]].id))
             return "after a restart the store would have seen other writes";
-    }
     if (running->archive.unsaved_count > 0 || loaded->archive.unsaved_count > 0)
         return "an idle disk lacks a part of the archive";
     return running->archive.sum != loaded->archive.sum ? "after a restart the store would have another archive" : NULL;
