@@ -6,7 +6,8 @@
  * 3. A key that replaces a settled one is used after 10 s, and the old one is read for another minute.
  * 4. The first live name replaces the key when its lifetime is over, and anybody does after twice that.
  * 5. A member that has dropped an authority, or changed its pattern, replaces every key that was made before by an
- *    *urgent* one. That is used after half a second, and after a second no other is read.
+ *    *urgent* one. That is used after half a second, and after a second no other is read. A peer that was out of
+ *    touch cannot bring a key from before back: after a second we take none, and after 2.5 s we use none.
  * 6. A key is *exposed* once it has passed between two members of which one admits more. It then lasts a minute, for
  *    that member may just stop. A process that gets an exposed key from before its start follows rule 5, for its
  *    predecessor may have been that member.
@@ -29,6 +30,10 @@
 #define URGENT_TURNS_MAX (500 * BRUIT_MILLISECOND)
 /* Longer than an urgent key needs for its work. */
 #define OUTBID_PAUSE (3 * BRUIT_SECOND)
+/* Members that drop an authority together make keys that are from before for some of them. So these are still taken. */
+#define EARLIER_TAKEN_TIME (URGENT_ALONE_MS * BRUIT_MILLISECOND)
+/* By then an urgent key has done its work, unless other keys have overtaken it. */
+#define EARLIER_USED_TIME (EARLIER_TAKEN_TIME + URGENT_TURNS_MAX + URGENT_ALONE_MS * BRUIT_MILLISECOND)
 
 static void drop_datagram_key(struct br_tls *tls, struct br_datagram_key *key)
 {
@@ -56,6 +61,17 @@ static int64_t key_age_ms(const struct br_tls *tls, const struct br_datagram_key
 static bool is_key_settled(const struct br_tls *tls, const struct br_datagram_key *key)
 {
     return key_age_ms(tls, key) >= (key->is_urgent ? URGENT_SETTLED_MS : KEY_SETTLED_MS);
+}
+
+/* Is a key of this age from before we last narrowed, and is that at least `time` ago? */
+static bool is_from_before(const struct br_tls *tls, int64_t age_ms, bruit_time time)
+{
+    return br_tls_now_ms(tls) - age_ms <= tls->narrowed_ms && br_time_add(tls->narrowed_at, time) <= tls->core->now;
+}
+
+static bool is_key_barred(const struct br_tls *tls, const struct br_datagram_key *key)
+{
+    return key != tls->newest && is_from_before(tls, key_age_ms(tls, key), EARLIER_USED_TIME);
 }
 
 static int compare_keys(const struct br_tls_key *theirs, const struct br_datagram_key *ours)
@@ -109,11 +125,12 @@ static void hold_keys(struct br_tls *tls, struct br_datagram_key *in_use, struct
 
 struct br_datagram_key *br_keys_in_use(struct br_tls *tls)
 {
-    if (tls->in_use != tls->newest && is_key_settled(tls, tls->newest))
+    if (tls->in_use != tls->newest && (is_key_settled(tls, tls->newest) || is_key_barred(tls, tls->in_use)))
         hold_keys(tls, tls->newest, tls->newest);
-    if (tls->newest != NULL && tls->newest->is_urgent && key_age_ms(tls, tls->newest) >= URGENT_ALONE_MS)
-        for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++)
-            key->read_until = key == tls->newest ? BRUIT_NEVER : 0;
+    bool is_alone = tls->newest != NULL && tls->newest->is_urgent && key_age_ms(tls, tls->newest) >= URGENT_ALONE_MS;
+    for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++)
+        if (key != tls->newest && (is_alone || is_key_barred(tls, key)))
+            key->read_until = 0;
     return tls->in_use;
 }
 
@@ -152,6 +169,7 @@ static void plan_replacement(struct br_tls *tls)
 void br_keys_after_narrowing(struct br_tls *tls, bruit_time until)
 {
     tls->narrowed_ms = (int64_t)(until / BRUIT_MILLISECOND);
+    tls->narrowed_at = br_time_max(until, tls->core->now);
     tls->awaits_urgent = tls->newest != NULL;
     if (tls->newest != NULL)
         plan_replacement(tls);
@@ -253,7 +271,7 @@ static void outbid_key(struct br_tls *tls, const struct br_tls_key *given)
 }
 
 static void take_datagram_key(struct br_tls *tls, const struct br_tls_key *given, struct bruit_bytes trusted,
-                              bool is_peer_current)
+                              bool is_peer_current, bool is_last)
 {
     bool is_greater = tls->newest == NULL || compare_keys(given, tls->newest) > 0;
     if (!br_notes_match(tls, given->ledger, br_bytes(NULL, 0))) {
@@ -269,11 +287,29 @@ static void take_datagram_key(struct br_tls *tls, const struct br_tls_key *given
                 br_keys_expose(tls);
             return;
         }
+    /* This needs no pause: our key is new, so the peer has no reason to outbid it in turn. */
+    if (is_from_before(tls, (int64_t)given->age_ms, EARLIER_TAKEN_TIME) && given->generation < UINT32_MAX) {
+        if (is_greater && is_last)
+            make_datagram_key(tls, given->generation + 1, given->ledger, true);
+        return;
+    }
     /* A key that has lost is still read while its users learn of the winner, or wait for the winner to settle. */
     bool is_in_use = is_peer_current || given->age_ms < KEY_SETTLED_MS;
     struct br_datagram_key *key = is_greater || is_in_use ? keep_key(tls, given) : NULL;
     if (key != NULL && is_greater)
         adopt_key(tls, key);
+}
+
+/* Nobody may wait 10 s for the newest key while it seals with one from before, since we do not read that so long. */
+static void hurry_key(struct br_tls *tls, const struct br_tls_key *theirs)
+{
+    if (tls->newest == NULL || tls->awaits_urgent || tls->newest->is_urgent || is_key_settled(tls, tls->newest))
+        return;
+    tls->awaits_urgent =
+        is_from_before(tls, key_age_ms(tls, tls->in_use), 0) ||
+        (is_from_before(tls, (int64_t)theirs->age_ms, 0) && br_notes_match(tls, theirs->ledger, br_bytes(NULL, 0)));
+    if (tls->awaits_urgent)
+        plan_replacement(tls);
 }
 
 bool br_keys_take(struct br_tls *tls, const struct br_tls_update *update, struct bruit_bytes trusted)
@@ -283,11 +319,12 @@ bool br_keys_take(struct br_tls *tls, const struct br_tls_update *update, struct
     const struct br_tls_key *last = &update->keys[update->key_count - 1];
     bool is_peer_current = tls->newest != NULL && compare_keys(last, tls->newest) >= 0;
     for (const struct br_tls_key *given = update->keys; given <= last; given++) {
-        take_datagram_key(tls, given, trusted, is_peer_current);
+        take_datagram_key(tls, given, trusted, is_peer_current, given == last);
         if (given->is_exposed && tls->narrowed_ms < tls->started_ms &&
             given->age_ms >= (uint64_t)(br_tls_now_ms(tls) - tls->started_ms))
             br_keys_after_narrowing(tls, (bruit_time)tls->started_ms * BRUIT_MILLISECOND);
     }
+    hurry_key(tls, &update->keys[0]);
     return tls->newest != NULL && compare_keys(last, tls->newest) < 0 &&
            br_notes_match(tls, last->ledger, br_bytes(NULL, 0));
 }

@@ -133,6 +133,7 @@ struct br_tls {
     struct br_datagram_key *in_use;
     bruit_time key_lifetime;
     bruit_time outbid_at; /* we may outbid a key again then */
+    bruit_time narrowed_at; /* the time that is left to keys from before `narrowed_ms` counts from then */
     int64_t started_ms;  /* when TLS was switched on */
     int64_t narrowed_ms; /* keys born until then may have reached peers that we no longer trust */
     bool awaits_urgent;  /* no urgent key has come since then */
