@@ -49,11 +49,23 @@ static void judge_majority(struct br_run *run, uint32_t node)
                 (unsigned)node, (unsigned)reach.reached, (unsigned)reach.total);
 }
 
+/*
+ * A restarted process whose first answer came from a minority was right to say that it is cut off, and the others
+ * "count only once they have answered". A cut that begins in this time is still judged, by its event.
+ */
+static bool may_await_first_answers(const struct br_run *run, uint32_t node)
+{
+    bruit_time since = run->truth->nodes[node].standing_since;
+    return bruit_sim_starts(run->sim, node) > 1 && br_time_since(run->nodes[node].started, since) < BRUIT_SECOND &&
+           !br_truth_has_lasted(run, since, BRUIT_SECOND);
+}
+
 static void look_at_majority(struct br_run *run, void *state)
 {
     (void)state;
     for (uint32_t node = 0; run->truth != NULL && node < run->count; node++)
-        judge_majority(run, node);
+        if (!may_await_first_answers(run, node))
+            judge_majority(run, node);
 }
 
 /* A cut of some milliseconds fails requests too, and no look would see it. */
