@@ -28,7 +28,7 @@
 #define MEMBERS 2
 #define COPIES_MAX (MEMBERS * LIVES * (WRITES_OF_A_LIFE + 2))
 #define MIXTURES 400
-#define PAGE_SIZE 4096
+#define PAGE_BYTES 4096
 
 /* Both files at one moment, and the fingerprint of the records that they held. */
 struct copy {
@@ -309,9 +309,9 @@ static void test_pages_of_two_times_are_harmless_or_refused(void **state)
         const struct copy *first = &copies[below(copy_count)], *second = pick_near(first);
         struct br_blob mixed = BR_BLOB_EMPTY;
         size_t size = first->database.size < second->database.size ? first->database.size : second->database.size;
-        size_t pages = size / PAGE_SIZE, from = 1 + below(pages - 1), count = below(2) == 0 ? 1 : pages - from;
+        size_t pages = size / PAGE_BYTES, from = 1 + below(pages - 1), count = below(2) == 0 ? 1 : pages - from;
         br_blob_add(&mixed, br_blob_bytes(&first->database));
-        memcpy(mixed.data + from * PAGE_SIZE, second->database.data + from * PAGE_SIZE, count * PAGE_SIZE);
+        memcpy(mixed.data + from * PAGE_BYTES, second->database.data + from * PAGE_BYTES, count * PAGE_BYTES);
         put_files(br_blob_bytes(&mixed), br_bytes(NULL, 0));
         br_blob_release(&mixed);
         if (first->database.size == copies[0].database.size)
