@@ -46,6 +46,7 @@ foreign_hash() {
         cmake --build "$folder" --target br-sim br-cipher --parallel "$jobs" || return 1
     (cd "$folder" && $compiler -std=c17 -O1 -static -D_GNU_SOURCE= -I../../include -I../../src -I../../tests \
         -o determinism ../../tests/determinism/*.c ../../tests/support/world.c ../../tests/support/memory.c \
+        ../../tests/support/mirror.c ../../tests/support/rehearsal.c \
         libbr-sim.a libbr-engine.a libbr-detect.a libbr-spread.a libbr-module.a libbr-link.a libbr-member.a \
         libbr-codec.a libbr-cipher.a libbr-base.a) || return 1
     set -- compressed "heartbeats and state"
