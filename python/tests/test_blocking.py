@@ -1,5 +1,6 @@
 """BlockingMember, and members in the life of a process: threads, signals, fork and exit."""
 import inspect
+import itertools
 import signal
 import subprocess
 import sys
@@ -138,6 +139,41 @@ def test_a_wait_that_is_interrupted_as_its_message_arrives_loses_nothing(monkeyp
             next(topic)
         topic.publish("4")
         assert [next(topic).payload for _ in range(3)] == [b"1", b"2", b"3"]
+
+
+def read_unless_interrupted(source, moment):
+    """Raises KeyboardInterrupt at one of the moments at which Python handles signals: around calls."""
+    moments = itertools.count()
+
+    def interrupt(frame, event, argument):
+        if event in ("call", "c_return") and "bruit" in frame.f_globals["__name__"] and next(moments) == moment:
+            raise KeyboardInterrupt
+
+    read = source.__next__
+    sys.setprofile(interrupt)
+    try:
+        return [read()]
+    except KeyboardInterrupt:
+        return []
+    finally:
+        sys.setprofile(None)
+
+
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+@pytest.mark.parametrize("is_fetched", [False, True])
+def test_a_read_that_is_interrupted_at_any_moment_loses_nothing(is_fetched):
+    with blocking_member("a") as a:
+        for moment in itertools.count():
+            with a.topic(f"t{moment}", timeout=PATIENCE) as topic:
+                for payload in "1234":
+                    topic.publish(payload)
+                before = [next(topic)] if is_fetched else []
+                during = read_unless_interrupted(topic, moment)
+                items = [*before, *during, next(topic), next(topic)]
+                assert [item.payload for item in items[:2]] == [b"1", b"2"], moment
+            if during:
+                break
+        assert moment > 1
 
 
 @pytest.mark.parametrize("order", ["patch(); m.start()", "m.start(); patch()"])

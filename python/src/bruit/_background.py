@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from typing import Any, TypeVar
 
 from ._inbox import within
+from ._queues import take_first
 from ._unpatched import Handover, RLock, original, start_thread, thread_id
 
 T = TypeVar("T")
@@ -80,15 +81,14 @@ class BlockingIterator(Iterator[T]):
     def __next__(self) -> T:
         while True:
             try:
-                item = self._arrived.popleft()
+                is_error, item = take_first(self._arrived, lambda first: (isinstance(first, Exception), first))
                 break
             except IndexError:
                 self._is_fetching = True
             background.complete(
                 within(self._timeout, self._fetch, lambda: f"nothing has happened for {self._timeout} s"))
             self._is_fetching = False
-        if isinstance(item, StopAsyncIteration):
-            raise StopIteration
-        if isinstance(item, Exception):
-            raise item
-        return item
+        if not is_error:
+            return item  # type: ignore[return-value]  # cast() would be a call
+        assert isinstance(item, Exception)
+        raise StopIteration if isinstance(item, StopAsyncIteration) else item

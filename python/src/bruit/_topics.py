@@ -16,6 +16,7 @@ from ._errors import Closed, Invalid
 from ._events import Lost
 from ._ffi import ffi, lib
 from ._inbox import Inbox, logger
+from ._queues import take_first
 from ._reader import Reader
 
 Verdict = bool | Literal["accept", "ignore", "reject"]
@@ -119,7 +120,10 @@ class Subscription(AsyncIterator[Message | Lost]):
 
     def _take(self) -> Message | Lost:
         """Raises IndexError if nothing has been fetched."""
-        return decode(self._pending.popleft(), time.monotonic() - self._fetched_at)
+        return take_first(self._pending, self._decode)
+
+    def _decode(self, row: tuple[Any, ...]) -> Message | Lost:
+        return decode(row, time.monotonic() - self._fetched_at)
 
     def _keep(self, rows: tuple[Any, ...]) -> None:
         if rows:
