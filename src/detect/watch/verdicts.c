@@ -202,7 +202,7 @@ void br_verdicts_write(struct br_watch *w, uint32_t place, struct br_writer *wri
     br_write_u16_at(writer, start + 4, (uint16_t)number);
 }
 
-static bool fits_relay(const void *context, uint32_t slot)
+static bool fits_detour(const void *context, uint32_t slot)
 {
     return br_watch_takes_part(context, slot);
 }
@@ -213,7 +213,7 @@ static void ask_for_detour(struct br_watch *w, const struct br_verdict_target *s
     if (w->core->now >= w->log.crash_until || !lacks_verdicts(w, successor) ||
         successor->tries < DETOUR_TRIES_MIN || successor->tries >= DETOUR_TRIES_MAX)
         return;
-    uint32_t count = br_pick(&w->core->view, &w->rng, DETOUR_RELAYS, fits_relay, w, relays);
+    uint32_t count = br_pick(&w->core->view, &w->rng, DETOUR_RELAYS, fits_detour, w, relays);
     for (uint32_t i = 0; i < count; i++)
         if (relays[i] != successor->slot)
             br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT,
