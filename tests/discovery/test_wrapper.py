@@ -101,21 +101,25 @@ def test_a_dismissal_outlasts_a_restart_of_the_agent(lab: Any) -> None:
 
 @discovery()
 def test_a_wrapper_returns_though_a_crash_lost_its_registration(lab: Any) -> None:
-    """The disk still has that of its predecessor."""
+    """The disk still has that of its predecessor, but the new command in checks.state. Its report must stand."""
     data = folder(lab)
     node = Node(lab, flags=["-data-dir=" + data])
-    first = Wrapped(lab, node)
-    await_passing(node)
+    first = Wrapped(lab, node, "-ttl=1h")
+    becomes(lambda: states(node).get("process"), "passing")
     os.kill(first.pid, signal.SIGKILL)
     first.wrapper.wait(SECONDS)
     node.put("agent/maintenance?enable=false")  # answered once all is saved
     shutil.copy(data + "/services.state", data + "/old")
-    Wrapped(lab, node)
-    await_passing(node)
+    second = Wrapped(lab, node, "-ttl=1h")
+    becomes(lambda: f'"{second.pid}/' in Path(data, "checks.state").read_text(), True)
+    freeze(lab, second)
     node.agent.kill()
     os.rename(data + "/old", data + "/services.state")
     node.start()
-    becomes(lambda: tie(node), ("passing", "The command runs"))
+    node.put("agent/check/pass/service:web")
+    second.wrapper.send_signal(signal.SIGCONT)
+    second.await_log("is registered")
+    same(states(node), {"process": "passing", "ttl": "passing"})
 
 
 @discovery()

@@ -27,6 +27,7 @@ static const struct br_mp_field register_fields[] = {
 static const struct br_mp_field wrap_fields[] = {
     BR_RPC_FIELD(services_args, age, "Age", U64, 4),
     BR_RPC_FIELD(services_args, text, "Definitions", BYTES, 0),
+    BR_RPC_FIELD(services_args, identity, "PidIdentity", BYTES, 5),
     BR_RPC_FIELD(services_args, resumes, "Resume", FLAG, 1),
     BR_RPC_FIELD(services_args, returns, "Return", FLAG, 2),
     BR_RPC_FIELD(services_args, token, "Token", BYTES, 3),
@@ -118,7 +119,8 @@ static const char *execute_service_wrap(struct br_request *request)
     struct br_local_check *check = NULL;
     bruit_time now = uv_hrtime();
     struct br_local_claim claim = {ARGUMENT(args->token, BR_LOCAL_TOKEN_MAX + 2), args->returns, args->resumes,
-                                   args->age > 0 && args->age < now ? now - args->age : BRUIT_NEVER};
+                                   args->age > 0 && args->age < now ? now - args->age : BRUIT_NEVER,
+                                   ARGUMENT(args->identity, BR_PID_IDENTITY_MAX)};
     json_t *set;
     if (find_wrapped_check(&services->local, request->client) != NULL)
         return "A connection holds one service: open another";

@@ -252,6 +252,7 @@ struct br_local_claim {
     bool returns; /* an agent has accepted this token before, so the wrapper displaces nobody */
     bool resumes; /* its process has been reported to run, so the results of its checks still hold */
     bruit_time started_at; /* of its command, by uv_hrtime(); BRUIT_NEVER before that */
+    const char *command;   /* its identity, or "" */
 };
 
 /*

@@ -162,8 +162,11 @@ static int register_wrapped(struct br_local *local, json_t *set, const char *ser
         error = br_local_validate(local, set, true, why);
     if (error != 0)
         return error;
-    /* A command that we cannot see counts as ended with its wrapper, so it casts no doubt on later reports. */
     struct br_local_check *rival = find_wrapper_check(local, old);
+    /* A crash between our two saves leaves the new command beside the old token. It is not its own predecessor. */
+    if (rival != NULL && strcmp(rival->process_identity, claim->command) == 0)
+        rival->process_number = 0;
+    /* A command that we cannot see counts as ended with its wrapper, so it casts no doubt on later reports. */
     if (rival != NULL && rival->process_number == 0)
         rival->process[0] = 0;
     error = br_local_apply(local, set, true, why);

@@ -151,9 +151,19 @@ static bool is_refused_with(const struct wrapper *w, int error, const char *sent
     return error == BRUIT_EREMOTE && strcmp(w->cli->session.why, sentence) == 0;
 }
 
+/* False if the command does not run, or if this system cannot tell one process from another. */
+static bool identify_command(const struct wrapper *w, struct br_pid *pid)
+{
+    if (w->child.pid == 0 || w->child.has_ended || br_pid_open(pid, w->child.pid, (char[BR_WHY_MAX]){0}) != 0)
+        return false;
+    (void)close(pid->fd);
+    return true;
+}
+
 static int connect_to_agent(struct wrapper *w)
 {
     struct br_cli *cli = w->cli;
+    struct br_pid pid;
     int error = br_session_open_until(&cli->session, cli->rpc_addr, cli->rpc_auth, answer_deadline(w));
     if (error != 0)
         return error;
@@ -165,9 +175,10 @@ static int connect_to_agent(struct wrapper *w)
     if (w->child.pid == 0 && br_child_early_stop() != 0) /* no registration is replaced for nothing */
         return BRUIT_ECLOSED;
     w->agent_knows = w->was_known && w->phase == SERVING && br_child_runs(&w->child);
-    br_pack_map(&cli->request, NULL, 5);
+    br_pack_map(&cli->request, NULL, 6);
     br_pack_uint(&cli->request, "Age", w->child.pid == 0 ? 0 : br_time_since(w->started_at, br_clock_now()));
     br_pack_text(&cli->request, "Definitions", br_blob_bytes(&w->definitions));
+    br_pack_string(&cli->request, "PidIdentity", identify_command(w, &pid) ? pid.identity : "");
     br_pack_bool(&cli->request, "Resume", w->agent_knows);
     br_pack_bool(&cli->request, "Return", w->was_accepted);
     br_pack_string(&cli->request, "Token", w->token);
@@ -209,9 +220,7 @@ static void lose_agent(struct wrapper *w)
 static int report_process(struct wrapper *w, bool runs, const char *output)
 {
     struct br_pid pid;
-    bool is_seen = runs && br_pid_open(&pid, w->child.pid, (char[BR_WHY_MAX]){0}) == 0;
-    if (is_seen)
-        (void)close(pid.fd);
+    bool is_seen = runs && identify_command(w, &pid);
     br_pack_map(&w->cli->request, NULL, 4);
     br_pack_string(&w->cli->request, "Output", output);
     br_pack_uint(&w->cli->request, "Pid", is_seen ? (uint64_t)w->child.pid : 0);
