@@ -474,7 +474,7 @@ def test_a_service_that_has_never_passed_keeps_its_maintenance(lab: Any) -> None
     second = Wrapped(lab, node)
     becomes(lambda: sorted(states(node).values()), ["critical", "passing"])
     same(node.instances("web?passing"), [])
-    second.await_log("or it is in maintenance")
+    second.await_log("If a check fails or it is in maintenance")
 
 
 @discovery({"stopped": {"number": signal.SIGTERM}, "killed": {"number": signal.SIGKILL}})

@@ -289,8 +289,8 @@ static void complain_of_slow_start(struct wrapper *w)
                 "give -address, a check, or -no-wait",
                 w->id, w->port);
     else if (w->phase == SERVING && w->agent_knows && !w->is_removed)
-        br_note("%s is not registered yet, because a check fails or it is in maintenance: \"bruit check "
-                "list\" says which",
+        br_note("%s is not registered yet. If a check fails or it is in maintenance, \"bruit check list\" "
+                "says so; otherwise the agent's log has the cause, such as a full store",
                 w->id);
 }
 
