@@ -117,6 +117,22 @@ def test_a_stop_says_what_stays_behind(lab: Any, signals: int) -> None:
 
 
 @discovery()
+def test_a_reload_does_not_end_a_stop(lab: Any) -> None:
+    alpha = Node(lab, "alpha")
+    beta = Node(lab, "beta", join=alpha)
+    await_sync(lab, [alpha, beta])
+    beta.pause()
+    alpha.put("kv/unconfirmed", b"so the stop waits")
+    begin_stop(alpha, "SIGTERM")
+    becomes(lambda: "is stopping" in alpha.request("PUT", "kv/late", b"").text, True)
+    alpha.process.send_signal(signal.SIGHUP)
+    becomes(lambda: len(alpha.log_since(0, "Caught signal: hangup")), 1)
+    beta.resume()
+    same(exit_code(alpha), 1)
+    becomes(lambda: beta.get("kv/unconfirmed?raw&stale").body, b"so the stop waits")
+
+
+@discovery()
 def test_the_leave_of_consuls_api_says_what_stays_behind(lab: Any) -> None:
     _, (alpha, _, slow) = slow_cluster(lab, 3, "-stop-timeout=2s")
     slow.put("bruit/topic/t", os.urandom(8_000_000))

@@ -8,17 +8,17 @@
 struct signals {
     struct br_reload reload;
     uv_signal_t interrupt, terminate, hangup;
-    bool has_requested_stop; /* the next signal stops the agent at once */
+    bool has_requested_stop; /* the next SIGINT or SIGTERM stops the agent at once */
 };
 
-/* Reloads, leaves or stops for a restart, as the signal and the options say. A second signal ends a stop. */
+/* Reloads, leaves or stops for a restart, as the signal and the options say. Only SIGHUP ends no stop. */
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct br_agent *agent = handle->data;
     struct signals *signals = br_feature_state(agent, &br_feature_signals);
     bool is_graceful =
         number == SIGINT ? !agent->options.skip_leave_on_interrupt : agent->options.leave_on_terminate;
-    if (signals->has_requested_stop) {
+    if (signals->has_requested_stop && number != SIGHUP) {
         br_stop_at_once(agent);
         return;
     }
