@@ -743,6 +743,63 @@ static void test_member_that_is_away_has_only_what_it_has_confirmed(void **state
     }
 }
 
+/* Member i has a disk if bit i of `disks` is set. All have had one key for `age`. */
+static struct world *world_with_key(void **state, uint32_t count, unsigned disks, bruit_time age)
+{
+    struct world *w = watching_world(state, 1, disks & 1);
+    w->has_disks = true;
+    for (uint32_t node = 1; node < count; node++) {
+        w->config.has_store = disks >> node & 1;
+        add_members(w, 1);
+    }
+    world_run(w, 5 * S);
+    assert_int_equal(put(w, 0, "k", 1), 0);
+    world_settle(w, 0);
+    world_run(w, age);
+    return w;
+}
+
+/* n1 is away for a restart when n0 leaves. Without a disk it returns empty, whatever it has had, and for how long. */
+static void test_leave_relies_only_on_an_absentee_with_a_disk(void **state)
+{
+    for (unsigned round = 0; round < 16; round++) {
+        struct world *w = world_with_key(state, 2, round & 3, round & 4 ? 100 * S : 2 * S);
+        assert_int_equal(restart(w, 1), 0);
+        world_run(w, round & 8 ? 100 * S : 10 * MS);
+        assert_int_equal(leave(w, 0), round & 2 ? 0 : BRUIT_EUNSENT);
+        world_free(w);
+    }
+}
+
+/* Only n2 has a disk, and goes first. That n1 then shows a later write does not bring it back. */
+static void test_absentee_without_a_disk_confirms_nothing_for_one_with_a_disk(void **state)
+{
+    for (unsigned round = 0; round < 4; round++) {
+        bool has_missed = round & 1;
+        struct world *w = world_with_key(state, 3, 4, 2 * S);
+        assert_int_equal(restart(w, 2), 0);
+        assert_int_equal(has_missed ? put(w, 0, "later", 1) : 0, 0);
+        world_settle(w, 0);
+        world_run(w, 2 * S);
+        assert_int_equal(restart(w, 1), 0);
+        world_run(w, 2 * S);
+        assert_int_equal(round & 2 ? leave(w, 0) : restart(w, 0), has_missed ? BRUIT_EUNSENT : 0);
+        world_free(w);
+    }
+}
+
+static void test_members_that_stop_at_once_report_nothing_with_any_disks(void **state)
+{
+    for (unsigned round = 0; round < 16; round++) {
+        struct world *w = world_with_key(state, 2, round & 3, 2 * S);
+        for (uint32_t node = 0; node < 2; node++)
+            begin(w, node, round >> node & 4 ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        for (uint32_t node = 0; node < 2; node++)
+            assert_int_not_equal(await_end(w, node, 45 * S), BRUIT_EUNSENT);
+        world_free(w);
+    }
+}
+
 /* n1 deletes its only key behind a cut and crashes. The delete is then only on its disk: a restart warns. */
 static void test_leave_reports_a_disk_that_has_only_deletes(void **state)
 {
@@ -1008,6 +1065,9 @@ int main(void)
         TEST(test_last_member_of_a_shutdown_is_alone),
         TEST(test_member_that_is_away_will_miss_what_came_later),
         TEST(test_member_that_is_away_has_only_what_it_has_confirmed),
+        TEST(test_leave_relies_only_on_an_absentee_with_a_disk),
+        TEST(test_absentee_without_a_disk_confirms_nothing_for_one_with_a_disk),
+        TEST(test_members_that_stop_at_once_report_nothing_with_any_disks),
         TEST(test_stop_asks_whether_an_ended_member_runs_again),
         TEST(test_the_same_holds_without_the_status_module),
         TEST(test_member_without_the_status_module_tells_alone_from_cut_off),

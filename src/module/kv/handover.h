@@ -11,8 +11,10 @@ struct br_kv;
 
 /* What a peer has shown in its own stop. */
 struct br_kv_stopper {
+    uint64_t name;         /* a hash */
     bruit_time had_all_at; /* it had all that we had then; 0: never */
     bool is_away;          /* it has announced a restart since, and is not back */
+    bool has_disk;         /* false too for releases that do not say */
 };
 
 struct br_kv_handover {
@@ -77,5 +79,11 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
                                 bruit_node from, struct br_reader *r);
 /* May this peer fetch values from us? While the heir does, it has our uplink to itself. */
 bool br_kv_handover_lets_fetch(struct br_kv *kv, bruit_node peer);
+
+/* stoppers.c. Without memory, noting returns NULL, and our stop may report needlessly. */
+struct br_kv_stopper *br_kv_note_stopper(struct br_kv *kv, bruit_node peer);
+void br_kv_forget_stopper(struct br_kv *kv, bruit_node node);
+bool br_kv_is_disk_away(const struct br_kv_handover *h);
+bool br_kv_may_absentees_lack_writes(const struct br_kv_handover *h, const struct bruit_handover *out);
 
 #endif

@@ -15,6 +15,7 @@
  *     replication/sync_archive.c  comparison with a peer: the archives
  *     replication/mirror.c      comparison with a peer: fetches a part of the missing keys from other peers
  *     replication/handover.c    an orderly stop: waits until a peer that stays has all our writes (handover.h)
+ *     replication/stoppers.c    what a stop may rely on in members that are away for a restart (handover.h)
  *     replication/serve.c       comparison with a peer: answers its questions
  */
 #ifndef BR_MODULE_KV_REPLICATION_H

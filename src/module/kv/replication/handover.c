@@ -12,7 +12,8 @@
  * answers, we report our own unconfirmed writes, or that others may not have spread.
  *
  * If no peer stays but one is away for a restart, we report what no such peer has confirmed. It confirms by the digest
- * in the questions of its own stop. Its announcement proves nothing, because it may have been behind.
+ * in the questions of its own stop. Its announcement proves nothing, because it may have been behind. One without a
+ * disk returns empty, and counts only where all members stop: see stoppers.c.
  *
  * A peer without a disk takes the writes for stored on ours, and may stop last without a report. So if our disk has
  * failed, we go on to a peer that has one, or report them.
@@ -34,8 +35,6 @@
 #define HANDOVER_FETCHES_MAX 4
 /* How soon an heir passes on what it has fetched. Values that come by a comparison are not gossiped. */
 #define HANDOVER_SPREAD_DELAY (500 * BRUIT_MILLISECOND)
-/* Members that get their signals at once begin to stop within this time. */
-#define HANDOVER_TOGETHER BRUIT_SECOND
 
 enum handover_mark { HANDOVER_STOPS_TOO = 1, HANDOVER_WAS_HEIR = 2 };
 
@@ -97,39 +96,18 @@ void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key)
 
 void br_kv_handover_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
-    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_LEFT) && node < kv->handover.stopper_capacity)
-        kv->handover.stoppers[node] = (struct br_kv_stopper){0};
+    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_LEFT))
+        br_kv_forget_stopper(kv, node);
     if (changes & BRUIT_CHANGE_JOINED && may_hold_writes_of_programs(kv))
         unsettle_store(kv);
-}
-
-void br_kv_handover_on_process(struct br_kv *kv, bruit_node node)
-{
-    if (node >= kv->handover.stopper_capacity)
-        return;
-    struct br_kv_stopper *stopper = &kv->handover.stoppers[node];
-    bool is_away = br_host_is_restarting(kv->host, node);
-    if (stopper->is_away && !is_away) /* its successor may have another disk */
-        stopper->had_all_at = 0;
-    stopper->is_away = is_away;
-}
-
-static void note_stopper_has_all(struct br_kv *kv, bruit_node peer)
-{
-    struct br_kv_handover *h = &kv->handover;
-    struct br_kv_stopper *stoppers =
-        br_array_reserve(kv->alloc, h->stoppers, &h->stopper_capacity, peer + 1, sizeof *stoppers);
-    if (stoppers == NULL) /* our stop may then report needlessly */
-        return;
-    h->stoppers = stoppers;
-    stoppers[peer] = (struct br_kv_stopper){br_kv_now(kv), br_host_is_restarting(kv->host, peer)};
 }
 
 void br_kv_handover_on_question(struct br_kv *kv, bruit_node peer, uint64_t context)
 {
     bool has_all = context == br_kv_context_digest(&kv->store.context);
-    if (has_all)
-        note_stopper_has_all(kv, peer);
+    struct br_kv_stopper *stopper = has_all ? br_kv_note_stopper(kv, peer) : NULL;
+    if (stopper != NULL)
+        stopper->had_all_at = br_kv_now(kv);
     if (has_all && !br_kv_is_in_minority(kv))
         kv->handover.unconfirmed = 0;
     if (!kv->is_leaving)
@@ -331,17 +309,11 @@ static uint64_t count_unconfirmed(const struct br_kv_handover *h, bruit_time spr
     return h->unconfirmed > 0 ? h->unconfirmed : h->unsettled_at > spread_until;
 }
 
-/* Has no member that is away for a restart confirmed our newest write, nor had the time to get it? */
-static bool may_absentees_lack_writes(const struct br_kv_handover *h, const struct bruit_handover *out)
+/* Do members return that we cannot hand over to, and none with a disk? Then our leave ends keys of any age. */
+static bool do_keys_leave_with_us(const struct br_kv *kv, const struct bruit_handover *out)
 {
-    if (out->away_since == BRUIT_NEVER)
-        return false;
-    /* Members that restart together cannot wait for each other's announcements. */
-    bool is_together = h->is_restart && br_time_since(out->away_since, h->began_at) <= HANDOVER_TOGETHER;
-    bool may_lack = h->unsettled_at > (is_together ? out->away_since : out->spread_until);
-    for (uint32_t node = 0; node < h->stopper_capacity && may_lack; node++)
-        may_lack = !h->stoppers[node].is_away || h->stoppers[node].had_all_at <= h->unsettled_at;
-    return may_lack;
+    const struct br_kv_handover *h = &kv->handover;
+    return !h->is_restart && out->away_since < h->began_at && has_keys_of_programs(kv) && !br_kv_is_disk_away(h);
 }
 
 static bool does_member_without_store_stay(const struct br_kv *kv)
@@ -359,7 +331,7 @@ static uint64_t count_without_heirs(const struct br_kv *kv, bool has_disk, const
     if (has_disk && (h->is_restart || (out->away_since == BRUIT_NEVER && !does_member_without_store_stay(kv))))
         return 0;
     uint64_t missing = h->missing_anywhere != UINT64_MAX ? h->missing_anywhere : h->unconfirmed;
-    return missing > 0 ? missing : may_absentees_lack_writes(h, out);
+    return missing > 0 ? missing : br_kv_may_absentees_lack_writes(h, out);
 }
 
 /*
@@ -425,6 +397,8 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
         out->count = count_unconfirmed(h, out->spread_until);
     else
         out->count = count_without_heirs(kv, has_disk, out);
+    if (peer == 0 && out->count == 0)
+        out->count = do_keys_leave_with_us(kv, out);
     if (br_kv_disk_is_failed(&kv->disk))
         count_failed_disk(kv, out);
     if (peer == 0 && out->has_unreached && out->count == 0)

@@ -98,7 +98,7 @@ void br_judge_handover(struct br_run *run, struct value *value)
 static bool is_held_elsewhere(const struct br_run *run, const struct ledger *ledger, const struct value *value)
 {
     for (uint32_t i = 0; i < run->count; i++) {
-        bool is_back_soon = run->scenario->config.engine.has_store && !run->nodes[i].has_left;
+        bool is_back_soon = ledger->had_disk[i] && !run->nodes[i].has_left;
         if (ledger->has_stopped[i] ? is_back_soon && value->copies[i].was_held_at_stop : is_held_by(run, value, i))
             return true;
     }
@@ -153,10 +153,12 @@ static bool will_miss(const struct br_run *run, const struct ledger *ledger, con
     /* The announcement must have reached the process that stops now. */
     if (br_time_max(ledger->clear_at_stop[other][node], run->nodes[node].started) > ledger->stop_began[other])
         return false;
-    /* Without a disk it forgets what it had, so only what came later is missed. */
-    if (!run->scenario->config.engine.has_store)
-        return value->written > process->last_stopped;
-    return value->written + RECENT > ledger->stop_began[other];
+    if (ledger->had_disk[other])
+        return value->written + RECENT > ledger->stop_began[other];
+    /* It returns empty, so a leave takes writes of any age from it. A restart may be the end of a shutdown. */
+    if (run->nodes[node].has_left && process->last_stopped < ledger->stop_began[node])
+        return true;
+    return value->written > process->last_stopped;
 }
 
 static void judge_last_holder(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node)
@@ -178,8 +180,10 @@ static void judge_last_holder(struct br_run *run, const struct ledger *ledger, s
 
 void br_judge_stop(struct br_run *run, struct ledger *ledger, uint32_t node, int error)
 {
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     ledger->has_owned_up[node] = error != 0;
     ledger->has_stopped[node] = true;
+    ledger->had_disk[node] = bruit_member_has_trait(engine, bruit_member_self(engine), BRUIT_TRAIT_DISK);
     for (uint32_t other = 0; other < run->count; other++)
         ledger->clear_at_stop[node][other] = br_truth_pair(run, other, node)->clear_since;
     for (uint32_t i = 0; i < ledger->count; i++)

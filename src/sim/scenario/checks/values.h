@@ -66,6 +66,7 @@ struct ledger {
     enum serving serving[BR_TRUTH_NODES_MAX];
     bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its last stop said that something stayed behind */
     bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
+    bool had_disk[BR_TRUTH_NODES_MAX];         /* at that stop */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
     bool must_know[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* by observer and subject, at that time */
     /* By the node that stops and another: since when the path between them was clear when that stop was done. */
