@@ -75,8 +75,9 @@ static void test_a_seed_that_refuses_us_is_an_obstacle_for_two_rounds_and_a_sile
 
     fail_seed(2, false, BRUIT_EREFUSED);
     assert_true(br_host_obstacle(host).is_certain);
-    fail_seed(1, false, BRUIT_EREFUSED); /* it may only be restarting */
-    expect_obstacle(RETRY, false, CLOSES);
+    pass(RETRY);
+    fail_seed(1, false, BRUIT_EREFUSED); /* its silence does not take the refusal back */
+    expect_obstacle(w->config.stream_timeout + 30 * S + 2 * RETRY, true, CLOSES);
     (void)dial_seed(1);
     answer_with(NULL, 0);
     expect_obstacle(0, false, "");
@@ -101,7 +102,8 @@ static void test_the_ninth_obstacle_replaces_the_one_that_ends_first(void **stat
         fail_seed(seed, true, BRUIT_ERESET);
     for (uint8_t seed = 9; seed >= 2; seed--) {
         assert_true(br_host_obstacle(host).is_certain);
-        fail_seed(seed, false, BRUIT_EREFUSED);
+        (void)dial_seed(seed);
+        answer_with(NULL, 0);
     }
     assert_false(br_host_obstacle(host).is_certain);
 }

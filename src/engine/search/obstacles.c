@@ -1,8 +1,9 @@
 /*
  * Obstacles: signs that a cluster may exist which we cannot ask; see engine/search.h.
  *
- * A silent seed is no obstacle, because the first member of every cluster has silent seeds. An obstacle ends when its
- * address or name gives another result, or when it is not asked any more. There is no timer: readers compare `until`.
+ * A silent seed is no obstacle, because the first member of every cluster has silent seeds. But silence does not take
+ * a refusal back. An obstacle ends when its address or name gives another answer, or when it is not asked any more.
+ * There is no timer: readers compare `until`.
  */
 #include "base/check.h"
 #include "base/siphash.h"
@@ -46,6 +47,12 @@ static struct br_noted_obstacle *make_obstacle_room(struct bruit_engine *engine)
     return first;
 }
 
+/* The end of an obstacle that is seen now and never again. The next result may take `duration`. */
+static bruit_time obstacle_end(const struct br_core *core, bruit_time duration)
+{
+    return br_time_add(core->now, br_time_add(duration, br_time_mul(core->config.retry_interval, 2)));
+}
+
 static void raise_obstacle(struct bruit_engine *engine, uint64_t subject, bruit_time duration, bool is_certain,
                            struct br_text *why)
 {
@@ -57,7 +64,7 @@ static void raise_obstacle(struct bruit_engine *engine, uint64_t subject, bruit_
     br_buf_drop(&core->alloc, obstacle->why);
     *obstacle = (struct br_noted_obstacle){
         .subject = subject,
-        .until = br_time_add(core->now, br_time_add(duration, br_time_mul(core->config.retry_interval, 2))),
+        .until = obstacle_end(core, duration),
         .why = br_buf_new(&core->alloc, br_bytes_string(why->buffer)),
         .is_certain = is_certain};
 }
@@ -93,7 +100,14 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
     if (!is_refused && engine->search.obstacles == NULL)
         return;
     uint64_t subject = hash_subject(br_bytes(stream->peer.ip, stream->peer.size)) + stream->peer.port;
-    if (!is_refused) { /* a seed that has fallen silent may only be restarting, so it gets another round */
+    bruit_time duration = br_time_add(config->stream_timeout, REFUSAL_SLACK);
+    if (error != 0 && (!stream->has_opened || error == BRUIT_ETIMEOUT)) {
+        struct br_noted_obstacle *refusal = find_obstacle(engine, subject);
+        if (refusal != NULL && refusal->is_certain) /* the seed may return with the state of its cluster */
+            refusal->until = obstacle_end(&engine->core, duration);
+        return;
+    }
+    if (!is_refused) { /* an exchange that broke off is tried for another round */
         end_obstacle(engine, subject, error == 0 ? 0 : config->retry_interval);
         return;
     }
@@ -107,7 +121,7 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
         br_text_string(&why, error == BRUIT_ERESET ? "it closes the connection: check the label and the key"
                                                    : bruit_strerror(error));
     br_text_char(&why, ')');
-    raise_obstacle(engine, subject, br_time_add(config->stream_timeout, REFUSAL_SLACK), true, &why);
+    raise_obstacle(engine, subject, duration, true, &why);
 }
 
 void bruit_seeds_note_lookup(struct bruit_engine *engine, struct bruit_bytes seed, enum bruit_lookup outcome,

@@ -654,6 +654,22 @@ static void test_an_empty_store_waits_while_its_peer_is_refused(void **state)
     world_free(w);
 }
 
+/* The seed has shown that a cluster exists. It may be down for a restart, and return with the keys. */
+static void test_an_empty_store_waits_while_a_seed_that_refused_it_is_down(void **state)
+{
+    (void)state;
+    char why[BRUIT_KV_WHY_MAX];
+    struct world *w = kv_cluster(11, 1);
+    uint32_t node = start_refused(w);
+    world_run(w, S);
+    world_kill(w, 0);
+    retry_joins(w, node, 300 * S);
+    assert_false(is_synced(w, node));
+    assert_true(bruit_kv_is_held_back(w->nodes[node].engine, why, sizeof why));
+    assert_non_null(strstr(why, "refuses it"));
+    world_free(w);
+}
+
 static void test_start_empty_overrides_a_refusal(void **state)
 {
     (void)state;
@@ -733,6 +749,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_refuses_it),
         cmocka_unit_test(test_an_empty_store_waits_while_its_peer_is_refused),
+        cmocka_unit_test(test_an_empty_store_waits_while_a_seed_that_refused_it_is_down),
         cmocka_unit_test(test_start_empty_overrides_a_refusal),
         cmocka_unit_test(test_an_empty_store_waits_for_the_resolver),
         cmocka_unit_test(test_a_restarted_member_without_seeds_joins_those_who_ping_it),
