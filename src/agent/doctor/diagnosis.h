@@ -95,6 +95,7 @@ struct br_doctor_peer {
     uint8_t paths;   /* over which it has answered; see cli/doctor/paths.c */
     bool was_tcp_tried;
     bool has_failed, has_returned, has_flapped; /* in the last minutes */
+    bool has_conflict;                          /* about its name, which has not changed hands since */
 };
 
 /* Start with all zero. */

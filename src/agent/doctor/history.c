@@ -46,6 +46,10 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
     if (is_unreadable && diagnosis->has_tls && br_reply_is(line, "Kind", "packet_dropped"))
         return;
     diagnosis->has_unreadable_input |= is_unreadable && age < STRANGER_MS;
+    /* A member that restarts at a new address conflicts with its former self until the name is its own. Two agents
+     * that both run conflict again at the next exchange of state. */
+    if (br_reply_is(line, "Kind", "member_join") || br_reply_is(line, "Kind", "name_free"))
+        peer->has_conflict = false;
     bool is_failure = br_reply_is(line, "Kind", "member_failed") && age < FAILURE_MS;
     if (is_failure && peer->has_returned)
         peer->has_flapped = true;
@@ -54,7 +58,7 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
     else if (br_reply_is(line, "Kind", "member_join") && peer->has_failed)
         peer->has_returned = true;
     else if (is_conflict && age < CONFLICT_MS)
-        br_diagnosis_add_peer(diagnosis, BR_FAULT_NAMES, peer);
+        peer->has_conflict = true;
     else if (is_refusal && age < STRANGER_MS)
         br_diagnosis_add(diagnosis, BR_FAULT_STRANGERS, "%.*s", BR_PRINT_BYTES(text));
     else if (br_reply_is(line, "Kind", "link_stalled") && age < FAILURE_MS &&
@@ -103,6 +107,9 @@ void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why)
     uint64_t now_ms = br_reply_uint(why, "Now"), last_stall_ms = 0;
     for (size_t i = 0; i < lines.count; i++)
         evaluate_line(diagnosis, lines.items[i], now_ms, &last_stall_ms);
+    for (size_t i = 0; i < diagnosis->peer_count; i++)
+        if (diagnosis->peers[i].has_conflict)
+            br_diagnosis_add_peer(diagnosis, BR_FAULT_NAMES, &diagnosis->peers[i]);
     note_causes(diagnosis, br_reply_optional_list(why, "Failures"));
     diagnose_watching(diagnosis, why);
 }

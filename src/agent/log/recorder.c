@@ -53,6 +53,7 @@ static const struct {
     {br_trace_id_stalled, NULL},
     {br_trace_id_name_conflict, NULL},
     {br_trace_id_name_lost, NULL},
+    {br_trace_id_name_free, NULL},
 };
 
 /* What comes from somebody of another cluster, or without the right key: which nobody who belongs here sends. */

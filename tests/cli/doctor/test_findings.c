@@ -140,17 +140,36 @@ static void test_old_faults_are_no_findings(void **state)
     assert_contains(output, "\n\nNo faults found, as far as this agent can tell.\n");
 }
 
+/* a and b have restarted at new addresses. Each conflicted with its former self until the cluster gave it the name. */
+static void test_a_name_that_has_moved_is_no_conflict(void **state)
+{
+    (void)state;
+    members("alive");
+    stats("bruit 0.1.0", "false");
+    memory(5);
+    line("a", "conflict", "Conflicting address for a", 50);
+    line("a", "name_free", "The cluster lists the name a at our address now", 42);
+    line("b", "conflict", "Conflicting address for b", 20);
+    line("b", "member_failed", "EventMemberFailed: b 10.0.0.9", 14);
+    line("b", "member_join", "EventMemberJoin: b 10.0.0.2", 13);
+    pings();
+    views(2, 2);
+    store(0);
+    assert_int_equal(run_doctor(), 0);
+}
+
 /* Doctor prints each finding once, the most serious first. */
 static void test_recent_faults_are_findings(void **state)
 {
     (void)state;
     members("alive");
     stats("bruit 0.1.0", "false");
-    memory(5);
+    memory(6);
     line("a", "stream_dropped", "Closed a stream with 10.0.0.9:7946: no key", 100);
     line("a", "stalled", "This process was stalled for 2 s", 90);
     line("a", "refuting", "Refuting a suspect message (from: b)", 89);
     line("b", "conflict", "Conflicting address for b", 50);
+    line("b", "member_join", "EventMemberJoin: b 10.0.0.2", 40);
     line("b", "conflict", "Conflicting address for b", 20);
     pings();
     views(2, 2);
@@ -321,6 +340,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_old_faults_are_no_findings, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_name_that_has_moved_is_no_conflict, setup, teardown),
         cmocka_unit_test_setup_teardown(test_recent_faults_are_findings, setup, teardown),
         cmocka_unit_test_setup_teardown(test_serf_agent_gets_fewer_checks, setup, teardown),
         cmocka_unit_test_setup_teardown(test_spare_keys_and_flaps_are_warnings, setup, teardown),
