@@ -209,7 +209,9 @@ static void end_rivals(struct br_links *links, const struct br_link *link)
         struct br_link *rival = links->items[i];
         if (rival == link || !is_unfinished(rival, link->slot, link->purpose))
             continue;
-        if (rival->dial_error != 0 || (rival->invitations > 0 && rival->stage == BR_LINK_OPENING))
+        bool was_blocked =
+            rival->dial_error != 0 || (rival->invitations > 0 && rival->stage == BR_LINK_OPENING);
+        if (was_blocked && !rival->meets_restart)
             BR_TRACE(&core->tracer, link_inviting, .node = br_core_name(core, link->slot));
         br_link_close(links, rival, BR_LINK_END_ORDERLY, BRUIT_ERESET);
     }

@@ -134,6 +134,7 @@ struct br_link {
     bool is_superseded; /* we have told them how much of it we read, so we read and write no more */
     bool is_invited;    /* we dial because they have asked us to */
     bool owes_invitation;
+    bool meets_restart; /* we dialled a member that had announced a restart, so a failure says nothing of the path */
     bool is_retiring; /* it works, but its TLS is out of date, so a replacement is no news */
 };
 

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "link/parts.h"
+#include "member/process.h"
 
 /* A data link that nobody wants stays this long, so that a module with a request now and then does not dial each
  * time. */
@@ -139,6 +140,7 @@ struct br_link *br_link_dial(struct br_links *links, uint32_t slot, enum br_link
     if (link == NULL)
         return NULL;
     link->is_dialled = true;
+    link->meets_restart = br_process_is_restarting(links->core, slot);
     link->peer = br_core_addr(links->core, slot);
     if (purpose == BR_LINK_DATA)
         br_link_plan_invitation(links, link);

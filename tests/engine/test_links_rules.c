@@ -2,7 +2,9 @@
  * The rules of docs/internals/wire/links.md, one by one. The test plays the other end of n0's links, byte by byte.
  * Among whole engines a new dial repairs whatever a rule has missed, so only the time or the traffic would show it.
  */
+#include "engine/engine.h"
 #include "engine/link_end.h"
+#include "member/process.h"
 
 /* ---- hellos ---- */
 
@@ -665,6 +667,28 @@ static void test_a_refused_dial_waits_for_the_guest(void **state)
     }
 }
 
+/* Our dial is refused, and the member dials instead. Returns whether the operator is told of that. */
+static bool is_guest_reported(void)
+{
+    want_link();
+    world_line_close(w, world_line_to(w, &peer->addr), BRUIT_EREFUSED);
+    expect_refusal(BR_LINK_WELCOME);
+    return world_traced(w, 0, "could not be dialled") > 0;
+}
+
+static void test_a_member_that_cannot_be_dialled_is_reported(void **state)
+{
+    (void)state;
+    assert_true(is_guest_reported());
+}
+
+static void test_a_member_that_restarts_is_not_reported(void **state)
+{
+    (void)state;
+    br_process_expect_restart(&engine->core, them());
+    assert_false(is_guest_reported());
+}
+
 static void test_an_invitation_makes_us_dial_a_live_member_once(void **state)
 {
     (void)state;
@@ -729,6 +753,8 @@ int main(void)
         TEST(test_a_member_of_0_3_is_probed_with_time_for_the_load),
         TEST(test_a_dial_that_hangs_invites_with_doubling_pauses),
         TEST(test_a_refused_dial_waits_for_the_guest),
+        TEST(test_a_member_that_cannot_be_dialled_is_reported),
+        TEST(test_a_member_that_restarts_is_not_reported),
         TEST(test_an_invitation_makes_us_dial_a_live_member_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

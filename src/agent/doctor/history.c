@@ -19,6 +19,14 @@
 /* A stall counts as the cause of a refutation that follows within this time. */
 #define STALL_EFFECT_MS 15000
 
+/* A dial that began while the agent was down invites it for this long, which is the default of stream_timeout. */
+#define RESTART_EFFECT_MS 10000
+
+/* When the asked agent last did these things, or 0. */
+struct last_times {
+    uint64_t stall_ms, restart_ms;
+};
+
 /* A restarted member also refutes the alive of its predecessor, although nobody has accused it. */
 static bool refutes_accusation(struct br_reply line)
 {
@@ -30,7 +38,7 @@ static bool refutes_accusation(struct br_reply line)
 
 /* Turns one recorded line into a finding or a note on its member. Lines come oldest first. */
 static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, uint64_t now_ms,
-                          uint64_t *last_stall_ms)
+                          struct last_times *last)
 {
     struct br_doctor_peer *peer = br_diagnosis_find_peer(diagnosis, br_reply_text(line, "About"));
     struct bruit_bytes text = br_reply_text(line, "Text");
@@ -50,6 +58,8 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
      * that both run conflict again at the next exchange of state. */
     if (br_reply_is(line, "Kind", "member_join") || br_reply_is(line, "Kind", "name_free"))
         peer->has_conflict = false;
+    bool is_invited =
+        br_reply_is(line, "Kind", "link_invited") && time_ms - last->restart_ms >= RESTART_EFFECT_MS;
     bool is_failure = br_reply_is(line, "Kind", "member_failed") && age < FAILURE_MS;
     if (is_failure && peer->has_returned)
         peer->has_flapped = true;
@@ -64,12 +74,13 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
     else if (br_reply_is(line, "Kind", "link_stalled") && age < FAILURE_MS &&
              br_doctor_peer_is(peer, "alive"))
         br_diagnosis_add_peer(diagnosis, BR_FAULT_LINK_STALLED, peer);
-    else if ((br_reply_is(line, "Kind", "link_inviting") || br_reply_is(line, "Kind", "link_invited")) &&
-             age < FAILURE_MS)
+    else if ((br_reply_is(line, "Kind", "link_inviting") || is_invited) && age < FAILURE_MS)
         br_diagnosis_add_peer(diagnosis, BR_FAULT_DIALS_OUT, peer);
     else if (br_reply_is(line, "Kind", "stalled") && age < STALL_MS)
-        *last_stall_ms = time_ms;
-    else if (refutes_accusation(line) && time_ms - *last_stall_ms < STALL_EFFECT_MS)
+        last->stall_ms = time_ms;
+    else if (br_reply_is(line, "Kind", "refuting") && !refutes_accusation(line))
+        last->restart_ms = time_ms;
+    else if (refutes_accusation(line) && time_ms - last->stall_ms < STALL_EFFECT_MS)
         br_diagnosis_add_peer(diagnosis, BR_FAULT_STARVED, peer);
 }
 
@@ -104,9 +115,10 @@ static void diagnose_watching(struct br_diagnosis *diagnosis, struct br_reply wh
 void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why)
 {
     struct br_replies lines = br_reply_list(why, "Lines");
-    uint64_t now_ms = br_reply_uint(why, "Now"), last_stall_ms = 0;
+    uint64_t now_ms = br_reply_uint(why, "Now");
+    struct last_times last = {0};
     for (size_t i = 0; i < lines.count; i++)
-        evaluate_line(diagnosis, lines.items[i], now_ms, &last_stall_ms);
+        evaluate_line(diagnosis, lines.items[i], now_ms, &last);
     for (size_t i = 0; i < diagnosis->peer_count; i++)
         if (diagnosis->peers[i].has_conflict)
             br_diagnosis_add_peer(diagnosis, BR_FAULT_NAMES, &diagnosis->peers[i]);

@@ -158,6 +158,38 @@ static void test_a_name_that_has_moved_is_no_conflict(void **state)
     assert_int_equal(run_doctor(), 0);
 }
 
+/* Others dial a restarting agent in vain, and invite it as soon as it is back. Later invitations have another cause. */
+static void test_an_invitation_right_after_a_restart_is_no_finding(void **state)
+{
+    (void)state;
+    members("alive");
+    stats("bruit 0.1.0", "false");
+    memory(2);
+    line("a", "refuting", "Refuting an alive message (from: a)", 50);
+    line("a", "link_invited", "b could not dial this member, which has dialled it instead", 49);
+    pings();
+    views(2, 2);
+    store(0);
+    assert_int_equal(run_doctor(), 0);
+    assert_contains(output, "No faults found");
+    assert_null(strstr(output, "dialled instead"));
+}
+
+static void test_a_later_invitation_is_a_warning(void **state)
+{
+    (void)state;
+    members("alive");
+    stats("bruit 0.1.0", "false");
+    memory(2);
+    line("a", "refuting", "Refuting an alive message (from: a)", 50);
+    line("a", "link_invited", "b could not dial this member, which has dialled it instead", 40);
+    pings();
+    views(2, 2);
+    store(0);
+    assert_int_equal(run_doctor(), 0);
+    assert_contains(output, "dialled instead");
+}
+
 /* Doctor prints each finding once, the most serious first. */
 static void test_recent_faults_are_findings(void **state)
 {
@@ -341,6 +373,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_old_faults_are_no_findings, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_name_that_has_moved_is_no_conflict, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_invitation_right_after_a_restart_is_no_finding, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_later_invitation_is_a_warning, setup, teardown),
         cmocka_unit_test_setup_teardown(test_recent_faults_are_findings, setup, teardown),
         cmocka_unit_test_setup_teardown(test_serf_agent_gets_fewer_checks, setup, teardown),
         cmocka_unit_test_setup_teardown(test_spare_keys_and_flaps_are_warnings, setup, teardown),
