@@ -300,7 +300,8 @@ static bool is_repairing(const struct br_kv *kv)
 static bool is_behind(const struct br_kv *kv)
 {
     bool lacks_keys = br_kv_now(kv) < kv->health.keys_until && kv->store.live_keys < kv->health.expected_keys;
-    return lacks_keys || is_repairing(kv) || count_expected(kv) > 0 || br_kv_feeds_are_behind(kv);
+    return lacks_keys || is_repairing(kv) || count_expected(kv) > 0 || br_kv_feeds_are_behind(kv) ||
+           br_kv_sync_has_meetings(kv);
 }
 
 static bool is_compared_peer_ahead(const struct br_kv *kv)
@@ -321,6 +322,8 @@ bool br_kv_is_catching_up(const struct bruit_engine *engine)
     if (kv == NULL || br_kv_next_peer(kv, 0) == 0)
         return false;
     bool is_compared = kv->sync.result == BRUIT_KV_EQUAL && kv->sync.fresh_since >= kv->sync.met_at;
+    if (br_kv_sync_has_meetings(kv) && kv->sync.failures == 0)
+        return true;
     return (!is_compared && br_kv_health_full_peer(kv) == 0) || is_compared_peer_ahead(kv) ||
            count_expected(kv) > 0 || br_kv_feeds_are_behind(kv);
 }

@@ -251,6 +251,18 @@ struct br_kv_wanted {
     bool by_hash; /* the peer may have keys of this hash whose names we do not know */
 };
 
+/*
+ * Of more peers that come at once, a random sample stands for all. Each of them compares as often, in both directions,
+ * and such an epidemic reaches 10,000 members in about 11 rounds (log3 n + ln ln n).
+ */
+#define BR_KV_MEETINGS_MAX 16
+
+/* A peer that has joined or returned, and with which no comparison has been completed since. */
+struct br_kv_meeting {
+    bruit_node node; /* 0: a free place */
+    uint32_t tries;  /* comparisons that have begun since */
+};
+
 struct br_kv_sync {
     enum br_kv_sync_state state;
 
@@ -307,6 +319,8 @@ struct br_kv_sync {
     bruit_time hurry_until;
     bruit_time failed_at;    /* when a member last failed */
     uint32_t failed_members; /* in a row, with short pauses */
+    struct br_kv_meeting meetings[BR_KV_MEETINGS_MAX];
+    uint32_t crowd_count; /* peers that have found `meetings` full, since it last had room */
 
     /* Earlier comparisons. */
     enum bruit_kv_sync result; /* of the last one */
@@ -341,6 +355,12 @@ void br_kv_sync_plan_next(struct br_kv *kv);
 /* Sets `node` and `cause` of the comparison that begins now. `node` 0: there is no peer. */
 void br_kv_sync_choose_peer(struct br_kv *kv);
 void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes);
+/* Is a comparison still due with a peer that has joined or returned? */
+bool br_kv_sync_has_meetings(const struct br_kv *kv);
+/* Plans that comparison, if there is one. */
+void br_kv_sync_plan_meeting(struct br_kv *kv);
+/* None is due any longer with the peer of the present comparison, unless it has returned since its beginning. */
+void br_kv_sync_end_meeting(struct br_kv *kv);
 bruit_time br_kv_sync_deadline(const struct br_kv *kv);
 void br_kv_sync_tick(struct br_kv *kv);
 /* Handles an answer or a push. `r` stands behind the name. */

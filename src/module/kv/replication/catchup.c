@@ -157,6 +157,7 @@ static void end_catchup(struct br_kv *kv)
     kv->catchup.is_active = kv->catchup.has_given_up = false;
     unmark_if_complete(kv);
     br_kv_health_review_room(kv);
+    br_kv_sync_plan_meeting(kv);
 }
 
 /* Having nobody left to ask does not make a store complete that has given up. */

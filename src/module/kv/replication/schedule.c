@@ -13,6 +13,10 @@
 /* After a silent peer, or the failure of one member in HURRY_SHARE, comparisons follow each other quickly so long. */
 #define HURRY_TIME (10 * BRUIT_SECOND)
 #define HURRY_SHARE 8
+/* Between comparisons with peers that came together. BR_KV_MEETINGS_MAX of them fit into the 5 s of a backup. */
+#define MEETING_DELAY (100 * BRUIT_MILLISECOND)
+/* A peer that we cannot reach gives its keys to the others, so it must not keep us in doubt for ever. */
+#define MEETING_TRIES 3
 
 static void plan_sync(struct br_kv *kv, bruit_time delay)
 {
@@ -80,6 +84,70 @@ static void count_failed_member(struct br_kv *kv)
         hurry(kv);
 }
 
+static bool is_due(const struct br_kv *kv, const struct br_kv_meeting *meeting)
+{
+    bool is_under_way = kv->sync.state != BR_KV_SYNC_IDLE && kv->sync.node == meeting->node;
+    return meeting->node != 0 && (meeting->tries < MEETING_TRIES || is_under_way) &&
+           bruit_host_is_peer(kv->host, meeting->node);
+}
+
+/* The due one with the fewest tries, or NULL. */
+static const struct br_kv_meeting *next_meeting(const struct br_kv *kv)
+{
+    const struct br_kv_meeting *all = kv->sync.meetings, *next = NULL;
+    for (size_t i = 0; i < BR_KV_MEETINGS_MAX; i++)
+        if (is_due(kv, &all[i]) && (next == NULL || all[i].tries < next->tries))
+            next = &all[i];
+    return next;
+}
+
+static struct br_kv_meeting *find_meeting(struct br_kv *kv, bruit_node node)
+{
+    for (size_t i = 0; i < BR_KV_MEETINGS_MAX && node != 0; i++)
+        if (kv->sync.meetings[i].node == node)
+            return &kv->sync.meetings[i];
+    return NULL;
+}
+
+/* Without a free place this is reservoir sampling, so that the members of a crowd do not all choose the same peers. */
+static void add_meeting(struct br_kv *kv, bruit_node node)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    struct br_kv_meeting *place = find_meeting(kv, node);
+    for (size_t i = 0; i < BR_KV_MEETINGS_MAX && place == NULL; i++)
+        if (!is_due(kv, &sync->meetings[i])) {
+            place = &sync->meetings[i];
+            sync->crowd_count = 0;
+        }
+    if (place == NULL) {
+        uint64_t drawn = bruit_host_random_below(kv->host, BR_KV_MEETINGS_MAX + (uint64_t)++sync->crowd_count);
+        if (drawn >= BR_KV_MEETINGS_MAX)
+            return;
+        place = &sync->meetings[drawn];
+    }
+    *place = (struct br_kv_meeting){.node = node};
+}
+
+bool br_kv_sync_has_meetings(const struct br_kv *kv)
+{
+    return next_meeting(kv) != NULL;
+}
+
+/* A catch-up and a stop choose their own peers, and a failed comparison has its backoff. */
+void br_kv_sync_plan_meeting(struct br_kv *kv)
+{
+    const struct br_kv_meeting *next = next_meeting(kv);
+    if (next != NULL && !kv->catchup.is_active && !kv->is_leaving && kv->sync.failures == 0)
+        br_kv_sync_soon(kv, 0, next->tries == 0 ? MEETING_DELAY : AGAIN);
+}
+
+void br_kv_sync_end_meeting(struct br_kv *kv)
+{
+    struct br_kv_meeting *meeting = find_meeting(kv, kv->sync.node);
+    if (meeting != NULL && meeting->tries > 0)
+        meeting->node = 0;
+}
+
 /* A new or returning peer probably has another state than we have. */
 void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
@@ -88,20 +156,29 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     if (!(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) || !bruit_host_is_peer(kv->host, node))
         return;
     kv->sync.met_at = br_kv_now(kv);
+    if (kv->options.sync_interval != 0)
+        add_meeting(kv, node);
     br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
 }
 
 void br_kv_sync_choose_peer(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
+    const struct br_kv_meeting *due = kv->catchup.is_active ? NULL : next_meeting(kv);
     bruit_node named = sync->next;
     if (named != 0 && bruit_host_is_peer(kv->host, named)) {
         sync->node = named;
         sync->cause = sync->next_is_turn ? BR_KV_SYNC_TURN : BR_KV_SYNC_NAMED;
+    } else if (due != NULL) {
+        sync->node = due->node;
+        sync->cause = BR_KV_SYNC_NAMED;
     } else {
         sync->node = br_kv_random_peer(kv);
         sync->cause = BR_KV_SYNC_DRAWN;
     }
+    struct br_kv_meeting *meeting = find_meeting(kv, sync->node);
+    if (meeting != NULL)
+        meeting->tries++;
     sync->next = 0;
     sync->next_is_turn = false;
 }
@@ -120,6 +197,7 @@ void br_kv_sync_plan_next(struct br_kv *kv)
 {
     if (kv->options.sync_interval != 0)
         plan_sync(kv, kv->sync.failures == 0 ? usual_interval(kv) : retry_delay(kv));
+    br_kv_sync_plan_meeting(kv);
     if (kv->sync.was_ignored)
         hurry(kv);
     else if (kv->sync.failures == 0 && br_kv_now(kv) < kv->sync.hurry_until)

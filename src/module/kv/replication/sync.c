@@ -505,6 +505,7 @@ static bool yield_to_newcomer(struct br_kv *kv, uint8_t flags)
         return false;
     sync->yielded_to = sync->node;
     give_turn(kv);
+    br_kv_sync_end_meeting(kv); /* in its turn, it pushes what we lack */
     release_sync(kv);
     br_kv_sync_soon(kv, 0, kv->options.sync_interval / 2);
     return true;
@@ -535,6 +536,7 @@ static void note_complete(struct br_kv *kv)
         br_kv_health_synced(kv, sync->node, !(sync->peer_flags & BR_KV_UNSYNCED));
     br_kv_upgrade_on_compared(kv, sync->peer_flags);
     br_kv_context_compared(&kv->store.context);
+    br_kv_sync_end_meeting(kv);
     sync->fresh_since = sync->began_at;
     sync->equal_at = br_kv_now(kv);
     if (sync->lacks_archive)

@@ -1,0 +1,90 @@
+/* Members with different keys meet at once. Each must know until when it may lack keys, at a bounded cost. */
+#include "module/kv/core.h"
+#include "module/kv_hidden.h"
+#include "support/kv.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+/* Each member has a key of its own, which gossip no longer carries. Then n0 joins them all. */
+static struct world *join_islands(uint64_t seed, uint32_t count)
+{
+    struct world *w = kv_cluster(seed, 1);
+    for (uint32_t i = 1; i < count; i++) {
+        world_start(w, world_add(w));
+        kv_tell_time(w, i, 0);
+    }
+    for (uint32_t i = 0; i < count; i++)
+        kv_put_many(w, i, i, 1, 1);
+    world_run(w, 40 * S);
+    for (uint32_t i = 1; i < count; i++)
+        while (world_join(w, 0, i) == BRUIT_EBUSY)
+            world_run(w, 10 * MS);
+    return w;
+}
+
+static bool knows_all(const struct world *w, uint32_t node)
+{
+    return bruit_member_alive_count(w->nodes[node].engine) == w->count;
+}
+
+/* Runs for `time`. A member that knows all others and vouches for its store has all keys. */
+static void expect_no_false_claim(struct world *w, bruit_time time)
+{
+    for (bruit_time end = w->now + time; w->now < end; world_run(w, 50 * MS))
+        for (uint32_t i = 0; i < w->count; i++) {
+            struct bruit_kv_stat stat = kv_stat(w, i);
+            if (knows_all(w, i) && (stat.sync == BRUIT_KV_EQUAL || !br_kv_is_catching_up(w->nodes[i].engine)))
+                assert_int_equal(stat.keys, w->count);
+        }
+}
+
+static void test_a_member_catches_up_until_it_has_the_keys_of_all(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct world *w = join_islands(seed, 6);
+        expect_no_false_claim(w, 4 * S);
+        assert_true(knows_all(w, 0));
+        assert_false(br_kv_is_catching_up(w->nodes[0].engine));
+        world_free(w);
+    }
+}
+
+static void test_a_crowd_costs_each_member_few_comparisons(void **state)
+{
+    (void)state;
+    struct world *w = join_islands(1, 60);
+    expect_no_false_claim(w, 5 * S);
+    assert_false(br_kv_is_catching_up(w->nodes[0].engine));
+    assert_in_range(br_kv_of(w->nodes[0].engine)->sync.count, 16, 24);
+    world_free(w);
+}
+
+/* n1 stays alive through the others, but n0 cannot reach it. */
+static void test_a_peer_out_of_reach_leaves_no_doubt_for_ever(void **state)
+{
+    (void)state;
+    struct world *w = join_islands(1, 5);
+    world_run(w, 300 * MS);
+    world_cut(w, 0, 1, true);
+    expect_no_false_claim(w, 25 * S);
+    assert_true(knows_all(w, 0));
+    assert_false(br_kv_is_catching_up(w->nodes[0].engine));
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_member_catches_up_until_it_has_the_keys_of_all),
+        cmocka_unit_test(test_a_crowd_costs_each_member_few_comparisons),
+        cmocka_unit_test(test_a_peer_out_of_reach_leaves_no_doubt_for_ever),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
