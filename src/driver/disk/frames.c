@@ -17,6 +17,7 @@
 #define HEADER_SIZE 32
 #define FRAME_HEAD_SIZE 24
 #define PAGE_SIZE_MIN 512
+#define BLOCK_SIZE_MIN 512
 /* Its lowest bit is set if the sums read words as big-endian. */
 #define MAGIC 0x377f0682u
 
@@ -58,6 +59,17 @@ static bool add_page(struct sums *sums, FILE *file, uint32_t page_size)
     return true;
 }
 
+/*
+ * SQLite writes the head of a frame and its page in one call each, and a kill or a full disk can end such a call only
+ * at a block. A log that ends anywhere else was cut. So, most likely, was one that ends at a block before its first
+ * commit: a kill would have to hit that one commit.
+ */
+static bool is_cut_short(long size, uint32_t page_size, bool has_commit)
+{
+    uint64_t rest = (uint64_t)(size - HEADER_SIZE) % (FRAME_HEAD_SIZE + (uint64_t)page_size);
+    return rest != 0 && rest != FRAME_HEAD_SIZE && (size % BLOCK_SIZE_MIN != 0 || !has_commit);
+}
+
 static bool is_damaged(FILE *file)
 {
     uint8_t header[HEADER_SIZE], frame[FRAME_HEAD_SIZE];
@@ -67,15 +79,20 @@ static bool is_damaged(FILE *file)
     add_words(&sums, header, 24);
     if (!are_sums_at(&sums, header + 24))
         return true;
+    uint32_t page_size = read_word(header + 8, true);
+    bool has_commit = false;
     for (bool is_readable = true; fread(frame, sizeof frame, 1, file) == 1;) {
+        if (read_word(frame, true) == 0) /* no page has this number, so SQLite has not written these zeros */
+            return true;
         add_words(&sums, frame, 8);
-        bool has_sums = add_page(&sums, file, read_word(header + 8, true)) && are_sums_at(&sums, frame + 16);
+        bool has_sums = add_page(&sums, file, page_size) && are_sums_at(&sums, frame + 16);
         bool has_salts = memcmp(frame + 8, header + 16, 8) == 0, is_commit = read_word(frame + 4, true) != 0;
         is_readable &= has_sums && has_salts;
         if (!is_readable && is_commit && (has_sums || has_salts))
             return true;
+        has_commit |= is_commit;
     }
-    return false;
+    return is_cut_short(ftell(file), page_size, has_commit);
 }
 
 bool br_frames_are_damaged(const char *database_path)

@@ -8,8 +8,9 @@
 #include <stdbool.h>
 
 /*
- * Whether the log beside this database has a bad header, or a commit that SQLite will not read. A crash amid the last
- * commit can look the same, although that one was never confirmed. Call it before SQLite writes to the log.
+ * Whether the log beside this database has a bad header, a commit that SQLite will not read, zeros for a frame, or an
+ * end that no write leaves. A crash amid the last commit can look the same, although that one was never confirmed. A
+ * log that was cut where a crash can end it passes. Call it before SQLite writes to the log.
  */
 bool br_frames_are_damaged(const char *database_path);
 

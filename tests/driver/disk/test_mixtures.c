@@ -270,6 +270,56 @@ static void test_a_changed_byte_in_the_log_loses_nothing_in_silence(void **state
     }
 }
 
+/* Starts with the first `size` bytes of the log, and returns whether that has cost records in silence. */
+static bool loses_in_silence(struct copy *copy, size_t size)
+{
+    uint64_t content;
+    put_files(br_blob_bytes(&copy->database), br_bytes(copy->log.data, size));
+    return start(&content) == 0 && content != copy->content && !had_damaged_log;
+}
+
+/* After a crash, the log is cut where no write can have ended, or its tail becomes zeros. */
+static void test_a_cut_or_zeroed_log_loses_nothing_in_silence(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 30;) {
+        struct copy *copy = &copies[below(copy_count)];
+        if (copy->log.size == 0)
+            continue;
+        size_t at = below(copy->log.size) | 1, tail_size = copy->log.size - at;
+        assert_false(loses_in_silence(copy, at));
+        assert_false(loses_in_silence(copy, 512)); /* within the first commit */
+        uint8_t *tail = test_malloc(tail_size);
+        memcpy(tail, copy->log.data + at, tail_size);
+        memset(copy->log.data + at, 0, tail_size);
+        assert_false(loses_in_silence(copy, copy->log.size));
+        memcpy(copy->log.data + at, tail, tail_size);
+        test_free(tail);
+        i++;
+    }
+}
+
+/* A kill ends a later commit after a frame's head, or at a block within its page. */
+static void test_a_kill_amid_a_commit_is_no_damage(void **state)
+{
+    static uint8_t log[1 << 23];
+    uint64_t content;
+    (void)state;
+    const struct copy *copy = copies;
+    while (copy->log.size == 0)
+        copy++;
+    size_t size = copy->log.size, ends[] = {size + 24, (size + 24) / 4096 * 4096 + 4096};
+    assert_true(ends[1] <= sizeof log);
+    memcpy(log, copy->log.data, size);
+    log[size + 3] = 2;                   /* the page's number */
+    memcpy(log + size + 8, log + 16, 8); /* the salts */
+    for (size_t i = 0; i < 2; i++) {
+        put_files(br_blob_bytes(&copy->database), br_bytes(log, ends[i]));
+        assert_int_equal(start(&content), 0);
+        assert_false(had_damaged_log);
+    }
+}
+
 /* A refusal changes no file, so the copy of state.db still opens once the log is out of the way. */
 static void test_a_log_of_another_time_is_harmless_or_refused(void **state)
 {
@@ -349,6 +399,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_files_of_one_moment_open_whole),
         cmocka_unit_test(test_a_changed_byte_in_the_log_loses_nothing_in_silence),
+        cmocka_unit_test(test_a_cut_or_zeroed_log_loses_nothing_in_silence),
+        cmocka_unit_test(test_a_kill_amid_a_commit_is_no_damage),
         cmocka_unit_test(test_a_log_of_another_time_is_harmless_or_refused),
         cmocka_unit_test(test_pages_of_two_times_are_harmless_or_refused),
         cmocka_unit_test(test_planted_bugs_are_found),
