@@ -86,6 +86,23 @@ def test_a_restore_counts_the_keys_that_it_does_not_name(lab):
     same([line for line in lines if " more" in line], ["add      and 15 more; -dry-run lists all"])
 
 
+# RPC has always accepted keys below the prefix of the flags. Only the records of flags are not saved as keys.
+@discovery()
+def test_a_key_among_the_flags_is_saved(lab):
+    node, mine = Node(lab), {b".consul-flags/mine": b"hi", b".consul-flags/near": b"1 2 3 4", b".consul-flags/": b""}
+    node.put("kv/flagged?flags=7", "v")
+    for key, value in mine.items():
+        put(node, key, value)
+    backup = command(lab, node, "backup", "-")
+    for key in mine:
+        call(node, "kv-delete", Key=key)
+    put(node, b".consul-flags/later", b"x")
+    assert b"3 keys written, 1 deleted" in command(lab, node, "restore", "-prune", "-prefix=", "-", data=backup)
+    for key, value in mine.items():
+        same(call(node, "kv-get", Key=key, All=True)["Entries"][0]["Value"], value)
+    same(contents(node)[b"flagged"][0][1], 7)
+
+
 # Two stores are written at random, with every kind of key and value. A restore merges, and with -prune makes equal.
 @discovery()
 def test_a_restore_merges_or_makes_a_prefix_equal(lab):

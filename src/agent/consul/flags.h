@@ -12,6 +12,7 @@
 #include <bruit/kv.h>
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #define BR_KV_FLAGS_PREFIX ".consul-flags/"
 #define BR_KV_FLAGS_PREFIX_SIZE (sizeof BR_KV_FLAGS_PREFIX - 1)
@@ -50,6 +51,18 @@ static inline bool br_kv_flags_parse(struct bruit_bytes record, uint64_t actor, 
         return false;
     (void)snprintf(text, sizeof text, "%.*s", BR_PRINT_BYTES(record));
     return br_consul_parse_number(text + size, out);
+}
+
+/* Is this the record of flags of any write? RPC and programs can put other values below the prefix too. */
+static inline bool br_kv_is_flags_record(struct bruit_bytes value)
+{
+    char text[BR_KV_FLAGS_TEXT_MAX] = {0}, *end;
+    uint64_t flags;
+    if (value.size < 2 || value.size >= sizeof text)
+        return false;
+    memcpy(text, value.data, value.size);
+    uint64_t actor = strtoull(text + 2, &end, 16), counter = strtoull(end, NULL, 10);
+    return br_kv_flags_parse(value, actor, counter, &flags);
 }
 
 /* The flags of a value in the engine's store, or 0. Like any read, it ends the life of `entry->seen`. */

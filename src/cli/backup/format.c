@@ -163,7 +163,7 @@ static bool decode_record(struct br_reader *r, struct br_backup_record *out)
     out->value = br_read_bytes(r, br_reader_left(r));
     size_t key_size_max = BRUIT_KV_KEY_MAX - (out->flags == 0 ? 0 : BR_KV_FLAGS_PREFIX_SIZE);
     return !r->failed && lifetime <= BRUIT_KV_OWNED && key_size > 0 && key_size <= key_size_max &&
-           !br_kv_is_flags_key(out->key) && out->value.size <= BRUIT_KV_LARGE_VALUE_MAX &&
+           out->value.size <= BRUIT_KV_LARGE_VALUE_MAX &&
            (owner_size > 0) == (lifetime == BRUIT_KV_OWNED) &&
            (out->expires_ms > 0) == (lifetime == BRUIT_KV_EXPIRES);
 }

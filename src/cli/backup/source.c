@@ -187,12 +187,21 @@ static int take_entry(struct br_backup_source *source)
     return ask_for_values(source, &source->siblings, winner.key, &source->values);
 }
 
+/* A backup has the flags with their values. */
+static bool holds_only_flags(const struct br_backup_source *source)
+{
+    bool is_flags = br_kv_is_flags_key(source->key);
+    for (size_t i = 0; i < source->values.count && is_flags; i++)
+        is_flags = br_kv_is_flags_record(br_kv_entry_decode(source->values.items[i]).value);
+    return is_flags;
+}
+
 int br_backup_source_next(struct br_backup_source *source)
 {
     int error;
     do
         error = take_entry(source);
-    while (error == 0 && source->key.size > 0 && (source->values.count == 0 || br_kv_is_flags_key(source->key)));
+    while (error == 0 && source->key.size > 0 && (source->values.count == 0 || holds_only_flags(source)));
     return error;
 }
 
