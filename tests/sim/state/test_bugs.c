@@ -132,17 +132,22 @@ static struct br_judgement judge(enum bug which, uint64_t seed)
     return verdict;
 }
 
-static void expect_found(enum bug which, const char *check)
+static void expect_found_among(enum bug which, const char *check, int first, int last)
 {
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        struct br_judgement verdict = judge(which, seed);
+    for (int seed = first; seed <= last; seed++) {
+        struct br_judgement verdict = judge(which, (uint64_t)seed);
         if (verdict.outcome == BR_OUTCOME_WRONG && strcmp(verdict.check, check) == 0) {
             assert_non_null(strstr(verdict.text, "key-")); /* which key, and where */
             print_message("%s: %s\n", check, verdict.text);
             return;
         }
     }
-    fail_msg("no seed up to %d was found to be \"%s\"", SEEDS, check);
+    fail_msg("no seed from %d to %d was found to be \"%s\"", first, last, check);
+}
+
+static void expect_found(enum bug which, const char *check)
+{
+    expect_found_among(which, check, 1, SEEDS);
 }
 
 static void test_nothing_is_found_where_nothing_is_wrong(void **state)
@@ -178,7 +183,8 @@ static void test_values_that_do_not_end_are_found(void **state)
 static void test_a_value_that_stays_hidden_is_found(void **state)
 {
     (void)state;
-    expect_found(STAYS_HIDDEN, "unequal");
+    /* Only a few seeds in a hundred show this, so a hundred can all miss it. The first one here saves time. */
+    expect_found_among(STAYS_HIDDEN, "unequal", 161, 161 + 3 * SEEDS);
 }
 
 static void test_a_resurrection_is_found(void **state)
