@@ -1,12 +1,13 @@
 """What a stop costs under `bruit service run`: how long the command waits for its signal, and the wrapper's CPU."""
+import os
 import signal
 import subprocess
 import time
 from pathlib import Path
 from typing import Any
 
-from harness import SECONDS, Node, discovery
-from processes import command
+from harness import SECONDS, Node, becomes, discovery
+from processes import Wrapped, await_passing, command, states
 from programs import start
 from support import until
 
@@ -50,3 +51,22 @@ def test_a_late_confirmation_shortens_the_drain(lab: Any) -> None:
     node.start()
     note = wrapper.stderr.readline()
     assert "the command gets the signal in 59m" in note, note
+
+
+@discovery()
+def test_an_instance_that_waits_for_room_in_the_store_gets_its_drain(lab: Any) -> None:
+    """It is listed the moment that there is room, and its wrapper hears of that up to 2 s later."""
+    node = Node(lab, flags=["-kv-memory=1MiB"])
+    first = Wrapped(lab, node)  # a full store refuses only a new ID
+    await_passing(node)
+    os.kill(first.pid, signal.SIGKILL)
+    first.wrapper.wait(SECONDS)
+    for size in (100000, 10000, 1000, 100, 10, 0):
+        count = 0
+        while node.request("PUT", f"kv/{size}/{count}", "x" * size).status == 200:
+            count += 1
+    web = Wrapped(lab, node, "-drain=1h", "-meta=note=" + "x" * 300)
+    becomes(lambda: states(node), {"process": "passing"})
+    becomes(lambda: "unpublished" in [found["id"] for found in node.read("bruit/doctor")["findings"]], True)
+    web.wrapper.send_signal(signal.SIGTERM)
+    web.await_log("the command gets the signal in 1h")

@@ -368,8 +368,8 @@ void br_local_publish(struct br_local *local)
         bool is_missing = is_missing_in_store(agent, service);
         count_miss(agent, service, is_missing);
         has_put_node |= service->view.id[0] == 0;
-        if (error == 0 && !is_missing)
-            br_local_confirm_to_wrapper(local, service);
+        if (error == 0)
+            br_local_confirm_to_wrapper(local, service, is_missing);
         local->is_refused = error != 0;
         service->publish_at = error == 0 && !is_missing ? BRUIT_NEVER : now + PUBLISH_RETRY;
         br_local_wake(local, 0); /* the timer sends the output, so no event interrupts our caller */

@@ -283,7 +283,7 @@ bool br_local_tells_end(enum bruit_health health, const char *output);
 
 /* Before a publication: whether it must wait, which ends for good when the service is healthy. And after it. */
 bool br_local_is_starting(struct br_local *local, struct br_local_service *service);
-void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service);
+void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service, bool is_missing);
 
 /* Whether the service has a connected wrapper, and has not been healthy since that connected. */
 bool br_local_wrapper_waits(struct br_local *local, const struct br_local_service *service);

@@ -231,15 +231,16 @@ bool br_local_wrapper_waits(struct br_local *local, const struct br_local_servic
     return check != NULL && check->wrapper != NULL && !check->is_confirmed;
 }
 
-void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service)
+/* The engine writes a record that `is_missing` in a full store as soon as there is room, without telling us. */
+void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service, bool is_missing)
 {
     struct br_local_check *check = find_wrapper_check(local, service);
     if (check == NULL || check->wrapper == NULL || check->is_confirmed ||
         br_checks_health(service->checks, service->view.check_count, BRUIT_HEALTH_PASSING) ==
             BRUIT_HEALTH_CRITICAL)
         return;
-    check->is_confirmed = true;
-    tell_wrapper(check->wrapper, "registered");
+    check->is_confirmed = !is_missing;
+    tell_wrapper(check->wrapper, is_missing ? "queued" : "registered");
 }
 
 /* ------------------------------------------------------------------ ending */

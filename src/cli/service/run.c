@@ -129,6 +129,8 @@ static void on_agent_record(void *context, struct br_reply record)
         br_note("%s is registered", w->id);
         w->complain_at = BRUIT_NEVER;
         w->may_be_listed = true;
+    } else if (br_reply_is(record, "State", "queued")) {
+        w->may_be_listed = true;
     } else if (br_reply_is(record, "State", "removed")) {
         accept_removal(w);
     }
