@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from harness import SECONDS, Node, becomes, discovery
+from harness import SECONDS, Node, becomes, discovery, folder, same
 from processes import Wrapped, await_passing, command, states
 from programs import start
 from support import until
@@ -70,3 +70,21 @@ def test_an_instance_that_waits_for_room_in_the_store_gets_its_drain(lab: Any) -
     becomes(lambda: "unpublished" in [found["id"] for found in node.read("bruit/doctor")["findings"]], True)
     web.wrapper.send_signal(signal.SIGTERM)
     web.await_log("the command gets the signal in 1h")
+
+
+@discovery()
+def test_a_wrapper_dials_once_more_if_its_command_ends_during_the_drain(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    web = Wrapped(lab, node, "-drain=1h")
+    web.await_log("is registered")
+    node.agent.stop(signal.SIGTERM)
+    web.wrapper.send_signal(signal.SIGTERM)
+    web.await_log("has not confirmed yet")
+    web.wrapper.send_signal(signal.SIGSTOP)
+    lab.cleanup.callback(web.wrapper.send_signal, signal.SIGCONT)
+    node.start()
+    os.kill(web.pid, signal.SIGKILL)
+    until(lambda: not os.path.exists(f"/proc/{web.pid}/fd/0"), SECONDS, "the command has ended")
+    web.wrapper.send_signal(signal.SIGCONT)
+    web.wrapper.wait(SECONDS)
+    same(node.read("agent/services"), {})

@@ -365,10 +365,10 @@ static void supervise(struct wrapper *w)
 static void report_end(struct wrapper *w)
 {
     char how[BR_WHY_MAX];
-    bool must_dial = w->was_accepted && w->phase <= SERVING;
     if (br_child_stop_count() > 0) /* a second signal may have ended the command before we saw the first */
         w->phase = STOPPING;
-    if (w->is_removed || (w->cli->session.state != BR_SESSION_OPEN && (!must_dial || connect_to_agent(w) != 0)))
+    bool is_connected = w->cli->session.state == BR_SESSION_OPEN;
+    if (w->is_removed || (!is_connected && (!w->was_accepted || connect_to_agent(w) != 0)))
         return;
     br_child_describe_end(&w->child, how);
     /* After a failure, the end of the connection makes the service critical. */
