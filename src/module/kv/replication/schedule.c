@@ -84,7 +84,7 @@ static void count_failed_member(struct br_kv *kv)
         hurry(kv);
 }
 
-static bool is_due(const struct br_kv *kv, const struct br_kv_meeting *meeting)
+static bool is_meeting_due(const struct br_kv *kv, const struct br_kv_meeting *meeting)
 {
     bool is_under_way = kv->sync.state != BR_KV_SYNC_IDLE && kv->sync.node == meeting->node;
     return meeting->node != 0 && (meeting->tries < MEETING_TRIES || is_under_way) &&
@@ -96,7 +96,7 @@ static const struct br_kv_meeting *next_meeting(const struct br_kv *kv)
 {
     const struct br_kv_meeting *all = kv->sync.meetings, *next = NULL;
     for (size_t i = 0; i < BR_KV_MEETINGS_MAX; i++)
-        if (is_due(kv, &all[i]) && (next == NULL || all[i].tries < next->tries))
+        if (is_meeting_due(kv, &all[i]) && (next == NULL || all[i].tries < next->tries))
             next = &all[i];
     return next;
 }
@@ -115,7 +115,7 @@ static void add_meeting(struct br_kv *kv, bruit_node node)
     struct br_kv_sync *sync = &kv->sync;
     struct br_kv_meeting *place = find_meeting(kv, node);
     for (size_t i = 0; i < BR_KV_MEETINGS_MAX && place == NULL; i++)
-        if (!is_due(kv, &sync->meetings[i])) {
+        if (!is_meeting_due(kv, &sync->meetings[i])) {
             place = &sync->meetings[i];
             sync->crowd_count = 0;
         }
