@@ -26,7 +26,8 @@ def proofs() -> set[tuple[str, str]]:
     for path in ROOT.glob("tests/**/test_*.c"):
         text = path.read_text()
         prefix = "state/" if path.parent == ROOT / "tests/sim/state" else ""
-        found |= {(prefix + check, bug) for bug, check in re.findall(r'expect_found\(([A-Z_]+), "(\w+)"', text)}
+        calls = re.findall(r'expect_found(?:_among)?\(([A-Z_]+), "(\w+)"', text)
+        found |= {(prefix + check, bug) for bug, check in calls}
         found |= {("topics", bug) for bug in re.findall(r"expect_found_in_topics\(([A-Z_]+),", text)}
         found |= {(test, bug) for bug, test in re.findall(r"expect_test_finds\(([A-Z_]+),\s+(\w+),", text)}
         if path.name == "test_truth_bugs.c":
