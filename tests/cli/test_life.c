@@ -301,7 +301,7 @@ static int signal_twice(int second)
 static void test_second_signal_aborts_the_leave(void **state)
 {
     (void)state;
-    assert_int_equal(signal_twice(SIGHUP), 1);
+    assert_int_equal(signal_twice(SIGTERM), 1);
     assert_int_equal(signal_twice(SIGINT), 1);
 }
 
