@@ -2,6 +2,7 @@ package core
 
 // #include "driver/disk/batch.c"
 // #include "driver/disk/folder.c"
+// #include "driver/disk/frames.c"
 // #include "driver/disk/load.c"
 // #include "driver/disk/seal.c"
 // #include "driver/disk/sqlite.c"
