@@ -145,7 +145,7 @@ void br_swarm_judge_apart(struct bruit_bytes text, unsigned seconds, struct br_j
 /* ------------------------------------------------------------------ many seeds */
 
 struct board {
-    atomic_ullong next; /* how many seeds were taken */
+    _Atomic uint64_t next; /* how many seeds were taken */
     atomic_ullong done;
     atomic_ullong events;
     atomic_ullong figures[BR_FIGURES_MAX];
