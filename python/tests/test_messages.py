@@ -104,6 +104,26 @@ async def test_busy_checks_of_a_topic_do_not_hold_up_one_with_a_longer_name():
         assert (await asyncio.wait_for(anext(other), PATIENCE)).payload == b"passes"
 
 
+async def test_the_check_of_a_closed_subscription_has_no_say_and_keeps_no_place():
+    running = []
+
+    async def never(message):
+        running.append(message)
+        await asyncio.Event().wait()
+
+    b = member("b")
+    gone, other = b.topic("room", check=never), b.topic("room", check=lambda message: message.payload != b"bad")
+    async with member("a") as a, b:
+        await b.join(a.addr)
+        for payload in ["good"] * 64 + ["bad"]:
+            await a.topic("room").publish(payload)
+        await until(lambda: len(running) == 64)
+        gone.close()
+        items = [await asyncio.wait_for(anext(other), PATIENCE) for _ in range(65)]
+        assert [item.payload for item in items[:64]] == [b"good"] * 64
+        assert (items[64], len(running)) == (bruit.Lost(1, "room", "a", "ignored"), 64)
+
+
 async def test_a_check_decides_what_is_read(caplog):
     async def check(message):
         await asyncio.sleep(0.01 if message.payload == b"slow" else 0)

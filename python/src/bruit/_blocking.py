@@ -1,5 +1,4 @@
 """A member for programs with threads. Its calls run the coroutines of Member on a loop in the background."""
-import functools
 import inspect
 import os
 import time
@@ -124,7 +123,11 @@ def on_own_thread(check: Check | None) -> Check | None:
     worker = Worker()
 
     async def run(message: Message) -> Verdict:
-        result = await worker.run(functools.partial(check, message))
+        is_awaited = True
+        try:
+            result = await worker.run(lambda: is_awaited and check(message))
+        finally:
+            is_awaited = False  # the subscription may have been closed while this call was queued
         return await result if inspect.isawaitable(result) else result
 
     return run

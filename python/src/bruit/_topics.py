@@ -180,6 +180,7 @@ class Judge:
         self._checks: dict[tuple[bytes, int], dict[Subscription, tuple[int, Check]]] = {}
         self._numbers = itertools.count()
         self._running: set[asyncio.Task[None]] = set()
+        self._asking: dict[asyncio.Task[Any] | None, Subscription] = {}  # whose check each task awaits
         self._puller: asyncio.Task[None] | None = None
 
     def add(self, subscription: Subscription, check: Check) -> None:
@@ -193,6 +194,9 @@ class Judge:
         self._inbox.prepare(self._start)
 
     def remove(self, subscription: Subscription) -> None:
+        for task, asked in list(self._asking.items()):
+            if asked is subscription and task is not None and task is not asyncio.current_task(task.get_loop()):
+                task.cancel()  # the check may wait for ever, and would keep one of the places
         name = subscription._raw_name
         checks = self._checks.get((name, subscription._flags), {})
         if checks.pop(subscription, None) is None or checks:
@@ -206,10 +210,11 @@ class Judge:
         self._inbox.prepare(
             lambda: self._inbox.engine.call("check", subscription.name, number=is_checked, options=flags))
 
-    def _checks_of(self, topic: str) -> list[tuple[int, Check]]:
+    def _checks_of(self, topic: str) -> list[tuple[Subscription, tuple[int, Check]]]:
         name = to_bytes(topic)
         keys = [(name, Topic._flags), *((name[:size], Subscription._flags) for size in range(len(name) + 1))]
-        return sorted(entry for checks in filter(None, map(self._checks.get, keys)) for entry in list(checks.values()))
+        found = [entry for checks in filter(None, map(self._checks.get, keys)) for entry in list(checks.items())]
+        return sorted(found, key=lambda entry: entry[1][0])
 
     def _start(self) -> None:
         if self._puller is None:
@@ -227,13 +232,26 @@ class Judge:
                 else:
                     await self._inbox.news("unchecked")
 
+    async def _ask(self, subscription: Subscription, check: Check, message: Message) -> int:
+        """A check that fails because its subscription was closed has no say about the messages of other readers."""
+        task = asyncio.current_task()
+        self._asking[task] = subscription
+        try:
+            return await run_check(check, message)
+        except (Exception, asyncio.CancelledError):
+            if not subscription._is_closed or self._inbox.stopped is not None:
+                raise
+            return int(lib.BRUIT_TOPIC_ACCEPT)
+        finally:
+            del self._asking[task]
+
     async def _judge(self, ticket: int, message: Message) -> None:
         """A check that raises anything, or returns no verdict, must neither let its message pass nor hold up others."""
         verdict = lib.BRUIT_TOPIC_ACCEPT
         try:
-            for _, check in self._checks_of(message.topic):
-                if verdict == lib.BRUIT_TOPIC_ACCEPT:
-                    verdict = await run_check(check, message)
+            for subscription, (_, check) in self._checks_of(message.topic):
+                if verdict == lib.BRUIT_TOPIC_ACCEPT and not subscription._is_closed:
+                    verdict = await self._ask(subscription, check, message)
         except BaseException as error:
             verdict = lib.BRUIT_TOPIC_IGNORE
             if self._inbox.stopped is not None or isinstance(error, GeneratorExit):  # we have been ended
