@@ -88,3 +88,17 @@ def test_a_wrapper_dials_once_more_if_its_command_ends_during_the_drain(lab: Any
     web.wrapper.send_signal(signal.SIGCONT)
     web.wrapper.wait(SECONDS)
     same(node.read("agent/services"), {})
+
+
+@discovery()
+def test_a_silent_agent_hardly_delays_the_end_of_the_wrapper(lab: Any) -> None:
+    """Each further attempt to reach it would take 2 s, and there is one at least."""
+    node = Node(lab)
+    web = Wrapped(lab, node, "-drain=0s")
+    web.await_log("is registered")
+    node.pause()
+    lab.cleanup.callback(node.resume)
+    web.wrapper.send_signal(signal.SIGTERM)
+    web.await_note("signal")
+    web.wrapper.wait(SECONDS)
+    assert time.time() - os.path.getmtime(web.path("signal")) < 2

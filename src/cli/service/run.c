@@ -28,6 +28,9 @@
 /* How long the agent may take for an answer. The first SIGTERM or SIGINT waits meanwhile. */
 #define AGENT_PATIENCE (2 * BRUIT_SECOND)
 
+/* The same, once a stop has used up its time. */
+#define LAST_PATIENCE (300 * BRUIT_MILLISECOND)
+
 /* Bounds of the pause between two attempts to dial. A restarted agent waits 2 s for its wrappers. */
 #define PAUSE_MIN (10 * BRUIT_MILLISECOND)
 #define PAUSE_MAX (500 * BRUIT_MILLISECOND)
@@ -136,10 +139,15 @@ static void on_agent_record(void *context, struct br_reply record)
     }
 }
 
-/* A silent agent must not delay the signal for the command. */
+/* A silent agent must not delay the signal for the command, and hardly our own end, for which `docker stop` waits. */
 static bruit_time answer_deadline(const struct wrapper *w)
 {
-    return br_time_min(br_clock_now() + AGENT_PATIENCE, w->holds_signal ? stop_deadline(w) : BRUIT_NEVER);
+    bruit_time now = br_clock_now(), limit = BRUIT_NEVER;
+    if (w->holds_signal)
+        limit = stop_deadline(w);
+    else if (w->phase == STOPPING)
+        limit = br_time_max(stop_deadline(w), now + LAST_PATIENCE);
+    return br_time_min(now + AGENT_PATIENCE, limit);
 }
 
 static int call_agent(struct wrapper *w, const char *command, struct br_reply *reply)
