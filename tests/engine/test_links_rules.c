@@ -667,7 +667,7 @@ static void test_a_refused_dial_waits_for_the_guest(void **state)
     }
 }
 
-/* Our dial is refused, and the member dials instead. Returns whether the operator is told of that. */
+/* The member refuses our dial, and dials us instead. Returns whether the engine reports this to the operator. */
 static bool is_guest_reported(void)
 {
     want_link();

@@ -173,7 +173,7 @@ static void begin_day(uint64_t seed)
     pass(5 * S);
 }
 
-/* All run and reach each other, so all pass exactly what is put, and nobody is remembered as absent. */
+/* All members run and reach each other. So exactly the registered services pass, and no member is absent. */
 static void check_evening(uint32_t node)
 {
     const struct br_services *services = bruit_engine_module(w->nodes[node].engine, &bruit_service_module);

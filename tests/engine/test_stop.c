@@ -759,7 +759,7 @@ static struct world *world_with_key(void **state, uint32_t count, unsigned disks
     return w;
 }
 
-/* n1 is away for a restart when n0 leaves. Without a disk it returns empty, whatever it has had, and for how long. */
+/* n1 is away for a restart when n0 leaves. Without a disk, n1 loses even its oldest keys. */
 static void test_leave_relies_only_on_an_absentee_with_a_disk(void **state)
 {
     for (unsigned round = 0; round < 16; round++) {

@@ -94,7 +94,7 @@ static bruit_time next_attempt(bruit_time since)
 
 /* ------------------------------------------------------------------ the agent */
 
-/* When the command gets the first signal at the latest. It counts from the signal, whatever we did just then. */
+/* The command gets the first signal by this time. The limit counts from the signal's arrival at the wrapper. */
 static bruit_time stop_deadline(const struct wrapper *w)
 {
     const struct options *options = w->cli->options;

@@ -233,7 +233,8 @@ bruit_time br_verdicts_tick(struct br_watch *w)
     log->resend_at = oldest == NULL ? BRUIT_NEVER : oldest->expires;
     ask_for_detour(w, &log->targets[0]);
     ask_for_detour(w, &log->targets[1]);
-    for (unsigned i = 0; i < RELAYED_TARGET; i++) { /* for the last, whoever has asked us repeats that */
+    /* The relayed target needs no timer here: its predecessor repeats the request for a ping. */
+    for (unsigned i = 0; i < RELAYED_TARGET; i++) {
         log->targets[i].is_owed = lacks_verdicts(w, &log->targets[i]);
         if (log->targets[i].is_owed)
             log->resend_at = br_time_min(log->resend_at, br_time_add(w->core->now, w->step));

@@ -4,7 +4,7 @@
 
 #include <bruit/sim.h>
 
-/* A join that has reached nobody is repeated after this time, as with -retry-join. */
+/* A process repeats a failed join after this time, as an agent does with -retry-join. */
 #define BR_SIM_RETRY_JOIN (10 * BRUIT_SECOND)
 
 /* Whether the node has a process that is not stopping. It may be paused. */
