@@ -1,5 +1,6 @@
 /* What a stop may rely on in the members that are away for a restart: the writes that they showed, and their disks. */
 #include "base/array.h"
+#include "base/check.h"
 #include "module/kv/core.h"
 
 /* Members that get their signals at once begin to stop within this time. */
@@ -27,6 +28,7 @@ struct br_kv_stopper *br_kv_note_stopper(struct br_kv *kv, bruit_node peer)
         br_array_reserve(kv->alloc, h->stoppers, &h->stopper_capacity, peer + 1, sizeof *stoppers);
     if (stoppers == NULL)
         return NULL;
+    BR_ASSERT(peer < h->stopper_capacity);
     h->stoppers = stoppers;
     stoppers[peer].name = hash_member_name(kv, peer);
     stoppers[peer].is_away = br_host_is_restarting(kv->host, peer);
@@ -61,6 +63,7 @@ bool br_kv_is_disk_away(const struct br_kv_handover *h)
  */
 bool br_kv_may_absentees_lack_writes(const struct br_kv_handover *h, const struct bruit_handover *out)
 {
+    BR_ASSERT(h->is_on); /* `began_at` and `is_restart` belong to a stop */
     if (out->away_since == BRUIT_NEVER)
         return false;
     /* Members that restart together cannot wait for each other's announcements. */
