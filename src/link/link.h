@@ -222,6 +222,9 @@ void br_link_renew(struct br_links *links, struct br_link *link);
 /* Closes a link with a bye. Whoever wants it dials again. */
 void br_link_retire(struct br_links *links, struct br_link *link);
 
+/* What has kept links from opening may be gone: ends their pauses. Returns one of their members, or 0 if none. */
+uint32_t br_links_redial_all(struct br_links *links);
+
 /* The member is dead or has left: ends its links and wants. */
 void br_links_forget(struct br_links *links, uint32_t slot);
 /* Ends all links and wants of one purpose. */

@@ -140,6 +140,21 @@ void br_links_forgive(struct br_links *links, uint32_t slot, enum br_link_purpos
         want->failures = 0;
 }
 
+uint32_t br_links_redial_all(struct br_links *links)
+{
+    uint32_t slot = 0;
+    for (uint32_t i = 0; i < links->want_count; i++) {
+        struct br_link_want *want = &links->wants[i];
+        if (want->failures == 0 || br_links_find_up(links, want->slot, want->purpose) != NULL)
+            continue;
+        slot = want->slot;
+        want->failures = 0;
+        if (want->dial_at != BRUIT_NEVER)
+            br_link_set_timer(links, &want->dial_at, 0);
+    }
+    return slot;
+}
+
 static void dial_link(struct br_links *links, struct br_link_want *want)
 {
     BR_ASSERT_SLOW(br_links_find(links, want->slot, want->purpose, BR_LINK_OWED) == NULL);

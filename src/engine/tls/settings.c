@@ -146,6 +146,17 @@ static void await_missing_notes(struct br_tls *tls)
     br_keys_after_narrowing(tls, br_time_add(tls->core->now, MISSING_NOTES_WAIT));
 }
 
+/*
+ * The old settings may be why links do not open, and without links we would notice a cut late. The others may also
+ * have failed us, and then refuse our links until a sync has made us refute that.
+ */
+static void retry_refused(struct bruit_engine *engine)
+{
+    uint32_t slot = br_links_redial_all(&engine->links);
+    if (slot != 0)
+        (void)br_stream_sync_with(engine, slot); /* without memory, the next regular sync does it */
+}
+
 int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_options *options, bruit_time now)
 {
     bool is_on = options->mode != BRUIT_TLS_OFF;
@@ -180,12 +191,15 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
             await_missing_notes(tls);
     }
     tls->epoch += is_outdating;
-    if (is_outdating || options->mode != tls->mode)
+    bool has_changed = is_outdating || options->mode != tls->mode;
+    if (has_changed)
         tls->renew_at = tls->changed_at = engine->core.now;
     if (options->mode != tls->mode)
         change_mode(tls, options->mode);
     if (is_on)
         br_notes_shut_out(tls);
+    if (has_changed)
+        retry_refused(engine);
     return 0;
 }
 
