@@ -197,12 +197,17 @@ static bool is_forced_out(const struct br_run *run, uint32_t observer, uint32_t 
            member.status == BRUIT_STATUS_LEAVING;
 }
 
+static void count_listed(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    pair->may_count |= pair->lists && !br_truth_saw_end(run, observer, subject);
+}
+
 static void update_pair(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     update_witness(run, observer, subject);
-    if (pair->lists && !br_truth_saw_end(run, observer, subject))
-        pair->may_count = true;
+    count_listed(run, observer, subject);
     if (is_written_off(run, observer, subject))
         pair->may_count = false;
     inherit_count(run, observer, subject);
@@ -314,6 +319,7 @@ void br_truth_told(struct br_run *run, uint32_t node, uint32_t about)
     if (run->truth == NULL || about == BRUIT_SIM_NOBODY || about == node)
         return;
     read_belief(run, node, about);
+    count_listed(run, node, about); /* it may have failed again by the next update */
     if (br_truth_has_missed_refutation(run, node, about)) {
         run->truth->nodes[about].accused_at = br_run_now(run);
         br_truth_expose(run, about);
