@@ -1,21 +1,22 @@
 """What a stop costs under `bruit service run`: how long the command waits for its signal, and the wrapper's CPU."""
 import os
 import signal
+import socket
 import subprocess
 import time
 from pathlib import Path
 from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same
-from processes import Wrapped, await_passing, command, states
+from processes import PORT, Wrapped, await_passing, command, states
 from programs import start
 from support import until
 
 LINGERS = "trap 'echo got; read line; exit' TERM; echo ready; read line"
 
 
-def is_asleep(pid: int) -> bool:
-    return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "S"
+def state_of(pid: int) -> str:
+    return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
 
 
 def wrap_lingering_command(lab: Any, node: Node, drain: str) -> Any:
@@ -36,7 +37,7 @@ def test_a_wrapper_sleeps_while_its_command_ends_that_was(lab: Any, how: str) ->
         assert "was deregistered" in wrapper.stderr.readline()
     wrapper.send_signal(signal.SIGTERM)
     assert "got" in wrapper.stdout.readline()
-    until(lambda: all(is_asleep(wrapper.pid) for _ in range(100)), SECONDS, lambda: "the wrapper sleeps")
+    until(lambda: all(state_of(wrapper.pid) == "S" for _ in range(100)), SECONDS, lambda: "the wrapper sleeps")
 
 
 @discovery()
@@ -102,3 +103,21 @@ def test_a_silent_agent_hardly_delays_the_end_of_the_wrapper(lab: Any) -> None:
     web.await_note("signal")
     web.wrapper.wait(SECONDS)
     assert time.time() - os.path.getmtime(web.path("signal")) < 2
+
+
+@discovery()
+def test_a_wrapper_that_has_never_met_its_agent_drains(lab: Any) -> None:
+    """The others may still name a predecessor with the same ID, and so send requests to this command."""
+    node = Node(lab)
+    node.agent.kill()
+    web = Wrapped(lab, node, "-drain=1h")
+    until(lambda: accepts(web.address, PORT), SECONDS, "the server listens")
+    web.wrapper.send_signal(signal.SIGTERM)
+    web.await_log("has not confirmed yet")
+    node.start()
+    web.await_log("is taken out; the command gets the signal in")
+
+
+def accepts(host: str, port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex((host, port)) == 0

@@ -79,8 +79,8 @@ struct wrapper {
     bool holds_signal;             /* the command runs, and the first stop has not been passed on */
     bool was_accepted;             /* by this agent or an earlier one */
     bool agent_knows;              /* that the command serves */
-    bool was_known;  /* an agent was told so, if only without an answer, so it must be taken out */
-    bool may_be_listed; /* an agent has said so, or may have while we could not hear it */
+    bool was_known;  /* an agent was told so, if only without an answer */
+    bool may_be_listed; /* an agent has said so, or was away: the others may then name a predecessor with our ID */
     bool is_removed; /* by us or by somebody else; we do not register again */
     char last_trouble[BR_WHY_MAX]; /* so that each is said once */
 };
@@ -209,8 +209,11 @@ static int remove_service(struct wrapper *w)
     w->is_removed = true;
     if (w->phase == DRAINING && !is_replaced && !w->may_be_listed) /* its record would precede this answer */
         w->drained_at = br_clock_now();
+    else if (w->phase == DRAINING && !is_replaced)
+        start_drain(w, "is taken out");
     else if (w->phase == DRAINING)
-        start_drain(w, is_replaced ? "was replaced at the agent, and stays" : "is taken out");
+        start_drain(w, w->was_accepted ? "was replaced at the agent, and stays"
+                                       : "has another registration at the agent, which stays");
     return 0;
 }
 
@@ -222,7 +225,7 @@ static void lose_agent(struct wrapper *w)
         br_note("cannot tell the agent at %s of %s (%s); trying again", w->cli->rpc_addr, w->id, why);
     (void)snprintf(w->last_trouble, sizeof w->last_trouble, "%s", why);
     br_session_close(session);
-    w->may_be_listed |= w->was_known;
+    w->may_be_listed = true;
     w->lost_at = br_time_min(w->lost_at, br_clock_now());
     w->redial_at = next_attempt(w->lost_at);
 }
@@ -328,7 +331,7 @@ static void follow_stop_signals(struct wrapper *w)
     const struct options *options = w->cli->options;
     if (br_child_stop_count() == 0 || w->phase == STOPPING)
         return;
-    bool may_get_requests = w->phase < DRAINING && (w->was_known || w->is_removed); /* also for a replacement */
+    bool may_get_requests = w->phase == SERVING || (w->phase == STARTING && w->is_removed); /* for a replacement */
     if (may_get_requests && options->drain > 0)
         take_instance_out(w);
     if (w->phase == DRAINING && br_child_stop_count() == 1 && br_clock_now() < w->drained_at)
@@ -350,9 +353,9 @@ static void supervise(struct wrapper *w)
     const struct br_session *session = &w->cli->session;
     w->holds_signal = true;
     while (!w->child.has_ended) {
-        follow_stop_signals(w);
         if (w->phase == STARTING && (w->port[0] == 0 || does_port_accept(w)))
             w->phase = SERVING;
+        follow_stop_signals(w);
         update_agent(w);
         while (has_unread_record(session))
             read_agent_record(w);
