@@ -121,3 +121,30 @@ def test_a_wrapper_that_has_never_met_its_agent_drains(lab: Any) -> None:
 def accepts(host: str, port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex((host, port)) == 0
+
+
+@discovery({"first": {"drain": "0s"}, "second": {"drain": "1h"}})
+def test_a_suspended_command_is_woken_for_a_stop_signal_that_is_the(lab: Any, drain: str) -> None:
+    web = Wrapped(lab, Node(lab), "-drain=" + drain)
+    web.await_log("is registered")
+    os.kill(web.pid, signal.SIGSTOP)
+    until(lambda: state_of(web.pid) == "T", SECONDS, "the command is suspended")
+    web.wrapper.send_signal(signal.SIGTERM)
+    if drain == "1h":
+        web.await_log("the command gets the signal in 1h")
+        web.wrapper.send_signal(signal.SIGINT)
+    same(web.wrapper.wait(SECONDS), 7)
+
+
+@discovery()
+def test_ctrl_c_reaches_the_program_that_a_script_waits_for(lab: Any) -> None:
+    """A shell acts on SIGINT only after its program has ended, so a terminal signals both."""
+    keyboard, terminal = os.openpty()
+    lab.cleanup.callback(os.close, keyboard)
+    lab.cleanup.callback(os.close, terminal)
+    wrapper = start(lab, "setsid", "--ctty", *command(Node(lab), "run"), "-name=web", "-drain=10ms", "--",
+                    "bash", "-c", "sh -c 'echo ready; exec sleep 1000'; echo never",
+                    stdin=terminal, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    wrapper.stdout.readline()
+    os.write(keyboard, b"\x03")
+    same(wrapper.wait(SECONDS), -signal.SIGINT)

@@ -35,6 +35,7 @@ static const int caught_signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, 
 static int signal_pipe[2];
 static atomic_int command_pid; /* 0 unless the command runs */
 static atomic_int stop_count, stop_signal;
+static atomic_bool is_stop_typed; /* the last stop came from the terminal */
 static bruit_time first_stop_at; /* written once, before stop_count tells of it */
 static sigset_t caught_set, original_mask;
 static bool has_signal_thread;
@@ -53,14 +54,36 @@ static bool count_stop(int number)
     return atomic_fetch_add(&stop_count, 1) > 0;
 }
 
+/* Ctrl-C goes to the whole group, as it would without us: a shell acts on it only once its program has ended. */
+static void pass_stop(pid_t command)
+{
+    pid_t target = atomic_load(&is_stop_typed) ? -command : command;
+    (void)kill(target, atomic_load(&stop_signal));
+    (void)kill(target, SIGCONT); /* a suspended process runs no handler */
+}
+
+static bool is_typed(const siginfo_t *info)
+{
+#if defined(SI_KERNEL)
+    return info->si_signo == SIGINT && info->si_code == SI_KERNEL;
+#else
+    return info->si_signo == SIGINT && info->si_pid == 0;
+#endif
+}
+
 /* Signals are passed on from here, because the main thread may wait for the network. */
-static void on_signal(int number)
+static void on_signal(int number, siginfo_t *info, void *unused)
 {
     int saved = errno;
     pid_t command = atomic_load(&command_pid);
-    bool is_passed_on = number == SIGTERM || number == SIGINT ? count_stop(number) : number != SIGCHLD;
-    if (is_passed_on && command != 0)
+    (void)unused;
+    if (number == SIGTERM || number == SIGINT) {
+        atomic_store(&is_stop_typed, is_typed(info));
+        if (count_stop(number) && command != 0)
+            pass_stop(command);
+    } else if (number != SIGCHLD && command != 0) {
         (void)kill(command, number);
+    }
     ssize_t size = write(signal_pipe[1], "", 1);
     (void)size; /* a full pipe wakes the reader anyway */
     errno = saved;
@@ -94,10 +117,10 @@ void br_child_catch_signals(void)
     (void)sigaddset(&blocked, SIGTTIN);
     (void)sigaddset(&blocked, SIGTTOU);
     (void)sigprocmask(SIG_BLOCK, &blocked, &original_mask);
+    const struct sigaction action = {.sa_sigaction = on_signal, .sa_mask = caught_set, .sa_flags = SA_SIGINFO};
     for (size_t i = 0; i < CAUGHT_COUNT; i++)
         if (sigismember(&caught_set, caught_signals[i]) == 1)
-            (void)sigaction(caught_signals[i], &(struct sigaction){.sa_handler = on_signal, .sa_mask = caught_set},
-                            NULL);
+            (void)sigaction(caught_signals[i], &action, NULL);
 }
 
 int br_child_early_stop(void)
@@ -256,10 +279,9 @@ bruit_time br_child_stopped_at(void)
 
 void br_child_pass_first_stop(const struct br_child *child)
 {
-    int number = atomic_load(&stop_signal);
     BR_ASSERT(!child->has_ended);
     if (atomic_load(&stop_count) == 1)
-        (void)kill(child->pid, number);
+        pass_stop(child->pid);
 }
 
 bool br_child_runs(const struct br_child *child)
