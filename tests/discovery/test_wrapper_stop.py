@@ -1,4 +1,5 @@
 """What a stop costs under `bruit service run`: how long the command waits for its signal, and the wrapper's CPU."""
+import contextlib
 import os
 import signal
 import socket
@@ -148,3 +149,24 @@ def test_ctrl_c_reaches_the_program_that_a_script_waits_for(lab: Any) -> None:
     wrapper.stdout.readline()
     os.write(keyboard, b"\x03")
     same(wrapper.wait(SECONDS), -signal.SIGINT)
+
+
+@discovery()
+def test_notes_wait_for_room_in_a_stderr_that_does_not_block(lab: Any) -> None:
+    """The command shares the wrapper's stderr, and Node.js, for one, makes a pipe non-blocking."""
+    node = Node(lab)
+    reader, writer = os.pipe2(os.O_NONBLOCK)
+    lab.cleanup.callback(os.close, reader)
+    lab.cleanup.callback(os.close, writer)
+    with contextlib.suppress(BlockingIOError):
+        while os.write(writer, b"x"):
+            pass
+    start(lab, *command(node, "run"), "-name=web", "-drain=0s", "--", "sleep", "1000", stderr=writer)
+    await_passing(node)
+    seen = bytearray()
+
+    def has_note() -> bool:
+        with contextlib.suppress(BlockingIOError):
+            seen.extend(os.read(reader, 1 << 20))
+        return b"is registered" in seen
+    until(has_note, SECONDS, "the note arrives")

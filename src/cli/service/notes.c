@@ -4,6 +4,7 @@
 #include "cli/command.h"
 #include "text/quote.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <pthread.h>
@@ -17,9 +18,17 @@ static int queue[2] = {-1, -1};
 
 static void write_to_stderr(const char *text, size_t size)
 {
-    for (ssize_t written; size > 0; text += written, size -= (size_t)written)
-        if ((written = write(STDERR_FILENO, text, size)) <= 0)
+    while (size > 0) {
+        ssize_t written = write(STDERR_FILENO, text, size);
+        if (written > 0) {
+            text += written;
+            size -= (size_t)written;
+        } else if (written < 0 && errno == EAGAIN) { /* the command shares stderr, and may make it non-blocking */
+            (void)poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, -1);
+        } else {
             return;
+        }
+    }
 }
 
 static void *copy_notes(void *unused)
