@@ -241,6 +241,35 @@ static void test_refutations_alone_end_a_cut(void **state)
     assert_int_equal(count_members(BRUIT_DEAD, 0), 0);
 }
 
+/* n0 is in one of two halves. A refutation from the other one was on its way when the cut began. */
+static void test_a_late_refutation_makes_no_majority(void **state)
+{
+    (void)state;
+    struct actor *lost = actors;
+    w->config.probe_interval = RARELY;
+    begin(7);
+    silence_most(2, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    while (lost->acks || lost == subject)
+        lost++;
+    announce(lost, 5, LIFE);
+    play(WINDOW);
+    assert_int_equal(count_members(BRUIT_ALIVE, BRUIT_EVIDENCE_ABSENT), 4);
+}
+
+static void test_a_member_that_changes_during_a_call_is_told_of_the_minority(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    silence_most(0, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    play(STEP);
+    announce(asker, 5, LIFE);
+    play(WINDOW / 2);
+    assert_int_equal(asker->notes[BR_NOTE_CALL].flag, 1);
+}
+
 static void test_the_absent_fail_when_probes_alone_would_have_failed_the_last_of_them(void **state)
 {
     (void)state;
@@ -467,6 +496,8 @@ int main(void)
         TEST(test_the_absent_that_stay_silent_fail_a_window_after_our_own_stall),
         TEST(test_during_a_call_and_a_cut_we_vouch_for_the_present_and_probes_wait_for_the_call),
         TEST(test_refutations_alone_end_a_cut),
+        TEST(test_a_late_refutation_makes_no_majority),
+        TEST(test_a_member_that_changes_during_a_call_is_told_of_the_minority),
         TEST(test_the_absent_fail_when_probes_alone_would_have_failed_the_last_of_them),
         TEST(test_of_two_callers_the_smaller_name_goes_on),
         TEST(test_of_two_callers_the_larger_name_gives_way),

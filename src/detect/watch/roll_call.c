@@ -231,6 +231,13 @@ static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
                                           .token = br_note_token(BR_NOTE_CALL, is_minority)});
 }
 
+/* Any change of a member wipes its mark, even the one that its answer brings if Serf had relayed it without a life. */
+static bool may_be_on_our_side(const struct br_watch *w, uint32_t slot)
+{
+    return mark_of(w, slot) == PRESENT ||
+           (w->roll.stage == BR_ROLL_CALL_ALL && mark_of(w, slot) == UNCALLED && br_watch_takes_part(w, slot));
+}
+
 /* Returns true at the end of the pass. A call that outlasts PASSES_MIN is in a minority, and tells the present. */
 static bool ping_batch(struct br_watch *w)
 {
@@ -242,7 +249,7 @@ static bool ping_batch(struct br_watch *w)
             if (roll->passes < PASSES_MIN && !roll->is_recount)
                 tell_call(w, roll->cursor, false);
             sent++;
-        } else if (roll->passes >= PASSES_MIN && mark_of(w, roll->cursor) == PRESENT) {
+        } else if (roll->passes >= PASSES_MIN && may_be_on_our_side(w, roll->cursor)) {
             tell_call(w, roll->cursor, true);
             sent++;
         }
@@ -470,13 +477,13 @@ static bool is_unheard(const struct br_watch *w, uint32_t slot)
 }
 
 /*
- * A member that has joined or refuted during the call counts as present. But a minority takes anybody's word for that,
- * which may be old. So if our cut would end only by such members, they are called. Returns true if they are.
+ * A member that has joined or refuted during the call counts as present. But that word may be from before the
+ * cut, and others may have brought it late. So a majority that needs such members calls them. Returns true if so.
  */
 static bool call_unheard(struct br_watch *w, uint32_t present, uint32_t total)
 {
     uint32_t unheard = 0;
-    if (!br_roll_call_is_cut_off(w) || !br_is_majority(present, total))
+    if (w->roll.stage != BR_ROLL_CALL_ALL || !br_is_majority(present, total))
         return false;
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
         unheard += is_unheard(w, slot);
