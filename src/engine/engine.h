@@ -363,9 +363,10 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 
 /*
  * Another member tells of one that is not in the view. Returns true if we know of its end, so that the alive must be
- * ignored. It may correct the alive as br_claim_alive() does.
+ * ignored. It may correct the alive as br_claim_alive() does. `partner` is the teller's address if we have begun a
+ * sync with it, and otherwise NULL.
  */
-bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive);
+bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner);
 /* Another member tells of one that is in the view. True if that has failed since the restart that it announces. */
 bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
 /* Sends a member a suspicion of itself. */
@@ -446,11 +447,11 @@ int br_exchange_write(struct bruit_engine *engine, bool join, struct br_buffer *
 
 /*
  * Merges the body of a push/pull, which has been read to its end once: `header` and `versions` are from there.
- * `active`: this is the answer to a join of ours. 0, BRUIT_EVERSION, BRUIT_EFORMAT or BRUIT_ENOMEM.
+ * `purpose` is that of its stream. 0, BRUIT_EVERSION, BRUIT_EFORMAT or BRUIT_ENOMEM.
  */
 int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer,
                       const struct br_pushpull_header *header, struct bruit_bytes body,
-                      struct br_versions *versions, bool active);
+                      struct br_versions *versions, enum br_stream_purpose purpose);
 
 /*
  * Writes the message of a partial sync (spread/partial.h) with `sum_count` sums, as br_exchange_write() does. `theirs`

@@ -192,8 +192,8 @@ static bool is_senders_entry(const struct br_pushpull_header *header, uint32_t i
 }
 
 /* Step by step through a body that was read to its end before. */
-static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *peer, struct bruit_bytes body,
-                         struct bruit_bytes *state)
+static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *peer, bool is_our_sync,
+                         struct bruit_bytes body, struct bruit_bytes *state)
 {
     struct br_pushpull_reader reader;
     struct br_entry entry;
@@ -220,7 +220,8 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
         bool is_added = known == 0 && is_worth_adding(engine, &reader.header, &entry);
         if (known == 0 && (is_added || entry.state == BR_ENTRY_ALIVE) &&
-            !is_senders_entry(&reader.header, index, &entry, peer) && br_hearsay_is_stale(engine, &entry.alive))
+            !is_senders_entry(&reader.header, index, &entry, peer) &&
+            br_hearsay_is_stale(engine, &entry.alive, is_our_sync ? peer : NULL))
             continue;
         if (known != 0 && entry.state == BR_ENTRY_ALIVE && br_hearsay_is_last_word(engine, known, &entry.alive) &&
             !is_senders_entry(&reader.header, index, &entry, peer))
@@ -238,7 +239,7 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
 
 int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer,
                       const struct br_pushpull_header *header, struct bruit_bytes body,
-                      struct br_versions *versions, bool active)
+                      struct br_versions *versions, enum br_stream_purpose purpose)
 {
     BR_ASSERT_SLOW(engine->core.config.detector == BRUIT_DETECTOR_SWIM);
     struct bruit_bytes state = {0};
@@ -249,13 +250,13 @@ int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer
     engine->is_repairing = !header->join;
     engine->is_catching_up = header->nodes >= engine->core.view.count + BR_PARTIAL_MEMBERS_MIN;
     engine->suspicion.members_min = header->nodes;
-    int status = merge_entries(engine, peer, body, &state);
+    int status = merge_entries(engine, peer, purpose == BR_STREAM_SYNC, body, &state);
     engine->suspicion.members_min = 0;
     engine->is_catching_up = false;
     if (header->join)
         br_path_joined(&engine->path);
     if (status == 0 && header->user_state_size > 0)
-        br_document_merge(engine, state, header->join, active);
+        br_document_merge(engine, state, header->join, purpose == BR_STREAM_JOIN);
     engine->is_repairing = false;
     return status;
 }

@@ -4,7 +4,8 @@
  * The view keeps a member that has failed or left for gossip_to_the_dead, and ignores older alives meanwhile. A member
  * that was paused for longer still lists it, and would bring it back. So we ask the module that remembers former
  * members, and go on ignoring such alives unless they come from the member itself. In case it does run, we send it the
- * suspicion that it has to refute: its next incarnation is news to everybody.
+ * suspicion that it has to refute: its next incarnation is news to everybody. If a sync still brings the old alive, our
+ * line to the member may be broken. The partner of the sync then gets the suspicion too, and passes it on.
  *
  * The announcement of a restart is an alive with a new incarnation too. If only a paused member got it, it arrives
  * after the verdict. It is the last word of a process, and no sign that one runs.
@@ -65,7 +66,7 @@ bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, c
            br_process_repeats_restart(core, slot, br_alive_life(alive));
 }
 
-bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive)
+bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner)
 {
     struct br_former former;
     struct bruit_addr addr;
@@ -80,7 +81,10 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive)
     /* A new process begins to count anew. Its join is gossiped, so another life in a later sync is an earlier one. */
     if (!engine->is_repairing && br_process_is_another(former.life, br_alive_life(alive)))
         return false;
-    if (br_claim_is_fit(engine, alive) && br_addr_make(&addr, alive->addr, alive->port) == 0)
-        br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation);
+    if (!br_claim_is_fit(engine, alive) || br_addr_make(&addr, alive->addr, alive->port) != 0)
+        return true;
+    br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation);
+    if (partner != NULL)
+        br_hearsay_ask_to_refute(engine, alive->node, partner, former.incarnation);
     return true;
 }

@@ -233,7 +233,7 @@ static int merge_state(struct bruit_engine *engine, struct br_stream *stream,
     if (state->heartbeats != NULL)
         return br_heartbeat_state_merge(engine, state->heartbeats, state->body, is_our_join);
     return br_exchange_merge(engine, &stream->peer, &stream->pushpull.header, state->body, &stream->versions,
-                             is_our_join);
+                             (enum br_stream_purpose)stream->purpose);
 }
 
 /* Warns at 60 % of a limit, as memberlist does: above the limit nobody can join any more. */

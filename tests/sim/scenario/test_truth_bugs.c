@@ -123,9 +123,9 @@ PLANT(void, br_engine_watch_link_down, struct bruit_engine *engine, const struct
         (void)br_claim_verdict(engine, report->slot, BRUIT_CAUSE_CRASHED, BR_TELL_NOTHING);
 }
 
-PLANT(bool, br_hearsay_is_stale, struct bruit_engine *engine, struct br_alive *alive)
+PLANT(bool, br_hearsay_is_stale, struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner)
 {
-    return planted_bug != BELIEVES_HEARSAY && __real_br_hearsay_is_stale(engine, alive);
+    return planted_bug != BELIEVES_HEARSAY && __real_br_hearsay_is_stale(engine, alive, partner);
 }
 
 PLANT(enum br_standing, br_standing_of, enum bruit_state state, uint8_t cause, bool is_settled)
