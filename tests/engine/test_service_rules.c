@@ -243,6 +243,29 @@ static void test_a_suspect_that_refutes_during_a_cut_is_a_change(void **state)
 
 /* ---- sweeps ---- */
 
+/* n2 returns just before n0's sweep. n0 cannot reach it, so its records are there before it counts as a member. */
+static void test_a_sweep_spares_the_new_records_of_a_member_that_had_left(void **state)
+{
+    (void)state;
+    begin(3, BRUIT_WATCH_OFF);
+    put_everywhere();
+    world_leave(w, 2, 5 * S);
+    world_run(w, 5 * S);
+    world_kill(w, 2);
+    world_cut(w, 0, 2, true);
+    world_run_until(w, services->sweep_at - 3 * S);
+    assert_int_equal(world_start(w, 2), 0);
+    assert_int_equal(world_join(w, 2, 1), 0);
+    world_run(w, S);
+    put(2, "a");
+    uint32_t write_count = services->write_count;
+    world_run(w, 3 * S);
+    assert_int_equal(presence(2), BRUIT_ABSENT);
+    world_run(w, 120 * S);
+    assert_int_equal(services->write_count, write_count);
+    assert_true(lists(0, "n2", "a"));
+}
+
 static void test_each_absence_is_found_among_many_and_goes_with_the_records(void **state)
 {
     static const uint32_t order[] = {8, 5, 7, 6};
@@ -279,6 +302,7 @@ int main(void)
         TEST(test_a_member_that_had_failed_before_a_cut_stays_absent),
         TEST(test_a_suspect_that_refutes_during_a_cut_is_a_change),
         TEST(test_each_absence_is_found_among_many_and_goes_with_the_records),
+        TEST(test_a_sweep_spares_the_new_records_of_a_member_that_had_left),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

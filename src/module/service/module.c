@@ -80,9 +80,15 @@ static void on_service_record(void *self, struct bruit_bytes key)
     br_service_follow_record(services, name);
     if (services->is_writing)
         return;
-    if (br_bytes_equal(name, br_service_own_name(services)))
+    if (br_bytes_equal(name, br_service_own_name(services))) {
         br_service_repair_soon(services);
-    else if (services->sweep_at == BRUIT_NEVER && status_of_name(services, name) != BRUIT_STATUS_ALIVE)
+        return;
+    }
+    enum bruit_status status = status_of_name(services, name);
+    /* Either another member has swept, or this one is back. The delay begins anew, so that a sync can tell us. */
+    if (status == BRUIT_STATUS_LEFT)
+        services->sweep_at = BRUIT_NEVER;
+    if (status != BRUIT_STATUS_ALIVE)
         schedule_service_sweep(services);
 }
 
