@@ -341,9 +341,14 @@ if(BRUIT_AGENT)
         # Tables for unwinding would be a sixth of the code. For a backtrace, build with -g.
         target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-fno-asynchronous-unwind-tables>)
     endforeach()
-    # So the program cannot unwind itself, and needs no index of the engine's tables.
-    if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
-        target_link_options(bruit PRIVATE $<$<CONFIG:Release>:LINKER:--no-eh-frame-hdr>)
+    # So the program cannot unwind itself, and has no use for the engine's tables. Not each linker can drop them.
+    if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND CMAKE_BUILD_TYPE STREQUAL "Release")
+        include(CheckLinkerFlag)
+        set(no_unwind LINKER:--no-eh-frame-hdr,-T,${CMAKE_CURRENT_SOURCE_DIR}/cmake/no-unwind.ld)
+        check_linker_flag(C ${no_unwind} BRUIT_DROPS_UNWIND_TABLES)
+        if(BRUIT_DROPS_UNWIND_TABLES)
+            target_link_options(bruit PRIVATE ${no_unwind})
+        endif()
     endif()
     # The program has at most 2 MiB. In code that runs once or rarely, or waits for others, size counts for more.
     file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
