@@ -4,7 +4,7 @@
  *     tls-notes              -> {Authorities, Name, Pattern,
  *                                Notes: [{Authority, Digest, ID, Keys, Kind, LiftedBy, Name, Nonce, Pattern, Serials,
  *                                         State}]}
- *     tls-note {Note, Check} -> {ID, State}
+ *     tls-note {Note}        -> {ID, State}
  */
 #include "agent/trust/state.h"
 
@@ -20,11 +20,9 @@
 
 struct note_args {
     struct bruit_bytes note;
-    bool is_check;
 };
 
-static const struct br_mp_field note_fields[] = {BR_RPC_FIELD(note_args, note, "Note", BYTES, 0),
-                                                 BR_RPC_FIELD(note_args, is_check, "Check", FLAG, 1)};
+static const struct br_mp_field note_fields[] = {BR_RPC_FIELD(note_args, note, "Note", BYTES, 0)};
 
 static const char *state_of_note(const struct br_agent *agent, const struct br_tls_note_view *note)
 {
@@ -39,7 +37,7 @@ static const char *state_of_note(const struct br_agent *agent, const struct br_t
     return is_ours || order->name.size == 0 ? "revoked" : "lapsed";
 }
 
-/* A note that was accepted, and is not kept, has been replaced or was only checked. */
+/* A note that was accepted, and is not kept, has been replaced. */
 static const char *state_by_id(const struct br_agent *agent, const uint8_t *id)
 {
     struct br_tls_note_view note;
@@ -144,14 +142,13 @@ static const char *execute_tls_note(struct br_request *request)
     if (wrong != NULL)
         return wrong;
     if (error == 0)
-        error = args->is_check ? provider->verify(provider->context, &parts.proof, &(struct bruit_tls_crl){0})
-                               : bruit_tls_add_note(agent->engine, args->note, br_agent_now(agent));
+        error = bruit_tls_add_note(agent->engine, args->note, br_agent_now(agent));
     if (error != 0)
         return explain_note_error(error);
     provider->sha256(provider->context, parts.text, id);
-    if (!args->is_check && parts.order.name.size > 0)
+    if (parts.order.name.size > 0)
         BR_LOG(agent, INFO, "A client has revoked '%s'", BR_ESCAPED(parts.order.name));
-    else if (!args->is_check)
+    else
         BR_LOG(agent, INFO, "A client has %s", parts.proof.is_crl ? "given a CRL" : "changed the revocations");
     br_pack_map(request->out, NULL, 2);
     br_rpc_write_bytes(request->out, "ID", br_bytes(id, sizeof id));

@@ -128,7 +128,8 @@ static int change_notes(struct br_revoke *job)
     if (job->crl.size == 0 && !br_revoke_find_keys(job))
         return 1;
     br_revoke_add_banned_keys(job);
-    job->has_twin = job->crl.size == 0 && job->options->out_file == NULL && br_revoke_find_twin(job);
+    if (job->crl.size == 0 && job->options->out_file == NULL)
+        br_revoke_find_series(job);
     return br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
 }
 

@@ -49,7 +49,6 @@ struct br_revoke {
     struct br_blob reported;   /* with -cert: further keys that members have seen, which it does not ban either */
     struct br_blob lifted;     /* the IDs of the notes that it lifts */
     bool lifts_crl;
-    bool has_twin; /* the ban is in force already. The agent only checks the signer, by a note that bans nothing */
     uint8_t last_nonce[BR_ORDER_NONCE_SIZE]; /* of the note that the new one repeats, if `is_repeat` */
     bool is_repeat;
     uint8_t id[BRUIT_TLS_MARK_SIZE];
@@ -69,11 +68,8 @@ bool br_revoke_find_keys(struct br_revoke *job);
 bool br_revoke_find_lifted(struct br_revoke *job);
 /* Adds to `keys` those of the name's earlier notes, also from under another pattern, which the new note succeeds. */
 void br_revoke_add_banned_keys(struct br_revoke *job);
-/*
- * Sets `id` and returns true if a note in force bans the name and all these keys already, and suffices.
- * Otherwise it may set `is_repeat`.
- */
-bool br_revoke_find_twin(struct br_revoke *job);
+/* Sorts `keys`, and sets `is_repeat` if the asked process was given the same ban before. */
+void br_revoke_find_series(struct br_revoke *job);
 
 /* submit.c */
 bool br_revoke_open_signer(struct br_revoke *job);

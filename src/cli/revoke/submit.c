@@ -75,12 +75,11 @@ static const char *write_note(const struct br_revoke *job, const uint8_t *author
         return "this system gives no random bytes";
     } else {
         uint8_t lift = job->options->undo ? BR_LIFT_ALL : job->options->readmit ? BR_LIFT_NAME : 0;
-        size_t keys_size = job->has_twin ? 0 : job->keys.size;
         br_tls_note_write_order(w, authority,
                                 &(struct br_order){.nonce = br_bytes(nonce, sizeof nonce),
                                                    .pattern = br_reply_text(job->state, "Pattern"),
-                                                   .name = br_bytes_string(lift != 0 || job->has_twin ? "" : job->name),
-                                                   .marks = br_bytes(job->keys.data, keys_size),
+                                                   .name = br_bytes_string(lift != 0 ? "" : job->name),
+                                                   .marks = br_blob_bytes(&job->keys),
                                                    .lift = lift,
                                                    .lifted = br_blob_bytes(&job->lifted)});
         wrong = br_signer_sign(job->signer, br_writer_bytes(w), signature, &proof.size);
@@ -143,12 +142,11 @@ bool br_revoke_submit(struct br_revoke *job)
         const char *wrong = write_note(job, authorities.data + at, &w);
         if (wrong != NULL)
             return !br_cli_error(cli, "Error: %s", wrong);
-        br_pack_map(&cli->request, NULL, 2);
-        br_pack_bool(&cli->request, "Check", job->has_twin);
+        br_pack_map(&cli->request, NULL, 1);
         br_pack_bin(&cli->request, "Note", br_writer_bytes(&w));
         int error = br_session_request(&cli->session, "tls-note", &cli->request, &reply);
         if (error == 0)
-            return job->has_twin || (take_receipt(job, reply) && save_note(job, br_writer_bytes(&w)));
+            return take_receipt(job, reply) && save_note(job, br_writer_bytes(&w));
         if (error != BRUIT_EREMOTE || strcmp(cli->session.why, BR_NOTE_UNTRUSTED) != 0)
             return !br_cli_session_error(cli);
     }

@@ -9,6 +9,8 @@
 #include "agent/config/json.h"
 #include "codec/tls/pattern.h"
 
+#include <stdlib.h>
+
 static void add_mark(struct br_blob *marks, const uint8_t *mark)
 {
     if (!br_marks_have(br_blob_bytes(marks), mark) && marks->size < (size_t)BR_REVOKE_KEYS_MAX * BRUIT_TLS_MARK_SIZE)
@@ -105,46 +107,34 @@ void br_revoke_add_banned_keys(struct br_revoke *job)
             add_keys_of_note(job, notes.items[i]);
 }
 
-static bool have_all_others_reported(const struct br_revoke *job)
+static int compare_marks(const void *one, const void *other)
 {
-    const struct br_members *members = &job->before.members;
-    for (size_t i = 0; i < members->count; i++)
-        if (br_reports_at(&job->before, i) == NULL &&
-            !br_tls_names_equal(members->items[i].name, br_bytes_string(job->name)))
-            return false;
-    return true;
+    return memcmp(one, other, BRUIT_TLS_MARK_SIZE);
 }
 
 /*
- * The same ban is signed again if a member that is away may hold an -undo of the old note. With two authorities it is
- * signed again on purpose, by the one that stays.
+ * A repeat is always signed: any member may hold an -undo of the old note, also one that the agent does not list.
  *
- * A script that repeats the command must not fill the table, so the new note replaces the last. But only one process
- * may continue a series: the -undo of a later repeat elsewhere would end a ban that it has never seen.
+ * A script that repeats the command must not fill the table, so the new note replaces the last, which needs the keys in
+ * the same order. But only one process may continue a series: the -undo of a later repeat elsewhere would end a ban
+ * that it has never seen.
  */
-bool br_revoke_find_twin(struct br_revoke *job)
+void br_revoke_find_series(struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
-    bool has_twin = false;
+    if (job->keys.size > 0)
+        qsort(job->keys.data, job->keys.size / BRUIT_TLS_MARK_SIZE, BRUIT_TLS_MARK_SIZE, compare_marks);
     for (size_t i = 0; i < notes.count; i++) {
-        struct bruit_bytes banned = br_reply_text(notes.items[i], "Keys");
-        bool is_twin = is_ban_of_name(job, notes.items[i]) && br_reply_is(notes.items[i], "State", "revoked") &&
-                       br_tls_pattern_covers(br_reply_text(notes.items[i], "Pattern"),
-                                             br_reply_text(job->state, "Pattern"));
-        for (size_t at = 0; is_twin && at < job->keys.size; at += BRUIT_TLS_MARK_SIZE)
-            is_twin = br_marks_have(banned, job->keys.data + at);
-        if (!is_twin)
-            continue;
-        has_twin = true;
-        memcpy(job->id, br_reply_text(notes.items[i], "ID").data, sizeof job->id);
-        struct bruit_bytes nonce = br_reply_text(notes.items[i], "Nonce");
-        if (nonce.size == sizeof job->last_nonce && memcmp(nonce.data, job->last_nonce, nonce.size) > 0) {
+        struct br_reply note = notes.items[i];
+        struct bruit_bytes nonce = br_reply_text(note, "Nonce");
+        bool is_twin = is_ban_of_name(job, note) && br_reply_is(note, "State", "revoked") &&
+                       br_bytes_equal(br_reply_text(note, "Pattern"), br_reply_text(job->state, "Pattern")) &&
+                       br_bytes_equal(br_reply_text(note, "Keys"), br_blob_bytes(&job->keys));
+        if (is_twin && nonce.size == sizeof job->last_nonce && memcmp(nonce.data, job->last_nonce, nonce.size) > 0) {
             memcpy(job->last_nonce, nonce.data, nonce.size);
             job->is_repeat = true;
         }
     }
-    return has_twin && br_reply_text(job->state, "Authorities").size == BRUIT_TLS_MARK_SIZE &&
-           have_all_others_reported(job);
 }
 
 bool br_revoke_find_lifted(struct br_revoke *job)
