@@ -33,3 +33,12 @@ def test_repeats_replace_each_other_in_whatever_order_the_keys_are_found(lab: An
     flags = ["-cert=" + root.issue("beta").certificate for _ in range(3)]
     same(len({alpha.revoke(root, flag, "beta")["id"] for flag in flags * 2}), 6)
     same(alpha.tls()["notes"], "3")     # with one key, with two, and with all
+
+
+@discovery()
+def test_a_member_that_is_leaving_is_listed(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    beta.pause()
+    alpha.says(0, "", "force-leave", "beta")
+    same(alpha.revoke(root, "-timeout=1ms", "gamma")["left"], ["beta"])

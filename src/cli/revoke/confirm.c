@@ -61,7 +61,7 @@ static bool is_also_out(const struct outcome *outcome, const struct br_member *m
     return !is_named(job, member) && (job->crl.size > 0 ? went_now : had_key_among(job, member, &job->keys));
 }
 
-/* By itself, so that it may return; or by an earlier CRL, whose names nobody knows. */
+/* By itself, so that it may return; or by an earlier CRL, whose names nobody knows. Or it is about to. */
 static bool has_left(const struct outcome *outcome, const struct br_member *member)
 {
     struct br_replies notes = br_reply_list(outcome->job->state, "Notes");
@@ -69,7 +69,8 @@ static bool has_left(const struct outcome *outcome, const struct br_member *memb
         if (br_tls_names_equal(br_reply_text(notes.items[i], "Name"), member->name) &&
             br_reply_is(notes.items[i], "State", "revoked"))
             return false;
-    return is_staying(outcome, member, "left") && !is_also_out(outcome, member);
+    return (is_staying(outcome, member, "left") || is_staying(outcome, member, "leaving")) &&
+           !is_also_out(outcome, member);
 }
 
 static bool lacks_require(const struct outcome *outcome, const struct br_member *member)
@@ -290,7 +291,7 @@ static int tell_outcome(const struct outcome *outcome)
                                "\n  Each learns it when it meets a member that knows. Until then it acts as before.");
     if (down > 0 && outcome->job->crl.size > 0)
         br_cli_line(cli, "  The members cannot tell that the CRL lists them. If it does, revoke their names too.");
-    (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left: ",
+    (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left or are leaving: ",
                        "\n  Unless a CRL has it, one that returns acts as before, until it meets a member that knows.");
     is_incomplete |= tell_if_alone(outcome, confirmed);
     if (!br_revoke_is_lift(outcome->job))
