@@ -42,3 +42,21 @@ def test_a_member_that_is_leaving_is_listed(lab: Any) -> None:
     beta.pause()
     alpha.says(0, "", "force-leave", "beta")
     same(alpha.revoke(root, "-timeout=1ms", "gamma")["left"], ["beta"])
+
+
+@discovery()
+def test_a_member_that_has_missed_an_undo_of_its_seed_is_told_to_join_another(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta, gamma = trusting_cluster(lab, root, 3)
+    beta.revoke(root, "alpha")
+    gamma.says(0, "", "leave")
+    alpha.kill()
+    beta.says(2, '"bruit join" it to another member', "revoke", "-signer=" + root.certificate, "-undo", "alpha")
+    alpha.start()
+    alpha.says(0, "", "join", beta.gossip_address)
+    gamma.kill()
+    gamma.start()
+    gamma.logs("it has been revoked")
+    gamma.says(2, "`bruit join` this agent to another member", "doctor")
+    gamma.says(0, "", "join", beta.gossip_address)
+    gamma.says(0, "", "join", alpha.gossip_address)

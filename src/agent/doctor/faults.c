@@ -18,7 +18,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"tls-shut-out", "other members do not answer this agent, and TLS with this address fails",
          "If the other members still see each other, they refuse this agent's certificate, or it refuses theirs.",
          "Compare its -tls-ca-file and -tls-name with a healthy member's. `bruit revoke -list` there shows who is "
-         "revoked."},
+         "revoked. If only this agent's list bans the host at that address, "
+         "`bruit join` this agent to another member."},
     [BR_FAULT_TLS_FILES] =
         {"tls-files", "the new files of TLS are not in force",
          "The agent goes on with the old ones until they expire. It would not start with these.",

@@ -261,12 +261,15 @@ static bool tell_about_ban(const struct outcome *outcome)
     return is_open;
 }
 
+static size_t count_missing(const struct outcome *outcome)
+{
+    return count_members(outcome, is_unconfirmed) + count_members(outcome, is_down) + count_members(outcome, has_left);
+}
+
 /* An agent that is cut off, revoked, or has not joined yet, confirms its own note. That must not look like success. */
 static bool tell_if_alone(const struct outcome *outcome, size_t confirmed)
 {
-    size_t missing = count_members(outcome, is_unconfirmed) + count_members(outcome, is_down) +
-                     count_members(outcome, has_left);
-    bool is_alone = confirmed <= 1 && (missing > 0 || outcome->after.members.count == 1);
+    bool is_alone = confirmed <= 1 && (count_missing(outcome) > 0 || outcome->after.members.count == 1);
     br_json_bool(&outcome->job->cli->json, "alone", is_alone);
     if (is_alone)
         br_cli_line(outcome->job->cli,
@@ -296,6 +299,9 @@ static int tell_outcome(const struct outcome *outcome)
     is_incomplete |= tell_if_alone(outcome, confirmed);
     if (!br_revoke_is_lift(outcome->job))
         is_incomplete |= tell_about_ban(outcome);
+    if ((br_revoke_is_lift(outcome->job) || outcome->job->crl.size > 0) && count_missing(outcome) > 0)
+        br_cli_line(cli, "A member that has missed this still refuses any host that it frees, and cannot\n"
+                         "  learn it from that host. If it knows no other, \"bruit join\" it to another member.");
     if (outcome->job->lifts_crl)
         br_cli_line(cli, "All certificates of the CRL are free, also those that earlier CRLs had.\n"
                          "  To ban some again, give a newer CRL, or revoke them by name with -cert.");
