@@ -145,6 +145,27 @@ static void test_bans_a_key_under_any_name(void **state)
     assert_string_equal(status_of(0).refusal, "it has been revoked");
 }
 
+/* The name is free under any.test, so n2 has the key until the pattern of the note comes back. */
+static void test_a_ban_that_a_longer_pattern_revives_replaces_the_key(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 3; i++) {
+        provide(world_add(w), "ca", "shared");
+        w->nodes[i].nonce[3] = (uint8_t)i;
+        assert_int_equal(world_start(w, i), 0);
+        configure(i, BRUIT_TLS_REQUIRE, "any.test", false);
+        if (i > 0)
+            assert_int_equal(world_join(w, i, 0), 0);
+    }
+    assert_int_equal(revoke_member(0, "ca", "n2"), 0);
+    world_run(w, 15 * BRUIT_SECOND);
+    expect_one_key(3);
+    for (uint32_t i = 0; i < 2; i++)
+        configure(i, BRUIT_TLS_REQUIRE, "any.test," PATTERN, false);
+    world_run(w, 3 * BRUIT_SECOND);
+    expect_one_key(2);
+}
+
 /* A thief reports any mark as its key: here all of n7 but its key, so its serial number, its issuer and the root. */
 static void test_an_order_bans_no_issuer(void **state)
 {
@@ -241,6 +262,7 @@ int main(void)
         TEST(test_a_failed_member_has_left_once_it_is_revoked),
         TEST(test_unites_concurrent_revocations),
         TEST(test_bans_a_key_under_any_name),
+        TEST(test_a_ban_that_a_longer_pattern_revives_replaces_the_key),
         TEST(test_an_order_bans_no_issuer),
         TEST(test_a_thief_at_a_members_address_does_not_make_it_leave),
         TEST(test_a_crl_bans_all_below_an_intermediate),

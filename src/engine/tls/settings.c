@@ -117,17 +117,18 @@ static void change_mode(struct br_tls *tls, enum bruit_tls_mode mode)
         br_keys_clear(tls);
 }
 
-/* The ledger still lists the authorities from before. A pattern that was only extended at its end admits no fewer. */
-static bool admits_fewer(const struct br_tls *tls, const struct bruit_tls_provider *provider,
-                         struct bruit_bytes pattern)
+/*
+ * The ledger still lists the authorities from before. Any other pattern counts: even a further alternative may put the
+ * ban of a name in force again.
+ */
+static bool may_admit_fewer(const struct br_tls *tls, const struct bruit_tls_provider *provider,
+                            struct bruit_bytes pattern)
 {
     struct bruit_bytes authorities = provider->authorities(provider->context);
-    size_t size = tls->pattern.size;
     for (size_t at = 0; at < tls->ledger.size; at += BR_LEDGER_ENTRY)
         if (!br_marks_have(authorities, tls->ledger.data + at))
             return true;
-    return size > 0 && (pattern.size < size || memcmp(pattern.data, tls->pattern.data, size) != 0 ||
-                        (pattern.size > size && pattern.data[size] != ','));
+    return tls->pattern.size > 0 && !br_bytes_equal(pattern, tls->pattern);
 }
 
 /* Those who are no longer admitted lose their connections now, and the key with the next one. */
@@ -175,7 +176,7 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
     bool is_outdating = !is_on || options->is_renewed;
     if (is_on) {
         struct bruit_bytes pattern = br_bytes_string(options->pattern);
-        bool is_narrowing = admits_fewer(tls, options->provider, pattern);
+        bool is_narrowing = may_admit_fewer(tls, options->provider, pattern);
         is_outdating |= is_narrowing || !br_bytes_equal(pattern, tls->pattern);
         BR_ASSERT(pattern.size <= sizeof tls->pattern_text); /* bruit_tls_check() has refused a longer one */
         memcpy(tls->pattern_text, pattern.data, pattern.size);
