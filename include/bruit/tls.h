@@ -33,6 +33,7 @@ struct bruit_tls_identity {
     struct bruit_bytes names; /* the DNS names and URIs of the first certificate; each is a byte of size and its text */
     struct bruit_bytes marks; /* of the chain's keys and serial numbers: its key first, the root's key last */
     bruit_time lasts;         /* from now until the first of them expires */
+    uint64_t valid_from;      /* of the first certificate, in seconds since 1970 */
 };
 
 /* The parts of a note that the provider checks. */

@@ -57,6 +57,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void *, X509_get0_pubkey, (const void *))                                                    \
     X(const void *, X509_get0_serialNumber, (const void *))                                        \
     X(const void *, X509_get0_notAfter, (const void *))                                            \
+    X(const void *, X509_get0_notBefore, (const void *))                                           \
     X(void *, X509_get_ext_d2i, (const void *, int, int *, int *))                                 \
     X(void *, GENERAL_NAME_get0_value, (const void *, int *))                                      \
     X(void, GENERAL_NAMES_free, (void *))                                                          \
@@ -128,7 +129,8 @@ struct br_ssl_identity {
     size_t names_size;
     uint8_t marks[2 * BR_SSL_CHAIN_MAX * BRUIT_TLS_MARK_SIZE];
     size_t marks_size;
-    int64_t expires; /* in seconds since 1970 */
+    int64_t expires; /* in seconds since 1970, like the next */
+    uint64_t valid_from;
 };
 
 /* What three files give. */

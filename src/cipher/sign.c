@@ -10,7 +10,7 @@
 #define SIGNER_CHAIN_SIZE_MAX 16384
 
 struct br_signer {
-    struct br_ssl ssl; /* only its functions */
+    struct br_ssl ssl; /* only its functions and its epoch */
     void *key;
     uint8_t chain[SIGNER_CHAIN_SIZE_MAX];
     size_t chain_size;
@@ -29,13 +29,15 @@ const char *br_signer_open(struct br_signer **out)
     if (*out == NULL)
         return "out of memory";
     (*out)->ssl = found;
-    return NULL;
+    (*out)->ssl.epoch = found.ASN1_TIME_set(NULL, 0);
+    return (*out)->ssl.epoch == NULL ? "out of memory" : NULL;
 }
 
 void br_signer_close(struct br_signer *signer)
 {
     if (signer == NULL)
         return;
+    signer->ssl.ASN1_TIME_free(signer->ssl.epoch);
     signer->ssl.EVP_PKEY_free(signer->key);
     signer->ssl.CRYPTO_free(signer->crl, "", 0);
     signer->ssl.CRYPTO_free(signer->member.names, "", 0);
@@ -153,7 +155,8 @@ const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem,
     else if (br_ssl_has_second_leaf(ssl, list))
         wrong = "it has several members' certificates: repeat the command for each, in a file of its own";
     *out = (struct bruit_tls_identity){.names = br_bytes(signer->member.names, signer->member.names_size),
-                                       .marks = br_bytes(signer->member.marks, signer->member.marks_size)};
+                                       .marks = br_bytes(signer->member.marks, signer->member.marks_size),
+                                       .valid_from = signer->member.valid_from};
     ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
     return wrong;
 }

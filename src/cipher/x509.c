@@ -118,6 +118,8 @@ bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *ro
             return false;
     }
     out->marks_size -= BRUIT_TLS_MARK_SIZE; /* a root is its key: members may list it with different serial numbers */
+    int64_t valid_from = seconds_of(ssl, ssl->X509_get0_notBefore(ssl->OPENSSL_sk_value(chain, 0)));
+    out->valid_from = valid_from > 0 ? (uint64_t)valid_from : 0;
     void *list = ssl->X509_get_ext_d2i(ssl->OPENSSL_sk_value(chain, 0), NID_ALT_NAME, NULL, NULL);
     out->names = ssl->CRYPTO_zalloc(write_names(ssl, list, NULL) + 1, "", 0);
     if (out->names != NULL)
@@ -136,7 +138,8 @@ struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct
 {
     return (struct bruit_tls_identity){.names = br_bytes(identity->names, identity->names_size),
                                        .marks = br_bytes(identity->marks, identity->marks_size),
-                                       .lasts = time_until_expiry(ssl, identity->expires)};
+                                       .lasts = time_until_expiry(ssl, identity->expires),
+                                       .valid_from = identity->valid_from};
 }
 
 bruit_time br_ssl_authority_lasts(void *context, const uint8_t mark[BRUIT_TLS_MARK_SIZE])

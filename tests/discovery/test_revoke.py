@@ -147,9 +147,10 @@ def test_a_mistake_is_undone_and_a_name_is_readmitted(lab: Any) -> None:
     same(beta.revoke(root, "-undo", "gamma")["complete"], True)
     await_cluster(peers)
     alpha.revoke(root, "gamma")
-    same(alpha.revoke(root, "-readmit", "gamma")["complete"], True)
+    renewed = root.issue("gamma")
+    same(alpha.revoke(root, "-readmit", "-cert=" + renewed.certificate, "gamma")["complete"], True)
     gamma.says(1, "this member has been revoked", "join", beta.gossip_address)
-    gamma.show(root.issue("gamma"))
+    gamma.show(renewed)
     gamma.reload()
     gamma.says(0, "", "join", beta.gossip_address)      # or it waits for its next sync
     await_cluster(peers)
@@ -474,9 +475,10 @@ def test_a_name_without_a_banned_key_is_not_readmitted(lab: Any) -> None:
     until(lambda: "gamma" in alpha.members() and "beta" in alpha.alive(), SECONDS, "alpha knows its members again")
     text = alpha.says(2, "Nobody knows its key", "revoke", "-signer=" + root.certificate, "gamma")
     assert "2 of 2 live members" in text, text
-    assert "no key of gamma is banned" in alpha.revoke(root, "-readmit", "gamma")["error"]
+    renewed = "-cert=" + root.issue("gamma").certificate
+    assert "no key of gamma is banned" in alpha.revoke(root, "-readmit", renewed, "gamma")["error"]
     alpha.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
-    same(alpha.revoke(root, "-readmit", "gamma")["complete"], True)
+    same(alpha.revoke(root, "-readmit", renewed, "gamma")["complete"], True)
 
 
 @discovery()
@@ -484,9 +486,10 @@ def test_the_keys_of_an_earlier_host_do_not_readmit_a_name(lab: Any) -> None:
     old, new = Pair(lab), Pair(lab)
     alpha = Peer(lab, "alpha", [old, new], old.issue("alpha"))
     alpha.revoke(old, "-cert=" + old.issue("beta").certificate, "beta")
-    alpha.revoke(new, "-readmit", "beta")
+    renewed = "-cert=" + new.issue("beta").certificate
+    alpha.revoke(new, "-readmit", renewed, "beta")
     same(alpha.revoke(new, "beta")["keys"], [])
-    assert "no key of beta is banned" in alpha.revoke(new, "-readmit", "beta")["error"]
+    assert "no key of beta is banned" in alpha.revoke(new, "-readmit", renewed, "beta")["error"]
 
 
 @discovery()
@@ -540,7 +543,7 @@ def test_what_ends_with_an_authority_is_announced(lab: Any) -> None:
     stolen = "-cert=" + new.issue("delta").certificate
     for signer in (old, new):
         alpha.revoke(signer, stolen, "delta")
-        alpha.revoke(new, "-readmit", "delta")
+        alpha.revoke(new, "-readmit", "-cert=" + new.issue("delta").certificate, "delta")
         same("delta: it is revoked only by" in alpha.run("doctor")[1], signer is old)
     alpha.says(0, "sign with the one that stays", "revoke", "-signer=" + old.certificate, "-undo", "gamma")
 
@@ -552,10 +555,10 @@ def test_a_crl_and_a_lift_that_end_with_an_intermediate_are_announced(lab: Any) 
     low = Pair(lab, old)
     alpha = Peer(lab, "alpha", [old, new, root], old.issue("alpha"))
     await_cluster([alpha, beta := Peer(lab, "beta", [root, new, old], new.issue("beta"), alpha)])
-    lifts = (("-readmit", "gamma"), ("-undo", "delta"))
-    for lift, name in lifts:
+    lifts = (("-readmit", "-cert=" + new.issue("gamma").certificate, "gamma"), ("-undo", "delta"))
+    for *lift, name in lifts:
         alpha.revoke(root, "-cert=" + old.issue(name).certificate, name)
-        alpha.revoke(old, lift, name)
+        alpha.revoke(old, *lift, name)
     crl = alpha.revoke(low, "-crl=" + crl_of(low, 2020))["id"]
     alpha.says(0, "1 from no. 1, 1 from no. 2, 2 from no. 3: go on, but drop only those with 0", "doctor")
     alpha.show(new.issue("alpha"))

@@ -1,8 +1,9 @@
 """`bruit revoke` with members that it cannot ask, and keys that nobody remembers."""
 from typing import Any
 
+from certificates import openssl
 from harness import becomes, discovery, same
-from trust import Pair, Peer, trusting_cluster
+from trust import Pair, Peer, replace, trusting_cluster
 
 
 def states(peer: Peer) -> list[str]:
@@ -60,3 +61,38 @@ def test_a_member_that_has_missed_an_undo_of_its_seed_is_told_to_join_another(la
     gamma.says(2, "`bruit join` this agent to another member", "doctor")
     gamma.says(0, "", "join", beta.gossip_address)
     gamma.says(0, "", "join", alpha.gossip_address)
+
+
+def dated(root: Pair, name: str, start: str) -> Pair:
+    pair = root.issue(name)
+    request = openssl("x509", "-x509toreq", "-copy_extensions", "copy", "-ext", "subjectAltName", "-in",
+                      pair.certificate, "-key", pair.key)
+    words = ("-in", "/dev/stdin", "-notext", "-days", "90", "-startdate", start)
+    replace(pair.certificate, root.run_ca(*words, text=request).decode())
+    return pair
+
+
+@discovery()
+def test_a_readmitted_name_admits_later_certificates_but_no_older_one(lab: Any) -> None:
+    """No member has seen the key of `forgotten`, so no note bans it."""
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    forgotten, stolen, new = (dated(root, "beta", f"2020010100000{second}Z") for second in (0, 0, 1))
+    alpha.revoke(root, "-cert=" + stolen.certificate, "beta")
+    alpha.says(1, "needs the new certificate", "revoke", "-readmit", "beta")
+    for wrong, why in ((stolen, "its key is banned"), (dated(root, "beta", "20490101000000Z"), "not valid yet"),
+                       (alpha.own, "no certificate of beta")):
+        assert why in alpha.revoke(root, "-readmit", "-cert=" + wrong.certificate, "beta")["error"]
+    alpha.revoke(root, "-readmit", "-cert=" + new.certificate, "beta")
+    alpha.kill()
+    alpha.start()
+    beta = Peer(lab, "beta", [root], forgotten)
+    beta.says(1, "this member has been revoked", "join", alpha.gossip_address)
+    alpha.says(1, "it has been revoked", "join", beta.gossip_address)
+    for own in (new, root.issue("beta")):
+        beta.show(own)
+        beta.reload()
+        beta.says(0, "", "join", alpha.gossip_address)
+    beta.show(forgotten)
+    beta.says(1, "older than the one with which our name was readmitted", "reload")
+    Peer(lab, "gamma", [root], dated(root, "gamma", "20190101000000Z")).says(0, "", "join", alpha.gossip_address)

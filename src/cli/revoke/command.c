@@ -9,7 +9,7 @@
 static const struct br_flag flags[] = {
     {"cert", BR_FLAG_TEXT, offsetof(struct options, cert_file), "path", NULL,
      "The member's certificate, whose key is banned. Without it, all keys are banned that the members have "
-     "seen under this name."},
+     "seen under this name. With -readmit, the new certificate."},
     {"crl", BR_FLAG_TEXT, offsetof(struct options, crl_file), "path", NULL,
      "Revoke all certificates of this CRL instead of a name. It needs no key. An issuer's newest CRL replaces "
      "its older ones."},
@@ -17,7 +17,7 @@ static const struct br_flag flags[] = {
     {"out", BR_FLAG_FILE, offsetof(struct options, out_file), "path", NULL,
      "Also write the signed note into this file, from which a library member can take it."},
     {"readmit", BR_FLAG_SWITCH, offsetof(struct options, readmit), NULL, NULL,
-     "Free the name for a host with a new key. The old keys stay banned."},
+     "Free the name for the new certificate of -cert, and for later ones. Older ones and the banned keys stay out."},
     {"shared", BR_FLAG_SWITCH, offsetof(struct options, shared), NULL, NULL,
      "Also ban a key that other members have. They are all out then."},
     {"signer", BR_FLAG_TEXT, offsetof(struct options, signer_file), "path", "ca.pem",
@@ -121,8 +121,11 @@ static int change_notes(struct br_revoke *job)
     struct br_cli *cli = job->cli;
     if (!br_revoke_open_signer(job))
         return 1;
-    if (br_revoke_is_lift(job))
-        return br_revoke_find_lifted(job) && br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
+    if (br_revoke_is_lift(job)) {
+        if (!br_revoke_find_lifted(job) || (job->options->readmit && !br_revoke_find_valid_from(job)))
+            return 1;
+        return br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
+    }
     if (!survey_before(job) || (correct_spelling(job) && !survey_before(job)))
         return br_cli_session_error(cli);
     if (job->crl.size == 0 && !br_revoke_find_keys(job))
@@ -139,8 +142,12 @@ static const char *judge_words(const struct br_cli *cli, const struct options *o
     bool takes_name = !options->list && options->crl_file == NULL;
     if (options->list + options->undo + options->readmit + (options->crl_file != NULL) > 1)
         return "Give only one of -list, -undo, -readmit and -crl.";
-    if ((options->cert_file != NULL || options->shared) && (!takes_name || options->undo || options->readmit))
-        return "-cert and -shared are for the revocation of a name.";
+    if (options->shared && (!takes_name || options->undo || options->readmit))
+        return "-shared is for the revocation of a name.";
+    if (options->cert_file != NULL && (!takes_name || options->undo))
+        return "-cert is for the revocation of a name, and for -readmit.";
+    if (options->readmit && options->cert_file == NULL)
+        return "-readmit needs the new certificate with -cert, so that all older ones stay out.";
     if (options->list && options->out_file != NULL)
         return "-list signs nothing that -out could write.";
     if (cli->word_count != takes_name)

@@ -161,7 +161,7 @@ static void tell_note(const struct br_revoke *job)
     else if (job->options->undo)
         br_blob_printf(&cli->text, "The revocation of %s is undone", job->name);
     else if (job->options->readmit)
-        br_blob_printf(&cli->text, "The name %s is free for a new key", job->name);
+        br_blob_printf(&cli->text, "The name %s is free for this certificate and later ones", job->name);
     else
         br_blob_printf(&cli->text, "Revoked the name %s", job->name);
     br_json_array(&cli->json, "keys");
@@ -185,16 +185,6 @@ static bool admits_any_name(struct bruit_bytes pattern)
     return places < alternatives;
 }
 
-static bool is_key_banned(const struct br_revoke *job, const uint8_t *key)
-{
-    struct br_replies notes = br_reply_list(job->state, "Notes");
-    for (size_t i = 0; i < notes.count; i++)
-        if (br_marks_have(br_reply_text(notes.items[i], "Keys"), key) &&
-            !br_reply_is(notes.items[i], "State", "undone") && !br_reply_is(notes.items[i], "State", "untrusted"))
-            return true;
-    return false;
-}
-
 /* A report has room for few keys, and lists the banned ones last. A note has room for some more. */
 static bool may_have_more_keys(const struct br_revoke *job)
 {
@@ -204,7 +194,7 @@ static bool may_have_more_keys(const struct br_revoke *job)
             const uint8_t *key = report->seen.data + k * BR_REPORT_SEEN_SIZE;
             bool is_taken =
                 br_marks_have(br_blob_bytes(&job->keys), key) || br_marks_have(br_blob_bytes(&job->spared), key);
-            if ((k + 1 == BR_REPORT_SEEN_MAX || !is_taken) && !is_key_banned(job, key) &&
+            if ((k + 1 == BR_REPORT_SEEN_MAX || !is_taken) && !br_revoke_is_key_banned(job, key) &&
                 !is_named(job, &job->before.members.items[i]))
                 return true;
         }
@@ -225,7 +215,7 @@ static bool tell_about_keys(const struct outcome *outcome)
     bool is_open = admits_any_name(br_reply_text(job->state, "Pattern"));
     const uint8_t *unbanned = NULL;
     for (size_t at = 0; at < job->reported.size; at += BRUIT_TLS_MARK_SIZE)
-        if (!is_key_banned(job, job->reported.data + at))
+        if (!br_revoke_is_key_banned(job, job->reported.data + at))
             unbanned = job->reported.data + at;
     if (unbanned != NULL)
         br_cli_line(job->cli, "Members have also seen it with the key %s, which is not banned.\n"

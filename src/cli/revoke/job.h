@@ -48,6 +48,7 @@ struct br_revoke {
     struct br_blob spared;     /* keys of the member that it does not ban, because others have them too */
     struct br_blob reported;   /* with -cert: further keys that members have seen, which it does not ban either */
     struct br_blob lifted;     /* the IDs of the notes that it lifts */
+    uint64_t valid_from;       /* with -readmit: of the new certificate */
     bool lifts_crl;
     uint8_t last_nonce[BR_ORDER_NONCE_SIZE]; /* of the note that the new one repeats, if `is_repeat` */
     bool is_repeat;
@@ -63,9 +64,12 @@ static inline bool br_revoke_is_lift(const struct br_revoke *job)
 const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);
 #define BR_MARK_TEXT(mark) br_mark_shown(mark, (char[BR_MARK_SHOWN + 1]){0})
 
-/* target.c: fill `keys`, `spared` and `reported`, or `lifted`. */
+/* target.c: fill `keys`, `spared` and `reported`, or `lifted`, or `valid_from`. */
 bool br_revoke_find_keys(struct br_revoke *job);
 bool br_revoke_find_lifted(struct br_revoke *job);
+bool br_revoke_find_valid_from(struct br_revoke *job);
+/* By a note that the agent had before this command. It prints nothing. */
+bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key);
 /* Adds to `keys` those of the name's earlier notes, also from under another pattern, which the new note succeeds. */
 void br_revoke_add_banned_keys(struct br_revoke *job);
 /* Sorts `keys`, and sets `is_repeat` if the asked process was given the same ban before. */

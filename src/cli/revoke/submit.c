@@ -81,7 +81,8 @@ static const char *write_note(const struct br_revoke *job, const uint8_t *author
                                                    .name = br_bytes_string(lift != 0 ? "" : job->name),
                                                    .marks = br_blob_bytes(&job->keys),
                                                    .lift = lift,
-                                                   .lifted = br_blob_bytes(&job->lifted)});
+                                                   .lifted = br_blob_bytes(&job->lifted),
+                                                   .valid_from = job->valid_from});
         wrong = br_signer_sign(job->signer, br_writer_bytes(w), signature, &proof.size);
     }
     if (wrong != NULL)

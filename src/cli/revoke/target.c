@@ -10,6 +10,10 @@
 #include "codec/tls/pattern.h"
 
 #include <stdlib.h>
+#include <time.h>
+
+/* The issuer's clock may be a little ahead of ours. */
+#define AHEAD_SECONDS_MAX 3600
 
 static void add_mark(struct br_blob *marks, const uint8_t *mark)
 {
@@ -17,23 +21,53 @@ static void add_mark(struct br_blob *marks, const uint8_t *mark)
         br_blob_add(marks, br_bytes(mark, BRUIT_TLS_MARK_SIZE));
 }
 
-static bool add_key_of_file(struct br_revoke *job, struct br_blob *found)
+static bool read_certificate(struct br_revoke *job, struct bruit_tls_identity *member)
 {
     const char *path = job->options->cert_file;
     struct br_json_file file;
-    struct bruit_tls_identity member = {0};
     struct bruit_bytes pattern = br_reply_text(job->state, "Pattern");
     char why[BR_WHY_MAX];
     const char *wrong = br_json_file_read(&file, path, why) != 0
                             ? why
-                            : br_signer_identify(job->signer, br_blob_bytes(&file.text), &member);
+                            : br_signer_identify(job->signer, br_blob_bytes(&file.text), member);
     br_json_file_release(&file);
     if (wrong != NULL)
         return !br_cli_error(job->cli, "Error in -cert %s: %s", path, wrong);
-    if (!br_tls_pattern_admits(pattern, member.names, br_bytes_string(job->name)))
-        return !br_cli_error(job->cli, "Error in -cert %s: it is no certificate of %s, by the pattern %.*s", path,
-                             job->name, BR_PRINT_BYTES(pattern));
+    return br_tls_pattern_admits(pattern, member->names, br_bytes_string(job->name)) ||
+           !br_cli_error(job->cli, "Error in -cert %s: it is no certificate of %s, by the pattern %.*s", path,
+                         job->name, BR_PRINT_BYTES(pattern));
+}
+
+static bool add_key_of_file(struct br_revoke *job, struct br_blob *found)
+{
+    struct bruit_tls_identity member = {0};
+    if (!read_certificate(job, &member))
+        return false;
     add_mark(found, member.marks.data);
+    return true;
+}
+
+bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    for (size_t i = 0; i < notes.count; i++)
+        if (br_marks_have(br_reply_text(notes.items[i], "Keys"), key) &&
+            !br_reply_is(notes.items[i], "State", "undone") && !br_reply_is(notes.items[i], "State", "untrusted"))
+            return true;
+    return false;
+}
+
+bool br_revoke_find_valid_from(struct br_revoke *job)
+{
+    const char *path = job->options->cert_file;
+    struct bruit_tls_identity member = {0};
+    if (!read_certificate(job, &member))
+        return false;
+    if (br_revoke_is_key_banned(job, member.marks.data))
+        return !br_cli_error(job->cli, "Error in -cert %s: its key is banned. Give the new host's certificate", path);
+    if (member.valid_from > (uint64_t)time(NULL) + AHEAD_SECONDS_MAX)
+        return !br_cli_error(job->cli, "Error in -cert %s: it is not valid yet, and would keep out all that are", path);
+    job->valid_from = member.valid_from;
     return true;
 }
 
@@ -170,7 +204,7 @@ bool br_revoke_find_lifted(struct br_revoke *job)
     /* The keys of a ban that was readmitted before say nothing about the host that came after it. */
     return (has_ban ? ban_has_keys : repeat_has_keys) || job->options->undo ||
            !br_cli_error(job->cli,
-                         "Error: no key of %s is banned, so its old certificate would admit it again. First revoke it "
+                         "Error: no key of %s is banned, so its old certificate may admit it again. First revoke it "
                          "with -cert. If nobody can have that certificate's key any more, use -undo",
                          job->name);
 }

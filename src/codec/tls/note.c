@@ -18,13 +18,15 @@ void br_tls_note_write_order(struct br_writer *w, const uint8_t *authority, cons
 {
     write_note_head(w, false, authority,
                     order->nonce.size + order->pattern.size + order->name.size + order->marks.size +
-                        order->lifted.size + 5);
+                        order->lifted.size + 5 + (order->lift == BR_LIFT_NAME ? 8 : 0));
     br_write_bytes(w, order->nonce);
     br_write_counted(w, order->pattern, 1);
     br_write_counted(w, order->name, 1);
     br_write_counted(w, order->marks, BRUIT_TLS_MARK_SIZE);
     br_write_u8(w, order->lift);
     br_write_counted(w, order->lifted, BRUIT_TLS_MARK_SIZE);
+    if (order->lift == BR_LIFT_NAME)
+        br_write_u64(w, order->valid_from);
 }
 
 static bool read_order(struct br_order *out, struct bruit_bytes body)
@@ -37,6 +39,7 @@ static bool read_order(struct br_order *out, struct bruit_bytes body)
     out->marks = br_read_counted(&r, BRUIT_TLS_MARK_SIZE);
     out->lift = br_read_u8(&r);
     out->lifted = br_read_counted(&r, BRUIT_TLS_MARK_SIZE);
+    out->valid_from = out->lift == BR_LIFT_NAME ? br_read_u64(&r) : 0;
     return !r.failed;
 }
 

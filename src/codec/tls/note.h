@@ -3,6 +3,7 @@
  *
  *     note    "bruit note 1\n"  is_crl:u8  authority[32]  size:u32  body[size]  size:u16  signature[size]  chain
  *     order   nonce[16]  size:u8 pattern  size:u8 name  count:u8 marks[32]...  lift:u8  count:u8 notes[32]...
+ *             and if lift is 1: valid_from:u64
  *
  * The body is an order, or the signed part of a CRL. The *text* of a note is all before the size of the signature. Of
  * an order it is what is signed. Its SHA-256 is the ID: a signature has several valid forms, so it must not count.
@@ -25,7 +26,7 @@
 
 /* What an order does to the earlier notes that it lists. It names them, so it never undoes one that it did not know. */
 enum br_lift {
-    BR_LIFT_NAME = 1, /* their names are free again, and their keys stay banned */
+    BR_LIFT_NAME = 1, /* their names are free for certificates from `valid_from` on, and their keys stay banned */
     BR_LIFT_ALL = 2,
 };
 
@@ -36,6 +37,7 @@ struct br_order {
     struct bruit_bytes marks;   /* banned */
     uint8_t lift;               /* enum br_lift, or 0 */
     struct bruit_bytes lifted;  /* IDs of notes */
+    uint64_t valid_from;        /* with BR_LIFT_NAME, in seconds since 1970; otherwise 0 */
 };
 
 struct br_tls_note {

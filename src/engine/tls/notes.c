@@ -365,18 +365,39 @@ static void expel_member(struct br_tls *tls, struct bruit_bytes name)
                                                            .from = name});
 }
 
-static bool names_banned_peer(const struct br_tls *tls, struct bruit_bytes name)
+/*
+ * A ban has only the keys that members remembered. So a readmitted name admits no certificate that is older than the
+ * new host's. Both dates are an issuer's, and no member's clock counts.
+ */
+static bool predates_readmission(const struct br_tls *tls, struct bruit_bytes name, uint64_t valid_from)
+{
+    for (uint32_t i = 0; i < tls->note_count; i++) {
+        const struct br_kept_note *ban = &tls->notes[i];
+        if (ban->arrival == 0 || ban->lift != BR_LIFT_NAME || !br_tls_names_equal(ban->parts.order.name, name))
+            continue;
+        for (uint32_t k = 0; k < tls->note_count; k++) {
+            const struct br_order *lift = &tls->notes[k].parts.order;
+            if (tls->notes[k].arrival != 0 && valid_from < lift->valid_from && br_marks_have(lift->lifted, ban->id) &&
+                br_tls_patterns_meet(tls->pattern, lift->pattern))
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool names_banned_peer(const struct br_tls *tls, struct bruit_bytes name, uint64_t valid_from)
 {
     for (uint32_t i = 0; i < tls->note_count; i++)
         if (br_tls_names_equal(tls->notes[i].parts.order.name, name) && note_bans_name(tls, &tls->notes[i]))
             return true;
-    return false;
+    return predates_readmission(tls, name, valid_from);
 }
 
 bool br_notes_ban_peer(const struct br_tunnel *tunnel)
 {
     return br_notes_ban_marks(tunnel->tls, tunnel->peer.marks) ||
-           (tunnel->stage > BR_TUNNEL_HELLO && names_banned_peer(tunnel->tls, br_buf_bytes(tunnel->name)));
+           (tunnel->stage > BR_TUNNEL_HELLO &&
+            names_banned_peer(tunnel->tls, br_buf_bytes(tunnel->name), tunnel->peer.valid_from));
 }
 
 /* Before the hello, the name is only that of the member whom we dialled. A thief may have answered at its address. */
@@ -439,6 +460,7 @@ static const char *check_own_marks(const struct br_tls *tls, const struct bruit_
     if (trial == NULL)
         return "out of memory";
     *trial = (struct br_tls){.core = tls->core, .provider = provider, .notes = (struct br_kept_note *)(trial + 1)};
+    trial->pattern = tls->pattern;
     for (uint32_t i = 0; i < tls->note_count; i++) {
         struct br_kept_note note = tls->notes[i];
         if (!trusts_authority_of(trial, &note))
@@ -452,9 +474,12 @@ static const char *check_own_marks(const struct br_tls *tls, const struct bruit_
     find_lifts(trial);
     provider->self(provider->context, &self);
     bool is_banned = br_notes_ban_marks(trial, self.marks);
+    bool is_too_old = predates_readmission(trial, tls->core->config.name, self.valid_from);
     for (uint32_t i = 0; i < trial->note_count; i++)
         br_buf_drop(alloc, trial->notes[i].serials);
     br_alloc_free(alloc, trial, size);
+    if (has_memory && !is_banned && is_too_old)
+        return "our certificate is older than the one with which our name was readmitted: get a new one";
     return !has_memory ? "out of memory"
            : is_banned ? "our certificate, its key or its issuer has been revoked: get a certificate with a new key"
                        : NULL;
