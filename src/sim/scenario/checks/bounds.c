@@ -48,6 +48,14 @@ static uint64_t bytes_of_tls(const struct br_tls *tls)
            tls->tunnel_count * (sizeof(struct br_tunnel) + 4 * (size_t)4096);
 }
 
+/* A message for a dead host waits in its stream until that times out, and a peer may have several such streams. */
+static uint64_t bytes_of_module_streams(const struct br_run *run, const struct bruit_engine *engine)
+{
+    uint64_t most = (uint64_t)run->capacity * BRUIT_PEER_STREAMS_MAX;
+    uint64_t count = engine->streams.users < most ? engine->streams.users : most;
+    return count * (sizeof(struct br_stream) + engine->core.config.packet_size_max);
+}
+
 static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine *engine, bool is_quiet)
 {
     struct bruit_stats stats;
@@ -58,6 +66,7 @@ static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine
     if (engine->core.config.compression)
         limit += sizeof(struct br_lzw_encoder);
     limit += br_run_topic_memory_max(run, node) + bytes_of_comparison(engine) + bytes_of_tls(engine->tls);
+    limit += bytes_of_module_streams(run, engine);
     br_run_applies(run, &br_check_bounds);
     if (stats.memory > limit)
         br_run_find(run, &br_check_bounds,
