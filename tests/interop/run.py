@@ -233,16 +233,19 @@ class Runner:
                 self.selector.register(job.process.stdout, selectors.EVENT_READ, job)
             for key, _ in self.selector.select(0.5):
                 self.read(key.data)
-            for job in self.jobs:
-                if job.seconds > job.seconds_max and not job.is_late:
-                    job.is_late = True
-                    os.killpg(job.process.pid, signal.SIGKILL)
+            for job in [job for job in self.jobs if job.seconds > job.seconds_max]:
+                job.is_late = True
+                os.killpg(job.process.pid, signal.SIGKILL)
+                self.close(job)     # a process in another session may keep the output open for ever
 
     def read(self, job):
         data = os.read(job.process.stdout.fileno(), 65536)
         if data:
             job.output += data
-            return
+        else:
+            self.close(job)
+
+    def close(self, job):
         self.selector.unregister(job.process.stdout)
         job.process.stdout.close()
         self.jobs.remove(job)
