@@ -137,17 +137,21 @@ def test_a_suspended_command_is_woken_for_a_stop_signal_that_is_the(lab: Any, dr
     same(web.wrapper.wait(SECONDS), 7)
 
 
-@discovery()
-def test_ctrl_c_reaches_the_program_that_a_script_waits_for(lab: Any) -> None:
+@discovery({"once": {"is_repeated": False}, "repeated": {"is_repeated": True}})
+def test_ctrl_c_reaches_the_program_that_a_script_waits_for(lab: Any, is_repeated: bool) -> None:
     """A shell acts on SIGINT only after its program has ended, so a terminal signals both."""
     keyboard, terminal = os.openpty()
     lab.cleanup.callback(os.close, keyboard)
     lab.cleanup.callback(os.close, terminal)
-    wrapper = start(lab, "setsid", "--ctty", *command(Node(lab), "run"), "-name=web", "-drain=10ms", "--",
+    wrapper = start(lab, "setsid", "--ctty", *command(Node(lab), "run"), "-name=web", "-drain=1s", "--",
                     "bash", "-c", "sh -c 'echo ready; exec sleep 1000'; echo never",
-                    stdin=terminal, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+                    stdin=terminal, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     wrapper.stdout.readline()
+    assert "is registered" in wrapper.stderr.readline()
     os.write(keyboard, b"\x03")
+    assert "is taken out" in wrapper.stderr.readline()
+    if is_repeated:     # as `timeout` does
+        wrapper.send_signal(signal.SIGINT)
     same(wrapper.wait(SECONDS), -signal.SIGINT)
 
 

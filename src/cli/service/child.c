@@ -35,7 +35,7 @@ static const int caught_signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, 
 static int signal_pipe[2];
 static atomic_int command_pid; /* 0 unless the command runs */
 static atomic_int stop_count, stop_signal;
-static atomic_bool is_stop_typed; /* the last stop came from the terminal */
+static atomic_bool has_seen_ctrl_c;
 static bruit_time first_stop_at; /* written once, before stop_count tells of it */
 static sigset_t caught_set, original_mask;
 static bool has_signal_thread;
@@ -54,11 +54,15 @@ static bool count_stop(int number)
     return atomic_fetch_add(&stop_count, 1) > 0;
 }
 
-/* Ctrl-C goes to the whole group, as it would without us: a shell acts on it only once its program has ended. */
+/*
+ * Ctrl-C goes to the whole group, as it would without us: a shell acts on it only once its program has ended. So does
+ * any later SIGINT, which may be the same one, repeated by `timeout`.
+ */
 static void pass_stop(pid_t command)
 {
-    pid_t target = atomic_load(&is_stop_typed) ? -command : command;
-    (void)kill(target, atomic_load(&stop_signal));
+    int number = atomic_load(&stop_signal);
+    pid_t target = number == SIGINT && atomic_load(&has_seen_ctrl_c) ? -command : command;
+    (void)kill(target, number);
     (void)kill(target, SIGCONT); /* a suspended process runs no handler */
 }
 
@@ -78,7 +82,8 @@ static void on_signal(int number, siginfo_t *info, void *unused)
     pid_t command = atomic_load(&command_pid);
     (void)unused;
     if (number == SIGTERM || number == SIGINT) {
-        atomic_store(&is_stop_typed, is_typed(info));
+        if (is_typed(info))
+            atomic_store(&has_seen_ctrl_c, true);
         if (count_stop(number) && command != 0)
             pass_stop(command);
     } else if (number != SIGCHLD && command != 0) {
