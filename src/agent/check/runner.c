@@ -76,7 +76,7 @@ static void report_result(struct br_runner *runner)
     bruit_time period =
         br_time_add(interval - interval / 20, br_rng_time_below(&runners->rng, interval / 10));
     runner->successes = runner->status == BR_RUNNER_CRITICAL ? 0 : runner->successes + 1;
-    if (runner->successes >= runner->successes_wanted)
+    if (runner->status == BR_RUNNER_PASSING && runner->successes >= runner->successes_wanted)
         runner->hurried_at_ms = 0;
     if (runner->hurried_at_ms != 0) {
         bruit_time hurried = (uv_now(runners->loop) - runner->hurried_at_ms) * BRUIT_MILLISECOND;
