@@ -335,7 +335,7 @@ static void handle_due_checks(struct br_local *local, bruit_time now)
                                                     : "No result since the restart of the agent"));
         }
         if (check->deregister_at <= now &&
-            (check->wrapper != NULL || br_local_wrapper_waits(local, check->service))) /* a slow start */
+            (check->wrapper != NULL || br_local_wrapper_keeps(local, check->service)))
             schedule_deregistration(check, BRUIT_HEALTH_CRITICAL);
         if (check->deregister_at <= now) {
             BR_LOG(local->agent, WARN,

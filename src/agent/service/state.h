@@ -285,8 +285,11 @@ bool br_local_tells_end(enum bruit_health health, const char *output);
 bool br_local_is_starting(struct br_local *local, struct br_local_service *service);
 void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service, bool is_missing);
 
-/* Whether the service has a connected wrapper, and has not been healthy since that connected. */
-bool br_local_wrapper_waits(struct br_local *local, const struct br_local_service *service);
+/*
+ * Whether the service of a wrapper stays however long it is critical: it has not been healthy since the wrapper
+ * connected, or it is in a maintenance, which the next command must inherit.
+ */
+bool br_local_wrapper_keeps(struct br_local *local, const struct br_local_service *service);
 
 /* ------------------------------------------------------------------ saved.c */
 

@@ -225,10 +225,18 @@ bool br_local_is_starting(struct br_local *local, struct br_local_service *servi
     return service->is_starting;
 }
 
-bool br_local_wrapper_waits(struct br_local *local, const struct br_local_service *service)
+static bool is_in_maintenance(const struct br_local_service *service)
+{
+    for (size_t i = 0; i < service->view.check_count; i++)
+        if (strcmp(service->checks[i].type, "maintenance") == 0)
+            return true;
+    return false;
+}
+
+bool br_local_wrapper_keeps(struct br_local *local, const struct br_local_service *service)
 {
     const struct br_local_check *check = find_wrapper_check(local, service);
-    return check != NULL && check->wrapper != NULL && !check->is_confirmed;
+    return check != NULL && ((check->wrapper != NULL && !check->is_confirmed) || is_in_maintenance(service));
 }
 
 /* The engine writes a record that `is_missing` in a full store as soon as there is room, without telling us. */
