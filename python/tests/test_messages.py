@@ -1,5 +1,6 @@
 """Topics and direct messages."""
 import asyncio
+import contextlib
 import os
 import sys
 import threading
@@ -104,12 +105,15 @@ async def test_busy_checks_of_a_topic_do_not_hold_up_one_with_a_longer_name():
         assert (await asyncio.wait_for(anext(other), PATIENCE)).payload == b"passes"
 
 
-async def test_the_check_of_a_closed_subscription_has_no_say_and_keeps_no_place():
+@pytest.mark.parametrize("swallowed", [(), asyncio.CancelledError])
+async def test_the_check_of_a_closed_subscription_has_no_say_and_keeps_no_place(swallowed):
     running = []
 
     async def never(message):
         running.append(message)
-        await asyncio.Event().wait()
+        with contextlib.suppress(swallowed):
+            await asyncio.Event().wait()
+        return False
 
     b = member("b")
     gone, other = b.topic("room", check=never), b.topic("room", check=lambda message: message.payload != b"bad")

@@ -233,11 +233,12 @@ class Judge:
                     await self._inbox.news("unchecked")
 
     async def _ask(self, subscription: Subscription, check: Check, message: Message) -> int:
-        """A check that fails because its subscription was closed has no say about the messages of other readers."""
+        """A check whose subscription is closed meanwhile has no say about the messages of other readers."""
         task = asyncio.current_task()
         self._asking[task] = subscription
         try:
-            return await run_check(check, message)
+            verdict = await run_check(check, message)
+            return int(lib.BRUIT_TOPIC_ACCEPT) if subscription._is_closed else verdict
         except (Exception, asyncio.CancelledError):
             if not subscription._is_closed or self._inbox.stopped is not None:
                 raise
