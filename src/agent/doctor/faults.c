@@ -39,7 +39,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_TLS_STEP] =
         {"tls-step", "the move to TLS is not finished, and these members are furthest behind",
          "Until all members require TLS, a host needs no certificate to get in, and a revocation keeps nobody out.",
-         "Raise tls_mode by one step on all members, and reload. The check `tls` says when to take the next."},
+         "When the check `tls` says to go on, raise tls_mode by one step on all members, and reload. If you are on "
+         "the way back, lower it instead."},
     [BR_FAULT_TLS_NAME] =
         {"tls-name", "it has another tls_name than this agent",
          "A member refuses each certificate that its own tls_name does not admit, so one of the two may drop out.",

@@ -4,6 +4,7 @@
 #include "agent/config/options.h"
 #include "cli/reports.h"
 #include "codec/tls/pattern.h"
+#include "text/quote.h"
 
 #include <stdlib.h>
 
@@ -19,6 +20,8 @@ struct tally {
     size_t modes[BRUIT_TLS_REQUIRE + 1];
     size_t alive, silent, settling;
     uint8_t lowest_mode;
+    size_t away; /* members that are not alive, and may return */
+    struct bruit_bytes first_away;
 };
 
 static bool is_alive_at(const struct br_reports *reports, size_t index)
@@ -68,6 +71,44 @@ static bool survey_members(struct br_doctor *doctor, struct br_reports *reports,
     }
 }
 
+static bool is_name_revoked(struct br_replies notes, struct bruit_bytes name)
+{
+    for (size_t i = 0; i < notes.count; i++)
+        if (br_reply_is(notes.items[i], "State", "revoked") &&
+            br_tls_names_equal(br_reply_text(notes.items[i], "Name"), name))
+            return true;
+    return false;
+}
+
+/* A member that has left counts like one that has failed, because a service manager's stop is a leave. */
+static bool count_away(struct br_doctor *doctor, const struct br_reports *reports, struct tally *tally)
+{
+    struct br_reply state;
+    if (tally->alive == reports->members.count)
+        return true;
+    if (br_session_request(doctor->session, "tls-notes", NULL, &state) != 0)
+        return false;
+    struct br_replies notes = br_reply_list(state, "Notes");
+    for (size_t i = 0; i < reports->members.count; i++)
+        if (!is_alive_at(reports, i) && !is_name_revoked(notes, reports->members.items[i].name) && tally->away++ == 0)
+            tally->first_away = reports->members.items[i].name;
+    return true;
+}
+
+/* Writes who would miss the next step, of a move or of a change of authority, and what to do. Or it writes nothing. */
+static void describe_absence(const struct br_doctor *doctor, const struct tally *tally, struct br_blob *out)
+{
+    if (doctor->diagnosis->findings[BR_FAULT_ALONE].count > 0) {
+        br_blob_text(out, "this agent has not joined the others: do not go on yet");
+    } else if (tally->away > 0) {
+        br_quote_plain(out, tally->first_away);
+        if (tally->away > 1)
+            br_blob_printf(out, " and %zu more", tally->away - 1);
+        br_blob_text(out, " would miss the step: do not go on yet. Start each member that has left or failed, or "
+                          "remove it with `bruit force-leave -prune NAME`");
+    }
+}
+
 /* A member that is down during a step misses it, and may not get back in. */
 static void diagnose_steps(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally)
 {
@@ -93,9 +134,8 @@ static const char *find_obstacle(const struct br_diagnosis *diagnosis)
     return diagnosis->findings[BR_FAULT_TLS_EXPIRED].count > 0 ? "a certificate has expired" : NULL;
 }
 
-static void report_steps(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally)
+static void report_steps(struct br_doctor *doctor, const struct tally *tally, const char *absence)
 {
-    size_t failed = br_members_count(&reports->members, "failed");
     const char *word = br_tls_mode_word(tally->lowest_mode), *obstacle = find_obstacle(doctor->diagnosis);
     if (!is_uniform(tally))
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
@@ -109,11 +149,14 @@ static void report_steps(struct br_doctor *doctor, const struct br_reports *repo
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
                                      "all %zu live members are at %s, but %s: do not go on yet", tally->alive, word,
                                      obstacle);
-    else if (tally->settling > 0 || failed > 0)
+    else if (absence[0] != 0)
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu live members are at %s, but %s", tally->alive,
+                                     word, absence);
+    else if (tally->settling > 0)
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
-                                     "all %zu live members are at %s, but %zu %s: do not go on yet", tally->alive, word,
-                                     failed > 0 ? failed : tally->settling,
-                                     failed > 0 ? "have failed" : "still have old connections");
+                                     "all %zu live members are at %s, but %zu still have old connections: do not go on "
+                                     "yet",
+                                     tally->alive, word, tally->settling);
     else
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu members are at %s: go on with %s",
                                      tally->alive, word, br_tls_mode_word(tally->lowest_mode + 1));
@@ -177,7 +220,8 @@ static uint16_t count_issued(const struct br_reports *reports, struct br_tls_rep
     return common;
 }
 
-static void check_authorities(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally)
+static void check_authorities(struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally,
+                              const char *absence)
 {
     const struct br_tls_report *own = br_reports_find(reports, doctor->diagnosis->self->name);
     struct br_blob issued = BR_BLOB_EMPTY;
@@ -189,15 +233,16 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
         uint16_t common = count_issued(reports, &in_use, &issued);
         bool is_partial = common != in_use.in_chain;
         bool is_unfinished = !br_doctor_diagnose_outgoing(doctor, &in_use) || common == 0 ||
-                             tally->silent + tally->settling > 0 || br_members_count(&reports->members, "failed") > 0;
+                             tally->silent + tally->settling > 0;
         bool would_notes_end = doctor->diagnosis->findings[BR_FAULT_TLS_OUTGOING].count > 0 ||
                                doctor->diagnosis->findings[BR_FAULT_TLS_RETURNING].count > 0;
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
                                      "all trust the same %zu authorities; certificates: %s: %s%s",
                                      own->authorities.size / BR_REPORT_AUTHORITY_SIZE, br_blob_string(&issued),
-                                     is_unfinished ? "do not go on yet"
-                                     : is_partial  ? "go on, but drop only those with 0"
-                                                   : "go on",
+                                     absence[0] != 0 ? absence
+                                     : is_unfinished ? "do not go on yet"
+                                     : is_partial    ? "go on, but drop only those with 0"
+                                                     : "go on",
                                      would_notes_end ? "; first see the warnings of revocations below" : "");
     }
     br_blob_release(&issued);
@@ -285,21 +330,26 @@ static bool check_isolated_agent(struct br_doctor *doctor)
 bool br_doctor_check_tls(struct br_doctor *doctor)
 {
     struct br_reports reports = {.items = NULL};
+    struct br_blob absence = BR_BLOB_EMPTY;
     struct tally tally;
     if (!doctor->diagnosis->has_tls)
         return true;
     if (doctor->diagnosis->is_isolated && doctor->members.count - br_members_count(&doctor->members, "left") > 1)
         return check_isolated_agent(doctor);
-    bool is_done = survey_members(doctor, &reports, &tally) &&
-                   (diagnose_certificates(doctor, &reports) ||
-                    br_session_fail(doctor->session, BRUIT_ENOMEM, "out of memory") == 0);
+    bool is_done = survey_members(doctor, &reports, &tally) && count_away(doctor, &reports, &tally);
+    if (is_done) {
+        describe_absence(doctor, &tally, &absence);
+        is_done = (diagnose_certificates(doctor, &reports) && !absence.failed) ||
+                  br_session_fail(doctor->session, BRUIT_ENOMEM, "out of memory") == 0;
+    }
     if (is_done) {
         diagnose_differences(doctor, &reports);
         diagnose_outdated_copies(doctor, &reports);
         diagnose_steps(doctor, &reports, &tally);
-        report_steps(doctor, &reports, &tally);
-        check_authorities(doctor, &reports, &tally);
+        report_steps(doctor, &tally, br_blob_string(&absence));
+        check_authorities(doctor, &reports, &tally, br_blob_string(&absence));
     }
+    br_blob_release(&absence);
     br_reports_release(&reports);
     return is_done;
 }

@@ -380,8 +380,8 @@ bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t 
     br_text_string(&text, "this member began with an empty store, and ");
     for (size_t i = 0; i < clause.size; i++)
         br_text_char(&text, (char)clause.data[i]);
-    br_text_string(&text, ". A cluster may exist, so it waits for a seed that syncs it. For the first start of a "
-                          "cluster, give the agent -start-empty, or set start_empty in a library");
+    br_text_string(&text, ". A cluster may exist, so it waits until that is mended. -start-empty (start_empty in a "
+                          "library) lets it into no cluster, and is only for founding one");
     (void)br_text_end(&text); /* may be cut */
     return true;
 }

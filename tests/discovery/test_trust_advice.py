@@ -1,0 +1,35 @@
+"""What the commands for certificates tell an operator, where a wrong word would lead to a wrong step."""
+import os
+import time
+from pathlib import Path
+from typing import Any
+
+from certificates import openssl
+from harness import SECONDS, becomes, discovery, folder, same, write_file
+from support import random_key, until
+from trust import Pair, Peer, await_cluster, replace, settings_for, text_of, trusting_cluster
+
+
+@discovery()
+def test_doctor_waits_for_a_member_that_has_left_or_is_refused(lab: Any) -> None:
+    root, new = Pair(lab), Pair(lab)
+    alpha = Peer(lab, "alpha", [root, new], root.issue("alpha"), tls_mode="accept")
+    beta, gamma = (Peer(lab, name, [root, new], root.issue(name), alpha, tls_mode="accept")
+                   for name in ("beta", "gamma"))
+    await_cluster([alpha, beta, gamma])
+    for peer in (beta, gamma):
+        peer.says(0, "", "leave")
+    becomes(lambda: {member.status for member in alpha.members().values()}, {"alive", "left"})
+    same(alpha.run("doctor")[1].count("and 1 more would miss the step: do not go on yet"), 2)
+    alpha.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
+    same(alpha.run("doctor")[1].count("beta would miss the step: do not go on yet"), 2)
+    alpha.says(0, "", "force-leave", "-prune", "beta")
+    until(lambda: "beta" not in alpha.members(), SECONDS, "beta is removed")
+    text = alpha.run("doctor")[1]
+    assert "go on with send" in text and "no. 2: go on" in text, text
+    alpha.reload(tls_mode="require")
+    delta = Peer(lab, "delta", [root, new], root.issue("delta"), alpha, tls_mode="accept")
+    until(lambda: "alone" in delta.findings(), SECONDS, delta.findings)
+    same(delta.run("doctor")[1].count("has not joined the others: do not go on yet"), 2)
+    why = delta.get("bruit/ready").json["Why"]
+    assert "lets it into no cluster" in why, why
