@@ -33,3 +33,19 @@ def test_doctor_waits_for_a_member_that_has_left_or_is_refused(lab: Any) -> None
     same(delta.run("doctor")[1].count("has not joined the others: do not go on yet"), 2)
     why = delta.get("bruit/ready").json["Why"]
     assert "lets it into no cluster" in why, why
+
+
+@discovery()
+def test_a_file_in_the_way_ends_a_command_before_it_acts(lab: Any) -> None:
+    root, out = Pair(lab), folder(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    key = text_of(root.key)
+    assert "already exists" in alpha.revoke(root, "-out=" + root.key, "beta").get("error", "")
+    same((text_of(root.key), alpha.tls()["notes"]), (key, "0"))
+    replace(out + "/note.new", key)
+    alpha.revoke(root, f"-out={out}/note", "beta")
+    same((Path(out, "note").read_bytes()[:10], text_of(out + "/note.new")), (b"bruit note", key))
+    for names in (("q", "q"), ("z-key", "z")):
+        code, _, error = lab.command("ours", "tls", "cert", "-ca-file=" + root.certificate, "-ca-key-file=" + root.key,
+                                     "-out=" + out, *names)
+        same((code, "two of the names" in error, sorted(os.listdir(out))), (1, True, ["note", "note.new"]))

@@ -3,6 +3,8 @@
 
 #include "codec/tls/pattern.h"
 
+#include <sys/stat.h>
+
 /* A healthy member answers at once. The one that is to be revoked must not delay it for long by its silence. */
 #define FIRST_SURVEY_TIME (400 * BRUIT_MILLISECOND)
 
@@ -15,7 +17,7 @@ static const struct br_flag flags[] = {
      "its older ones."},
     {"list", BR_FLAG_SWITCH, offsetof(struct options, list), NULL, NULL, "List the revocations."},
     {"out", BR_FLAG_FILE, offsetof(struct options, out_file), "path", NULL,
-     "Also write the signed note into this file, from which a library member can take it."},
+     "Also write the signed note into this new file, from which a library member can take it."},
     {"readmit", BR_FLAG_SWITCH, offsetof(struct options, readmit), NULL, NULL,
      "Free the name for the new certificate of -cert, and for later ones. Older ones and the banned keys stay out."},
     {"shared", BR_FLAG_SWITCH, offsetof(struct options, shared), NULL, NULL,
@@ -163,6 +165,9 @@ static int run_revoke(struct br_cli *cli)
     const char *wrong = judge_words(cli, job.options);
     if (wrong != NULL)
         return br_cli_usage_error(cli, wrong);
+    if (job.options->out_file != NULL && lstat(job.options->out_file, &(struct stat){0}) == 0)
+        return br_cli_error(cli, "Error: %s already exists, and -out replaces no file. Nothing has changed: repeat "
+                                 "this with the name of a new file", job.options->out_file);
     int code = !fetch_notes(&job) ? 1 : job.options->list ? list_notes(&job) : change_notes(&job);
     br_signer_close(job.signer);
     br_reports_release(&job.before);

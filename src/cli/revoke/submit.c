@@ -8,6 +8,8 @@
 #include <bruit/cipher.h>
 
 #include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
 
 #define AUTHORITIES_SIZE_MAX ((size_t)BRUIT_TLS_AUTHORITIES_MAX * BRUIT_TLS_MARK_SIZE)
 #define SIGNER_ADVICE "-signer and -signer-key name the files of the authority, or of an administrator"
@@ -108,7 +110,11 @@ static bool take_receipt(struct br_revoke *job, struct br_reply reply)
 static bool save_note(const struct br_revoke *job, struct bruit_bytes note)
 {
     const char *path = job->options->out_file;
-    return path == NULL || br_file_commit(path, note, 0644) ||
+    if (path == NULL)
+        return true;
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    bool is_written = fd >= 0 && br_file_write(fd, note) && fsync(fd) == 0;
+    return (fd >= 0 && close(fd) == 0 && is_written) ||
            !br_cli_error(job->cli, "Error: the note is in force, but %s cannot be written: %s", path, strerror(errno));
 }
 

@@ -115,6 +115,13 @@ static void tell_next_command(struct br_cli *cli, const struct br_issue *last)
                 trusted, last->subject, options->domain, trusted, last->file, last->key_file);
 }
 
+/* Is a file of `name` also one of `other`? */
+static bool shares_file(const char *name, const char *other)
+{
+    size_t size = strlen(name);
+    return strncmp(name, other, size) == 0 && (other[size] == 0 || strcmp(other + size, "-key") == 0);
+}
+
 static int make_certificates(struct br_cli *cli)
 {
     struct br_issue issue;
@@ -123,6 +130,9 @@ static int make_certificates(struct br_cli *cli)
     for (int i = 0; i < cli->word_count && code == 0; i++) { /* a mistake in the last name writes nothing */
         code = prepare_certificate(cli, &issue, cli->words[i]);
         br_blob_release(&issue.names);
+        for (int k = 0; k < cli->word_count && code == 0; k++)
+            if (k != i && shares_file(cli->words[i], cli->words[k]))
+                code = br_cli_error(cli, "Error: two of the names need the file %s.pem", cli->words[k]);
     }
     br_json_array(&cli->json, "certificates");
     for (int i = 0; i < cli->word_count && code == 0; i++) {
