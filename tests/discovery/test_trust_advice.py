@@ -49,3 +49,30 @@ def test_a_file_in_the_way_ends_a_command_before_it_acts(lab: Any) -> None:
         code, _, error = lab.command("ours", "tls", "cert", "-ca-file=" + root.certificate, "-ca-key-file=" + root.key,
                                      "-out=" + out, *names)
         same((code, "two of the names" in error, sorted(os.listdir(out))), (1, True, ["note", "note.new"]))
+
+
+@discovery()
+def test_an_undo_names_the_note_that_still_bans_the_key(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _, gamma = trusting_cluster(lab, root, 3)
+    first = alpha.revoke(root, "gamma")
+    alpha.revoke(root, "-readmit", "-cert=" + root.issue("gamma").certificate, "gamma")
+    assert "-undo " + first["id"] in alpha.revoke(root, "-undo", "gamma")["error"]
+    alpha.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
+    result = alpha.revoke(root, "-undo", "gamma")
+    same((result["complete"], result["still_banned"]), (False, [{"key": first["keys"][0], "id": first["id"]}]))
+    result = alpha.revoke(root, "-undo", first["id"])
+    same((result["complete"], result["still_banned"], result["left"]), (True, [], []))
+
+
+@discovery()
+def test_revoke_tells_who_cannot_take_a_note_and_what_a_crl_frees(lab: Any) -> None:
+    root, new = Pair(lab), Pair(lab)
+    alpha, _ = trusting_cluster(lab, root, 2)
+    for year in (2020, 2021):
+        crl = write_file(lab, "it.crl", root.run_ca("-gencrl", "-crl_lastupdate", f"{year}0101000000Z").decode())
+        text = alpha.says(0, "", "revoke", "-signer=" + root.certificate, "-crl=" + crl)
+        same("only those listed is free" in text, year == 2021)
+    alpha.trust(root, new)
+    alpha.reload()
+    becomes(lambda: alpha.revoke(new, "-timeout=300ms", "gamma").get("distrusting"), ["beta"])

@@ -26,7 +26,7 @@ static bool had_key_among(const struct br_revoke *job, const struct br_member *m
 
 static bool is_named(const struct br_revoke *job, const struct br_member *member)
 {
-    return br_tls_names_equal(member->name, br_bytes_string(job->name));
+    return br_tls_names_equal(member->name, job->freed.size > 0 ? job->freed : br_bytes_string(job->name));
 }
 
 static bool is_staying(const struct outcome *outcome, const struct br_member *member, const char *status)
@@ -44,6 +44,17 @@ static bool has_confirmed(const struct outcome *outcome, const struct br_member 
 static bool is_unconfirmed(const struct outcome *outcome, const struct br_member *member)
 {
     return is_staying(outcome, member, "alive") && !has_confirmed(outcome, member);
+}
+
+static bool distrusts_signer(const struct outcome *outcome, const struct br_member *member)
+{
+    const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
+    if (report == NULL || report->mode == BRUIT_TLS_OFF || !is_unconfirmed(outcome, member))
+        return false;
+    for (size_t at = 0; at < report->authorities.size; at += BR_REPORT_AUTHORITY_SIZE)
+        if (memcmp(report->authorities.data + at, outcome->job->authority, BR_REPORT_AUTHORITY_SIZE) == 0)
+            return false;
+    return true;
 }
 
 static bool is_down(const struct outcome *outcome, const struct br_member *member)
@@ -247,7 +258,8 @@ static bool tell_about_ban(const struct outcome *outcome)
     is_open |= tell_about_keys(outcome);
     (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
                        "\n  They forget this at a restart, until another member tells them again.");
-    br_cli_line(cli, "Replace the HTTP and RPC tokens that the host had: they still work.");
+    br_cli_line(cli, "Replace the HTTP and RPC tokens that %s had: they still work.",
+                outcome->job->crl.size > 0 ? "any host on the CRL" : "the host");
     return is_open;
 }
 
@@ -268,6 +280,17 @@ static bool tell_if_alone(const struct outcome *outcome, size_t confirmed)
     return is_alone;
 }
 
+/* The agent does not list the issuers of its CRLs, nor their certificates. */
+static bool may_replace_crl(const struct br_revoke *job)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    for (size_t i = 0; i < notes.count && job->crl.size > 0; i++)
+        if (br_reply_is(notes.items[i], "Kind", "crl") && br_reply_is(notes.items[i], "State", "revoked") &&
+            memcmp(br_reply_text(notes.items[i], "ID").data, job->id, sizeof job->id) != 0)
+            return true;
+    return false;
+}
+
 static int tell_outcome(const struct outcome *outcome)
 {
     struct br_cli *cli = outcome->job->cli;
@@ -276,8 +299,10 @@ static int tell_outcome(const struct outcome *outcome)
                 confirmed + count_members(outcome, is_unconfirmed));
     br_json_uint(&cli->json, "confirmed", confirmed);
     bool is_incomplete = list_members(outcome, is_unconfirmed, "unconfirmed", "Not confirmed: ",
-                                      "\n  They learn it from any member that knows. \"bruit doctor\" says why they "
-                                      "have not.") > 0;
+                                      "\n  They learn it from any member that knows, if they trust its signer.\n"
+                                      "  \"bruit doctor\" says why they have not.") > 0;
+    (void)list_members(outcome, distrusts_signer, "distrusting", "Without the signer's authority: ",
+                       "\n  They cannot take this note. Repeat this with a signer that all members trust.");
     is_incomplete |= list_members(outcome, is_unsaved, "unsaved", "Not yet on the disk of: ",
                                   "\n  They would forget it at a crash. Check their disks, and repeat this.") > 0;
     size_t down = list_members(outcome, is_down, "down", "Not confirmed, because they have failed: ",
@@ -289,6 +314,10 @@ static int tell_outcome(const struct outcome *outcome)
     is_incomplete |= tell_if_alone(outcome, confirmed);
     if (!br_revoke_is_lift(outcome->job))
         is_incomplete |= tell_about_ban(outcome);
+    if (outcome->job->options->undo)
+        is_incomplete |= br_revoke_tell_remaining_bans(outcome->job);
+    if (may_replace_crl(outcome->job))
+        br_cli_line(cli, "It replaces any earlier CRL of its issuer: a certificate that only those listed is free.");
     if ((br_revoke_is_lift(outcome->job) || outcome->job->crl.size > 0) && count_missing(outcome) > 0)
         br_cli_line(cli, "A member that has missed this still refuses any host that it frees, and cannot\n"
                          "  learn it from that host. If it knows no other, \"bruit join\" it to another member.");

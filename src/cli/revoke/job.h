@@ -48,11 +48,13 @@ struct br_revoke {
     struct br_blob spared;     /* keys of the member that it does not ban, because others have them too */
     struct br_blob reported;   /* with -cert: further keys that members have seen, which it does not ban either */
     struct br_blob lifted;     /* the IDs of the notes that it lifts */
+    struct bruit_bytes freed;  /* the name that those ban, also if `name` is an ID; it points into `state_bytes` */
     uint64_t valid_from;       /* with -readmit: of the new certificate */
     bool lifts_crl;
     uint8_t last_nonce[BR_ORDER_NONCE_SIZE]; /* of the note that the new one repeats, if `is_repeat` */
     bool is_repeat;
     uint8_t id[BRUIT_TLS_MARK_SIZE];
+    uint8_t authority[BRUIT_TLS_MARK_SIZE]; /* that the note names */
 };
 
 static inline bool br_revoke_is_lift(const struct br_revoke *job)
@@ -70,6 +72,8 @@ bool br_revoke_find_lifted(struct br_revoke *job);
 bool br_revoke_find_valid_from(struct br_revoke *job);
 /* By a note that the agent had before this command. It prints nothing. */
 bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key);
+/* After an -undo, names the notes that still ban a key of the member. Returns whether none of its keys is free. */
+bool br_revoke_tell_remaining_bans(const struct br_revoke *job);
 /* Adds to `keys` those of the name's earlier notes, also from under another pattern, which the new note succeeds. */
 void br_revoke_add_banned_keys(struct br_revoke *job);
 /* Sorts `keys`, and sets `is_repeat` if the asked process was given the same ban before. */

@@ -149,6 +149,7 @@ bool br_revoke_submit(struct br_revoke *job)
         const char *wrong = write_note(job, authorities.data + at, &w);
         if (wrong != NULL)
             return !br_cli_error(cli, "Error: %s", wrong);
+        memcpy(job->authority, authorities.data + at, sizeof job->authority);
         br_pack_map(&cli->request, NULL, 1);
         br_pack_bin(&cli->request, "Note", br_writer_bytes(&w));
         int error = br_session_request(&cli->session, "tls-note", &cli->request, &reply);

@@ -47,12 +47,17 @@ static bool add_key_of_file(struct br_revoke *job, struct br_blob *found)
     return true;
 }
 
+static bool bans_key(struct br_reply note, const uint8_t *key)
+{
+    return br_marks_have(br_reply_text(note, "Keys"), key) && !br_reply_is(note, "State", "undone") &&
+           !br_reply_is(note, "State", "untrusted");
+}
+
 bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
     for (size_t i = 0; i < notes.count; i++)
-        if (br_marks_have(br_reply_text(notes.items[i], "Keys"), key) &&
-            !br_reply_is(notes.items[i], "State", "undone") && !br_reply_is(notes.items[i], "State", "untrusted"))
+        if (bans_key(notes.items[i], key))
             return true;
     return false;
 }
@@ -175,6 +180,7 @@ bool br_revoke_find_lifted(struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
     bool has_ban = false, ban_has_keys = false, repeat_has_keys = false, has_crl = false;
+    const uint8_t *readmitted = NULL;
     for (size_t i = 0; i < notes.count; i++) {
         struct br_reply note = notes.items[i];
         const uint8_t *id = br_reply_text(note, "ID").data;
@@ -186,13 +192,21 @@ bool br_revoke_find_lifted(struct br_revoke *job)
         bool is_repeat = br_reply_text(note, "LiftedBy").size > 0 &&
                          br_reply_is(note, "State", "readmitted") == job->options->readmit;
         has_crl |= br_reply_is(note, "Kind", "crl") && br_reply_is(note, "State", "revoked");
+        if (is_named && br_reply_is(note, "State", "readmitted"))
+            readmitted = id;
         if (!is_named || !(is_in_force || is_repeat) || br_reply_is(note, "Kind", "lift"))
             continue;
         br_blob_add(&job->lifted, br_bytes(id, BRUIT_TLS_MARK_SIZE));
+        job->freed = br_reply_text(note, "Name");
         has_ban |= is_in_force;
         *(is_in_force ? &ban_has_keys : &repeat_has_keys) |= br_reply_text(note, "Keys").size > 0;
         job->lifts_crl |= br_reply_is(note, "Kind", "crl") && !br_reply_is(note, "State", "replaced");
     }
+    if (job->lifted.size == 0 && readmitted != NULL)
+        return !br_cli_error(job->cli,
+                             "Error: %s was readmitted: its name is free, but its earlier keys and certificates stay "
+                             "banned. Only if none of them was stolen, free them with \"bruit revoke -undo %s\"",
+                             job->name, BR_MARK_TEXT(readmitted));
     if (job->lifted.size == 0 && has_crl)
         return !br_cli_error(job->cli,
                              "Error: no revocation names %s, but a CRL may list its certificate. Then give a newer CRL "
@@ -207,4 +221,49 @@ bool br_revoke_find_lifted(struct br_revoke *job)
                          "Error: no key of %s is banned, so its old certificate may admit it again. First revoke it "
                          "with -cert. If nobody can have that certificate's key any more, use -undo",
                          job->name);
+}
+
+static bool is_being_lifted(const struct br_revoke *job, struct br_reply note)
+{
+    return br_marks_have(br_blob_bytes(&job->lifted), br_reply_text(note, "ID").data);
+}
+
+/* Returns whether a note that stays bans this key. */
+static bool tell_remaining_bans_of(const struct br_revoke *job, const uint8_t *key)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    bool is_banned = false;
+    for (size_t i = 0; i < notes.count; i++) {
+        if (is_being_lifted(job, notes.items[i]) || !bans_key(notes.items[i], key))
+            continue;
+        const char *id = BR_MARK_TEXT(br_reply_text(notes.items[i], "ID").data);
+        br_cli_line(job->cli, "Another note still bans the key %s, so a host with that key stays out.\n"
+                              "  Only if it was not stolen, free it with \"bruit revoke -undo %s\".",
+                    BR_MARK_TEXT(key), id);
+        br_json_object(&job->cli->json, NULL);
+        br_json_string(&job->cli->json, "key", BR_MARK_TEXT(key));
+        br_json_string(&job->cli->json, "id", id);
+        br_json_close(&job->cli->json);
+        is_banned = true;
+    }
+    return is_banned;
+}
+
+/* A ban after a readmission has the thief's key beside the member's. That one should stay, so it is no failure. */
+bool br_revoke_tell_remaining_bans(const struct br_revoke *job)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    struct br_blob keys = BR_BLOB_EMPTY;
+    for (size_t i = 0; i < notes.count; i++) {
+        struct bruit_bytes own = br_reply_text(notes.items[i], "Keys");
+        for (size_t at = 0; at < own.size && is_being_lifted(job, notes.items[i]); at += BRUIT_TLS_MARK_SIZE)
+            add_mark(&keys, own.data + at);
+    }
+    bool are_all_banned = keys.size > 0;
+    br_json_array(&job->cli->json, "still_banned");
+    for (size_t at = 0; at < keys.size; at += BRUIT_TLS_MARK_SIZE)
+        are_all_banned &= tell_remaining_bans_of(job, keys.data + at);
+    br_json_close(&job->cli->json);
+    br_blob_release(&keys);
+    return are_all_banned;
 }
