@@ -280,6 +280,20 @@ static bool set_up_context(struct br_ssl *ssl, void *context)
            ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
 }
 
+/* A block that is commented out does not count: its writer knows that it is not in force. */
+static bool has_indented_block(struct bruit_bytes pem)
+{
+    static const char begin[] = "-----BEGIN CERTIFICATE";
+    for (size_t at = 0, line = 0; at + strlen(begin) <= pem.size; at++) {
+        if (pem.data[at] == '\n')
+            line = at + 1;
+        else if (at > line && (pem.data[line] == ' ' || pem.data[line] == '\t') &&
+                 memcmp(pem.data + at, begin, strlen(begin)) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* OpenSSL skips these PEM blocks without an error, so an operator would think that they are in force. */
 static const char *find_skipped_blocks(struct bruit_bytes pem)
 {
@@ -287,6 +301,11 @@ static const char *find_skipped_blocks(struct bruit_bytes pem)
         return "a file of certificates has a CRL, which bans nobody there: take it out, and use \"bruit revoke -crl\"";
     if (br_ssl_count_in_pem(pem, "TRUSTED CERTIFICATE-----") + br_ssl_count_in_pem(pem, "PKCS7-----") > 0)
         return "a file of certificates has a TRUSTED CERTIFICATE or PKCS7: convert that to plain certificates";
+    if (has_indented_block(pem))
+        return "a file of certificates has an indented one, which would be skipped: take the blanks out";
+    /* A long sequence of DER begins so, and no text in UTF-8 has these bytes. */
+    if (br_ssl_count_in_pem(pem, "\x30\x82") + br_ssl_count_in_pem(pem, "\x30\x81") > 0)
+        return "a file of certificates has one in DER: convert that to PEM";
     return NULL;
 }
 
@@ -302,6 +321,8 @@ static const char *trust_authorities(const struct br_ssl *ssl, struct br_ssl_fil
     for (int i = 0; i < count; i++) {
         void *root = ssl->OPENSSL_sk_value(files->roots, i);
         uint8_t *mark = files->authorities + files->authorities_size, *first = files->authorities;
+        if (ssl->X509_check_ca(root) == 0 && ssl->X509_self_signed(root, 0) != 1)
+            return "the file of authorities has a certificate that is no authority, such as a member's: take it out";
         if (ssl->X509_STORE_add_cert(store, root) != 1 || !br_ssl_mark_key(ssl, root, mark))
             return "OpenSSL refuses a certificate in the file of authorities";
         while (memcmp(first, mark, BRUIT_TLS_MARK_SIZE) != 0)

@@ -12,6 +12,7 @@
 #include "cli/readable.h"
 #include "text/libc.h"
 
+#include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -151,6 +152,20 @@ static int check_late_mistakes(const struct br_options *options, char *why)
     return error != 0 ? error : check_keyring(options, why);
 }
 
+/* It may exist where the agent runs, so that is no mistake. br_note_unreadable_files() tells of wrong permissions. */
+static void note_missing_file(const struct br_options *options, br_options_note_fn note, void *context)
+{
+    const char *path = br_validate_unread_file(options);
+    char warning[BR_WHY_MAX];
+    if (path == NULL || errno == EACCES)
+        return;
+    (void)br_why(warning, BRUIT_EINVAL,
+                 "Warning: '%.300s' does not exist here, so it and the files that go with it are not checked. An agent "
+                 "does not start without it",
+                 path);
+    note(context, warning);
+}
+
 int br_validate_options(struct br_options *options, br_options_note_fn note, void *context,
                         char why[BR_WHY_MAX])
 {
@@ -174,6 +189,7 @@ int br_validate_options(struct br_options *options, br_options_note_fn note, voi
     if (error != 0)
         return error;
     br_note_unreadable_files(options, note, context);
+    note_missing_file(options, note, context);
     if (br_local_validate_options(&nothing, options, why) == 0)
         return 0;
     /* The agent may get the switch for scripts as a flag, so its lack alone is only a warning. */

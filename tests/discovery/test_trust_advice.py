@@ -76,3 +76,22 @@ def test_revoke_tells_who_cannot_take_a_note_and_what_a_crl_frees(lab: Any) -> N
     alpha.trust(root, new)
     alpha.reload()
     becomes(lambda: alpha.revoke(new, "-timeout=300ms", "gamma").get("distrusting"), ["beta"])
+
+
+@discovery()
+def test_no_certificate_or_file_is_passed_over_without_a_word(lab: Any) -> None:
+    root, other = Pair(lab), Pair(lab)
+    settings = settings_for(root)
+    path, first = Path(folder(lab), "ca.pem"), Path(root.certificate).read_bytes()
+    config = write_file(lab, "it.json", {**settings, "tls_ca_file": str(path)})
+    lines = Path(other.certificate).read_bytes().splitlines(keepends=True)
+    for more, wanted, words in ((b"".join(b"  " + line for line in lines), 1, "an indented one"),
+                                (openssl("x509", "-in", other.certificate, "-outform", "der"), 1, "in DER"),
+                                (root.issue("beta").chain.encode(), 1, "no authority"),
+                                (b"".join(b"# " + line for line in lines), 0, "is valid")):
+        path.write_bytes(first + more)
+        code, out, error = lab.command("ours", "validate", config)
+        same((code, words in out + error), (wanted, True))
+    os.remove(settings["tls_key_file"])
+    code, _, error = lab.command("ours", "validate", config)
+    same((code, settings["tls_key_file"] + "' does not exist here" in error), (0, True))
