@@ -95,3 +95,22 @@ def test_no_certificate_or_file_is_passed_over_without_a_word(lab: Any) -> None:
     os.remove(settings["tls_key_file"])
     code, _, error = lab.command("ours", "validate", config)
     same((code, settings["tls_key_file"] + "' does not exist here" in error), (0, True))
+
+
+@discovery()
+def test_an_expired_certificate_does_not_bar_the_way_back(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1, encrypt_key=random_key(32), tls_mode="require")
+    request = openssl("x509", "-x509toreq", "-copy_extensions", "copy", "-ext", "subjectAltName", "-in",
+                      alpha.own.certificate, "-key", alpha.own.key)
+    end = time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + 4))
+    brief = root.run_ca("-notext", "-enddate", end, "-in", "/dev/stdin", text=request)
+    replace(alpha.files + "/own.pem", brief.decode())
+    alpha.reload()
+    until(lambda: "has expired" in alpha.run("reload")[1], SECONDS, "the expiry")
+    for mode in ("send", "accept"):
+        alpha.write_settings(tls_mode=mode)
+        alpha.says(0, "", "reload")
+        same(alpha.tls()["mode"], mode)
+    alpha.write_settings(tls_mode="send")
+    alpha.says(1, "has expired", "reload")

@@ -181,6 +181,11 @@ static void apply_fresh_certificate(struct br_agent *agent, struct br_reload_att
 
 static void apply_fresh_trust(struct br_agent *agent, struct br_reload_attempt *attempt)
 {
+    /* An expired certificate is a reason to go back to the gossip key, so it must not bar the way. */
+    if (attempt->trust_why[0] != 0 && br_trust_is_step_back(agent, &attempt->trust)) {
+        BR_LOG(agent, WARN, "TLS between members takes the lower mode, but would not start so: %s", attempt->trust_why);
+        attempt->trust_why[0] = 0;
+    }
     if (attempt->trust_why[0] == 0 && br_trust_apply(agent, &attempt->trust, attempt->trust_why) == 0) {
         br_agent_kick(agent);
         return;

@@ -114,6 +114,13 @@ static void log_trust(struct br_agent *agent, bool was_off)
                "until another tells it");
 }
 
+bool br_trust_is_step_back(const struct br_agent *agent, const struct br_trust_files *files)
+{
+    const struct br_trust_settings *old = br_trust_settings_of(agent);
+    return old != NULL && files->settings.mode < old->mode && files->digest == br_trust_of(agent)->digest &&
+           strcmp(files->settings.pattern, old->pattern) == 0;
+}
+
 int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, char why[BR_WHY_MAX])
 {
     struct br_trust *trust = br_trust_of(agent);

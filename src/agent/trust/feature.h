@@ -19,6 +19,9 @@ uint64_t br_trust_seconds_left(const struct br_agent *agent);
 /* Puts files in force that br_trust_files_read() has accepted. Returns 0, or an error with a sentence in `why`. */
 int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, char why[BR_WHY_MAX]);
 
+/* Are these the files and the pattern in force, with a lower mode? br_trust_apply() takes them even if expired. */
+bool br_trust_is_step_back(const struct br_agent *agent, const struct br_trust_files *files);
+
 /*
  * A reload has failed for the reason `why`. If `settings` are those in force, only the files are wrong: then it returns
  * true, and `stats` has the reason until a look finds good ones.
