@@ -25,6 +25,7 @@ package engine
 // #include "detect/swim/suspicion.c"
 // #include "detect/watch/exam.c"
 // #include "detect/watch/message.c"
+// #include "detect/watch/minority.c"
 // #include "detect/watch/ring.c"
 // #include "detect/watch/roll_call.c"
 // #include "detect/watch/verdicts.c"

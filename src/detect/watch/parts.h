@@ -69,8 +69,6 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower);
 void br_roll_call_doubt(struct br_watch *w, uint32_t slot, bruit_time silent_since);
 void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
 void br_roll_call_ack(struct br_watch *w, uint32_t slot);
-/* A member is alive anew: calls the roll if most are back after a cut. */
-void br_roll_call_review_cut(struct br_watch *w);
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
 /* A member whose link with us has broken refuses connections. */
 void br_roll_call_firewall_seen(struct br_watch *w);
@@ -81,6 +79,14 @@ void br_roll_call_forget(struct br_watch *w, uint32_t slot);
 bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot);
 void br_roll_call_stop(struct br_watch *w);
 bruit_time br_roll_call_tick(struct br_watch *w);
+
+/* ---- minority.c ---- */
+
+/* How long after a call without a majority the absent fail. */
+bruit_time br_minority_absence_time(const struct br_watch *w, uint32_t present, uint32_t total);
+void br_minority_fail_absent(struct br_watch *w);
+/* A member is alive anew: calls the roll if most are back after a cut. */
+void br_minority_review_cut(struct br_watch *w);
 
 /* ---- verdicts.c ---- */
 

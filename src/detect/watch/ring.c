@@ -145,7 +145,7 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
     br_exam_end(w, slot, br_view_is_live(&w->core->view, slot) ? BR_FOUND_ALIVE : BR_FOUND_NO_REPORT);
     br_roll_call_forget(w, slot);
     if (br_view_is_live(&w->core->view, slot))
-        br_roll_call_review_cut(w);
+        br_minority_review_cut(w);
     bool is_successor = slot == w->successors[0] || slot == w->successors[1];
     if (is_successor && !br_watch_takes_part(w, slot))
         br_watch_set_timer(w, &w->relink_at, 0); /* verdicts about it go to the next one */

@@ -13,10 +13,10 @@
  *
  * One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself, because
  * only its own evidence can show that it is cut off. In a small cluster it does so at once, as the caller may be slow.
+ * minority.c has what follows once it is cut off.
  */
 #include "base/array.h"
 #include "base/check.h"
-#include "base/num.h"
 #include "detect/watch/parts.h"
 #include "member/pick.h"
 #include "member/process.h"
@@ -116,25 +116,6 @@ bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot)
 {
     return br_watch_is_on(w) && br_watch_takes_part(w, slot) && !br_roll_call_is_cut_off(w) &&
            (is_calling(w) || w->core->now < w->roll.deferred_until);
-}
-
-bool br_watch_is_outnumbered(const struct br_watch *w)
-{
-    const struct br_view *view = &w->core->view;
-    return !br_is_majority(view->state_count[BRUIT_ALIVE], view->count - view->state_count[BRUIT_LEFT]);
-}
-
-void br_watch_suspected(struct br_watch *w)
-{
-    if (br_watch_is_outnumbered(w))
-        w->outnumbered_at = w->core->now;
-}
-
-bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot)
-{
-    BR_ASSERT(slot != w->core->self);
-    return br_watch_is_on(w) && !br_watch_takes_part(w, slot) && !br_process_is_restarting(w->core, slot) &&
-           w->outnumbered_at >= w->core->view.since[slot];
 }
 
 /* ---- calling ---- */
@@ -279,34 +260,6 @@ void br_roll_call_ack(struct br_watch *w, uint32_t slot)
         br_roll_call_begin(w, true);
 }
 
-/*
- * Refutations can end a cut without any ack, so count again when a member changes. One may also return because the cut
- * has moved, and we have lost others in its place.
- */
-void br_roll_call_review_cut(struct br_watch *w)
-{
-    const struct br_view *view = &w->core->view;
-    uint32_t absent = 0;
-    if (!(br_roll_call_is_cut_off(w) || w->roll.has_lost) || w->roll.marks != NULL)
-        return;
-    for (uint32_t place = 0; place < view->count; place++)
-        absent += br_view_is_live(view, view->order[place]) && br_watch_is_absent(w, view->order[place]);
-    if (!br_is_majority(br_view_live_count(view) - absent, br_view_live_count(view)))
-        return;
-    w->roll.rest_until = 0;
-    br_roll_call_begin(w, true);
-}
-
-/* The absent may have returned unheard, so they are called again, and get the time to answer. */
-void br_watch_delay(struct br_watch *w, bruit_time gap)
-{
-    if (!br_watch_is_on(w) || !br_roll_call_is_cut_off(w))
-        return;
-    bruit_time earliest = br_time_add(w->core->now, br_time_min(gap, w->window));
-    w->roll.fail_at = br_time_max(br_time_add(w->roll.fail_at, gap), earliest);
-    br_roll_call_begin(w, true);
-}
-
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
 {
     if (mark_of(w, slot) == DIALLING)
@@ -418,22 +371,6 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
     return 0;
 }
 
-/*
- * The absent fail about when probes alone would have failed the last of them. Exactly half of the members do not wait,
- * because no side has a majority that could report them.
- */
-static bruit_time absence_time(const struct br_watch *w, uint32_t present, uint32_t total)
-{
-    const struct bruit_config *config = &w->core->config;
-    BR_ASSERT(!br_is_majority(present, total));
-    if (2 * present == total)
-        return w->step;
-    bruit_time shortest =
-        br_num_suspicion_timeout(config->suspicion_mult, w->core->view.count, config->probe_interval);
-    bruit_time probing = br_time_mul(config->probe_interval, total - present - 1);
-    return br_time_min(br_time_add(shortest, probing), br_time_mul(shortest, config->suspicion_max_mult));
-}
-
 static void become_cut_off(struct br_watch *w, bruit_time fail_after)
 {
     BR_ASSERT(w->roll.stage == BR_ROLL_CALL_ALL);
@@ -517,7 +454,7 @@ static void end_pass(struct br_watch *w)
     else if (is_sample)
         call_all(w);
     else if (is_over)
-        become_cut_off(w, absence_time(w, present, total));
+        become_cut_off(w, br_minority_absence_time(w, present, total));
 }
 
 /* The absent have been silent since the call began, so all reach their verdicts together, as one list. */
@@ -569,40 +506,12 @@ static void step_call(struct br_watch *w)
     }
 }
 
-static bool is_restart_absent(const struct br_watch *w)
-{
-    const struct br_view *view = &w->core->view;
-    for (uint32_t place = 0; place < view->count; place++) {
-        uint32_t slot = view->order[place];
-        if (br_view_is_live(view, slot) && br_watch_is_absent(w, slot) && br_process_is_restarting(w->core, slot))
-            return true;
-    }
-    return false;
-}
-
-/*
- * The successor of a member that restarts may wait for the name at another address, and may reach the others. So that
- * member fails first, and the others a window later.
- */
-static void fail_absent(struct br_watch *w)
-{
-    BR_ASSERT(w->roll.fail_at <= w->core->now);
-    bool is_first = is_restart_absent(w);
-    w->roll.fail_at = BRUIT_NEVER;
-    w->roll.has_lost = true;
-    if (!br_watch_act(w, (struct br_watch_act){.kind = is_first ? BR_WATCH_FAIL_RESTARTS : BR_WATCH_FAIL_ABSENT}))
-        br_watch_set_timer(w, &w->roll.fail_at, w->step);
-    else if (is_first)
-        br_watch_set_timer(w, &w->roll.fail_at, w->window);
-    br_watch_recall(w);
-}
-
 bruit_time br_roll_call_tick(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     /* This comes first: a call that ends now would tell its absences when the cut seems over, and so clear them. */
     if (roll->fail_at <= w->core->now)
-        fail_absent(w);
+        br_minority_fail_absent(w);
     if (roll->step_at <= w->core->now)
         step_call(w);
     return br_time_min(roll->step_at, roll->fail_at);

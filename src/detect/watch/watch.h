@@ -8,7 +8,7 @@
  *     ring.c      whom we watch; hints; pings that find a healed partition; what is sent
  *     exam.c      examinations, as watcher and as witness        roll_call.c  the roll call
  *     verdicts.c  passes verdicts on until they are received     message.c    the bytes
- *     verify.c    the whole-structure check
+ *     verify.c    the whole-structure check                      minority.c   what a member does without a majority
  *
  * Nothing here changes the state of a member. After each input, the engine carries out br_watch_next_act().
  * At rest there is no timer, except for the ping of BRUIT_WATCH_FAST.

@@ -1,0 +1,108 @@
+/*
+ * What a member does without a majority: when it fails the absent, when it calls the roll again, and which of its
+ * suspicions it doubts. roll_call.c finds out who is absent.
+ *
+ * Timer: `roll.fail_at`, from the call that has found no majority until the absent fail.
+ */
+#include "base/check.h"
+#include "base/num.h"
+#include "detect/watch/parts.h"
+#include "member/process.h"
+#include "member/reach.h"
+
+/* ---- failing the absent ---- */
+
+/*
+ * The absent fail about when probes alone would have failed the last of them. Exactly half of the members do not wait,
+ * because no side has a majority that could report them.
+ */
+bruit_time br_minority_absence_time(const struct br_watch *w, uint32_t present, uint32_t total)
+{
+    const struct bruit_config *config = &w->core->config;
+    BR_ASSERT(!br_is_majority(present, total));
+    if (2 * present == total)
+        return w->step;
+    bruit_time shortest =
+        br_num_suspicion_timeout(config->suspicion_mult, w->core->view.count, config->probe_interval);
+    bruit_time probing = br_time_mul(config->probe_interval, total - present - 1);
+    return br_time_min(br_time_add(shortest, probing), br_time_mul(shortest, config->suspicion_max_mult));
+}
+
+static bool is_restart_absent(const struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    for (uint32_t place = 0; place < view->count; place++) {
+        uint32_t slot = view->order[place];
+        if (br_view_is_live(view, slot) && br_watch_is_absent(w, slot) && br_process_is_restarting(w->core, slot))
+            return true;
+    }
+    return false;
+}
+
+/*
+ * The successor of a member that restarts may wait for the name at another address, and may reach the others. So that
+ * member fails first, and the others a window later.
+ */
+void br_minority_fail_absent(struct br_watch *w)
+{
+    BR_ASSERT(w->roll.fail_at <= w->core->now);
+    bool is_first = is_restart_absent(w);
+    w->roll.fail_at = BRUIT_NEVER;
+    w->roll.has_lost = true;
+    if (!br_watch_act(w, (struct br_watch_act){.kind = is_first ? BR_WATCH_FAIL_RESTARTS : BR_WATCH_FAIL_ABSENT}))
+        br_watch_set_timer(w, &w->roll.fail_at, w->step);
+    else if (is_first)
+        br_watch_set_timer(w, &w->roll.fail_at, w->window);
+    br_watch_recall(w);
+}
+
+/* ---- calling again ---- */
+
+/*
+ * Refutations can end a cut without any ack, so count again when a member changes. One may also return because the cut
+ * has moved, and we have lost others in its place.
+ */
+void br_minority_review_cut(struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    uint32_t absent = 0;
+    if (!(br_roll_call_is_cut_off(w) || w->roll.has_lost) || w->roll.marks != NULL)
+        return;
+    for (uint32_t place = 0; place < view->count; place++)
+        absent += br_view_is_live(view, view->order[place]) && br_watch_is_absent(w, view->order[place]);
+    if (!br_is_majority(br_view_live_count(view) - absent, br_view_live_count(view)))
+        return;
+    w->roll.rest_until = 0;
+    br_roll_call_begin(w, true);
+}
+
+/* The absent may have returned unheard, so they are called again, and get the time to answer. */
+void br_watch_delay(struct br_watch *w, bruit_time gap)
+{
+    if (!br_watch_is_on(w) || !br_roll_call_is_cut_off(w))
+        return;
+    bruit_time earliest = br_time_add(w->core->now, br_time_min(gap, w->window));
+    w->roll.fail_at = br_time_max(br_time_add(w->roll.fail_at, gap), earliest);
+    br_roll_call_begin(w, true);
+}
+
+/* ---- suspicions of members that do not watch ---- */
+
+bool br_watch_is_outnumbered(const struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    return !br_is_majority(view->state_count[BRUIT_ALIVE], view->count - view->state_count[BRUIT_LEFT]);
+}
+
+void br_watch_suspected(struct br_watch *w)
+{
+    if (br_watch_is_outnumbered(w))
+        w->outnumbered_at = w->core->now;
+}
+
+bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot)
+{
+    BR_ASSERT(slot != w->core->self);
+    return br_watch_is_on(w) && !br_watch_takes_part(w, slot) && !br_process_is_restarting(w->core, slot) &&
+           w->outnumbered_at >= w->core->view.since[slot];
+}
