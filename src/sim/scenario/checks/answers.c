@@ -5,6 +5,7 @@
  * (truth.h), so also through an announced restart and through the faults of others. And it lasts while the node is in a
  * minority: it must then refuse the read, and a stale read must still show the instance. That needs both to watch,
  * because otherwise "probes find the lost members one after the other, so a member learns later that it is cut off".
+ * A suspicion from before the cut may end before the node knows of the cut. The debt rests for that time.
  * The debt for a tied service ends with its process, however that ends, but never earlier.
  *
  * A new process owes from its first instant what all nodes of the clusters that it may join owe: any synced member may
@@ -24,8 +25,9 @@
 #include <string.h>
 
 struct debts {
-    bool is_calm; /* there is no fault now; only for a run without truth */
-    bool owes[];  /* by observer, then by subject */
+    bool is_calm;             /* there is no fault now; only for a run without truth */
+    bruit_time *suspected_at; /* like `owes`; 0: no suspicion since the subject was last alive. NULL without truth */
+    bool owes[];              /* by observer, then by subject */
 };
 
 static bool *debts_of(const struct br_run *run, struct debts *debts, uint32_t observer)
@@ -33,12 +35,28 @@ static bool *debts_of(const struct br_run *run, struct debts *debts, uint32_t ob
     return debts->owes + (size_t)observer * run->capacity;
 }
 
+static bruit_time *suspicion_of(const struct br_run *run, const struct debts *debts, uint32_t observer,
+                                uint32_t subject)
+{
+    return &debts->suspected_at[(size_t)observer * run->capacity + subject];
+}
+
 static int begin(struct br_run *run, void **state)
 {
     if (!br_scenario_carries(run->scenario, &bruit_service_module))
         return 0;
-    *state = calloc(1, sizeof(struct debts) + (size_t)run->capacity * run->capacity * sizeof(bool));
-    return *state == NULL ? BRUIT_ENOMEM : 0;
+    size_t pairs = (size_t)run->capacity * run->capacity;
+    struct debts *debts = *state = calloc(1, sizeof(struct debts) + pairs * sizeof(bool));
+    if (debts == NULL || run->capacity > BR_TRUTH_NODES_MAX)
+        return debts == NULL ? BRUIT_ENOMEM : 0;
+    debts->suspected_at = calloc(pairs, sizeof(bruit_time));
+    return debts->suspected_at == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static void end(void *state)
+{
+    if (state != NULL)
+        free(((struct debts *)state)->suspected_at);
 }
 
 static bool is_sound(const struct br_run *run, const struct debts *debts, uint32_t node)
@@ -101,9 +119,11 @@ static void follow_faults(struct br_run *run, void *state)
 /* The check "accuracy" judges the verdict. */
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
-    (void)node;
-    if (state == NULL || run->truth != NULL || told->about == BRUIT_SIM_NOBODY ||
-        !(told->changes & BRUIT_CHANGE_FAILED))
+    if (state == NULL || told->about == BRUIT_SIM_NOBODY)
+        return;
+    if (run->truth != NULL && told->changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_CLEARED | BRUIT_CHANGE_SUSPECTED))
+        *suspicion_of(run, state, node, told->about) = told->member.state == BRUIT_ALIVE ? 0 : br_run_now(run);
+    if (run->truth != NULL || !(told->changes & BRUIT_CHANGE_FAILED))
         return;
     for (uint32_t observer = 0; observer < run->count; observer++)
         debts_of(run, state, observer)[told->about] = false;
@@ -155,6 +175,8 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     follow_faults(run, state);
     if (!has_contact)
         release_unsynced(run, state);
+    if (run->truth != NULL)
+        memset(suspicion_of(run, state, node, 0), 0, run->capacity * sizeof(bruit_time));
     for (uint32_t other = 0; other < run->count && has_contact && !has_source; other++)
         has_source = br_offers_are_read_by(run, other) && br_run_may_be_source(run, node, other);
     for (uint32_t subject = 0; subject < run->count; subject++)
@@ -165,6 +187,16 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 }
 
 /* ------------------------------------------------------------------ asking */
+
+/* "A suspicion from before the cut may end first. The suspect's services are then critical until the cut is known." */
+static bool has_suspicion_outrun_cut(const struct br_run *run, const struct debts *debts, uint32_t observer,
+                                     uint32_t subject)
+{
+    if (!is_behind_cut(run, observer, subject) || bruit_is_cut_off(bruit_sim_engine(run->sim, observer)))
+        return false;
+    bruit_time suspected_at = *suspicion_of(run, debts, observer, subject);
+    return suspected_at != 0 && suspected_at <= run->truth->nodes[observer].standing_since;
+}
 
 /* NULL if the answers are right, otherwise a sentence with the observer and the subject. */
 static const char *find_fault(const struct br_run *run, uint32_t observer, uint32_t subject)
@@ -196,7 +228,8 @@ static void ask(struct br_run *run, void *state, uint32_t observer, uint32_t sub
         *owes = (*owes || br_offer_is_established(run, subject)) && does_debt_last(run, state, observer, subject);
         return;
     }
-    const char *fault = *owes ? find_fault(run, observer, subject) : NULL;
+    const char *fault =
+        *owes && !has_suspicion_outrun_cut(run, state, observer, subject) ? find_fault(run, observer, subject) : NULL;
     if (fault == NULL)
         return;
     br_run_find(run, &br_check_answers, "n%u answers that the service of n%u %s", (unsigned)observer,
@@ -232,6 +265,7 @@ const struct br_check br_check_answers = {
     .name = "answers",
     .sentence = "a healthy service is never answered with an empty list, unless the majority has lost it",
     .begin = begin,
+    .end = end,
     .on_start = on_start,
     .on_stop = on_stop,
     .on_told = on_told,
