@@ -8,6 +8,7 @@
 #include "codec/pushpull.h"
 
 #include "base/check.h"
+#include "codec/addr.h"
 #include "codec/canonical.h"
 
 /* ---- header and entry ---------------------------------------------------------------------------------- */
@@ -418,12 +419,19 @@ struct br_alive br_fragment_alive(const struct br_fragment *fragment, uint32_t i
 
 bool br_fragment_same_address(const struct br_fragment *fragment, const struct br_alive *alive)
 {
-    return fragment->port == alive->port && br_bytes_equal(br_fragment_addr(fragment), alive->addr);
+    struct bruit_bytes ip = br_fragment_addr(fragment);
+    struct bruit_addr ours, theirs;
+    if (fragment->port != alive->port)
+        return false;
+    if (ip.size == alive->addr.size)
+        return br_bytes_equal(ip, alive->addr);
+    return br_addr_make(&ours, ip, 0) == 0 && br_addr_make(&theirs, alive->addr, 0) == 0 &&
+           br_addr_same_host(&ours, &theirs);
 }
 
 bool br_fragment_matches_alive(const struct br_fragment *fragment, const struct br_alive *alive)
 {
-    return br_fragment_same_address(fragment, alive) &&
+    return fragment->port == alive->port && br_bytes_equal(br_fragment_addr(fragment), alive->addr) &&
            br_bytes_equal(br_fragment_meta(fragment), alive->meta) &&
            br_bytes_equal(br_fragment_vsn(fragment), alive->vsn);
 }

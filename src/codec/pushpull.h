@@ -164,7 +164,10 @@ struct br_alive br_fragment_alive(const struct br_fragment *fragment, uint32_t i
  */
 bool br_fragment_matches_alive(const struct br_fragment *fragment, const struct br_alive *alive);
 
-/* Whether address and port alone are those of the fragment (section 6.3 step 5: otherwise a conflict). */
+/*
+ * Whether address and port alone are those of the fragment (section 6.3 step 5: otherwise a conflict). Unlike in
+ * memberlist, the two forms of an IPv4 address are the same.
+ */
 bool br_fragment_same_address(const struct br_fragment *fragment, const struct br_alive *alive);
 
 /* ---- bodies ---- */

@@ -47,7 +47,7 @@ struct br_look {
 
 /* What a push/pull says of the member with our name. */
 struct br_own_entry {
-    struct bruit_addr holder; /* if its address is not ours; else size 0 */
+    struct bruit_addr holder; /* unless its address is ours, in our form; else size 0 */
     uint8_t state;            /* enum br_entry_state */
     bool is_listed;
 };

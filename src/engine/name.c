@@ -4,6 +4,9 @@
  * After a restart at a new address, the cluster holds our name for the old one until that has failed. The answers to
  * our syncs show this, and we repeat the sync until one shows the name as ours. Modules hear of a conflict only if the
  * member at the other address answers: a vote against a dead holder would be lost for nothing.
+ *
+ * memberlist and releases up to 0.3 also take the two forms of an IPv4 address for two addresses. That holder never
+ * fails, because we answer its pings. So we go on in the form that the cluster has for us.
  */
 #include "base/time.h"
 #include "codec/addr.h"
@@ -48,9 +51,22 @@ void br_name_note_entry(const struct bruit_engine *engine, struct br_own_entry *
     if (!br_bytes_equal(entry->alive.node, core->config.name))
         return;
     *own = (struct br_own_entry){.is_listed = true, .state = entry->state};
-    if (entry->alive.port != 0 &&
-        !br_fragment_same_address(br_core_fragment(core, core->self), &entry->alive))
+    const struct br_fragment *self = br_core_fragment(core, core->self);
+    bool is_ours = entry->alive.port == self->port && br_bytes_equal(entry->alive.addr, br_fragment_addr(self));
+    if (entry->alive.port != 0 && !is_ours)
         (void)br_addr_make(&own->holder, entry->alive.addr, entry->alive.port); /* else it has no holder */
+}
+
+static int announce_address(struct bruit_engine *engine, const struct bruit_addr *addr)
+{
+    struct br_core *core = &engine->core;
+    struct br_alive self = br_fragment_alive(br_core_fragment(core, core->self), 0);
+    self.addr = br_addr_ip(addr);
+    self.port = addr->port;
+    int status = br_claim_self(engine, &self);
+    if (status == 0)
+        core->config.advertise = *addr;
+    return status;
 }
 
 void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer,
@@ -60,7 +76,9 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
     const struct br_core *core = &engine->core;
     if (is_home(core, peer))
         return;
-    wait->has_live_holder = own->holder.size != 0 && own->state <= BR_ENTRY_SUSPECT;
+    struct bruit_addr holder = br_addr_unmapped(&own->holder);
+    bool is_other_form = is_home(core, &holder);
+    wait->has_live_holder = holder.size != 0 && !is_other_form && own->state <= BR_ENTRY_SUSPECT;
     /* A stop asks whom it can reach, and that may be the minority that has voted for us. */
     wait->is_lost &= wait->has_live_holder || bruit_is_stopping(engine);
     if (own->holder.size == 0 || own->state > BR_ENTRY_DEAD) {
@@ -78,7 +96,11 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
         arm_retry(wait, core->now);
     }
     /* An answer is written before the request is merged, so a dead holder may have just lost the name to us. */
-    if (!wait->is_logged && (!is_first || own->state != BR_ENTRY_DEAD)) {
+    if (is_first && own->state == BR_ENTRY_DEAD)
+        return;
+    if (is_other_form && engine->leave_stage == BR_LEAVE_NOT) {
+        (void)announce_address(engine, &own->holder); /* without memory, the next answer shows it again */
+    } else if (!is_other_form && !wait->is_logged) {
         BR_TRACE(&core->tracer, name_held, .name = core->config.name, .addr = own->holder);
         wait->is_logged = true;
     }
@@ -119,13 +141,9 @@ int bruit_set_address(struct bruit_engine *engine, const struct bruit_addr *addr
     struct bruit_addr old = br_core_addr(core, core->self), plain = br_addr_unmapped(addr);
     if (is_home(core, &plain))
         return 0;
-    struct br_alive self = br_fragment_alive(br_core_fragment(core, core->self), 0);
-    self.addr = br_addr_ip(addr);
-    self.port = addr->port;
-    int status = br_claim_self(engine, &self);
+    int status = announce_address(engine, addr);
     if (status != 0)
         return status;
-    core->config.advertise = *addr;
     BR_TRACE(&core->tracer, address_changed, .old = old, .addr = plain);
     engine->name_wait.since = engine->name_wait.retry_at = core->now;
     engine->name_wait.free_answers = 0;
@@ -161,8 +179,7 @@ void br_name_claimed(struct bruit_engine *engine, const struct bruit_addr *rival
 {
     struct br_look look = {.expected = br_identity_of(engine->core.config.name, rival),
                            .reason = BR_LOOK_RIVAL};
-    /* Our own address in its other form is a former life of ours. */
-    if (!engine->name_wait.is_looking && !is_home(&engine->core, &look.expected.addr))
+    if (!engine->name_wait.is_looking)
         engine->name_wait.is_looking = br_stream_look(engine, rival, &look) == 0;
 }
 

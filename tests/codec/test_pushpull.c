@@ -391,7 +391,7 @@ static void test_fragment_matches_its_identity_alone(void **state)
     other = identity;
     other.addr = hex("00000000000000000000ffff0a000003"); /* the same host in the other form */
     assert_false(br_fragment_matches_alive(fragment, &other));
-    assert_false(br_fragment_same_address(fragment, &other));
+    assert_true(br_fragment_same_address(fragment, &other));
     other = identity;
     other.meta.size--;
     assert_false(br_fragment_matches_alive(fragment, &other));

@@ -260,8 +260,8 @@ static void test_a_dead_name_may_move_after_a_while(void **state)
 }
 
 /* conformance: memberlist 39 */
-/* 10.8.0.1 in four bytes and in sixteen are two addresses. The port counts, too. */
-static void test_two_forms_of_one_address_conflict(void **state)
+/* Unlike memberlist, we take 10.8.0.1 in four bytes and in sixteen for one address. The port counts. */
+static void test_two_forms_of_one_address_do_not_conflict(void **state)
 {
     static const uint8_t mapped[16] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 10, 8, 0, 1};
     struct scene s = scene(40);
@@ -270,13 +270,14 @@ static void test_two_forms_of_one_address_conflict(void **state)
     struct br_alive alive = peer_other(s.p, "x", 1, 6);
     alive.addr = br_bytes(mapped, 16);
     peer_add_alive(s.p, &alive);
-    say_in_vain(&s);
-    assert_int_equal(conflicts(&s), 1);
-    alive = peer_other(s.p, "x", 1, 6);
+    say(&s);
+    assert_x(&s, BRUIT_ALIVE, 6);
+    assert_int_equal(conflicts(&s), 0);
+    alive = peer_other(s.p, "x", 1, 7);
     alive.port = 7947;
     peer_add_alive(s.p, &alive);
     say_in_vain(&s);
-    assert_int_equal(conflicts(&s), 2);
+    assert_int_equal(conflicts(&s), 1);
     end(&s);
 }
 
@@ -845,7 +846,7 @@ int main(void)
         cmocka_unit_test(test_a_known_name_does_not_move),
         cmocka_unit_test(test_a_left_name_may_move),
         cmocka_unit_test(test_a_dead_name_may_move_after_a_while),
-        cmocka_unit_test(test_two_forms_of_one_address_conflict),
+        cmocka_unit_test(test_two_forms_of_one_address_do_not_conflict),
         cmocka_unit_test(test_an_address_is_passed_on_as_it_came),
         cmocka_unit_test(test_refutes_suspicion_about_self),
         cmocka_unit_test(test_refutes_death_and_leaving_of_self),

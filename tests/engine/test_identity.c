@@ -178,6 +178,51 @@ static void test_a_join_that_expects_a_name_tells_a_stranger_nothing(void **stat
     world_free(w);
 }
 
+static struct bruit_addr in_form(struct bruit_addr plain, bool is_mapped)
+{
+    struct bruit_addr mapped = {.ip = {[10] = 0xff, [11] = 0xff}, .size = 16, .port = plain.port};
+    memcpy(mapped.ip + 12, plain.ip, 4);
+    return is_mapped ? mapped : plain;
+}
+
+/* n2 returns with -bind added or dropped, and new metadata. It goes on in the old form, on which Serf would insist. */
+static void test_a_restart_with_the_other_form_of_its_address_is_no_conflict(void **state)
+{
+    (void)state;
+    for (unsigned round = 0; round < 4; round++) {
+        bool was_mapped = round & 1;
+        struct bruit_status_member member;
+        struct world *w = world_with_status(10);
+        for (uint32_t i = 0; i < 3; i++) {
+            struct world_node *node = &w->nodes[world_add(w)];
+            node->config.advertise = in_form(node->addr, was_mapped);
+            assert_int_equal(world_start(w, i), 0);
+            assert_int_equal(i == 0 ? 0 : world_join(w, i, 0), 0);
+        }
+        assert_true(world_wait_all_alive(w, 30 * S));
+        assert_int_equal(round & 2 ? bruit_set_meta(w->nodes[2].engine, world_bytes("old"), w->now) : 0, 0);
+        world_settle(w, 2);
+        world_run(w, 5 * S);
+        world_kill(w, 2);
+        w->nodes[2].config.advertise = in_form(w->nodes[2].addr, !was_mapped);
+        w->nodes[2].config.meta = world_bytes("new");
+        assert_int_equal(world_start(w, 2), 0);
+        assert_int_equal(world_join(w, 2, 0), 0);
+        world_run(w, 2 * S);
+        for (uint32_t i = 0; i < 3; i++) {
+            assert_int_equal(world_events(w, i, BRUIT_EVENT_CONFLICT, NULL, 0), 0);
+            assert_int_equal(bruit_status_find(w->nodes[i].engine, world_bytes("n2"), &member), 0);
+            assert_int_equal(member.meta.size, 3);
+            assert_memory_equal(member.meta.data, "new", 3);
+            assert_int_equal(member.addr.size, was_mapped ? 16 : 4);
+        }
+        world_leave(w, 2, 5 * S);
+        world_run(w, 10 * S);
+        assert_int_equal(status_at(w, 1, "n2"), BRUIT_STATUS_LEFT);
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -187,6 +232,7 @@ int main(void)
         cmocka_unit_test(test_a_leave_forgets_all_members),
         cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),
         cmocka_unit_test(test_a_literal_seed_is_joined_under_a_new_name_if_it_is_alone),
+        cmocka_unit_test(test_a_restart_with_the_other_form_of_its_address_is_no_conflict),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -170,26 +170,28 @@ def test_replacement_bound_to_every_address_is_no_conflict(lab, network, first, 
     lab.agree(what="the second stays")
 
 
-# Who: the same, but the second is bound to the host's address itself and so advertises 4 bytes where the first had 16.
-# That is another address to memberlist: each bystander, ours too, must call it a conflict.
-@interop({"real-by-ours": {"first": "real", "second": "ours"}, "ours-by-real": {"first": "ours", "second": "real"}},
+# Who: the same, but the second is ours, and is bound to the host's address itself. So it advertises 4 bytes where the
+# first had 16, which is another address to memberlist. The real one says so at the join,
+# and ours then takes the old form.
+@interop({"real-killed": {"first": "real", "has_failed": False}, "ours-failed": {"first": "ours", "has_failed": True}},
          talk=CONFLICT_TALK + REPLACED_TALK)
 # conformance: memberlist 39
-def test_four_byte_form_of_a_sixteen_byte_address_is_a_conflict(lab, network, first, second):
-    bystanders = [agent_on(lab, network, 2, 1, "real")]
-    # With watching, ours would know of the crash, which frees the name.
-    bystanders += [agent_on(lab, network, 2, host, kind, join=bystanders[0], flags=flags)
-                   for host, kind, flags in ((2, "ours", ["-watch=off"]), (3, "real", []))]
-    old = agent_on(lab, network, 1, 1, first, name="everywhere", bind="0.0.0.0:7946", join=bystanders[0])
+def test_successor_keeps_the_sixteen_byte_form_of_its_address(lab, network, first, has_failed):
+    real = agent_on(lab, network, 2, 1, "real")
+    agent_on(lab, network, 2, 2, "real", join=real)
+    old = agent_on(lab, network, 1, 1, first, name="everywhere", bind="0.0.0.0:7946", join=real)
     lab.agree(what="the first is in")
     since = now()
-    old.kill()
-    # Nobody passes on a conflicting claim, so each bystander must hear it from the newcomer.
-    agent_on(lab, network, 1, 1, second, name="everywhere", wait=False,
-             flags=["-join=" + bystander.gossip_address for bystander in bystanders])
-    for bystander in bystanders:
-        until(lambda: lab.reports("conflict", since, {"everywhere"}, by=bystander.name), 20,
-              "%s calls it a conflict" % bystander)
+    if has_failed:
+        kill_and_see_failed(lab, old)
+    else:
+        old.kill()
+    lab.agents.remove(old)
+    agent_on(lab, network, 1, 1, "ours", name="everywhere", join=real, flags=["-tag=life=second"])
+    until(lambda: lab.reports("conflict", since, {"everywhere"}, by=real.name), 20, "the real one sees two addresses")
+    until(lambda: any(member["Name"] == "everywhere" and member["Tags"].get("life") == "second"
+                      and len(member["Addr"]) == 16
+                      for member in real.rpc().call("members", has_answer=True)["Members"]), 20, "it takes the new tag")
 
 
 # Who: an agent bound to 0.0.0.0 on a host that has no address but its loopback. There is nothing it could advertise,
