@@ -22,6 +22,7 @@ struct br_noted_obstacle {
     bruit_time until;
     struct br_buf *why; /* owned; NULL without memory */
     bool is_certain;
+    bool is_refusal; /* until that address gives another answer, also beyond `until` */
 };
 
 /* As with obstacles, the next round finds those again that have no room. */

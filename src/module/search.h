@@ -48,6 +48,8 @@ struct br_obstacle {
 };
 struct br_obstacle br_search_obstacle(const struct bruit_engine *engine);
 struct br_obstacle br_host_obstacle(const struct bruit_host *host);
+/* The same, but a refusal does not end just because its seed is not asked any more: `until` is then BRUIT_NEVER. */
+struct br_obstacle br_host_lasting_obstacle(const struct bruit_host *host);
 
 /* ---- seeds without an answer ---- */
 

@@ -3,6 +3,7 @@
  *
  * A silent seed is no obstacle, because the first member of every cluster has silent seeds. But silence does not take
  * a refusal back. An obstacle ends when its address or name gives another answer, or when it is not asked any more.
+ * A refusal is remembered beyond that, because the cluster that it has shown does not go away with a seed's address.
  * There is no timer: readers compare `until`.
  */
 #include "base/check.h"
@@ -29,12 +30,18 @@ static struct br_noted_obstacle *find_obstacle(const struct bruit_engine *engine
 {
     struct br_noted_obstacle *all = engine->search.obstacles;
     for (size_t i = 0; all != NULL && i < BR_OBSTACLES_MAX; i++)
-        if (all[i].subject == subject && all[i].until > engine->core.now)
+        if (all[i].subject == subject && (all[i].is_refusal || all[i].until > engine->core.now))
             return &all[i];
     return NULL;
 }
 
-/* The place of the obstacle that ends first; NULL without memory. */
+/* The next round finds a lookup again, but perhaps not a refusal. */
+static bool is_lesser_obstacle(const struct br_noted_obstacle *a, const struct br_noted_obstacle *b)
+{
+    return a->is_refusal != b->is_refusal ? b->is_refusal : a->until < b->until;
+}
+
+/* The place of the least obstacle; NULL without memory. */
 static struct br_noted_obstacle *make_obstacle_room(struct bruit_engine *engine)
 {
     struct br_search *search = &engine->search;
@@ -42,7 +49,7 @@ static struct br_noted_obstacle *make_obstacle_room(struct bruit_engine *engine)
         search->obstacles = br_alloc_array(&engine->core.alloc, BR_OBSTACLES_MAX, sizeof *search->obstacles);
     struct br_noted_obstacle *first = search->obstacles;
     for (size_t i = 1; first != NULL && i < BR_OBSTACLES_MAX; i++)
-        if (search->obstacles[i].until < first->until)
+        if (is_lesser_obstacle(&search->obstacles[i], first))
             first = &search->obstacles[i];
     return first;
 }
@@ -53,20 +60,17 @@ static bruit_time obstacle_end(const struct br_core *core, bruit_time duration)
     return br_time_add(core->now, br_time_add(duration, br_time_mul(core->config.retry_interval, 2)));
 }
 
-static void raise_obstacle(struct bruit_engine *engine, uint64_t subject, bruit_time duration, bool is_certain,
-                           struct br_text *why)
+/* Raises the obstacle that `noted` describes, with this text. */
+static void raise_obstacle(struct bruit_engine *engine, struct br_noted_obstacle noted, struct br_text *why)
 {
     struct br_core *core = &engine->core;
-    struct br_noted_obstacle *obstacle = find_obstacle(engine, subject);
+    struct br_noted_obstacle *obstacle = find_obstacle(engine, noted.subject);
     if (obstacle == NULL && (obstacle = make_obstacle_room(engine)) == NULL)
         return; /* the next round finds it again */
     (void)br_text_end(why); /* may be cut */
     br_buf_drop(&core->alloc, obstacle->why);
-    *obstacle = (struct br_noted_obstacle){
-        .subject = subject,
-        .until = obstacle_end(core, duration),
-        .why = br_buf_new(&core->alloc, br_bytes_string(why->buffer)),
-        .is_certain = is_certain};
+    *obstacle = noted;
+    obstacle->why = br_buf_new(&core->alloc, br_bytes_string(why->buffer));
 }
 
 static void end_obstacle(struct bruit_engine *engine, uint64_t subject, bruit_time delay)
@@ -74,8 +78,9 @@ static void end_obstacle(struct bruit_engine *engine, uint64_t subject, bruit_ti
     struct br_noted_obstacle *obstacle = find_obstacle(engine, subject);
     if (obstacle == NULL)
         return;
-    obstacle->until = br_time_min(obstacle->until, br_time_add(engine->core.now, delay));
-    obstacle->is_certain = false;
+    bruit_time end = br_time_add(engine->core.now, delay);
+    obstacle->until = obstacle->is_refusal ? end : br_time_min(obstacle->until, end);
+    obstacle->is_certain = obstacle->is_refusal = false;
 }
 
 /* A member with another label closes the connection without a word, so that counts too. */
@@ -100,11 +105,11 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
     if (!is_refused && engine->search.obstacles == NULL)
         return;
     uint64_t subject = hash_subject(br_bytes(stream->peer.ip, stream->peer.size)) + stream->peer.port;
-    bruit_time duration = br_time_add(config->stream_timeout, REFUSAL_SLACK);
+    bruit_time until = obstacle_end(&engine->core, br_time_add(config->stream_timeout, REFUSAL_SLACK));
     if (error != 0 && (!stream->has_opened || error == BRUIT_ETIMEOUT)) {
         struct br_noted_obstacle *refusal = find_obstacle(engine, subject);
-        if (refusal != NULL && refusal->is_certain) /* the seed may return with the state of its cluster */
-            refusal->until = obstacle_end(&engine->core, duration);
+        if (refusal != NULL && refusal->is_refusal) /* the seed may return with the state of its cluster */
+            refusal->until = until;
         return;
     }
     if (!is_refused) { /* an exchange that broke off is tried for another round */
@@ -121,7 +126,8 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
         br_text_string(&why, error == BRUIT_ERESET ? "it closes the connection: check the label and the key"
                                                    : bruit_strerror(error));
     br_text_char(&why, ')');
-    raise_obstacle(engine, subject, duration, true, &why);
+    struct br_noted_obstacle noted = {.subject = subject, .until = until, .is_certain = true, .is_refusal = true};
+    raise_obstacle(engine, noted, &why);
 }
 
 void bruit_seeds_note_lookup(struct bruit_engine *engine, struct bruit_bytes seed, enum bruit_lookup outcome,
@@ -142,12 +148,24 @@ void bruit_seeds_note_lookup(struct bruit_engine *engine, struct bruit_bytes see
     br_text_string(&why, "the lookup of the seed ");
     br_text_escaped(&why, seed);
     br_text_string(&why, " gets no answer");
-    raise_obstacle(engine, hash_subject(seed), LOOKUP_TIME_MAX, outcome == BRUIT_LOOKUP_UNANSWERED, &why);
+    struct br_noted_obstacle noted = {.subject = hash_subject(seed),
+                                      .until = obstacle_end(&engine->core, LOOKUP_TIME_MAX),
+                                      .is_certain = outcome == BRUIT_LOOKUP_UNANSWERED};
+    raise_obstacle(engine, noted, &why);
 }
 
 struct br_obstacle br_host_obstacle(const struct bruit_host *host)
 {
     return br_search_obstacle(host->engine);
+}
+
+struct br_obstacle br_host_lasting_obstacle(const struct bruit_host *host)
+{
+    const struct br_noted_obstacle *all = host->engine->search.obstacles;
+    for (size_t i = 0; all != NULL && i < BR_OBSTACLES_MAX; i++)
+        if (all[i].is_refusal)
+            return (struct br_obstacle){.until = BRUIT_NEVER, .why = br_buf_bytes(all[i].why), .is_certain = true};
+    return br_host_obstacle(host);
 }
 
 struct br_obstacle br_search_obstacle(const struct bruit_engine *engine)

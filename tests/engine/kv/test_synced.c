@@ -649,7 +649,11 @@ static void test_an_empty_store_waits_while_its_peer_is_refused(void **state)
     assert_false(is_synced(w, refused) || is_synced(w, second));
     assert_true(bruit_kv_is_held_back(w->nodes[second].engine, why, sizeof why));
     assert_non_null(strstr(why, "cannot ask its own seeds"));
-    world_run(w, 200 * S);
+    world_kill(w, 0);
+    w->nodes[0].config.label = w->config.label;
+    assert_int_equal(world_start(w, 0), 0);
+    assert_int_equal(world_join(w, refused, 0), 0);
+    world_run(w, 5 * S);
     assert_true(is_synced(w, refused) && is_synced(w, second));
     world_free(w);
 }
@@ -744,6 +748,32 @@ static void test_a_full_store_that_restarts_alone_still_says_that_it_is_full(voi
     world_free(w);
 }
 
+/* The seed's address has left the seeds, as that of a pod leaves DNS. Other lookups come and go meanwhile. */
+static void test_an_empty_store_waits_although_the_seed_that_refused_it_is_asked_no_more(void **state)
+{
+    (void)state;
+    char why[BRUIT_KV_WHY_MAX];
+    struct world *w = kv_cluster(11, 1);
+    uint32_t refused = start_refused(w), second = start_expecting(w);
+    assert_int_equal(world_join(w, second, refused), 0);
+    world_run(w, 300 * S);
+    for (char name[] = "a"; name[0] <= 'z'; name[0]++) {
+        bruit_seeds_note_lookup(w->nodes[refused].engine, world_bytes(name), BRUIT_LOOKUP_UNANSWERED, w->now);
+        world_settle(w, refused);
+    }
+    world_run(w, 600 * S);
+    assert_false(is_synced(w, refused) || is_synced(w, second));
+    assert_true(bruit_kv_is_held_back(w->nodes[refused].engine, why, sizeof why));
+    assert_non_null(strstr(why, "refuses it"));
+    uint32_t seed = world_add(w);
+    assert_int_equal(world_start(w, seed), 0);
+    kv_put(w, seed, "db", "up");
+    assert_int_equal(world_join(w, refused, seed), 0);
+    run_without_empty_answer(w, refused, 5 * S);
+    assert_true(is_synced(w, refused) && is_synced(w, second));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -779,6 +809,7 @@ int main(void)
         cmocka_unit_test(test_a_seed_may_restart_while_newcomers_fetch),
         cmocka_unit_test(test_a_newcomer_asks_another_peer_if_its_source_falls_silent),
         cmocka_unit_test(test_a_full_store_that_restarts_alone_still_says_that_it_is_full),
+        cmocka_unit_test(test_an_empty_store_waits_although_the_seed_that_refused_it_is_asked_no_more),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

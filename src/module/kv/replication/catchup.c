@@ -331,6 +331,12 @@ void br_kv_catchup_on_hidden(struct br_kv *kv)
     kv->catchup.source = 0;
 }
 
+/* A store that serves already must not hold newcomers back for ever because of an old refusal. */
+static struct br_obstacle own_obstacle(const struct br_kv *kv)
+{
+    return kv->catchup.is_awaited ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
+}
+
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
@@ -339,7 +345,7 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
     if (c->source != 0 && bruit_host_is_peer(kv->host, c->source))
         return BR_KV_UNSYNCED | BR_KV_HAS_SOURCE;
     /* Only our own obstacle counts, or two peers would hold each other back for ever. */
-    bool is_held = c->is_ignorant && br_host_obstacle(kv->host).until > br_kv_now(kv);
+    bool is_held = c->is_ignorant && own_obstacle(kv).until > br_kv_now(kv);
     return is_held ? BR_KV_UNSYNCED | BR_KV_HELD_BACK : BR_KV_UNSYNCED;
 }
 
@@ -351,7 +357,7 @@ static struct br_obstacle obstacle_of(const struct br_kv *kv)
     const struct br_kv_catchup *c = &kv->catchup;
     if (!c->is_awaited || !c->is_ignorant)
         return (struct br_obstacle){.until = 0};
-    struct br_obstacle own = br_host_obstacle(kv->host);
+    struct br_obstacle own = own_obstacle(kv);
     if (own.until > br_kv_now(kv) || own.until >= c->held_until)
         return own;
     return (struct br_obstacle){.until = c->held_until,
