@@ -6,6 +6,9 @@
  *     frame    page number, pages after the commit (0: no commit), salt, salt, sum, sum; then the page
  *
  * Sums run on from the header through all frames. Frames with other salts are left from before a checkpoint.
+ *
+ * SQLite writes a frame's head before its page. So a kill can leave the head of a commit before no page, or before all
+ * or the rest of a stale one. That commit was never confirmed, and the next start writes over only a part of it.
  */
 #include "driver/disk/frames.h"
 
@@ -18,6 +21,8 @@
 #define FRAME_HEAD_SIZE 24
 #define PAGE_SIZE_MIN 512
 #define BLOCK_SIZE_MIN 512
+/* Each start commits the first page and the seal, and its checkpoint lets the next commit restart the log. */
+#define START_FRAMES 2
 /* Its lowest bit is set if the sums read words as big-endian. */
 #define MAGIC 0x377f0682u
 
@@ -60,14 +65,30 @@ static bool add_page(struct sums *sums, FILE *file, uint32_t page_size)
 }
 
 /*
- * SQLite writes the head of a frame and its page in one call each, and a kill or a full disk can end such a call only
- * at a block. A log that ends anywhere else was cut. So, most likely, was one that ends at a block before its first
- * commit: a kill would have to hit that one commit.
+ * Does at most one of the last `count` words that were added differ from those that gave the sums at `at`? Each word
+ * adds one sum to the other, so a difference that one word has caused grows like Fibonacci's numbers. We count back to
+ * the zero before it. A torn page differs in many words, and passes by chance about once in a million times.
  */
-static bool is_cut_short(long size, uint32_t page_size, bool has_commit)
+static bool is_nearly_whole(const struct sums *sums, const uint8_t *at, uint32_t count)
 {
-    uint64_t rest = (uint64_t)(size - HEADER_SIZE) % (FRAME_HEAD_SIZE + (uint64_t)page_size);
-    return rest != 0 && rest != FRAME_HEAD_SIZE && (size % BLOCK_SIZE_MIN != 0 || !has_commit);
+    uint32_t earlier = read_word(at, true) - sums->first, later = read_word(at + 4, true) - sums->second;
+    for (uint32_t i = 0; i < count && later != 0 && earlier != 0; i++) {
+        uint32_t before = later - earlier;
+        later = earlier;
+        earlier = before;
+    }
+    return later == 0 || earlier == 0;
+}
+
+/*
+ * SQLite writes the head of a frame and its page in one call each, and a kill or a full disk can end such a call only
+ * at a block. A log that ends anywhere else was cut. So was a restarted one that is shorter than the start has left it.
+ */
+static bool is_cut_short(long size, uint32_t page_size, bool was_restarted)
+{
+    uint64_t frame_size = FRAME_HEAD_SIZE + (uint64_t)page_size, rest = (uint64_t)(size - HEADER_SIZE) % frame_size;
+    bool is_too_short = was_restarted && (uint64_t)(size - HEADER_SIZE) < START_FRAMES * frame_size;
+    return rest != 0 && rest != FRAME_HEAD_SIZE && (size % BLOCK_SIZE_MIN != 0 || is_too_short);
 }
 
 static bool is_damaged(FILE *file)
@@ -80,19 +101,28 @@ static bool is_damaged(FILE *file)
     if (!are_sums_at(&sums, header + 24))
         return true;
     uint32_t page_size = read_word(header + 8, true);
-    bool has_commit = false;
-    for (bool is_readable = true; fread(frame, sizeof frame, 1, file) == 1;) {
+    uint32_t word_count = 2 + 2 + page_size / 4; /* the sums before the frame, its first words, its page */
+    bool is_readable = true, has_met_stale = false, is_torn = false;
+    while (fread(frame, sizeof frame, 1, file) == 1) {
         if (read_word(frame, true) == 0) /* no page has this number, so SQLite has not written these zeros */
             return true;
         add_words(&sums, frame, 8);
-        bool has_sums = add_page(&sums, file, page_size) && are_sums_at(&sums, frame + 16);
-        bool has_salts = memcmp(frame + 8, header + 16, 8) == 0, is_commit = read_word(frame + 4, true) != 0;
-        is_readable &= has_sums && has_salts;
-        if (!is_readable && is_commit && (has_sums || has_salts))
+        is_torn = false;
+        if (!add_page(&sums, file, page_size))
+            break;
+        bool has_sums = are_sums_at(&sums, frame + 16), has_salts = memcmp(frame + 8, header + 16, 8) == 0;
+        if (is_readable && has_sums && !has_salts)
             return true;
-        has_commit |= is_commit;
+        is_readable &= has_sums && has_salts;
+        has_met_stale |= !has_salts;
+        is_torn = !is_readable && has_salts && read_word(frame + 4, true) != 0;
+        if (is_torn && (has_met_stale || is_nearly_whole(&sums, frame + 16, word_count)))
+            return true;
+        sums.first = read_word(frame + 16, true); /* so that a whole commit behind a bad frame shows as one */
+        sums.second = read_word(frame + 20, true);
     }
-    return is_cut_short(ftell(file), page_size, has_commit);
+    /* The last frame of a file has hardly ever been written over a stale one, so no kill has torn it. */
+    return is_torn || is_cut_short(ftell(file), page_size, read_word(header + 12, true) != 0);
 }
 
 bool br_frames_are_damaged(const char *database_path)

@@ -9,8 +9,8 @@
 
 /*
  * Whether the log beside this database has a bad header, a commit that SQLite will not read, zeros for a frame, or an
- * end that no write leaves. A crash amid the last commit can look the same, although that one was never confirmed. A
- * log that was cut where a crash can end it passes. Call it before SQLite writes to the log.
+ * end that no write leaves. A last commit that a kill can have torn passes, and so does a log that was cut where a kill
+ * can end it. Call it before SQLite writes to the log.
  */
 bool br_frames_are_damaged(const char *database_path);
 

@@ -11,6 +11,7 @@
 
 #include "codec/crc32.h"
 #include "driver/disk/database.h"
+#include "driver/disk/frames.h"
 #include "driver/disk/sqlite.h"
 #include "support/memory.h"
 #include "support/planted.h"
@@ -299,25 +300,127 @@ static void test_a_cut_or_zeroed_log_loses_nothing_in_silence(void **state)
     }
 }
 
-/* A kill ends a later commit after a frame's head, or at a block within its page. */
+static struct copy copy_files(void)
+{
+    return (struct copy){.database = read_file(database_path), .log = read_file(log_path)};
+}
+
+static void release_copy(struct copy *copy)
+{
+    br_blob_release(&copy->database);
+    br_blob_release(&copy->log);
+}
+
+/* SQLite writes the header, each frame's head and each page in one call, and a kill ends a call only at a block. */
+static bool can_kill_end_at(size_t offset)
+{
+    size_t in_frame = (offset - 32) % (24 + PAGE_BYTES);
+    return offset >= 32 && (in_frame == 0 || in_frame == 24 || offset % 4096 == 0);
+}
+
+/* The start after the kill is killed too, at rest, because it leaves the rest of the torn commit behind its own. */
+static void expect_no_damage(struct bruit_bytes database, struct bruit_bytes log, size_t end)
+{
+    struct br_sqlite *store;
+    put_files(database, log);
+    assert_int_equal(br_sqlite_open(&store, folder, words, why), 0);
+    if (br_sqlite_had_damaged_wal(store) || br_frames_are_damaged(database_path))
+        fail_msg("a kill at byte %zu of a log of %zu looks like damage", end, log.size);
+    br_sqlite_close(store);
+}
+
+/* Tries each log that a kill can leave on the way from one copy to the next. Returns their number. */
+static size_t kill_everywhere(const struct copy *before, const struct copy *after)
+{
+    struct br_blob log = BR_BLOB_EMPTY;
+    size_t count = 0, end = 0, last = after->log.size;
+    while (end < before->log.size && before->log.data[end] == after->log.data[end])
+        end++;
+    while (last <= before->log.size && before->log.data[last - 1] == after->log.data[last - 1])
+        last--;
+    for (; end < last; end++) {
+        if (!can_kill_end_at(end))
+            continue;
+        br_blob_add(&log, br_bytes(after->log.data, end));
+        if (end < before->log.size)
+            br_blob_add(&log, br_bytes(before->log.data + end, before->log.size - end));
+        expect_no_damage(br_blob_bytes(&before->database), br_blob_bytes(&log), end);
+        br_blob_release(&log);
+        count++;
+    }
+    return count;
+}
+
+/* The first life appends its commits. The second restarts that log, and writes over the stale frames. */
 static void test_a_kill_amid_a_commit_is_no_damage(void **state)
 {
-    static uint8_t log[1 << 23];
-    uint64_t content;
+    uint64_t model[KEYS] = {0};
+    struct copy steps[2][4];
+    struct br_sqlite *store;
     (void)state;
-    const struct copy *copy = copies;
-    while (copy->log.size == 0)
-        copy++;
-    size_t size = copy->log.size, ends[] = {size + 24, (size + 24) / 4096 * 4096 + 4096};
-    assert_true(ends[1] <= sizeof log);
-    memcpy(log, copy->log.data, size);
-    log[size + 3] = 2;                   /* the page's number */
-    memcpy(log + size + 8, log + 16, 8); /* the salts */
-    for (size_t i = 0; i < 2; i++) {
-        put_files(br_blob_bytes(&copy->database), br_bytes(log, ends[i]));
-        assert_int_equal(start(&content), 0);
-        assert_false(had_damaged_log);
+    put_files(br_bytes(NULL, 0), br_bytes(NULL, 0));
+    make_file_of_0_3();
+    assert_int_equal(start(&(uint64_t){0}), 0);
+    for (size_t life = 0; life < 2; life++) {
+        assert_int_equal(br_sqlite_open(&store, folder, words, why), 0);
+        for (size_t i = 0; i < 4; i++) {
+            if (i > 0)
+                write_batch(store, model, i == 2 - life);
+            steps[life][i] = copy_files();
+        }
+        for (size_t i = 0; i < 2; i++) /* so that the second life stays within the stale frames */
+            write_batch(store, model, true);
+        struct copy crashed = copy_files();
+        br_sqlite_close(store);
+        put_files(br_blob_bytes(&crashed.database), br_blob_bytes(&crashed.log));
+        release_copy(&crashed);
     }
+    for (size_t life = 0; life < 2; life++)
+        for (size_t i = 0; i < 4; i++) {
+            assert_true(i == 3 || kill_everywhere(&steps[life][i], &steps[life][i + 1]) >= 4);
+            release_copy(&steps[life][i]);
+        }
+}
+
+/* After an orderly stop, the start makes a new log for its mark. */
+static void test_a_kill_amid_a_start_is_no_damage(void **state)
+{
+    uint64_t content;
+    struct br_sqlite *store;
+    (void)state;
+    put_files(br_blob_bytes(&copies[0].database), br_bytes(NULL, 0));
+    assert_int_equal(start(&content), 0);
+    struct copy before = copy_files();
+    assert_int_equal(br_sqlite_open(&store, folder, words, why), 0);
+    struct copy after = copy_files();
+    br_sqlite_close(store);
+    assert_true(kill_everywhere(&before, &after) >= 4);
+    release_copy(&before);
+    release_copy(&after);
+}
+
+/* The last page of the last commit is the one that a kill can tear. A changed byte there is still found. */
+static void test_a_changed_byte_before_stale_frames_is_no_kill(void **state)
+{
+    struct br_sqlite *store;
+    (void)state;
+    const struct copy *longest = copies;
+    for (size_t i = 0; i < copy_count; i++)
+        longest = copies[i].log.size > longest->log.size ? &copies[i] : longest;
+    put_files(br_blob_bytes(&longest->database), br_blob_bytes(&longest->log));
+    assert_int_equal(br_sqlite_open(&store, folder, words, why), 0);
+    write_batch(store, (uint64_t[KEYS]){0}, false);
+    struct copy copy = copy_files();
+    size_t end = 32 + (size_t)store->wal.frames * (24 + PAGE_BYTES), frame = end - 24 - PAGE_BYTES;
+    br_sqlite_close(store);
+    assert_true(end < copy.log.size);
+    for (size_t at = frame; at < end; at += at < frame + 32 || at >= end - 128 ? 1 : 101) {
+        copy.log.data[at] ^= 0x81;
+        put_file(log_path, br_bytes(copy.log.data, end + 24 + PAGE_BYTES));
+        copy.log.data[at] ^= 0x81;
+        assert_true(br_frames_are_damaged(database_path));
+    }
+    release_copy(&copy);
 }
 
 /* A refusal changes no file, so the copy of state.db still opens once the log is out of the way. */
@@ -401,6 +504,8 @@ int main(void)
         cmocka_unit_test(test_a_changed_byte_in_the_log_loses_nothing_in_silence),
         cmocka_unit_test(test_a_cut_or_zeroed_log_loses_nothing_in_silence),
         cmocka_unit_test(test_a_kill_amid_a_commit_is_no_damage),
+        cmocka_unit_test(test_a_kill_amid_a_start_is_no_damage),
+        cmocka_unit_test(test_a_changed_byte_before_stale_frames_is_no_kill),
         cmocka_unit_test(test_a_log_of_another_time_is_harmless_or_refused),
         cmocka_unit_test(test_pages_of_two_times_are_harmless_or_refused),
         cmocka_unit_test(test_planted_bugs_are_found),
