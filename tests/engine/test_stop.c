@@ -788,6 +788,25 @@ static void test_absentee_without_a_disk_confirms_nothing_for_one_with_a_disk(vo
     }
 }
 
+/* n1 and n2 are away, and only n2 has a disk. The operator gives it up, before or after the view has forgotten it. */
+static void test_leave_relies_on_no_disk_that_was_forced_to_leave(void **state)
+{
+    for (unsigned round = 0; round < 6; round++) {
+        bool is_forced = round >= 2, prunes = round >= 4;
+        struct world *w = world_with_key(state, 3, 4, 2 * S);
+        assert_int_equal(restart(w, 2), 0);
+        world_run(w, round & 1 ? 100 * S : 10 * S);
+        assert_int_equal(restart(w, 1), 0);
+        if (is_forced)
+            assert_int_equal(
+                bruit_force_leave(w->nodes[0].engine, world_bytes("n2"), prunes, &(uint32_t){0}, w->now), 0);
+        world_settle(w, 0);
+        world_run(w, 10 * S);
+        assert_int_equal(leave(w, 0), is_forced ? BRUIT_EUNSENT : 0);
+        world_free(w);
+    }
+}
+
 static void test_members_that_stop_at_once_report_nothing_with_any_disks(void **state)
 {
     for (unsigned round = 0; round < 16; round++) {
@@ -1067,6 +1086,7 @@ int main(void)
         TEST(test_member_that_is_away_has_only_what_it_has_confirmed),
         TEST(test_leave_relies_only_on_an_absentee_with_a_disk),
         TEST(test_absentee_without_a_disk_confirms_nothing_for_one_with_a_disk),
+        TEST(test_leave_relies_on_no_disk_that_was_forced_to_leave),
         TEST(test_members_that_stop_at_once_report_nothing_with_any_disks),
         TEST(test_stop_asks_whether_an_ended_member_runs_again),
         TEST(test_the_same_holds_without_the_status_module),

@@ -2,6 +2,7 @@
 #ifndef BR_MODULE_KV_HANDOVER_H
 #define BR_MODULE_KV_HANDOVER_H
 
+#include "base/buf.h"
 #include "codec/kv.h"
 #include "module/kv/store/context.h"
 
@@ -11,7 +12,7 @@ struct br_kv;
 
 /* What a peer has shown in its own stop. */
 struct br_kv_stopper {
-    uint64_t name;         /* a hash */
+    struct br_buf *name;   /* held; NULL: a free place */
     bruit_time had_all_at; /* it had all that we had then; 0: never */
     bool is_away;          /* it has announced a restart since, and is not back */
     bool has_disk;         /* false too for releases that do not say */
@@ -83,6 +84,9 @@ bool br_kv_handover_lets_fetch(struct br_kv *kv, bruit_node peer);
 /* stoppers.c. Without memory, noting returns NULL, and our stop may report needlessly. */
 struct br_kv_stopper *br_kv_note_stopper(struct br_kv *kv, bruit_node peer);
 void br_kv_forget_stopper(struct br_kv *kv, bruit_node node);
+/* Forgets those that are not to return. Call it before relying on any. */
+void br_kv_review_stoppers(struct br_kv *kv);
+void br_kv_stoppers_fini(struct br_kv *kv);
 bool br_kv_is_disk_away(const struct br_kv_handover *h);
 bool br_kv_may_absentees_lack_writes(const struct br_kv_handover *h, const struct bruit_handover *out);
 

@@ -43,7 +43,7 @@ void br_kv_handover_fini(struct br_kv *kv)
     struct br_kv_handover *h = &kv->handover;
     br_alloc_free(kv->alloc, h->owed, h->owed_count * sizeof *h->owed);
     br_alloc_free(kv->alloc, h->marks, h->mark_capacity);
-    br_alloc_free(kv->alloc, h->stoppers, h->stopper_capacity * sizeof *h->stoppers);
+    br_kv_stoppers_fini(kv);
 }
 
 /* ---- before a stop ---- */
@@ -393,6 +393,8 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     if (peer != 0 && br_kv_now(kv) >= h->ask_at)
         ask_round(kv);
     out->is_waiting |= peer != 0;
+    if (peer == 0)
+        br_kv_review_stoppers(kv);
     if (peer != 0 || out->has_unreached || br_host_awaits_members(kv->host))
         out->count = count_unconfirmed(h, out->spread_until);
     else

@@ -3,22 +3,48 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
+#include <bruit/status.h>
+
 /* Members that get their signals at once begin to stop within this time. */
 #define HANDOVER_TOGETHER BRUIT_SECOND
 
-static uint64_t hash_member_name(const struct br_kv *kv, bruit_node node)
+static void drop_stopper(struct br_kv *kv, struct br_kv_stopper *stopper)
 {
-    return br_kv_hash(bruit_member_name(bruit_host_engine(kv->host), node));
+    br_buf_drop(kv->alloc, stopper->name);
+    *stopper = (struct br_kv_stopper){0};
+}
+
+void br_kv_stoppers_fini(struct br_kv *kv)
+{
+    struct br_kv_handover *h = &kv->handover;
+    for (uint32_t i = 0; i < h->stopper_capacity; i++)
+        drop_stopper(kv, &h->stoppers[i]);
+    br_alloc_free(kv->alloc, h->stoppers, h->stopper_capacity * sizeof *h->stoppers);
 }
 
 /* A member that the view has forgotten may return as another node. */
 void br_kv_forget_stopper(struct br_kv *kv, bruit_node node)
 {
     struct br_kv_handover *h = &kv->handover;
-    uint64_t name = hash_member_name(kv, node);
+    struct bruit_bytes name = bruit_member_name(bruit_host_engine(kv->host), node);
     for (uint32_t i = 0; i < h->stopper_capacity; i++)
-        if (i == node || h->stoppers[i].name == name)
-            h->stoppers[i] = (struct br_kv_stopper){0};
+        if (i == node || br_bytes_equal(br_buf_bytes(h->stoppers[i].name), name))
+            drop_stopper(kv, &h->stoppers[i]);
+}
+
+/* No hook tells of a force-leave, or of the end of reconnect_timeout, once the view has forgotten the member. */
+void br_kv_review_stoppers(struct br_kv *kv)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    struct br_kv_handover *h = &kv->handover;
+    struct bruit_status_member member;
+    if (bruit_status_count(engine) == 0) /* without that module, nobody is ever given up */
+        return;
+    for (uint32_t i = 0; i < h->stopper_capacity; i++)
+        if (h->stoppers[i].is_away &&
+            (bruit_status_find(engine, br_buf_bytes(h->stoppers[i].name), &member) != 0 ||
+             (member.status != BRUIT_STATUS_ALIVE && member.status != BRUIT_STATUS_FAILED)))
+            drop_stopper(kv, &h->stoppers[i]);
 }
 
 struct br_kv_stopper *br_kv_note_stopper(struct br_kv *kv, bruit_node peer)
@@ -30,7 +56,11 @@ struct br_kv_stopper *br_kv_note_stopper(struct br_kv *kv, bruit_node peer)
         return NULL;
     BR_ASSERT(peer < h->stopper_capacity);
     h->stoppers = stoppers;
-    stoppers[peer].name = hash_member_name(kv, peer);
+    struct br_buf *name = br_buf_new(kv->alloc, bruit_member_name(bruit_host_engine(kv->host), peer));
+    if (name == NULL)
+        return NULL;
+    br_buf_drop(kv->alloc, stoppers[peer].name);
+    stoppers[peer].name = name;
     stoppers[peer].is_away = br_host_is_restarting(kv->host, peer);
     stoppers[peer].has_disk = bruit_member_has_trait(bruit_host_engine(kv->host), peer, BRUIT_TRAIT_DISK);
     return &stoppers[peer];
@@ -44,7 +74,7 @@ void br_kv_handover_on_process(struct br_kv *kv, bruit_node node)
         !member.is_self && member.state != BRUIT_LEFT)
         (void)br_kv_note_stopper(kv, node);
     else if (node < h->stopper_capacity && h->stoppers[node].is_away) /* its successor may have another disk */
-        h->stoppers[node] = (struct br_kv_stopper){0};
+        drop_stopper(kv, &h->stoppers[node]);
 }
 
 bool br_kv_is_disk_away(const struct br_kv_handover *h)
