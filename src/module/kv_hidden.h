@@ -17,5 +17,7 @@ bool br_kv_is_too_small(const struct bruit_engine *engine);
 bool br_kv_is_cut_off(const struct bruit_engine *engine);
 /* Is there a sign that peers have writes which we lack? Unlike BRUIT_KV_BEHIND, being ahead of them does not count. */
 bool br_kv_is_catching_up(const struct bruit_engine *engine);
+/* Of many members that came at once, the store has compared with a sample. It is catching up until this has run. */
+void br_kv_compare_with_rest(struct bruit_engine *engine, bruit_time now);
 
 #endif

@@ -158,7 +158,7 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
 {
     struct bruit_engine *engine = request->agent->engine;
     struct bruit_kv_entry entry = {.key = after};
-    enum br_caveat caveat = br_caveat_of(engine);
+    enum br_caveat caveat = br_caveat_of(engine, br_agent_now(request->agent));
     const char *remedy = br_caveat_refuse_copy(caveat, br_http_param(request, "stale") != NULL);
     bool has_more = true;
     if (remedy != NULL) {
@@ -237,6 +237,8 @@ void br_consul_get_kv(struct br_http_request *request)
         br_consul_query(request, &source);
     else if (br_consul_check_scope(request))
         render_export_page(request, br_bytes_string(after));
+    if (after != NULL) /* its caveat may have begun comparisons, and the server does this only after a write */
+        br_agent_kick(request->agent);
 }
 
 /* ------------------------------------------------------------------ writing */

@@ -13,9 +13,10 @@ static const struct {
     [BR_CAVEAT_FULL] = {"full", "has an incomplete store, because it has refused keys of other members"},
 };
 
-enum br_caveat br_caveat_of(const struct bruit_engine *engine)
+enum br_caveat br_caveat_of(struct bruit_engine *engine, bruit_time now)
 {
     struct bruit_kv_stat stat;
+    br_kv_compare_with_rest(engine, now);
     if (bruit_kv_stat(engine, &stat) != 0)
         return BR_CAVEAT_NONE;
     if (stat.is_incomplete)

@@ -25,7 +25,8 @@ enum br_caveat {
 #define BR_CAVEAT_PATIENCE (5 * BRUIT_SECOND)
 #define BR_CAVEAT_PAUSE (50 * BRUIT_MILLISECOND)
 
-enum br_caveat br_caveat_of(const struct bruit_engine *engine);
+/* Also begins the comparisons that the store has put off. Afterwards pull outputs; the deadline may have changed. */
+enum br_caveat br_caveat_of(struct bruit_engine *engine, bruit_time now);
 
 /* The word in RPC and HTTP; "" for none. One that only a later release knows is read as BR_CAVEAT_CATCHING_UP. */
 const char *br_caveat_word(enum br_caveat caveat);

@@ -253,7 +253,8 @@ struct br_kv_wanted {
 
 /*
  * Of more peers that come at once, a random sample stands for all. Each of them compares as often, in both directions,
- * and such an epidemic reaches 10,000 members in about 11 rounds (log3 n + ln ln n).
+ * and such an epidemic reaches 10,000 members in about 11 rounds (log3 n + ln ln n). That is likely and proves nothing,
+ * so a store that is asked to vouch compares with the rest too. If all did, a crowd would cost n * n comparisons.
  */
 #define BR_KV_MEETINGS_MAX 16
 
@@ -321,6 +322,8 @@ struct br_kv_sync {
     uint32_t failed_members; /* in a row, with short pauses */
     struct br_kv_meeting meetings[BR_KV_MEETINGS_MAX];
     uint32_t crowd_count; /* peers that have found `meetings` full, since it last had room */
+    bruit_node rest_first, rest_last; /* the peers that the sample has left out lie between these; 0, 0: none */
+    bool is_rest_wanted;              /* they go into `meetings`, one after another */
 
     /* Earlier comparisons. */
     enum bruit_kv_sync result; /* of the last one */

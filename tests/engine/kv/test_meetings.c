@@ -12,18 +12,20 @@
 #define MS BRUIT_MILLISECOND
 
 /* Each member has a key of its own, which gossip no longer carries. Then n0 joins them all. */
-static struct world *join_islands(uint64_t seed, uint32_t count)
+static struct world *join_islands(uint64_t seed, uint32_t count, bool do_all_compare)
 {
     struct world *w = kv_cluster(seed, 1);
     for (uint32_t i = 1; i < count; i++) {
         world_start(w, world_add(w));
         kv_tell_time(w, i, 0);
+        if (!do_all_compare)
+            br_kv_of(w->nodes[i].engine)->options.sync_interval = 0;
     }
     for (uint32_t i = 0; i < count; i++)
         kv_put_many(w, i, i, 1, 1);
     world_run(w, 40 * S);
     for (uint32_t i = 1; i < count; i++)
-        while (world_join(w, 0, i) == BRUIT_EBUSY)
+        while (world_join(w, 0, i) != 0)
             world_run(w, 10 * MS);
     return w;
 }
@@ -48,7 +50,7 @@ static void test_a_member_catches_up_until_it_has_the_keys_of_all(void **state)
 {
     (void)state;
     for (uint64_t seed = 1; seed <= 5; seed++) {
-        struct world *w = join_islands(seed, 6);
+        struct world *w = join_islands(seed, 6, true);
         expect_no_false_claim(w, 4 * S);
         assert_true(knows_all(w, 0));
         assert_false(br_kv_is_catching_up(w->nodes[0].engine));
@@ -59,9 +61,9 @@ static void test_a_member_catches_up_until_it_has_the_keys_of_all(void **state)
 static void test_a_crowd_costs_each_member_few_comparisons(void **state)
 {
     (void)state;
-    struct world *w = join_islands(1, 60);
+    struct world *w = join_islands(1, 60, true);
     expect_no_false_claim(w, 5 * S);
-    assert_false(br_kv_is_catching_up(w->nodes[0].engine));
+    assert_int_equal(kv_stat(w, 0).sync, BRUIT_KV_EQUAL);
     assert_in_range(br_kv_of(w->nodes[0].engine)->sync.count, 16, 24);
     world_free(w);
 }
@@ -70,12 +72,30 @@ static void test_a_crowd_costs_each_member_few_comparisons(void **state)
 static void test_a_peer_out_of_reach_leaves_no_doubt_for_ever(void **state)
 {
     (void)state;
-    struct world *w = join_islands(1, 5);
+    struct world *w = join_islands(1, 5, true);
     world_run(w, 300 * MS);
     world_cut(w, 0, 1, true);
     expect_no_false_claim(w, 25 * S);
     assert_true(knows_all(w, 0));
     assert_false(br_kv_is_catching_up(w->nodes[0].engine));
+    world_free(w);
+}
+
+/* Only n0 compares, so no key reaches it through a third member. A backup asks it every 50 ms, for 5 s. */
+static void test_a_member_of_a_crowd_vouches_only_after_it_has_compared_with_all(void **state)
+{
+    (void)state;
+    struct world *w = join_islands(1, 40, false);
+    struct bruit_engine *engine = w->nodes[0].engine;
+    world_run(w, 10 * S);
+    assert_true(knows_all(w, 0));
+    assert_true(kv_stat(w, 0).keys < w->count);
+    for (bruit_time end = w->now + 5 * S; br_kv_is_catching_up(engine); world_run(w, 50 * MS)) {
+        assert_true(w->now < end);
+        br_kv_compare_with_rest(engine, w->now);
+        world_settle(w, 0);
+    }
+    assert_int_equal(kv_stat(w, 0).keys, w->count);
     world_free(w);
 }
 
@@ -85,6 +105,7 @@ int main(void)
         cmocka_unit_test(test_a_member_catches_up_until_it_has_the_keys_of_all),
         cmocka_unit_test(test_a_crowd_costs_each_member_few_comparisons),
         cmocka_unit_test(test_a_peer_out_of_reach_leaves_no_doubt_for_ever),
+        cmocka_unit_test(test_a_member_of_a_crowd_vouches_only_after_it_has_compared_with_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* When the next comparison begins, and with which peer. sync.c carries it out. */
 #include "base/check.h"
 #include "module/kv/core.h"
+#include "module/kv_hidden.h"
 
 /* The first delay after an incomplete comparison. */
 #define AGAIN (1 * BRUIT_SECOND)
@@ -109,6 +110,13 @@ static struct br_kv_meeting *find_meeting(struct br_kv *kv, bruit_node node)
     return NULL;
 }
 
+static void leave_out_of_sample(struct br_kv_sync *sync, bruit_node node)
+{
+    BR_ASSERT(node != 0);
+    sync->rest_first = sync->rest_first == 0 || node < sync->rest_first ? node : sync->rest_first;
+    sync->rest_last = node > sync->rest_last ? node : sync->rest_last;
+}
+
 /* Without a free place this is reservoir sampling, so that the members of a crowd do not all choose the same peers. */
 static void add_meeting(struct br_kv *kv, bruit_node node)
 {
@@ -121,6 +129,7 @@ static void add_meeting(struct br_kv *kv, bruit_node node)
         }
     if (place == NULL) {
         uint64_t drawn = bruit_host_random_below(kv->host, BR_KV_MEETINGS_MAX + (uint64_t)++sync->crowd_count);
+        leave_out_of_sample(sync, drawn < BR_KV_MEETINGS_MAX ? sync->meetings[drawn].node : node);
         if (drawn >= BR_KV_MEETINGS_MAX)
             return;
         place = &sync->meetings[drawn];
@@ -133,12 +142,39 @@ bool br_kv_sync_has_meetings(const struct br_kv *kv)
     return next_meeting(kv) != NULL;
 }
 
+/* Makes a meeting with the next peer of the rest, unless another one is due. */
+static void take_from_rest(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    while (sync->rest_first != 0 && next_meeting(kv) == NULL) {
+        bruit_node node = sync->rest_first++;
+        if (node == sync->rest_last)
+            sync->rest_first = sync->rest_last = 0;
+        if (bruit_host_is_peer(kv->host, node))
+            add_meeting(kv, node);
+    }
+    sync->is_rest_wanted = next_meeting(kv) != NULL;
+}
+
 /* A catch-up and a stop choose their own peers, and a failed comparison has its backoff. */
 void br_kv_sync_plan_meeting(struct br_kv *kv)
 {
+    if (kv->sync.is_rest_wanted)
+        take_from_rest(kv);
     const struct br_kv_meeting *next = next_meeting(kv);
+    bruit_time delay = kv->sync.is_rest_wanted ? 0 : MEETING_DELAY;
     if (next != NULL && !kv->catchup.is_active && !kv->is_leaving && kv->sync.failures == 0)
-        br_kv_sync_soon(kv, 0, next->tries == 0 ? MEETING_DELAY : AGAIN);
+        br_kv_sync_soon(kv, 0, next->tries == 0 ? delay : AGAIN);
+}
+
+void br_kv_compare_with_rest(struct bruit_engine *engine, bruit_time now)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    if (kv == NULL || kv->sync.rest_first == 0)
+        return;
+    bruit_host_input(kv->host, now);
+    kv->sync.is_rest_wanted = true;
+    br_kv_sync_plan_meeting(kv);
 }
 
 void br_kv_sync_end_meeting(struct br_kv *kv)
