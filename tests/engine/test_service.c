@@ -255,6 +255,74 @@ static void test_a_tied_service_says_why_it_is_critical(void **state)
     assert_string_equal(service->checks[BRUIT_SERVICE_ITEMS_MAX - 1].type, "process");
 }
 
+static void begin_stop(uint32_t node, enum bruit_stop_kind kind)
+{
+    assert_int_equal(bruit_stop(w->nodes[node].engine, kind, BRUIT_STOP_LIMIT, 5 * S, w->now), 0);
+    world_settle(w, node);
+}
+
+static int await_stop(uint32_t node)
+{
+    for (bruit_time end = w->now + 45 * S; !world_last_event(w, node, BRUIT_EVENT_STOP_DONE); world_run(w, MS))
+        assert_true(w->now < end);
+    return world_last_event(w, node, BRUIT_EVENT_STOP_DONE)->error;
+}
+
+/* n2 and n3 stop behind a cut of their own each, and only n3 has an instance that ends with it. */
+static void expect_report_of_removal(enum bruit_stop_kind kind)
+{
+    put_service(2, (struct bruit_service){.id = "a"});
+    put_service(3, (struct bruit_service){.id = "a", .flags = BRUIT_SERVICE_TIED});
+    world_run(w, S);
+    world_partition(w, 2, true);
+    world_partition(w, 3, true);
+    begin_stop(2, kind);
+    begin_stop(3, kind);
+    assert_int_not_equal(await_stop(2), BRUIT_EUNSENT);
+    assert_int_equal(await_stop(3), BRUIT_EUNSENT);
+}
+
+static void test_a_restart_behind_a_cut_reports_the_removal_of_a_tied_service(void **state)
+{
+    (void)state;
+    expect_report_of_removal(BRUIT_STOP_RESTART);
+}
+
+static void test_a_leave_behind_a_cut_reports_the_removal_of_a_tied_service(void **state)
+{
+    (void)state;
+    expect_report_of_removal(BRUIT_STOP_LEAVE);
+}
+
+static void test_a_stop_hands_the_removal_of_a_tied_service_over_after_a_short_cut(void **state)
+{
+    (void)state;
+    put_service(3, (struct bruit_service){.id = "a", .flags = BRUIT_SERVICE_TIED});
+    world_run(w, S);
+    world_partition(w, 3, true);
+    begin_stop(3, BRUIT_STOP_RESTART);
+    world_run(w, 1200 * MS);
+    world_partition(w, 3, false);
+    assert_int_equal(await_stop(3), 0);
+    world_kill(w, 3);
+    uint32_t holders = 0;
+    for (uint32_t i = 0; i < 3; i++)
+        holders += br_kv_reserved_exists(br_kv_of(w->nodes[i].engine));
+    assert_true(holders < 3);
+}
+
+static void test_members_with_tied_services_all_stop_without_a_report(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 4; i++)
+        put_service(i, (struct bruit_service){.id = "a", .flags = BRUIT_SERVICE_TIED});
+    world_run(w, S);
+    for (uint32_t i = 0; i < 4; i++)
+        begin_stop(i, BRUIT_STOP_RESTART);
+    for (uint32_t i = 0; i < 4; i++)
+        assert_int_equal(await_stop(i), 0);
+}
+
 static bool is_not_cut_off(const struct world *world)
 {
     return !bruit_is_cut_off(world->nodes[0].engine);
@@ -420,6 +488,10 @@ int main(void)
         TEST(test_services_of_a_crashed_member_keep_their_state_for_the_grace),
         TEST(test_a_hold_keeps_the_records_of_the_earlier_life_until_it_ends),
         TEST(test_a_tied_service_says_why_it_is_critical),
+        TEST(test_a_restart_behind_a_cut_reports_the_removal_of_a_tied_service),
+        TEST(test_a_leave_behind_a_cut_reports_the_removal_of_a_tied_service),
+        TEST(test_a_stop_hands_the_removal_of_a_tied_service_over_after_a_short_cut),
+        TEST(test_members_with_tied_services_all_stop_without_a_report),
         TEST(test_a_cut_changes_all_and_ends_some_seconds_after_the_healing),
         TEST(test_a_service_that_ended_behind_a_cut_does_not_pass_at_the_healing),
         TEST(test_neither_does_it_pass_at_the_member_that_was_cut_off),

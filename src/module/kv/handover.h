@@ -28,6 +28,11 @@ struct br_kv_handover {
      * 0: never. Services do not count, because their members publish them again.
      */
     bruit_time unsettled_at;
+    /*
+     * The last removal of a tied service at the end of this process, which no successor may repeat; counter 0: none.
+     * It is no part of `owed`, because members that all stop at once would otherwise each report their own.
+     */
+    struct br_kv_dot removal;
     struct br_kv_stopper *stoppers; /* owned; by node */
     uint32_t stopper_capacity;
 

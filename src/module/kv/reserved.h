@@ -47,6 +47,8 @@ bool br_kv_reserved_fits(const struct br_kv *kv, size_t size);
 bool br_kv_reserved_next_seal(struct br_kv *kv, struct bruit_bytes key, uint64_t *seal);
 /* Replaces all values of a key; an empty `value` deletes them. Returns 0, or an error of bruit_kv_put(). */
 int br_kv_reserved_write(struct br_kv *kv, struct bruit_bytes key, struct bruit_bytes value);
+/* Our last write has removed a tied service. A stop must hand it to a member that stays, or report it. */
+void br_kv_reserved_owe_removal(struct br_kv *kv);
 /* We have all that some peer had at this time: the beginning of the last complete comparison. */
 bruit_time br_kv_reserved_fresh_since(const struct br_kv *kv);
 /* Would another member hear of a write now? */

@@ -154,24 +154,32 @@ static void on_service_time(void *self)
         br_service_review_presence(services);
 }
 
-/* Others take an announced restart for the same life, so they would never see the end of a tied service. */
-static void on_service_restart(void *self)
-{
-    br_service_end_own_process(self);
-}
-
 /* A member that leaves takes its services away at once, however long its hand-over lasts. */
-static void on_service_stop(void *self, enum bruit_stop_kind kind)
+static void remove_services_at_leave(struct br_services *services)
 {
-    struct br_services *services = self;
-    if (kind != BRUIT_STOP_LEAVE) {
-        br_service_end_own_process(services);
-        return;
-    }
     services->is_leaving = true;
     services->hold_until = 0;
     br_service_own_fini(services);
     br_service_repair(services);
+}
+
+static void on_service_stop(void *self, enum bruit_stop_kind kind)
+{
+    struct br_services *services = self;
+    uint32_t write_count = services->write_count;
+    bool had_tied = br_service_has_tied(services, br_service_own_name(services));
+    if (kind == BRUIT_STOP_LEAVE)
+        remove_services_at_leave(services);
+    else
+        br_service_end_own_process(services);
+    if (had_tied && services->write_count != write_count)
+        br_kv_reserved_owe_removal(services->kv);
+}
+
+/* Others take an announced restart for the same life, so they would never see the end of a tied service. */
+static void on_service_restart(void *self)
+{
+    on_service_stop(self, BRUIT_STOP_RESTART);
 }
 
 static int init_services(void *self, struct bruit_host *host)

@@ -55,6 +55,12 @@ void br_kv_handover_on_write(struct br_kv *kv)
     h->unconfirmed++;
 }
 
+void br_kv_reserved_owe_removal(struct br_kv *kv)
+{
+    BR_ASSERT(kv->store.counter > 0);
+    kv->handover.removal = (struct br_kv_dot){.actor = kv->store.actor, .counter = kv->store.counter};
+}
+
 /* The peers of a minority may all stop before the cut ends, so what they confirm has not spread. */
 void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
 {
@@ -192,6 +198,7 @@ struct peer_context {
     struct br_kv_digest digest;
     struct br_kv_context listed;
     bool is_incomplete;
+    bool lacks_removal;
     bool has_archive; /* releases before 0.3 forget an actor without values instead */
     uint64_t archive; /* the sum; 0: it is empty */
 };
@@ -306,7 +313,7 @@ static uint64_t count_unconfirmed(const struct br_kv_handover *h, bruit_time spr
 {
     if (h->missing != UINT64_MAX)
         return h->missing;
-    return h->unconfirmed > 0 ? h->unconfirmed : h->unsettled_at > spread_until;
+    return h->unconfirmed > 0 ? h->unconfirmed : h->unsettled_at > spread_until || h->removal.counter > 0;
 }
 
 /* Do members return that we cannot hand over to, and none with a disk? Then our leave ends keys of any age. */
@@ -428,6 +435,8 @@ static bool read_missing(struct br_kv *kv, enum br_kv_kind kind, bruit_node from
     bool is_read = !r->failed && br_kv_context_decode(&theirs->listed, br_reader_rest(r), NULL) == 0;
     if (is_read)
         *missing = count_unseen(kv, theirs);
+    if (is_read && kv->handover.removal.counter > 0)
+        theirs->lacks_removal = count_unseen_of(kv, theirs, kv->handover.removal) > 0;
     br_kv_context_fini(&theirs->listed);
     return is_read;
 }
@@ -511,6 +520,7 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
     h->missing_anywhere = missing < h->missing_anywhere ? missing : h->missing_anywhere;
     if (!stays)
         return true;
+    missing = missing > 0 ? missing : theirs.lacks_removal;
     h->progress += missing < h->missing;
     h->missing = missing < h->missing ? missing : h->missing;
     h->is_done = missing == 0;
