@@ -146,6 +146,7 @@ struct bruit_host {
     struct br_rng rng;
     br_recall_fn recall;                /* or NULL */
     void (*on_revocation)(void *self);  /* or NULL */
+    void (*on_silence)(void *self, bruit_node node); /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
     struct bruit_handover handover;     /* at the last look */
     bool has_failed_disk;               /* br_host_note_disk_failed() */

@@ -324,6 +324,17 @@ void br_host_doubt(struct bruit_host *host)
         br_sync_doubt(&engine->sync, br_successors_first(&engine->gossip.successors), engine->core.now);
 }
 
+void br_host_set_on_silence(struct bruit_host *host, void (*on_silence)(void *self, bruit_node node))
+{
+    host->on_silence = on_silence;
+}
+
+bruit_node br_host_peer_successor(struct bruit_host *host)
+{
+    BR_ASSERT(host->module->capability != 0);
+    return br_successors_find_peers(&host->engine->gossip.successors, host->module->capability)[0];
+}
+
 size_t bruit_host_message_room(const struct bruit_host *host)
 {
     return br_carry_room(host->engine);

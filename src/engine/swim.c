@@ -216,8 +216,17 @@ static void accuse(struct bruit_engine *engine)
     (void)br_claim_suspect(engine, &suspect); /* without memory: the next round will accuse it again */
 }
 
+static void tell_silence(struct bruit_engine *engine, uint32_t slot)
+{
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].on_silence != NULL)
+            engine->hosts[i].on_silence(engine->hosts[i].state, slot);
+}
+
 static void tick_probe(struct bruit_engine *engine)
 {
+    if (br_probe_is_late(&engine->probe, engine->core.now))
+        tell_silence(engine, engine->probe.slot);
     for (;;) {
         switch (br_probe_tick(&engine->probe, engine->core.now)) {
         case BR_PROBE_NOTHING: return;

@@ -52,6 +52,11 @@ int br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const st
 /* We have told or learnt something that may have been lost on its way to our successor: see br_sync_doubt(). */
 void br_host_doubt(struct bruit_host *host);
 
+/* `on_silence` is called when a member has not answered the ping of our probe in time. Relays may still reach it. */
+void br_host_set_on_silence(struct bruit_host *host, void (*on_silence)(void *self, bruit_node node));
+/* For a module with a capability: the next peer on the ring of gossip (spread/successors.h), or 0. */
+bruit_node br_host_peer_successor(struct bruit_host *host);
+
 /* Broadcasts with order 0 what goes with the join of a new member. In a storm of joins it is sent less often. */
 void br_host_broadcast_join(struct bruit_host *host, struct bruit_bytes message);
 /* The factor by which a storm of joins lengthens the rounds of gossip: 1 without one. */

@@ -33,6 +33,7 @@ package engine
 // #include "module/kv/replication/schedule.c"
 // #include "module/kv/replication/search.c"
 // #include "module/kv/replication/serve.c"
+// #include "module/kv/replication/silence.c"
 // #include "module/kv/replication/stoppers.c"
 // #include "module/kv/replication/sync.c"
 // #include "module/kv/replication/sync_archive.c"

@@ -223,7 +223,7 @@ static enum br_probe_event conclude_probe(struct br_probe *p, bruit_time now)
 
 static enum br_probe_event let_time_pass(struct br_probe *p, bruit_time now)
 {
-    if (p->stage == BR_PROBE_DIRECT && now >= p->ask_at)
+    if (br_probe_is_late(p, now))
         ask_others(p, now);
     if (p->stage == BR_PROBE_ASKED && now >= p->deadline)
         return conclude_probe(p, now);

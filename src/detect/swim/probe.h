@@ -85,6 +85,12 @@ void br_probe_fini(struct br_probe *p);
 
 bruit_time br_probe_deadline(const struct br_probe *p);
 
+/* Has the ping to `slot` had no answer in time, so that the next tick asks the relays? */
+static inline bool br_probe_is_late(const struct br_probe *p, bruit_time now)
+{
+    return p->stage == BR_PROBE_DIRECT && now >= p->ask_at;
+}
+
 /* Does what is due at `now`. Call it until it returns BR_PROBE_NOTHING. */
 enum br_probe_event br_probe_tick(struct br_probe *p, bruit_time now);
 

@@ -74,6 +74,7 @@ static int commit_change(struct br_kv *kv, struct change *change, struct br_kv_m
     br_kv_handover_on_change(kv, change->key);
     br_kv_notify_watchers(kv);
     br_kv_sync_wake(kv);
+    br_kv_silence_on_change(kv);
     return 0;
 }
 

@@ -43,6 +43,7 @@
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
 #include "module/kv/reserved.h"
+#include "module/kv/silence.h"
 #include "module/kv/upgrade.h"
 #include "module/kv/waits.h"
 
@@ -68,6 +69,7 @@ struct br_kv {
     struct br_kv_log log;
     struct br_kv_feeds feeds;
     struct br_kv_sync sync;
+    struct br_kv_silence silence;
     struct br_kv_catchup catchup;
     struct br_kv_server server;
     struct br_kv_budget budget;

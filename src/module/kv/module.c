@@ -10,6 +10,7 @@
  *   alarms       values that expire or whose owner is given up; tombstones to remove
  *   owners       the phases of owners that are away
  *   bursts       pulls, offers, and the expiry of the log
+ *   silence      pings after a sign of a short cut; a digest to our successor after the last change
  *   backlog      ends old broadcasts
  *   full         repeats the notice that we refuse writes
  */
@@ -144,7 +145,7 @@ static bruit_time kv_deadline(const void *self)
     next = br_time_min(next, br_time_min(br_kv_expiry_deadline(kv), kv->gossip.expire_at));
     next = br_time_min(next, br_time_min(kv->feeds.due_at, br_kv_log_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
-    next = br_time_min(next, br_kv_owners_deadline(kv));
+    next = br_time_min(next, br_time_min(br_kv_owners_deadline(kv), br_kv_silence_deadline(kv)));
     return next <= br_kv_now(kv) ? 0 : next;
 }
 
@@ -183,6 +184,7 @@ static void kv_on_time(void *self)
     br_kv_serve_tick(kv);
     br_kv_catchup_tick(kv);
     br_kv_sync_tick(kv);
+    br_kv_silence_tick(kv);
     br_kv_log_expire(kv);
     br_kv_expire_broadcasts(kv);
     br_kv_feeds_tick(kv);
@@ -311,6 +313,8 @@ static int kv_init(void *self, struct bruit_host *host)
     br_kv_lives_init(kv);
     br_kv_owners_init(kv);
     br_kv_sync_init(kv);
+    br_kv_silence_init(kv);
+    br_host_set_on_silence(host, br_kv_on_silence);
     br_kv_catchup_init(kv);
     br_kv_log_init(kv);
     open_store(kv);

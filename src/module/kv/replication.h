@@ -8,6 +8,7 @@
  *     replication/feed.c        bursts: detects and offers ours, and pulls those of others
  *     replication/schedule.c    comparison with a peer: when, and with which one
  *     replication/search.c      comparison with a peer: finds one that answers
+ *     replication/silence.c     repairs soon after a cut that has failed nobody (silence.h)
  *     replication/catchup.c     the first comparisons after a start; when the store is synced
  *     replication/doubt.c       signs of a store that we could not compare with
  *     replication/sync.c        comparison with a peer: asks the questions
@@ -206,6 +207,8 @@ void br_kv_feeds_tick(struct br_kv *kv);
 void br_kv_feeds_verify(const struct br_kv *kv);
 /* Sends our exposed write to the others: by gossip, or as part of a burst. */
 void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
+/* Tells all peers that they can pull the writes up to `dot` from us. */
+void br_kv_broadcast_offer(struct br_kv *kv, struct br_kv_dot dot);
 /* Are we pulling the writes of this actor? And does any feed know of writes that we lack? */
 bool br_kv_is_following(const struct br_kv *kv, uint64_t actor);
 bool br_kv_feeds_are_behind(const struct br_kv *kv);
@@ -351,6 +354,8 @@ void br_kv_sync_wake(struct br_kv *kv);
 void br_kv_sync_with(struct br_kv *kv, bruit_node node);
 /* Has the peer ignored the first question of this comparison? */
 bool br_kv_sync_is_unanswered(const struct br_kv *kv);
+/* Asks `node` to compare with us, if its store differs. */
+void br_kv_send_turn(struct br_kv *kv, bruit_node node);
 /* Plans the comparison that `node` has asked for. */
 void br_kv_sync_turn(struct br_kv *kv, bruit_node node);
 /* A comparison has ended. Plans the next one: soon after a failure, otherwise after the usual interval. */

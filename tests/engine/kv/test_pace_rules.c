@@ -204,7 +204,7 @@ static void test_after_a_silent_peer_comparisons_follow_each_other_quickly(void 
     (void)state;
     options.sync_interval = 1000 * S;
     begin(2);
-    kv_put(w, 0, "key", "value");
+    tell_write(1, 1, 0);
     give_turn();
     assert_int_equal(await(PING, 3 * S), 2);
     begin_session(2, BR_KV_LEAVES, 0, ANSWER);

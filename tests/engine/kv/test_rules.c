@@ -809,6 +809,7 @@ static void test_a_gap_brings_a_comparison_and_failures_double_the_pause(void **
         say_digest(1, heard[1][BR_KV_DIGEST].session.id, ANSWER, (struct br_kv_digest){.root = 1});
         assert_in_range(time_to_compare(70 * S, &peer), pause - 10 * MS, 2 * pause + 100 * MS);
     }
+    (void)count_of(1, TURN); /* the digests that followed the two writes */
     answer_context(their_dot(3));
     (void)EXPECT_ONE(1, BR_KV_BRANCHES);
     begin_session(1, BR_KV_LEAVES, heard[1][BR_KV_BRANCHES].session.id, ANSWER);

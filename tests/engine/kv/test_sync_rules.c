@@ -419,6 +419,7 @@ static void test_a_newcomer_that_lacks_1024_keys_is_left_to_compare_but_only_onc
     begin(1);
     push_theirs(1, 1024);
     assert_int_equal(await(BR_KV_DIGEST, 15 * S), 1);
+    (void)count_of(1, TURN); /* the digest that followed the change */
     answer_with(0, 0, 0, BR_KV_NEW);
     EXPECT_NONE(1, BR_KV_BRANCHES);
     struct br_reader *r = &EXPECT_ONE(1, TURN)->body;

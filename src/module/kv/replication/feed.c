@@ -144,17 +144,22 @@ bool br_kv_feeds_are_behind(const struct br_kv *kv)
 
 /* ------------------------------------------------------------------ offering */
 
-/* The writer also gossips its newest write. Members of version 0.1 ignore offers, but see the gap and compare. */
-static void send_offer(struct br_kv *kv, struct br_kv_feed *feed)
+void br_kv_broadcast_offer(struct br_kv *kv, struct br_kv_dot dot)
 {
     uint8_t bytes[BR_KV_BEGIN_MAX + 32];
     struct br_writer w;
-    struct br_kv_dot dot = {feed->actor, feed->logged};
     BR_ASSERT(dot.counter > 0);
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_begin_extension(&w, BR_KV_OFFER, br_kv_own_name(kv));
     br_kv_write_dot(&w, dot);
     (void)br_kv_broadcast(kv, br_writer_bytes(&w)); /* lost: a comparison spreads the writes */
+}
+
+/* The writer also gossips its newest write. Members of version 0.1 ignore offers, but see the gap and compare. */
+static void send_offer(struct br_kv *kv, struct br_kv_feed *feed)
+{
+    struct br_kv_dot dot = {feed->actor, feed->logged};
+    br_kv_broadcast_offer(kv, dot);
     if (feed->last_item != NULL && br_time_since(feed->logged_at, br_kv_now(kv)) < IDLE_TIME)
         br_kv_gossip_write(kv, dot, feed->last_item);
     br_buf_drop(kv->alloc, feed->last_item);
@@ -193,6 +198,7 @@ void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
     bool is_logged = br_kv_log_append(kv, dot, bytes); /* gossiped writes too, so that batches have no gaps */
     if (!is_logged && br_kv_next_peer(kv, 0) == 0)
         return;
+    br_kv_silence_on_publish(kv, dot);
     struct br_kv_feed *feed = is_burst && is_logged ? open_feed(kv, dot.actor) : NULL;
     if (feed == NULL) {
         br_kv_gossip_write(kv, dot, item);

@@ -223,6 +223,7 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         return;
     }
     uint64_t identity = kv_identity_of(kv, plain);
+    br_kv_silence_on_echo(kv, write.dot, false);
     if (tell.ack == 0 && is_echo(kv, write.dot.counter, identity))
         return;
     int status = br_kv_apply_write(kv, &write, &merged);
@@ -285,6 +286,7 @@ void br_kv_on_announce(struct br_kv *kv, struct br_reader *r)
         return;
     }
     br_kv_health_on_dot(kv, a.dot);
+    br_kv_silence_on_echo(kv, a.dot, false);
     if (br_kv_context_covers(&kv->store.context, a.dot))
         (void)is_echo(kv, a.dot.counter, a.dot.actor); /* only for its effect on our broadcast */
     else if (from != 0 && !is_fetched(kv, a.dot))

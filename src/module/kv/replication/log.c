@@ -175,6 +175,7 @@ void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r)
     br_kv_read_position(r, &pull);
     if (r->failed)
         return;
+    br_kv_silence_on_echo(kv, pull.after, true);
     /* After a long pause of this process, the log has writes that were replaced long ago. */
     br_kv_log_expire(kv);
     struct batch batch = {.to = from, .last = pull.after, .size_wanted = allowed_size(kv, pull.extent)};

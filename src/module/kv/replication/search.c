@@ -45,4 +45,5 @@ void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t me
         br_kv_catchup_on_answer(kv, from, flags, members);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)
         br_kv_sync_with(kv, from);
+    br_kv_silence_on_pong(kv, from);
 }

@@ -479,18 +479,11 @@ void br_kv_sync_fini(struct br_kv *kv)
 static void give_turn(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
-    uint8_t bytes[BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX];
-    struct br_writer w;
     struct br_kv_digest ours = br_kv_own_digest(kv, sync->salt);
     if (ours.root == sync->digest.root && ours.context == sync->digest.context &&
         (sync->their_archive == kv->store.context.archive.sum || !sync->has_archive))
         return;
-    br_writer_init(&w, bytes, sizeof bytes);
-    br_kv_begin_session(kv, &w, BR_KV_DIGEST, 0, BR_KV_TURN);
-    br_kv_write_digest(&w, &ours);
-    br_kv_write_trailer(kv, &w);
-    BR_ASSERT(!w.failed);
-    (void)br_kv_send(kv, sync->node, br_writer_bytes(&w)); /* lost: they will compare by themselves */
+    br_kv_send_turn(kv, sync->node);
 }
 
 /*
