@@ -289,6 +289,8 @@ def test_commands_work_without_http(lab):
     refused(run(agent, "service show", "wbe"), "did you mean 'web'?")
     refused(run(agent, "check pass", "w1"), "did you mean its check 'service:w1'?")
     refused(run(agent, "service register", "db"), "write -name=db")
+    for flag in ("-http", "-tcp", "-grpc"):
+        refused(run(agent, "service register", "-name=db", flag + "="), flag + " is empty")
     refused(run(agent, "maintenance", "-enable", "-service="), "-service is empty")
     result(agent, "service deregister", "w1")
     same(result(agent, "service list", "-local"), {"services": [{"id": "web", "name": "web", "status": "passing"}]})

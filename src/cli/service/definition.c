@@ -62,6 +62,16 @@ static bool has_port_or_scheme(const char *address)
     return strpbrk(address, "/[") != NULL || (colon != NULL && colon == strrchr(address, ':'));
 }
 
+/* An unset variable of a script gives such a flag. Returns its name, or NULL. */
+static const char *find_empty_check_flag(const struct br_service_flags *options)
+{
+    const char *const flags[][2] = {{"http", options->http}, {"tcp", options->tcp}, {"grpc", options->grpc}};
+    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++)
+        if (flags[i][1] != NULL && flags[i][1][0] == 0)
+            return flags[i][0];
+    return NULL;
+}
+
 int br_cli_read_service_flags(json_t **set, const struct br_service_flags *options, char why[BR_WHY_MAX])
 {
     struct br_json json = {.layout = BR_JSON_COMPACT};
@@ -78,6 +88,9 @@ int br_cli_read_service_flags(json_t **set, const struct br_service_flags *optio
             options->address);
     if (options->port < 0 || options->port > UINT16_MAX)
         return br_why(why, BRUIT_EINVAL, "Invalid port: write 0 to 65535");
+    const char *empty = find_empty_check_flag(options);
+    if (empty != NULL)
+        return br_why(why, BRUIT_EINVAL, "-%s is empty: give what to check, or leave the flag out", empty);
     if (options->interval != 0 && options->http == NULL && options->tcp == NULL && options->grpc == NULL)
         return br_why(why, BRUIT_EINVAL, "-interval needs a check: add -http, -tcp or -grpc");
     write_flag_service(&json, options);
