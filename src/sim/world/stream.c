@@ -472,14 +472,37 @@ static void close_for_process(struct br_sim_node *node, const struct br_sim_line
     end_at_peer(node, line, line->is_watched ? 0 : BRUIT_ERESET);
 }
 
+/*
+ * A FIN never overtakes data that waits for another try, so the end outlives the process. Behind a rule it does not,
+ * because a scenario says "the host dies" as a rule and a kill.
+ */
+static bool must_linger(struct br_sim_node *node, const struct br_sim_line *line)
+{
+    struct br_sim_effect effect;
+    if (!line->is_watched || line->retry_at <= node->shard->now)
+        return false;
+    br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
+    return !effect.block;
+}
+
 void br_sim_streams_reset(struct br_sim_node *node)
 {
     for (const struct br_sim_packet *packet = node->inbox; packet != NULL; packet = packet->next)
         if (packet->kind == BR_SIM_CONNECT)
             br_sim_stream_refuse(node, packet);
-    for (uint32_t i = 0; i < node->line_count; i++)
-        close_for_process(node, &node->lines[i]);
-    node->line_count = 0;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < node->line_count; i++) {
+        struct br_sim_line *line = &node->lines[i];
+        if (!must_linger(node, line)) {
+            close_for_process(node, line);
+            continue;
+        }
+        if (line->stream != 0)
+            say(node, line, BR_SIM_END, 0);
+        line->stream = 0;
+        node->lines[kept++] = *line;
+    }
+    node->line_count = kept;
 }
 
 /* ---- faults that know both ends, and so run on the caller's thread ---- */
