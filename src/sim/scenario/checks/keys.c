@@ -17,6 +17,8 @@
 #include <bruit/kv.h>
 #include <bruit/service.h>
 
+#include <bruit/status.h>
+
 #include <stdlib.h>
 
 /* ------------------------------------------------------------------ the ledger */
@@ -229,7 +231,8 @@ static bool must_survive_crash(const struct br_run *run, const struct value *val
            is_on_disk(run, value, node);
 }
 
-static void judge_shown(struct br_run *run, struct value *value, uint32_t node, bool is_durable)
+static void judge_shown(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node,
+                        bool is_durable)
 {
     struct copy *copy = &value->copies[node];
     copy->shown_since = br_time_min(copy->shown_since, br_run_now(run));
@@ -240,7 +243,7 @@ static void judge_shown(struct br_run *run, struct value *value, uint32_t node, 
         br_run_applies(run, &br_check_keys);
     if (lifetime_of(value) == BRUIT_KV_PERMANENT)
         return;
-    const char *overstay = br_find_overstay(run, value, node, copy->shown_since);
+    const char *overstay = br_find_overstay(run, ledger, value, node, copy->shown_since);
     if (overstay != NULL) {
         find(run, &br_check_lifetimes, value, node, overstay);
         value->is_overwritten = true; /* one finding for one value */
@@ -280,7 +283,7 @@ static void judge_bytes(struct br_run *run, struct value *value, uint32_t node)
 }
 
 /* A copy has one deadline to arrive and one to go. Only at these could a finding have come. */
-static void count_deadlines(struct br_run *run, struct value *value, uint32_t node)
+static void count_deadlines(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node)
 {
     struct copy *copy = &value->copies[node];
     if (!copy->was_due && node != value->writer && !value->may_end && !copy->may_hide &&
@@ -289,13 +292,13 @@ static void count_deadlines(struct br_run *run, struct value *value, uint32_t no
         br_run_applies(run, &br_check_replication);
     }
     if (copy->last_shown_since != 0 && lifetime_of(value) != BRUIT_KV_PERMANENT &&
-        br_find_overstay(run, value, node, copy->last_shown_since) != NULL) {
+        br_find_overstay(run, ledger, value, node, copy->last_shown_since) != NULL) {
         copy->last_shown_since = 0;
         br_run_applies(run, &br_check_lifetimes);
     }
 }
 
-static void judge_copy(struct br_run *run, struct value *value, uint32_t node)
+static void judge_copy(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node)
 {
     struct copy *copy = &value->copies[node];
     struct bruit_kv_entry entry;
@@ -305,9 +308,9 @@ static void judge_copy(struct br_run *run, struct value *value, uint32_t node)
     copy->is_owed_when_synced = copy->is_owed_when_synced && !has_given_up(run, node);
     if (copy->is_owed_when_synced && !copy->is_owed && !value->may_end)
         br_run_applies(run, &br_check_synced);
-    count_deadlines(run, value, node);
+    count_deadlines(run, ledger, value, node);
     if (bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0)
-        judge_shown(run, value, node, entry.is_durable);
+        judge_shown(run, ledger, value, node, entry.is_durable);
     else
         judge_missing(run, value, node);
 }
@@ -317,12 +320,14 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
     struct ledger *ledger = state;
     if (ledger != NULL && event->type == BRUIT_EVENT_LEAVE_DONE)
         br_judge_stop(run, ledger, node, event->error);
+    if (ledger != NULL && event->type == BRUIT_EVENT_CUT_OFF && !event->changes)
+        ledger->rejoined_at[node] = br_run_now(run);
     if (ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED)
         note_serving(ledger, node, SERVING_BEGUN);
     for (uint32_t i = 0; ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED && i < ledger->count; i++) {
         ledger->values[i]->may_end |= br_may_have_ended(run, ledger, ledger->values[i]);
         br_follow_hiding(run, ledger, ledger->values[i]);
-        judge_copy(run, ledger->values[i], node);
+        judge_copy(run, ledger, ledger->values[i], node);
     }
 }
 
@@ -352,7 +357,7 @@ static void look(struct br_run *run, void *state)
         value->may_end |= br_may_have_ended(run, ledger, value);
         br_follow_hiding(run, ledger, value);
         for (uint32_t node = 0; node < run->count; node++)
-            judge_copy(run, value, node);
+            judge_copy(run, ledger, value, node);
         if (is_stored_by_its_owner(run, value))
             note_serving(ledger, value->owner, SERVING_STORED);
         if (value->is_overwritten)

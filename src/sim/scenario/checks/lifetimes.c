@@ -194,8 +194,12 @@ bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, co
 
 /* ------------------------------------------------------------------ values must end */
 
-/* Since when the node has known that the owner has ended, and has had the right to act on it; or BRUIT_NEVER. */
-static bruit_time knows_of_end_since(const struct br_run *run, uint32_t node, uint32_t owner)
+/*
+ * Since when the node has known that the owner has ended, and has had the right to act on it; or BRUIT_NEVER. After a
+ * cut "it counts the 30 s from when it knows that it is back in a majority". The check "majority" bounds that.
+ */
+static bruit_time knows_of_end_since(const struct br_run *run, const struct ledger *ledger, uint32_t node,
+                                     uint32_t owner)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
     const struct br_truth_pair *pair = br_truth_pair(run, node, owner);
@@ -203,7 +207,7 @@ static bruit_time knows_of_end_since(const struct br_run *run, uint32_t node, ui
         return BRUIT_NEVER;
     bool has_seen_crash = br_truth_saw_end(run, node, owner) && !run->nodes[owner].has_announced;
     bool is_sure = truth->standing == BR_STANDING_MAJORITY;
-    bruit_time since = is_sure ? truth->standing_since : BRUIT_NEVER;
+    bruit_time since = is_sure ? br_time_max(truth->standing_since, ledger->rejoined_at[node]) : BRUIT_NEVER;
     return br_time_max(br_time_max(pair->lists_since, truth->sound_since), has_seen_crash ? 0 : since);
 }
 
@@ -234,8 +238,8 @@ static bruit_time way_max(const struct br_run *run)
 }
 
 /* NULL if the node may still show the value, otherwise why it must not. */
-const char *br_find_overstay(const struct br_run *run, const struct value *value, uint32_t node,
-                             bruit_time shown_since)
+const char *br_find_overstay(const struct br_run *run, const struct ledger *ledger, const struct value *value,
+                             uint32_t node, bruit_time shown_since)
 {
     shown_since = br_time_max(shown_since, run->truth->nodes[node].sound_since);
     bruit_time peace_since = br_time_max(shown_since, br_truth_at_peace_since(run, node));
@@ -246,7 +250,7 @@ const char *br_find_overstay(const struct br_run *run, const struct value *value
         return is_over ? "shows a value after its time" : NULL;
     }
     bruit_time known_since =
-        br_time_max(br_time_max(shown_since, knows_of_end_since(run, node, value->owner)),
+        br_time_max(br_time_max(shown_since, knows_of_end_since(run, ledger, node, value->owner)),
                     may_end_since(run, value, node));
     if (br_truth_has_lasted(run, known_since, OWNER_GRACE_MAX) &&
         br_truth_has_lasted(run, peace_since, OWNER_GRACE_MAX))

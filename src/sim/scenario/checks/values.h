@@ -72,6 +72,7 @@ struct ledger {
     /* By the node that stops and another: since when the path between them was clear when that stop was done. */
     bruit_time clear_at_stop[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
     bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
+    bruit_time rejoined_at[BR_TRUTH_NODES_MAX]; /* when it last said that it is no longer cut off */
     /*
      * By observer and subject: since when the observer has taken the subject for gone and may have been right. A start
      * moves it on by the observer's downtime.
@@ -86,8 +87,8 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger);
 void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t node, bool has_disk);
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value);
 bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value);
-const char *br_find_overstay(const struct br_run *run, const struct value *value, uint32_t node,
-                             bruit_time shown_since);
+const char *br_find_overstay(const struct br_run *run, const struct ledger *ledger, const struct value *value,
+                             uint32_t node, bruit_time shown_since);
 
 /* handover.c: a node is seen not to stop; its stop is done; its process ends; and at each look. */
 void br_note_running(const struct br_run *run, struct ledger *ledger, uint32_t node);
