@@ -17,6 +17,7 @@ static const char *const document_keys[BR_SERF_STATE_KEYS] = {
     [BR_SERF_STATE_STATUS_LTIMES] = "StatusLTimes",
     [BR_SERF_STATE_UNREACHED] = "Unreached",
     [BR_SERF_STATE_STOPPING] = "Stopping",
+    [BR_SERF_STATE_GRACE] = "Grace",
 };
 
 enum br_serf_state_key br_document_key(const char *key)
@@ -54,6 +55,7 @@ static void write_default(struct br_writer *w, enum br_serf_state_key key)
     case BR_SERF_STATE_STATUS_LTIMES: br_mp_write_map(w, 0); break;
     case BR_SERF_STATE_UNREACHED:
     case BR_SERF_STATE_STOPPING:
+    case BR_SERF_STATE_GRACE:
     case BR_SERF_STATE_KEYS: break;
     }
 }

@@ -51,6 +51,15 @@ int br_remembered_begin(struct bruit_engine *engine, uint32_t join_flags, bruit_
  */
 int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *member);
 
+/* ---- in a sync ---- */
+
+struct bruit_document;
+
+/* Writes the key and the value of the record as two strings. 0, or BRUIT_ENOMEM. */
+int br_remembered_export(struct bruit_document *document, const struct br_remembered *member);
+/* Lists a failed member that a peer names, unless we know it or have pruned it. Returns whether it is failed now. */
+bool br_remembered_adopt(const struct bruit_engine *engine, const struct br_remembered *member);
+
 /* ---- records; `wall_ms` is the present time since 1970 ---- */
 
 #define BR_REMEMBERED_KEY_MAX (1 + BRUIT_NAME_MAX)

@@ -221,6 +221,49 @@ static void test_services_of_a_crashed_member_keep_their_state_for_the_grace(voi
     assert_true(presence("n1") == BRUIT_ABSENT && presence("nobody") == BRUIT_ABSENT);
 }
 
+static bool passes_at(uint32_t node)
+{
+    const struct bruit_instance *instance = bruit_service_find(w->nodes[node].engine, bruit_text("n1"), "a");
+    return instance != NULL && instance->health == PASSING;
+}
+
+static void start_through(uint32_t node, uint32_t seed)
+{
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(bruit_service_set_grace(w->nodes[node].engine, 100 * S), 0);
+    assert_int_equal(world_join(w, node, seed), 0);
+    world_run(w, S);
+    assert_true(bruit_service_is_synced(w->nodes[node].engine));
+}
+
+/* Each newcomer joins the one before it: while n1 is alive, suspect, failed, and forgotten by the view. */
+static void test_members_that_start_during_a_restart_share_its_grace(void **state)
+{
+    uint32_t last = 0;
+    (void)state;
+    for (uint32_t node = 0; node < 4; node++)
+        assert_int_equal(bruit_service_set_grace(w->nodes[node].engine, 100 * S), 0);
+    put(1, "a", PASSING);
+    world_run(w, S);
+    assert_int_equal(bruit_announce_restart(w->nodes[1].engine, w->now), 0);
+    world_settle(w, 1);
+    world_run(w, BRUIT_RESTART_LEAD);
+    world_kill(w, 1);
+    for (unsigned i = 0; i < 11; i++) {
+        uint32_t seed = last;
+        start_through(last = world_add(w), seed);
+        assert_true(passes_at(last));
+        world_run(w, i < 8 ? 0 : 25 * S);
+    }
+    for (uint32_t node = 2; node <= last; node++)
+        assert_true(passes_at(node));
+    world_run(w, 40 * S);
+    for (uint32_t node = 2; node <= last; node++)
+        assert_false(passes_at(node));
+    start_through(last = world_add(w), 0);
+    assert_false(passes_at(last));
+}
+
 static void test_a_hold_keeps_the_records_of_the_earlier_life_until_it_ends(void **state)
 {
     (void)state;
@@ -486,6 +529,7 @@ int main(void)
         TEST(test_too_many_members_stand_for_all),
         TEST(test_the_checks_of_a_member_count_for_its_services_alone),
         TEST(test_services_of_a_crashed_member_keep_their_state_for_the_grace),
+        TEST(test_members_that_start_during_a_restart_share_its_grace),
         TEST(test_a_hold_keeps_the_records_of_the_earlier_life_until_it_ends),
         TEST(test_a_tied_service_says_why_it_is_critical),
         TEST(test_a_restart_behind_a_cut_reports_the_removal_of_a_tied_service),

@@ -54,6 +54,7 @@ package engine
 // #include "module/serf/status/unreached.c"
 // #include "module/serf/status/verify.c"
 // #include "module/serf/vivaldi.c"
+// #include "module/service/grace.c"
 // #include "module/service/module.c"
 // #include "module/service/own.c"
 // #include "module/service/presence.c"

@@ -10,6 +10,7 @@
  *     own.c      our services, and the repair of our records
  *     read.c     the services of all members, and which of them changed
  *     presence.c whether the services of a member count: failures, restarts, and cuts
+ *     grace.c    tells newcomers whose services are in their grace
  *     tied.c     services that end with the process of their member
  *     module.c   hooks, and the removal of records whose member is gone
  *     verify.c   the whole-structure check
@@ -24,6 +25,7 @@
 #include "codec/service.h"
 #include "module/host.h"
 #include "module/kv/reserved.h"
+#include "module/remembered.h"
 
 #include <bruit/status.h>
 
@@ -158,6 +160,14 @@ enum bruit_presence br_service_presence(const struct br_services *services,
 
 /* Whether the member's process has crashed, and we know of no other yet. Only for a member that is present. */
 bool br_service_is_between_processes(const struct br_services *services, struct bruit_bytes name);
+
+/* A peer keeps the services of this failed member for the time `left`. `life` and `horizon` are its absence's. */
+void br_service_adopt_grace(struct br_services *services, const struct br_remembered *member, bruit_time left,
+                            uint32_t life, uint64_t horizon);
+
+/* grace.c: hooks of the module. */
+int br_service_export_graces(void *self, struct bruit_document *document, const char *key, bool join);
+void br_service_merge_graces(void *self, const struct bruit_document *document, bool join, bool active);
 
 /* tied.c */
 bool br_service_is_tied(struct bruit_bytes record);

@@ -212,14 +212,20 @@ static void fini_services(void *self)
     br_service_absences_fini(services);
 }
 
+static const char *const service_section_keys[] = {"Grace"};
+
 const struct bruit_module bruit_service_module = {
     .struct_size = sizeof bruit_service_module,
     .name = "service",
     .state_size = sizeof(struct br_services),
     .capability = SERVICE_CAPABILITY,
+    .section_keys = service_section_keys,
+    .section_key_count = 1,
     .init = init_services,
     .fini = fini_services,
     .on_member = on_service_member,
+    .export_section = br_service_export_graces,
+    .merge_sections = br_service_merge_graces,
     .deadline = service_deadline,
     .on_time = on_service_time,
 };

@@ -4,6 +4,7 @@
  *
  *     from        to          when
  *     (none)      GRACE       it has crashed or announced a restart, so its host runs: the services keep their state
+ *     (none)      GRACE       a sync says so of a member whose failure we have not seen (grace.c); also from UNKNOWN
  *     (none)      DOWN        any other failure, or a leave
  *     (none)      UNKNOWN     a sweep finds records of a member that we have never known
  *     GRACE       DOWN        the grace is over
@@ -191,7 +192,8 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     /* The records of its successor may be here already, and would pass for old ones. */
     if (member->cause == BRUIT_CAUSE_RESTARTED && !was_critical)
         return;
-    if (absence == NULL && has_records(services, member->name))
+    bool may_get_records = is_host_up && !bruit_kv_is_synced(bruit_host_engine(services->host));
+    if (absence == NULL && (may_get_records || has_records(services, member->name)))
         absence = add_absence(services, member->name, index);
     if (absence == NULL)
         return;
@@ -203,6 +205,25 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                 grace > 0 ? grace : BRUIT_NEVER);
     anticipate_cut(services, member->name);
+}
+
+/* Our own grace holds too. The age alone would not do: no failure is dated before the start of the sender's clock. */
+void br_service_adopt_grace(struct br_services *services, const struct br_remembered *member, bruit_time left,
+                            uint32_t life, uint64_t horizon)
+{
+    uint32_t index;
+    struct br_absence *absence = find_absence(services, member->name, &index);
+    BR_ASSERT(member->has_failed);
+    left = br_time_min(left, br_time_since(member->age, grace_of(services)));
+    if (left == 0 || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
+        !br_remembered_adopt(bruit_host_engine(services->host), member))
+        return;
+    if (absence == NULL && (absence = add_absence(services, member->name, index)) == NULL)
+        return;
+    absence->life = life;
+    absence->horizon = horizon;
+    enter_phase(services, absence, BR_ABSENCE_GRACE, left);
+    br_service_note_change(services, member->name);
 }
 
 /* Only members that have a life know that they must rewrite equal records. Serf relays a return without the life. */

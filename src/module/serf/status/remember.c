@@ -37,6 +37,16 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     return 0;
 }
 
+bool br_remembered_adopt(const struct bruit_engine *engine, const struct br_remembered *member)
+{
+    struct br_status *s = br_status_of(engine);
+    BR_ASSERT(s != NULL);
+    if (br_intents_find(&s->pruned, member->name) == NULL && br_status_list_failed(s, member) == 0)
+        br_stored_note(s, br_roll_find(&s->roll, member->name));
+    uint32_t entry = br_roll_find(&s->roll, member->name);
+    return entry != BR_ROLL_NONE && s->roll.entries[entry].status == BRUIT_STATUS_FAILED;
+}
+
 int bruit_status_remember(struct bruit_engine *engine, struct bruit_bytes name, const struct bruit_addr *addr,
                           bruit_time age, bruit_time now)
 {

@@ -22,7 +22,7 @@ static bool describe_unreached(const struct br_status *s, uint32_t entry, struct
            !out->fate.is_discounted;
 }
 
-static int write_record(struct bruit_document *document, const struct br_remembered *member)
+int br_remembered_export(struct bruit_document *document, const struct br_remembered *member)
 {
     uint8_t key_bytes[BR_REMEMBERED_KEY_MAX], value_bytes[BR_REMEMBERED_VALUE_MAX];
     uint8_t piece[sizeof key_bytes + sizeof value_bytes + 8];
@@ -56,7 +56,7 @@ int br_status_write_unreached(const struct br_status *s, struct bruit_document *
     int status = bruit_document_write(document, br_writer_bytes(&w));
     for (uint32_t entry = 0; entry < s->roll.used && status == 0; entry++)
         if (describe_unreached(s, entry, &member))
-            status = write_record(document, &member);
+            status = br_remembered_export(document, &member);
     return status;
 }
 

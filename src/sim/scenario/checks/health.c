@@ -4,7 +4,8 @@
  * Outage: once a node has failed a member whose process has ended, and the grace is over, the service does not pass
  * there. And once it is critical it stays so, also for stale reads, until a new process has published it. A tied
  * service has no grace.
- * Renewal: a node that lists a running member and has the same records shows its service as passing.
+ * Renewal: a node that lists a running member and has the same records shows its service as passing. And a node that
+ * starts while a member is away for a restart keeps that member's service in rotation if all the others do.
  */
 #include "base/num.h"
 #include "base/time.h"
@@ -45,11 +46,22 @@ static bruit_time grace_of(const struct br_run *run, uint32_t observer, uint32_t
     return br_num_suspicion_timeout(run->limits.suspicion_mult, run->count, run->limits.probe_interval);
 }
 
+/* A node that has not seen the end itself may share the grace of the last one that has. */
+static bruit_time end_known_since(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    bruit_time since = br_time_max(pair->lists_since, run->truth->nodes[observer].sound_since);
+    for (uint32_t other = 0; other < run->count && !pair->is_witness && !br_run_is_tied(run, subject); other++)
+        if (!br_truth_pair(run, other, subject)->lists)
+            since = br_time_max(since, br_truth_pair(run, other, subject)->lists_since);
+    return since;
+}
+
 static void judge_outage(struct br_run *run, bool *was_critical, uint32_t observer, uint32_t subject)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     const struct bruit_instance *instance = br_offer_find(run, observer, subject);
-    bruit_time known_since = br_time_max(pair->lists_since, run->truth->nodes[observer].sound_since);
+    bruit_time known_since = end_known_since(run, observer, subject);
     bool is_due = !pair->lists && br_truth_has_lasted(run, known_since, grace_of(run, observer, subject));
     bool passes = instance != NULL && instance->health == BRUIT_HEALTH_PASSING;
     bool passes_stale = instance != NULL && instance->last_health == BRUIT_HEALTH_PASSING;
@@ -114,8 +126,47 @@ static bool has_all_it_needs(const struct br_run *run, uint32_t observer, uint32
            root_of(run, observer) == root_of(run, subject);
 }
 
+/* Whether the observer has started during the subject's restart, among nodes that all let its service pass. */
+static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    uint32_t keepers = 0;
+    if (br_truth_runs(run, subject) || !run->nodes[subject].has_announced || !run->truth->is_lossless ||
+        !br_offers_are_read_by(run, observer) || run->nodes[observer].started < run->nodes[subject].stopped ||
+        !bruit_service_is_synced(bruit_sim_engine(run->sim, observer)))
+        return false;
+    /* Later it may have seen the failure itself, and earlier than the others, so that its grace ends first. */
+    if (br_truth_has_lasted(run, run->nodes[observer].started, run->limits.suspicion_mult * run->limits.probe_interval))
+        return false;
+    for (uint32_t other = 0; other < run->count; other++) {
+        if (other == observer || !br_truth_runs(run, other))
+            continue;
+        if (!br_offers_are_read_by(run, other) || run->nodes[other].is_odd ||
+            br_truth_known_since(run, observer, other) == BRUIT_NEVER || !br_offer_passes(run, other, subject) ||
+            br_truth_touch_since(run, observer, other) > run->nodes[observer].started + BRUIT_SECOND)
+            return false;
+        keepers++;
+    }
+    return keepers > 0;
+}
+
+static void judge_newcomer(struct br_run *run, bruit_time *late_since, uint32_t observer, uint32_t subject)
+{
+    br_run_applies(run, &br_check_renewal);
+    if (br_offer_passes(run, observer, subject))
+        *late_since = 0;
+    else if (*late_since == 0)
+        *late_since = br_run_now(run);
+    else if (br_truth_has_lasted(run, *late_since, BRUIT_SECOND))
+        br_run_find(run, &br_check_renewal, "n%u has started while n%u restarts, and alone denies its service",
+                    (unsigned)observer, (unsigned)subject);
+}
+
 static void judge_renewal(struct br_run *run, bruit_time *late_since, uint32_t observer, uint32_t subject)
 {
+    if (is_kept_by_the_others(run, observer, subject)) {
+        judge_newcomer(run, late_since, observer, subject);
+        return;
+    }
     bool is_owed = observer != subject && br_offers_are_read_by(run, observer) &&
                    br_offers_are_read_by(run, subject) && br_truth_known_since(run, observer, subject) != BRUIT_NEVER;
     bruit_time limit = RENEWAL_MAX + 2 * run->limits.probe_interval;
