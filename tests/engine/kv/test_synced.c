@@ -674,6 +674,25 @@ static void test_an_empty_store_waits_while_a_seed_that_refused_it_is_down(void 
     world_free(w);
 }
 
+/* A client writes to a refused newcomer. That key on its disk is not the state of the cluster. */
+static void test_a_write_and_a_restart_do_not_end_the_wait_of_a_refused_store(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(11, 1);
+    w->has_disks = w->config.has_store = true;
+    uint32_t node = start_refused(w);
+    world_run(w, S);
+    kv_put(w, node, "beat", "1");
+    world_run(w, S);
+    world_kill(w, node);
+    kv_restart(w, node, node);
+    assert_int_equal(kv_stat(w, node).keys, 1);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+    retry_joins(w, node, 100 * S);
+    assert_false(is_synced(w, node));
+    world_free(w);
+}
+
 static void test_start_empty_overrides_a_refusal(void **state)
 {
     (void)state;
@@ -780,6 +799,7 @@ int main(void)
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_refuses_it),
         cmocka_unit_test(test_an_empty_store_waits_while_its_peer_is_refused),
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_that_refused_it_is_down),
+        cmocka_unit_test(test_a_write_and_a_restart_do_not_end_the_wait_of_a_refused_store),
         cmocka_unit_test(test_start_empty_overrides_a_refusal),
         cmocka_unit_test(test_an_empty_store_waits_for_the_resolver),
         cmocka_unit_test(test_a_restarted_member_without_seeds_joins_those_who_ping_it),

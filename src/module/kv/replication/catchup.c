@@ -337,6 +337,13 @@ static struct br_obstacle own_obstacle(const struct br_kv *kv)
     return kv->catchup.is_awaited ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
 }
 
+/* The keys of a marked disk that names no member may be only those that clients wrote while the store was held back. */
+static bool heeds_obstacles(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    return c->is_ignorant || (c->was_incomplete && !c->has_members && br_kv_is_newcomer(kv));
+}
+
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
@@ -345,7 +352,7 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
     if (c->source != 0 && bruit_host_is_peer(kv->host, c->source))
         return BR_KV_UNSYNCED | BR_KV_HAS_SOURCE;
     /* Only our own obstacle counts, or two peers would hold each other back for ever. */
-    bool is_held = c->is_ignorant && own_obstacle(kv).until > br_kv_now(kv);
+    bool is_held = heeds_obstacles(kv) && own_obstacle(kv).until > br_kv_now(kv);
     return is_held ? BR_KV_UNSYNCED | BR_KV_HELD_BACK : BR_KV_UNSYNCED;
 }
 
@@ -355,7 +362,7 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 static struct br_obstacle obstacle_of(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    if (!c->is_awaited || !c->is_ignorant)
+    if (!c->is_awaited || !heeds_obstacles(kv))
         return (struct br_obstacle){.until = 0};
     struct br_obstacle own = own_obstacle(kv);
     if (own.until > br_kv_now(kv) || own.until >= c->held_until)
@@ -562,7 +569,7 @@ void br_kv_catchup_tick(struct br_kv *kv)
     if (br_host_is_name_held(kv->host)) /* the peers are not silent: their answers go to our former address */
         c->give_up_at = br_time_add(now, GIVE_UP);
     warn_of_obstacle(kv);
-    if (br_kv_is_newcomer(kv) && br_kv_next_peer(kv, 0) != 0)
+    if (br_kv_is_newcomer(kv) && (br_kv_next_peer(kv, 0) != 0 || obstacle_told_from(kv) <= now))
         br_kv_disk_mark_incomplete(&kv->disk);
     if (is_only_store(kv)) {
         end_as_only_store(kv);
