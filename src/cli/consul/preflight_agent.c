@@ -22,51 +22,73 @@
 /* How the start cites a setting that we have given it. */
 #define OUR_PLACE " in line 1 of '-hcl'"
 
-/* Consul does not show its flags, but the settings that result from them, in "DebugConfig" of agent/self. */
+/*
+ * Consul does not show its flags, but the settings that result from them, in "DebugConfig" of agent/self. The names are
+ * those of Consul 1.7 and 1.16. A test demands a row for each key that consul_keys.def refuses.
+ */
 static const struct running_setting {
-    const char *field, *block, *key; /* `block` is NULL for a key at the top */
-    bool affects_files;              /* whether other settings are accepted depends on it */
+    const char *field, *key; /* in both, a dot leads into an object */
+    bool affects_files;      /* whether other settings are accepted depends on it */
 } running_settings[] = {
-    {"Datacenter", NULL, "datacenter", true},
-    {"EnableLocalScriptChecks", NULL, "enable_local_script_checks", true},
-    {"EnableRemoteScriptChecks", NULL, "enable_script_checks", true},
-    {"AdvertiseAddrLAN", NULL, "advertise_addr", false},
-    {"ConfigEntryBootstrap", "config_entries", "bootstrap", false},
-    {"ConnectEnabled", "connect", "enabled", false},
-    {"DNSAltDomain", NULL, "alt_domain", false},
-    {"DNSDomain", NULL, "domain", false},
-    {"DNSRecursors", NULL, "recursors", false},
-    {"HTTPBlockEndpoints", "http_config", "block_endpoints", false},
-    {"LogLevel", NULL, "log_level", false},
-    {"NodeName", NULL, "node_name", false},
-    {"PrimaryDatacenter", NULL, "primary_datacenter", false},
-    {"RetryJoinLAN", NULL, "retry_join", false},
-    {"RetryJoinWAN", NULL, "retry_join_wan", false},
-    {"SegmentName", NULL, "segment", false},
-    {"StartJoinAddrsLAN", NULL, "start_join", false},
-    {"StartJoinAddrsWAN", NULL, "start_join_wan", false},
-    {"VerifyIncoming", NULL, "verify_incoming", false},
-    {"VerifyIncomingRPC", NULL, "verify_incoming_rpc", false},
-    {"VerifyOutgoing", NULL, "verify_outgoing", false},
-    {"VerifyServerHostname", NULL, "verify_server_hostname", false},
+    {"Datacenter", "datacenter", true},
+    {"EnableLocalScriptChecks", "enable_local_script_checks", true},
+    {"EnableRemoteScriptChecks", "enable_script_checks", true},
+    {"AdvertiseAddrLAN", "advertise_addr", false},
+    {"AutoConfig.Enabled", "auto_config.enabled", false},
+    {"AutoEncryptTLS", "auto_encrypt.tls", false},
+    {"Cloud.ResourceID", "cloud.resource_id", false},
+    {"ConfigEntryBootstrap", "config_entries.bootstrap", false},
+    {"ConnectEnabled", "connect.enabled", false},
+    {"ConnectMeshGatewayWANFederationEnabled", "connect.enable_mesh_gateway_wan_federation", false},
+    {"DNSAltDomain", "alt_domain", false},
+    {"DNSDomain", "domain", false},
+    {"DNSRecursors", "recursors", false},
+    {"HTTPBlockEndpoints", "http_config.block_endpoints", false},
+    {"LogLevel", "log_level", false},
+    {"NodeName", "node_name", false},
+    {"PrimaryDatacenter", "primary_datacenter", false},
+    {"PrimaryGateways", "primary_gateways", false},
+    {"RetryJoinLAN", "retry_join", false},
+    {"RetryJoinWAN", "retry_join_wan", false},
+    {"SegmentName", "segment", false},
+    {"Segments", "segments", false},
+    {"SerfAllowedCIDRsLAN", "serf_lan_allowed_cidrs", false},
+    {"StartJoinAddrsLAN", "start_join", false},
+    {"StartJoinAddrsWAN", "start_join_wan", false},
+    {"TLS.InternalRPC.VerifyIncoming", "verify_incoming_rpc", false},
+    {"TLS.InternalRPC.VerifyOutgoing", "verify_outgoing", false},
+    {"TLS.InternalRPC.VerifyServerHostname", "verify_server_hostname", false},
+    {"VerifyIncoming", "verify_incoming", false},
+    {"VerifyIncomingRPC", "verify_incoming_rpc", false},
+    {"VerifyOutgoing", "verify_outgoing", false},
+    {"VerifyServerHostname", "verify_server_hostname", false},
 };
 
 /* ------------------------------------------------------------------ settings */
 
-/* JSON's texts, switches and lists of texts are HCL too. Its objects are not, and only their presence counts. */
-static void print_running_setting(struct br_blob *out, const struct running_setting *setting,
-                                  const json_t *value)
+static const json_t *find_running_field(const json_t *config, const char *field)
 {
+    char name[BR_CONSUL_NAME_MAX];
+    (void)snprintf(name, sizeof name, "%s", field); /* fits */
+    for (char *rest = name; rest != NULL;)
+        config = json_object_get(config, strsep(&rest, "."));
+    return config;
+}
+
+/* JSON's texts, switches and lists of texts are HCL too. Its objects are not, and only their presence counts. */
+static void print_running_setting(struct br_blob *out, const char *key, const json_t *value)
+{
+    const char *dot = strchr(key, '.');
     if (!json_is_true(value) && json_string_length(value) + json_array_size(value) == 0)
         return;
-    if (setting->block != NULL)
-        br_blob_printf(out, "%s { ", setting->block);
-    br_blob_printf(out, "%s = ", setting->key);
+    if (dot != NULL)
+        br_blob_printf(out, "%.*s { ", (int)(dot - key), key);
+    br_blob_printf(out, "%s = ", dot != NULL ? dot + 1 : key);
     if (json_is_object(json_array_get(value, 0)))
         br_blob_text(out, "[{ kind = \"unknown\" }]");
     else
         br_definitions_print(out, value);
-    br_blob_text(out, setting->block != NULL ? " } " : " ");
+    br_blob_text(out, dot != NULL ? " } " : " ");
 }
 
 /* Of the addresses for clients, only Unix sockets can be refused. `switches` make the start look at them. */
@@ -79,7 +101,7 @@ static void print_running_sockets(struct br_blob *out, const json_t *addresses, 
             br_blob_printf(&sockets, "%s ", address);
     }
     json_t *text = sockets.size == 0 ? NULL : json_string(br_blob_string(&sockets));
-    print_running_setting(out, &(struct running_setting){.block = "addresses", .key = key}, text);
+    print_running_setting(out, key, text);
     if (text != NULL)
         br_blob_text(out, switches);
     json_decref(text);
@@ -100,13 +122,17 @@ static void print_running_settings(struct br_blob *out, const json_t *self, bool
         bool is_implied =
             json_is_true(json_object_get(config, "DevMode")) && strcmp(setting->field, "ConnectEnabled") == 0;
         if (!is_implied && (setting->affects_files || !is_for_files))
-            print_running_setting(out, setting, json_object_get(config, setting->field));
+            print_running_setting(out, setting->key, find_running_field(config, setting->field));
     }
-    if (!is_for_files)
-        print_running_sockets(out, json_object_get(config, "HTTPAddrs"), "http", "");
-    if (!is_for_files && br_schema_text(config, "CertFile")[0] != 0) /* Consul hides the path of the key */
-        print_running_sockets(out, json_object_get(config, "HTTPSAddrs"), "https",
+    if (is_for_files)
+        return;
+    print_running_sockets(out, json_object_get(config, "HTTPAddrs"), "addresses.http", "");
+    if (json_string_length(find_running_field(config, "CertFile")) > 0 || /* Consul hides the path of the key */
+        json_string_length(find_running_field(config, "TLS.HTTPS.CertFile")) > 0)
+        print_running_sockets(out, json_object_get(config, "HTTPSAddrs"), "addresses.https",
                               "ports { https = 1 } cert_file = \"-\" key_file = \"-\" ");
+    else if (json_array_size(json_object_get(config, "HTTPSAddrs")) > 0) /* auto_encrypt may give the certificate */
+        br_blob_text(out, "ports { https = 1 } ");
 }
 
 static void block_start(struct br_preflight *preflight, const char *sentence)

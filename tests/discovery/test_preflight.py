@@ -1,0 +1,76 @@
+"""`preflight` blocks each setting that the start refuses, also if only the running Consul shows it."""
+import http.server
+import json
+import pathlib
+import re
+import threading
+from typing import Any
+
+from harness import discovery, same
+
+KEYS = pathlib.Path(__file__).parents[2] / "src/agent/config/consul_keys.def"
+
+
+def rpc(name: str) -> Any:
+    return {"TLS": {"InternalRPC": {name: True}}}
+
+
+# How a refused key shows in "DebugConfig". The names are those of Consul 1.7 and 1.16.
+SHOWN = {
+    "acl.enabled acl_datacenter": {"ACLsEnabled": True},
+    "auto_config.enabled": {"AutoConfig": {"Enabled": True}},
+    "cloud": {"Cloud": {"ResourceID": "cluster1"}},
+    "config_entries.bootstrap": {"ConfigEntryBootstrap": [{"Kind": "proxy-defaults"}]},
+    "connect.enable_mesh_gateway_wan_federation": {"ConnectMeshGatewayWANFederationEnabled": True},
+    "connect.enabled": {"ConnectEnabled": True, "DevMode": False},
+    "http_config.block_endpoints": {"HTTPBlockEndpoints": ["/v1/kv"]},
+    "primary_datacenter": {"PrimaryDatacenter": "far"},
+    "primary_gateways": {"PrimaryGateways": ["127.0.0.5:443"]},
+    "retry_join_ec2 retry_join_gce retry_join_azure": {"RetryJoinLAN": ["provider=none"]},
+    "retry_join_wan": {"RetryJoinWAN": ["127.0.0.5"]},
+    "segment": {"SegmentName": "a"},
+    "segments": {"Segments": [{"Name": "a"}]},
+    "serf_lan_allowed_cidrs": {"SerfAllowedCIDRsLAN": ["10.0.0.0/8"]},
+    "start_join_wan": {"StartJoinAddrsWAN": ["127.0.0.5"]},
+    "tls.defaults.verify_incoming tls.internal_rpc.verify_*": rpc("VerifyIncoming"),
+    "tls.defaults.verify_outgoing": rpc("VerifyOutgoing"),
+    "tls.defaults.verify_server_hostname": rpc("VerifyServerHostname"),
+    "verify_incoming": {"VerifyIncoming": True},
+    "verify_incoming_rpc": {"VerifyIncomingRPC": True},
+    "verify_outgoing": {"VerifyOutgoing": True},
+    "verify_server_hostname": {"VerifyServerHostname": True},
+}
+# Only Consul Enterprise has these, and that gets no verdict.
+ENTERPRISE = {"audit.enabled", "partition"}
+AUTO_ENCRYPT = {"AutoEncryptTLS": True, "HTTPSAddrs": ["tcp://127.0.0.1:8501"]}
+
+
+def refused_keys() -> Any:
+    rows = re.findall(r'^REFUSED(?:_IF)?\(((?:"[^"]*"\s*)+),', KEYS.read_text(), re.MULTILINE)
+    return {key for row in rows for key in row.replace('"', " ").split()}
+
+
+@discovery()
+def test_preflight_blocks_each_running_setting_that_the_start_refuses(lab: Any) -> None:
+    same(sorted(refused_keys() ^ (set(" ".join(SHOWN).split()) | ENTERPRISE)), [])
+    answers: Any = {"catalog/services": {}, "catalog/datacenters": ["dc1"]}
+
+    class Consul(http.server.BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            body = json.dumps(answers.get(self.path[4:].split("?")[0], [])).encode()
+            self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+    def verdict(settings: Any) -> Any:
+        answers["agent/self"] = {"Config": {"NodeName": "a", "Datacenter": "dc1"},
+                                 "DebugConfig": {"DevMode": True, "ACLsEnabled": False, **settings}}
+        code, out, _ = lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500",
+                                   "/dev/null")
+        return code, "is refused" in out or "ACLs are on" in out
+
+    with http.server.HTTPServer((lab.block.address(1), 8500), Consul) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        same([shown for shown in (*SHOWN.values(), AUTO_ENCRYPT) if verdict(shown) != (2, True)], [])
+        for harmless in ({"AutoEncryptTLS": True}, {**AUTO_ENCRYPT, "TLS": {"HTTPS": {"CertFile": "a.pem"}}},
+                         {"AutoConfig": {"Enabled": False}, "Cloud": {"ResourceID": "", "ClientSecret": "hidden"}}):
+            same(verdict(harmless), (0, False))
+        server.shutdown()
