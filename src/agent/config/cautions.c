@@ -6,16 +6,21 @@
 
 #include <jansson.h>
 
+static void keep_no_effect(struct br_options *options, const char *name, const char *reason)
+{
+    if (options->ineffective == NULL)
+        options->ineffective = json_object();
+    (void)json_object_set_new(options->ineffective, name,
+                              json_string(reason)); /* the warning is out already */
+}
+
 void br_options_note_no_effect(struct br_options *options, const char *name, const char *place,
                                const char *reason)
 {
     char sentence[BR_WHY_MAX];
     (void)br_why(sentence, BRUIT_EINVAL, "Warning: %s has no effect: %s", place, reason);
     options->files.warn(options->files.context, sentence);
-    if (options->ineffective == NULL)
-        options->ineffective = json_object();
-    (void)json_object_set_new(options->ineffective, name,
-                              json_string(reason)); /* the warning is out already */
+    keep_no_effect(options, name, reason);
 }
 
 /* A text from a flag or a file lies elsewhere than the default, even if it reads the same. */
@@ -39,6 +44,14 @@ static const char *heartbeat_setting(const struct br_options *options, const cha
     return value;
 }
 
+static bool has_dns_config(const struct br_options *options)
+{
+    return options->dns_only_passing || options->dns_service_ttl.count > 0 || options->dns_node_ttl != 0 ||
+           options->dns_recursor_timeout != 2 * BRUIT_SECOND ||
+           (options->dns_a_record_limit | options->dns_srv_record_limit | options->dns_udp_answer_limit |
+            options->dns_soa_min_ttl) != 0;
+}
+
 void br_options_note_ineffective(struct br_options *options)
 {
     static const char no_watching[] =
@@ -47,6 +60,7 @@ void br_options_note_ineffective(struct br_options *options)
         "SWIM has no heartbeats or generations. It needs -detector=heartbeat.";
     static const char no_https[] = "There is no -https-addr, and plain HTTP uses no certificates.";
     static const char no_http[] = "There is no -http-addr or -https-addr. For the RPC, set -rpc-auth.";
+    static const char no_address[] = "There is no -http-addr or -https-addr.";
     static const char no_dns[] = "There is no -dns-addr.";
     const char *rule = heartbeat_setting(options, "rule");
     bool counts_rounds = rule != NULL && strcmp(rule, "rounds") == 0;
@@ -56,6 +70,7 @@ void br_options_note_ineffective(struct br_options *options)
     bool is_watch_off = strcmp(options->watch, "off") == 0;
     bool has_https = options->https_addr != NULL;
     bool has_http = has_https || options->http_addr != NULL || options->http_socket != NULL;
+    bool lacks_dns = is_own && options->dns_addr == NULL;
     const struct {
         bool applies;
         const char *flag, *reason;
@@ -77,15 +92,24 @@ void br_options_note_ineffective(struct br_options *options)
         {!has_https && options->https_client_ca_file != NULL, "-https-client-ca-file", no_https},
         {!has_http && options->http_token_file != NULL, "-http-token-file", no_http},
         {!has_http && options->http_writers.count > 0, "-http-writer", no_http},
-        {is_own && !has_http && options->http_open, "-http-open", "There is no -http-addr or -https-addr."},
+        {is_own && !has_http && options->http_open, "-http-open", no_address},
         {is_own && has_http && options->http_open && options->http_token_file != NULL, "-http-open",
          "With -http-token-file, every client needs a token."},
-        {is_own && options->dns_addr == NULL && options->recursors.count > 0, "-recursor", no_dns},
-        {is_own && options->dns_addr == NULL && options->alt_domain != NULL, "-alt-domain", no_dns},
+        {!has_http && options->http_allow_hosts.count > 0, "-http-allow-host", no_address},
+        {lacks_dns && options->recursors.count > 0, "-recursor", no_dns},
+        {lacks_dns && options->alt_domain != NULL, "-alt-domain", no_dns},
+        {lacks_dns && strcmp(options->domain, "consul") != 0, "-domain", no_dns},
+        {lacks_dns && has_dns_config(options), "dns_config", no_dns},
+        {!options->syslog && strcmp(options->syslog_facility, "LOCAL0") != 0, "syslog_facility", "It needs -syslog."},
+        {options->retry_max > 0 && options->retry_join.count == 0, "-retry-max", "There is no -retry-join."},
     };
     for (size_t i = 0; i < sizeof rules / sizeof rules[0]; i++)
         if (rules[i].applies)
             br_options_note_no_effect(options, rules[i].flag, rules[i].flag, rules[i].reason);
+    if (options->rejoin && options->snapshot == NULL && !br_options_has_data(options)) { /* in Serf's words */
+        options->files.warn(options->files.context, "Warning: 'RejoinAfterLeave' enabled without snapshot file");
+        keep_no_effect(options, "-rejoin", "There is no -data-dir or -snapshot.");
+    }
 }
 
 bool br_options_is_rpc_open(const struct br_options *options)

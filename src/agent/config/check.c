@@ -104,8 +104,6 @@ static void warn_about_options(struct br_options *options, br_options_note_fn no
         note(context, "Warning: 'ReconnectInterval' is too low. Setting to 1s");
         options->reconnect_interval = BRUIT_SECOND;
     }
-    if (options->rejoin && options->snapshot == NULL && !br_options_has_data(options))
-        note(context, "Warning: 'RejoinAfterLeave' enabled without snapshot file");
     br_options_note_ineffective(options);
     br_definitions_warn(options->files.definitions, note, context);
 }

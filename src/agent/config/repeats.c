@@ -120,7 +120,4 @@ void br_options_note_lost_values(const struct br_options *options, br_options_no
             note_lost_flag(options, option, note, context);
         note_lost_key(options, option, note, context);
     }
-    if (options->http_addr == NULL && options->https_addr == NULL &&
-        (options->http_token_file != NULL || options->http_allow_hosts.count > 0))
-        note(context, "Warning: -http-token-file and -http-allow-host do nothing without -http-addr");
 }

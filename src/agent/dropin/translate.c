@@ -346,6 +346,8 @@ static void translate_member_tls(struct translation *t)
 {
     struct br_options *options = t->options;
     if (options->tls_mode == NULL) {
+        if (options->tls_name != NULL)
+            br_setting_warn_no_effect(options, "tls_name", "There is no tls_mode.");
         options->tls_name = NULL;
         return;
     }

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <jansson.h>
 
 #include "text/blob.h"
 #include "agent/config/options.h"
@@ -241,6 +242,21 @@ static void test_options_without_effect_are_told(void **state)
     assert_string_equal(notes, "");
 }
 
+static void test_each_option_without_effect_is_told_once_and_kept_for_the_doctor(void **state)
+{
+    static char *const flags[][2] = {{"-domain=x", "-domain"},
+                                     {"-retry-max=3", "-retry-max"},
+                                     {"-rejoin", "-rejoin"},
+                                     {"-http-allow-host=x", "-http-allow-host"},
+                                     {"-http-token-file=b", "-http-token-file"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof flags / sizeof flags[0]; i++) {
+        assert_int_equal(check(WORDS("-node=n", flags[i][0])), 0);
+        assert_non_null(json_object_get(options.ineffective, flags[i][1]));
+        assert_string_equal(strchr(notes, '\n'), "\n");
+    }
+}
+
 /* How heartbeats go is said in the names that the library has; what is none, or in the wrong unit, is told. */
 static void test_heartbeats_go_as_they_are_told(void **state)
 {
@@ -446,6 +462,7 @@ int main(void)
         cmocka_unit_test(test_an_empty_data_directory_is_refused),
         cmocka_unit_test(test_a_generation_without_heartbeats_is_told),
         cmocka_unit_test(test_options_without_effect_are_told),
+        cmocka_unit_test(test_each_option_without_effect_is_told_once_and_kept_for_the_doctor),
         cmocka_unit_test(test_heartbeats_go_as_they_are_told),
         cmocka_unit_test(test_advertising_nowhere_is_refused),
         cmocka_unit_test(test_keys_of_16_24_and_32_bytes_are_taken),

@@ -162,6 +162,9 @@ static void test_one_line_names_all_that_is_not_needed(void **state)
                         "ports.grpc_tls, telemetry.disable_compat_1.9\n");
     assert_string_equal(READ("-hcl=ui_dir=\"x\""), "");
     assert_has(br_blob_string(&notes), "'ui_dir' in line 1 of '-hcl' has no effect");
+    assert_string_equal(READ("-hcl=tls_name=\"x\" syslog_facility=\"DAEMON\""), "");
+    assert_has(br_blob_string(&notes), "'tls_name' in line 1 of '-hcl' has no effect");
+    assert_has(br_blob_string(&notes), "syslog_facility has no effect");
 }
 
 static void test_what_release_0_3_took_for_unset_starts_with_a_warning(void **state)
