@@ -81,7 +81,7 @@ def test_tokens_change_beside_a_broken_file_and_the_doctor_knows_of_a_failed_rel
 def test_the_doctor_knows_of_a_setting_that_needs_a_restart(lab: Any) -> None:
     settings = Volume(lab, rpc_json="{}")
     node = Node(lab, flags=["-config-dir=" + settings.path])
-    for text, wanted in (('{"rpc_auth": "new"}', ["settings that need a restart"]), ("{}", [])):
+    for text, wanted in (('{"rpc_auth": "new"}', ["settings that need a restart ('rpc_auth')"]), ("{}", [])):
         settings.update(rpc_json=text)
         node.put("agent/reload")
         same(not_applied(node), wanted)

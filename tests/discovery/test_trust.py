@@ -214,7 +214,7 @@ def test_bad_files_and_lost_settings_leave_the_old_ones(lab: Any) -> None:
     until(lambda: "not that of our certificate" in beta.findings().get("tls-files", ""), SECONDS, beta.findings)
     replace(beta.files + "/settings.json", "{}")
     beta.says(1, "lower -tls-mode step by step", "reload")
-    same(beta.findings()["reload"], "TLS between members and settings that need a restart")
+    assert beta.findings()["reload"].startswith("TLS between members and settings that need a restart ('")
     gamma = Peer(lab, "gamma", [root], root.issue("gamma"), beta)
     await_cluster([alpha, beta, gamma])
 

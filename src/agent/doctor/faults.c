@@ -4,7 +4,7 @@
 #define LET_UDP_THROUGH \
     "Allow UDP as well as TCP, in both directions: firewall, security group, port mapping of the container."
 #define GIVE_KEYS                                                                                            \
-    "Copy the keyring file of a healthy member over its own (without one: set -encrypt to the key in use), " \
+    "Give it the keys of a healthy member, where it has its own (keyring file, -encrypt, or a pod's secret), " \
     "and start it again."
 #define ONE_WAY \
     "Datagrams pass in one direction only. Other members must confirm this one at every probe, and news gets lost."
@@ -90,7 +90,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_RELOAD] =
         {"reload", "the last reload of this agent has not applied this",
          "The agent runs with what it had before: an old token, key or certificate may still be in use.",
-         "The log has the reason, and `bruit reload` shows it again. Mend the file and reload, or else restart."},
+         "The log has the reason, and `bruit reload` shows it again. Mend a faulty file and reload. "
+         "For settings that need a restart, restart the agent."},
     [BR_FAULT_STORE_FULL] =
         {"store-full", "its key-value store is at a limit and refuses writes of other members",
          "Members give different answers for the refused keys.",

@@ -36,6 +36,14 @@ static bool refutes_accusation(struct br_reply line)
            (text.size == 0 || memmem(text.data, text.size, alive, sizeof alive - 1) == NULL);
 }
 
+/* A member that retries is refused with the same sentence each time. */
+static void add_refusal(struct br_diagnosis *diagnosis, struct bruit_bytes text)
+{
+    const struct br_blob *told = &diagnosis->findings[BR_FAULT_STRANGERS].subjects;
+    if (told->size == 0 || text.size == 0 || memmem(told->data, told->size, text.data, text.size) == NULL)
+        br_diagnosis_add(diagnosis, BR_FAULT_STRANGERS, "%.*s", BR_PRINT_BYTES(text));
+}
+
 /* Turns one recorded line into a finding or a note on its member. Lines come oldest first. */
 static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, uint64_t now_ms,
                           struct last_times *last)
@@ -70,7 +78,7 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
     else if (is_conflict && age < CONFLICT_MS)
         peer->has_conflict = true;
     else if (is_refusal && age < STRANGER_MS)
-        br_diagnosis_add(diagnosis, BR_FAULT_STRANGERS, "%.*s", BR_PRINT_BYTES(text));
+        add_refusal(diagnosis, text);
     else if (br_reply_is(line, "Kind", "link_stalled") && age < FAILURE_MS &&
              br_doctor_peer_is(peer, "alive"))
         br_diagnosis_add_peer(diagnosis, BR_FAULT_LINK_STALLED, peer);

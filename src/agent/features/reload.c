@@ -58,7 +58,7 @@ struct br_reload_attempt {
     bool has_keys; /* else `keys_why` has the reason */
     bool keeps_keys; /* the agent has not taken them, for the reason in `keys_why` */
     bool keeps_settings; /* some valid ones could not be applied */
-    bool needs_restart; /* for a setting that has changed */
+    char restart_keys[160]; /* the changed settings that need one, each after a blank; may be cut */
     char keys_why[BR_WHY_MAX];
     struct br_blob warnings; /* each ends with a zero byte */
     char why[BR_WHY_MAX]; /* the first failure, or empty */
@@ -75,7 +75,11 @@ static const char *next_warning(const struct br_reload_attempt *attempt, const c
 static void keep_warning(void *context, const char *sentence)
 {
     struct br_reload_attempt *attempt = context;
-    attempt->needs_restart |= strstr(sentence, BR_NEEDS_RESTART) != NULL;
+    const char *key = strchr(sentence, '\''), *end = strstr(sentence, " " BR_NEEDS_RESTART);
+    size_t size = strlen(attempt->restart_keys);
+    if (key != NULL && end != NULL && key < end)
+        (void)snprintf(attempt->restart_keys + size, sizeof attempt->restart_keys - size, " %.*s", (int)(end - key),
+                       key);
     br_blob_add(&attempt->warnings, br_bytes(sentence, strlen(sentence) + 1));
 }
 
@@ -247,13 +251,16 @@ static void append_parts(struct br_reload *reload, const char *first, const char
 /* Names what still is as before the reload. A reason might quote a secret, so only the log has it. */
 static void describe_failure(struct br_reload *reload, const struct br_reload_attempt *attempt, bool is_valid)
 {
+    char restarts[sizeof attempt->restart_keys + 40] = "";
+    if (attempt->restart_keys[0] != 0)
+        (void)snprintf(restarts, sizeof restarts, "settings that need a restart (%s)", attempt->restart_keys + 1);
     const char *parts[] = {attempt->token_file != NULL && !attempt->has_tokens ? "the HTTP tokens" : NULL,
                            attempt->tls_why[0] != 0 ? "the HTTPS certificate" : NULL,
                            attempt->trust_why[0] != 0 && !attempt->awaits_trust_files ? "TLS between members" : NULL,
                            attempt->keeps_keys ? "the gossip keys" : NULL,
                            !is_valid                 ? "all settings"
                            : attempt->keeps_settings ? "some settings"
-                           : attempt->needs_restart  ? "settings that need a restart"
+                           : restarts[0] != 0        ? restarts
                                                      : NULL};
     const char *applied[] = {attempt->has_tokens ? "the HTTP tokens" : NULL,
                              attempt->has_set_certificate ? "the HTTPS certificate" : NULL,

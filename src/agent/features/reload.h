@@ -13,7 +13,7 @@ struct br_reload {
     uint64_t started_count;            /* the `id` of a call is the attempt that it waits for */
     bool must_repeat;                  /* another reload was requested during the attempt */
     bool is_asked_for;                 /* a signal or a client waits for the next attempt */
-    char failure[160];                 /* what the last reload has not applied, or empty */
+    char failure[320];                 /* what the last reload has not applied, or empty */
     struct br_https_paths *https;      /* as the last readable configuration had them; NULL before a reload */
     struct br_calls calls;
 };
