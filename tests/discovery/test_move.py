@@ -114,6 +114,16 @@ registered the check "service:web-1"
 
 
 @discovery()
+def test_a_check_without_its_service_is_named(lab: Any) -> None:
+    recorded_site(lab).play(f"""
+box$ rm data/services/*
+box& consul {SERVER} > log
+box$ {API}/agent/checks > /dev/null; grep -o 'check "service:web-1" is left out.*' log
+check "service:web-1" is left out: there is no service "web-1"
+""")
+
+
+@discovery()
 def test_a_takeover_is_not_repeated_though_its_first_save_failed(lab: Any) -> None:
     recorded_site(lab).play(f"""
 box$ mkdir -p data/bruit/services.state.new

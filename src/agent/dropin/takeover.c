@@ -219,6 +219,15 @@ static void note_rivals(const struct tally *tally, const struct br_registrations
     }
 }
 
+/* Consul drops such a check at its next start too, so it does not block the move. */
+static void note_orphan(const struct tally *tally, const char *service, const json_t *check)
+{
+    char sentence[BR_WHY_MAX];
+    (void)br_why(sentence, BRUIT_EINVAL, "Consul's check \"%.100s\" is left out: there is no service \"%.100s\"",
+                 SHOWN(br_schema_text(check, "CheckID")), SHOWN(service));
+    tally->note(tally->context, sentence);
+}
+
 /* These are the checks of the node, and of services from files. */
 static void take_other_checks(struct tally *tally, const struct br_registrations *found)
 {
@@ -226,8 +235,12 @@ static void take_other_checks(struct tally *tally, const struct br_registrations
     json_t *checks;
     json_object_foreach(found->checks, service, checks)
     {
-        for (size_t i = 0; has_taken_service(tally, service) && i < json_array_size(checks); i++)
-            take_other_check(tally, service, json_array_get(checks, i));
+        for (size_t i = 0; i < json_array_size(checks); i++) {
+            if (has_taken_service(tally, service))
+                take_other_check(tally, service, json_array_get(checks, i));
+            else if (!br_schema_has(found->services, service)) /* a refused service has its own warning */
+                note_orphan(tally, service, json_array_get(checks, i));
+        }
     }
 }
 
