@@ -4,7 +4,9 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "codec/addr.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -84,11 +86,28 @@ void br_uv_lookup_word(struct br_uv_lookup *lookup, const char *word)
         br_uv_host_resolve(lookup, &target);
 }
 
-const char *br_uv_seed_check(const char *text, bool is_trusted)
+/* Refuses what no resolver can know. Only an IPv6 address has colons, and its zone may be any word. */
+static const char *check_host_seed(const char *text)
 {
     struct br_uv_target target;
+    struct bruit_addr addr;
+    char host[BR_JOIN_NAME_SIZE_MAX + 1];
+    const char *wrong = br_uv_target_parse(&target, text);
+    if (wrong != NULL)
+        return wrong;
+    (void)snprintf(host, sizeof host, "%.*s", (int)target.host.size, (const char *)target.host.data); /* may be cut */
+    host[strcspn(host, "%")] = 0;
+    if (strpbrk(host, ", ") != NULL || (strchr(host, ':') != NULL && br_addr_parse_ip(&addr, host) != 0))
+        return "write one host or host:port for each seed";
+    return NULL;
+}
+
+const char *br_uv_seed_check(const char *text, bool is_trusted)
+{
     if (!has_scheme(text))
-        return br_uv_target_parse(&target, text);
+        return check_host_seed(text);
+    if (strstr(text, "://")[3] == 0)
+        return "nothing follows the ://";
     if (after(text, "srv://") != NULL)
         return NULL;
     if (after(text, "file://") == NULL && after(text, "exec://") == NULL)

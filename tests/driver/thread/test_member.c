@@ -550,7 +550,8 @@ static void test_a_join_in_the_background_waits_for_its_seed(void **state)
 
 static void test_a_join_in_the_background_refuses_mistakes_and_ends_with_its_member(void **state)
 {
-    const char *wrong[][2] = {{NULL}, {"host:port"}, {"http://host"}, {"exec://echo secret"}};
+    const char *wrong[][2] = {{NULL}, {"host:port"}, {"http://host"}, {"exec://echo secret"},
+                              {"a:b:c"}, {"srv://"}, {"127.91.254.4,127.91.254.5"}};
     struct program a = {0};
     char why[200];
     (void)state;
