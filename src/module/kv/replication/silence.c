@@ -8,7 +8,7 @@
  *     a peer has left a probe unanswered     that peer       compare with it, which helps whichever side was cut off
  *
  * A member can also miss the writes of others in a cut between two of its probes, and nobody gets a sign. So when a
- * store has come to rest after a change, it sends its digest to its successor on the ring, which compares if it differs.
+ * store rests after a change, it sends its digest to its successor on the ring, which compares if it differs.
  *
  * All of this only saves time. No guarantee depends on it.
  */
