@@ -1,8 +1,10 @@
-"""What the other checks and a maintenance do to the service of `bruit service run`."""
+"""What the other checks, a maintenance and the agent's disk do to the service of `bruit service run`."""
+import os
+import signal
 from typing import Any
 
-from harness import SECONDS, Node, becomes, discovery, same, write_file
-from processes import await_passing, command, states
+from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
+from processes import PORT, Wrapped, await_passing, command, states
 from programs import WebServer, start
 
 
@@ -34,3 +36,30 @@ def test_a_maintenance_outlasts_the_time_for_which_a_crashed_instance_stays(lab:
     same(list(node.read("agent/services")), ["web"])
     node.put("agent/service/maintenance/web?enable=false")
     becomes(lambda: node.read("agent/services"), {})
+
+
+@discovery({"unsaved": {"is_saved": False}, "saved": {"is_saved": True}})
+def test_only_a_crash_before_the_save_lets_a_wrapper_replace_again(lab: Any, is_saved: bool) -> None:
+    data = folder(lab)
+    node = Node(lab, flags=["-data-dir=" + data])
+    node.register("web", Port=7000)
+    os.mkdir(data + "/services.state.new")  # lets each save fail
+    web = Wrapped(lab, node)
+    web.await_log("is registered")
+    web.wrapper.send_signal(signal.SIGSTOP)
+    lab.cleanup.callback(web.wrapper.send_signal, signal.SIGCONT)
+    if is_saved:
+        os.rmdir(data + "/services.state.new")
+        node.put("agent/maintenance?enable=false")  # answered once all is saved
+    node.agent.kill()
+    if is_saved:
+        os.remove(data + "/services.state")     # so that no dismissal can be what stops the wrapper
+    else:
+        os.rmdir(data + "/services.state.new")
+    node.start()
+    if is_saved:
+        node.register("web", Port=7000)
+    web.wrapper.send_signal(signal.SIGCONT)
+    if is_saved:
+        web.await_log("was deregistered or replaced")
+    becomes(lambda: node.read("agent/services")["web"]["Port"], 7000 if is_saved else PORT)

@@ -354,6 +354,7 @@ static void on_local_timer(uv_timer_t *timer)
     bruit_time now = br_agent_now(local->agent);
     local->timer_at = 0; /* ignores br_local_wake() until the next deadline is known */
     handle_due_checks(local, now);
+    br_local_settle_wrappers(local);
     if (local->store != NULL && local->store->due_at <= now)
         br_local_on_store_due(local);
     br_local_publish(local);

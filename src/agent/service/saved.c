@@ -150,6 +150,7 @@ static void on_file_saved(void *context, const char *failure)
     if (failure != NULL && is_last && store->version > store->restored_version)
         report_lost_changes(local);
     release_waiters(local, store->saving_version, failure);
+    br_local_settle_wrappers(local);
     if (store->saved_version != store->version)
         start_store_timeout(local);
     br_local_save(local);

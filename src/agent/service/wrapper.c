@@ -6,8 +6,9 @@
  * resumes or removes only what carries its token. It registers anew only where nothing has the ID: the agent has
  * restarted without a disk, or has removed the service after a long absence.
  *
- * A dismissal may be missing, so its absence proves nothing. The disk may have lost the wrapper's own registration, and
- * that must be shown by what it has instead: an older token, or a file of a release that knew none.
+ * A dismissal may be missing, so its absence proves nothing. A wrapper therefore displaces nothing any more once it has
+ * heard that its claim is *settled*: no restart brings back what it has displaced. A disk may lose even such a claim,
+ * which must be shown by what it has instead: an older token, or a file of a release that knew none.
  */
 #include "agent/service/state.h"
 
@@ -123,7 +124,7 @@ static int validate_claim(struct br_local *local, const json_t *set, const char 
 {
     const struct br_local_service *old = br_local_service(local, id);
     const struct br_local_check *rival = find_wrapper_check(local, old);
-    /* A crash has lost our save, and left that of a predecessor. A token begins with the start of its wrapper. */
+    /* The disk is an older copy, with the save of a predecessor. A token begins with the start of its wrapper. */
     bool is_outdated = rival != NULL && !rival->has_met_wrapper &&
                        strcmp(br_schema_text(rival->definition, "wrapper_token"), claim->token) < 0;
     /* Release 0.3 has saved the wrapper's own service without its token. */
@@ -173,6 +174,7 @@ static int register_wrapped(struct br_local *local, json_t *set, const char *ser
     if (error != 0)
         return error;
     *out = br_local_check(local, id);
+    (*out)->settles_at = is_new || local->store == NULL ? 0 : local->store->version;
     set_starting(local, (*out)->service, is_unlisted);
     br_local_succeed_process(*out, 0, "");
     if (!is_new)
@@ -208,6 +210,7 @@ int br_local_wrap(struct br_local *local, json_t *set, const struct br_local_cla
     if (check->wrapper != NULL)
         close_old_connection(check);
     check->has_met_wrapper = true;
+    check->is_settled = false;
     check->is_awaited = false;
     br_local_note_state(local, true); /* the connection is saved */
     check->service->publish_at = 0;
@@ -215,6 +218,18 @@ int br_local_wrap(struct br_local *local, json_t *set, const struct br_local_cla
                             claim->resumes ? "The command runs" : COMMAND_STARTS);
     *out = check;
     return 0;
+}
+
+void br_local_settle_wrappers(struct br_local *local)
+{
+    for (size_t i = 0; i < local->check_count; i++) {
+        struct br_local_check *check = local->checks[i];
+        if (check->wrapper == NULL || check->is_settled ||
+            (local->store != NULL && local->store->saved_version < check->settles_at))
+            continue;
+        check->is_settled = true;
+        tell_wrapper(check->wrapper, "settled");
+    }
 }
 
 bool br_local_is_starting(struct br_local *local, struct br_local_service *service)

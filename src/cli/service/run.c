@@ -78,6 +78,7 @@ struct wrapper {
     bruit_time lost_at, redial_at; /* of the agent; BRUIT_NEVER while we have it */
     bool holds_signal;             /* the command runs, and the first stop has not been passed on */
     bool was_accepted;             /* by this agent or an earlier one */
+    bool is_settled;               /* so any other registration of our ID is a later one */
     bool agent_knows;              /* that the command serves */
     bool was_known;  /* an agent was told so, if only without an answer */
     bool may_be_listed; /* an agent has said so, or was away: the others may then name a predecessor with our ID */
@@ -134,6 +135,8 @@ static void on_agent_record(void *context, struct br_reply record)
         w->may_be_listed = true;
     } else if (br_reply_is(record, "State", "queued")) {
         w->may_be_listed = true;
+    } else if (br_reply_is(record, "State", "settled")) {
+        w->is_settled = true;
     } else if (br_reply_is(record, "State", "removed")) {
         accept_removal(w);
     }
@@ -190,7 +193,7 @@ static int connect_to_agent(struct wrapper *w)
     br_pack_text(&cli->request, "Definitions", br_blob_bytes(&w->definitions));
     br_pack_string(&cli->request, "PidIdentity", identify_command(w, &pid) ? pid.identity : "");
     br_pack_bool(&cli->request, "Resume", w->agent_knows);
-    br_pack_bool(&cli->request, "Return", w->was_accepted);
+    br_pack_bool(&cli->request, "Return", w->is_settled);
     br_pack_string(&cli->request, "Token", w->token);
     error = call_agent(w, "service-wrap", NULL);
     w->was_accepted |= error == 0;
