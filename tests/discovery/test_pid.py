@@ -269,3 +269,12 @@ def test_an_empty_pid_file_is_refused_and_null_is_none(lab: Any) -> None:
         node.put("agent/service/register", service, status=400)
     node.register("web", pid_file=None)
     same((node.instances("web"), states(node)), (["web"], {}))
+
+
+@discovery()
+def test_a_number_is_not_cut_by_the_length_of_its_line(lab: Any) -> None:
+    node, place, number = Node(lab), folder(lab), str(sleeper(lab).pid)
+    for size, words in (32, f"Process {number} runs"), (254, f"Process {number} runs"), (256, "no process number"):
+        write(f"{place}/{size}", number.rjust(size) + "\n")
+        node.register("web", pid_file=f"{place}/{size}")
+        becomes(lambda words=words: words in str(node.read("agent/checks")), True)

@@ -107,7 +107,7 @@ static int adopt_process(struct br_tie *tie, int number, bruit_time written_at, 
 /* The number is on the first line; PostgreSQL writes more. No other content is shown, since clients name the file. */
 static int read_pid_file(const char *path, int *number, bruit_time *written_at, char *why)
 {
-    char text[32] = "";
+    char text[256] = "";
     struct stat file;
     /* Opening a device or a pipe can block, or have effects. */
     if (stat(path, &file) == 0 && !S_ISREG(file.st_mode))
@@ -118,8 +118,9 @@ static int read_pid_file(const char *path, int *number, bruit_time *written_at, 
                       "Cannot read %.300s: %s", path, strerror(errno));
     bool is_read = read(fd, text, sizeof text - 1) > 0 && fstat(fd, &file) == 0;
     (void)close(fd);
-    text[strcspn(text, "\n")] = 0;
-    *number = is_read ? br_pid_parse(text) : 0;
+    size_t line_size = strcspn(text, "\n");
+    text[line_size] = 0;
+    *number = is_read && line_size < sizeof text - 1 ? br_pid_parse(text) : 0; /* a cut number is another one */
     *written_at = is_read ? br_pid_latest_write(&file) : 0;
     return *number != 0 ? 0 : br_why(why, BRUIT_ENOENT, "%.300s holds no process number", path);
 }
