@@ -104,6 +104,7 @@ def test_a_silent_agent_hardly_delays_the_end_of_the_wrapper(lab: Any) -> None:
     web.await_note("signal")
     web.wrapper.wait(SECONDS)
     assert time.time() - os.path.getmtime(web.path("signal")) < 2
+    web.await_log("no agent has confirmed that web is out")
 
 
 @discovery()

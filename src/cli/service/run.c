@@ -339,14 +339,15 @@ static void follow_stop_signals(struct wrapper *w)
         take_instance_out(w);
     if (w->phase == DRAINING && br_child_stop_count() == 1 && br_clock_now() < w->drained_at)
         return;
-    if (w->phase == DRAINING && !w->is_removed)
-        br_note("no agent has confirmed that %s is out; the command gets the signal now", w->id);
+    bool needs_removal = may_get_requests || w->phase == DRAINING;
     w->phase = STOPPING;
     w->drained_at = BRUIT_NEVER;
     if (w->was_accepted) { /* the agent may have come back since our last attempt */
         w->redial_at = 0;
         update_agent(w);
     }
+    if (needs_removal && !w->is_removed)
+        br_note("no agent has confirmed that %s is out; the command gets the signal now", w->id);
     br_child_pass_first_stop(&w->child);
     w->holds_signal = false;
 }
