@@ -117,7 +117,7 @@ static int dial_literal(const char *host, const char *port, bruit_time deadline,
     struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM}, *list;
     int error = getaddrinfo(host[0] == 0 ? NULL : host, port[0] == 0 ? "0" : port, &hints, &list);
     if (error == EAI_SERVICE)
-        return br_why(why, BRUIT_ENOENT, "dial tcp: address tcp/%.200s: unknown port", port);
+        return br_why(why, BRUIT_EINVAL, "dial tcp: address tcp/%.200s: unknown port", port);
     if (error != 0)
         return BRUIT_EFORMAT;
     int fd = BRUIT_ENOENT;

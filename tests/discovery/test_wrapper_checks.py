@@ -4,7 +4,7 @@ import signal
 from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
-from processes import PORT, Wrapped, await_passing, command, states
+from processes import PORT, Wrapped, await_passing, command, refused, states
 from programs import WebServer, start
 
 
@@ -63,3 +63,9 @@ def test_only_a_crash_before_the_save_lets_a_wrapper_replace_again(lab: Any, is_
     if is_saved:
         web.await_log("was deregistered or replaced")
     becomes(lambda: node.read("agent/services")["web"]["Port"], 7000 if is_saved else PORT)
+
+
+@discovery()
+def test_a_port_that_is_no_number_is_a_mistake_and_no_absent_agent(lab: Any) -> None:
+    refused([lab.binaries["ours"], "service", "run", "-rpc-addr=127.0.0.1:x", "-name=web", "--", "true"],
+            "unknown port")
