@@ -336,6 +336,10 @@ static int run_doctor_at_generation(const char *generation)
         reply("");
         ack("");
     }
+    reply(""); /* tls-notes, to see whether the member that has left is revoked */
+    br_pack_map(&server.replies, NULL, 1);
+    text("Notes");
+    br_pack_array(&server.replies, NULL, 0);
     store(0);
     return run_doctor();
 }
