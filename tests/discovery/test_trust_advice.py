@@ -114,3 +114,16 @@ def test_an_expired_certificate_does_not_bar_the_way_back(lab: Any) -> None:
         same(alpha.tls()["mode"], mode)
     alpha.write_settings(tls_mode="send")
     alpha.says(1, "has expired", "reload")
+
+
+@discovery({"accept": {"ahead": "require", "behind": "accept"}, "off": {"ahead": "send", "behind": "off"}})
+def test_doctor_names_modes_that_are_two_steps_apart_on_both_sides(lab: Any, ahead: str, behind: str) -> None:
+    peers = alpha, beta = trusting_cluster(lab, Pair(lab), 2, encrypt_key=random_key(32), tls_mode=behind)
+    alpha.reload(tls_mode=ahead)
+    alpha.says(1, "tls_mode" if behind == "accept" else "", "join", beta.gossip_address)
+    for peer in peers:
+        until(lambda: "Compare tls_mode on both hosts" in peer.run("doctor")[1], SECONDS, peer.findings)  # noqa: B023
+    alpha.logs("has skipped a step")
+    beta.reload(tls_mode=ahead)
+    alpha.says(0, "", "join", beta.gossip_address)
+    await_cluster(peers)

@@ -204,6 +204,43 @@ static void diagnose_exclusion(struct br_diagnosis *diagnosis)
     refusal->count = 0;
 }
 
+/* Does `text` have an address on the host of `peer`, as a word? */
+static bool names_host_of(const char *text, const struct br_doctor_peer *peer)
+{
+    const char *colon = strrchr(peer->address, ':');
+    for (const char *at = text; colon != NULL && *at != 0; at++)
+        if ((at == text || at[-1] == ' ') && strncmp(at, peer->address, (size_t)(colon + 1 - peer->address)) == 0)
+            return true;
+    return false;
+}
+
+/*
+ * Members whose modes of TLS are too far apart show all the signs of a bad network or a wrong key. Anybody may knock
+ * with TLS, so only the host of a member that is out of reach counts; or any, if all are, since NAT may hide it.
+ */
+static void diagnose_mode_gap(struct br_diagnosis *diagnosis)
+{
+    const uint64_t unreached = (UINT64_C(2) << BR_FAULT_NO_LINK) - (UINT64_C(1) << BR_FAULT_ALONE);
+    struct br_doctor_finding *findings = diagnosis->findings, *refusal = &findings[BR_FAULT_TLS_REFUSAL];
+    bool is_told = refusal->count > 0 && strstr(br_blob_string(&refusal->subjects), "its tls_mode") != NULL;
+    const char *sign = is_told ? br_blob_string(&refusal->subjects) : diagnosis->tls_caller;
+    bool is_member = false;
+    for (size_t i = 0; i < diagnosis->peer_count && sign[0] != 0 && diagnosis->self != NULL; i++) {
+        const struct br_doctor_peer *peer = &diagnosis->peers[i];
+        bool is_unreached =
+            ((peer->faults | diagnosis->self->faults) & unreached) != 0 || br_doctor_peer_is(peer, "failed");
+        is_member |= peer != diagnosis->self && is_unreached && (diagnosis->is_isolated || names_host_of(sign, peer));
+    }
+    if (!is_member)
+        return;
+    br_diagnosis_add(diagnosis, BR_FAULT_TLS_MODE, "%s", sign);
+    for (int fault = BR_FAULT_ALONE; fault <= BR_FAULT_NO_LINK; fault++)
+        findings[fault].count = 0;
+    findings[BR_FAULT_STRANGERS].count = 0;
+    refusal->count = is_told ? 0 : refusal->count;
+    diagnosis->has_unreadable_input = false;
+}
+
 /* Only where no other finding gives the cause. */
 static void diagnose_flaps(struct br_diagnosis *diagnosis)
 {
@@ -215,6 +252,7 @@ static void diagnose_flaps(struct br_diagnosis *diagnosis)
 
 void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json)
 {
+    diagnose_mode_gap(diagnosis);
     diagnose_exclusion(diagnosis);
     diagnose_flaps(diagnosis);
     if (diagnosis->findings[BR_FAULT_CUT_OFF].count > 0)

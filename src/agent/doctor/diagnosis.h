@@ -14,6 +14,7 @@
 /* In the order of the report: the most serious first. */
 enum br_fault {
     BR_FAULT_TLS_EXPIRED,
+    BR_FAULT_TLS_MODE,
     BR_FAULT_TLS_SHUT_OUT,
     BR_FAULT_OWN_KEY,
     BR_FAULT_ALONE,
@@ -107,6 +108,7 @@ struct br_diagnosis {
     bool has_unreadable_input;   /* the agent recently got messages that none of its keys opens */
     bool has_tls;                /* between members, at any step */
     bool requires_tls;           /* so the gossip key is not used */
+    char tls_caller[160];        /* the latest recorded line about TLS at a port without it; or empty */
     struct br_doctor_finding {
         struct br_blob subjects; /* the first few affected members, keys or messages */
         struct br_blob details;  /* lines about single subjects, each with its newline */

@@ -14,12 +14,16 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"tls-expired", "its certificate, or one of its chain, has expired",
          "No new connection with it succeeds, so it drops out of the cluster.",
          "Replace its files: it takes them within seconds, and returns. If they are valid, check its clock."},
+    [BR_FAULT_TLS_MODE] =
+        {"tls-mode", "the tls_mode of a member on that host seems to be two steps or more from this agent's",
+         "The two refuse each other. One has missed a step of the move to TLS, or has skipped one.",
+         "Compare tls_mode on both hosts. Give the one that differs from the other members their mode, and reload."},
     [BR_FAULT_TLS_SHUT_OUT] =
         {"tls-shut-out", "other members do not answer this agent, and TLS with this address fails",
          "If the other members still see each other, they refuse this agent's certificate, or it refuses theirs.",
-         "Compare its -tls-ca-file and -tls-name with a healthy member's. `bruit revoke -list` there shows who is "
-         "revoked. If only this agent's list bans the host at that address, "
-         "`bruit join` this agent to another member."},
+         "Mend the cause that stands beside the address: docs/operating/certificates.md lists them. "
+         "`bruit revoke -list` on a healthy member shows who is revoked. If only this agent's list bans the host at "
+         "that address, `bruit join` this agent to another member."},
     [BR_FAULT_TLS_FILES] =
         {"tls-files", "the new files of TLS are not in force",
          "The agent goes on with the old ones until they expire. It would not start with these.",
@@ -37,7 +41,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "That host is no member, or one whose certificate or settings are wrong. The log has all such addresses.",
          "If it should be a member, run `bruit doctor` there. If it is revoked or a stranger, nothing is to do."},
     [BR_FAULT_TLS_STEP] =
-        {"tls-step", "the move to TLS is not finished, and these members are furthest behind",
+        {"tls-step", "the move to TLS is not finished, and no member is at a lower step than these",
          "Until all members require TLS, a host needs no certificate to get in, and a revocation keeps nobody out.",
          "When the check `tls` says to go on, raise tls_mode by one step on all members, and reload. If you are on "
          "the way back, lower it instead."},
@@ -240,7 +244,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "The sender has another key or label, or lacks TLS. This finding ends about two minutes after its last "
          "message.",
          "If it belongs to another cluster or was locked out, remove this cluster from its -join or block it. If it "
-         "should be a member, stop the excluded agent and check its -label. " GIVE_KEYS},
+         "should be a member, compare its tls_mode first, if you use certificates. Otherwise stop the excluded agent "
+         "and check its -label. " GIVE_KEYS},
     [BR_FAULT_LEAVING] = {"leaving", "it has been leaving for some time, but is not gone",
                           "It announced that it leaves and then went on, or its last message was lost.",
                           "If it is gone, run `bruit force-leave NAME`. If it should stay, start it again."},

@@ -79,6 +79,8 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
         peer->has_conflict = true;
     else if (is_refusal && age < STRANGER_MS)
         add_refusal(diagnosis, text);
+    else if (br_reply_is(line, "Kind", "foreign_stream") && age < STRANGER_MS)
+        (void)snprintf(diagnosis->tls_caller, sizeof diagnosis->tls_caller, "%.*s", BR_PRINT_BYTES(text));
     else if (br_reply_is(line, "Kind", "link_stalled") && age < FAILURE_MS &&
              br_doctor_peer_is(peer, "alive"))
         br_diagnosis_add_peer(diagnosis, BR_FAULT_LINK_STALLED, peer);

@@ -136,7 +136,7 @@ static void serve_readiness(struct br_http_request *request)
     br_json_bool(&request->json, "Synced", br_agent_is_synced(request->agent));
     if (bruit_kv_is_held_back(request->agent->engine, why, sizeof why))
         br_json_string(&request->json, "Why", why);
-    else if (request->status == 503 && br_agent_is_synced(request->agent))
+    else if (request->status == 503 && br_search_obstacle(request->agent->engine).is_certain)
         br_json_text(&request->json, "Why", br_search_obstacle(request->agent->engine).why);
 }
 

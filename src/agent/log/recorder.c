@@ -60,6 +60,7 @@ static const struct {
 static const uint8_t refusals[] = {
     BRUIT_DROP_LABEL_MISSING, BRUIT_DROP_LABEL_WRONG,         BRUIT_DROP_LABEL_UNEXPECTED,
     BRUIT_DROP_NOT_SEALED,    BRUIT_DROP_SEALED_WITHOUT_KEYS, BRUIT_DROP_UNDECRYPTABLE,
+    BRUIT_DROP_FOREIGN_TLS,
 };
 #define REFUSAL_EVERY_MS 60000
 
@@ -127,7 +128,8 @@ static void add(struct br_recorder *recorder, const struct bruit_trace_record *r
 static bool is_news_of_refusal(struct br_recorder *recorder, const struct bruit_trace_record *record)
 {
     char reason[128];
-    if (record->id != br_trace_id_packet_dropped && record->id != br_trace_id_stream_dropped)
+    if (record->id != br_trace_id_packet_dropped && record->id != br_trace_id_stream_dropped &&
+        record->id != br_trace_id_foreign_stream)
         return false;
     (void)bruit_trace_field_text(record, "reason", reason, sizeof reason);
     for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {

@@ -2,7 +2,7 @@
  * The frames inside a TLS connection between members (docs/internals/wire/tls.md).
  *
  *     frame    type:u8  size:u24  body[size]
- *     hello    size:u8 name  size:u8 label  ledger  size:u8 pattern
+ *     hello    size:u8 name  size:u8 label  ledger  size:u8 pattern  mode:u8
  *     update   count:u8 keys...  (size:u32 note)...
  *     key      generation:u32  id:u32  age_ms:u64  flags:u8  secret[32]  ledger
  *     ledger   count:u8  (authority[32] digest[32])...
@@ -32,6 +32,7 @@ enum br_tls_refusal {
     BR_REFUSAL_STRANGER, /* the dialler wanted another member */
     BR_REFUSAL_NOTES,    /* a note was forged, or found no room */
     BR_REFUSAL_AUTHORITY, /* it was dropped after the handshake had begun */
+    BR_REFUSAL_MODE,      /* one side requires TLS, and the other does not send with it */
     BR_REFUSAL_COUNT,
 };
 
@@ -53,6 +54,7 @@ struct br_tls_hello {
     struct bruit_bytes label;
     struct bruit_bytes ledger;  /* with all authorities that the sender trusts */
     struct bruit_bytes pattern;
+    uint8_t mode; /* enum bruit_tls_mode */
 };
 
 struct br_tls_key {

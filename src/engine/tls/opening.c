@@ -18,6 +18,7 @@ static const char *const refusal_texts[BR_REFUSAL_COUNT][2] = {
     {"another member answers at that address", "it wanted another member"},
     {"one of its revocations is forged, or finds no room", "it cannot take our revocations"},
     {"its certificate is from an authority that we no longer trust", "it no longer trusts our authority"},
+    {"its tls_mode is two steps from ours", "its tls_mode is two steps from ours"},
 };
 
 void br_opening_refuse(struct br_tunnel *tunnel, enum br_tls_refusal refusal)
@@ -33,8 +34,8 @@ static void send_tls_hello(struct br_tunnel *tunnel)
     uint8_t buffer[BR_CONTROL_SIZE_MAX / 2];
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);
-    br_tls_hello_encode(
-        &w, &(struct br_tls_hello){tls->core->config.name, tls->core->config.label, tls->ledger, tls->pattern});
+    br_tls_hello_encode(&w, &(struct br_tls_hello){tls->core->config.name, tls->core->config.label, tls->ledger,
+                                                   tls->pattern, (uint8_t)tls->mode});
     BR_ASSERT(!w.failed);
     br_tunnel_write(tunnel, BR_CONTROL_HELLO, br_writer_bytes(&w));
 }
@@ -144,7 +145,10 @@ static enum br_tls_refusal judge_tls_hello(struct br_tunnel *tunnel, struct brui
         return BR_REFUSAL_OTHER;
     tunnel->stage = BR_TUNNEL_UPDATE;
     tunnel->admits_more = admits_more_than_we(tls, &hello);
-    return br_notes_ban_peer(tunnel) ? BR_REFUSAL_REVOKED : BR_REFUSAL_COUNT;
+    if (br_notes_ban_peer(tunnel))
+        return BR_REFUSAL_REVOKED;
+    /* Only one side could dial the other, which would pass for a member although nothing that it begins arrives. */
+    return hello.mode + 1u < tls->mode || tls->mode + 1u < hello.mode ? BR_REFUSAL_MODE : BR_REFUSAL_COUNT;
 }
 
 static void take_tls_hello(struct br_tunnel *tunnel, struct bruit_bytes body)

@@ -128,6 +128,14 @@ static void end_tunnel_and_stream(struct br_tunnel *tunnel, int error, const cha
         br_streams_closed(tunnel->tls->engine, tunnel->number, error, br_bytes_string(why));
 }
 
+static void remember_refusal(const struct br_tunnel *tunnel, const char *why)
+{
+    struct br_tls *tls = tunnel->tls;
+    tls->refusal = why;
+    tls->refusal_addr = tunnel->addr;
+    tls->refused_at = tls->core->now;
+}
+
 void br_tunnel_fail(struct br_tunnel *tunnel, int error, const char *why)
 {
     struct br_tls *tls = tunnel->tls;
@@ -135,9 +143,7 @@ void br_tunnel_fail(struct br_tunnel *tunnel, int error, const char *why)
     struct br_text text;
     if (tunnel->stage == BR_TUNNEL_ENDING)
         return;
-    tls->refusal = why;
-    tls->refusal_addr = tunnel->addr;
-    tls->refused_at = tls->core->now;
+    remember_refusal(tunnel, why);
     br_core_drop(tls->core, BRUIT_DROP_TLS_REFUSED);
     if (tls->core->now >= tls->quiet_until) { /* a stranger must not fill the log */
         tls->quiet_until = br_time_add(tls->core->now, BRUIT_SECOND);
@@ -159,6 +165,8 @@ bool br_tunnel_closed(struct br_tls *tls, uint32_t number, int error)
         return false;
     bool is_cut_short = tunnel->stage != BR_TUNNEL_OPEN || tunnel->has_data_out || tunnel->has_data_flying;
     struct br_link *link = br_links_find_stream(&tls->engine->links, number);
+    if (tunnel->stage == BR_TUNNEL_HANDSHAKE && tunnel->is_dialled && error == 0)
+        remember_refusal(tunnel, "it closes the connection without TLS: its tls_mode may be off");
     end_tunnel_and_stream(tunnel, error == 0 && is_cut_short && link == NULL ? BRUIT_ERESET : error,
                           tunnel->stage == BR_TUNNEL_HANDSHAKE ? "check that TLS is switched on there" : "");
     free_tunnel(tunnel);
