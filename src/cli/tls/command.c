@@ -110,7 +110,7 @@ static void tell_next_command(struct br_cli *cli, const struct br_issue *last)
                          "  cat %s ROOT.pem >%s", options->ca_file, trusted);
     br_cli_line(cli, "\nNext, copy %s and its own two files to each member, and start it like this,\n"
                      "with -join=ADDRESS on all but the first:\n"
-                     "  bruit agent -node=%s -tls-name='{name}.%s' \\\n"
+                     "  bruit agent -node=%s -data-dir=data -tls-name='{name}.%s' \\\n"
                      "    -tls-ca-file=%s -tls-cert-file=%s -tls-key-file=%s",
                 trusted, last->subject, options->domain, trusted, last->file, last->key_file);
 }
