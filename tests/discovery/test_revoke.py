@@ -154,7 +154,7 @@ def test_a_mistake_is_undone_and_a_name_is_readmitted(lab: Any) -> None:
     gamma.reload()
     gamma.says(0, "", "join", beta.gossip_address)      # or it waits for its next sync
     await_cluster(peers)
-    same(states(gamma), [("gamma", "readmitted"), ("gamma", "undone")])
+    same(states(gamma), [("gamma", "readmitted"), ("gamma", "replaced"), ("gamma", "undone")])
     assert "not banned" not in alpha.says(0, "", "revoke", "-signer=" + root.certificate,
                                           "-cert=" + gamma.own.certificate, "gamma")
 
@@ -543,7 +543,7 @@ def test_what_ends_with_an_authority_is_announced(lab: Any) -> None:
     stolen = "-cert=" + new.issue("delta").certificate
     for signer in (old, new):
         alpha.revoke(signer, stolen, "delta")
-        alpha.revoke(new, "-readmit", "-cert=" + new.issue("delta").certificate, "delta")
+        alpha.revoke(signer, "-readmit", "-cert=" + new.issue("delta").certificate, "delta")
         same("delta: it is revoked only by" in alpha.run("doctor")[1], signer is old)
     alpha.says(0, "sign with the one that stays", "revoke", "-signer=" + old.certificate, "-undo", "gamma")
 
@@ -571,7 +571,8 @@ def test_a_crl_and_a_lift_that_end_with_an_intermediate_are_announced(lab: Any) 
     assert "only by" not in beta.says(0, "2 from no. 1, 2 from no. 2, 0 from no. 3", "doctor")
     alpha.trust(new, root)
     alpha.reload()
-    same(states(alpha), [("(CRL)", "untrusted"), ("delta", "undone"), ("gamma", "readmitted")])
+    same(states(alpha), [("(CRL)", "untrusted"), ("delta", "undone"), ("gamma", "readmitted"), ("gamma", "replaced"),
+                         ("gamma", "untrusted")])
 
 
 @discovery()

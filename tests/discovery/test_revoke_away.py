@@ -96,3 +96,32 @@ def test_a_readmitted_name_admits_later_certificates_but_no_older_one(lab: Any) 
     beta.show(forgotten)
     beta.says(1, "older than the one with which our name was readmitted", "reload")
     Peer(lab, "gamma", [root], dated(root, "gamma", "20190101000000Z")).says(0, "", "join", alpha.gossip_address)
+
+
+@discovery()
+def test_a_readmission_outlasts_a_repeat_that_has_missed_it_and_the_undo_of_that(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    stolen = root.issue("gamma")
+    keys = alpha.revoke(root, "-cert=" + stolen.certificate, "gamma")["keys"]
+    beta.kill()
+    alpha.revoke(root, "-timeout=1ms", "gamma")
+    alpha.pause()
+    beta.start()
+    beta.revoke(root, "-timeout=1ms", "-readmit", "-cert=" + root.issue("gamma").certificate, "gamma")
+    alpha.resume()
+    becomes(lambda: states(alpha), ["readmitted", "revoked"])
+    result = alpha.revoke(root, "-undo", "gamma")
+    same((result["complete"], result["freed"], [ban["key"] for ban in result["still_banned"]]), (False, [], keys))
+    Peer(lab, "gamma", [root], stolen).says(1, "this member has been revoked", "join", alpha.gossip_address)
+
+
+@discovery()
+def test_a_note_that_only_a_minority_has_is_no_success(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _, gamma, delta = trusting_cluster(lab, root, 4)
+    gamma.kill()
+    delta.kill()
+    becomes(alpha.alive, ["alpha", "beta"])
+    alpha.says(2, "No majority has it", "revoke", "-signer=" + root.certificate,
+               "-cert=" + root.issue("epsilon").certificate, "epsilon")

@@ -55,14 +55,14 @@ def test_a_file_in_the_way_ends_a_command_before_it_acts(lab: Any) -> None:
 def test_an_undo_names_the_note_that_still_bans_the_key(lab: Any) -> None:
     root = Pair(lab)
     alpha, _, gamma = trusting_cluster(lab, root, 3)
-    first = alpha.revoke(root, "gamma")
-    alpha.revoke(root, "-readmit", "-cert=" + root.issue("gamma").certificate, "gamma")
+    alpha.revoke(root, "gamma")
+    first = alpha.revoke(root, "-readmit", "-cert=" + root.issue("gamma").certificate, "gamma")
     assert "-undo " + first["id"] in alpha.revoke(root, "-undo", "gamma")["error"]
     alpha.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
     result = alpha.revoke(root, "-undo", "gamma")
     same((result["complete"], result["still_banned"]), (False, [{"key": first["keys"][0], "id": first["id"]}]))
-    result = alpha.revoke(root, "-undo", first["id"])
-    same((result["complete"], result["still_banned"], result["left"]), (True, [], []))
+    result = alpha.revoke(root, "-undo", first["id"].upper())
+    same((result["complete"], result["still_banned"], result["left"], result["freed"]), (True, [], [], first["keys"]))
 
 
 @discovery()

@@ -195,6 +195,22 @@ static void test_a_thief_at_a_members_address_does_not_make_it_leave(void **stat
     assert_int_equal(world_state(w, 0, 1), BRUIT_ALIVE);
 }
 
+/* n0 hears of the ban of n1 and of its readmission at once. A leave would hit the new host of that name. */
+static void test_the_old_host_of_a_readmitted_name_makes_nobody_leave(void **state)
+{
+    struct bruit_tls_identity old;
+    (void)state;
+    cluster(3, BRUIT_TLS_REQUIRE);
+    providers[1].self(providers[1].context, &old);
+    struct br_order order = {.name = bruit_text("n1"), .marks = {old.marks.data, BRUIT_TLS_MARK_SIZE}};
+    order.lift = BR_LIFT_NAME;
+    assert_int_equal(give_order(0, "ca", order), 0);
+    world_run(w, 30 * BRUIT_SECOND);
+    assert_string_equal(status_of(0).refusal, "it has been revoked");
+    assert_int_equal(world_events(w, 2, BRUIT_EVENT_MEMBER, "n1", BRUIT_CHANGE_LEFT), 0);
+    assert_int_not_equal(status_of(1).key_id, status_of(0).key_id);
+}
+
 static void test_a_crl_bans_all_below_an_intermediate(void **state)
 {
     (void)state;
@@ -265,6 +281,7 @@ int main(void)
         TEST(test_a_ban_that_a_longer_pattern_revives_replaces_the_key),
         TEST(test_an_order_bans_no_issuer),
         TEST(test_a_thief_at_a_members_address_does_not_make_it_leave),
+        TEST(test_the_old_host_of_a_readmitted_name_makes_nobody_leave),
         TEST(test_a_crl_bans_all_below_an_intermediate),
         TEST(test_a_revocation_survives_a_restart),
         TEST(test_the_notes_of_a_dropped_authority_give_way),

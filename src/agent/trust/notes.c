@@ -32,7 +32,9 @@ static const char *state_of_note(const struct br_agent *agent, const struct br_t
     if (note->is_replaced)
         return "replaced";
     if (note->lift != 0)
-        return note->lift == BR_LIFT_ALL ? "undone" : "readmitted";
+        return note->lift == BR_LIFT_ALL ? "undone" : "replaced";
+    if (order->lift == BR_LIFT_NAME)
+        return "readmitted";
     bool is_ours = br_tls_patterns_meet(br_bytes_string(br_trust_settings_of(agent)->pattern), order->pattern);
     return is_ours || order->name.size == 0 ? "revoked" : "lapsed";
 }
@@ -82,7 +84,8 @@ static const char *execute_tls_notes(struct br_request *request)
         br_rpc_write_bytes(out, "Digest", br_bytes(digest, sizeof digest));
         br_rpc_write_bytes(out, "ID", br_bytes(note.id, BRUIT_TLS_MARK_SIZE));
         br_rpc_write_bytes(out, "Keys", note.parts->order.marks);
-        br_pack_string(out, "Kind", note.parts->proof.is_crl ? "crl" : note.parts->order.lift != 0 ? "lift" : "ban");
+        bool is_undo = note.parts->order.lift == BR_LIFT_ALL;
+        br_pack_string(out, "Kind", note.parts->proof.is_crl ? "crl" : is_undo ? "lift" : "ban");
         write_lifters(out, request->agent->engine, i, &note);
         br_pack_text(out, "Name", note.parts->order.name);
         br_rpc_write_bytes(out, "Nonce", note.is_given ? note.parts->order.nonce : br_bytes(NULL, 0));
@@ -147,7 +150,8 @@ static const char *execute_tls_note(struct br_request *request)
         return explain_note_error(error);
     provider->sha256(provider->context, parts.text, id);
     if (parts.order.name.size > 0)
-        BR_LOG(agent, INFO, "A client has revoked '%s'", BR_ESCAPED(parts.order.name));
+        BR_LOG(agent, INFO, "A client has %s '%s'", parts.order.lift != 0 ? "readmitted" : "revoked",
+               BR_ESCAPED(parts.order.name));
     else
         BR_LOG(agent, INFO, "A client has %s", parts.proof.is_crl ? "given a CRL" : "changed the revocations");
     br_pack_map(request->out, NULL, 2);

@@ -30,7 +30,7 @@ static bool bans(struct br_reply note, struct br_reply like, const uint8_t *key)
     struct bruit_bytes name = br_reply_text(like, "Name");
     if (key != NULL)
         return !br_reply_is(note, "State", "undone") && !br_reply_is(note, "State", "untrusted") &&
-               br_marks_have(br_reply_text(note, "Keys"), key);
+               !br_reply_is(note, "State", "replaced") && br_marks_have(br_reply_text(note, "Keys"), key);
     if (!br_reply_is(note, "State", "revoked"))
         return false;
     return br_reply_is(like, "Kind", "crl")
@@ -38,14 +38,24 @@ static bool bans(struct br_reply note, struct br_reply like, const uint8_t *key)
                : name.size > 0 && br_tls_names_equal(br_reply_text(note, "Name"), name);
 }
 
+/* Is the note lifted only by authorities that may go? */
+static bool would_return(const struct outlook *outlook, struct br_reply note)
+{
+    struct bruit_bytes lifters = br_reply_text(note, "LiftedBy");
+    return lifters.size > 0 && !has_staying(outlook, lifters);
+}
+
 static bool would_free(const struct outlook *outlook, struct br_reply note, const uint8_t *key)
 {
     if (!bans(note, note, key))
         return false;
-    for (size_t i = 0; i < outlook->notes.count; i++)
-        if (has_staying(outlook, br_reply_text(outlook->notes.items[i], "Authority")) &&
-            bans(outlook->notes.items[i], note, key))
+    for (size_t i = 0; i < outlook->notes.count; i++) {
+        struct br_reply other = outlook->notes.items[i];
+        bool bans_again =
+            key != NULL && would_return(outlook, other) && br_marks_have(br_reply_text(other, "Keys"), key);
+        if (has_staying(outlook, br_reply_text(other, "Authority")) && (bans(other, note, key) || bans_again))
             return false;
+    }
     return true;
 }
 
@@ -78,8 +88,7 @@ bool br_doctor_diagnose_outgoing(struct br_doctor *doctor, const struct br_tls_r
         struct br_reply note = outlook.notes.items[i];
         if (would_ban_end(&outlook, note))
             add_note(doctor, BR_FAULT_TLS_OUTGOING, note);
-        struct bruit_bytes lifters = br_reply_text(note, "LiftedBy");
-        if (lifters.size > 0 && !has_staying(&outlook, lifters))
+        if (would_return(&outlook, note))
             add_note(doctor, BR_FAULT_TLS_RETURNING, note);
     }
     return true;

@@ -10,8 +10,8 @@
 
 static const struct br_flag flags[] = {
     {"cert", BR_FLAG_TEXT, offsetof(struct options, cert_file), "path", NULL,
-     "The member's certificate, whose key is banned. Without it, all keys are banned that the members have "
-     "seen under this name. With -readmit, the new certificate."},
+     "The member's certificate, whose key is banned. Without it, the keys are banned that the members "
+     "remember under this name. With -readmit, the new certificate."},
     {"crl", BR_FLAG_TEXT, offsetof(struct options, crl_file), "path", NULL,
      "Revoke all certificates of this CRL instead of a name. It needs no key. An issuer's newest CRL replaces "
      "its older ones."},
@@ -29,7 +29,8 @@ static const struct br_flag flags[] = {
     {"timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "10s", "10s",
      "How long to wait for the members to confirm."},
     {"undo", BR_FLAG_SWITCH, offsetof(struct options, undo), NULL, NULL,
-     "Take back a mistake: free the name and its keys. An ID of -list works too."},
+     "Take back a mistaken revocation: free the name and its keys, and print those. With an ID of -list, end that "
+     "note; for a readmission, that frees the old keys."},
 };
 
 const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1])

@@ -177,11 +177,14 @@ static void tell_note(const struct br_revoke *job)
         br_blob_printf(&cli->text, "Revoked the name %s", job->name);
     br_json_array(&cli->json, "keys");
     for (size_t at = 0; at < job->keys.size; at += BRUIT_TLS_MARK_SIZE) {
-        br_blob_printf(&cli->text, " and the key %s", BR_MARK_TEXT(job->keys.data + at));
+        br_blob_printf(&cli->text, job->options->readmit ? ", but not for the key %s" : " and the key %s",
+                       BR_MARK_TEXT(job->keys.data + at));
         br_json_string(&cli->json, NULL, BR_MARK_TEXT(job->keys.data + at));
     }
     br_json_close(&cli->json);
     br_cli_line(cli, ".");
+    if (job->options->undo)
+        br_revoke_tell_freed_keys(job);
     br_cli_print_progress(cli);
 }
 
@@ -272,12 +275,16 @@ static size_t count_missing(const struct outcome *outcome)
 static bool tell_if_alone(const struct outcome *outcome, size_t confirmed)
 {
     bool is_alone = confirmed <= 1 && (count_missing(outcome) > 0 || outcome->after.members.count == 1);
-    br_json_bool(&outcome->job->cli->json, "alone", is_alone);
+    bool is_minority = count_members(outcome, is_down) >= confirmed;
+    br_json_bool(&outcome->job->cli->json, "alone", is_alone || is_minority);
     if (is_alone)
         br_cli_line(outcome->job->cli,
                     "Only this agent has it. It may be cut off or revoked, or not have joined yet.\n"
                     "  Repeat this at another member. This agent passes it on whenever it gets back in.");
-    return is_alone;
+    else if (is_minority)
+        br_cli_line(outcome->job->cli, "No majority has it. This agent may be cut off from the others.\n"
+                                       "  Repeat this at one of the members that are listed as failed, if they run.");
+    return is_alone || is_minority;
 }
 
 /* The agent does not list the issuers of its CRLs, nor their certificates. */

@@ -66,12 +66,14 @@ static inline bool br_revoke_is_lift(const struct br_revoke *job)
 const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);
 #define BR_MARK_TEXT(mark) br_mark_shown(mark, (char[BR_MARK_SHOWN + 1]){0})
 
-/* target.c: fill `keys`, `spared` and `reported`, or `lifted`, or `valid_from`. */
+/* target.c: fill `keys`, `spared` and `reported`, or `lifted` and the `keys` of a readmission, or `valid_from`. */
 bool br_revoke_find_keys(struct br_revoke *job);
 bool br_revoke_find_lifted(struct br_revoke *job);
 bool br_revoke_find_valid_from(struct br_revoke *job);
 /* By a note that the agent had before this command. It prints nothing. */
 bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key);
+/* After an -undo, names the keys that no other note of the agent bans. */
+void br_revoke_tell_freed_keys(const struct br_revoke *job);
 /* After an -undo, names the notes that still ban a key of the member. Returns whether none of its keys is free. */
 bool br_revoke_tell_remaining_bans(const struct br_revoke *job);
 /* Adds to `keys` those of the name's earlier notes, also from under another pattern, which the new note succeeds. */

@@ -80,7 +80,7 @@ static const char *write_note(const struct br_revoke *job, const uint8_t *author
         br_tls_note_write_order(w, authority,
                                 &(struct br_order){.nonce = br_bytes(nonce, sizeof nonce),
                                                    .pattern = br_reply_text(job->state, "Pattern"),
-                                                   .name = br_bytes_string(lift != 0 ? "" : job->name),
+                                                   .name = br_bytes_string(job->options->undo ? "" : job->name),
                                                    .marks = br_blob_bytes(&job->keys),
                                                    .lift = lift,
                                                    .lifted = br_blob_bytes(&job->lifted),
@@ -99,7 +99,7 @@ static bool take_receipt(struct br_revoke *job, struct br_reply reply)
     reply.decoder->is_invalid |= id.size != sizeof job->id;
     if (job->crl.size == 0 && br_reply_is(reply, "State", "absent"))
         return !br_cli_error(job->cli, "Error: another command has just revoked %s too. Repeat this one", job->name);
-    if (id.size != sizeof job->id || !br_reply_is(reply, "State", "revoked"))
+    if (id.size != sizeof job->id || !br_reply_is(reply, "State", job->options->readmit ? "readmitted" : "revoked"))
         return !br_cli_error(job->cli, "Error: nothing has changed, because %s. Let its issuer make a new one",
                              br_reply_is(reply, "State", "undone") ? "this CRL was undone"
                                                                    : "a newer CRL has replaced this one");

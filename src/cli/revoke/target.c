@@ -10,6 +10,7 @@
 #include "codec/tls/pattern.h"
 
 #include <stdlib.h>
+#include <strings.h>
 #include <time.h>
 
 /* The issuer's clock may be a little ahead of ours. */
@@ -47,10 +48,19 @@ static bool add_key_of_file(struct br_revoke *job, struct br_blob *found)
     return true;
 }
 
+static bool is_ban_in_force(struct br_reply note)
+{
+    return br_reply_is(note, "State", "revoked") || br_reply_is(note, "State", "lapsed");
+}
+
+static bool has_keys_in_force(struct br_reply note)
+{
+    return is_ban_in_force(note) || br_reply_is(note, "State", "readmitted");
+}
+
 static bool bans_key(struct br_reply note, const uint8_t *key)
 {
-    return br_marks_have(br_reply_text(note, "Keys"), key) && !br_reply_is(note, "State", "undone") &&
-           !br_reply_is(note, "State", "untrusted");
+    return has_keys_in_force(note) && br_marks_have(br_reply_text(note, "Keys"), key);
 }
 
 bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key)
@@ -141,8 +151,7 @@ void br_revoke_add_banned_keys(struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
     for (size_t i = 0; i < notes.count; i++)
-        if (is_ban_of_name(job, notes.items[i]) &&
-            (br_reply_is(notes.items[i], "State", "lapsed") || br_reply_is(notes.items[i], "State", "revoked")))
+        if (is_ban_of_name(job, notes.items[i]) && is_ban_in_force(notes.items[i]))
             add_keys_of_note(job, notes.items[i]);
 }
 
@@ -176,36 +185,59 @@ void br_revoke_find_series(struct br_revoke *job)
     }
 }
 
+/* Unlike add_mark(), this has no limit: a key that a readmission left out would be free. */
+static void add_all_keys(struct br_blob *keys, struct br_reply note)
+{
+    struct bruit_bytes own = br_reply_text(note, "Keys");
+    for (size_t at = 0; at < own.size; at += BRUIT_TLS_MARK_SIZE)
+        if (!br_marks_have(br_blob_bytes(keys), own.data + at))
+            br_blob_add(keys, br_bytes(own.data + at, BRUIT_TLS_MARK_SIZE));
+}
+
+/*
+ * A name stands for its bans, and not for its readmissions, whose keys are a thief's. A lift that would end with
+ * another authority may be signed again, by one that stays.
+ */
+static bool is_to_be_lifted(const struct br_revoke *job, struct br_reply note)
+{
+    bool may_return = br_reply_text(note, "LiftedBy").size > 0;
+    if (job->options->undo && strcasecmp(BR_MARK_TEXT(br_reply_text(note, "ID").data), job->name) == 0)
+        return !br_reply_is(note, "Kind", "lift") && (has_keys_in_force(note) || may_return);
+    return is_ban_of_name(job, note) &&
+           (is_ban_in_force(note) ||
+            (may_return && br_reply_is(note, "State", job->options->undo ? "undone" : "replaced")));
+}
+
 bool br_revoke_find_lifted(struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
-    bool has_ban = false, ban_has_keys = false, repeat_has_keys = false, has_crl = false;
+    bool has_ban = false, ban_has_keys = false, has_crl = false;
     const uint8_t *readmitted = NULL;
     for (size_t i = 0; i < notes.count; i++) {
         struct br_reply note = notes.items[i];
         const uint8_t *id = br_reply_text(note, "ID").data;
-        bool is_named = is_ban_of_name(job, note) || (job->options->undo && strcmp(BR_MARK_TEXT(id), job->name) == 0);
-        /* The keys of a name that was readmitted are a thief's, so only its ID frees them. */
-        bool is_in_force = br_reply_is(note, "State", "revoked") || br_reply_is(note, "State", "lapsed") ||
-                           (br_reply_is(note, "State", "readmitted") && !is_ban_of_name(job, note));
-        /* A lift that would end with another authority may be signed again, by one that stays. */
-        bool is_repeat = br_reply_text(note, "LiftedBy").size > 0 &&
-                         br_reply_is(note, "State", "readmitted") == job->options->readmit;
         has_crl |= br_reply_is(note, "Kind", "crl") && br_reply_is(note, "State", "revoked");
-        if (is_named && br_reply_is(note, "State", "readmitted"))
+        if (is_ban_of_name(job, note) && br_reply_is(note, "State", "readmitted"))
             readmitted = id;
-        if (!is_named || !(is_in_force || is_repeat) || br_reply_is(note, "Kind", "lift"))
+        if (job->options->readmit && is_ban_of_name(job, note) && has_keys_in_force(note))
+            add_all_keys(&job->keys, note);
+        if (!is_to_be_lifted(job, note))
             continue;
         br_blob_add(&job->lifted, br_bytes(id, BRUIT_TLS_MARK_SIZE));
         job->freed = br_reply_text(note, "Name");
-        has_ban |= is_in_force;
-        *(is_in_force ? &ban_has_keys : &repeat_has_keys) |= br_reply_text(note, "Keys").size > 0;
+        has_ban |= is_ban_in_force(note);
+        ban_has_keys |= is_ban_in_force(note) && br_reply_text(note, "Keys").size > 0;
         job->lifts_crl |= br_reply_is(note, "Kind", "crl") && !br_reply_is(note, "State", "replaced");
     }
+    if (job->lifted.failed || job->keys.failed)
+        return !br_cli_error(job->cli, "out of memory");
+    if (!has_ban && readmitted != NULL && job->options->readmit)
+        return true;
     if (job->lifted.size == 0 && readmitted != NULL)
         return !br_cli_error(job->cli,
                              "Error: %s was readmitted: its name is free, but its earlier keys and certificates stay "
-                             "banned. Only if none of them was stolen, free them with \"bruit revoke -undo %s\"",
+                             "banned. To ban the name again, revoke it again. Only if none of them was stolen, free "
+                             "them with \"bruit revoke -undo %s\"",
                              job->name, BR_MARK_TEXT(readmitted));
     if (job->lifted.size == 0 && has_crl)
         return !br_cli_error(job->cli,
@@ -213,10 +245,10 @@ bool br_revoke_find_lifted(struct br_revoke *job)
                              "without it, or -undo the CRL by its ID in \"bruit revoke -list\", or give it a new "
                              "certificate",
                              job->name);
-    if (job->lifted.size == 0 || job->lifted.failed)
+    if (job->lifted.size == 0)
         return !br_cli_error(job->cli, "Error: %s is not revoked: \"bruit revoke -list\" shows what is", job->name);
     /* The keys of a ban that was readmitted before say nothing about the host that came after it. */
-    return (has_ban ? ban_has_keys : repeat_has_keys) || job->options->undo ||
+    return ban_has_keys || job->options->undo ||
            !br_cli_error(job->cli,
                          "Error: no key of %s is banned, so its old certificate may admit it again. First revoke it "
                          "with -cert. If nobody can have that certificate's key any more, use -undo",
@@ -249,16 +281,39 @@ static bool tell_remaining_bans_of(const struct br_revoke *job, const uint8_t *k
     return is_banned;
 }
 
-/* A ban after a readmission has the thief's key beside the member's. That one should stay, so it is no failure. */
-bool br_revoke_tell_remaining_bans(const struct br_revoke *job)
+static void find_lifted_keys(const struct br_revoke *job, struct br_blob *keys)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    for (size_t i = 0; i < notes.count; i++)
+        if (is_being_lifted(job, notes.items[i]))
+            add_all_keys(keys, notes.items[i]);
+}
+
+void br_revoke_tell_freed_keys(const struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
     struct br_blob keys = BR_BLOB_EMPTY;
-    for (size_t i = 0; i < notes.count; i++) {
-        struct bruit_bytes own = br_reply_text(notes.items[i], "Keys");
-        for (size_t at = 0; at < own.size && is_being_lifted(job, notes.items[i]); at += BRUIT_TLS_MARK_SIZE)
-            add_mark(&keys, own.data + at);
+    find_lifted_keys(job, &keys);
+    br_json_array(&job->cli->json, "freed");
+    for (size_t at = 0; at < keys.size; at += BRUIT_TLS_MARK_SIZE) {
+        bool is_banned = false;
+        for (size_t i = 0; i < notes.count; i++)
+            is_banned |= !is_being_lifted(job, notes.items[i]) && bans_key(notes.items[i], keys.data + at);
+        if (is_banned)
+            continue;
+        br_cli_line(job->cli, "This frees the key %s. If it was stolen, revoke its certificate with -cert now.",
+                    BR_MARK_TEXT(keys.data + at));
+        br_json_string(&job->cli->json, NULL, BR_MARK_TEXT(keys.data + at));
     }
+    br_json_close(&job->cli->json);
+    br_blob_release(&keys);
+}
+
+/* A ban after a readmission has the thief's key beside the member's. That one should stay, so it is no failure. */
+bool br_revoke_tell_remaining_bans(const struct br_revoke *job)
+{
+    struct br_blob keys = BR_BLOB_EMPTY;
+    find_lifted_keys(job, &keys);
     bool are_all_banned = keys.size > 0;
     br_json_array(&job->cli->json, "still_banned");
     for (size_t at = 0; at < keys.size; at += BRUIT_TLS_MARK_SIZE)

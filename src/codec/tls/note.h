@@ -24,16 +24,19 @@
 /* What the agent answers if no authority that it trusts stands behind a note. */
 #define BR_NOTE_UNTRUSTED "Neither an authority of this agent has signed this, nor an administrator of one"
 
-/* What an order does to the earlier notes that it lists. It names them, so it never undoes one that it did not know. */
+/*
+ * Either lift ends the earlier notes that the order lists. It names them, so it never ends one that it did not know.
+ * A readmission carries the keys that stay banned itself: a repeat elsewhere may delete the notes that it lists.
+ */
 enum br_lift {
-    BR_LIFT_NAME = 1, /* their names are free for certificates from `valid_from` on, and their keys stay banned */
+    BR_LIFT_NAME = 1, /* a readmission: the order bans its name only for certificates from before `valid_from` */
     BR_LIFT_ALL = 2,
 };
 
 struct br_order {
     struct bruit_bytes nonce;   /* the same ban can be given again after it was lifted */
     struct bruit_bytes pattern; /* of the cluster: the name means nothing in one with other names */
-    struct bruit_bytes name;    /* banned, unless it is empty */
+    struct bruit_bytes name;    /* banned or readmitted, unless it is empty */
     struct bruit_bytes marks;   /* banned */
     uint8_t lift;               /* enum br_lift, or 0 */
     struct bruit_bytes lifted;  /* IDs of notes */

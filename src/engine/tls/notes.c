@@ -323,7 +323,7 @@ void br_notes_confirm(struct br_tls *tls, struct bruit_bytes ledger)
 
 static bool note_bans_name(const struct br_tls *tls, const struct br_kept_note *note)
 {
-    return note->arrival != 0 && note->lift == 0 && note->parts.order.name.size > 0 &&
+    return note->arrival != 0 && note->lift == 0 && note->parts.order.lift == 0 && note->parts.order.name.size > 0 &&
            br_tls_patterns_meet(tls->pattern, note->parts.order.pattern);
 }
 
@@ -342,7 +342,7 @@ bool br_notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks)
         struct bruit_bytes banned = note->parts.proof.is_crl ? br_buf_bytes(note->serials) : note->parts.order.marks;
         /* An order bans only a member's own key: the thief may have reported its issuer's mark as that. */
         size_t size = note->parts.proof.is_crl || marks.size == 0 ? marks.size : BRUIT_TLS_MARK_SIZE;
-        bool is_active = note->arrival != 0 && note->lift != BR_LIFT_ALL && !note->is_overruled;
+        bool is_active = note->arrival != 0 && note->lift == 0 && !note->is_overruled;
         for (size_t at = 0; at < size && is_active; at += BRUIT_TLS_MARK_SIZE)
             if (br_marks_have(banned, marks.data + at))
                 return true;
@@ -365,47 +365,55 @@ static void expel_member(struct br_tls *tls, struct bruit_bytes name)
                                                            .from = name});
 }
 
+static bool readmits_name(const struct br_tls *tls, const struct br_kept_note *note, struct bruit_bytes name)
+{
+    const struct br_order *order = &note->parts.order;
+    return note->arrival != 0 && note->lift == 0 && order->lift == BR_LIFT_NAME &&
+           br_tls_names_equal(order->name, name) && br_tls_patterns_meet(tls->pattern, order->pattern);
+}
+
 /*
  * A ban has only the keys that members remembered. So a readmitted name admits no certificate that is older than the
  * new host's. Both dates are an issuer's, and no member's clock counts.
  */
-static bool predates_readmission(const struct br_tls *tls, struct bruit_bytes name, uint64_t valid_from)
+static bool is_shut_out_by_readmission(const struct br_tls *tls, struct bruit_bytes name,
+                                       const struct bruit_tls_identity *peer)
 {
     for (uint32_t i = 0; i < tls->note_count; i++) {
-        const struct br_kept_note *ban = &tls->notes[i];
-        if (ban->arrival == 0 || ban->lift != BR_LIFT_NAME || !br_tls_names_equal(ban->parts.order.name, name))
-            continue;
-        for (uint32_t k = 0; k < tls->note_count; k++) {
-            const struct br_order *lift = &tls->notes[k].parts.order;
-            if (tls->notes[k].arrival != 0 && valid_from < lift->valid_from && br_marks_have(lift->lifted, ban->id) &&
-                br_tls_patterns_meet(tls->pattern, lift->pattern))
-                return true;
-        }
+        const struct br_order *order = &tls->notes[i].parts.order;
+        if (readmits_name(tls, &tls->notes[i], name) &&
+            (peer->valid_from < order->valid_from || br_marks_have(order->marks, peer->marks.data)))
+            return true;
     }
     return false;
 }
 
-static bool names_banned_peer(const struct br_tls *tls, struct bruit_bytes name, uint64_t valid_from)
+static bool names_banned_peer(const struct br_tls *tls, struct bruit_bytes name, const struct bruit_tls_identity *peer)
 {
     for (uint32_t i = 0; i < tls->note_count; i++)
         if (br_tls_names_equal(tls->notes[i].parts.order.name, name) && note_bans_name(tls, &tls->notes[i]))
             return true;
-    return predates_readmission(tls, name, valid_from);
+    return is_shut_out_by_readmission(tls, name, peer);
 }
 
 bool br_notes_ban_peer(const struct br_tunnel *tunnel)
 {
     return br_notes_ban_marks(tunnel->tls, tunnel->peer.marks) ||
            (tunnel->stage > BR_TUNNEL_HELLO &&
-            names_banned_peer(tunnel->tls, br_buf_bytes(tunnel->name), tunnel->peer.valid_from));
+            names_banned_peer(tunnel->tls, br_buf_bytes(tunnel->name), &tunnel->peer));
 }
 
-/* Before the hello, the name is only that of the member whom we dialled. A thief may have answered at its address. */
+/*
+ * Before the hello, the name is only that of the member whom we dialled. A thief may have answered at its address.
+ * And a readmitted name belongs to a new host, which a leave would hit.
+ */
 void br_notes_refuse_peer(struct br_tunnel *tunnel)
 {
     struct br_tls *tls = tunnel->tls;
-    if (tunnel->name != NULL && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, br_buf_bytes(tunnel->name)))
-        expel_member(tls, br_buf_bytes(tunnel->name));
+    struct bruit_bytes name = br_buf_bytes(tunnel->name);
+    if (tunnel->name != NULL && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, name) &&
+        !is_shut_out_by_readmission(tls, name, &tunnel->peer))
+        expel_member(tls, name);
     br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
 }
 
@@ -474,12 +482,13 @@ static const char *check_own_marks(const struct br_tls *tls, const struct bruit_
     find_lifts(trial);
     provider->self(provider->context, &self);
     bool is_banned = br_notes_ban_marks(trial, self.marks);
-    bool is_too_old = predates_readmission(trial, tls->core->config.name, self.valid_from);
+    bool is_too_old = is_shut_out_by_readmission(trial, tls->core->config.name, &self);
     for (uint32_t i = 0; i < trial->note_count; i++)
         br_buf_drop(alloc, trial->notes[i].serials);
     br_alloc_free(alloc, trial, size);
     if (has_memory && !is_banned && is_too_old)
-        return "our certificate is older than the one with which our name was readmitted: get a new one";
+        return "our certificate is older than the one with which our name was readmitted: it must be valid from that "
+               "second or a later one";
     return !has_memory ? "out of memory"
            : is_banned ? "our certificate, its key or its issuer has been revoked: get a certificate with a new key"
                        : NULL;
