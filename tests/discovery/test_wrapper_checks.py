@@ -38,12 +38,14 @@ def test_a_maintenance_outlasts_the_time_for_which_a_crashed_instance_stays(lab:
     becomes(lambda: node.read("agent/services"), {})
 
 
-@discovery({"unsaved": {"is_saved": False}, "saved": {"is_saved": True}})
-def test_only_a_crash_before_the_save_lets_a_wrapper_replace_again(lab: Any, is_saved: bool) -> None:
-    data = folder(lab)
+@discovery({how: {"how": how} for how in ("unsaved", "removal_unsaved", "saved")})
+def test_only_a_crash_before_the_save_lets_a_wrapper_replace_again(lab: Any, how: str) -> None:
+    data, is_saved = folder(lab), how == "saved"
     node = Node(lab, flags=["-data-dir=" + data])
     node.register("web", Port=7000)
     os.mkdir(data + "/services.state.new")  # lets each save fail
+    if how == "removal_unsaved":
+        refused([*command(node, "deregister"), "web"], "not saved")
     web = Wrapped(lab, node)
     web.await_log("is registered")
     web.wrapper.send_signal(signal.SIGSTOP)

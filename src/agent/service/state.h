@@ -68,7 +68,7 @@ struct br_local_check {
     struct br_tie *tie;       /* or NULL */
     struct br_call *wrapper;  /* the client that reports on the process, or NULL */
     bool is_confirmed;        /* that client knows that its service is published and healthy */
-    bool is_settled;          /* that client knows that a restart brings back no registration that it has displaced */
+    bool is_settled;          /* that client knows that its registration is saved, if there is a disk */
     uint64_t settles_at;      /* the version of the store that must be saved for that */
     bool has_met_wrapper;     /* such a client has connected since the agent started */
     bool is_awaited;          /* one was connected to the agent's last life, and may come back during the hold */
@@ -287,7 +287,7 @@ bool br_local_tells_end(enum bruit_health health, const char *output);
 bool br_local_is_starting(struct br_local *local, struct br_local_service *service);
 void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_service *service, bool is_missing);
 
-/* Tells each wrapper once that the registration which it has displaced is gone from the disk too. */
+/* Tells each wrapper once that no restart can bring back what had its ID before. */
 void br_local_settle_wrappers(struct br_local *local);
 
 /*

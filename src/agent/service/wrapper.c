@@ -7,8 +7,8 @@
  * restarted without a disk, or has removed the service after a long absence.
  *
  * A dismissal may be missing, so its absence proves nothing. A wrapper therefore displaces nothing any more once it has
- * heard that its claim is *settled*: no restart brings back what it has displaced. A disk may lose even such a claim,
- * which must be shown by what it has instead: an older token, or a file of a release that knew none.
+ * heard that its claim is *settled*: it is saved, so no restart brings back what had the ID before. A disk may
+ * lose even that, which must be shown by what it has instead: an older token, or a file of release 0.3.
  */
 #include "agent/service/state.h"
 
@@ -174,7 +174,7 @@ static int register_wrapped(struct br_local *local, json_t *set, const char *ser
     if (error != 0)
         return error;
     *out = br_local_check(local, id);
-    (*out)->settles_at = is_new || local->store == NULL ? 0 : local->store->version;
+    (*out)->settles_at = local->store == NULL ? 0 : local->store->version;
     set_starting(local, (*out)->service, is_unlisted);
     br_local_succeed_process(*out, 0, "");
     if (!is_new)
