@@ -26,10 +26,16 @@
 #define KEYS 120
 #define LIVES 6
 #define WRITES_OF_A_LIFE 12
-#define MEMBERS 2
+#define STEADY_KEYS 40 /* their records fit into one page */
 #define COPIES_MAX (MEMBERS * LIVES * (WRITES_OF_A_LIFE + 2))
 #define MIXTURES 400
 #define PAGE_BYTES 4096
+
+/*
+ * One member for each. SQLite itself refuses nearly all mixtures of files whose trees have changed their shape, and for
+ * some seeds all. A steady member keeps each table in one page, so only the seal can refuse its mixtures.
+ */
+enum habit { SOME_LARGE_BATCHES, SMALL_BATCHES, STEADY, MEMBERS };
 
 /* Both files at one moment, and the fingerprint of the records that they held. */
 struct copy {
@@ -42,6 +48,7 @@ static char folder[64], database_path[96], log_path[96], why[BR_WHY_MAX];
 static struct copy copies[COPIES_MAX];
 static size_t copy_count;
 static uint64_t random_state;
+static uint8_t noise[65536]; /* values are parts of it */
 static bool had_damaged_log; /* at the last start */
 
 static uint32_t below(size_t limit)
@@ -140,15 +147,13 @@ static const struct copy *take_copy(const uint64_t model[KEYS])
 }
 
 /* Most batches are a few small records, which go to the table `log`. Some are large, and go to the table `state`. */
-static void write_batch(struct br_sqlite *store, uint64_t model[KEYS], bool is_large)
+static void write_records(struct br_sqlite *store, uint64_t model[KEYS], size_t count, uint32_t key_count,
+                          bool is_large)
 {
-    static uint8_t keys[KEYS], noise[65536];
+    static uint8_t keys[KEYS];
     struct bruit_store_op ops[20];
-    size_t count = is_large ? 20 : 1 + below(12);
-    for (size_t i = 0; i < sizeof noise; i++)
-        noise[i] = (uint8_t)below(256);
     for (size_t i = 0; i < count; i++) {
-        uint32_t key = below(KEYS);
+        uint32_t key = below(key_count);
         keys[key] = (uint8_t)key;
         ops[i] = (struct bruit_store_op){
             .space = br_bytes_text("kv"), .key = br_bytes(&keys[key], 1), .is_delete = below(5) == 0};
@@ -159,8 +164,13 @@ static void write_batch(struct br_sqlite *store, uint64_t model[KEYS], bool is_l
     assert_int_equal(br_sqlite_write(store, ops, count, why), 0);
 }
 
-/* Each life ends with a stop or with a crash. */
-static void play_member(bool has_large_batches)
+static void write_batch(struct br_sqlite *store, uint64_t model[KEYS], bool is_large)
+{
+    write_records(store, model, is_large ? 20 : 1 + below(12), KEYS, is_large);
+}
+
+/* Each life ends with a stop or with a crash. A steady member always stops, which moves its batches to `state`. */
+static void play_member(enum habit habit)
 {
     uint64_t model[KEYS] = {0};
     put_files(br_bytes(NULL, 0), br_bytes(NULL, 0));
@@ -172,11 +182,14 @@ static void play_member(bool has_large_batches)
         if (br_sqlite_open(&store, folder, words, why) != 0)
             fail_msg("%s", why);
         for (int i = 0; i < WRITES_OF_A_LIFE; i++) {
-            write_batch(store, model, has_large_batches && below(6) == 0);
+            if (habit == STEADY)
+                write_records(store, model, 2, STEADY_KEYS, false);
+            else
+                write_batch(store, model, habit == SOME_LARGE_BATCHES && below(6) == 0);
             last = take_copy(model);
         }
         br_sqlite_close(store);
-        if (below(3) == 0)
+        if (habit != STEADY && below(3) == 0)
             put_files(br_blob_bytes(&last->database), br_blob_bytes(&last->log));
         else
             (void)take_copy(model);
@@ -193,8 +206,10 @@ static int play_history(void **state)
     (void)snprintf(database_path, sizeof database_path, "%s/state.db", folder);
     (void)snprintf(log_path, sizeof log_path, "%s/state.db-wal", folder);
     random_state = test_seed();
-    for (int i = 0; i < MEMBERS; i++)
-        play_member(i == 0);
+    for (size_t i = 0; i < sizeof noise; i++)
+        noise[i] = (uint8_t)below(256);
+    for (enum habit habit = 0; habit < MEMBERS; habit++)
+        play_member(habit);
     return 0;
 }
 
