@@ -7,6 +7,7 @@
  *     a peer has a value under a dot that we hold, or have lately held, with another key or timestamp
  *     gossip brings a write whose timestamp is later than that of a write with a higher counter
  *     a peer has seen writes under our own actor that we have not made, by their counter or their timestamp
+ *     a peer that we compare with has a value of its own actor whose timestamp contradicts what we had heard of it
  *     a peer knows that it is forked
  *
  * The knowledge is a dot that no actor reaches, the *mark*. As a part of the context it survives a restart, and every
@@ -255,11 +256,13 @@ static int note_renamed(struct br_kv *kv, const struct br_kv_write *write)
 /*
  * Looks at a write whose dot we cover. For the state of a key, it also looks for that dot at other keys, which needs an
  * index; gossip repeats too many writes for that. A single write is compared with the newest of its actor instead. That
- * would be wrong for old values: a writer of 0.2 keeps its actor over a restart, in which its clock may go back.
+ * would be wrong for old values: a writer of 0.2 keeps its actor over a restart, in which its clock may go back. So a
+ * state is compared only for the actor that our peer has named as its own. That is the test of br_kv_fork_on_heard()
+ * from the other side, so it does not matter which of the two begins.
  */
 static int check_covered(struct br_kv *kv, const struct br_kv_write *write, bool is_single)
 {
-    struct br_kv_heard heard = is_single ? br_kv_fork_heard(kv, write->dot.actor) : (struct br_kv_heard){0};
+    struct br_kv_heard heard = is_single ? br_kv_fork_heard(kv, write->dot.actor) : kv->sync.heard_of_peer;
     bool is_stray = is_out_of_order(&heard, write->dot, write->hlc);
     if (is_stray && br_kv_fork_mark(kv, write->dot.actor) != 0)
         return BRUIT_EFULL;

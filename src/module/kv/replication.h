@@ -48,6 +48,8 @@ enum {
     BR_KV_NEW = 64,    /* the sender cannot know whether it does */
     BR_KV_BULK = 128,  /* the sender of this question welcomes a larger answer */
 
+    BR_KV_WHO = 128, /* in the question BR_KV_DIGEST: the sender can read BR_KV_WITH_ACTOR */
+
     /* In answers, three of these bits have another meaning. */
     BR_KV_UNSYNCED = 4,     /* the sender is catching up */
     BR_KV_HAS_SOURCE = 128, /* and has found a synced peer */
@@ -96,8 +98,11 @@ struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struc
 #define BR_KV_WITH_ARCHIVE 2
 /* Then this byte and the newest write that we have received from the member's actor, if there is one. */
 #define BR_KV_WITH_HEARD 3
-void br_kv_write_context_head(const struct br_kv *kv, struct br_writer *w, struct br_kv_trailer question);
-/* Reads both into the current comparison. */
+/* Then this byte and our actor, if we have written and the question has the flag BR_KV_WHO. */
+#define BR_KV_WITH_ACTOR 4
+void br_kv_write_context_head(const struct br_kv *kv, struct br_writer *w, struct br_kv_trailer question,
+                              uint8_t flags);
+/* Reads these into the current comparison. */
 void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r);
 /* Reads the head outside a comparison. Returns whether it has the sum of an archive. */
 bool br_kv_read_archive_of_head(struct br_reader *r, uint64_t *sum);
@@ -290,6 +295,7 @@ struct br_kv_sync {
     bool has_archive;                    /* the peer is of release 0.3 or later */
     uint64_t their_archive, our_archive; /* their sums */
     struct br_kv_heard heard;            /* what the peer has of our actor */
+    struct br_kv_heard heard_of_peer;    /* what we had of its actor, before its keys brought newer writes */
 
     /* Its remaining work. All arrays are owned. */
     struct br_kv_path *paths; /* a stack of paths that differ */

@@ -195,24 +195,50 @@ static void test_a_write_under_a_replaced_dot_stays(void **state)
     world_free(w);
 }
 
-/*
- * Only n2 holds its write. The counters agree, so only the timestamp that n0 has heard shows the fork. n2 learns that
- * only if it begins the first comparison, as it does with this seed.
- */
-static void test_a_rolled_back_writer_keeps_its_write(void **state)
+struct rollback {
+    uint32_t lost_writes;  /* of "x" by n1, which n2 does not know */
+    bool is_deleted;       /* n0 then deletes "x" instead of replacing it */
+    uint32_t later_writes; /* of n2 after its own "x" */
+};
+
+static bool keeps_rolled_back_write(uint64_t seed, struct rollback story)
 {
-    (void)state;
-    struct world *w = cluster_with_a_replaced_twin(22);
+    struct world *w = forked_cluster(seed);
+    for (uint32_t i = 0; i < story.lost_writes; i++)
+        kv_put(w, 1, "x", "left");
+    world_run(w, S);
+    if (story.is_deleted)
+        kv_delete(w, 0, "x");
+    else
+        kv_put(w, 0, "x", "later");
+    world_run(w, S);
     world_kill(w, 1);
     world_kill(w, 3);
     kv_put(w, 2, "x", "right");
+    for (uint32_t i = 0; i < story.later_writes; i++)
+        kv_put(w, 2, i % 2 == 0 ? "a" : "b", "more");
     world_run(w, 60 * S);
     world_partition(w, 2, false);
     assert_int_equal(world_join(w, 2, 0), 0);
     world_run(w, 60 * S);
-    assert_true(kv_has(w, 0, "x", "right"));
-    assert_true(kv_has(w, 2, "x", "right"));
+    bool is_kept = kv_all_equal(w) && kv_has(w, 0, "x", "right");
     world_free(w);
+    return is_kept;
+}
+
+/*
+ * Only n2 holds its write. Mostly n2 has made as many writes as n0 has seen, or more, so only the timestamp that n0 has
+ * heard shows the fork. The seed decides who begins the first comparison; each of the 16 stories has 8 seeds.
+ */
+static void test_a_rolled_back_writer_keeps_its_write(void **state)
+{
+    (void)state;
+    for (uint32_t seed = 0; seed < 128; seed++) {
+        struct rollback story = {
+            .lost_writes = 1 + seed % 2, .is_deleted = seed / 2 % 2 == 1, .later_writes = seed / 4 % 4};
+        if (!keeps_rolled_back_write(seed, story))
+            fail_msg("seed %u has lost the write", seed);
+    }
 }
 
 /* The second write of n1 names all lower counters of its actor on that key. Only n2 knows of the fork in time. */

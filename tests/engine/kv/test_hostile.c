@@ -400,7 +400,7 @@ static bool note_question(const struct world *w, uint32_t from, uint32_t to, str
     (void)br_read_bytes(&r, br_read_u8(&r));
     if (from == 1)
         return w->hearing == NULL || (session.flags & 1) == 0; /* BR_KV_ANSWER */
-    if (r.failed || session.flags != 0 || session.id == 0)
+    if (r.failed || (session.flags & ~128) != 0 || session.id == 0) /* BR_KV_WHO */
         return true;
     question.id = session.id;
     question.kind = (enum br_kv_kind) * kind;

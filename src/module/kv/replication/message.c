@@ -127,18 +127,23 @@ struct br_kv_trailer br_kv_read_trailer(struct br_kv *kv, bruit_node from, struc
     return trailer;
 }
 
-void br_kv_write_context_head(const struct br_kv *kv, struct br_writer *w, struct br_kv_trailer question)
+void br_kv_write_context_head(const struct br_kv *kv, struct br_writer *w, struct br_kv_trailer question,
+                              uint8_t flags)
 {
     if (!question.has_archive)
         return;
     br_write_u8(w, BR_KV_WITH_ARCHIVE);
     br_write_u64(w, kv->store.context.archive.sum);
     struct br_kv_heard heard = br_kv_fork_heard(kv, question.actor);
-    if (heard.dot.counter == 0)
-        return;
-    br_write_u8(w, BR_KV_WITH_HEARD);
-    br_kv_write_dot(w, heard.dot);
-    br_write_u64(w, heard.hlc);
+    if (heard.dot.counter > 0) {
+        br_write_u8(w, BR_KV_WITH_HEARD);
+        br_kv_write_dot(w, heard.dot);
+        br_write_u64(w, heard.hlc);
+    }
+    if ((flags & BR_KV_WHO) && kv->store.counter > 0) {
+        br_write_u8(w, BR_KV_WITH_ACTOR);
+        br_write_u64(w, kv->store.actor);
+    }
 }
 
 static bool take_context_tag(struct br_reader *r, uint8_t tag)
@@ -152,10 +157,11 @@ void br_kv_read_context_head(struct br_kv *kv, struct br_reader *r)
     sync->has_archive = take_context_tag(r, BR_KV_WITH_ARCHIVE);
     sync->their_archive = sync->has_archive ? br_read_u64(r) : 0;
     sync->heard = (struct br_kv_heard){0};
-    if (!take_context_tag(r, BR_KV_WITH_HEARD))
-        return;
-    br_kv_read_dot(r, &sync->heard.dot);
-    sync->heard.hlc = br_read_u64(r);
+    if (take_context_tag(r, BR_KV_WITH_HEARD)) {
+        br_kv_read_dot(r, &sync->heard.dot);
+        sync->heard.hlc = br_read_u64(r);
+    }
+    sync->heard_of_peer = br_kv_fork_heard(kv, take_context_tag(r, BR_KV_WITH_ACTOR) ? br_read_u64(r) : 0);
 }
 
 bool br_kv_read_archive_of_head(struct br_reader *r, uint64_t *sum)

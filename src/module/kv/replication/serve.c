@@ -102,7 +102,7 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
     if (is_short) {
         br_kv_write_trailer(kv, &w);
     } else {
-        br_kv_write_context_head(kv, &w, trailer);
+        br_kv_write_context_head(kv, &w, trailer, session->flags);
         write_context(kv, &w, ours.actors != theirs.actors);
     }
     send_answer(kv, from, &w);

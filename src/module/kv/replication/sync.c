@@ -135,7 +135,8 @@ static void start_sync(struct br_kv *kv)
     sync->ours = br_kv_own_digest(kv, sync->salt);
     kv->handover.asked_counter = kv->store.counter;
     sync->our_archive = kv->store.context.archive.sum;
-    begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX, br_kv_upgrade_flags(kv));
+    begin_question(kv, &w, BR_KV_DIGEST, BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX,
+                   br_kv_upgrade_flags(kv) | BR_KV_WHO);
     br_kv_write_digest(&w, &sync->ours);
     br_kv_write_trailer(kv, &w);
     ask_question(kv, BR_KV_SYNC_DIGEST, &w);
