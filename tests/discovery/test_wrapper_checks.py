@@ -1,10 +1,11 @@
 """What the other checks, a maintenance and the agent's disk do to the service of `bruit service run`."""
+import json
 import os
 import signal
 from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
-from processes import PORT, Wrapped, await_passing, command, refused, states
+from processes import PORT, Wrapped, await_passing, command, refused, sleeper, states, write
 from programs import WebServer, start
 
 
@@ -71,3 +72,28 @@ def test_only_a_crash_before_the_save_lets_a_wrapper_replace_again(lab: Any, how
 def test_a_port_that_is_no_number_is_a_mistake_and_no_absent_agent(lab: Any) -> None:
     refused([lab.binaries["ours"], "service", "run", "-rpc-addr=127.0.0.1:x", "-name=web", "--", "true"],
             "unknown port")
+
+
+@discovery({"a_wrapper": {"is_wrapper": True}, "another_id": {"is_wrapper": False}})
+def test_a_tie_that_comes_with_a_restart_awaits_the_end_of_the_process_of(lab: Any, is_wrapper: bool) -> None:
+    place, ttl = folder(lab), {"id": "service:web", "name": "ttl", "ttl": "1h"}
+    os.mkdir(place + "/config")
+
+    def define(**keys: Any) -> None:
+        write(place + "/config/web.json", json.dumps({"service": {"name": "web", **keys}}))
+
+    if not is_wrapper:
+        old = sleeper(lab).pid
+        define(checks=[ttl, {"id": "tie", "name": "tie", "pid": old}])
+    node = Node(lab, flags=[f"-data-dir={place}/data", f"-config-dir={place}/config"])
+    if is_wrapper:
+        old = Wrapped(lab, node, "-ttl=1h").pid
+    becomes(lambda: states(node).get("process"), "passing")
+    node.agent.stop(signal.SIGTERM)
+    write(place + "/pid", sleeper(lab).pid)
+    define(checks=[ttl], pid_file=place + "/pid")
+    node.start()
+    node.put("agent/check/pass/service:web")
+    same(states(node), {"process": "passing", "ttl": "passing"})
+    os.kill(old, signal.SIGKILL)
+    becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})

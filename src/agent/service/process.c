@@ -245,14 +245,18 @@ void br_local_print_predecessors(const struct br_local *local, struct br_json *j
     }
 }
 
+void br_local_recall_predecessor(struct br_local *local, const char *service_id, const char *identity)
+{
+    long number = strtol(identity, NULL, 10); /* an identity begins with the number */
+    if (number > 0 && number <= INT32_MAX)
+        watch_predecessor(local, service_id, (int)number, identity, true);
+}
+
 void br_local_recall_predecessors(struct br_local *local, const json_t *saved)
 {
     for (size_t i = json_array_size(saved); i-- > 0;) {
-        const char *identity = br_schema_text(json_array_get(saved, i), "process");
-        long number = strtol(identity, NULL, 10); /* an identity begins with the number */
-        if (number > 0 && number <= INT32_MAX)
-            watch_predecessor(local, br_schema_text(json_array_get(saved, i), "service"), (int)number, identity,
-                              true);
+        const json_t *old = json_array_get(saved, i);
+        br_local_recall_predecessor(local, br_schema_text(old, "service"), br_schema_text(old, "process"));
     }
 }
 

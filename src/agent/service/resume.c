@@ -388,6 +388,13 @@ static void recall_untied(struct br_local_service *service, const char *identity
         (void)snprintf(service->untied_process, sizeof service->untied_process, "%s", identity);
 }
 
+/* The identity of the process that the check with this ID had, whatever kind of tie it was. */
+static const char *former_process(const json_t *saved, const char *id)
+{
+    const json_t *commands = json_object_get(saved, "commands");
+    return br_schema_text(br_schema_has(commands, id) ? commands : json_object_get(saved, "processes"), id);
+}
+
 /* A process may have ended or been replaced while the agent was down, and a tie may have come or gone. */
 static void compare_with_processes(struct br_local *local, const json_t *saved)
 {
@@ -405,17 +412,20 @@ static void compare_with_processes(struct br_local *local, const json_t *saved)
         struct br_local_service *service = br_local_service(local, br_schema_text(state, "service"));
         if (!json_is_string(identity))
             continue;
-        if (check != NULL && br_local_is_process(check))
+        if (check != NULL && br_local_is_process(check)) {
             br_local_compare_process(check, json_string_value(identity));
-        else if (is_running(json_string_value(identity)))
+            continue;
+        }
+        if (service != NULL && is_running(former_process(saved, id)))
+            br_local_recall_predecessor(local, service->view.id, former_process(saved, id));
+        if (is_running(json_string_value(identity)))
             recall_untied(service, json_string_value(identity));
         else if (service != NULL)
             br_local_void_results(local, service, BRUIT_NEVER);
     }
     for (size_t i = 0; i < local->check_count; i++) {
         struct br_local_check *check = local->checks[i];
-        const char *former =
-            br_schema_text(br_local_is_wrapped(check) ? json_object_get(saved, "commands") : processes, check->id);
+        const char *former = former_process(saved, check->id);
         if (check->process[0] != 0 && !br_schema_has(processes, check->id))
             br_local_meet_process(check);
         else if (br_local_is_process(check) && is_running(former))

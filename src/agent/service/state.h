@@ -219,6 +219,7 @@ void br_local_meet_command(struct br_local_check *check, int number, const char 
 struct br_json;
 void br_local_print_predecessors(const struct br_local *local, struct br_json *json);
 void br_local_recall_predecessors(struct br_local *local, const json_t *saved);
+void br_local_recall_predecessor(struct br_local *local, const char *service_id, const char *identity);
 
 /* At the stop: ends the watch of replaced processes, and begins no other. */
 void br_local_forget_predecessors(struct br_local *local);
