@@ -128,6 +128,26 @@ async def test_the_check_of_a_closed_subscription_has_no_say_and_keeps_no_place(
         assert (items[64], len(running)) == (bruit.Lost(1, "room", "a", "ignored"), 64)
 
 
+async def test_a_check_that_takes_the_place_of_a_closed_one_judges_its_messages():
+    running = []
+
+    async def never(message):
+        running.append(message)
+        await asyncio.Event().wait()
+
+    b = member("b")
+    gone, reader = b.topic("room", check=never), b.topic("room")
+    async with member("a") as a, b:
+        await b.join(a.addr)
+        await a.topic("room").publish("bad")
+        await until(lambda: running)
+        successor = b.topic("room", check=lambda message: message.payload != b"bad")
+        gone.close()
+        await a.topic("room").publish("good")
+        assert await asyncio.wait_for(anext(reader), PATIENCE) == bruit.Lost(1, "room", "a", "ignored")
+        successor.close()
+
+
 async def test_a_check_decides_what_is_read(caplog):
     async def check(message):
         await asyncio.sleep(0.01 if message.payload == b"slow" else 0)

@@ -246,13 +246,25 @@ class Judge:
         finally:
             del self._asking[task]
 
+    async def _ask_all(self, message: Message) -> int:
+        """If a subscription is closed meanwhile, this looks again, because a new check may have taken its place."""
+        asked: set[Subscription] = set()
+        while unasked := [entry for entry in self._checks_of(message.topic) if entry[0] not in asked]:
+            for subscription, (_, check) in unasked:
+                asked.add(subscription)
+                if not subscription._is_closed:
+                    verdict = await self._ask(subscription, check, message)
+                    if verdict != lib.BRUIT_TOPIC_ACCEPT:
+                        return verdict
+            if not any(subscription._is_closed for subscription, _ in unasked):
+                break
+        return int(lib.BRUIT_TOPIC_ACCEPT)
+
     async def _judge(self, ticket: int, message: Message) -> None:
         """A check that raises anything, or returns no verdict, must neither let its message pass nor hold up others."""
         verdict = lib.BRUIT_TOPIC_ACCEPT
         try:
-            for subscription, (_, check) in self._checks_of(message.topic):
-                if verdict == lib.BRUIT_TOPIC_ACCEPT and not subscription._is_closed:
-                    verdict = await self._ask(subscription, check, message)
+            verdict = await self._ask_all(message)
         except BaseException as error:
             verdict = lib.BRUIT_TOPIC_IGNORE
             if self._inbox.stopped is not None or isinstance(error, GeneratorExit):  # we have been ended
