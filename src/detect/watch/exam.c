@@ -1,15 +1,8 @@
 /*
  * Examinations: ping a member at each step, dial it, and ask witnesses to do the same.
  *
- *     an ack to anybody                                      alive: nothing is told
- *     a connection stays open for anybody, without an ack    stalled: SWIM decides
- *     FIN, a refusal and ICMP; a witness is refused too      crashed
- *     the same, and no witness answers                       crashed
- *     the same without ICMP, for 200 ms at most witnesses    crashed
- *     silence or refusals for the window, at most witnesses  unreachable, if we are in the majority
- *
- * Each signal alone lies somewhere: a REJECT rule gives a refusal and ICMP, and a proxy that dies gives FIN and a
- * refusal. The watcher repeats its ask at each step, and a witness answers each one, so no single loss matters.
+ * This file gathers the evidence, as watcher and as witness, and judge.c says what it proves. The watcher repeats its
+ * ask at each step, and a witness answers each one, so no single loss matters.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -17,15 +10,12 @@
 #include "detect/watch/parts.h"
 #include "member/pick.h"
 
-#define WITHOUT_ICMP (200 * BRUIT_MILLISECOND)
 /* A kernel sends only about six ICMP errors at once. */
 #define ICMP_TRIES 3
 /* The listener of a dying process outlives its links by a moment, and resets what it has accepted. */
 #define REDIALS_MAX 4
 /* Nearly all examinations of a healthy member end within these steps, and then nothing is gossiped. */
 #define STEPS_BEFORE_SUSPICION 4
-/* No verdict of silence comes earlier, so that relays and the suspicion get their turn. Each window has so many. */
-#define STEPS_MIN 6
 /* So many members are asked to relay before a verdict. Three at each step are enough for the default window. */
 #define RELAYS_WANTED 48
 #define RELAYS_A_STEP 3
@@ -49,19 +39,6 @@ static struct br_exam *find_exam(const struct br_watch *w, uint32_t slot)
         if (w->exams[i].slot == slot)
             return &w->exams[i];
     return NULL;
-}
-
-static bruit_time exam_window(const struct br_watch *w, uint32_t slot)
-{
-    return br_watch_window_for(w, br_patience_of(w->core, slot));
-}
-
-/* When the silence has lasted long enough. Without a witness, that of a roll call is too little: we may be slow. */
-static bruit_time window_end(const struct br_watch *w, const struct br_exam *exam)
-{
-    bruit_time least = exam->witness_count == 0 ? w->window : br_time_max(w->window / 4, STEPS_MIN * w->step);
-    return br_time_max(br_time_add(exam->silent_since, exam_window(w, exam->slot)),
-                       br_time_add(exam->started, least));
 }
 
 static void note_evidence(const struct br_watch *w, struct br_exam *exam, uint32_t bit)
@@ -185,7 +162,7 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
         BR_TRACE(&w->core->tracer, examining, .node = br_core_name(w->core, slot), .why = why);
         exam->is_ours = true;
         exam->silent_since = since; /* what we saw as a witness does not shorten the window */
-        exam->ends = br_time_add(w->core->now, br_time_mul(exam_window(w, slot), 3));
+        exam->ends = br_time_add(w->core->now, br_time_mul(br_exam_window(w, slot), 3));
     }
     if (evidence != 0) {
         note_evidence(w, exam, evidence);
@@ -216,12 +193,6 @@ static bool fits_witness(const void *context, uint32_t slot)
            w->core->view.state[slot] == BRUIT_ALIVE && br_roll_call_admits_witness(w, slot);
 }
 
-/* A witness that has not reported since then is missing. */
-static bruit_time reports_due_since(const struct br_watch *w)
-{
-    return br_time_since(br_time_max(w->window / 4, 3 * w->step), w->core->now);
-}
-
 /* Keeps the witnesses that still report, and replaces the others. */
 static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
 {
@@ -229,7 +200,7 @@ static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
     uint8_t kept = 0;
     for (unsigned i = 0; i < exam->witness_count; i++)
         if (exam->witnesses[i].finding != BR_FOUND_NO_REPORT &&
-            exam->witnesses[i].reported_at >= reports_due_since(w))
+            exam->witnesses[i].reported_at >= br_exam_reports_due(w))
             exam->witnesses[kept++] = exam->witnesses[i];
     exam->witness_count = kept;
     uint32_t count = kept == BR_WITNESSES ? 0
@@ -249,7 +220,7 @@ static uint32_t relays_due(const struct br_watch *w, const struct br_exam *exam)
 {
     uint32_t wanted = w->core->view.count < RELAYS_WANTED ? w->core->view.count : RELAYS_WANTED;
     uint32_t left = wanted > exam->relay_place ? wanted - exam->relay_place : 0;
-    bruit_time steps = br_time_since(w->core->now + 1, window_end(w, exam)) / w->step + 1;
+    bruit_time steps = br_time_since(w->core->now + 1, br_exam_window_end(w, exam)) / w->step + 1;
     if (exam->steps == 1 && steps > 1)
         return 0;
     uint32_t due = (uint32_t)((left + steps - 1) / steps), most = RELAYS_IN_HASTE / w->exam_count;
@@ -296,105 +267,6 @@ static void ask_witnesses(struct br_watch *w, struct br_exam *exam)
             send_ask(w, exam, exam->witnesses[i].slot);
 }
 
-/* ---- judging ---- */
-
-/* The witnesses that have found at least `finding`, for at least `silence`. */
-static unsigned count_witnesses(const struct br_exam *exam, enum br_testimony finding, bruit_time silence)
-{
-    unsigned count = 0;
-    for (unsigned i = 0; i < exam->witness_count; i++)
-        count += exam->witnesses[i].finding >= finding && exam->witnesses[i].silence >= silence;
-    return count;
-}
-
-/* The witnesses that have reported at or after `since`, and then found at least `finding` for at least `silence`. */
-static unsigned count_recent(const struct br_exam *exam, bruit_time since, enum br_testimony finding,
-                             bruit_time silence)
-{
-    unsigned count = 0;
-    for (unsigned i = 0; i < exam->witness_count; i++)
-        count += exam->witnesses[i].reported_at >= since && exam->witnesses[i].finding >= finding &&
-                 exam->witnesses[i].silence >= silence;
-    return count;
-}
-
-static bool do_most_confirm(const struct br_exam *exam, enum br_testimony finding, bruit_time silence)
-{
-    return exam->witness_count == 0 || 2 * count_witnesses(exam, finding, silence) > exam->witness_count;
-}
-
-/* The witnesses may have crashed as well, or be behind a cut, also after their first report. */
-static bool is_without_witnesses(const struct br_watch *w, const struct br_exam *exam)
-{
-    return exam->witness_count == 0 || (count_recent(exam, reports_due_since(w), BR_FOUND_NOTHING_YET, 0) == 0 &&
-                                        br_time_since(exam->asked_at, w->core->now) >= w->window / 4);
-}
-
-static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
-{
-    if (!(exam->evidence & BRUIT_EVIDENCE_CLOSED) || exam->refused_at == 0)
-        return false;
-    if (exam->evidence & BRUIT_EVIDENCE_NO_PORT)
-        return count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0 || is_without_witnesses(w, exam);
-    return br_time_since(br_time_max(exam->refused_at, exam->silent_since), w->core->now) >= WITHOUT_ICMP &&
-           do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
-}
-
-/* If all of five random members answer, we are hardly in a minority. They must still answer: a cut may have begun. */
-static bool have_all_reported(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
-{
-    uint32_t others = br_view_live_count(&w->core->view) - 2;
-    unsigned count = count_recent(exam, since, BR_FOUND_NOTHING_YET, 0);
-    return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES);
-}
-
-/* A member that can send and not receive calls the roll too, and will not judge itself. */
-static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *exam)
-{
-    return w->core->now < w->roll.deferred_until && w->roll.caller != exam->slot;
-}
-
-/* The majority of the roll call stands if it was counted at or after `since`, or if all our witnesses report. */
-static bool is_roll_call_recent(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
-{
-    return w->roll.counted_at >= since || count_recent(exam, since, BR_FOUND_NOTHING_YET, 0) == exam->witness_count;
-}
-
-static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
-{
-    if (br_roll_call_is_cut_off(w))
-        return false;
-    /* The majority may come from a partition that heals just now, so the subject gets another step to answer. */
-    if (w->roll.stage == BR_ROLL_CALL_MAJORITY)
-        return exam->roll == w->roll.number && br_time_since(exam->asked_at, w->core->now) >= w->step &&
-               is_roll_call_recent(w, exam, since);
-    return w->roll.stage == BR_ROLL_CALL_IDLE && !is_left_to_caller(w, exam) && have_all_reported(w, exam, since);
-}
-
-/* Only answers from after the window count. Earlier ones may be from before we were cut off ourselves. */
-static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
-{
-    bruit_time since = br_time_max(window_end(w, exam), reports_due_since(w));
-    unsigned confirming = count_recent(exam, since, BR_FOUND_SILENT, w->window / 4);
-    return exam->has_dialled && w->core->now >= since && is_in_majority(w, exam, since) &&
-           (exam->witness_count == 0 || 2 * confirming > exam->witness_count);
-}
-
-static void judge(struct br_watch *w, struct br_exam *exam)
-{
-    BR_ASSERT(exam->slot != 0);
-    bool were_we_stalled = br_time_since(exam->step_at, w->core->now) > w->step; /* see step_exam() */
-    if (!exam->is_ours || exam->asked_at == 0 || exam->is_open || were_we_stalled)
-        return;
-    bool is_crash = has_crashed(w, exam);
-    if (!is_crash && !is_unreachable(w, exam))
-        return;
-    uint32_t evidence = exam->evidence | (is_without_witnesses(w, exam) ? 0 : BRUIT_EVIDENCE_WITNESSED);
-    uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
-    (void)br_watch_act(w,
-                       (struct br_watch_act){.kind = BR_WATCH_DECLARE, .slot = exam->slot, .cause = cause});
-}
-
 /* ---- what comes back ---- */
 
 void br_watch_no_port(struct br_watch *w, uint32_t seq)
@@ -403,7 +275,7 @@ void br_watch_no_port(struct br_watch *w, uint32_t seq)
     if (exam == NULL)
         return;
     note_evidence(w, exam, BRUIT_EVIDENCE_NO_PORT);
-    judge(w, exam);
+    br_exam_judge(w, exam);
 }
 
 void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number)
@@ -456,7 +328,7 @@ void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int 
         exam->redials++;
         dial_subject(w, exam);
     }
-    judge(w, exam);
+    br_exam_judge(w, exam);
 }
 
 static void add_asker(struct br_exam *exam, struct br_asker asker)
@@ -519,7 +391,7 @@ static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, 
     BR_ASSERT(exam->slot != 0);
     bool were_we_stalled = br_time_since(exam->step_at, w->core->now) > w->step;
     if (finding != BR_FOUND_ALIVE || !exam->is_ours || exam->is_open || were_we_stalled ||
-        br_time_since(exam->silent_since, w->core->now) < exam_window(w, exam->slot))
+        br_time_since(exam->silent_since, w->core->now) < br_exam_window(w, exam->slot))
         return;
     if (br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_MOVED, .slot = exam->slot}))
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = from});
@@ -562,7 +434,7 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
         witness->reported_at = w->core->now;
         witness->silence = note->silence_ms * BRUIT_MILLISECOND;
         if (note->flag < BR_FOUND_HELD) {
-            judge(w, exam);
+            br_exam_judge(w, exam);
             return;
         }
         if (note->flag == BR_FOUND_ALIVE)
@@ -584,7 +456,7 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
     if (lateness > w->step) /* we were stalled, and could hear no answer */
         exam->silent_since = br_time_min(now, br_time_add(exam->silent_since, lateness));
     else
-        judge(w, exam);
+        br_exam_judge(w, exam);
     exam->step_at = br_time_add(now, w->step);
     exam->steps++;
     br_watch_ping(w, exam->slot);
@@ -598,16 +470,10 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
     ask_relays(w, exam);
     /* A member that anybody reaches hears of the suspicion, and its refutation ends the examination in time. */
     if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
-        w->core->view.state[exam->slot] == BRUIT_ALIVE && count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)
+        w->core->view.state[exam->slot] == BRUIT_ALIVE && br_exam_count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SUSPECT, .slot = exam->slot});
-    if (lateness > w->step || br_time_since(exam->asked_at, now) < w->window / 4 || exam->is_open)
-        return;
-    /* Witnesses from the majority have fallen silent. A call that begins now ends just after the window. */
-    if (w->roll.stage == BR_ROLL_CALL_MAJORITY && br_time_add(now, 3 * w->step) >= window_end(w, exam) &&
-        !is_roll_call_recent(w, exam, reports_due_since(w)))
-        br_roll_call_stop(w);
-    if (!have_all_reported(w, exam, reports_due_since(w)))
-        br_roll_call_doubt(w, exam->slot, exam->started);
+    if (lateness <= w->step)
+        br_exam_review_majority(w, exam);
 }
 
 bruit_time br_exams_tick(struct br_watch *w)

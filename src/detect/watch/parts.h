@@ -51,6 +51,20 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
 /* These and the two ticks below return their next deadline. */
 bruit_time br_exams_tick(struct br_watch *w);
 
+/* ---- judge.c ---- */
+
+/* For how long this member may be silent, and when that time is over in an examination. */
+bruit_time br_exam_window(const struct br_watch *w, uint32_t slot);
+bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *exam);
+/* A witness that has not reported since this time is missing. */
+bruit_time br_exam_reports_due(const struct br_watch *w);
+/* The witnesses that have found at least `finding`, for at least `silence`. */
+unsigned br_exam_count_witnesses(const struct br_exam *exam, enum br_testimony finding, bruit_time silence);
+/* Declares the member crashed or unreachable, if the evidence suffices. */
+void br_exam_judge(struct br_watch *w, struct br_exam *exam);
+/* Calls the roll if witnesses are missing, because a verdict of silence needs a majority. */
+void br_exam_review_majority(struct br_watch *w, const struct br_exam *exam);
+
 /* ---- roll_call.c ---- */
 
 /* Connections of a roll call have this number, which no examination has. */

@@ -7,6 +7,7 @@
  *
  *     ring.c      whom we watch; hints; pings that find a healed partition; what is sent
  *     exam.c      examinations, as watcher and as witness        roll_call.c  the roll call
+ *     judge.c     what the evidence of an examination proves
  *     verdicts.c  passes verdicts on until they are received     message.c    the bytes
  *     verify.c    the whole-structure check                      minority.c   what a member does without a majority
  *

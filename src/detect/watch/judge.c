@@ -1,0 +1,151 @@
+/*
+ * What the evidence of an examination proves, and from when. exam.c gathers it.
+ *
+ *     an ack to anybody                                      alive: nothing is told
+ *     a connection stays open for anybody, without an ack    stalled: SWIM decides
+ *     FIN, a refusal and ICMP; a witness is refused too      crashed
+ *     the same, and no witness answers                       crashed
+ *     the same without ICMP, for 200 ms at most witnesses    crashed
+ *     silence or refusals for the window, at most witnesses  unreachable, if we are in the majority
+ *
+ * Each signal alone lies somewhere: a REJECT rule gives a refusal and ICMP, and a proxy that dies gives FIN and a
+ * refusal.
+ */
+#include "base/check.h"
+#include "detect/watch/parts.h"
+
+#define WITHOUT_ICMP (200 * BRUIT_MILLISECOND)
+/* No verdict of silence comes earlier, so that relays and the suspicion get their turn. Each window has so many. */
+#define STEPS_MIN 6
+
+/* ---- times ---- */
+
+bruit_time br_exam_window(const struct br_watch *w, uint32_t slot)
+{
+    return br_watch_window_for(w, br_patience_of(w->core, slot));
+}
+
+/* Without a witness, the silence of a roll call is too little: we may be slow. */
+bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *exam)
+{
+    bruit_time least = exam->witness_count == 0 ? w->window : br_time_max(w->window / 4, STEPS_MIN * w->step);
+    return br_time_max(br_time_add(exam->silent_since, br_exam_window(w, exam->slot)),
+                       br_time_add(exam->started, least));
+}
+
+bruit_time br_exam_reports_due(const struct br_watch *w)
+{
+    return br_time_since(br_time_max(w->window / 4, 3 * w->step), w->core->now);
+}
+
+/* ---- judging ---- */
+
+unsigned br_exam_count_witnesses(const struct br_exam *exam, enum br_testimony finding, bruit_time silence)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        count += exam->witnesses[i].finding >= finding && exam->witnesses[i].silence >= silence;
+    return count;
+}
+
+/* The witnesses that have reported at or after `since`, and then found at least `finding` for at least `silence`. */
+static unsigned count_recent(const struct br_exam *exam, bruit_time since, enum br_testimony finding,
+                             bruit_time silence)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        count += exam->witnesses[i].reported_at >= since && exam->witnesses[i].finding >= finding &&
+                 exam->witnesses[i].silence >= silence;
+    return count;
+}
+
+static bool do_most_confirm(const struct br_exam *exam, enum br_testimony finding, bruit_time silence)
+{
+    return exam->witness_count == 0 || 2 * br_exam_count_witnesses(exam, finding, silence) > exam->witness_count;
+}
+
+/* The witnesses may have crashed as well, or be behind a cut, also after their first report. */
+static bool is_without_witnesses(const struct br_watch *w, const struct br_exam *exam)
+{
+    return exam->witness_count == 0 || (count_recent(exam, br_exam_reports_due(w), BR_FOUND_NOTHING_YET, 0) == 0 &&
+                                        br_time_since(exam->asked_at, w->core->now) >= w->window / 4);
+}
+
+static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
+{
+    if (!(exam->evidence & BRUIT_EVIDENCE_CLOSED) || exam->refused_at == 0)
+        return false;
+    if (exam->evidence & BRUIT_EVIDENCE_NO_PORT)
+        return br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0 || is_without_witnesses(w, exam);
+    return br_time_since(br_time_max(exam->refused_at, exam->silent_since), w->core->now) >= WITHOUT_ICMP &&
+           do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
+}
+
+/* If all of five random members answer, we are hardly in a minority. They must still answer: a cut may have begun. */
+static bool have_all_reported(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
+{
+    uint32_t others = br_view_live_count(&w->core->view) - 2;
+    unsigned count = count_recent(exam, since, BR_FOUND_NOTHING_YET, 0);
+    return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES);
+}
+
+/* A member that can send and not receive calls the roll too, and will not judge itself. */
+static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *exam)
+{
+    return w->core->now < w->roll.deferred_until && w->roll.caller != exam->slot;
+}
+
+/* The majority of the roll call stands if it was counted at or after `since`, or if all our witnesses report. */
+static bool is_roll_call_recent(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
+{
+    return w->roll.counted_at >= since || count_recent(exam, since, BR_FOUND_NOTHING_YET, 0) == exam->witness_count;
+}
+
+static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
+{
+    if (br_roll_call_is_cut_off(w))
+        return false;
+    /* The majority may come from a partition that heals just now, so the subject gets another step to answer. */
+    if (w->roll.stage == BR_ROLL_CALL_MAJORITY)
+        return exam->roll == w->roll.number && br_time_since(exam->asked_at, w->core->now) >= w->step &&
+               is_roll_call_recent(w, exam, since);
+    return w->roll.stage == BR_ROLL_CALL_IDLE && !is_left_to_caller(w, exam) && have_all_reported(w, exam, since);
+}
+
+/* Only answers from after the window count. Earlier ones may be from before we were cut off ourselves. */
+static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
+{
+    bruit_time since = br_time_max(br_exam_window_end(w, exam), br_exam_reports_due(w));
+    unsigned confirming = count_recent(exam, since, BR_FOUND_SILENT, w->window / 4);
+    return exam->has_dialled && w->core->now >= since && is_in_majority(w, exam, since) &&
+           (exam->witness_count == 0 || 2 * confirming > exam->witness_count);
+}
+
+void br_exam_judge(struct br_watch *w, struct br_exam *exam)
+{
+    BR_ASSERT(exam->slot != 0);
+    bool were_we_stalled = br_time_since(exam->step_at, w->core->now) > w->step; /* see step_exam() */
+    if (!exam->is_ours || exam->asked_at == 0 || exam->is_open || were_we_stalled)
+        return;
+    bool is_crash = has_crashed(w, exam);
+    if (!is_crash && !is_unreachable(w, exam))
+        return;
+    uint32_t evidence = exam->evidence | (is_without_witnesses(w, exam) ? 0 : BRUIT_EVIDENCE_WITNESSED);
+    uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
+    (void)br_watch_act(w,
+                       (struct br_watch_act){.kind = BR_WATCH_DECLARE, .slot = exam->slot, .cause = cause});
+}
+
+void br_exam_review_majority(struct br_watch *w, const struct br_exam *exam)
+{
+    BR_ASSERT(exam->is_ours);
+    bruit_time now = w->core->now;
+    if (br_time_since(exam->asked_at, now) < w->window / 4 || exam->is_open)
+        return;
+    /* Witnesses from the majority have fallen silent. A call that begins now ends just after the window. */
+    if (w->roll.stage == BR_ROLL_CALL_MAJORITY && br_time_add(now, 3 * w->step) >= br_exam_window_end(w, exam) &&
+        !is_roll_call_recent(w, exam, br_exam_reports_due(w)))
+        br_roll_call_stop(w);
+    if (!have_all_reported(w, exam, br_exam_reports_due(w)))
+        br_roll_call_doubt(w, exam->slot, exam->started);
+}
