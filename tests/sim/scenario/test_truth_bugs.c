@@ -388,6 +388,10 @@ static const struct proof proofs[] = {
     {ONLY_SYNC_USES_UP, "lifetimes", "at 5s put n1 lease x owned\nat 12s stop n1\nat 13s partition n1 for 6s\n"
                                      "at 14s restart n1\nat 15s put n1 other y owned\nat 17s restart n1 after 4s"},
     {KEEPS_EARLIER_LIFE, "lifetimes", "at 5s put n1 lease x owned\nat 12s restart n1"},
+    /* A value that names no life must end too, if the disk or the first sync brings it. */
+    {KEEPS_EARLIER_LIFE, "lifetimes", "node n2 like 0.2\nat 5s put n2 lease x owned by n1\nat 12s restart n1 alone"},
+    {KEEPS_EARLIER_LIFE, "lifetimes", "node n2 like 0.2\nat 5s put n2 lease x owned by n1\n"
+                                      "at 12s restart n1 without state"},
     {IGNORES_ITS_NOTE, "keys", "at 5s put n1 lease x owned\nat 12s stop n1\nat 14s restart n1"},
     {COUNTS_ITS_SLEEP, "keys", "nodes 5\nat 5s put n1 lease x owned\nat 12s partition n1 for 100s\n"
                                "at 20s pause n0 for 25s"},

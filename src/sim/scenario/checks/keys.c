@@ -49,7 +49,7 @@ static void end(void *state)
 
 /*
  * "If the owner has just restarted and the writer has not heard of it, the value ends with the old life." A value
- * without a life "ends if a new process of the owner finds it in its first sync".
+ * without a life "ends if a new process of the owner finds it on its disk or in its first sync".
  */
 static bool may_miss_life(const struct br_run *run, uint32_t writer, uint32_t owner)
 {
@@ -66,6 +66,13 @@ static bool has_heard_leave(const struct br_run *run, uint32_t writer, uint32_t 
     return run->scenario->older_count == 0 &&
            bruit_member_get(engine, bruit_member_find(engine, bruit_sim_name(run->sim, owner)), &member) == 0 &&
            member.state == BRUIT_LEFT && member.life != 0 && !br_run_is_member(run, owner);
+}
+
+/* "The writer knows no life if the owner has failed or does not watch, or if the writer is of release 0.3 or older." */
+static bool knows_no_life(const struct br_run *run, uint32_t writer, uint32_t owner)
+{
+    return !br_truth_pair(run, writer, owner)->lists || !run->truth->nodes[owner].watches ||
+           br_scenario_release(run->scenario, writer) != BR_RELEASE_CURRENT;
 }
 
 static void note_serving(struct ledger *ledger, uint32_t node, enum serving serving)
@@ -103,6 +110,7 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
     value->copies[node].is_owed = true;
     value->may_end = lifetime_of(value) == BRUIT_KV_OWNED && owner != node && may_miss_life(run, node, owner);
     value->is_after_leave = value->may_end && has_heard_leave(run, node, owner);
+    value->names_no_life = owner != node && !value->is_after_leave && knows_no_life(run, node, owner);
     ledger->values[ledger->count++] = value;
 }
 
@@ -172,8 +180,12 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
             value->copies[other].is_owed_when_synced = false;
         if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node || ledger->keeps_its_values[node])
             continue;
-        /* "An announced restart continues the life. Without a disk", it ends "only if the first sync brings it". */
-        bool may_stay = continues_without_disk && value->writer != node && !copy->is_owed_when_synced;
+        /*
+         * Nothing may tell that the value was meant for an earlier process: it names no life, or "An announced restart
+         * continues the life". It then ends "if a new process of the owner finds it on its disk or in its first sync".
+         */
+        bool fits_any_process = value->names_no_life || (continues_without_disk && value->writer != node);
+        bool may_stay = fits_any_process && !is_kept && !copy->is_owed_when_synced;
         if ((!value->may_end || value->is_after_leave) && !ledger->was_stopping[node] && !may_stay)
             value->owner_replaced = br_run_now(run);
         value->is_after_leave = false;

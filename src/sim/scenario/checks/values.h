@@ -37,6 +37,7 @@ struct value {
     bool is_garbled; /* some node has shown other bytes: one finding for one value */
     bool may_end;    /* for good */
     bool is_after_leave; /* its writer had heard the owner leave */
+    bool names_no_life;  /* of its owner, which is not its writer */
     bool was_hidden; /* perhaps, by some node */
     bool did_all_know; /* at the last look, each store that lacked it had a sign of that */
     bool is_reported; /* by the stop of a node that held it */
