@@ -130,12 +130,13 @@ static uint32_t find_next(const struct br_core *core, uint32_t *slot, bool *is_r
 
 /*
  * memberlist leaves a suspect out of a newcomer's view, which would hide its services there while all others still
- * list them. Without watching we do as memberlist does.
+ * list them. An engine that neither watches nor has a module with a capability does as memberlist does.
  */
 static bool is_worth_adding(const struct bruit_engine *engine, const struct br_pushpull_header *header,
                             const struct br_entry *entry)
 {
-    return entry->state == BR_ENTRY_SUSPECT && header->join && br_core_watches(&engine->core);
+    bool is_plain = !br_core_watches(&engine->core) && engine->core.capabilities == 0;
+    return entry->state == BR_ENTRY_SUSPECT && header->join && !is_plain;
 }
 
 static uint8_t capabilities_at(const struct br_pushpull_header *header, uint32_t index)

@@ -147,12 +147,10 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
 
 /* ------------------------------------------------------------------ debts begin */
 
-/* "An agent that joins without watching also hides those of a suspect, until that has refuted." */
-static bool is_handed_on(const struct br_run *run, uint32_t node, uint32_t other, uint32_t subject)
+static bool is_handed_on(const struct br_run *run, uint32_t other, uint32_t subject)
 {
     int belief = bruit_sim_belief(run->sim, other, subject);
-    return belief == BRUIT_ALIVE ||
-           (belief == BRUIT_SUSPECT && br_watch_is_on(&bruit_sim_engine(run->sim, node)->watch));
+    return belief == BRUIT_ALIVE || belief == BRUIT_SUSPECT;
 }
 
 /* Ends the debts of a new process that this possible source cannot pass on. */
@@ -162,7 +160,7 @@ static void narrow_debts(const struct br_run *run, void *state, uint32_t node, u
     bool is_in_touch = run->truth == NULL || br_truth_touch_since(run, node, source) != BRUIT_NEVER;
     for (uint32_t subject = 0; subject < run->count; subject++)
         owes[subject] = owes[subject] && (is_behind_cut(run, node, subject) ||
-                                          (is_handed_on(run, node, source, subject) &&
+                                          (is_handed_on(run, source, subject) &&
                                            (!is_reader || (is_in_touch && debts_of(run, state, source)[subject]))));
 }
 
