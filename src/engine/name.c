@@ -170,6 +170,16 @@ void br_host_note_name_lost(struct bruit_host *host)
     host->engine->name_wait.is_lost = true;
 }
 
+/* A sync shows each of the two the other's claim. Heartbeats repeat a claim by themselves. */
+void br_host_recheck_rival(struct bruit_host *host, const struct bruit_addr *rival)
+{
+    struct bruit_engine *engine = host->engine;
+    struct br_look look = {.expected = br_identity_of(engine->core.config.name, rival),
+                           .reason = BR_LOOK_RECONNECT};
+    if (engine->core.config.detector == BRUIT_DETECTOR_SWIM && engine->leave_stage == BR_LEAVE_NOT)
+        (void)br_stream_look(engine, rival, &look); /* without memory, a later sync does it */
+}
+
 bool br_name_is_anothers(const struct bruit_engine *engine)
 {
     return engine->name_wait.has_live_holder || engine->name_wait.is_lost;

@@ -45,6 +45,8 @@ bool br_host_awaits_members(const struct bruit_host *host);
 bool br_host_is_name_held(const struct bruit_host *host);
 /* The cluster has decided for another member of our name. A leave then says no goodbye, which would remove that one. */
 void br_host_note_name_lost(struct bruit_host *host);
+/* If the member at `rival` still has our name, it hears of the conflict, and on_conflict() is called again here. */
+void br_host_recheck_rival(struct bruit_host *host, const struct bruit_addr *rival);
 
 /* As bruit_host_reconnect(), but the two sides merge only if the member of this name answers. */
 int br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr);

@@ -1139,6 +1139,60 @@ static void test_a_name_is_not_lost_to_silence(void **state)
     world_free(w);
 }
 
+/* n0 to n2 know n2 by its name, and n3 and n4 know the last node by it. They have just met, so the vote is 2 to 2. */
+static struct world *tied_world(uint64_t seed, uint32_t *twin)
+{
+    struct world *w = new_world(seed);
+    for (uint32_t i = 0; i < 6; i++)
+        *twin = world_add(w);
+    w->nodes[*twin].config.name = world_bytes("n2");
+    for (uint32_t i = 0; i < 6; i++) {
+        assert_int_equal(world_start(w, i), 0);
+        if (i % 3 != 0)
+            assert_int_equal(world_join(w, i, i - i % 3), 0);
+    }
+    world_run(w, 10 * S);
+    assert_int_equal(world_join(w, 0, 3), 0);
+    return w;
+}
+
+static void test_a_tied_vote_ends_only_the_higher_address(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 40; seed < 45; seed++) {
+        uint32_t twin;
+        struct world *w = tied_world(seed, &twin);
+        bruit_time end = w->now + 300 * S;
+        while (world_events(w, twin, BRUIT_EVENT_NAME_LOST, NULL, 0) == 0 && w->now < end)
+            world_run(w, 100 * MS);
+        assert_true(world_expect_trace(w, twin, "quitting [2 / 4]"));
+        world_kill(w, twin);
+        world_run(w, 120 * S);
+        assert_int_equal(world_events(w, 2, BRUIT_EVENT_NAME_LOST, NULL, 0), 0);
+        for (uint32_t node = 0; node < twin; node++)
+            assert_int_equal(world_state_of(w, node, "n2"), BRUIT_ALIVE);
+        world_free(w);
+    }
+}
+
+/* The lower address plays a Serf agent, which quits after its first tie. */
+static void test_a_tied_vote_leaves_the_name_to_us_if_the_rival_quits(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 40; seed < 45; seed++) {
+        uint32_t twin;
+        struct world *w = tied_world(seed, &twin);
+        bruit_time end = w->now + 300 * S;
+        while (world_traced(w, 2, "[2 / 4]") == 0 && w->now < end)
+            world_run(w, 100 * MS);
+        assert_true(world_expect_trace(w, 2, "[2 / 4]"));
+        world_kill(w, 2);
+        world_run(w, 60 * S);
+        assert_int_equal(world_events(w, twin, BRUIT_EVENT_NAME_LOST, NULL, 0), 0);
+        world_free(w);
+    }
+}
+
 /* With resolution switched off nobody asks. */
 static void test_conflicts_are_not_resolved_when_that_is_off(void **state)
 {
@@ -1542,6 +1596,8 @@ int main(void)
         cmocka_unit_test(test_a_ping_only_wants_its_ack),
         cmocka_unit_test(test_answers_who_has_a_name),
         cmocka_unit_test(test_the_newcomer_of_two_with_one_name_loses_it),
+        cmocka_unit_test(test_a_tied_vote_ends_only_the_higher_address),
+        cmocka_unit_test(test_a_tied_vote_leaves_the_name_to_us_if_the_rival_quits),
         cmocka_unit_test(test_a_name_is_not_lost_to_silence),
         cmocka_unit_test(test_conflicts_are_not_resolved_when_that_is_off),
         cmocka_unit_test(test_modules_ask_each_other),
