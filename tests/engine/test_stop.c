@@ -587,6 +587,21 @@ static void test_subscribers_get_the_counts_that_a_second_signal_leaves_on_the_l
     }
 }
 
+/* Only datagrams pass, so no hello has told n2 what its neighbours understand. */
+static void test_subscribers_get_the_count_if_no_link_has_ever_opened(void **state)
+{
+    struct world *w = *state;
+    for (uint32_t node = 0; node < 3; node++)
+        w->nodes[node].dial_error = BRUIT_ETIMEOUT;
+    world_forget_lines(w, 2, true, true);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(publish(w, 2, 1), 0);
+    assert_int_equal(leave(w, 2), BRUIT_EUNSENT);
+    world_run(w, 3 * S);
+    for (uint32_t node = 0; node < 2; node++)
+        assert_int_equal(topics_of(w, node).lost, 3);
+}
+
 static unsigned count_unknown_gaps(const struct world *w, uint32_t node)
 {
     struct bruit_topic_message message;
@@ -1100,6 +1115,7 @@ int main(void)
         TEST(test_newcomer_leaves_while_its_only_peer_is_paused),
         TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
+        TEST(test_subscribers_get_the_count_if_no_link_has_ever_opened),
         TEST(test_subscribers_get_the_counts_that_a_second_signal_leaves_on_the_link),
         TEST(test_members_that_all_stop_do_not_wait_for_each_other),
         TEST(test_stop_waits_for_no_neighbour_that_restarts),

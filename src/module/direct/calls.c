@@ -13,7 +13,7 @@ static int check_member(const struct br_direct *d, bruit_node node, enum br_dire
         return BRUIT_EUNREACHABLE;
     if (member.is_self || bruit_host_can_link(d->host, node))
         return 0;
-    if (type == BR_DIRECT_REQUEST || !br_direct_is_plain_cluster(d))
+    if (type == BR_DIRECT_REQUEST || !br_is_plain_cluster(bruit_host_config(d->host)))
         return BRUIT_ENOSYS;
     return size == 0 ? BRUIT_EINVAL : 0;
 }

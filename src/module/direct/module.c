@@ -17,13 +17,6 @@ void br_direct_wake(struct br_direct *d, bruit_time at)
     d->deadline = br_time_min(d->deadline, br_time_max(at, bruit_host_now(d->host) + BR_DIRECT_RETRY));
 }
 
-bool br_direct_is_plain_cluster(const struct br_direct *d)
-{
-    const struct bruit_config *config = bruit_host_config(d->host);
-    return config->detector == BRUIT_DETECTOR_SWIM &&
-           (config->delegate_min != 2 || config->delegate_max != 5);
-}
-
 /* ---- parcels ---- */
 
 struct br_parcel *br_parcel_new(struct br_direct *d, enum br_direct_frame type, uint32_t id, size_t size,

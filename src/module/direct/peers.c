@@ -177,7 +177,7 @@ static void send_to_plain(struct br_direct *d, struct br_direct_peer *peer)
         return;
     while (!br_list_is_empty(&peer->queued)) {
         struct br_parcel *call = BR_PARCEL_OF(peer->queued.next);
-        if (call->type != BR_DIRECT_MESSAGE || call->size == 0 || !br_direct_is_plain_cluster(d) ||
+        if (call->type != BR_DIRECT_MESSAGE || call->size == 0 || !br_is_plain_cluster(bruit_host_config(d->host)) ||
             d->is_leaving || bruit_member_get(bruit_host_engine(d->host), peer->node, &member) != 0) {
             br_direct_call_end(d, peer, call, BRUIT_EUNREACHABLE); /* it was queued for a link */
             continue;

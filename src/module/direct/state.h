@@ -18,6 +18,7 @@
 #define BR_MODULE_DIRECT_STATE_H
 
 #include "base/list.h"
+#include "base/plain.h"
 
 #include <bruit/direct.h>
 
@@ -127,8 +128,6 @@ struct br_direct {
 /* The state, with an input begun at `now`; NULL if the engine has no direct module. */
 struct br_direct *br_direct_enter(struct bruit_engine *engine, bruit_time now);
 void br_direct_wake(struct br_direct *d, bruit_time at);
-/* Are the members without links plain memberlist programs? Serf would take a message for one of its own. */
-bool br_direct_is_plain_cluster(const struct br_direct *d);
 void br_direct_take_frame(struct br_direct *d, struct br_direct_peer *peer, struct bruit_bytes frame);
 
 /* With room for `size` bytes and the name; NULL without memory. */

@@ -9,6 +9,7 @@
  * which it still stands when the sender is gone reports a gap without a count.
  */
 #include "base/check.h"
+#include "base/plain.h"
 #include "module/topic/state.h"
 
 /* So many datagrams go at once, and then one at each look of the hand-over. That is 1 Mbit/s for up to a second. */
@@ -23,9 +24,17 @@
 
 _Static_assert(BR_TOPIC_PEERS_MAX <= 32, "br_topic_feed.counted has one bit for each peer");
 
-static bool takes_counts(const struct br_topic_peer *peer)
+/*
+ * A link that has never opened has brought no hello, so we go by the neighbour's release. If it lacks this module, it
+ * drops the counts. Only in a plain cluster would its program get them as a message.
+ */
+static bool takes_counts(const struct br_topic *t, const struct br_topic_peer *peer)
 {
-    return peer->node != 0 && peer->hands_over && !peer->is_stopping;
+    if (peer->node == 0 || peer->is_stopping)
+        return false;
+    return peer->hands_over ||
+           (!peer->is_open && !br_is_plain_cluster(bruit_host_config(t->host)) &&
+            bruit_member_has_trait(bruit_host_engine(t->host), peer->node, BRUIT_TRAIT_MORE_TRAITS));
 }
 
 /* Has the neighbour yet to hear that the feed may end with us, or that it no longer does? */
@@ -82,7 +91,7 @@ static bool send_counts(struct br_topic *t, uint8_t peer, uint32_t *next, bool i
     uint8_t buffer[COUNTS_SIZE_MAX + COUNT_SIZE_MAX];
     struct bruit_member member;
     struct br_writer w;
-    if (!takes_counts(&t->peers[peer]) || bruit_member_get(engine, t->peers[peer].node, &member) != 0)
+    if (!takes_counts(t, &t->peers[peer]) || bruit_member_get(engine, t->peers[peer].node, &member) != 0)
         return false;
     br_writer_init(&w, buffer, sizeof buffer);
     write_counts_head(t, &w);
@@ -110,7 +119,7 @@ static void send_warning(struct br_topic *t, const struct br_topic_peer *peer, b
     uint8_t buffer[2 * COUNT_SIZE_MAX];
     struct bruit_member member;
     struct br_writer w;
-    if (!takes_counts(peer) || bruit_member_get(bruit_host_engine(t->host), peer->node, &member) != 0)
+    if (!takes_counts(t, peer) || bruit_member_get(bruit_host_engine(t->host), peer->node, &member) != 0)
         return;
     br_writer_init(&w, buffer, sizeof buffer);
     write_counts_head(t, &w);
