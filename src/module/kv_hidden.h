@@ -11,6 +11,8 @@ struct bruit_bytes br_kv_next_deletable(const struct bruit_engine *engine, struc
                                         struct bruit_bytes after);
 /* The number of hidden values of other owners. Cost: a walk over all values, if any is owned. */
 uint64_t br_kv_count_hidden(const struct bruit_engine *engine);
+/* The same below `prefix`, of owners that are alive again. Each of these values will soon show or end. */
+uint64_t br_kv_count_returning(const struct bruit_engine *engine, struct bruit_bytes prefix);
 /* Has the store had no room for a write of others, which it still lacks? */
 bool br_kv_is_too_small(const struct bruit_engine *engine);
 /* Do we reach at most half of the members, for however long? */

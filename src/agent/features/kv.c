@@ -39,7 +39,7 @@ struct read_args {
     struct bruit_bytes key, after, prefix;
     uint64_t cursor;
     uint32_t limit;
-    bool all, values, warns;
+    bool all, values, warns, counts_returning;
 };
 
 static const struct br_mp_field get_fields[] = {
@@ -51,6 +51,7 @@ static const struct br_mp_field list_fields[] = {
     BR_RPC_FIELD(read_args, limit, "Limit", U32, 1),
     BR_RPC_FIELD(read_args, prefix, "Prefix", BYTES, 2),
     BR_RPC_FIELD(read_args, values, "Values", FLAG, 3),
+    BR_RPC_FIELD(read_args, counts_returning, "Returning", FLAG, BR_MP_NO_PLACE),
 };
 static const struct br_mp_field watch_fields[] = {
     BR_RPC_FIELD(read_args, cursor, "Cursor", U64, 0),
@@ -160,7 +161,7 @@ static const char *execute_kv_list(struct br_request *request)
     if (unsynced != NULL)
         return unsynced;
     entry.key = args->after;
-    br_pack_map(out, NULL, 2);
+    br_pack_map(out, NULL, 2 + (size_t)args->counts_returning);
     size_t list = br_rpc_begin(out, "Entries");
     size_t count = 0;
     for (; count < limit && out->size - list < PAGE_BYTES; count++) {
@@ -171,6 +172,8 @@ static const char *execute_kv_list(struct br_request *request)
     }
     br_rpc_end_array(out, list);
     br_pack_bool(out, "Last", is_last && !may_lack_keys);
+    if (args->counts_returning)
+        br_pack_uint(out, "Returning", br_kv_count_returning(request->agent->engine, args->prefix));
     return count == 0 && may_lack_keys ? BR_GATE_MAY_LACK_KEYS : NULL;
 }
 

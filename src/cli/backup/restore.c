@@ -23,6 +23,11 @@
 /* Without -dry-run, the plan names so many keys of each kind. */
 #define NAMES_MAX 10
 
+/* An agent hides the values of an owner for up to 30 s after its return, and then asks it every 5 s. */
+#define RETURN_PATIENCE (45 * BRUIT_SECOND)
+#define RETURN_PAUSE (250 * BRUIT_MILLISECOND)
+
+#define RETURNING "%" PRIu64 " values are still hidden although their owner is back"
 #define DIFFERING "writes of other members have arrived meanwhile, and %" PRIu64 " keys differ from the backup again"
 
 struct options {
@@ -71,6 +76,7 @@ struct restoring {
     bool can_make_room;
     bool is_blind; /* the agent had a caveat when the plan was made */
     uint64_t deleted, written, differing;
+    uint64_t returning; /* hidden values of alive owners, which the walks miss */
     bruit_time told_at;
 };
 
@@ -326,6 +332,32 @@ static int check_before_writing(struct restoring *r, bruit_time patience)
                   br_caveat_clause(r->source.caveat));
 }
 
+/*
+ * Lists the members, and waits for the hidden values of those that are alive if the prefix must become equal. The count
+ * comes second, so that it covers every owner that the list has as alive.
+ */
+static int await_owners(struct restoring *r)
+{
+    struct br_session *session = &r->writer.session;
+    bool must_see_all = r->options->prune && !r->options->stale;
+    bruit_time until = br_clock_now() + RETURN_PATIENCE;
+    for (bool is_first = true;; is_first = false) {
+        session->deadline = br_clock_now() + BR_BACKUP_PATIENCE;
+        int error = br_members_fetch(session, &r->members);
+        if (error != 0)
+            return br_backup_source_blame(&r->source, session, error);
+        error = br_backup_source_count_returning(&r->source, r->prefix, &r->returning);
+        if (error != 0 || r->returning == 0 || !must_see_all)
+            return error;
+        if (br_clock_now() >= until)
+            return br_why(r->source.why, BRUIT_EBUSY,
+                          RETURNING ": ask that owner's agent, or delete what shows with -stale", r->returning);
+        if (is_first)
+            br_cli_warn(r->cli, RETURNING ": waiting until they show or end", r->returning);
+        br_clock_sleep(RETURN_PAUSE);
+    }
+}
+
 static int make_plan(struct restoring *r)
 {
     struct br_session *session = &r->writer.session;
@@ -343,10 +375,11 @@ static int make_plan(struct restoring *r)
                       " alive members hold keys: wait for more, or lower it",
                       r->options->ack, r->source.store_count);
     error = br_session_open(session, r->cli->rpc_addr, r->cli->rpc_auth);
-    if (error == 0)
-        error = br_members_fetch(session, &r->members);
     if (error != 0)
         return br_backup_source_blame(&r->source, session, error);
+    if ((error = await_owners(r)) != 0)
+        return error;
+    r->told_at = br_clock_now();
     if (!r->options->dry_run)
         return walk_keys(r, WALK_PLAN);
     br_json_array(&r->cli->json, "changes");
@@ -399,6 +432,10 @@ static int check_after_writing(struct restoring *r)
 
 static void tell_caveat(struct restoring *r)
 {
+    if (r->returning > 0) {
+        br_cli_warn(r->cli, RETURNING ", and may show beside the restored ones", r->returning);
+        br_json_uint(&r->cli->json, "returning", r->returning);
+    }
     if (r->source.caveat == BR_CAVEAT_NONE)
         return;
     br_cli_warn(r->cli, "the agent %s, so it cannot know what the others hold, and these writes may reach them late",
@@ -454,7 +491,6 @@ static int restore_backup(struct br_cli *cli)
     r->prefix = br_bytes_string(options->prefix == NULL ? "" : options->prefix);
     r->writer.ack = (uint32_t)options->ack;
     r->source.allows_full = true;
-    r->told_at = br_clock_now();
     int code = plan_and_restore(r);
     if (r->backup.file != NULL)
         (void)fclose(r->backup.file); /* it was only read */

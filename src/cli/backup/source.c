@@ -157,6 +157,21 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
     return 0;
 }
 
+int br_backup_source_count_returning(struct br_backup_source *source, struct bruit_bytes prefix, uint64_t *out)
+{
+    struct br_blob body = BR_BLOB_EMPTY;
+    struct br_reply reply;
+    *out = 0;
+    br_pack_map(&body, NULL, 3);
+    br_pack_uint(&body, "Limit", 1);
+    br_pack_bin(&body, "Prefix", prefix);
+    br_pack_bool(&body, "Returning", true);
+    int error = ask_agent(source, &source->flags, "kv-list", &body, &reply);
+    if (error == 0 && br_reply_type(reply, "Returning") != BR_MP_INVALID)
+        *out = br_reply_uint(reply, "Returning");
+    return is_allowed_miss(source, error) ? 0 : error;
+}
+
 int br_backup_source_first(struct br_backup_source *source, struct bruit_bytes prefix)
 {
     int error = ask_for_page(source, br_bytes_text(BR_KV_FLAGS_PREFIX), br_bytes_text(""), 1);

@@ -45,6 +45,9 @@ void br_backup_source_close(struct br_backup_source *source);
 /* Fails if the agent is not synced. Otherwise it updates `caveat`, and waits up to `patience` for a catch-up to end. */
 int br_backup_source_check(struct br_backup_source *source, const struct br_cli *cli, bruit_time patience);
 
+/* Counts the values below `prefix` that are still hidden although their owner is alive. Agents before 0.4 have none. */
+int br_backup_source_count_returning(struct br_backup_source *source, struct bruit_bytes prefix, uint64_t *out);
+
 /* These make the first key with this prefix, or the next one, the current key. */
 int br_backup_source_first(struct br_backup_source *source, struct bruit_bytes prefix);
 int br_backup_source_next(struct br_backup_source *source);

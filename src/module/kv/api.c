@@ -165,14 +165,37 @@ bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix,
     return false;
 }
 
+static bool is_hidden_for_another(const struct br_kv *kv, uint32_t slot)
+{
+    const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, slot);
+    return value->key != BR_KV_NONE && value->life == BR_KV_OWNED && value->is_expired &&
+           !br_bytes_equal(br_kv_store_owner(&kv->store, slot), br_kv_own_name(kv));
+}
+
 uint64_t br_kv_count_hidden(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
     uint64_t count = 0;
+    for (uint32_t i = 0; kv != NULL && kv->store.owned_count > 0 && i < kv->store.siblings.used; i++)
+        count += is_hidden_for_another(kv, i);
+    return count;
+}
+
+/* A member without a store never brings back the values of its name. */
+uint64_t br_kv_count_returning(const struct bruit_engine *engine, struct bruit_bytes prefix)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    uint64_t count = 0;
     for (uint32_t i = 0; kv != NULL && kv->store.owned_count > 0 && i < kv->store.siblings.used; i++) {
-        const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, i);
-        count += value->key != BR_KV_NONE && value->life == BR_KV_OWNED && value->is_expired &&
-                 !br_bytes_equal(br_kv_store_owner(&kv->store, i), br_kv_own_name(kv));
+        if (!is_hidden_for_another(kv, i))
+            continue;
+        struct bruit_bytes key = br_kv_store_name(&kv->store, br_kv_store_sibling(&kv->store, i)->key);
+        bruit_node owner = bruit_member_find(engine, br_kv_store_owner(&kv->store, i));
+        struct bruit_member member;
+        count += key.size >= prefix.size && br_bytes_equal(br_bytes(key.data, prefix.size), prefix) &&
+                 bruit_member_get(engine, owner, &member) == 0 &&
+                 (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT) &&
+                 !br_host_lacks_module(kv->host, owner);
     }
     return count;
 }
