@@ -137,7 +137,6 @@ static int spare_other_file(struct saving *saving)
 static int save_keys(struct saving *saving)
 {
     struct br_backup_source *source = &saving->source;
-    bruit_time told_at = br_clock_now();
     int error = spare_other_file(saving);
     if (error == 0)
         error = br_backup_source_open(source, saving->cli);
@@ -148,6 +147,7 @@ static int save_keys(struct saving *saving)
     saving->backup.file = open_output(saving, saving->cli->words[0]);
     if (saving->backup.file == NULL || !br_backup_write_head(&saving->backup, br_backup_wall_ms()))
         return explain_file_error(saving);
+    bruit_time told_at = br_clock_now();
     error = br_backup_source_first(source, br_bytes_text(""));
     while (error == 0 && source->key.size > 0) {
         error = save_key(saving);
