@@ -204,6 +204,11 @@ def test_a_restore_at_a_full_agent_undoes_what_it_has_refused(lab):
     same((code, err), (0, ""))  # although the cluster has just formed
     put(node, b"app/key", b"bad" * 20000)
     until(lambda: call(small, "kv-stat")["complete"] == "no", 40, "it is full")
+    until(lambda: "full_member" in call(node, "kv-stat"), 40, "the other knows")
+    put(node, b"large", b"x" * 30000)
+    large = command(lab, node, "backup", "-")
+    call(node, "kv-delete", Key=b"large")
+    assert "small refuses writes" in run(lab, "restore", "-rpc-addr=" + node.rpc_text, "-", data=large)[2]
     expect_caveat(lab, small, "incomplete", backup)
     until(lambda: contents(node)[b"app/key"][0][0] == b"good", 40, "the restored value wins")
 

@@ -467,6 +467,10 @@ static int plan_and_restore(struct restoring *r)
                 r->source.caveat == BR_CAVEAT_NONE ? "Restored" : "Restored as far as this agent can know",
                 r->written, r->deleted);
     tell_caveat(r);
+    if (r->writer.warning[0] != 0) {
+        br_cli_warn(r->cli, "of one write or more, the agent says: %s", r->writer.warning);
+        br_json_string(&r->cli->json, "warning", r->writer.warning);
+    }
     if (r->differing > 0) {
         br_cli_warn(r->cli, DIFFERING, r->differing);
         br_json_uint(&r->cli->json, "differing", r->differing);

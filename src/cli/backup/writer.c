@@ -76,6 +76,9 @@ static int read_answer(struct br_backup_writer *writer)
         return error;
     if (refusal.size == 0 && (error = br_session_read_reply(session, &reply)) == 0) {
         refusal = br_reply_text(reply, "Error");
+        struct bruit_bytes warning = br_reply_text(reply, "Warning");
+        if (warning.size > 0)
+            (void)snprintf(writer->warning, sizeof writer->warning, "%.*s", BR_PRINT_BYTES(warning));
         note_write(writer, seq, reply);
     }
     if (error == 0 && refusal.size > 0)

@@ -26,6 +26,7 @@ struct br_backup_writer {
         bool is_sibling;
     } flagged[BR_BACKUP_BATCH_MAX];
     size_t flagged_count;
+    char warning[BR_WHY_MAX]; /* the latest that the agent gave with a write; or empty */
 };
 
 /* `ttl` is for a value that expires. It replaces the values that `seen` names (BRUIT_KV_SEEN), or with NULL all. */
