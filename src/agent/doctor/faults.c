@@ -97,7 +97,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "The log has the reason, and `bruit reload` shows it again. Mend a faulty file and reload. "
          "For settings that need a restart, restart the agent."},
     [BR_FAULT_STORE_FULL] =
-        {"store-full", "its key-value store is at a limit and refuses writes of other members",
+        {"store-full", "its key-value store is full or cannot write, and refuses writes of other members",
          "Members give different answers for the refused keys.",
          "Delete keys. For memory, you can instead raise -kv-memory on all agents. For siblings, write the key again. "
          "For disk, run `bruit doctor` on that agent: its disk is full, broken or slow. If a member has failed "

@@ -247,7 +247,7 @@ static void write_result(struct br_blob *out, const struct bruit_engine *engine,
     if (done->full_member != 0) {
         (void)snprintf(
             why, sizeof why,
-            "the store of %.300s refuses writes and may lack this one: \"bruit kv stat\" names its limit",
+            "the store of %.300s refuses writes and may lack this one: \"bruit kv stat\" says why",
             BR_ESCAPED(bruit_member_name(engine, done->full_member)));
         br_pack_string(out, "Warning", why);
     }

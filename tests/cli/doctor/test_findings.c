@@ -309,7 +309,7 @@ static void test_disk_limits_and_clocks_are_findings(void **state)
     number("clock_seconds", UINT64_C(730) * 86400);
     assert_int_equal(run_doctor(), 2);
     assert_contains(output, "a (10.0.0.1:7946): its disk refuses writes");
-    assert_contains(output, "a (memory), b (keys): its key-value store is at a limit");
+    assert_contains(output, "a (memory), b (keys): its key-value store is full or cannot write");
     assert_contains(output, "b (730 days ahead of this agent): the clocks differ");
 }
 
