@@ -6,7 +6,7 @@
  *     is on our disk                                if the record "r" is missing, or a predecessor has ended it
  *     arrives, and its owner wrote it itself        always: we have all that we or our predecessor have written
  *     arrives, and names a life                     unless that life is ours, or announced restarts lead from it to us
- *     arrives, and names none                       if our first comparison brings it, and there was no record "r"
+ *     arrives, and names none                       if our first sync brings it, and there was no record "r"
  *
  * bruit_announce_restart() writes the record "r". The next process deletes it when it begins to serve: when it is
  * synced, or writes a value that it owns. So a start that fails leaves "r" to the next one. A write names no life if
@@ -181,6 +181,14 @@ struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit
                                      .is_writer = member.is_self};
 }
 
+/* A store that has given up may catch up for a day. It serves meanwhile, so others write for this very process. */
+void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared)
+{
+    struct br_kv_lives *lives = &kv->lives;
+    lives->has_compared |= has_compared;
+    lives->has_first_sync_ended |= lives->has_compared && (!kv->catchup.is_active || kv->catchup.has_given_up);
+}
+
 static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
 {
     const struct br_kv_lives *lives = &kv->lives;
@@ -193,8 +201,7 @@ static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write 
         BRUIT_PROCESS_REPLACED)
         return true;
     /* It names no life, or one that we have taken over from a predecessor, perhaps without its disk. */
-    bool is_first_sync = kv->catchup.is_active || (kv->sync.equal_at == 0 && !kv->catchup.is_done);
-    return !lives->is_continued && !is_fresh && is_first_sync;
+    return !lives->is_continued && !is_fresh && !lives->has_first_sync_ended;
 }
 
 void br_kv_lives_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)

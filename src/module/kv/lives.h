@@ -17,6 +17,8 @@ struct br_kv_lives {
     bool is_continued;    /* this process keeps all values of the one that wrote the disk */
     bool is_unused;       /* the disk still has the record "r" of that one */
     bool is_restarting;   /* the next one is to keep ours */
+    bool has_compared;    /* a comparison has gone through all keys */
+    bool has_first_sync_ended;
 };
 
 void br_kv_lives_init(struct br_kv *kv);
@@ -28,6 +30,8 @@ int br_kv_lives_load_earlier(struct br_kv *kv, const struct br_kv_dot *dots, uin
 void br_kv_lives_start(struct br_kv *kv);
 /* This process serves, so its crash ends the values that it has continued. */
 void br_kv_lives_on_serving(struct br_kv *kv);
+/* Call this at each tick, and after each comparison; `has_compared`: that has gone through all keys. */
+void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared);
 /* We announce a restart. */
 void br_kv_lives_on_restart(struct br_kv *kv);
 /* Writes the record "r" if we have announced a restart, and otherwise deletes it once it is used. */

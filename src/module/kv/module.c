@@ -183,6 +183,7 @@ static void kv_on_time(void *self)
     br_kv_expiry_tick(kv);
     br_kv_serve_tick(kv);
     br_kv_catchup_tick(kv);
+    br_kv_lives_review_first_sync(kv, false);
     br_kv_sync_tick(kv);
     br_kv_silence_tick(kv);
     br_kv_log_expire(kv);

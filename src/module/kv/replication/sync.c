@@ -552,6 +552,7 @@ static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
     bool is_walked = sync->state == BR_KV_SYNC_READY && sync->is_incomplete && sync->path_count == 0 &&
                      sync->wanted_count == 0;
     br_kv_catchup_on_compared(kv, is_complete, is_walked);
+    br_kv_lives_review_first_sync(kv, is_complete || is_walked);
     sync->count += is_complete;
     sync->is_in_use |= kv->store.context.actor_count > 0 || kv->store.context.archive.count > 0;
     sync->result = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;
