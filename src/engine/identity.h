@@ -68,6 +68,7 @@ struct br_datacenter {
 struct br_name_wait {
     bruit_time since;    /* BRUIT_NEVER: our name is not held elsewhere */
     bruit_time retry_at; /* likewise */
+    bruit_time rival_at; /* when we last heard of our name at another address; 0: never */
     uint8_t free_answers; /* in a row */
     bool has_live_holder; /* in the latest answer */
     bool is_lost;         /* by a vote, and no answer has shown it free since */
@@ -122,6 +123,8 @@ void br_name_claimed(struct bruit_engine *engine, const struct bruit_addr *rival
 void br_name_rival_seen(struct bruit_engine *engine, const struct bruit_addr *rival, bool lives);
 /* Does the cluster know another, live member by our name? Our goodbye would then remove that one. */
 bool br_name_is_anothers(const struct bruit_engine *engine);
+/* We hear of our name at another address. */
+void br_name_note_rival(struct bruit_engine *engine);
 void br_name_tick(struct bruit_engine *engine);
 
 #endif

@@ -90,6 +90,8 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
         return;
     }
     wait->free_answers = 0;
+    if (!is_other_form)
+        br_name_note_rival(engine);
     bool is_first = wait->since == BRUIT_NEVER;
     if (is_first) {
         wait->since = core->now;
@@ -163,6 +165,23 @@ void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *re
 bool br_host_is_name_held(const struct bruit_host *host)
 {
     return host->engine->name_wait.since != BRUIT_NEVER;
+}
+
+void br_name_note_rival(struct bruit_engine *engine)
+{
+    engine->name_wait.rival_at = br_time_max(engine->core.now, 1);
+}
+
+void br_host_note_rival(struct bruit_host *host, const struct bruit_addr *addr)
+{
+    struct bruit_addr plain = br_addr_unmapped(addr);
+    if (!is_home(&host->engine->core, &plain))
+        br_name_note_rival(host->engine);
+}
+
+bruit_time br_host_rival_heard_at(const struct bruit_host *host)
+{
+    return br_name_is_anothers(host->engine) ? host->engine->core.now : host->engine->name_wait.rival_at;
 }
 
 void br_host_note_name_lost(struct bruit_host *host)

@@ -1,4 +1,4 @@
-/* How well a leave is known, for modules that delete because of it. module/serf/status/ has the function. */
+/* How well an end is known, for modules that delete because of it. module/serf/status/ has the functions. */
 #ifndef BR_MODULE_HEARSAY_H
 #define BR_MODULE_HEARSAY_H
 
@@ -16,5 +16,8 @@ bool br_status_is_left_by_hearsay(const struct bruit_engine *engine, struct brui
  * force-leave has ended may still run.
  */
 bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life);
+
+/* Could a process of our name run beyond a cut, among enough members to keep the name? Costs a pass over the roll. */
+bool br_status_may_lose_name(const struct bruit_engine *engine);
 
 #endif

@@ -20,8 +20,6 @@
 
 /* Alarms or tombstones handled in one tick. */
 #define BUDGET 256
-/* No hook tells us when the name is known to be ours. The others show our earlier life's values until then. */
-#define LEFTOVER_REVIEW_EVERY (100 * BRUIT_MILLISECOND)
 
 /* ------------------------------------------------------------------ who removes it */
 
@@ -86,11 +84,11 @@ static void remove_in_turn(struct br_kv *kv, uint32_t sibling, bruit_time since,
         set_alarm(kv, sibling, br_time_add(since, late >= grace ? last_resort_delay(kv, grace) : grace));
 }
 
-/* This process may run on a copy of the disk of a member that lives. Only the holder of a name gets synced. */
 static void remove_leftover(struct br_kv *kv, uint32_t sibling)
 {
-    if (kv->catchup.is_awaited || br_host_is_name_held(kv->host))
-        set_alarm(kv, sibling, br_time_add(br_kv_now(kv), LEFTOVER_REVIEW_EVERY));
+    bruit_time wait = br_kv_lives_wait_to_delete(kv);
+    if (wait != 0)
+        set_alarm(kv, sibling, br_time_add(br_kv_now(kv), wait));
     else
         remove_sibling(kv, sibling);
 }

@@ -8,6 +8,9 @@
  *     arrives, and names a life                     unless that life is ours, or announced restarts lead from it to us
  *     arrives, and names none                       if our first sync brings it, and there was no record "r"
  *
+ * An ended value is only hidden until we know that the name is ours, because the life that we take for earlier may
+ * still run at another address. We know that once we are synced and no cut could hide a winner of a vote for the name.
+ *
  * bruit_announce_restart() writes the record "r". The next process deletes it when it begins to serve: when it is
  * synced, or writes a value that it owns. So a start that fails leaves "r" to the next one. A write names no life if
  * its writer is of an older release or knew none, or if it has come through the store of an older member.
@@ -20,7 +23,13 @@
  * "r". BR_KV_HIDDEN alone proves nothing, because release 0.3 stores what a peer has sent with the value.
  */
 #include "base/check.h"
+#include "module/hearsay.h"
 #include "module/kv/core.h"
+
+/* No hook tells us when the name is known to be ours. The others show our earlier life's values until then. */
+#define SYNC_REVIEW_EVERY (100 * BRUIT_MILLISECOND)
+/* A cut may last for hours. */
+#define NAME_REVIEW_EVERY BRUIT_SECOND
 
 static bruit_node own_node(const struct br_kv *kv)
 {
@@ -30,6 +39,34 @@ static bruit_node own_node(const struct br_kv *kv)
 void br_kv_lives_init(struct br_kv *kv)
 {
     kv->lives.first = br_host_life(kv->host, own_node(kv));
+    kv->lives.doubted_since = kv->lives.reviewed_at = BRUIT_NEVER;
+}
+
+/* ------------------------------------------------------------------ deleting */
+
+/* A rival needs time to claim the name when a cut ends. The short doubt of an ordinary start must not cost as much. */
+static void review_name(struct br_kv *kv)
+{
+    struct br_kv_lives *lives = &kv->lives;
+    bruit_time now = br_kv_now(kv), grace = kv->options.owner_grace, rival_at = br_host_rival_heard_at(kv->host);
+    lives->reviewed_at = now;
+    if (br_host_is_name_held(kv->host) || br_status_may_lose_name(bruit_host_engine(kv->host))) {
+        lives->doubted_since = br_time_min(lives->doubted_since, now);
+        lives->sure_at = br_time_add(now + 1, rival_at != 0 ? grace : br_time_min(grace, now - lives->doubted_since));
+    } else if (rival_at != 0) {
+        lives->sure_at = br_time_max(lives->sure_at, br_time_add(rival_at, grace));
+    }
+    if (lives->sure_at <= now)
+        lives->doubted_since = BRUIT_NEVER;
+}
+
+bruit_time br_kv_lives_wait_to_delete(struct br_kv *kv)
+{
+    if (kv->catchup.is_awaited)
+        return SYNC_REVIEW_EVERY;
+    if (kv->lives.reviewed_at != br_kv_now(kv))
+        review_name(kv);
+    return kv->lives.sure_at > br_kv_now(kv) ? NAME_REVIEW_EVERY : 0;
 }
 
 /* ------------------------------------------------------------------ the record "r" */

@@ -14,6 +14,9 @@ struct br_kv_lives {
     uint32_t predecessor; /* the life of the process that wrote the record "r"; 0: unknown */
     uint32_t earlier[BR_KV_LIVES_MAX]; /* other lives whose values that process has kept */
     uint32_t earlier_count;
+    bruit_time doubted_since; /* a rival could have won our name since then; or BRUIT_NEVER */
+    bruit_time sure_at;       /* the name is known to be ours from then on */
+    bruit_time reviewed_at;   /* when these two were last brought up to date */
     bool is_continued;    /* this process keeps all values of the one that wrote the disk */
     bool is_unused;       /* the disk still has the record "r" of that one */
     bool is_restarting;   /* the next one is to keep ours */
@@ -36,6 +39,9 @@ void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared);
 void br_kv_lives_on_restart(struct br_kv *kv);
 /* Writes the record "r" if we have announced a restart, and otherwise deletes it once it is used. */
 void br_kv_lives_save(struct br_kv *kv);
+
+/* 0 if we may delete the values of earlier lives now, and otherwise after how long to ask again. */
+bruit_time br_kv_lives_wait_to_delete(struct br_kv *kv);
 
 /* The life that a value names. */
 struct br_kv_owner_life br_kv_named_life(const struct br_kv *kv, uint32_t sibling);

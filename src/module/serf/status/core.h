@@ -46,6 +46,7 @@ struct br_reach {
     bruit_time
         strangers_until;    /* until then, members that we do not know may be behind a cut (unreached.c) */
     uint32_t total_with_strangers; /* how many count if they are */
+    uint32_t total_max;     /* the most that have counted, here or in a minority that has told us */
     uint32_t minority_size; /* how many we reached when we last were a minority */
     uint32_t answers_owed;  /* before the tally is counted again; 0: there is no tally */
     bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
@@ -127,6 +128,8 @@ void br_reach_note_pruned(struct br_status *s, uint32_t entry);
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out);
 /* At each reap: settles old failures if the detector has no acks, and begins a tally for remembered ones. */
 void br_reach_settle(struct br_status *s);
+/* Raises `total_max` to those that count now and `unknown` others. */
+void br_reach_note_total(struct br_status *s, uint32_t unknown);
 
 /* ---- remember.c ---- */
 

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/time.h"
+#include "module/hearsay.h"
 #include "module/serf/status/core.h"
 
 /* At the end of a cut, about this many members call each one that is still away, and give it this time to answer. */
@@ -49,6 +50,40 @@ static uint32_t count_reach(const struct br_status *s, struct bruit_reach *out)
     return answered;
 }
 
+void br_reach_note_total(struct br_status *s, uint32_t unknown)
+{
+    struct bruit_reach count;
+    (void)count_reach(s, &count);
+    if (s->reach.total_max < count.total + unknown)
+        s->reach.total_max = count.total + unknown;
+}
+
+/*
+ * A rival counts as one more member out of reach, or both could find a majority by counting themselves. For the same
+ * reason a tally proves nothing here, so a silent member that has once counted does so until it is removed.
+ */
+bool br_status_may_lose_name(const struct bruit_engine *engine)
+{
+    const struct br_status *s = br_status_of(engine);
+    struct bruit_reach count;
+    struct bruit_status_member member;
+    if (s == NULL)
+        return false;
+    if (s->reach.is_minority || br_host_rival_heard_at(s->host) == 0)
+        return s->reach.is_minority;
+    (void)count_reach(s, &count);
+    uint32_t total = count.total;
+    for (uint32_t entry = 0; entry < s->roll.used && total < s->reach.total_max; entry++) {
+        const struct br_roll_entry *e = &s->roll.entries[entry];
+        if (!e->used || e->status != BRUIT_STATUS_FAILED || !e->is_settled)
+            continue;
+        br_roll_describe(&s->roll, entry, &member);
+        total += br_standing_of(BRUIT_DEAD, br_cause_make(member.cause, member.evidence), e->has_announced) ==
+                 BR_OUT_OF_REACH;
+    }
+    return total > count.reached && !br_is_majority(count.reached, total + 1);
+}
+
 /* ---- settling failures ---- */
 
 static void begin_tally(struct br_status *s)
@@ -63,6 +98,7 @@ static void begin_tally(struct br_status *s)
 static bool settle_failures(struct br_status *s, bruit_time until)
 {
     bool has_later = false;
+    br_reach_note_total(s, 0);
     for (uint32_t entry = 0; entry < s->roll.used; entry++) {
         struct br_roll_entry *e = &s->roll.entries[entry];
         if (e->status != BRUIT_STATUS_FAILED || standing_of(s, entry) != BR_OUT_OF_REACH)

@@ -71,6 +71,17 @@ static bool next_unknown(const struct br_status *s, struct br_mp_list *records, 
     return false;
 }
 
+/* The sender may have lost a process of our name together with the majority. */
+static void look_for_rival(struct br_status *s, struct br_mp_list records)
+{
+    struct bruit_bytes key, value;
+    struct br_remembered member;
+    while (br_serf_next_name(&records, &key) && br_serf_next_name(&records, &value))
+        if (br_remembered_read(&member, key, value, BR_REMEMBERED_NO_WALL) &&
+            br_bytes_equal(member.name, br_host_self(s->host).name))
+            br_host_note_rival(s->host, &member.addr);
+}
+
 static bool have_we_come_through(const struct br_status *s, struct bruit_bytes sender, bool is_our_join)
 {
     struct bruit_member member;
@@ -91,10 +102,13 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
         return;
     for (struct br_mp_list rest = records; next_unknown(s, &rest, &member);)
         unknown++;
+    look_for_rival(s, records);
+    br_reach_note_total(s, unknown);
     if (unknown == 0)
         return;
     bruit_reach_get(s->roll.engine, &reach);
-    if (br_is_majority(reach.reached, reach.total + unknown))
+    uint32_t rivals = br_host_rival_heard_at(s->host) != 0;
+    if (br_is_majority(reach.reached, reach.total + unknown + rivals))
         return;
     if (!have_we_come_through(s, sender,
                               is_our_join)) { /* it may be right, so the values of those must stay */

@@ -139,8 +139,22 @@ static bool is_missed(const struct br_run *run, const struct ledger *ledger, uin
     return !br_run_is_member(run, subject);
 }
 
+/* A new process removes old values "only when it knows that the name is its own". */
+static bool is_sure_of_name(const struct br_run *run, uint32_t owner)
+{
+    uint32_t reached = 0, others = 0;
+    for (uint32_t i = 0; i < run->count && run->nodes[owner].has_moved; i++) {
+        others += i != owner && !run->nodes[i].has_left;
+        reached += i != owner && br_run_is_member(run, i) && br_truth_pair(run, owner, i)->lists;
+    }
+    return run->truth->nodes[owner].standing == BR_STANDING_MAJORITY && (others == 0 || 2 * reached > others);
+}
+
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
 {
+    for (uint32_t owner = 0; owner < run->count; owner++)
+        if (!is_sure_of_name(run, owner))
+            ledger->name_unsure_at[owner] = br_run_now(run);
     for (uint32_t observer = 0; observer < run->count; observer++)
         for (uint32_t subject = 0; subject < run->count; subject++) {
             const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
@@ -255,7 +269,9 @@ const char *br_find_overstay(const struct br_run *run, const struct ledger *ledg
     if (br_truth_has_lasted(run, known_since, OWNER_GRACE_MAX) &&
         br_truth_has_lasted(run, peace_since, OWNER_GRACE_MAX))
         return "shows a value long after its owner has ended";
-    bruit_time met_since = node == value->owner ? 0 : br_truth_known_since(run, node, value->owner);
+    bruit_time met_since = node == value->owner ? 0
+                                                : br_time_max(br_truth_known_since(run, node, value->owner),
+                                                              ledger->name_unsure_at[value->owner]);
     if (has_store(run, value->owner) &&
         br_truth_has_lasted(run, br_time_max(value->owner_replaced, br_time_max(met_since, peace_since)), REPAIR_MAX))
         return "shows a value of an earlier life of its owner";

@@ -73,6 +73,7 @@ struct ledger {
     /* By the node that stops and another: since when the path between them was clear when that stop was done. */
     bruit_time clear_at_stop[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
     bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
+    bruit_time name_unsure_at[BR_TRUTH_NODES_MAX]; /* when it last could not know that its name is its own */
     bruit_time rejoined_at[BR_TRUTH_NODES_MAX]; /* when it last said that it is no longer cut off */
     /*
      * By observer and subject: since when the observer has taken the subject for gone and may have been right. A start
