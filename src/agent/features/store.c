@@ -7,6 +7,8 @@
 
 #include "driver/disk/load.h"
 
+#include <bruit/kv.h>
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -14,6 +16,7 @@ struct store {
     struct br_agent *agent;
     struct br_sqlite *sqlite; /* NULL without -data-dir */
     bool is_failing; /* the last batch failed; the disk's thread owns this until the driver has closed */
+    bool lacks_keys; /* the agent has stopped during an outage of the disk */
     bool was_removed; /* the file, as the job of closing has found */
     struct br_job closing;
 };
@@ -101,11 +104,20 @@ static void on_database_closed(void *context)
                                     "no other member has are gone");
 }
 
+/* A full disk may take the last small batch, and still lack keys. */
+static void note_outage(struct br_agent *agent)
+{
+    struct store *store = br_feature_state(agent, &br_feature_store);
+    struct bruit_kv_stat stat;
+    store->lacks_keys =
+        store->sqlite != NULL && agent->engine != NULL && bruit_kv_stat(agent->engine, &stat) == 0 && stat.is_failed;
+}
+
 /* Closes the database with a job, because closing writes to the disk too. */
 static void close_store(struct br_agent *agent)
 {
     struct store *store = br_feature_state(agent, &br_feature_store);
-    if (store->is_failing)
+    if (store->is_failing || store->lacks_keys)
         BR_LOG(agent, ERROR, "the latest state is not in %s: it was not writable to the end",
                br_sqlite_path(store->sqlite));
     store->closing = (struct br_job){.disk = &agent->disk,
@@ -127,6 +139,7 @@ const struct br_feature br_feature_store = {
     .state_size = sizeof(struct store),
     .prepare = prepare_store,
     .open = load_store,
+    .stop = note_outage,
     .driver_closed = close_store,
     .fini = fini_store,
 };

@@ -103,8 +103,11 @@ void br_kv_disk_mark_incomplete(struct br_kv_disk *disk);
 void br_kv_disk_mark_complete(struct br_kv_disk *disk);
 /* A record of the module, named by one letter. `value.data` NULL deletes it. */
 void br_kv_disk_save_note(struct br_kv_disk *disk, char name, struct bruit_bytes value);
-/* Writes the record "d" of lives.c, or deletes it if `count` is 0. */
-void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint32_t count);
+/*
+ * Writes the two records of lives.c: "d", which `count` 0 deletes, and "r", which `restart.data` NULL deletes. It tries
+ * that during an outage too, because they depend on no other record.
+ */
+void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint32_t count, struct bruit_bytes restart);
 /* Writes unsaved buckets of the archive until the disk is busy. */
 void br_kv_disk_save_archive(struct br_kv_disk *disk);
 /* Writes one of them. Returns false if there is none. */

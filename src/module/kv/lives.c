@@ -3,10 +3,10 @@
  * name was never gone, and only the owner knows whether it has found its disk. No clock takes part.
  *
  *     a value that we own and that                  has ended
- *     is on our disk                                if the record "r" is missing, or a predecessor has ended it
- *     arrives, and its owner wrote it itself        always: we have all that we or our predecessor have written
+ *     is on our disk                                if no restart was announced, or a predecessor has ended it
+ *     arrives, and its owner wrote it itself        always, unless the predecessor's disk has failed
  *     arrives, and names a life                     unless that life is ours, or announced restarts lead from it to us
- *     arrives, and names none                       if our first sync brings it, and there was no record "r"
+ *     arrives, and names none                       if our first sync brings it, and no restart was announced
  *
  * An ended value is only hidden until we know that the name is ours, because the life that we take for earlier may
  * still run at another address. We know that once we are synced and no cut could hide a winner of a vote for the name.
@@ -14,6 +14,9 @@
  * bruit_announce_restart() writes the record "r". The next process deletes it when it begins to serve: when it is
  * synced, or writes a value that it owns. So a start that fails leaves "r" to the next one. A write names no life if
  * its writer is of an older release or knew none, or if it has come through the store of an older member.
+ *
+ * A failed disk must not turn an announced restart into a crash. So "r" is written during an outage too, with a mark,
+ * because a full disk mostly takes so small a record. If it did not, the cluster's word that we continue a life does.
  *
  * The cluster passes a life on only while it remembers the predecessor. A process that comes later, or meets nobody,
  * keeps the number that it has drawn. So a row of announced restarts can have many lives, and a value that names any of
@@ -30,6 +33,8 @@
 #define SYNC_REVIEW_EVERY (100 * BRUIT_MILLISECOND)
 /* A cut may last for hours. */
 #define NAME_REVIEW_EVERY BRUIT_SECOND
+/* In the record "r", above the 24 bits of a life. */
+#define WRITTEN_IN_OUTAGE (UINT32_C(1) << 31)
 
 static bruit_node own_node(const struct br_kv *kv)
 {
@@ -77,7 +82,9 @@ int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value)
     if (value.size != 9 || value.data[0] != BR_KV_VERSION)
         return BRUIT_EFORMAT;
     uint64_t number = br_load_u64(value.data + 1);
-    kv->lives.predecessor = number <= UINT32_MAX ? (uint32_t)number : 0;
+    uint32_t word = number <= UINT32_MAX ? (uint32_t)number : 0;
+    kv->lives.predecessor = word & ~WRITTEN_IN_OUTAGE;
+    kv->lives.lacks_own_writes = (word & WRITTEN_IN_OUTAGE) != 0;
     kv->lives.is_continued = kv->lives.is_unused = true;
     return 0;
 }
@@ -133,9 +140,13 @@ void br_kv_lives_save(struct br_kv *kv)
         return;
     uint32_t count = list_kept_lives(lives, present, kept);
     bool is_known = !keeps_any_life(lives) && count <= BR_KV_LIVES_MAX;
-    br_kv_disk_save_lives(&kv->disk, kept, lives->is_restarting && is_known ? count : 0);
-    br_store_u64(bytes + 1, is_known ? present : 0);
-    br_kv_disk_save_note(&kv->disk, 'r', lives->is_restarting ? br_bytes(bytes, sizeof bytes) : br_bytes(NULL, 0));
+    bool is_failed = br_kv_disk_is_failed(&kv->disk);
+    if (is_failed && !lives->is_restarting)
+        return;
+    bool lacks_writes = is_failed || (lives->lacks_own_writes && !lives->has_first_sync_ended);
+    br_store_u64(bytes + 1, (is_known ? present : 0) | (lacks_writes ? WRITTEN_IN_OUTAGE : 0));
+    br_kv_disk_save_lives(&kv->disk, kept, lives->is_restarting && is_known ? count : 0,
+                          lives->is_restarting ? br_bytes(bytes, sizeof bytes) : br_bytes(NULL, 0));
 }
 
 void br_kv_lives_on_serving(struct br_kv *kv)
@@ -201,6 +212,26 @@ void br_kv_lives_start(struct br_kv *kv)
             reveal_own(kv, at);
 }
 
+/* Our life changes only if the cluster says that our predecessor has announced its restart. */
+void br_kv_lives_on_life(struct br_kv *kv)
+{
+    struct br_kv_lives *lives = &kv->lives;
+    const struct br_kv_store *s = &kv->store;
+    uint32_t present = br_host_life(kv->host, own_node(kv)), cursor = 0;
+    if (!kv->is_loaded || present == lives->first || lives->has_compared)
+        return;
+    br_kv_start(kv);
+    if (lives->is_continued)
+        return;
+    lives->is_continued = lives->lacks_own_writes = true;
+    lives->predecessor = present;
+    for (uint32_t at; (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
+        if (!(absence_of_own(kv, at) & BR_KV_ENDED)) {
+            (void)br_kv_store_set_alarm(&kv->store, at, BRUIT_NEVER); /* needs no memory */
+            reveal_own(kv, at);
+        }
+}
+
 /* ------------------------------------------------------------------ writes */
 
 /*
@@ -231,7 +262,7 @@ static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write 
     const struct br_kv_lives *lives = &kv->lives;
     struct br_kv_owner_life named = br_kv_read_owner_life(write->past, write->past_count, write->dot);
     if (named.is_writer)
-        return true;
+        return !(lives->lacks_own_writes && keeps_life(lives, named.number));
     if (keeps_life(lives, named.number))
         return false;
     if (bruit_member_succession(bruit_host_engine(kv->host), own_node(kv), named.number) ==

@@ -20,6 +20,7 @@ struct br_kv_lives {
     bool is_continued;    /* this process keeps all values of the one that wrote the disk */
     bool is_unused;       /* the disk still has the record "r" of that one */
     bool is_restarting;   /* the next one is to keep ours */
+    bool lacks_own_writes; /* the predecessor's disk had failed, so only peers have its last writes */
     bool has_compared;    /* a comparison has gone through all keys */
     bool has_first_sync_ended;
 };
@@ -31,6 +32,8 @@ int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value);
 int br_kv_lives_load_earlier(struct br_kv *kv, const struct br_kv_dot *dots, uint32_t count);
 /* All records are loaded. */
 void br_kv_lives_start(struct br_kv *kv);
+/* The engine has news of our own life. */
+void br_kv_lives_on_life(struct br_kv *kv);
 /* This process serves, so its crash ends the values that it has continued. */
 void br_kv_lives_on_serving(struct br_kv *kv);
 /* Call this at each tick, and after each comparison; `has_compared`: that has gone through all keys. */

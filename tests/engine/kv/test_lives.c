@@ -358,6 +358,33 @@ static void test_a_process_that_never_synced_passes_the_life_of_its_predecessor_
     world_free(w);
 }
 
+/* The disk of n1 fails before SIGTERM. Either it still takes the announcement, or the cluster remembers that. */
+static void test_a_failed_disk_turns_no_announced_restart_into_a_crash(void **state)
+{
+    (void)state;
+    static const char *const keys[] = {"own", "given", "unsaved"};
+    for (int takes_announcement = 0; takes_announcement <= 1; takes_announcement++) {
+        struct world *w = start_cluster(1, true, true);
+        put_for(w, 1, 1, "own");
+        put_for(w, 0, 1, "given");
+        world_run(w, S);
+        w->nodes[1].disk_error = BRUIT_EFULL;
+        put_for(w, 1, 1, "unsaved");
+        world_run(w, 2 * S);
+        w->nodes[1].disk_error = takes_announcement ? 0 : BRUIT_EFULL;
+        stop(w, 1);
+        world_run(w, takes_announcement ? 100 * S : S);
+        w->nodes[1].disk_error = 0;
+        kv_restart(w, 1, 1);
+        assert_int_equal(bruit_kv_expect_join(w->nodes[1].engine, true, w->now), 0);
+        assert_int_equal(world_join(w, 1, 0), 0);
+        world_run(w, 60 * S);
+        for (uint32_t i = 0; i < 3 * NODES; i++)
+            assert_true(kv_has(w, i / 3, keys[i % 3], "x"));
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -372,6 +399,7 @@ int main(void)
         cmocka_unit_test(test_an_unsynced_process_passes_on_what_it_has_written),
         cmocka_unit_test(test_a_late_value_outlasts_any_number_of_announced_restarts),
         cmocka_unit_test(test_a_process_that_never_synced_passes_the_life_of_its_predecessor_on),
+        cmocka_unit_test(test_a_failed_disk_turns_no_announced_restart_into_a_crash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

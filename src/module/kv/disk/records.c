@@ -174,7 +174,15 @@ static struct bruit_bytes delta_key(uint8_t key[3], uint32_t index)
     return br_bytes(key, 3);
 }
 
-void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint32_t count)
+static void queue_despite_outage(struct br_kv_disk *disk, struct bruit_bytes key, struct bruit_bytes value)
+{
+    if (disk->state == BR_KV_DISK_FAILED) /* if the host refuses, the end of the outage writes it */
+        (void)bruit_host_store(disk->host, key, value, &disk->token);
+    else
+        queue_op(disk, key, value);
+}
+
+void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint32_t count, struct bruit_bytes restart)
 {
     BR_ASSERT(count <= BR_KV_SIBLINGS_MAX);
     uint8_t key[3], bytes[1 + 20 * BR_KV_SIBLINGS_MAX];
@@ -184,8 +192,8 @@ void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint3
     for (uint32_t i = 0; i < count; i++)
         br_kv_write_dot(&w, (struct br_kv_dot){BR_KV_ATTRIBUTE_ACTOR, lives[i]});
     BR_ASSERT(!w.failed);
-    if (disk->state == BR_KV_DISK_WORKING)
-        queue_op(disk, delta_key(key, BR_KV_LIVES_RECORD), count > 0 ? br_writer_bytes(&w) : br_bytes(NULL, 0));
+    queue_despite_outage(disk, delta_key(key, BR_KV_LIVES_RECORD), count > 0 ? br_writer_bytes(&w) : br_bytes(NULL, 0));
+    queue_despite_outage(disk, br_bytes_text("r"), restart);
 }
 
 #define MARK_SIZE_MAX 10
