@@ -88,7 +88,6 @@ func TestAFailedJoinNamesEachCause(t *testing.T) {
 	}
 	expectError(t, a.Join(soon(t), mute(t)), context.DeadlineExceeded, "bruit: join: ")
 	expectError(t, a.Join(ctx, "host:http"), bruit.ErrInvalid, "port")
-	expectError(t, a.Join(ctx, "a:b:c"), bruit.ErrInvalid, "one host")
 	expectError(t, a.Join(ctx, "exec://true"), bruit.ErrInvalid, "TrustSeeds")
 	missing := "file://" + filepath.Join(t.TempDir(), "seeds")
 	b := start(t, bruit.Config{Name: "d", TrustSeeds: true})

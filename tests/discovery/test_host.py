@@ -68,9 +68,3 @@ def test_a_seed_file_in_utf_16_is_named(lab: Any) -> None:
         file.write(lab.block.address(1))
     node = Node(lab, flags=["-retry-join=file://" + seeds])
     until(lambda: node.log_since(0, "save it as UTF-8"), SECONDS, "the advice")
-
-
-@discovery()
-def test_a_missing_seed_file_holds_an_empty_agent_back(lab: Any) -> None:
-    node = Node(lab, flags=["-retry-join=file://" + folder(lab) + "/missing"])
-    until(lambda: node.log_since(0, "A cluster may exist"), SECONDS, "the reason")

@@ -77,7 +77,7 @@ func IsAnswer(err error) bool {
 	if errors.As(err, &dns) {
 		return dns.IsNotFound
 	}
-	return err == nil || errors.Is(err, errNoAddress)
+	return err == nil || errors.Is(err, errNoAddress) || errors.Is(err, os.ErrNotExist)
 }
 
 // split takes "host" or "host:port" apart, and drops a "NAME/" before them.
@@ -86,17 +86,10 @@ func (r Resolver) split(seed string) (string, uint16, error) {
 	switch {
 	case err == nil && host == "":
 		err = errors.New("the host name is empty")
-	case err == nil && (strings.ContainsAny(host, ", ") || strings.Contains(host, ":") && !isAddress(host)):
-		err = errors.New("write one host or host:port for each seed")
 	case err == nil && port == 0:
 		err = errors.New("the port is not a number from 1 to 65535")
 	}
 	return host, port, err
-}
-
-func isAddress(host string) bool {
-	_, err := netip.ParseAddr(host)
-	return err == nil
 }
 
 // SplitHost takes "host", "host:port", "[v6]", "[v6]:port" or a bare IPv6 address apart.

@@ -98,7 +98,9 @@ void br_uv_source_read_file(struct br_uv_lookup *lookup, const char *path)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK); /* a FIFO must not block the open */
     if (fd < 0) {
-        fail_with_errno(lookup, "cannot open it: ", errno); /* a missing file does not say that there are no seeds */
+        int number = errno;
+        fail_with_errno(lookup, "cannot open it: ", number);
+        lookup->is_unanswered = number != ENOENT; /* a file that does not exist is like such a name */
         return;
     }
     char *list = read_list(lookup, fd, uv_hrtime() + PATIENCE);
