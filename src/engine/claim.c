@@ -195,17 +195,19 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
 /*
  * May this name move to another address (section 6.3 step 5)? At once if its holder left, crashed, or failed after it
  * had announced a restart, and after a while if it failed otherwise. That holds in a minority too, or the last of two
- * could never take its partner back.
+ * could never take its partner back. A readmitted name need not wait either: we may still list its old host.
  */
-static bool may_move(const struct br_core *core, uint32_t slot)
+static bool may_move(const struct bruit_engine *engine, uint32_t slot)
 {
+    const struct br_core *core = &engine->core;
     if (core->view.state[slot] != BRUIT_DEAD)
         return core->view.state[slot] == BRUIT_LEFT;
     bool is_overdue = core->config.dead_reclaim > 0 &&
                       br_time_since(core->view.since[slot], core->now) > core->config.dead_reclaim;
     enum bruit_cause cause = br_cause_kind(core->view.cause[slot]);
     return is_overdue || cause == BRUIT_CAUSE_CRASHED || cause == BRUIT_CAUSE_RESTARTED ||
-           br_process_is_restarting(core, slot);
+           br_process_is_restarting(core, slot) ||
+           (engine->tls != NULL && br_tls_readmits_name(engine->tls, br_core_name(core, slot)));
 }
 
 /* A name we did not know: a dead record at a random place of the probe round (section 6.3 step 4). */
@@ -333,7 +335,7 @@ static int alive_about_known(struct bruit_engine *engine, uint32_t slot, const s
 {
     const struct br_core *core = &engine->core;
     bool moves = !br_fragment_same_address(br_core_fragment(core, slot), alive);
-    if (BR_UNLIKELY(moves) && (is_self(engine, slot) || !may_move(core, slot))) {
+    if (BR_UNLIKELY(moves) && (is_self(engine, slot) || !may_move(engine, slot))) {
         if (is_welcome(engine, alive) && !(is_self(engine, slot) && core->leaving) &&
             !is_vetoed(engine, alive))
             br_claim_conflict(engine, slot, alive);

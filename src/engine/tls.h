@@ -18,6 +18,9 @@ void br_tls_store_failed(struct br_tls *tls);
 /* The text of BRUIT_EKEY when we refuse a peer by our notes. */
 #define BR_TLS_PEER_IS_REVOKED "it has been revoked"
 bool br_tls_bans_name(const struct br_tls *tls, struct bruit_bytes name);
+
+/* Has a note given this name to a new host? */
+bool br_tls_readmits_name(const struct br_tls *tls, struct bruit_bytes name);
 /* Answers the question of codec/tls/report.h, also if TLS is off. False: it is another question. */
 struct bruit_host;
 struct bruit_question;

@@ -205,6 +205,8 @@ static void test_the_old_host_of_a_readmitted_name_makes_nobody_leave(void **sta
     struct br_order order = {.name = bruit_text("n1"), .marks = {old.marks.data, BRUIT_TLS_MARK_SIZE}};
     order.lift = BR_LIFT_NAME;
     assert_int_equal(give_order(0, "ca", order), 0);
+    world_run(w, 500 * BRUIT_MILLISECOND);
+    assert_int_equal(world_state(w, 0, 1), BRUIT_DEAD); /* at once, so that the new host can take the name */
     world_run(w, 30 * BRUIT_SECOND);
     assert_string_equal(status_of(0).refusal, "it has been revoked");
     assert_int_equal(world_events(w, 2, BRUIT_EVENT_MEMBER, "n1", BRUIT_CHANGE_LEFT), 0);

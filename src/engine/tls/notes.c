@@ -9,6 +9,7 @@
  * But what is banned does not depend on the authority that a CRL names: of all in force, the issuer's newest counts.
  */
 #include "base/array.h"
+#include "codec/addr.h"
 #include "engine/heartbeat/core.h"
 #include "engine/tls/state.h"
 #include "engine/tls/view.h"
@@ -372,6 +373,14 @@ static bool readmits_name(const struct br_tls *tls, const struct br_kept_note *n
            br_tls_names_equal(order->name, name) && br_tls_patterns_meet(tls->pattern, order->pattern);
 }
 
+bool br_tls_readmits_name(const struct br_tls *tls, struct bruit_bytes name)
+{
+    for (uint32_t i = 0; i < tls->note_count && tls->mode != BRUIT_TLS_OFF; i++)
+        if (readmits_name(tls, &tls->notes[i], name))
+            return true;
+    return false;
+}
+
 /*
  * A ban has only the keys that members remembered. So a readmitted name admits no certificate that is older than the
  * new host's. Both dates are an issuer's, and no member's clock counts.
@@ -404,16 +413,34 @@ bool br_notes_ban_peer(const struct br_tunnel *tunnel)
 }
 
 /*
- * Before the hello, the name is only that of the member whom we dialled. A thief may have answered at its address.
- * And a readmitted name belongs to a new host, which a leave would hit.
+ * A readmitted name belongs to a new host, which a leave would hit. So we tell nobody, and end only a record that has
+ * the old host's address. We may have refused the new address because of that record, and a sync brings it again.
  */
+static void end_old_host(struct br_tls *tls, struct bruit_bytes name, const struct bruit_addr *addr)
+{
+    struct br_core *core = tls->core;
+    uint32_t slot = br_view_find_text(&core->view, name);
+    if (slot == 0 || slot == core->self || !br_view_is_live(&core->view, slot) ||
+        core->config.detector != BRUIT_DETECTOR_SWIM) /* with heartbeats, the later generation takes the name */
+        return;
+    struct bruit_addr listed = br_core_addr(core, slot);
+    if (!br_addr_equal(&listed, addr))
+        return;
+    (void)br_claim_verdict(tls->engine, slot, 0, BR_TELL_NOTHING); /* which cannot fail */
+    br_sync_heard_join(&tls->engine->sync, true, core->now);
+}
+
+/* Before the hello, the name is only that of the member whom we dialled. A thief may have answered at its address. */
 void br_notes_refuse_peer(struct br_tunnel *tunnel)
 {
     struct br_tls *tls = tunnel->tls;
     struct bruit_bytes name = br_buf_bytes(tunnel->name);
-    if (tunnel->name != NULL && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, name) &&
-        !is_shut_out_by_readmission(tls, name, &tunnel->peer))
-        expel_member(tls, name);
+    if (tunnel->name != NULL && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, name)) {
+        if (is_shut_out_by_readmission(tls, name, &tunnel->peer))
+            end_old_host(tls, name, &tunnel->addr);
+        else
+            expel_member(tls, name);
+    }
     br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
 }
 
