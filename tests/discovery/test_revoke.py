@@ -87,7 +87,7 @@ def test_doctor_tells_a_revoked_agent_that_has_no_links(lab: Any) -> None:
     root = Pair(lab)
     alpha, _, thief = trusting_cluster(lab, root, 3, detector="heartbeat", retry_join_once=True)
     same(alpha.revoke(root, "gamma")["complete"], True)
-    thief.says(2, "has been revoked): other members do not answer this agent", "doctor")
+    thief.says(2, "has been revoked): members are out of this agent's reach", "doctor")
 
 
 @discovery()
@@ -638,7 +638,7 @@ def test_doctor_tells_members_that_were_revoked_together(lab: Any) -> None:
     await_cluster([alpha, beta, gamma])
     alpha.revoke(root, "-shared", "gamma")
     beta.logs("this member has been revoked")
-    text = beta.says(2, "has been revoked): other members do not answer this agent", "doctor")
+    text = beta.says(2, "has been revoked): members are out of this agent's reach", "doctor")
     assert "Allow TCP" not in text and "stopped or starved" not in text
 
 

@@ -425,7 +425,7 @@ a$ consul tls ca create >log && for kind in server client cli; do consul tls cer
 a$ echo 'encrypt="{random_key(32)}"' | tee key.hcl >../b/key.hcl
 a& {agent} -server {files.format("server")} >log
 b& {agent} {files.format("client")} >log
-a$ bruit wait -members=2 >out; bruit doctor | grep -c 'ok  *tls'; bruit doctor | grep -c 'show each other no cert'
+a$ bruit wait -members=2 >out; bruit doctor | grep -c 'ok  *tls'; bruit doctor | grep -c 'Until tls_mode is require'
 0
 1
 a$ echo 'tls_mode="accept"' | tee tls.hcl >../b/tls.hcl; bruit reload >out 2>&1

@@ -29,7 +29,7 @@ def test_doctor_waits_for_a_member_that_has_left_or_is_refused(lab: Any) -> None
     assert "go on with send" in text and "no. 2: go on" in text, text
     alpha.reload(tls_mode="require")
     delta = Peer(lab, "delta", [root, new], root.issue("delta"), alpha, tls_mode="accept")
-    until(lambda: "alone" in delta.findings(), SECONDS, delta.findings)
+    until(lambda: "tls-mode" in delta.findings() and "alone" not in delta.findings(), SECONDS, delta.findings)
     same(delta.run("doctor")[1].count("has not joined the others: do not go on yet"), 2)
     why = delta.get("bruit/ready").json["Why"]
     assert "lets it into no cluster" in why, why
@@ -127,3 +127,15 @@ def test_doctor_names_modes_that_are_two_steps_apart_on_both_sides(lab: Any, ahe
     beta.reload(tls_mode=ahead)
     alpha.says(0, "", "join", beta.gossip_address)
     await_cluster(peers)
+
+
+@discovery()
+def test_doctor_blames_no_firewall_for_an_authority_that_was_dropped_early(lab: Any) -> None:
+    root, new = Pair(lab), Pair(lab)
+    alpha = Peer(lab, "alpha", [root, new], new.issue("alpha"))
+    beta = Peer(lab, "beta", [root, new], root.issue("beta"), alpha)
+    gamma = Peer(lab, "gamma", [root, new], new.issue("gamma"), alpha)     # it passes the datagram key on
+    await_cluster([alpha, beta, gamma])
+    alpha.trust(new)
+    alpha.reload()
+    becomes(lambda: beta.findings().keys() & {"tls-shut-out", "no-link"}, {"tls-shut-out"})

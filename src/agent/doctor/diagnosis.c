@@ -224,7 +224,9 @@ static void diagnose_mode_gap(struct br_diagnosis *diagnosis)
     struct br_doctor_finding *findings = diagnosis->findings, *refusal = &findings[BR_FAULT_TLS_REFUSAL];
     bool is_told = refusal->count > 0 && strstr(br_blob_string(&refusal->subjects), "its tls_mode") != NULL;
     const char *sign = is_told ? br_blob_string(&refusal->subjects) : diagnosis->tls_caller;
-    bool is_member = false;
+    const char *join = br_blob_string(&findings[BR_FAULT_ALONE].subjects);
+    bool is_member = strstr(join, "requires TLS with a certificate") != NULL; /* a seed has said so itself */
+    sign = is_member ? join : sign;
     for (size_t i = 0; i < diagnosis->peer_count && sign[0] != 0 && diagnosis->self != NULL; i++) {
         const struct br_doctor_peer *peer = &diagnosis->peers[i];
         bool is_unreached =
@@ -241,6 +243,19 @@ static void diagnose_mode_gap(struct br_diagnosis *diagnosis)
     diagnosis->has_unreadable_input = false;
 }
 
+/* A connection that TLS has refused has passed the firewall. */
+static void diagnose_refused_link(struct br_diagnosis *diagnosis)
+{
+    struct br_doctor_finding *no_link = &diagnosis->findings[BR_FAULT_NO_LINK];
+    struct br_doctor_finding *refusal = &diagnosis->findings[BR_FAULT_TLS_REFUSAL];
+    for (size_t i = 0; i < diagnosis->peer_count && no_link->count > 0 && refusal->count > 0; i++)
+        if (diagnosis->peers[i].faults & UINT64_C(1) << BR_FAULT_NO_LINK &&
+            names_host_of(br_blob_string(&refusal->subjects), &diagnosis->peers[i])) {
+            br_diagnosis_add(diagnosis, BR_FAULT_TLS_SHUT_OUT, "%s", br_blob_string(&refusal->subjects));
+            no_link->count = refusal->count = 0;
+        }
+}
+
 /* Only where no other finding gives the cause. */
 static void diagnose_flaps(struct br_diagnosis *diagnosis)
 {
@@ -254,6 +269,7 @@ void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json)
 {
     diagnose_mode_gap(diagnosis);
     diagnose_exclusion(diagnosis);
+    diagnose_refused_link(diagnosis);
     diagnose_flaps(diagnosis);
     if (diagnosis->findings[BR_FAULT_CUT_OFF].count > 0)
         diagnosis->findings[BR_FAULT_MINORITY].count = 0;

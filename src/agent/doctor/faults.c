@@ -19,8 +19,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "The two refuse each other. One has missed a step of the move to TLS, or has skipped one.",
          "Compare tls_mode on both hosts. Give the one that differs from the other members their mode, and reload."},
     [BR_FAULT_TLS_SHUT_OUT] =
-        {"tls-shut-out", "other members do not answer this agent, and TLS with this address fails",
-         "If the other members still see each other, they refuse this agent's certificate, or it refuses theirs.",
+        {"tls-shut-out", "members are out of this agent's reach, and TLS with this address fails",
+         "They refuse this agent's certificate, or it refuses theirs. The network lets the connection through.",
          "Mend the cause that stands beside the address: docs/operating/certificates.md lists them. "
          "`bruit revoke -list` on a healthy member shows who is revoked. If only this agent's list bans the host at "
          "that address, `bruit join` this agent to another member."},
@@ -148,7 +148,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_NO_LINK] =
         {"no-link", "it is alive, but TCP connections from this agent to it fail",
          "Its crash may be known late. Syncs, large messages and direct messages fail, and topics may not reach it.",
-         "Allow TCP as well as UDP on the gossip port, and check a proxy in front of it."},
+         "Allow TCP as well as UDP on the gossip port, and check a proxy in front of it. If there is a warning about "
+         "TLS, that may be the cause instead."},
     [BR_FAULT_NO_UDP_HERE] =
         {"no-udp-here", "no other member answers this agent by UDP, but TCP works",
          "Datagrams from or to this host are dropped. Events and writes take TCP, which costs more; "

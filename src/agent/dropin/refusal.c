@@ -6,8 +6,8 @@
 #include <strings.h>
 
 #define NO_PEER_TLS \
-    "Agents show each other no certificates. Whoever has the gossip key may join, and read and write all keys and " \
-    "services. tls_mode switches TLS between agents on."
+    "Until tls_mode is require, an agent needs no certificate: whoever has the gossip key may join, and read and " \
+    "write all keys and services."
 
 static bool requires_member_tls(const struct br_options *options)
 {
