@@ -17,6 +17,7 @@ struct br_signer {
     uint8_t mark[BRUIT_TLS_MARK_SIZE];
     uint8_t *crl; /* in DER */
     struct br_ssl_identity member;
+    bool has_issued_member;
 };
 
 const char *br_signer_open(struct br_signer **out)
@@ -154,9 +155,15 @@ const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem,
         wrong = "it is an authority's, so all of that authority's members would be out: give the member's own";
     else if (br_ssl_has_second_leaf(ssl, list))
         wrong = "it has several members' certificates: repeat the command for each, in a file of its own";
-    *out = (struct bruit_tls_identity){.names = br_bytes(signer->member.names, signer->member.names_size),
-                                       .marks = br_bytes(signer->member.marks, signer->member.marks_size),
-                                       .valid_from = signer->member.valid_from};
+    *out = br_ssl_describe(ssl, &signer->member);
+    for (int i = 0; wrong == NULL && signer->key != NULL && i < ssl->OPENSSL_sk_num(list); i++)
+        signer->has_issued_member |= ssl->X509_verify(ssl->OPENSSL_sk_value(list, i), signer->key) == 1;
     ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
+    ssl->ERR_clear_error();
     return wrong;
+}
+
+bool br_signer_has_issued(const struct br_signer *signer)
+{
+    return signer->has_issued_member;
 }

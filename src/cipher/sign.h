@@ -34,4 +34,7 @@ const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes te
 /* The names and marks of the first certificate in `pem`, which must be no authority's. The signer owns them. */
 const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out);
 
+/* After br_signer_identify(): has the signer's key signed one of those certificates? */
+bool br_signer_has_issued(const struct br_signer *signer);
+
 #endif

@@ -79,6 +79,18 @@ int br_reports_gather(struct br_reports *reports, struct br_session *session, co
     return error == 0 && session->state != BR_SESSION_OPEN ? BRUIT_EIO : error;
 }
 
+int br_reports_may_lack_members(struct br_session *session, bool *may_lack)
+{
+    struct br_reply reply;
+    int error = br_session_request(session, "readiness", NULL, &reply);
+    *may_lack = error != 0 || !br_reply_bool(reply, "Synced");
+    if (*may_lack)
+        return error;
+    error = br_session_request(session, "kv-stat", NULL, &reply); /* a full store would hide this in `Caveat` */
+    *may_lack = error != 0 || br_reply_is(reply, "seeds", "silent");
+    return error;
+}
+
 void br_reports_release(struct br_reports *reports)
 {
     br_members_release(&reports->members);

@@ -26,6 +26,12 @@ int br_reports_gather(struct br_reports *reports, struct br_session *session, co
                       bruit_time timeout);
 void br_reports_release(struct br_reports *reports);
 
+/*
+ * "All members" are those that the agent lists. One that no member has synced, or that has given up waiting for that,
+ * may list only a few of them. Ask this before the members. Returns 0, or an error of the session.
+ */
+int br_reports_may_lack_members(struct br_session *session, bool *may_lack);
+
 /* Returns NULL unless this member has answered. */
 const struct br_tls_report *br_reports_find(const struct br_reports *reports, struct bruit_bytes name);
 

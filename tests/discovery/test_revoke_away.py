@@ -63,11 +63,11 @@ def test_a_member_that_has_missed_an_undo_of_its_seed_is_told_to_join_another(la
     gamma.says(0, "", "join", alpha.gossip_address)
 
 
-def dated(root: Pair, name: str, start: str) -> Pair:
+def dated(root: Pair, name: str, start: str, end: str = "") -> Pair:
     pair = root.issue(name)
     request = openssl("x509", "-x509toreq", "-copy_extensions", "copy", "-ext", "subjectAltName", "-in",
                       pair.certificate, "-key", pair.key)
-    words = ("-in", "/dev/stdin", "-notext", "-days", "90", "-startdate", start)
+    words = ("-in", "/dev/stdin", "-notext", "-startdate", start, *(("-enddate", end) if end else ("-days", "90")))
     replace(pair.certificate, root.run_ca(*words, text=request).decode())
     return pair
 
@@ -125,3 +125,42 @@ def test_a_note_that_only_a_minority_has_is_no_success(lab: Any) -> None:
     becomes(alpha.alive, ["alpha", "beta"])
     alpha.says(2, "No majority has it", "revoke", "-signer=" + root.certificate,
                "-cert=" + root.issue("epsilon").certificate, "epsilon")
+
+
+@discovery()
+def test_an_agent_that_is_not_synced_speaks_for_no_cluster(lab: Any) -> None:
+    """Two members with empty directories find each other, but not their other seed."""
+    root = Pair(lab)
+    seed = Peer(lab, "gamma", [root], root.issue("gamma"), tls_mode="accept")
+    seed.pause()
+    alpha = Peer(lab, "alpha", [root], root.issue("alpha"), seed, wait=False, tls_mode="accept")
+    becomes(lambda: alpha.run("info")[0], 0)
+    beta = Peer(lab, "beta", [root], root.issue("beta"), seed, wait=False, tls_mode="accept")
+    becomes(lambda: beta.run("join", alpha.gossip_address)[0], 0)
+    becomes(alpha.alive, ["alpha", "beta"])
+    text = alpha.run("doctor")[1]
+    assert "may not know all members: do not go on yet" in text, text
+    result = alpha.revoke(root, "-cert=" + seed.own.certificate, "gamma")
+    same((result["confirmed"], result["alone"]), (2, True))
+
+
+@discovery()
+def test_a_name_is_not_called_free_for_a_certificate_that_stays_out(lab: Any) -> None:
+    root, foreign = Pair(lab), Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    alpha.revoke(root, "-cert=" + root.issue("beta").certificate, "beta")
+    second = dated(root, "beta", "20200102000000Z")
+    alpha.revoke(root, "-readmit", "-cert=" + second.certificate, "beta")
+    alpha.revoke(root, "-cert=" + second.certificate, "beta")
+    older, expired = dated(root, "beta", "20200101000000Z"), dated(root, "beta", "20200103000000Z", "20200104000000Z")
+    for wrong, why in ((older, "valid from 2020-01-02 00:00:00 UTC or later"), (expired, "has expired"),
+                       (foreign.issue("beta"), "not from the authority")):
+        assert why in alpha.revoke(root, "-readmit", "-cert=" + wrong.certificate, "beta").get("error", ""), why
+    admin = Pair(lab, root, "URI:urn:bruit:admin")
+    alpha.says(2, "cannot tell whether", "revoke", "-signer=" + admin.certificate, "-readmit",
+               "-cert=" + foreign.issue("beta").certificate, "beta")
+    for words in ((), ("-cert=" + admin.certificate,)):
+        assert "only a new authority" in alpha.run("revoke", "-signer=" + root.certificate, *words, "alice")[1]
+    alpha.show(Pair(lab, root, "DNS:alpha.other"))
+    alpha.reload(tls_name="{name}.other")
+    same(states(alpha), ["lapsed", "lapsed-readmission", "lapsed-readmission", "replaced", "replaced"])

@@ -78,7 +78,7 @@ static const char *execute_tls_notes(struct br_request *request)
     br_pack_string(out, "Name", request->agent->options.name);
     size_t notes = br_rpc_begin(out, "Notes");
     for (size_t i = 0; br_tls_note_at(request->agent->engine, i, &note); i++) {
-        br_pack_map(out, NULL, 11);
+        br_pack_map(out, NULL, 12);
         br_rpc_write_bytes(out, "Authority", br_bytes(note.parts->proof.authority, BRUIT_TLS_MARK_SIZE));
         provider->sha256(provider->context, note.parts->proof.text, digest);
         br_rpc_write_bytes(out, "Digest", br_bytes(digest, sizeof digest));
@@ -92,6 +92,7 @@ static const char *execute_tls_notes(struct br_request *request)
         br_pack_text(out, "Pattern", note.parts->order.pattern);
         br_pack_uint(out, "Serials", note.serial_count);
         br_pack_string(out, "State", state_of_note(request->agent, &note));
+        br_pack_uint(out, "ValidFrom", note.parts->order.valid_from);
     }
     br_rpc_end_array(out, notes);
     br_pack_string(out, "Pattern", br_trust_settings_of(request->agent)->pattern);

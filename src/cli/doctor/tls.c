@@ -16,12 +16,15 @@
 /* Members count the time left of one certificate by their own clocks. Nothing special about an hour. */
 #define CLOCKS_APART_SECONDS 3600
 
+#define UNSYNCED "this agent is not synced with the cluster, and may not know all members"
+
 struct tally {
     size_t modes[BRUIT_TLS_REQUIRE + 1];
     size_t alive, silent, settling;
     uint8_t lowest_mode;
     size_t away; /* members that are not alive, and may return */
     struct bruit_bytes first_away;
+    bool may_lack_members;
 };
 
 static bool is_alive_at(const struct br_reports *reports, size_t index)
@@ -60,10 +63,14 @@ static bool is_uniform(const struct tally *tally)
 static bool survey_members(struct br_doctor *doctor, struct br_reports *reports, struct tally *tally)
 {
     bruit_time deadline = br_clock_now() + SETTLING_TIME;
+    bool may_lack_members;
+    if (br_reports_may_lack_members(doctor->session, &may_lack_members) != 0)
+        return false;
     for (int round = 1;; round++) {
         if (br_reports_gather(reports, doctor->session, NULL, "", SURVEY_TIME) != 0)
             return false;
         *tally = count_reports(reports);
+        tally->may_lack_members = may_lack_members;
         if (tally->silent > 0 ? round >= SILENT_SURVEYS_MAX
                               : !is_uniform(tally) || tally->settling == 0 || br_clock_now() >= deadline)
             return true;
@@ -100,6 +107,8 @@ static void describe_absence(const struct br_doctor *doctor, const struct tally 
 {
     if (doctor->diagnosis->findings[BR_FAULT_ALONE].count > 0) {
         br_blob_text(out, "this agent has not joined the others: do not go on yet");
+    } else if (tally->may_lack_members) {
+        br_blob_text(out, UNSYNCED ": do not go on yet");
     } else if (tally->away > 0) {
         br_quote_plain(out, tally->first_away);
         if (tally->away > 1)
@@ -144,7 +153,8 @@ static void report_steps(struct br_doctor *doctor, const struct tally *tally, co
                                      tally->modes[BRUIT_TLS_SEND], tally->modes[BRUIT_TLS_REQUIRE], tally->silent,
                                      tally->lowest_mode == BRUIT_TLS_REQUIRE ? "" : ": do not go on yet");
     else if (tally->lowest_mode == BRUIT_TLS_REQUIRE)
-        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu live members require it", tally->alive);
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu live members require it%s", tally->alive,
+                                     tally->may_lack_members ? ", but " UNSYNCED : "");
     else if (obstacle != NULL)
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
                                      "all %zu live members are at %s, but %s: do not go on yet", tally->alive, word,

@@ -54,11 +54,14 @@ static bool fetch_notes(struct br_revoke *job)
     return (!job->state_bytes.failed && !job->state.decoder->is_invalid) || !br_cli_error(job->cli, "out of memory");
 }
 
-static void write_note_row(struct br_cli *cli, struct br_reply note)
+static void write_note_row(const struct br_revoke *job, struct br_reply note)
 {
+    struct br_cli *cli = job->cli;
     struct bruit_bytes keys = br_reply_text(note, "Keys"), state = br_reply_text(note, "State");
     const char *id = BR_MARK_TEXT(br_reply_text(note, "ID").data);
     bool is_crl = br_reply_is(note, "Kind", "crl");
+    if (br_revoke_is_lapsed_readmission(job, note))
+        state = br_bytes_string("lapsed-readmission");
     br_json_object(&cli->json, NULL);
     br_json_string(&cli->json, "id", id);
     br_json_text(&cli->json, "name", br_reply_text(note, "Name"));
@@ -89,7 +92,7 @@ static int list_notes(struct br_revoke *job)
             continue;
         if (cli->table.rows.size == 0)
             br_blob_text(&cli->table.rows, "Name|State|ID|Keys\n");
-        write_note_row(cli, notes.items[i]);
+        write_note_row(job, notes.items[i]);
     }
     if (cli->table.rows.size == 0)
         br_cli_line(cli, "Nothing is revoked, as far as this agent knows.");

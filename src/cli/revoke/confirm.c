@@ -14,6 +14,7 @@
 struct outcome {
     const struct br_revoke *job;
     struct br_reports after;
+    bool may_lack_members;
 };
 
 typedef bool member_test(const struct outcome *outcome, const struct br_member *member);
@@ -145,6 +146,8 @@ static bool await_members(struct outcome *outcome)
 {
     const struct br_revoke *job = outcome->job;
     bruit_time deadline = br_clock_now() + job->options->timeout, round = ROUND_TIME_MIN;
+    if (br_reports_may_lack_members(&job->cli->session, &outcome->may_lack_members) != 0)
+        return false;
     do {
         br_clock_sleep(round == ROUND_TIME_MIN ? SPREAD_TIME : ROUND_TIME_MIN);
         if (br_reports_gather(&outcome->after, &job->cli->session, job->id, "", round) != 0)
@@ -177,7 +180,7 @@ static void tell_note(const struct br_revoke *job)
         br_blob_printf(&cli->text, "Revoked the name %s", job->name);
     br_json_array(&cli->json, "keys");
     for (size_t at = 0; at < job->keys.size; at += BRUIT_TLS_MARK_SIZE) {
-        br_blob_printf(&cli->text, job->options->readmit ? ", but not for the key %s" : " and the key %s",
+        br_blob_printf(&cli->text, job->options->readmit && at == 0 ? ", but not for the key %s" : " and the key %s",
                        BR_MARK_TEXT(job->keys.data + at));
         br_json_string(&cli->json, NULL, BR_MARK_TEXT(job->keys.data + at));
     }
@@ -243,7 +246,8 @@ static bool tell_about_keys(const struct outcome *outcome)
         return job->spared.size > 0 || unbanned != NULL || has_more;
     if (br_members_find(&outcome->after.members, br_bytes_string(job->name), NULL) == NULL) {
         br_cli_line(job->cli, "No member has this name, and nobody knows a key of it.\n"
-                              "  Check the spelling. To ban a key too, give its certificate with -cert.");
+                              "  Check the spelling. To ban a key too, give its certificate with -cert.\n"
+                              "  If it is an administrator's: " BR_ADMIN_STAYS ".");
         return true;
     }
     br_cli_line(job->cli, "Nobody knows its key, so the host can return under %s.\n  Give its certificate with -cert.",
@@ -258,7 +262,9 @@ static bool tell_about_ban(const struct outcome *outcome)
     (void)list_members(outcome, is_also_out, "also_out", "Also out of the cluster: ", "");
     bool is_open = list_members(outcome, lacks_require, "not_requiring", "Without -tls-mode=require: ",
                                 "\n  They still admit whoever has the gossip key, or everybody if there is none.") > 0;
-    is_open |= tell_about_keys(outcome);
+    is_open |= tell_about_keys(outcome) || outcome->job->is_administrator;
+    if (outcome->job->is_administrator)
+        br_cli_line(cli, "Its certificate is also an administrator's: " BR_ADMIN_STAYS ".");
     (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
                        "\n  They forget this at a restart, until another member tells them again.");
     br_cli_line(cli, "Replace the HTTP and RPC tokens that %s had: they still work.",
@@ -276,7 +282,7 @@ static bool tell_if_alone(const struct outcome *outcome, size_t confirmed)
 {
     bool is_alone = confirmed <= 1 && (count_missing(outcome) > 0 || outcome->after.members.count == 1);
     bool is_minority = count_members(outcome, is_down) >= confirmed;
-    br_json_bool(&outcome->job->cli->json, "alone", is_alone || is_minority);
+    br_json_bool(&outcome->job->cli->json, "alone", is_alone || is_minority || outcome->may_lack_members);
     if (is_alone)
         br_cli_line(outcome->job->cli,
                     "Only this agent has it. It may be cut off or revoked, or not have joined yet.\n"
@@ -284,7 +290,10 @@ static bool tell_if_alone(const struct outcome *outcome, size_t confirmed)
     else if (is_minority)
         br_cli_line(outcome->job->cli, "No majority has it. This agent may be cut off from the others.\n"
                                        "  Repeat this at one of the members that are listed as failed, if they run.");
-    return is_alone || is_minority;
+    else if (outcome->may_lack_members)
+        br_cli_line(outcome->job->cli, "This agent is not synced with the cluster, so it may not know all members.\n"
+                                       "  Repeat this at another member. \"bruit wait -synced\" waits for this one.");
+    return is_alone || is_minority || outcome->may_lack_members;
 }
 
 /* The agent does not list the issuers of its CRLs, nor their certificates. */
@@ -323,6 +332,9 @@ static int tell_outcome(const struct outcome *outcome)
         is_incomplete |= tell_about_ban(outcome);
     if (outcome->job->options->undo)
         is_incomplete |= br_revoke_tell_remaining_bans(outcome->job);
+    if (outcome->job->is_issuer_unknown)
+        br_cli_line(cli, "The signer has not issued this certificate, so this command cannot tell whether\n"
+                         "  the members trust it. If they do not, the new host is refused.");
     if (may_replace_crl(outcome->job))
         br_cli_line(cli, "It replaces any earlier CRL of its issuer: a certificate that only those listed is free.");
     if ((br_revoke_is_lift(outcome->job) || outcome->job->crl.size > 0) && count_missing(outcome) > 0)

@@ -26,6 +26,8 @@
 /* The hexadecimal digits of an ID or a key that are shown. */
 #define BR_MARK_SHOWN 16
 
+#define BR_ADMIN_STAYS "it can still sign notes, and only a new authority ends that"
+
 struct options {
     const char *signer_file, *signer_key_file, *cert_file, *crl_file, *out_file;
     bool list, undo, readmit, shared;
@@ -50,6 +52,8 @@ struct br_revoke {
     struct br_blob lifted;     /* the IDs of the notes that it lifts */
     struct bruit_bytes freed;  /* the name that those ban, also if `name` is an ID; it points into `state_bytes` */
     uint64_t valid_from;       /* with -readmit: of the new certificate */
+    bool is_issuer_unknown;    /* with -readmit: only the members can tell whether they trust it */
+    bool is_administrator;     /* the certificate of -cert can sign notes */
     bool lifts_crl;
     uint8_t last_nonce[BR_ORDER_NONCE_SIZE]; /* of the note that the new one repeats, if `is_repeat` */
     bool is_repeat;
@@ -61,6 +65,9 @@ static inline bool br_revoke_is_lift(const struct br_revoke *job)
 {
     return job->options->undo || job->options->readmit;
 }
+
+/* A readmission whose date no longer counts, because tls_name has changed. Its keys stay banned. */
+bool br_revoke_is_lapsed_readmission(const struct br_revoke *job, struct br_reply note);
 
 /* The first BR_MARK_SHOWN digits of a mark. The text lives until the end of the enclosing block. */
 const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);

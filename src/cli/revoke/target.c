@@ -34,9 +34,12 @@ static bool read_certificate(struct br_revoke *job, struct bruit_tls_identity *m
     br_json_file_release(&file);
     if (wrong != NULL)
         return !br_cli_error(job->cli, "Error in -cert %s: %s", path, wrong);
+    job->is_administrator = br_tls_pattern_admits(br_bytes_string(BRUIT_TLS_ADMIN_URI), member->names,
+                                                  br_bytes_string(job->name));
     return br_tls_pattern_admits(pattern, member->names, br_bytes_string(job->name)) ||
-           !br_cli_error(job->cli, "Error in -cert %s: it is no certificate of %s, by the pattern %.*s", path,
-                         job->name, BR_PRINT_BYTES(pattern));
+           !br_cli_error(job->cli, "Error in -cert %s: it is no certificate of %s, by the pattern %.*s%s", path,
+                         job->name, BR_PRINT_BYTES(pattern),
+                         job->is_administrator ? ". It is an administrator's: " BR_ADMIN_STAYS : "");
 }
 
 static bool add_key_of_file(struct br_revoke *job, struct br_blob *found)
@@ -72,6 +75,43 @@ bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key)
     return false;
 }
 
+static bool is_ban_of_name(const struct br_revoke *job, struct br_reply note)
+{
+    return br_tls_names_equal(br_reply_text(note, "Name"), br_bytes_string(job->name));
+}
+
+bool br_revoke_is_lapsed_readmission(const struct br_revoke *job, struct br_reply note)
+{
+    return br_reply_is(note, "State", "readmitted") &&
+           !br_tls_patterns_meet(br_reply_text(job->state, "Pattern"), br_reply_text(note, "Pattern"));
+}
+
+/* Of several readmissions of a name, the latest date counts. */
+static uint64_t earliest_admitted(const struct br_revoke *job)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    uint64_t earliest = 0;
+    for (size_t i = 0; i < notes.count; i++) {
+        struct br_reply note = notes.items[i];
+        if (is_ban_of_name(job, note) && br_reply_is(note, "State", "readmitted") &&
+            !br_revoke_is_lapsed_readmission(job, note) && br_reply_uint(note, "ValidFrom") > earliest)
+            earliest = br_reply_uint(note, "ValidFrom");
+    }
+    return earliest;
+}
+
+static bool refuse_older_certificate(const struct br_revoke *job, time_t earliest)
+{
+    char date[32] = "its date";
+    struct tm parts;
+    if (gmtime_r(&earliest, &parts) != NULL)
+        (void)strftime(date, sizeof date, "%Y-%m-%d %H:%M:%S UTC", &parts); /* it fits */
+    return !br_cli_error(job->cli,
+                         "Error in -cert %s: an earlier readmission of %s admits only certificates that are valid from "
+                         "%s or later. \"bruit tls cert\" dates back by an hour: wait, or use the earlier issuer",
+                         job->options->cert_file, job->name, date);
+}
+
 bool br_revoke_find_valid_from(struct br_revoke *job)
 {
     const char *path = job->options->cert_file;
@@ -82,6 +122,19 @@ bool br_revoke_find_valid_from(struct br_revoke *job)
         return !br_cli_error(job->cli, "Error in -cert %s: its key is banned. Give the new host's certificate", path);
     if (member.valid_from > (uint64_t)time(NULL) + AHEAD_SECONDS_MAX)
         return !br_cli_error(job->cli, "Error in -cert %s: it is not valid yet, and would keep out all that are", path);
+    if (member.lasts == 0)
+        return !br_cli_error(job->cli, "Error in -cert %s: it has expired, or one of its chain has", path);
+    if (member.valid_from < earliest_admitted(job))
+        return refuse_older_certificate(job, (time_t)earliest_admitted(job));
+    /* Of the authorities we have only the marks, and the signer's key. */
+    struct bruit_bytes authorities = br_reply_text(job->state, "Authorities");
+    bool is_only_authority = br_bytes_equal(authorities, br_bytes(br_signer_mark(job->signer), BRUIT_TLS_MARK_SIZE));
+    job->is_issuer_unknown = !br_signer_has_issued(job->signer);
+    if (job->is_issuer_unknown && is_only_authority)
+        return !br_cli_error(job->cli,
+                             "Error in -cert %s: it is not from the authority that this agent trusts, or the file "
+                             "lacks its intermediates",
+                             path);
     job->valid_from = member.valid_from;
     return true;
 }
@@ -133,11 +186,6 @@ bool br_revoke_find_keys(struct br_revoke *job)
                              "run the command on its host, or give -rpc-addr",
                              BR_PRINT_BYTES(asked));
     return has_memory || !br_cli_error(job->cli, "out of memory");
-}
-
-static bool is_ban_of_name(const struct br_revoke *job, struct br_reply note)
-{
-    return br_tls_names_equal(br_reply_text(note, "Name"), br_bytes_string(job->name));
 }
 
 static void add_keys_of_note(struct br_revoke *job, struct br_reply note)

@@ -331,6 +331,10 @@ static int run_doctor_at_generation(const char *generation)
     pair("mode", "require");
     memory(0);
     pings();
+    reply(""); /* readiness */
+    br_pack_map(&server.replies, NULL, 1);
+    br_pack_bool(&server.replies, "Synced", true);
+    store(0);
     for (int survey = 0; survey < 2; survey++) { /* which nobody answers */
         members("left");
         reply("");
