@@ -154,9 +154,10 @@ BRUIT_API const char *bruit_tls_check(const struct bruit_tls_options *options, s
  * Call this with a trial provider before new files take effect, and after bruit_tls_load(). Returns NULL, or a static
  * sentence if they drop an intermediate that has signed notes and issued our certificate: the root would go on
  * admitting the certificates that those notes ban. Likewise if a note bans the new certificate, or without memory.
+ * `pattern` is the one that will be in force with these files, and is not NULL.
  */
 BRUIT_API const char *bruit_tls_check_notes(const struct bruit_engine *engine,
-                                            const struct bruit_tls_provider *provider);
+                                            const struct bruit_tls_provider *provider, const char *pattern);
 
 /*
  * Switches TLS on or off, or changes its settings, at any time. Returns 0, or

@@ -95,6 +95,10 @@ def test_a_readmitted_name_admits_later_certificates_but_no_older_one(lab: Any) 
         beta.says(0, "", "join", alpha.gossip_address)
     beta.show(forgotten)
     beta.says(1, "older than the one with which our name was readmitted", "reload")
+    beta.kill()
+    code, out, error = lab.command("ours", "agent", "-node=beta", "-bind=" + beta.gossip_address,
+                                 "-rpc-addr=" + beta.rpc_text, "-config-file=" + beta.files + "/settings.json")
+    assert code == 1 and "older than the one with which our name was readmitted" in out + error, out + error
     Peer(lab, "gamma", [root], dated(root, "gamma", "20190101000000Z")).says(0, "", "join", alpha.gossip_address)
 
 

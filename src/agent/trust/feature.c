@@ -68,7 +68,8 @@ static int remember_mode(struct br_agent *agent, enum bruit_tls_mode mode, bool 
 }
 
 /* br_trust_files_try() cannot do this, because it runs on a thread without the engine. */
-static int try_with_notes(const struct br_agent *agent, const struct bruit_tls_pem *pem, const char **wrong)
+static int try_with_notes(const struct br_agent *agent, const struct bruit_tls_pem *pem, const char *pattern,
+                          const char **wrong)
 {
     struct bruit_tls_provider trial;
     struct br_tls_note_view first;
@@ -77,7 +78,7 @@ static int try_with_notes(const struct br_agent *agent, const struct bruit_tls_p
     int error = bruit_tls_openssl(&trial, pem, wrong);
     if (error != 0)
         return error;
-    *wrong = bruit_tls_check_notes(agent->engine, &trial);
+    *wrong = bruit_tls_check_notes(agent->engine, &trial, pattern);
     bruit_tls_openssl_close(&trial);
     return *wrong == NULL ? 0 : BRUIT_EKEY;
 }
@@ -87,7 +88,7 @@ static int give_provider_files(struct br_agent *agent, const struct br_trust_fil
     struct br_trust *trust = br_trust_of(agent);
     const struct bruit_tls_pem pem = br_trust_files_pem(files);
     const char *wrong;
-    int error = try_with_notes(agent, &pem, &wrong);
+    int error = try_with_notes(agent, &pem, files->settings.pattern, &wrong);
     if (error == 0)
         error = trust->provider.context == NULL ? bruit_tls_openssl(&trust->provider, &pem, &wrong)
                                                 : bruit_tls_openssl_renew(&trust->provider, &pem, &wrong);
@@ -131,9 +132,10 @@ int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, c
     int error = fresh->is_mode_given ? 0 : check_implied_step(agent, old_mode, fresh->mode, why);
     if (error == 0 && trust->settings == NULL && (trust->settings = calloc(1, sizeof *trust->settings)) == NULL)
         error = br_why(why, BRUIT_ENOMEM, "out of memory");
-    /* New files replace all links, which a reload for another reason should not. */
-    bool is_renewed = fresh->mode != BRUIT_TLS_OFF && trust->digest != files->digest;
-    if (error == 0 && is_renewed)
+    /* New files replace all links, which a reload for another reason should not. A new pattern does so anyway. */
+    bool is_renewed = error == 0 && fresh->mode != BRUIT_TLS_OFF &&
+                      (trust->digest != files->digest || strcmp(trust->settings->pattern, fresh->pattern) != 0);
+    if (is_renewed)
         error = give_provider_files(agent, files, why);
     if (error != 0)
         return error;

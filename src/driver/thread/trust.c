@@ -184,7 +184,7 @@ static int try_look(struct br_member_look *look, const struct bruit_engine *engi
     wrong = bruit_tls_check(
         &(struct bruit_tls_options){.mode = look->mode, .provider = &trial, .pattern = settings.name}, member);
     if (wrong == NULL)
-        wrong = bruit_tls_check_notes(engine, &trial);
+        wrong = bruit_tls_check_notes(engine, &trial, settings.name);
     bruit_tls_openssl_close(&trial);
     return wrong == NULL ? 0
                          : fail_look(look, BRUIT_EINVAL, "%s (member '%.*s', name '%.100s', cert_file %.200s)", wrong,

@@ -485,7 +485,8 @@ void br_host_set_on_revocation(struct bruit_host *host, void (*on_revocation)(vo
 /* ---- new files ---- */
 
 /* Works on a copy of the table: other authorities put other notes in force, and at a start none is verified yet. */
-static const char *check_own_marks(const struct br_tls *tls, const struct bruit_tls_provider *provider)
+static const char *check_own_marks(const struct br_tls *tls, const struct bruit_tls_provider *provider,
+                                   const char *pattern)
 {
     struct br_alloc *alloc = &tls->core->alloc;
     size_t size = sizeof *tls + tls->note_count * sizeof *tls->notes;
@@ -495,7 +496,7 @@ static const char *check_own_marks(const struct br_tls *tls, const struct bruit_
     if (trial == NULL)
         return "out of memory";
     *trial = (struct br_tls){.core = tls->core, .provider = provider, .notes = (struct br_kept_note *)(trial + 1)};
-    trial->pattern = tls->pattern;
+    trial->pattern = br_bytes_string(pattern);
     for (uint32_t i = 0; i < tls->note_count; i++) {
         struct br_kept_note note = tls->notes[i];
         if (!trusts_authority_of(trial, &note))
@@ -521,7 +522,8 @@ static const char *check_own_marks(const struct br_tls *tls, const struct bruit_
                        : NULL;
 }
 
-const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struct bruit_tls_provider *provider)
+const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struct bruit_tls_provider *provider,
+                                  const char *pattern)
 {
     if (engine->tls == NULL)
         return NULL;
@@ -535,5 +537,5 @@ const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struc
             return "the file of authorities lacks the intermediate of our certificate, whose revocations would end: "
                    "list it for as long as members have its certificates";
     }
-    return check_own_marks(engine->tls, provider);
+    return check_own_marks(engine->tls, provider, pattern);
 }
