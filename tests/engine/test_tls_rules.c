@@ -108,6 +108,34 @@ static void test_a_report_says_whether_a_change_has_settled_and_the_notes_are_st
     assert_int_equal(report.flags & ~BR_REPORT_SETTLING, BR_REPORT_STORES | BR_REPORT_HAS_NOTE);
 }
 
+/* n1 passes the key of the note on to the thief n2, until it trusts the note's authority. */
+static void test_a_member_that_verifies_a_note_late_confirms_it_once_the_thief_has_no_key(void **state)
+{
+    (void)state;
+    bruit_config_standard_modules(&w->config);
+    cluster(3, BRUIT_TLS_REQUIRE);
+    shell("cat ca2.pem ca.pem >newer.pem");
+    provide(0, "newer", "n0");
+    configure(0, BRUIT_TLS_REQUIRE, PATTERN, true);
+    assert_int_equal(revoke_member(0, "ca2", "n2"), 0);
+    world_run(w, 12 * S);
+    uint32_t stolen = status_of(2).key_id;
+    assert_int_equal(status_of(0).key_id, stolen);
+    provide(1, "newer", "n1");
+    configure(1, BRUIT_TLS_REQUIRE, PATTERN, true);
+    world_run(w, 700 * MS);
+    assert_int_equal(status_of(1).notes, 1);
+    ask("");
+    assert_false(report.flags & BR_REPORT_HAS_NOTE);
+    world_run(w, S);
+    ask("");
+    assert_true(report.flags & BR_REPORT_HAS_NOTE);
+    for (uint32_t i = 0; i < 2; i++)
+        for (const struct br_datagram_key *key = w->nodes[i].engine->tls->keys;
+             key < w->nodes[i].engine->tls->keys + BR_TLS_KEYS_MAX; key++)
+            assert_true(key->id != stolen || key->read_until <= w->now);
+}
+
 static void assert_seen(size_t place, const uint8_t *key, bool is_shared)
 {
     assert_true(report.seen.size > place * BR_REPORT_SEEN_SIZE);
@@ -327,6 +355,7 @@ int main(void)
         TEST(test_a_report_has_the_mode_the_certificate_and_the_authorities),
         TEST(test_a_report_says_whether_a_change_has_settled_and_the_notes_are_stored),
         TEST(test_a_report_has_the_keys_that_a_member_has_shown_the_newest_first_and_banned_ones_last),
+        TEST(test_a_member_that_verifies_a_note_late_confirms_it_once_the_thief_has_no_key),
         TEST(test_the_agent_sees_each_note_and_how_full_the_table_is),
         TEST(test_datagrams_change_to_the_own_key_two_seconds_after_the_step_to_sending),
         TEST(test_requiring_tls_ends_plain_connections_but_not_those_that_are_undecided),

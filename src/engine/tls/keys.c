@@ -237,14 +237,27 @@ void br_keys_ensure(struct br_tls *tls, uint32_t generation)
         make_datagram_key(tls, generation, br_bytes(NULL, 0), false);
 }
 
-/* A key that named these notes before we could verify them may have come from the member whom they ban. */
+/*
+ * A key that named these notes before we could verify them may have passed between us and the member whom they ban.
+ * The others have the notes already and would go on reading it, so rule 5 applies.
+ */
 void br_keys_after_notes(struct br_tls *tls)
 {
-    bool was_early = tls->newest != NULL && br_notes_match(tls, br_buf_bytes(tls->newest->ledger), br_bytes(NULL, 0));
+    bool was_early = false;
+    for (const struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++)
+        was_early |= key->prepared != NULL && br_notes_match(tls, br_buf_bytes(key->ledger), br_bytes(NULL, 0));
     uint32_t generation = was_early ? tls->newest->generation + 1 : 0;
     br_keys_clear(tls);
-    if (generation != 0)
-        br_keys_ensure(tls, generation);
+    if (generation == 0)
+        return;
+    br_keys_after_narrowing(tls, br_time_since(BRUIT_MILLISECOND, tls->core->now)); /* the new key is not from before */
+    make_datagram_key(tls, generation, br_bytes(NULL, 0), true);
+}
+
+bool br_keys_are_narrowing(const struct br_tls *tls)
+{
+    return tls->newest != NULL &&
+           (is_key_outdated(tls) || (tls->newest->is_urgent && key_age_ms(tls, tls->newest) < URGENT_ALONE_MS));
 }
 
 /* A suspended host counts too little. Ages only grow, so no recorded datagram comes back into the window. */

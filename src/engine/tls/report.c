@@ -150,7 +150,8 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
     if (tls != NULL && tls->mode != BRUIT_TLS_OFF)
         describe_own_tls(tls, &report, authorities);
     if (report.mode != BRUIT_TLS_OFF && !r.failed) {
-        report.flags |= br_tls_has_note(host->engine, note.data) ? BR_REPORT_HAS_NOTE : 0;
+        if (br_tls_has_note(host->engine, note.data) && !br_keys_are_narrowing(tls))
+            report.flags |= BR_REPORT_HAS_NOTE;
         struct bruit_bytes name = br_reader_rest(&r);
         if (name.size == 0) {
             report.pattern = tls->pattern;

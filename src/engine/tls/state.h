@@ -209,6 +209,8 @@ void br_keys_expose(struct br_tls *tls);
 void br_keys_replace(struct br_tls *tls);
 /* We admit fewer certificates. Each key that is made until `until` must give way to an urgent one. */
 void br_keys_after_narrowing(struct br_tls *tls, bruit_time until);
+/* Is an urgent key still to come, or still to end the others? */
+bool br_keys_are_narrowing(const struct br_tls *tls);
 
 /* ---- tunnel.c ---- */
 
