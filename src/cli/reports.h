@@ -19,8 +19,8 @@ struct br_reports {
 };
 
 /*
- * Reads the list of members, and asks them. One that is silent keeps its earlier report. `note` is an ID or NULL, and
- * `name` may be empty. Returns 0, or an error of the session.
+ * Reads the list of members, and asks them. One that is silent keeps its earlier report. `note` is an ID, a key or
+ * NULL, and `name` may be empty. Returns 0, or an error of the session.
  */
 int br_reports_gather(struct br_reports *reports, struct br_session *session, const uint8_t *note, const char *name,
                       bruit_time timeout);

@@ -3,7 +3,7 @@ from typing import Any
 
 from certificates import openssl
 from harness import becomes, discovery, same
-from trust import Pair, Peer, replace, trusting_cluster
+from trust import Pair, Peer, await_cluster, replace, trusting_cluster
 
 
 def states(peer: Peer) -> list[str]:
@@ -168,3 +168,25 @@ def test_a_name_is_not_called_free_for_a_certificate_that_stays_out(lab: Any) ->
     alpha.show(Pair(lab, root, "DNS:alpha.other"))
     alpha.reload(tls_name="{name}.other")
     same(states(alpha), ["lapsed", "lapsed-readmission", "lapsed-readmission", "replaced", "replaced"])
+
+
+@discovery()
+def test_the_key_of_a_member_that_is_down_is_not_banned_for_another_name(lab: Any) -> None:
+    root = Pair(lab)
+    alpha = Peer(lab, "alpha", [root], root.issue("any"), tls_name="any.test")
+    beta = Peer(lab, "beta", [root], root.issue("any"), alpha, tls_name="any.test")
+    await_cluster([alpha, beta])
+    beta.kill()
+    words = ("revoke", "-signer=" + root.certificate, "-timeout=1ms")
+    text = alpha.says(2, "seen under other names", *words, "-cert=" + beta.own.certificate, "gamma")
+    assert "and the key" not in text, text
+    alpha.says(2, "shut out too if it has a banned key", *words, "-cert=" + root.issue("any").certificate, "delta")
+
+
+@discovery()
+def test_members_tell_that_a_certificate_is_also_an_administrators(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    beta = Peer(lab, "beta", [root], Pair(lab, root, "DNS:beta.test,URI:urn:bruit:admin"), alpha)
+    await_cluster([alpha, beta])
+    alpha.says(2, "also an administrator's", "revoke", "-signer=" + root.certificate, "beta")

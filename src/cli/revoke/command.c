@@ -103,7 +103,7 @@ static int list_notes(struct br_revoke *job)
 static bool survey_before(struct br_revoke *job)
 {
     struct br_session *session = &job->cli->session;
-    return br_reports_gather(&job->before, session, NULL, job->name, FIRST_SURVEY_TIME) == 0 ||
+    return br_reports_gather(&job->before, session, job->member.marks.data, job->name, FIRST_SURVEY_TIME) == 0 ||
            session->state == BR_SESSION_OPEN;
 }
 
@@ -125,7 +125,7 @@ static bool correct_spelling(struct br_revoke *job)
 static int change_notes(struct br_revoke *job)
 {
     struct br_cli *cli = job->cli;
-    if (!br_revoke_open_signer(job))
+    if (!br_revoke_open_signer(job) || (job->options->cert_file != NULL && !br_revoke_read_certificate(job)))
         return 1;
     if (br_revoke_is_lift(job)) {
         if (!br_revoke_find_lifted(job) || (job->options->readmit && !br_revoke_find_valid_from(job)))

@@ -219,6 +219,11 @@ static bool may_have_more_keys(const struct br_revoke *job)
     return false;
 }
 
+static size_t count_missing(const struct outcome *outcome)
+{
+    return count_members(outcome, is_unconfirmed) + count_members(outcome, is_down) + count_members(outcome, has_left);
+}
+
 /* Returns whether the host may still have a key that admits it. */
 static bool tell_about_keys(const struct outcome *outcome)
 {
@@ -229,6 +234,9 @@ static bool tell_about_keys(const struct outcome *outcome)
     if (list_members(outcome, has_spared_key, "shares_key", "Its key is also that of: ", shared_advice) == 0 &&
         job->spared.size > 0)
         br_cli_line(job->cli, "Its key has also been seen under other names.%s", shared_advice);
+    if (job->keys.size > 0 && count_missing(outcome) > 0)
+        br_cli_line(job->cli, "A member that has not confirmed is shut out too if it has a banned key.\n"
+                              "  The others may not know its key: they forget keys at a restart.");
     bool is_open = admits_any_name(br_reply_text(job->state, "Pattern"));
     const uint8_t *unbanned = NULL;
     for (size_t at = 0; at < job->reported.size; at += BRUIT_TLS_MARK_SIZE)
@@ -270,11 +278,6 @@ static bool tell_about_ban(const struct outcome *outcome)
     br_cli_line(cli, "Replace the HTTP and RPC tokens that %s had: they still work.",
                 outcome->job->crl.size > 0 ? "any host on the CRL" : "the host");
     return is_open;
-}
-
-static size_t count_missing(const struct outcome *outcome)
-{
-    return count_members(outcome, is_unconfirmed) + count_members(outcome, is_down) + count_members(outcome, has_left);
 }
 
 /* An agent that is cut off, revoked, or has not joined yet, confirms its own note. That must not look like success. */
@@ -338,7 +341,7 @@ static int tell_outcome(const struct outcome *outcome)
     if (may_replace_crl(outcome->job))
         br_cli_line(cli, "It replaces any earlier CRL of its issuer: a certificate that only those listed is free.");
     if ((br_revoke_is_lift(outcome->job) || outcome->job->crl.size > 0) && count_missing(outcome) > 0)
-        br_cli_line(cli, "A member that has missed this still refuses any host that it frees, and cannot\n"
+        br_cli_line(cli, "If this frees a host, a member that has missed this still refuses it, and cannot\n"
                          "  learn it from that host. If it knows no other, \"bruit join\" it to another member.");
     if (outcome->job->lifts_crl)
         br_cli_line(cli, "All certificates of the CRL are free, also those that earlier CRLs had.\n"

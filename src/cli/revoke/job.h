@@ -41,6 +41,7 @@ struct br_revoke {
     char spelling[BRUIT_NAME_MAX + 1]; /* `name` points here if the member has other capitals than were typed */
     struct br_signer *signer;
     struct bruit_bytes crl;
+    struct bruit_tls_identity member; /* of -cert, or zero. It points into the signer */
 
     struct br_blob state_bytes; /* the agent's answer to `tls-notes` */
     struct br_reply state;
@@ -53,7 +54,7 @@ struct br_revoke {
     struct bruit_bytes freed;  /* the name that those ban, also if `name` is an ID; it points into `state_bytes` */
     uint64_t valid_from;       /* with -readmit: of the new certificate */
     bool is_issuer_unknown;    /* with -readmit: only the members can tell whether they trust it */
-    bool is_administrator;     /* the certificate of -cert can sign notes */
+    bool is_administrator;     /* the certificate of -cert, or one that members have seen, can sign notes */
     bool lifts_crl;
     uint8_t last_nonce[BR_ORDER_NONCE_SIZE]; /* of the note that the new one repeats, if `is_repeat` */
     bool is_repeat;
@@ -73,7 +74,9 @@ bool br_revoke_is_lapsed_readmission(const struct br_revoke *job, struct br_repl
 const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);
 #define BR_MARK_TEXT(mark) br_mark_shown(mark, (char[BR_MARK_SHOWN + 1]){0})
 
-/* target.c: fill `keys`, `spared` and `reported`, or `lifted` and the `keys` of a readmission, or `valid_from`. */
+/* target.c: fills `member`. Whether it has the right name is judged later, when the spelling is known. */
+bool br_revoke_read_certificate(struct br_revoke *job);
+/* Fill `keys`, `spared` and `reported`, or `lifted` and the `keys` of a readmission, or `valid_from`. */
 bool br_revoke_find_keys(struct br_revoke *job);
 bool br_revoke_find_lifted(struct br_revoke *job);
 bool br_revoke_find_valid_from(struct br_revoke *job);

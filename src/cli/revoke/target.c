@@ -22,18 +22,23 @@ static void add_mark(struct br_blob *marks, const uint8_t *mark)
         br_blob_add(marks, br_bytes(mark, BRUIT_TLS_MARK_SIZE));
 }
 
-static bool read_certificate(struct br_revoke *job, struct bruit_tls_identity *member)
+bool br_revoke_read_certificate(struct br_revoke *job)
 {
     const char *path = job->options->cert_file;
     struct br_json_file file;
-    struct bruit_bytes pattern = br_reply_text(job->state, "Pattern");
     char why[BR_WHY_MAX];
     const char *wrong = br_json_file_read(&file, path, why) != 0
                             ? why
-                            : br_signer_identify(job->signer, br_blob_bytes(&file.text), member);
+                            : br_signer_identify(job->signer, br_blob_bytes(&file.text), &job->member);
     br_json_file_release(&file);
-    if (wrong != NULL)
-        return !br_cli_error(job->cli, "Error in -cert %s: %s", path, wrong);
+    return wrong == NULL || !br_cli_error(job->cli, "Error in -cert %s: %s", path, wrong);
+}
+
+static bool check_certificate(struct br_revoke *job)
+{
+    const char *path = job->options->cert_file;
+    const struct bruit_tls_identity *member = &job->member;
+    struct bruit_bytes pattern = br_reply_text(job->state, "Pattern");
     job->is_administrator = br_tls_pattern_admits(br_bytes_string(BRUIT_TLS_ADMIN_URI), member->names,
                                                   br_bytes_string(job->name));
     return br_tls_pattern_admits(pattern, member->names, br_bytes_string(job->name)) ||
@@ -44,10 +49,9 @@ static bool read_certificate(struct br_revoke *job, struct bruit_tls_identity *m
 
 static bool add_key_of_file(struct br_revoke *job, struct br_blob *found)
 {
-    struct bruit_tls_identity member = {0};
-    if (!read_certificate(job, &member))
+    if (!check_certificate(job))
         return false;
-    add_mark(found, member.marks.data);
+    add_mark(found, job->member.marks.data);
     return true;
 }
 
@@ -115,8 +119,8 @@ static bool refuse_older_certificate(const struct br_revoke *job, time_t earlies
 bool br_revoke_find_valid_from(struct br_revoke *job)
 {
     const char *path = job->options->cert_file;
-    struct bruit_tls_identity member = {0};
-    if (!read_certificate(job, &member))
+    const struct bruit_tls_identity member = job->member;
+    if (!check_certificate(job))
         return false;
     if (br_revoke_is_key_banned(job, member.marks.data))
         return !br_cli_error(job->cli, "Error in -cert %s: its key is banned. Give the new host's certificate", path);
@@ -140,7 +144,7 @@ bool br_revoke_find_valid_from(struct br_revoke *job)
 }
 
 /* Collects the keys that the member has had, and those of them that have also been seen under another name. */
-static void add_reported_keys(const struct br_revoke *job, struct br_blob *found, struct br_blob *shared)
+static void add_reported_keys(struct br_revoke *job, struct br_blob *found, struct br_blob *shared)
 {
     const struct br_tls_report *own = br_reports_find(&job->before, br_bytes_string(job->name));
     if (own != NULL && own->mode != BRUIT_TLS_OFF)
@@ -149,8 +153,9 @@ static void add_reported_keys(const struct br_revoke *job, struct br_blob *found
         const struct br_tls_report *report = br_reports_at(&job->before, i);
         for (size_t at = 0; report != NULL && report != own && at < report->seen.size; at += BR_REPORT_SEEN_SIZE) {
             add_mark(found, report->seen.data + at);
-            if (report->seen.data[at + BRUIT_TLS_MARK_SIZE] != 0 &&
-                br_marks_have(br_blob_bytes(found), report->seen.data + at))
+            uint8_t flags = report->seen.data[at + BRUIT_TLS_MARK_SIZE];
+            job->is_administrator |= (flags & BR_SEEN_ADMINISTRATOR) != 0;
+            if (flags & BR_SEEN_SHARED && br_marks_have(br_blob_bytes(found), report->seen.data + at))
                 add_mark(shared, report->seen.data + at);
         }
     }
@@ -283,9 +288,9 @@ bool br_revoke_find_lifted(struct br_revoke *job)
         return true;
     if (job->lifted.size == 0 && readmitted != NULL)
         return !br_cli_error(job->cli,
-                             "Error: %s was readmitted: its name is free, but its earlier keys and certificates stay "
-                             "banned. To ban the name again, revoke it again. Only if none of them was stolen, free "
-                             "them with \"bruit revoke -undo %s\"",
+                             "Error: %s was readmitted: its name is free as far as this agent knows, but its earlier "
+                             "keys and certificates stay banned. To ban the name again, revoke it again. Only if none "
+                             "of them was stolen, free them with \"bruit revoke -undo %s\"",
                              job->name, BR_MARK_TEXT(readmitted));
     if (job->lifted.size == 0 && has_crl)
         return !br_cli_error(job->cli,

@@ -1,9 +1,9 @@
 /*
  * The internal query by which a member is asked about its TLS, and its answer (docs/internals/wire/tls.md).
  *
- *     question   note[32]  name
+ *     question   mark[32]  name          the mark is the ID of a note, or a key
  *     report     mode:u8  flags:u8  seconds_left:u32  key[32]  in_chain:u16  count:u8 authorities[8]...
- *                count:u8 (key[32] is_shared:u8)...  size:u8 pattern  [count:u8 expiries:u32...]
+ *                count:u8 (key[32] flags:u8)...  size:u8 pattern  [count:u8 expiries:u32...]
  *
  * A report travels in a datagram, so any member can forge it. So nothing rests on it that a member could not do anyway.
  */
@@ -27,10 +27,15 @@
 enum br_report_flag {
     BR_REPORT_STORES = 1,   /* its notes survive a restart */
     BR_REPORT_SETTLING = 2, /* it still has links, or sends datagrams, as before its last change */
-    BR_REPORT_HAS_NOTE = 4, /* the note of the question is in force */
+    BR_REPORT_HAS_NOTE = 4, /* the note of the question is in force, and no key from before it is read */
     BR_REPORT_UNSAVED = 8,  /* it has a store, but not all of its notes are there yet */
     /* its notes ban the certificate with which the member of the question has last connected to it */
     BR_REPORT_SAW_BANNED = 16,
+};
+
+enum br_seen_flag {
+    BR_SEEN_SHARED = 1,        /* another name has had the key */
+    BR_SEEN_ADMINISTRATOR = 2, /* its certificate has BRUIT_TLS_ADMIN_URI */
 };
 
 /* With the mode BRUIT_TLS_OFF, all else is zero. */
@@ -40,7 +45,7 @@ struct br_tls_report {
     uint8_t key[BRUIT_TLS_MARK_SIZE];
     uint16_t in_chain;              /* bit i: the authority at place i of `authorities` is above its certificate */
     struct bruit_bytes authorities; /* that it trusts */
-    /* The keys with which the member of the question has connected to it, and whether another name has had each. */
+    /* The keys with which the member of the question has connected to it; and the question's, if another has. */
     struct bruit_bytes seen;
     struct bruit_bytes pattern; /* only if the question names nobody, because there is no room for both */
     struct bruit_bytes expiries; /* for each of `authorities`, the seconds left of its copy; or empty */

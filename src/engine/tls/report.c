@@ -31,6 +31,8 @@ void br_report_note_peer(const struct br_tunnel *tunnel)
     size_t place = 0;
     BR_ASSERT(tunnel->peer.marks.size >= sizeof peer.key);
     memcpy(peer.key, tunnel->peer.marks.data, sizeof peer.key);
+    peer.is_administrator =
+        br_tls_pattern_admits(br_bytes_string(BRUIT_TLS_ADMIN_URI), tunnel->peer.names, br_buf_bytes(tunnel->name));
     while (place + 1 < BR_TLS_SEEN_MAX && seen[place].name_hash != 0 &&
            (seen[place].name_hash != peer.name_hash || memcmp(seen[place].key, peer.key, sizeof peer.key) != 0))
         place++;
@@ -40,15 +42,15 @@ void br_report_note_peer(const struct br_tunnel *tunnel)
     seen[0] = peer;
 }
 
-static bool has_other_name(const struct br_tls *tls, const struct br_seen_peer *peer)
+static bool has_other_name(const struct br_tls *tls, uint64_t name_hash, const uint8_t *key)
 {
     for (const struct br_seen_peer *other = tls->seen; other < tls->seen + BR_TLS_SEEN_MAX; other++)
-        if (other->name_hash != peer->name_hash && memcmp(other->key, peer->key, sizeof peer->key) == 0)
+        if (other->name_hash != 0 && other->name_hash != name_hash && memcmp(other->key, key, sizeof other->key) == 0)
             return true;
     return false;
 }
 
-static struct bruit_bytes list_seen_keys(struct br_tls *tls, struct bruit_bytes name,
+static struct bruit_bytes list_seen_keys(struct br_tls *tls, struct bruit_bytes name, const uint8_t *asked_key,
                                          uint8_t buffer[BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE])
 {
     uint64_t name_hash = hash_peer_name(name);
@@ -57,13 +59,18 @@ static struct bruit_bytes list_seen_keys(struct br_tls *tls, struct bruit_bytes 
         if (tls->tunnels[i]->stage == BR_TUNNEL_OPEN && br_bytes_equal(br_buf_bytes(tls->tunnels[i]->name), name))
             br_report_note_peer(tls->tunnels[i]);
     br_writer_init(&w, buffer, (size_t)BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE);
+    if (has_other_name(tls, name_hash, asked_key)) {
+        br_write_bytes(&w, br_bytes(asked_key, BRUIT_TLS_MARK_SIZE));
+        br_write_u8(&w, BR_SEEN_SHARED);
+    }
     /* Banned keys come last, so that the repeat of a revocation finds those that had no room. */
     for (int is_banned = 0; is_banned <= 1; is_banned++)
         for (const struct br_seen_peer *peer = tls->seen; peer < tls->seen + BR_TLS_SEEN_MAX; peer++)
             if (peer->name_hash == name_hash && br_writer_room(&w) > 0 &&
                 br_notes_ban_marks(tls, br_bytes(peer->key, sizeof peer->key)) == is_banned) {
                 br_write_bytes(&w, br_bytes(peer->key, sizeof peer->key));
-                br_write_u8(&w, has_other_name(tls, peer));
+                br_write_u8(&w, (uint8_t)((has_other_name(tls, name_hash, peer->key) ? BR_SEEN_SHARED : 0) |
+                                          (peer->is_administrator ? BR_SEEN_ADMINISTRATOR : 0)));
             }
     return br_writer_bytes(&w);
 }
@@ -146,18 +153,18 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
     if (!br_bytes_equal(question->name, br_bytes_text(BR_TLS_QUESTION)))
         return false;
     br_reader_init(&r, question->payload);
-    struct bruit_bytes note = br_read_bytes(&r, BRUIT_TLS_MARK_SIZE);
+    struct bruit_bytes mark = br_read_bytes(&r, BRUIT_TLS_MARK_SIZE);
     if (tls != NULL && tls->mode != BRUIT_TLS_OFF)
         describe_own_tls(tls, &report, authorities);
     if (report.mode != BRUIT_TLS_OFF && !r.failed) {
-        if (br_tls_has_note(host->engine, note.data) && !br_keys_are_narrowing(tls))
+        if (br_tls_has_note(host->engine, mark.data) && !br_keys_are_narrowing(tls))
             report.flags |= BR_REPORT_HAS_NOTE;
         struct bruit_bytes name = br_reader_rest(&r);
         if (name.size == 0) {
             report.pattern = tls->pattern;
             report.expiries = list_expiries(tls->provider, expiries);
         } else {
-            report.seen = list_seen_keys(tls, name, seen);
+            report.seen = list_seen_keys(tls, name, mark.data, seen);
             report.flags |= was_last_seen_banned(tls, name) ? BR_REPORT_SAW_BANNED : 0;
         }
     }
