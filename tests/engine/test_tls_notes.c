@@ -213,6 +213,30 @@ static void test_the_old_host_of_a_readmitted_name_makes_nobody_leave(void **sta
     assert_int_not_equal(status_of(1).key_id, status_of(0).key_id);
 }
 
+/* n1 has just renewed, and n0 still has the link from before when the old key is banned. Then the new one is too. */
+static void test_only_a_ban_of_its_present_key_makes_a_member_leave(void **state)
+{
+    struct bruit_tls_identity n1;
+    uint8_t key[BRUIT_TLS_MARK_SIZE];
+    (void)state;
+    cluster(3, BRUIT_TLS_REQUIRE);
+    providers[1].self(providers[1].context, &n1);
+    memcpy(key, n1.marks.data, sizeof key);
+    provide(1, "ca", "renewed");
+    configure(1, BRUIT_TLS_REQUIRE, PATTERN, true);
+    assert_int_equal(give_order(0, "ca", (struct br_order){.marks = {key, sizeof key}}), 0);
+    world_run(w, 15 * BRUIT_SECOND);
+    expect_nobody(3, BRUIT_CHANGE_LEFT);
+    expect_nobody(3, BRUIT_CHANGE_FAILED);
+    expect_one_key(3);
+    assert_string_equal(status_of(1).refusal, "it refuses the certificate that we had when this connection began");
+    providers[1].self(providers[1].context, &n1);
+    assert_int_equal(give_order(0, "ca", (struct br_order){.marks = {n1.marks.data, sizeof key}}), 0);
+    world_run(w, 100 * BRUIT_MILLISECOND);
+    assert_int_equal(world_state(w, 0, 1), BRUIT_LEFT);
+    assert_int_equal(world_state(w, 2, 1), BRUIT_LEFT);
+}
+
 static void test_a_crl_bans_all_below_an_intermediate(void **state)
 {
     (void)state;
@@ -284,6 +308,7 @@ int main(void)
         TEST(test_an_order_bans_no_issuer),
         TEST(test_a_thief_at_a_members_address_does_not_make_it_leave),
         TEST(test_the_old_host_of_a_readmitted_name_makes_nobody_leave),
+        TEST(test_only_a_ban_of_its_present_key_makes_a_member_leave),
         TEST(test_a_crl_bans_all_below_an_intermediate),
         TEST(test_a_revocation_survives_a_restart),
         TEST(test_the_notes_of_a_dropped_authority_give_way),

@@ -33,7 +33,7 @@ static const char setup_script[] =
     "leaf below n1 URI:urn:bruit:admin; cat n1.der >>below.der; leaf deep mid URI:urn:bruit:admin\n"
     "cat mid.der >>deep.der; new low $ca -CA mid.pem -CAkey mid.key; cat mid.der >>low.der\n"
     "cat mid.pem ca.pem >listed.pem\n"
-    "cp n1.key posing.key; cp ca.der posing.der\n"
+    "cp n1.key posing.key; cp ca.der posing.der; leaf renewed ca DNS:n1.test\n"
     "leaf shared ca DNS:any.test; cat ca.pem ca2.pem >both.pem; : >index\n"
     "printf '[ca]\\ndefault_ca=c\\n[c]\\ndatabase=index\\ndefault_md=sha256\\ndefault_crl_days=1\\n' >conf\n"
     "openssl ca -config conf -cert ca.pem -keyfile ca.key -revoke mid.pem\n"

@@ -430,7 +430,19 @@ static void end_old_host(struct br_tls *tls, struct bruit_bytes name, const stru
     br_sync_heard_join(&tls->engine->sync, true, core->now);
 }
 
-/* Before the hello, the name is only that of the member whom we dialled. A thief may have answered at its address. */
+static void ask_for_certificate(struct br_tls *tls, struct bruit_bytes name)
+{
+    uint32_t slot = br_view_find_text(&tls->core->view, name);
+    if (slot != 0 && slot != tls->core->self && br_view_is_live(&tls->core->view, slot) && tls->mode != BRUIT_TLS_OFF)
+        br_tunnel_visit(tls, slot);
+}
+
+/*
+ * A connection shows the certificate that a member had when it began, and the member may have renewed since. So only a
+ * handshake that we began under our present notes makes it leave.
+ *
+ * Before the hello, the name is only that of the member whom we dialled. A thief may have answered at its address.
+ */
 void br_notes_refuse_peer(struct br_tunnel *tunnel)
 {
     struct br_tls *tls = tunnel->tls;
@@ -438,8 +450,10 @@ void br_notes_refuse_peer(struct br_tunnel *tunnel)
     if (tunnel->name != NULL && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, name)) {
         if (is_shut_out_by_readmission(tls, name, &tunnel->peer))
             end_old_host(tls, name, &tunnel->addr);
-        else
+        else if (tunnel->stage == BR_TUNNEL_HELLO && tunnel->first_arrivals == tls->arrivals)
             expel_member(tls, name);
+        else
+            ask_for_certificate(tls, name);
     }
     br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);
 }

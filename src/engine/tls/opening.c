@@ -209,7 +209,10 @@ void br_opening_take(struct br_tunnel *tunnel, uint8_t type, struct bruit_bytes 
 {
     if (type == BR_CONTROL_REFUSAL) {
         uint8_t code = body.size > 0 && body.data[0] < BR_REFUSAL_COUNT ? body.data[0] : BR_REFUSAL_OTHER;
-        br_tunnel_fail(tunnel, BRUIT_EKEY, refusal_texts[code][1]);
+        bool may_have_renewed = code == BR_REFUSAL_REVOKED && tunnel->epoch != tunnel->tls->epoch;
+        br_tunnel_fail(tunnel, BRUIT_EKEY,
+                       may_have_renewed ? "it refuses the certificate that we had when this connection began"
+                                        : refusal_texts[code][1]);
     } else if ((type == BR_CONTROL_HELLO) != (tunnel->stage == BR_TUNNEL_HELLO)) {
         br_opening_refuse(tunnel, BR_REFUSAL_OTHER);
     } else if (type == BR_CONTROL_HELLO) {

@@ -92,6 +92,7 @@ struct br_tunnel {
     bruit_time expires_at; /* of either side's certificates */
     uint32_t number;
     uint32_t frame_left;
+    uint32_t first_arrivals; /* br_tls.arrivals when it began */
     uint32_t told_arrivals; /* they have our notes up to this one */
     uint32_t told_version;
     uint32_t epoch;
@@ -190,7 +191,7 @@ void br_notes_save(struct br_tls *tls);
 bool br_notes_are_unsaved(const struct br_tls *tls);
 bool br_notes_ban_marks(const struct br_tls *tls, struct bruit_bytes marks); /* of one chain */
 bool br_notes_ban_peer(const struct br_tunnel *tunnel); /* by its marks, and after its hello by its name */
-/* Refuses a peer that is banned, and marks it as left. */
+/* Refuses a peer that is banned, and marks it as left once it is certain that it has no other certificate by now. */
 void br_notes_refuse_peer(struct br_tunnel *tunnel);
 /* Does `ledger` have our notes, for each authority that we trust and, unless `among` is empty, it lists? */
 bool br_notes_match(const struct br_tls *tls, struct bruit_bytes ledger, struct bruit_bytes among);

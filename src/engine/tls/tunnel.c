@@ -46,6 +46,7 @@ static struct br_tunnel *new_tunnel(struct br_tls *tls, uint32_t number, const s
     }
     *tunnel = (struct br_tunnel){.tls = tls, .number = number, .addr = *addr, .name = name, .epoch = tls->epoch};
     tunnel->deadline = tunnel->expires_at = BRUIT_NEVER;
+    tunnel->first_arrivals = tls->arrivals;
     return tls->tunnels[tls->tunnel_count++] = tunnel;
 }
 
