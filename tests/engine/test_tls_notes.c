@@ -237,6 +237,17 @@ static void test_only_a_ban_of_its_present_key_makes_a_member_leave(void **state
     assert_int_equal(world_state(w, 2, 1), BRUIT_LEFT);
 }
 
+/* n0 visits n1 with a note. The doctor would take a refusal for a gap of two steps. */
+static void test_a_member_at_off_is_no_refusal_for_one_at_accept(void **state)
+{
+    (void)state;
+    cluster(2, BRUIT_TLS_OFF);
+    configure(0, BRUIT_TLS_ACCEPT, PATTERN, false);
+    assert_int_equal(revoke_member(0, "ca", "gone"), 0);
+    world_run(w, 15 * BRUIT_SECOND);
+    assert_null(status_of(0).refusal);
+}
+
 static void test_a_crl_bans_all_below_an_intermediate(void **state)
 {
     (void)state;
@@ -309,6 +320,7 @@ int main(void)
         TEST(test_a_thief_at_a_members_address_does_not_make_it_leave),
         TEST(test_the_old_host_of_a_readmitted_name_makes_nobody_leave),
         TEST(test_only_a_ban_of_its_present_key_makes_a_member_leave),
+        TEST(test_a_member_at_off_is_no_refusal_for_one_at_accept),
         TEST(test_a_crl_bans_all_below_an_intermediate),
         TEST(test_a_revocation_survives_a_restart),
         TEST(test_the_notes_of_a_dropped_authority_give_way),

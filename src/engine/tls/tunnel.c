@@ -166,7 +166,8 @@ bool br_tunnel_closed(struct br_tls *tls, uint32_t number, int error)
         return false;
     bool is_cut_short = tunnel->stage != BR_TUNNEL_OPEN || tunnel->has_data_out || tunnel->has_data_flying;
     struct br_link *link = br_links_find_stream(&tls->engine->links, number);
-    if (tunnel->stage == BR_TUNNEL_HANDSHAKE && tunnel->is_dialled && error == 0)
+    /* At `accept` we only visit, and a member at `off` is no fault: it is one step away. */
+    if (tunnel->stage == BR_TUNNEL_HANDSHAKE && tunnel->is_dialled && error == 0 && tls->mode >= BRUIT_TLS_SEND)
         remember_refusal(tunnel, "it closes the connection without TLS: its tls_mode may be off");
     end_tunnel_and_stream(tunnel, error == 0 && is_cut_short && link == NULL ? BRUIT_ERESET : error,
                           tunnel->stage == BR_TUNNEL_HANDSHAKE ? "check that TLS is switched on there" : "");
