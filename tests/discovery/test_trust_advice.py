@@ -66,6 +66,20 @@ def test_an_undo_names_the_note_that_still_bans_the_key(lab: Any) -> None:
 
 
 @discovery()
+def test_a_certificate_from_before_the_revocation_is_not_readmitted(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    earlier = beta.own
+    beta.show(root.issue("beta"))
+    beta.reload()
+    beta.says(0, "", "join", alpha.gossip_address)
+    alpha.revoke(root, "-cert=" + beta.own.certificate, "beta")
+    result = alpha.revoke(root, "-readmit", "-cert=" + earlier.certificate, "beta")
+    assert "members have seen beta with its key" in result.get("error", ""), result
+    assert "another name may ban its key" in alpha.revoke(root, "-undo", "gamma")["error"]
+
+
+@discovery()
 def test_revoke_tells_who_cannot_take_a_note_and_what_a_crl_frees(lab: Any) -> None:
     root, new = Pair(lab), Pair(lab)
     alpha, _ = trusting_cluster(lab, root, 2)

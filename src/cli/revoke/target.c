@@ -15,6 +15,7 @@
 
 /* The issuer's clock may be a little ahead of ours. */
 #define AHEAD_SECONDS_MAX 3600
+#define SEEN_SURVEY_TIME BRUIT_SECOND
 
 static void add_mark(struct br_blob *marks, const uint8_t *mark)
 {
@@ -116,6 +117,26 @@ static bool refuse_older_certificate(const struct br_revoke *job, time_t earlies
                          job->options->cert_file, job->name, date);
 }
 
+/* A banned name opens no connection, so a key that members remember under it is from before the ban. */
+static bool was_seen_before_ban(const struct br_revoke *job)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    struct br_reports reports = {.items = NULL};
+    bool is_banned = false, was_seen = false;
+    for (size_t i = 0; i < notes.count; i++)
+        is_banned |= is_ban_of_name(job, notes.items[i]) && br_reply_is(notes.items[i], "State", "revoked");
+    /* Like a revocation, a readmission goes ahead even if the agent cannot ask now. */
+    bool has_asked =
+        is_banned && br_reports_gather(&reports, &job->cli->session, NULL, job->name, SEEN_SURVEY_TIME) == 0;
+    for (size_t i = 0; has_asked && i < reports.members.count; i++) {
+        const struct br_tls_report *report = br_reports_at(&reports, i);
+        for (size_t at = 0; report != NULL && at < report->seen.size; at += BR_REPORT_SEEN_SIZE)
+            was_seen |= memcmp(report->seen.data + at, job->member.marks.data, BRUIT_TLS_MARK_SIZE) == 0;
+    }
+    br_reports_release(&reports);
+    return was_seen;
+}
+
 bool br_revoke_find_valid_from(struct br_revoke *job)
 {
     const char *path = job->options->cert_file;
@@ -139,6 +160,11 @@ bool br_revoke_find_valid_from(struct br_revoke *job)
                              "Error in -cert %s: it is not from the authority that this agent trusts, or the file "
                              "lacks its intermediates",
                              path);
+    if (was_seen_before_ban(job))
+        return !br_cli_error(job->cli,
+                             "Error in -cert %s: members have seen %s with its key, so the old host may have it. Give "
+                             "a certificate with a new key",
+                             path, job->name);
     job->valid_from = member.valid_from;
     return true;
 }
@@ -299,7 +325,10 @@ bool br_revoke_find_lifted(struct br_revoke *job)
                              "certificate",
                              job->name);
     if (job->lifted.size == 0)
-        return !br_cli_error(job->cli, "Error: %s is not revoked: \"bruit revoke -list\" shows what is", job->name);
+        return !br_cli_error(job->cli,
+                             "Error: the name %s is not revoked, but the revocation of another name may ban its key. "
+                             "\"bruit revoke -list\" shows what is revoked",
+                             job->name);
     /* The keys of a ban that was readmitted before say nothing about the host that came after it. */
     return ban_has_keys || job->options->undo ||
            !br_cli_error(job->cli,
