@@ -340,7 +340,7 @@ static int tell_outcome(const struct outcome *outcome)
                          "  the members trust it. If they do not, the new host is refused.");
     if (may_replace_crl(outcome->job))
         br_cli_line(cli, "It replaces any earlier CRL of its issuer: a certificate that only those listed is free.");
-    if ((br_revoke_is_lift(outcome->job) || outcome->job->crl.size > 0) && count_missing(outcome) > 0)
+    if ((br_revoke_is_lift(outcome->job) || may_replace_crl(outcome->job)) && count_missing(outcome) > 0)
         br_cli_line(cli, "If this frees a host, a member that has missed this still refuses it, and cannot\n"
                          "  learn it from that host. If it knows no other, \"bruit join\" it to another member.");
     if (outcome->job->lifts_crl)
