@@ -190,3 +190,12 @@ def test_members_tell_that_a_certificate_is_also_an_administrators(lab: Any) -> 
     beta = Peer(lab, "beta", [root], Pair(lab, root, "DNS:beta.test,URI:urn:bruit:admin"), alpha)
     await_cluster([alpha, beta])
     alpha.says(2, "also an administrator's", "revoke", "-signer=" + root.certificate, "beta")
+
+
+@discovery()
+def test_other_capitals_readmit_no_key_of_the_old_host(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    alpha.revoke(root, "-cert=" + root.issue("beta").certificate, "BETA")
+    result = alpha.revoke(root, "-readmit", "-cert=" + beta.own.certificate, "Beta")
+    assert "members have seen" in result.get("error", ""), result
