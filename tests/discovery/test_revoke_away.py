@@ -199,3 +199,18 @@ def test_other_capitals_readmit_no_key_of_the_old_host(lab: Any) -> None:
     alpha.revoke(root, "-cert=" + root.issue("beta").certificate, "BETA")
     result = alpha.revoke(root, "-readmit", "-cert=" + beta.own.certificate, "Beta")
     assert "members have seen" in result.get("error", ""), result
+
+
+@discovery()
+def test_a_readmission_does_not_shut_out_the_asked_agent(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    first = "-cert=" + dated(root, "beta", "20200102000000Z").certificate
+    alpha.revoke(root, "-cert=" + root.issue("beta").certificate, "beta")
+    alpha.revoke(root, "-readmit", first, "beta")
+    beta = Peer(lab, "beta", [root], dated(root, "beta", "20200103000000Z"), alpha)
+    await_cluster([alpha, beta])
+    becomes(lambda: states(beta), ["readmitted", "replaced"])
+    newer = "-cert=" + root.issue("beta").certificate
+    assert "itself" in beta.revoke(root, "-timeout=1ms", "-readmit", newer, "beta").get("error", "")
+    same(beta.revoke(root, "-readmit", first, "beta")["complete"], True)

@@ -184,6 +184,14 @@ bool br_revoke_find_valid_from(struct br_revoke *job)
         return !br_cli_error(job->cli, "Error in -cert %s: it has expired, or one of its chain has", path);
     if (member.valid_from < earliest_admitted(job))
         return refuse_older_certificate(job, (time_t)earliest_admitted(job));
+    /* The agent does not tell the date of its own certificate. Only a date that counts already is sure to spare it. */
+    if (br_tls_names_equal(br_reply_text(job->state, "Name"), br_bytes_string(job->name)) &&
+        member.valid_from > earliest_admitted(job))
+        return !br_cli_error(job->cli,
+                             "Error: this would shut out the asked agent %s itself, if it has an older certificate. "
+                             "Install the new one first, and ask another member: run the command on its host, or give "
+                             "-rpc-addr",
+                             job->name);
     /* Of the authorities we have only the marks, and the signer's key. */
     struct bruit_bytes authorities = br_reply_text(job->state, "Authorities");
     bool is_only_authority = br_bytes_equal(authorities, br_bytes(br_signer_mark(job->signer), BRUIT_TLS_MARK_SIZE));
