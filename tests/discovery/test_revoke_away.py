@@ -214,3 +214,16 @@ def test_a_readmission_does_not_shut_out_the_asked_agent(lab: Any) -> None:
     newer = "-cert=" + root.issue("beta").certificate
     assert "itself" in beta.revoke(root, "-timeout=1ms", "-readmit", newer, "beta").get("error", "")
     same(beta.revoke(root, "-readmit", first, "beta")["complete"], True)
+
+
+@discovery()
+def test_more_revocations_end_than_one_note_can_list(lab: Any) -> None:
+    """A large certificate of the signer leaves room for few IDs, so twenty notes do what would take 245."""
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    admin = Pair(lab, root, "URI:urn:bruit:admin,URI:urn:" + "x" * 7000)
+    for _ in range(20):
+        alpha.revoke(root, "-timeout=1ms", "-cert=" + root.issue("beta").certificate, "beta")
+    assert "without -out" in alpha.revoke(admin, "-undo", "-out=" + admin.certificate + ".note", "beta")["error"]
+    same(len(alpha.revoke(admin, "-undo", "beta")["freed"]), 20)
+    same(states(alpha), ["undone"] * 20)

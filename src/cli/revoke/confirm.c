@@ -330,6 +330,10 @@ static int tell_outcome(const struct outcome *outcome)
         br_cli_line(cli, "  The members cannot tell that the CRL lists them. If it does, revoke their names too.");
     (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left or are leaving: ",
                        "\n  Unless a CRL has it, one that returns acts as before, until it meets a member that knows.");
+    if (outcome->job->is_part_unconfirmed)
+        br_cli_line(cli, "This took several notes, and not all live members have confirmed and saved each.\n"
+                         "  Compare \"bruit revoke -list\" on the members.");
+    is_incomplete |= outcome->job->is_part_unconfirmed;
     is_incomplete |= tell_if_alone(outcome, confirmed);
     if (!br_revoke_is_lift(outcome->job))
         is_incomplete |= tell_about_ban(outcome);
@@ -350,6 +354,16 @@ static int tell_outcome(const struct outcome *outcome)
         br_cli_line(cli, "This lasts while the signer's authority is trusted: sign with the one that stays.");
     br_json_bool(&cli->json, "complete", !is_incomplete);
     return is_incomplete ? BR_EXIT_INCOMPLETE : 0;
+}
+
+void br_revoke_await_part(struct br_revoke *job)
+{
+    struct outcome outcome = {.job = job};
+    /* One timeout is enough to know that the command is incomplete. */
+    if (!job->is_part_unconfirmed)
+        job->is_part_unconfirmed = !await_members(&outcome) || count_members(&outcome, is_unconfirmed) > 0 ||
+                                   count_members(&outcome, is_unsaved) > 0;
+    br_reports_release(&outcome.after);
 }
 
 int br_revoke_confirm(struct br_revoke *job)

@@ -56,6 +56,7 @@ struct br_revoke {
     bool is_issuer_unknown;    /* with -readmit: only the members can tell whether they trust it */
     bool is_administrator;     /* the certificate of -cert, or one that members have seen, can sign notes */
     bool lifts_crl;
+    bool is_part_unconfirmed;  /* `lifted` took several notes, and a live member has not confirmed an earlier one */
     uint8_t last_nonce[BR_ORDER_NONCE_SIZE]; /* of the note that the new one repeats, if `is_repeat` */
     bool is_repeat;
     uint8_t id[BRUIT_TLS_MARK_SIZE];
@@ -97,6 +98,9 @@ bool br_revoke_submit(struct br_revoke *job);
 
 /* failed.c: returns false, without a word, if the session has ended. */
 bool br_revoke_dismiss_failed(struct br_revoke *job, const struct br_members *members);
+
+/* confirm.c: waits for the members to confirm a note that is not the command's last, and sets `is_part_unconfirmed`. */
+void br_revoke_await_part(struct br_revoke *job);
 
 /* confirm.c: returns the exit code. */
 int br_revoke_confirm(struct br_revoke *job);

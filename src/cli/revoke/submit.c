@@ -12,6 +12,8 @@
 #include <unistd.h>
 
 #define AUTHORITIES_SIZE_MAX ((size_t)BRUIT_TLS_AUTHORITIES_MAX * BRUIT_TLS_MARK_SIZE)
+/* The sizes, counts and fixed fields of an order's note (codec/tls/note.h), rounded up. */
+#define ORDER_FRAME_SIZE 96
 #define SIGNER_ADVICE "-signer and -signer-key name the files of the authority, or of an administrator"
 
 /* Returns NULL, or a sentence that may be `why`. */
@@ -64,7 +66,8 @@ static bool choose_nonce(const struct br_revoke *job, uint8_t nonce[BR_ORDER_NON
 }
 
 /* Returns NULL, or a static sentence. */
-static const char *write_note(const struct br_revoke *job, const uint8_t *authority, struct br_writer *w)
+static const char *write_note(const struct br_revoke *job, const uint8_t *authority, struct bruit_bytes lifted,
+                              struct br_writer *w)
 {
     uint8_t nonce[BR_ORDER_NONCE_SIZE], signature[BR_SIGNATURE_SIZE_MAX];
     struct bruit_bytes text, proof = br_bytes(signature, 0);
@@ -83,7 +86,7 @@ static const char *write_note(const struct br_revoke *job, const uint8_t *author
                                                    .name = br_bytes_string(job->options->undo ? "" : job->name),
                                                    .marks = br_blob_bytes(&job->keys),
                                                    .lift = lift,
-                                                   .lifted = br_blob_bytes(&job->lifted),
+                                                   .lifted = lifted,
                                                    .valid_from = job->valid_from});
         wrong = br_signer_sign(job->signer, br_writer_bytes(w), signature, &proof.size);
     }
@@ -136,7 +139,7 @@ static struct bruit_bytes order_authorities(const struct br_revoke *job, uint8_t
     return br_writer_bytes(&w);
 }
 
-bool br_revoke_submit(struct br_revoke *job)
+static bool submit_note(struct br_revoke *job, struct bruit_bytes lifted)
 {
     static uint8_t buffer[BRUIT_TLS_NOTE_SIZE_MAX];
     struct br_cli *cli = job->cli;
@@ -146,7 +149,7 @@ bool br_revoke_submit(struct br_revoke *job)
         struct br_writer w;
         struct br_reply reply;
         br_writer_init(&w, buffer, sizeof buffer);
-        const char *wrong = write_note(job, authorities.data + at, &w);
+        const char *wrong = write_note(job, authorities.data + at, lifted, &w);
         if (wrong != NULL)
             return !br_cli_error(cli, "Error: %s", wrong);
         memcpy(job->authority, authorities.data + at, sizeof job->authority);
@@ -163,4 +166,32 @@ bool br_revoke_submit(struct br_revoke *job)
                          "\"bruit tls cert -admin NAME\" makes an administrator's certificate. An intermediate "
                          "counts as an authority only where -tls-ca-file lists it",
                          job->options->signer_file);
+}
+
+/* The bytes of IDs that surely fit into one order. At least one is tried, since most signatures are much shorter. */
+static size_t room_for_lifted(const struct br_revoke *job)
+{
+    size_t used = ORDER_FRAME_SIZE + br_reply_text(job->state, "Pattern").size + strlen(job->name) + job->keys.size +
+                  BR_SIGNATURE_SIZE_MAX + br_signer_chain(job->signer).size;
+    size_t count = used < BR_ORDER_NOTE_SIZE_MAX ? (BR_ORDER_NOTE_SIZE_MAX - used) / BRUIT_TLS_MARK_SIZE : 0;
+    return (count > 0 ? count : 1) * BRUIT_TLS_MARK_SIZE;
+}
+
+/* A name may have more notes than one order can list. It stays banned until the last order has lifted the rest. */
+bool br_revoke_submit(struct br_revoke *job)
+{
+    struct bruit_bytes rest = br_blob_bytes(&job->lifted);
+    size_t room = room_for_lifted(job);
+    if (rest.size > room && job->options->out_file != NULL)
+        return !br_cli_error(job->cli,
+                             "Error: %s has too many revocations for one note, and -out writes only one. Nothing has "
+                             "changed: repeat this without -out",
+                             job->name);
+    for (; rest.size > room; rest = br_bytes(rest.data + room, rest.size - room)) {
+        if (!submit_note(job, br_bytes(rest.data, room)))
+            return false;
+        br_revoke_await_part(job);
+        job->cli->failure = "Some of the revocations have ended, but the name may still be banned";
+    }
+    return submit_note(job, rest);
 }
