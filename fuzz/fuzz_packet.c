@@ -67,7 +67,7 @@ static int count_nonce(void *context, uint8_t *out, size_t size)
 static int take_leaf(void *context, enum br_message_type type, struct bruit_bytes body)
 {
     struct receiver *r = context;
-    BR_ASSERT(type <= BR_NACK || type == BR_HEARTBEAT || type == BR_WATCH);
+    BR_ASSERT(type <= BR_NACK || type == BR_HEARTBEAT || type == BR_WATCH || type == BR_LINK);
     r->checksum = r->checksum * 31 + (uint32_t)type + br_crc32(body);
     if (r->kept < LEAVES_MAX && r->count == r->kept && body.size < sizeof r->leaves - r->leaves_size) {
         uint8_t *leaf = r->leaves + r->leaves_size;
