@@ -1,8 +1,9 @@
 """`bruit revoke` with members that it cannot ask, and keys that nobody remembers."""
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from certificates import openssl
-from harness import becomes, discovery, same
+from harness import becomes, discovery, same, write_file
 from trust import Pair, Peer, await_cluster, replace, trusting_cluster
 
 
@@ -227,3 +228,51 @@ def test_more_revocations_end_than_one_note_can_list(lab: Any) -> None:
     assert "without -out" in alpha.revoke(admin, "-undo", "-out=" + admin.certificate + ".note", "beta")["error"]
     same(len(alpha.revoke(admin, "-undo", "beta")["freed"]), 20)
     same(states(alpha), ["undone"] * 20)
+
+
+@discovery()
+def test_an_order_that_is_overruled_during_its_wait_is_incomplete(lab: Any) -> None:
+    """A paused member keeps the command waiting, while the opposite order is given."""
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    old, new = ("-cert=" + root.issue("gamma").certificate for _ in range(2))
+    crl = "-crl=" + write_file(lab, "empty.crl", root.run_ca("-gencrl").decode())
+
+    def overrule(words: list[str], opposite: list[str]) -> None:
+        before = alpha.run("revoke", "-list")[1]
+        beta.pause()
+        with ThreadPoolExecutor() as pool:
+            waiting = pool.submit(alpha.revoke, root, *words)
+            becomes(lambda: alpha.run("revoke", "-list")[1] != before, True)
+            first_id = alpha.run("revoke", "-list")[1].splitlines()[1].split()[2]
+            alpha.revoke(root, "-timeout=1ms", *(opposite or ["-undo", first_id]))
+            beta.resume()
+            same([waiting.result().get(key) for key in ("complete", "overruled")], [False, True])
+
+    overrule([crl], [])
+    overrule([old, "gamma"], ["-undo", "gamma"])
+    alpha.revoke(root, old, "gamma")
+    overrule(["-undo", "gamma"], [old, "gamma"])
+    overrule(["-readmit", new, "gamma"], [old, "gamma"])
+
+
+@discovery()
+def test_an_undo_by_id_tells_that_the_name_stays_banned(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    first = alpha.revoke(root, "gamma")["id"]
+    beta.revoke(root, "gamma")
+    alpha.says(2, "another note bans the name", "revoke", "-signer=" + root.certificate, "-undo", first)
+
+
+@discovery()
+def test_a_readmitted_member_confirms_later_lifts_of_its_name(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _ = trusting_cluster(lab, root, 2)
+    alpha.revoke(root, "-cert=" + root.issue("gamma").certificate, "gamma")
+    new = root.issue("gamma")
+    readmit = ("-readmit", "-cert=" + new.certificate, "gamma")
+    first = alpha.revoke(root, *readmit)["id"]
+    Peer(lab, "gamma", [root], new, alpha)
+    becomes(alpha.alive, ["alpha", "beta", "gamma"])
+    same([alpha.revoke(root, *words)["confirmed"] for words in (readmit, ("-undo", first))], [3, 3])

@@ -41,17 +41,17 @@ const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1])
 }
 
 /* Later replies would overwrite this one, so it is copied. */
-static bool fetch_notes(struct br_revoke *job)
+bool br_revoke_fetch_notes(struct br_cli *cli, struct br_blob *bytes, struct br_reply *out)
 {
-    if (!br_cli_call(job->cli, "tls-notes", &job->state))
+    if (!br_cli_call(cli, "tls-notes", out))
         return false;
-    br_blob_add(&job->state_bytes, job->state.encoded);
-    job->state.encoded = br_blob_bytes(&job->state_bytes);
-    struct br_replies notes = br_reply_list(job->state, "Notes");
+    br_blob_add(bytes, out->encoded);
+    out->encoded = br_blob_bytes(bytes);
+    struct br_replies notes = br_reply_list(*out, "Notes");
     for (size_t i = 0; i < notes.count; i++)
-        job->state.decoder->is_invalid |= br_reply_text(notes.items[i], "ID").size != BRUIT_TLS_MARK_SIZE ||
-                                          br_reply_text(notes.items[i], "Keys").size % BRUIT_TLS_MARK_SIZE != 0;
-    return (!job->state_bytes.failed && !job->state.decoder->is_invalid) || !br_cli_error(job->cli, "out of memory");
+        out->decoder->is_invalid |= br_reply_text(notes.items[i], "ID").size != BRUIT_TLS_MARK_SIZE ||
+                                    br_reply_text(notes.items[i], "Keys").size % BRUIT_TLS_MARK_SIZE != 0;
+    return (!bytes->failed && !out->decoder->is_invalid) || !br_cli_error(cli, "out of memory");
 }
 
 static void write_note_row(const struct br_revoke *job, struct br_reply note)
@@ -172,10 +172,12 @@ static int run_revoke(struct br_cli *cli)
     if (job.options->out_file != NULL && lstat(job.options->out_file, &(struct stat){0}) == 0)
         return br_cli_error(cli, "Error: %s already exists, and -out replaces no file. Nothing has changed: repeat "
                                  "this with the name of a new file", job.options->out_file);
-    int code = !fetch_notes(&job) ? 1 : job.options->list ? list_notes(&job) : change_notes(&job);
+    bool has_notes = br_revoke_fetch_notes(cli, &job.state_bytes, &job.state);
+    int code = !has_notes ? 1 : job.options->list ? list_notes(&job) : change_notes(&job);
     br_signer_close(job.signer);
     br_reports_release(&job.before);
     br_blob_release(&job.state_bytes);
+    br_blob_release(&job.final_bytes);
     br_blob_release(&job.keys);
     br_blob_release(&job.spared);
     br_blob_release(&job.reported);
@@ -190,8 +192,8 @@ const struct br_command br_command_revoke = {
              "       bruit revoke -crl=path | -list\n\n"
              "  Bans the name and the public key of a member on all others. The authority or\n"
              "  an administrator signs that. It lists the members that have not confirmed,\n"
-             "  and may be repeated. Exit code 0: all live members have confirmed; 2: it is\n"
-             "  in force here, but something is left to do; 1: an error.\n",
+             "  and may be repeated. Exit code 0: all live members have confirmed; 2: this\n"
+             "  agent has taken it, but something is left to do; 1: an error.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .completes = "member",

@@ -30,10 +30,17 @@ static bool is_named(const struct br_revoke *job, const struct br_member *member
     return br_tls_names_equal(member->name, job->freed.size > 0 ? job->freed : br_bytes_string(job->name));
 }
 
+/* A lift for a name that was free already may find a live member of that name, which must learn it like any other. */
+static bool is_subject(const struct br_revoke *job, const struct br_member *member)
+{
+    return is_named(job, member) &&
+           !(br_revoke_is_lift(job) && br_member_is(member, "alive") && br_revoke_ban_of_name(job, job->state) == NULL);
+}
+
 static bool is_staying(const struct outcome *outcome, const struct br_member *member, const char *status)
 {
     const struct br_revoke *job = outcome->job;
-    return br_member_is(member, status) && !is_named(job, member) && !had_key_among(job, member, &job->keys);
+    return br_member_is(member, status) && !is_subject(job, member) && !had_key_among(job, member, &job->keys);
 }
 
 static bool has_confirmed(const struct outcome *outcome, const struct br_member *member)
@@ -335,6 +342,8 @@ static int tell_outcome(const struct outcome *outcome)
                          "  Compare \"bruit revoke -list\" on the members.");
     is_incomplete |= outcome->job->is_part_unconfirmed;
     is_incomplete |= tell_if_alone(outcome, confirmed);
+    bool is_overruled = br_revoke_tell_if_overruled(outcome->job);
+    is_incomplete |= is_overruled;
     if (!br_revoke_is_lift(outcome->job))
         is_incomplete |= tell_about_ban(outcome);
     if (outcome->job->options->undo)
@@ -342,7 +351,7 @@ static int tell_outcome(const struct outcome *outcome)
     if (outcome->job->is_issuer_unknown)
         br_cli_line(cli, "The signer has not issued this certificate, so this command cannot tell whether\n"
                          "  the members trust it. If they do not, the new host is refused.");
-    if (may_replace_crl(outcome->job))
+    if (may_replace_crl(outcome->job) && !is_overruled)
         br_cli_line(cli, "It replaces any earlier CRL of its issuer: a certificate that only those listed is free.");
     if ((br_revoke_is_lift(outcome->job) || may_replace_crl(outcome->job)) && count_missing(outcome) > 0)
         br_cli_line(cli, "If this frees a host, a member that has missed this still refuses it, and cannot\n"
@@ -371,8 +380,11 @@ int br_revoke_confirm(struct br_revoke *job)
     struct outcome outcome = {.job = job};
     tell_note(job);
     job->cli->failure = "The agent has taken it, but cannot ask the other members";
-    int code = await_members(&outcome) && dismiss_failed(job, &outcome) ? tell_outcome(&outcome)
-                                                                        : br_cli_session_error(job->cli);
+    int code = 1;
+    if (!await_members(&outcome) || !dismiss_failed(job, &outcome))
+        code = br_cli_session_error(job->cli);
+    else if (br_revoke_fetch_notes(job->cli, &job->final_bytes, &job->final))
+        code = tell_outcome(&outcome);
     br_reports_release(&outcome.after);
     return code;
 }

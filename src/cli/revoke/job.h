@@ -17,7 +17,7 @@
 #include "cli/reports.h"
 #include "codec/tls/note.h"
 
-/* The note is in force on the asked agent, but something is left to do. */
+/* The asked agent has taken the note, but something is left to do. */
 #define BR_EXIT_INCOMPLETE 2
 
 /* A member that has had more keys lately is lying. */
@@ -45,6 +45,8 @@ struct br_revoke {
 
     struct br_blob state_bytes; /* the agent's answer to `tls-notes` */
     struct br_reply state;
+    struct br_blob final_bytes; /* its answer after the wait for the members, by which the result is judged */
+    struct br_reply final;
 
     struct br_reports before;  /* the members before the note */
     struct br_blob keys;       /* that the note bans */
@@ -75,6 +77,9 @@ bool br_revoke_is_lapsed_readmission(const struct br_revoke *job, struct br_repl
 const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);
 #define BR_MARK_TEXT(mark) br_mark_shown(mark, (char[BR_MARK_SHOWN + 1]){0})
 
+/* command.c: asks the agent for its notes. `out` points into `bytes`. */
+bool br_revoke_fetch_notes(struct br_cli *cli, struct br_blob *bytes, struct br_reply *out);
+
 /* target.c: fills `member`. Whether it has the right name is judged later, when the spelling is known. */
 bool br_revoke_read_certificate(struct br_revoke *job);
 /* Fill `keys`, `spared` and `reported`, or `lifted` and the `keys` of a readmission, or `valid_from`. */
@@ -83,6 +88,10 @@ bool br_revoke_find_lifted(struct br_revoke *job);
 bool br_revoke_find_valid_from(struct br_revoke *job);
 /* By a note that the agent had before this command. It prints nothing. */
 bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key);
+/* The ID of a note in `state` that bans the command's name, or NULL. It prints nothing. */
+const uint8_t *br_revoke_ban_of_name(const struct br_revoke *job, struct br_reply state);
+/* Returns whether the `final` notes differ from what was asked for, and says how. */
+bool br_revoke_tell_if_overruled(const struct br_revoke *job);
 /* After an -undo, names the keys that no other note of the agent bans. */
 void br_revoke_tell_freed_keys(const struct br_revoke *job);
 /* After an -undo, names the notes that still ban a key of the member. Returns whether none of its keys is free. */

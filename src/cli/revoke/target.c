@@ -71,13 +71,18 @@ static bool bans_key(struct br_reply note, const uint8_t *key)
     return has_keys_in_force(note) && br_marks_have(br_reply_text(note, "Keys"), key);
 }
 
-bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key)
+static bool is_key_banned_in(struct br_reply state, const uint8_t *key)
 {
-    struct br_replies notes = br_reply_list(job->state, "Notes");
+    struct br_replies notes = br_reply_list(state, "Notes");
     for (size_t i = 0; i < notes.count; i++)
         if (bans_key(notes.items[i], key))
             return true;
     return false;
+}
+
+bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key)
+{
+    return is_key_banned_in(job->state, key);
 }
 
 static bool is_ban_of_name(const struct br_revoke *job, struct br_reply note)
@@ -386,10 +391,10 @@ static bool is_being_lifted(const struct br_revoke *job, struct br_reply note)
 /* Returns whether a note that stays bans this key. */
 static bool tell_remaining_bans_of(const struct br_revoke *job, const uint8_t *key)
 {
-    struct br_replies notes = br_reply_list(job->state, "Notes");
+    struct br_replies notes = br_reply_list(job->final, "Notes");
     bool is_banned = false;
     for (size_t i = 0; i < notes.count; i++) {
-        if (is_being_lifted(job, notes.items[i]) || !bans_key(notes.items[i], key))
+        if (!bans_key(notes.items[i], key))
             continue;
         const char *id = BR_MARK_TEXT(br_reply_text(notes.items[i], "ID").data);
         br_cli_line(job->cli, "Another note still bans the key %s, so a host with that key stays out.\n"
@@ -444,4 +449,52 @@ bool br_revoke_tell_remaining_bans(const struct br_revoke *job)
     br_json_close(&job->cli->json);
     br_blob_release(&keys);
     return are_all_banned;
+}
+
+const uint8_t *br_revoke_ban_of_name(const struct br_revoke *job, struct br_reply state)
+{
+    struct br_replies notes = br_reply_list(state, "Notes");
+    struct bruit_bytes name = job->freed.size > 0 ? job->freed : br_bytes_string(job->name);
+    for (size_t i = 0; i < notes.count && name.size > 0; i++)
+        if (br_reply_is(notes.items[i], "State", "revoked") &&
+            br_tls_names_equal(br_reply_text(notes.items[i], "Name"), name))
+            return br_reply_text(notes.items[i], "ID").data;
+    return NULL;
+}
+
+static bool does_own_note_end_as(const struct br_revoke *job, const char *state)
+{
+    struct br_replies notes = br_reply_list(job->final, "Notes");
+    for (size_t i = 0; i < notes.count; i++)
+        if (br_bytes_equal(br_reply_text(notes.items[i], "ID"), br_bytes(job->id, sizeof job->id)))
+            return br_reply_is(notes.items[i], "State", state);
+    return false;
+}
+
+/* Returns NULL, or what is not as asked. A ban of a name may hold by another note, since a repeat replaces ours. */
+static const char *judge_final_notes(const struct br_revoke *job)
+{
+    if (job->crl.size > 0)
+        return does_own_note_end_as(job, "revoked") ? NULL : "the CRL has been undone, or replaced by a newer one";
+    bool is_name_banned = br_revoke_ban_of_name(job, job->final) != NULL;
+    if (is_name_banned == br_revoke_is_lift(job))
+        return is_name_banned ? "another note bans the name" : "the name is free again";
+    for (size_t at = 0; at < job->keys.size; at += BRUIT_TLS_MARK_SIZE)
+        if (!is_key_banned_in(job->final, job->keys.data + at))
+            return "a key that was to be banned is free";
+    if (job->options->readmit && is_key_banned_in(job->final, job->member.marks.data))
+        return "another note bans the key of the new certificate";
+    if (job->options->readmit && !does_own_note_end_as(job, "readmitted"))
+        return "the readmission has been undone";
+    return NULL;
+}
+
+/* Members confirm that they have a note, also one that another has ended. Only the notes tell what holds. */
+bool br_revoke_tell_if_overruled(const struct br_revoke *job)
+{
+    const char *wrong = judge_final_notes(job);
+    br_json_bool(&job->cli->json, "overruled", wrong != NULL);
+    if (wrong != NULL)
+        br_cli_line(job->cli, "But this is overruled: %s.\n  \"bruit revoke -list\" shows what holds now.", wrong);
+    return wrong != NULL;
 }
