@@ -580,7 +580,7 @@ def test_a_note_that_only_one_agent_has_is_no_success(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta, gamma, delta = trusting_cluster(lab, root, 4)
     same(alpha.revoke(root, "delta")["alone"], False)
-    delta.says(2, "Only this agent has it", "revoke", "-signer=" + root.certificate, "-timeout=200ms", "beta")
+    delta.says(2, "Only this agent has confirmed it", "revoke", "-signer=" + root.certificate, "-timeout=200ms", "beta")
     newcomer = Peer(lab, "epsilon", [root], root.issue("epsilon"))
     result = newcomer.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
     same((result["alone"], result["complete"]), (True, False))

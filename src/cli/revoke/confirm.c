@@ -295,7 +295,8 @@ static bool tell_if_alone(const struct outcome *outcome, size_t confirmed)
     br_json_bool(&outcome->job->cli->json, "alone", is_alone || is_minority || outcome->may_lack_members);
     if (is_alone)
         br_cli_line(outcome->job->cli,
-                    "Only this agent has it. It may be cut off or revoked, or not have joined yet.\n"
+                    "Only this agent has confirmed it. It may be cut off or revoked, or not have joined yet,\n"
+                    "  or its certificate has expired. Others may have the note: see \"bruit revoke -list\" there.\n"
                     "  Repeat this at another member. This agent passes it on whenever it gets back in.");
     else if (is_minority)
         br_cli_line(outcome->job->cli, "No majority has it. This agent may be cut off from the others.\n"
