@@ -257,8 +257,8 @@ def take_step(cluster: Cluster, verdict: str, **settings: Any) -> None:
 
 def measure_move(cluster: Cluster, rows: Rows) -> None:
     with traffic(cluster, "a new key or authority", KEY, rows):
-        take_step(cluster, "No faults", decrypt_keys=[NEW_KEY])
-        take_step(cluster, "No faults", encrypt_key=NEW_KEY, decrypt_keys=[OLD_KEY])
+        take_step(cluster, "that answer have the same", decrypt_keys=[NEW_KEY])
+        take_step(cluster, "that answer have the same", encrypt_key=NEW_KEY, decrypt_keys=[OLD_KEY])
         take_step(cluster, "No faults", decrypt_keys=[])
     with traffic(cluster, "the move to TLS", TLS, rows):
         take_step(cluster, "go on with send", tls_mode="accept")
