@@ -388,7 +388,7 @@ static void recall_untied(struct br_local_service *service, const char *identity
         (void)snprintf(service->untied_process, sizeof service->untied_process, "%s", identity);
 }
 
-/* The identity of the process that the check with this ID had, whatever kind of tie it was. */
+/* Returns the saved identity of this check's process. The file keeps a wrapper's command apart from other ties. */
 static const char *former_process(const json_t *saved, const char *id)
 {
     const json_t *commands = json_object_get(saved, "commands");

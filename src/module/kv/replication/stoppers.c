@@ -38,7 +38,7 @@ void br_kv_review_stoppers(struct br_kv *kv)
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     struct br_kv_handover *h = &kv->handover;
     struct bruit_status_member member;
-    if (bruit_status_count(engine) == 0) /* without that module, nobody is ever given up */
+    if (bruit_status_count(engine) == 0) /* only the status module can report a force-leave */
         return;
     for (uint32_t i = 0; i < h->stopper_capacity; i++)
         if (h->stoppers[i].is_away &&
