@@ -84,7 +84,10 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
     if (!br_claim_is_fit(engine, alive) || br_addr_make(&addr, alive->addr, alive->port) != 0)
         return true;
     br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation);
-    if (partner != NULL)
-        br_hearsay_ask_to_refute(engine, alive->node, partner, former.incarnation);
+    if (partner == NULL)
+        return true;
+    BR_TRACE(&engine->core.tracer, end_recalled, .partner = *partner, .node = alive->node,
+             .incarnation = former.incarnation);
+    br_hearsay_ask_to_refute(engine, alive->node, partner, former.incarnation);
     return true;
 }

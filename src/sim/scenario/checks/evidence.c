@@ -4,7 +4,8 @@
  * If an engine reports that a member failed, its trace must contain `declared` at this moment (its own suspicion
  * ended, or another member said so). If the verdict was its own, it must also contain `suspicion_expired` (then or
  * before, because the message may come back to it) and `suspected`. And some engine must have recorded a failed probe
- * of this member. With heartbeats each engine decides alone, and `heart_silent` is the only evidence needed.
+ * of this member, or that it has told a partner of the member's earlier end, which may have been a leave.
+ * With heartbeats each engine decides alone, and `heart_silent` is the only evidence needed.
  * With watching, an own verdict rests on an examination, a roll call, or the new life of the member instead.
  */
 #include "sim/scenario/checks/pairs.h"
@@ -25,7 +26,7 @@ struct cell {
 
 struct evidence {
     struct br_pairs *cells;
-    bool is_probed[]; /* by subject: somebody's probe of it failed */
+    bool is_probed[]; /* by subject: somebody's probe of it failed, or somebody has recalled its end */
 };
 
 static int begin(struct br_run *run, void **state)
@@ -69,6 +70,13 @@ static bool is_same(struct bruit_bytes a, struct bruit_bytes b)
     return a.size == b.size && memcmp(a.data, b.data, a.size) == 0;
 }
 
+static void note_probed(struct br_run *run, struct evidence *evidence, struct bruit_bytes name)
+{
+    uint32_t about = bruit_sim_named(run->sim, name);
+    if (about != BRUIT_SIM_NOBODY)
+        evidence->is_probed[about] = true;
+}
+
 static void note_examined(struct br_run *run, struct evidence *evidence, uint32_t node,
                           struct bruit_bytes name)
 {
@@ -92,9 +100,10 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         evidence->is_probed[bruit_sim_named(run->sim, fields->node)] = true;
     } else if (record->id == br_trace_id_probe_failed) {
         const struct br_trace_probe_failed *fields = record->fields;
-        uint32_t about = bruit_sim_named(run->sim, fields->node);
-        if (about != BRUIT_SIM_NOBODY)
-            evidence->is_probed[about] = true;
+        note_probed(run, evidence, fields->node);
+    } else if (record->id == br_trace_id_end_recalled) {
+        const struct br_trace_end_recalled *fields = record->fields;
+        note_probed(run, evidence, fields->node);
     } else if (record->id == br_trace_id_examining) {
         const struct br_trace_examining *fields = record->fields;
         note_examined(run, evidence, node, fields->node);
