@@ -31,13 +31,21 @@ static int begin_outage(struct br_run *run, void **state)
     return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
+static bool shows_crash(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct bruit_status_member member;
+    return br_truth_runs(run, observer) &&
+           bruit_status_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject), &member) == 0 &&
+           (member.cause == BRUIT_CAUSE_CRASHED || member.cause == BRUIT_CAUSE_RESTARTED);
+}
+
 /* Only "after a crash, and after an announced restart that takes longer", do services keep their state. */
 static bruit_time grace_of(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    struct bruit_status_member member;
-    bool has_crashed =
-        bruit_status_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject), &member) == 0 &&
-        (member.cause == BRUIT_CAUSE_CRASHED || member.cause == BRUIT_CAUSE_RESTARTED);
+    bool has_crashed = shows_crash(run, observer, subject);
+    /* A node that shares the grace of another keeps the cause under which it has listed the subject before. */
+    for (uint32_t other = 0; other < run->count && !br_truth_pair(run, observer, subject)->is_witness; other++)
+        has_crashed |= shows_crash(run, other, subject);
     /* An observer that has not got to know the last process goes by the announcement of an earlier one. */
     bool has_announced = run->nodes[subject].has_announced || (run->truth->nodes[subject].has_ever_announced &&
                                                                !br_truth_pair(run, observer, subject)->is_witness);
