@@ -228,6 +228,18 @@ static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owne
         enter_owner_phase(kv, owner, is_given_up ? OWNER_GIVEN_UP : OWNER_ENDED);
 }
 
+/*
+ * With probes alone, a cut may end before we have failed enough members to know of it. But the relays of our probes are
+ * silent too meanwhile, which soon gives us the worst local health.
+ */
+static bool may_be_in_minority(const struct br_kv *kv)
+{
+    struct bruit_stats stats;
+    bruit_stats_get(bruit_host_engine(kv->host), &stats);
+    return br_kv_is_in_minority(kv) ||
+           (stats.health > 0 && stats.health + 1 == bruit_host_config(kv->host)->awareness_max);
+}
+
 static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *owner)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
@@ -245,7 +257,7 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     }
     owner->has_left = status == BRUIT_STATUS_LEFT;
     /* In a majority the grace runs on while we wait for the answers that end the doubt. */
-    if (is_stranger || (is_in_doubt && br_kv_is_in_minority(kv)))
+    if (is_stranger || (is_in_doubt && may_be_in_minority(kv)))
         count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
     if (owner->phase == OWNER_GRACE && !is_in_doubt && has_phase_lasted(kv, owner, kv->options.owner_grace))
         enter_owner_phase(kv, owner, OWNER_ENDED);
