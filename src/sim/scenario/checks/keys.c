@@ -188,6 +188,9 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         bool may_stay = fits_any_process && !is_kept && !copy->is_owed_when_synced;
         if ((!value->may_end || value->is_after_leave) && !ledger->was_stopping[node] && !may_stay)
             value->owner_replaced = br_run_now(run);
+        /* A predecessor may have found it, and have lost its disk before it could remove it. */
+        if (may_stay && !has_disk)
+            value->owner_replaced = BRUIT_NEVER;
         value->is_after_leave = false;
         value->may_end = true;
     }
