@@ -118,6 +118,20 @@ def test_an_empty_agent_says_which_seed_refuses_it(lab: Any) -> None:
 
 
 @discovery(long=True)
+def test_an_agent_with_a_disk_stays_unready_while_its_lookup_runs(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    Node(lab, "other", join=node)
+    node.put("kv/color", "red")
+    lab.agree()
+    node.leave("rpc")
+    node.flags += ["-retry-join=exec://sleep 100"] * 4  # each command has a time limit, and they run in turn
+    node.start()
+    until(lambda: node.log_since(0, "Not ready"), 60, "the end of the wait for a sync")
+    ready = node.get("bruit/ready")
+    same((ready.status, ready.json["Synced"], "gets no answer" in ready.json["Why"]), (503, True, True))
+
+
+@discovery(long=True)
 def test_an_agent_with_a_disk_stays_unready_while_its_seed_refuses_it(lab: Any) -> None:
     seed = Node(lab, "seed")
     node = Node(lab, flags=["-data-dir=" + folder(lab), "-retry-join=" + seed.gossip_address, "-retry-interval=1s"])

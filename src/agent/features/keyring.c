@@ -265,9 +265,10 @@ static bool has_nobody_to_lose(struct br_agent *agent)
 {
     struct bruit_status_counts counts;
     bruit_status_counts(agent->engine, &counts);
+    bool has_obstacle = br_search_obstacle(agent->engine).is_certain;
     if (bruit_member_alive_count(agent->engine) > 1)
-        return br_readiness_is_shut_out(agent); /* its company has the same wrong key */
-    return counts.failed == 0 || br_search_obstacle(agent->engine).is_certain;
+        return has_obstacle && br_readiness_is_shut_out(agent); /* its company has the same wrong key */
+    return counts.failed == 0 || has_obstacle;
 }
 
 /* Returns why the ring cannot become that of the file now, or NULL. */

@@ -28,6 +28,12 @@ struct readiness {
     bool was_ready;
 };
 
+/* A lookup that still runs counts too. It may fail, or find a seed that refuses us, and readiness is not taken back. */
+static bool has_obstacle_for(struct br_agent *agent, bruit_time duration)
+{
+    return br_search_obstacle(agent->engine).until > br_agent_now(agent) + duration;
+}
+
 /* Any company is too little: two agents with the same wrong key find each other. */
 static bool is_in_majority(const struct br_agent *agent)
 {
@@ -44,8 +50,7 @@ static bool is_in_majority(const struct br_agent *agent)
 bool br_readiness_is_shut_out(struct br_agent *agent)
 {
     const struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
-    return !readiness->was_ready && !agent->options.start_empty && br_search_obstacle(agent->engine).is_certain &&
-           !is_in_majority(agent);
+    return !readiness->was_ready && !agent->options.start_empty && has_obstacle_for(agent, 0) && !is_in_majority(agent);
 }
 
 static bool is_ready(struct br_agent *agent)
@@ -76,7 +81,7 @@ static void on_readiness_event(struct br_agent *agent, const struct bruit_event 
     if (event->type != BRUIT_EVENT_KV_SYNCED)
         return;
     BR_LOG(agent, INFO, "Synced: reads are answered now");
-    if (!is_ready(agent))
+    if (!is_ready(agent) && has_obstacle_for(agent, BRUIT_SECOND)) /* an answered lookup lingers for a moment */
         BR_LOG(agent, WARN, "Not ready, because this agent reaches no majority and %.*s",
                BR_PRINT_BYTES(br_search_obstacle(agent->engine).why));
     br_agent_start_timer(agent, &readiness->retry_timer, on_retry_timer, 0);
@@ -136,7 +141,8 @@ static void serve_readiness(struct br_http_request *request)
     br_json_bool(&request->json, "Synced", br_agent_is_synced(request->agent));
     if (bruit_kv_is_held_back(request->agent->engine, why, sizeof why))
         br_json_string(&request->json, "Why", why);
-    else if (request->status == 503 && br_search_obstacle(request->agent->engine).is_certain)
+    else if (request->status == 503 &&
+             (br_agent_is_synced(request->agent) || br_search_obstacle(request->agent->engine).is_certain))
         br_json_text(&request->json, "Why", br_search_obstacle(request->agent->engine).why);
 }
 
