@@ -6,7 +6,7 @@ import re
 import threading
 from typing import Any
 
-from harness import discovery, same
+from harness import discovery, folder, same
 
 KEYS = pathlib.Path(__file__).parents[2] / "src/agent/config/consul_keys.def"
 
@@ -45,6 +45,15 @@ ENTERPRISE = {"audit.enabled", "partition"}
 AUTO_ENCRYPT = {"AutoEncryptTLS": True, "HTTPSAddrs": ["tcp://127.0.0.1:8501"]}
 
 
+def mock_consul(lab: Any, answers: Any) -> http.server.HTTPServer:
+    class Consul(http.server.BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            body = json.dumps(answers.get(self.path[4:].split("?")[0], [])).encode()
+            self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+    return http.server.HTTPServer((lab.block.address(1), 8500), Consul)
+
+
 def refused_keys() -> Any:
     rows = re.findall(r'^REFUSED(?:_IF)?\(((?:"[^"]*"\s*)+),', KEYS.read_text(), re.MULTILINE)
     return {key for row in rows for key in row.replace('"', " ").split()}
@@ -55,11 +64,6 @@ def test_preflight_blocks_each_running_setting_that_the_start_refuses(lab: Any) 
     same(sorted(refused_keys() ^ (set(" ".join(SHOWN).split()) | ENTERPRISE)), [])
     answers: Any = {"catalog/services": {}, "catalog/datacenters": ["dc1"]}
 
-    class Consul(http.server.BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            body = json.dumps(answers.get(self.path[4:].split("?")[0], [])).encode()
-            self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
-
     def verdict(settings: Any) -> Any:
         answers["agent/self"] = {"Config": {"NodeName": "a", "Datacenter": "dc1"},
                                  "DebugConfig": {"DevMode": True, "ACLsEnabled": False, **settings}}
@@ -67,10 +71,33 @@ def test_preflight_blocks_each_running_setting_that_the_start_refuses(lab: Any) 
                                    "/dev/null")
         return code, "is refused" in out or "ACLs are on" in out
 
-    with http.server.HTTPServer((lab.block.address(1), 8500), Consul) as server:
+    with mock_consul(lab, answers) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         same([shown for shown in (*SHOWN.values(), AUTO_ENCRYPT) if verdict(shown) != (2, True)], [])
         for harmless in ({"AutoEncryptTLS": True}, {**AUTO_ENCRYPT, "TLS": {"HTTPS": {"CertFile": "a.pem"}}},
                          {"AutoConfig": {"Enabled": False}, "Cloud": {"ResourceID": "", "ClientSecret": "hidden"}}):
             same(verdict(harmless), (0, False))
+        server.shutdown()
+
+
+@discovery()
+def test_preflight_judges_the_values_of_files_that_the_running_agent_does_not_have(lab: Any) -> None:
+    answers: Any = {"catalog/services": {}, "catalog/datacenters": ["dc1"], "agent/self": {
+        "Config": {"NodeName": "a", "Datacenter": "dc1"}, "Stats": {"serf_lan": {"encrypted": "true"}},
+        "DebugConfig": {"DevMode": True, "ACLsEnabled": False, "Datacenter": "dc1"}}}
+    data = pathlib.Path(folder(lab))
+    (data / "serf").mkdir(parents=True)
+    (data / "serf/local.keyring").write_text('["Z2dnZ2dnZ2dnZ2dnZ2dnZw=="]')
+
+    def verdict(text: str, words: str) -> Any:
+        (data / "a.hcl").write_text(f'data_dir = "{data}"\n{text}\n')
+        code, out, _ = lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500",
+                                   str(data / "a.hcl"))
+        return code == 0, words in out
+
+    with mock_consul(lab, answers) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        same(verdict('encrypt = "changeme"', "is no key"), (False, True))
+        same(verdict('datacenter = "far"\nprimary_datacenter = "dc1"', "is refused"), (False, True))
+        same(verdict("verify_outgoing = true", "overrides"), (True, False))
         server.shutdown()

@@ -197,6 +197,8 @@ bool br_invocation_validate(struct br_invocation *call, struct br_trial_start st
             br_dropin_warn_of_gossip(&options);
         if (is_valid && start.inspect != NULL)
             start.inspect(start.context, &options);
+        if (start.settings != NULL)
+            *start.settings = json_incref(options.consul);
         br_options_release(&options);
     }
     free(words.items);

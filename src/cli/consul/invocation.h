@@ -91,6 +91,7 @@ struct br_trial_start {
     br_options_note_fn note;                                          /* gets the warnings */
     void (*inspect)(void *context, const struct br_options *options); /* gets valid options; may be NULL */
     void *context;
+    json_t **settings; /* gets a reference to Consul's settings as they were read, also if they are refused; or NULL */
 };
 
 /* agent.c: makes the checks of such a start. Returns false with sentences in call->why. */

@@ -108,20 +108,28 @@ static void print_running_sockets(struct br_blob *out, const json_t *addresses, 
     br_blob_release(&sockets);
 }
 
-/* Writes one line of HCL: all that the agent runs with, or only what its files may rely on. */
-static void print_running_settings(struct br_blob *out, const json_t *self, bool is_for_files)
+static bool is_set_by_file(const json_t *settings, const char *key)
+{
+    return br_schema_has(json_object_get(settings, key), "line");
+}
+
+/*
+ * Writes one line of HCL: all that the agent runs with, or only what its files may rely on. It overrides the files, so
+ * it leaves out what a file has set in `spared`, which may be NULL.
+ */
+static void print_running_settings(struct br_blob *out, const json_t *self, bool is_for_files, const json_t *spared)
 {
     const json_t *config = json_object_get(self, "DebugConfig"),
                  *gossip = json_object_get(json_object_get(self, "Stats"), "serf_lan");
     /* Consul hides its key. Some settings are refused without any, so one of zeros stands in for it. */
-    if (strcmp(br_schema_text(gossip, "encrypted"), "true") == 0)
+    if (strcmp(br_schema_text(gossip, "encrypted"), "true") == 0 && !is_set_by_file(spared, "encrypt"))
         br_blob_text(out, "encrypt = \"AAAAAAAAAAAAAAAAAAAAAA==\" ");
     for (size_t i = 0; i < sizeof running_settings / sizeof running_settings[0]; i++) {
         const struct running_setting *setting = &running_settings[i];
         /* Consul's -dev turns the mesh on, and bruit's does not. */
         bool is_implied =
             json_is_true(json_object_get(config, "DevMode")) && strcmp(setting->field, "ConnectEnabled") == 0;
-        if (!is_implied && (setting->affects_files || !is_for_files))
+        if (!is_implied && (setting->affects_files || !is_for_files) && !is_set_by_file(spared, setting->key))
             print_running_setting(out, setting->key, find_running_field(config, setting->field));
     }
     if (is_for_files)
@@ -150,11 +158,16 @@ static void keep_start_error(void *preflight, const char *sentence)
         block_start(preflight, sentence + 7);
 }
 
+/* A warning about a value of ours, such as the key of zeros, says nothing about the files. */
 static void keep_start_warning(void *preflight, const char *sentence)
 {
-    if (strncmp(sentence, "Warning: ", 9) == 0)
+    if (strncmp(sentence, "Warning: ", 9) == 0 && strstr(sentence, OUR_PLACE) == NULL)
         br_preflight_note(preflight, "%s", sentence + 9);
-    keep_start_error(preflight, sentence);
+}
+
+static void ignore_start_note(void *context, const char *sentence)
+{
+    (void)context, (void)sentence;
 }
 
 /* The counts are for has_unread_definitions(). */
@@ -176,10 +189,10 @@ static void inspect_start(void *context, const struct br_options *options)
 static void try_start(struct br_preflight *preflight, const json_t *self, struct br_values paths)
 {
     struct br_blob hcl = BR_BLOB_EMPTY;
-    print_running_settings(&hcl, self, paths.count > 0);
+    print_running_settings(&hcl, self, paths.count > 0, NULL);
     struct br_trial_start start = {.paths = paths,
                                    .hcl = br_blob_string(&hcl),
-                                   .note = paths.count > 0 ? keep_start_warning : keep_start_error,
+                                   .note = keep_start_error,
                                    .inspect = inspect_start,
                                    .context = preflight};
     bool is_valid = br_invocation_validate(preflight->call, start);
@@ -187,6 +200,29 @@ static void try_start(struct br_preflight *preflight, const json_t *self, struct
         const char *line = strsep(&rest, "\n");
         block_start(preflight, line + strspn(line, " "));
     }
+    br_blob_release(&hcl);
+}
+
+/*
+ * A running value that differs from that of a file comes from a flag, or the file has changed since Consul's start.
+ * Consul does not tell which. So this tries the files with their own values, and keeps their warnings.
+ */
+static void try_values_of_files(struct br_preflight *preflight, const json_t *self, struct br_values paths)
+{
+    json_t *settings = NULL;
+    struct br_blob hcl = BR_BLOB_EMPTY;
+    struct br_trial_start start = {.paths = paths, .note = ignore_start_note, .settings = &settings};
+    (void)br_invocation_validate(preflight->call, start); /* only to learn what they set */
+    print_running_settings(&hcl, self, true, settings);
+    start = (struct br_trial_start){
+        .paths = paths, .hcl = br_blob_string(&hcl), .note = keep_start_warning, .context = preflight};
+    bool is_valid = br_invocation_validate(preflight->call, start);
+    for (char *rest = preflight->call->why; !is_valid && !preflight->is_blocked && rest != NULL;) {
+        const char *line = strsep(&rest, "\n");
+        br_preflight_doubt(preflight, "unless a flag overrides the files, bruit does not start: %s",
+                           line + strspn(line, " "));
+    }
+    json_decref(settings);
     br_blob_release(&hcl);
 }
 
@@ -209,8 +245,10 @@ static bool check_files(struct br_preflight *preflight, const json_t *self, stru
             br_preflight_doubt(preflight, "cannot read '%.300s': %s", paths.items[i], strerror(errno));
     if (paths.count == 0)
         br_preflight_doubt(preflight, "none were read: name the agent's files or folders, or /dev/null if it has none");
-    else if (!preflight->is_unknown)
+    if (!preflight->is_unknown) {
         try_start(preflight, self, paths);
+        try_values_of_files(preflight, self, paths);
+    }
     if (!preflight->is_unknown && !preflight->is_blocked && has_unread_definitions(preflight, self))
         br_preflight_doubt(preflight, "the agent has services, checks or watches from files that were not read");
     bool is_good = !preflight->is_unknown && !preflight->is_blocked;
@@ -275,11 +313,6 @@ static void rehearse_takeover(void *context, const struct br_options *options)
     }
 }
 
-static void ignore_start_note(void *context, const char *sentence)
-{
-    (void)context, (void)sentence;
-}
-
 /* On another host, or from another working directory, the same path may lead to another agent's folder. */
 static bool is_folder_of_agent(const char *data_dir, const json_t *config, char *why)
 {
@@ -304,9 +337,9 @@ static void try_takeover(struct rehearsal *rehearsal, const json_t *self, struct
 {
     struct br_invocation *call = rehearsal->preflight->call;
     struct br_blob hcl = BR_BLOB_EMPTY;
-    print_running_settings(&hcl, self, true);
+    print_running_settings(&hcl, self, true, NULL);
     struct br_trial_start start = {paths, br_blob_string(&hcl), ignore_start_note, rehearse_takeover,
-                                   rehearsal};
+                                   rehearsal, NULL};
     bool is_done = br_invocation_validate(call, start);
     start.paths.count = 0;
     if (!is_done && !br_invocation_validate(call, start))
@@ -373,9 +406,9 @@ void br_preflight_read_limits(struct br_preflight *preflight, const json_t *self
     struct br_blob hcl = BR_BLOB_EMPTY;
     bruit_kv_options_default(&defaults);
     preflight->kv_memory = defaults.bytes_max;
-    print_running_settings(&hcl, self, true);
+    print_running_settings(&hcl, self, true, NULL);
     struct br_trial_start start = {find_config_paths(preflight->call, &folder), br_blob_string(&hcl),
-                                   ignore_start_note, keep_limits, preflight};
+                                   ignore_start_note, keep_limits, preflight, NULL};
     (void)br_invocation_validate(preflight->call, start); /* check_files() reports a refusal */
     br_blob_release(&hcl);
 }
