@@ -3,6 +3,7 @@
 
 #include "agent/config/cautions.h"
 #include "agent/config/listen.h"
+#include "agent/config/network.h"
 #include "agent/disk/saved.h"
 #include "agent/dns/zone.h"
 #include "agent/http/feature.h"
@@ -10,6 +11,7 @@
 #include "agent/service/state.h"
 #include "agent/trust/files.h"
 #include "cli/readable.h"
+#include "codec/addr.h"
 #include "text/libc.h"
 
 #include <errno.h>
@@ -24,6 +26,33 @@ static int check_rpc_options(struct br_options *options, char *why)
         options->files.warn(options->files.context, why);
     }
     return error;
+}
+
+/* Returns whether other hosts reach one of these addresses. `endpoints` is valid, or NULL. */
+static bool find_exposed_endpoint(const struct br_options *options, const char *endpoints, uint16_t port,
+                                  char out[BRUIT_ADDR_TEXT_MAX])
+{
+    char why[BR_WHY_MAX];
+    struct br_listen_addrs addrs;
+    if (endpoints == NULL || endpoints[0] == 0 || br_options_listen_addrs(options, endpoints, port, &addrs, why) != 0)
+        return false;
+    for (size_t i = 0; i < addrs.count; i++) {
+        br_addr_format(&addrs.items[i], out);
+        if (!br_network_is_loopback(&addrs.items[i]))
+            return true;
+    }
+    return false;
+}
+
+static void warn_of_exposed_http(const struct br_options *options)
+{
+    char addr[BRUIT_ADDR_TEXT_MAX], warning[BR_WHY_MAX];
+    const char *https = options->https_client_ca_file == NULL ? options->https_addr : NULL;
+    if (options->http_token_file != NULL || !(find_exposed_endpoint(options, options->http_addr, 8500, addr) ||
+                                              find_exposed_endpoint(options, https, 8501, addr)))
+        return;
+    (void)snprintf(warning, sizeof warning, "Warning: " BR_OPEN_HTTP_WARNING, addr);
+    options->files.warn(options->files.context, options->http_open ? warning : "Warning: " BR_CLOSED_HTTP_WARNING);
 }
 
 static int check_dns_options(const struct br_options *options, char *why)
@@ -188,6 +217,7 @@ int br_validate_options(struct br_options *options, br_options_note_fn note, voi
         error = check_late_mistakes(options, why);
     if (error != 0)
         return error;
+    warn_of_exposed_http(options);
     br_note_unreadable_files(options, note, context);
     note_missing_file(options, note, context);
     if (br_local_validate_options(&nothing, options, why) == 0)

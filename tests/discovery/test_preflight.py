@@ -101,3 +101,21 @@ def test_preflight_judges_the_values_of_files_that_the_running_agent_does_not_ha
         same(verdict('datacenter = "far"\nprimary_datacenter = "dc1"', "is refused"), (False, True))
         same(verdict("verify_outgoing = true", "overrides"), (True, False))
         server.shutdown()
+
+
+@discovery()
+def test_validate_gives_the_warnings_of_the_start(lab: Any) -> None:
+    data = pathlib.Path(folder(lab))
+    (data / "serf").mkdir(parents=True)
+    (data / "serf/local.keyring").write_text('["Z2dnZ2dnZ2dnZ2dnZ2dnZw=="]')
+    for text, words, is_wanted in (
+            ("encrypt_verify_incoming = false", "every host may join without it", True),
+            ("encrypt_verify_incoming = false\nverify_outgoing = true", "whoever has the gossip key", False),
+            ("encrypt_verify_outgoing = false", "sent in the clear", True),
+            ('encrypt = "AAAAAAAAAAAAAAAAAAAAAA=="', "overrides", True),
+            ('encrypt = "Z2dnZ2dnZ2dnZ2dnZ2dnZw=="', "Warning", False),
+            ('client_addr = "0.0.0.0"', "without a token", True),
+            ("ports { http = -1 }", "cannot reach this agent", True)):
+        (data / "a.hcl").write_text(f'data_dir = "{data}"\n{text}\n')
+        code, _, error = lab.command("ours", "consul", "validate", str(data / "a.hcl"))
+        same((text, code, words in error), (text, 0, is_wanted))

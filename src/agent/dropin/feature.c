@@ -3,6 +3,7 @@
 
 #include "agent/config/changes.h"
 #include "agent/config/cautions.h"
+#include "agent/disk/saved.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"
 #include "base/time.h"
@@ -19,6 +20,10 @@
 #define KEY_OVERRIDDEN                                                                                       \
     "The keyring in data_dir overrides it. Change the key with \"consul keyring\", then write the key in use " \
     "here, and reload."
+
+#define NO_RPC                                                                                                    \
+    "bruit's own commands, such as \"bruit doctor\", cannot reach this agent, because they would bypass the limits " \
+    "on HTTP. Set rpc_auth to admit them with that token, or rpc_addr to admit every local user"
 
 struct dropin {
     bruit_time started_at;
@@ -72,7 +77,7 @@ static int prepare_gossip(struct br_agent *agent, struct br_engine_setup *setup)
     return 0;
 }
 
-void br_dropin_warn_of_gossip(const struct br_options *options)
+static void warn_of_gossip(const struct br_options *options)
 {
     char sentence[BR_WHY_MAX];
     struct bruit_config config;
@@ -87,15 +92,57 @@ void br_dropin_warn_of_gossip(const struct br_options *options)
     options->files.warn(options->files.context, sentence);
 }
 
-static bool is_key_in_use(const struct br_agent *agent, const char *text)
+static bool is_key_in_use(struct bruit_bytes in_use, const char *text)
 {
     char why[BR_WHY_MAX];
     uint8_t key[BRUIT_KEY_MAX];
     size_t size = sizeof key;
     bool is_used = br_base64_decode(text, key, &size, why) == 0 && size <= sizeof key &&
-                   br_bytes_equal(br_bytes(key, size), bruit_key_get(agent->engine, 0));
+                   br_bytes_equal(br_bytes(key, size), in_use);
     explicit_bzero(key, sizeof key);
     return is_used;
+}
+
+/* For the start, a reload and `validate`. `running` are the settings in force. `in_use` is empty if it is not known. */
+static void note_key_settings(struct br_options *options, const json_t *running, bool has_key,
+                              struct bruit_bytes in_use)
+{
+    const char *key = br_setting_text(options->consul, "encrypt");
+    bool is_other = !has_key || (in_use.size > 0 && !is_key_in_use(in_use, key));
+    if (key[0] != 0 && options->keyring_file != NULL && is_other)
+        br_setting_warn_no_effect(options, "encrypt",
+                                  has_key ? KEY_OVERRIDDEN : "Only a restart switches encryption on.");
+    if (has_key && !br_setting_is_on(running, "encrypt_verify_incoming"))
+        br_options_note_no_effect(options, "encrypt, for what is received", "the gossip key, for what is received,",
+                                  "With encrypt_verify_incoming = false, every host may join without it. Remove "
+                                  "that once all agents encrypt, and restart.");
+    if (has_key && !br_setting_is_on(running, "encrypt_verify_outgoing"))
+        br_options_note_no_effect(options, "encrypt, for what is sent", "the gossip key, for what is sent,",
+                                  "With encrypt_verify_outgoing = false, gossip is sent in the clear. Remove that "
+                                  "once all agents have the key, and restart.");
+}
+
+/* Reads the keyring with which the agent would start: its own, or else Consul's. Returns whether there is one. */
+static bool read_stored_keyring(const struct br_options *options, struct br_keyring_file *out)
+{
+    char theirs[PATH_MAX], why[BR_WHY_MAX];
+    if (options->keyring_file == NULL)
+        return false;
+    (void)snprintf(theirs, sizeof theirs, "%s/" BR_DROPIN_THEIR_KEYRING, br_setting_text(options->consul, "data_dir"));
+    const char *path = access(options->keyring_file, F_OK) == 0 ? options->keyring_file : theirs;
+    return br_keyring_file_read(path, out, why) == 0;
+}
+
+void br_dropin_warn_like_start(struct br_options *options)
+{
+    struct br_keyring_file keyring;
+    bool is_stored = read_stored_keyring(options, &keyring);
+    warn_of_gossip(options);
+    note_key_settings(options, options->consul, options->encrypt != NULL || options->keyring_file != NULL,
+                      is_stored ? br_bytes(keyring.keys[0].bytes, keyring.keys[0].size) : br_bytes_text(""));
+    explicit_bzero(&keyring, sizeof keyring);
+    if (options->rpc_use == BR_RPC_OFF)
+        options->files.warn(options->files.context, "Warning: " NO_RPC);
 }
 
 /* The rows, by one of their keys, that a reload applies, or whose value changes nothing. */
@@ -167,7 +214,6 @@ void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *o
     if (running == NULL)
         return;
     const char *key = br_setting_text(options->consul, "encrypt");
-    bool has_key = bruit_key_get(agent->engine, 0).size > 0;
     struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
     json_decref(dropin->encrypt);
     dropin->encrypt = key[0] == 0 ? NULL : json_string(key); /* without memory, only a reload warns */
@@ -175,17 +221,7 @@ void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *o
         note_settings_of_start(&agent->options, options);
         keep_datacenter_tag(&agent->options, options);
     }
-    if (key[0] != 0 && options->keyring_file != NULL && !is_key_in_use(agent, key))
-        br_setting_warn_no_effect(options, "encrypt",
-                                  has_key ? KEY_OVERRIDDEN : "Only a restart switches encryption on.");
-    if (has_key && !br_setting_is_on(running, "encrypt_verify_incoming"))
-        br_options_note_no_effect(options, "encrypt, for what is received", "the gossip key, for what is received,",
-                                  "With encrypt_verify_incoming = false, every host may join without it. Remove "
-                                  "that once all agents encrypt, and restart.");
-    if (has_key && !br_setting_is_on(running, "encrypt_verify_outgoing"))
-        br_options_note_no_effect(options, "encrypt, for what is sent", "the gossip key, for what is sent,",
-                                  "With encrypt_verify_outgoing = false, gossip is sent in the clear. Remove that "
-                                  "once all agents have the key, and restart.");
+    note_key_settings(options, running, bruit_key_get(agent->engine, 0).size > 0, bruit_key_get(agent->engine, 0));
 }
 
 void br_dropin_note_keys(struct br_agent *agent)
@@ -193,7 +229,7 @@ void br_dropin_note_keys(struct br_agent *agent)
     const struct dropin *dropin = br_feature_state(agent, &br_feature_dropin);
     if (dropin->encrypt == NULL)
         return;
-    if (is_key_in_use(agent, json_string_value(dropin->encrypt)))
+    if (is_key_in_use(bruit_key_get(agent->engine, 0), json_string_value(dropin->encrypt)))
         (void)json_object_del(agent->options.ineffective, "encrypt"); /* or it had effect before */
     else if (json_object_get(agent->options.ineffective, "encrypt") == NULL)
         br_options_note_no_effect(&agent->options, "encrypt", "'encrypt'", KEY_OVERRIDDEN);
@@ -240,10 +276,7 @@ static void reload_role(struct br_agent *agent, struct br_options *fresh)
 static void explain_missing_rpc(struct br_agent *agent)
 {
     if (agent->options.rpc_use == BR_RPC_OFF)
-        BR_LOG(
-            agent, WARN,
-            "bruit's own commands, such as \"bruit doctor\", cannot reach this agent, because they would bypass "
-            "the limits on HTTP. Set rpc_auth to admit them with that token, or rpc_addr to admit every local user");
+        BR_LOG(agent, WARN, NO_RPC);
 }
 
 static void fini_dropin(struct br_agent *agent)

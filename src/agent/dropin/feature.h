@@ -32,8 +32,8 @@ int br_watches_validate(const struct br_options *options, char why[BR_WHY_MAX]);
  */
 void br_dropin_note_unapplied(const struct br_agent *agent, struct br_options *options);
 
-/* For `validate`: warns through `options` of values in gossip_lan that are harmful, or that would end a start. */
-void br_dropin_warn_of_gossip(const struct br_options *options);
+/* For `validate`: warns through `options` as this feature would at a start, and of a gossip_lan that would end it. */
+void br_dropin_warn_like_start(struct br_options *options);
 
 /* The keyring has changed, so `encrypt` may have lost its effect, or regained it. */
 void br_dropin_note_keys(struct br_agent *agent);

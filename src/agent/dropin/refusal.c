@@ -5,10 +5,6 @@
 
 #include <strings.h>
 
-#define NO_PEER_TLS \
-    "Until tls_mode is require, an agent needs no certificate: whoever has the gossip key may join, and read and " \
-    "write all keys and services."
-
 static bool requires_member_tls(const struct br_options *options)
 {
     return strcmp(br_setting_text(options->consul, "tls_mode"), "require") == 0;
@@ -127,14 +123,20 @@ static bool asks_for_peer_tls(const json_t *settings, const char *name)
 /* Whoever follows the warning and removes verify_incoming must not open HTTPS to all by that. */
 static void note_peer_tls(struct br_options *options, const char *name)
 {
-    char place[BR_WHY_MAX];
+    char place[BR_WHY_MAX], reason[BR_WHY_MAX];
+    bool needs_key = (options->encrypt != NULL || options->keyring_file != NULL) &&
+                     br_setting_is_on(options->consul, "encrypt_verify_incoming");
     bool guards_https = options->https_client_ca_file != NULL &&
                         br_word_is_one_of(name, "verify_incoming|tls.defaults.verify_incoming");
     (void)br_setting_fail(options->consul, name, place, "%s", guards_https ? ", except on HTTPS," : "");
-    br_options_note_no_effect(options, name, place,
-                              guards_https ? NO_PEER_TLS " Do not just remove it: verify_incoming_https keeps HTTPS "
-                                                         "closed to clients without a certificate."
-                                           : NO_PEER_TLS);
+    (void)snprintf(reason, sizeof reason,
+                   "Until tls_mode is require, an agent needs no certificate: %s may join, and read and write all keys "
+                   "and services.%s",
+                   needs_key ? "whoever has the gossip key" : "every host",
+                   guards_https ? " Do not just remove it: verify_incoming_https keeps HTTPS closed to clients without "
+                                  "a certificate."
+                                : "");
+    br_options_note_no_effect(options, name, place, reason);
 }
 
 void br_dropin_note_needless(struct br_options *options)

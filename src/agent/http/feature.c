@@ -1,6 +1,7 @@
 /* -http-addr and -https-addr: serves the routes of all features, and reads -http-token-file. */
 #include "agent/http/feature.h"
 
+#include "agent/config/cautions.h"
 #include "agent/config/json.h"
 #include "agent/config/network.h"
 #include "agent/core/gate.h"
@@ -138,10 +139,7 @@ bool br_agent_warn_of_open_http(struct br_agent *agent)
     char text[BRUIT_ADDR_TEXT_MAX];
     if (!br_agent_is_http_open(agent, text))
         return false;
-    BR_LOG(agent, WARN,
-           "Every host that reaches %s may read and change services and keys, without a token: "
-           "set http_token_file, or keep strangers out with a firewall",
-           text);
+    BR_LOG(agent, WARN, BR_OPEN_HTTP_WARNING, text);
     return true;
 }
 
@@ -157,7 +155,7 @@ static void announce_http(struct br_agent *agent)
     }
     if (!br_agent_warn_of_open_http(agent) && agent->options.http_token_file == NULL &&
         find_exposed_addr(server, &addr))
-        BR_LOG(agent, WARN, "HTTP serves only clients on loopback until you set -http-token-file");
+        BR_LOG(agent, WARN, BR_CLOSED_HTTP_WARNING);
 }
 
 static void stop_http(struct br_agent *agent)

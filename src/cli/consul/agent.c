@@ -194,7 +194,7 @@ bool br_invocation_validate(struct br_invocation *call, struct br_trial_start st
             br_validate_options(&options, start.note, start.context, call->why) == 0 &&
             br_http_socket_validate(&options, call->why) == 0 && br_watches_validate(&options, call->why) == 0;
         if (is_valid)
-            br_dropin_warn_of_gossip(&options);
+            br_dropin_warn_like_start(&options);
         if (is_valid && start.inspect != NULL)
             start.inspect(start.context, &options);
         if (start.settings != NULL)
