@@ -86,10 +86,23 @@ static void test_each_address_has_its_own_rate(void **state)
     assert_int_equal(count_admitted(&guard, "192.0.2.1", BR_HTTP_GET, BRUIT_SECOND), BR_HTTP_RATE);
 }
 
+static void test_a_probe_passes_beside_a_busy_client_of_its_address(void **state)
+{
+    struct br_http_guard guard = {.host_count = 0};
+    struct br_http_attempt probe = attempt_from("192.0.2.1", BR_HTTP_GET);
+    (void)state;
+    probe.is_public = true;
+    assert_int_equal(count_admitted(&guard, "192.0.2.1", BR_HTTP_GET, 0), BR_HTTP_BURST);
+    assert_true(br_http_guard_charge(&guard, &probe, 0));
+    probe.method = 0; /* the guard has refused it */
+    assert_false(br_http_guard_charge(&guard, &probe, 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_other_hosts_need_a_token),
                                        cmocka_unit_test(test_a_mistyped_token_file_grants_nothing),
-                                       cmocka_unit_test(test_each_address_has_its_own_rate)};
+                                       cmocka_unit_test(test_each_address_has_its_own_rate),
+                                       cmocka_unit_test(test_a_probe_passes_beside_a_busy_client_of_its_address)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
