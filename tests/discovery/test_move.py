@@ -221,6 +221,23 @@ overrides
 
 
 @discovery()
+def test_an_import_goes_on_after_429(lab: Any) -> None:
+    statuses, bodies = [200, 429, 429, 200], []
+
+    class Agent(http.server.BaseHTTPRequestHandler):
+        def do_PUT(self) -> None:
+            bodies.append(self.rfile.read(int(self.headers["Content-Length"])))
+            self.wfile.write(b"HTTP/1.0 %d Any\r\nContent-Length: 4\r\n\r\ntrue" % statuses.pop(0))
+
+    with http.server.HTTPServer((lab.block.address(1), 8500), Agent) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        code, out, _ = lab.command("ours", "consul", "kv", "import", f"-http-addr={lab.block.address(1)}:8500",
+                                   '[{"key": "a", "value": "eA=="}, {"key": "b", "value": "eQ=="}]')
+        server.shutdown()
+    same((code, out, bodies), (0, "Imported: a\nImported: b\n", [b"x", b"y", b"y", b"y"]))
+
+
+@discovery()
 def test_preflight_holds_the_store_against_the_limits_of_the_files(lab: Any) -> None:
     """A stand-in answers for Consul, so that no 13 MiB must go through Raft."""
     answers: Any = {

@@ -3,6 +3,7 @@
 
 #include "agent/check/curl.h"
 #include "agent/dropin/watch_config.h"
+#include "cli/clock.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -10,6 +11,10 @@
 
 /* Above the largest listing of keys. */
 #define REPLY_SIZE_MAX ((size_t)1 << 30)
+
+/* The agent's budget for an address refills all the time, so short pauses lose none of the rate. */
+#define REFUSAL_PAUSE (100 * BRUIT_MILLISECOND)
+#define REFUSAL_PATIENCE (60 * BRUIT_SECOND)
 
 void br_invocation_begin(struct br_invocation *call, const char *path, const char *name)
 {
@@ -244,11 +249,21 @@ static long send_request(struct br_invocation *call, const char *method)
 
 #endif
 
+/* A request that got 429 had no effect, so it can be repeated. */
+static long send_patiently(struct br_invocation *call, const char *method)
+{
+    for (bruit_time until = br_clock_now() + REFUSAL_PATIENCE;; br_clock_sleep(REFUSAL_PAUSE)) {
+        call->text.size = 0;
+        call->index[0] = call->page[0] = call->caveat[0] = 0;
+        long status = send_request(call, method);
+        if (status != 429 || !call->waits_at_429 || br_clock_now() >= until)
+            return status;
+    }
+}
+
 bool br_invocation_try(struct br_invocation *call, const char *method)
 {
-    call->text.size = 0;
-    call->index[0] = call->page[0] = call->caveat[0] = 0;
-    long status = call->http_status = send_request(call, method);
+    long status = call->http_status = send_patiently(call, method);
     bool is_done = status == 200 || (status == 404 && call->allows_404);
     json_decref(call->reply);
     call->reply = NULL;

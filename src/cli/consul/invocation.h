@@ -30,6 +30,7 @@ struct br_invocation {
     /* The next request. */
     struct br_blob target, body;
     bool allows_404;   /* it then has no reply */
+    bool waits_at_429; /* it is one of many, which may exceed the agent's rate */
     bool prints_reply; /* as it arrives */
     long silence_seconds_max; /* it fails if no byte comes for this long; 0: never */
 

@@ -113,7 +113,7 @@ int br_invoke_kv_export(struct br_invocation *call)
     struct br_blob last = BR_BLOB_EMPTY;
     enum br_caveat caveat, worst = BR_CAVEAT_NONE;
     bool is_sound = true;
-    call->allows_404 = true;
+    call->allows_404 = call->waits_at_429 = true;
     do {
         is_sound = fetch_export_page(call, &last, &caveat);
         worst = caveat > worst ? caveat : worst;
@@ -295,6 +295,7 @@ int br_invoke_kv_import(struct br_invocation *call)
                         : br_invocation_fail(
                               "Cannot unmarshal data: %s%s", call->why,
                               strchr("@-[", call->words[0][0]) != NULL ? "" : ": write @FILE for a file");
+    call->waits_at_429 = true;
     int code = import_entries(call, entries);
     json_decref(entries);
     return code;
