@@ -43,8 +43,7 @@ static size_t read_rune_escape(const char *at, struct br_blob *out)
     return size;
 }
 
-/* `at` is at a backslash. Returns the size of the escape, or 0. */
-static size_t read_escape(const char *at, struct br_blob *out)
+size_t br_hcl_escape_read(const char *at, struct br_blob *out)
 {
     static const char letters[] = "abfnrtv\\\"/", meanings[] = "\a\b\f\n\r\t\v\\\"/";
     const char *letter = at[1] == 0 ? NULL : strchr(letters, at[1]);
@@ -79,7 +78,7 @@ size_t br_hcl_text_read(const char *text, bool sees_braces, struct br_blob *out)
         if (sees_braces && strncmp(at, "${", 2) == 0)
             size = measure_braces(at);
         if (*at == '\\')
-            size = read_escape(at, out);
+            size = br_hcl_escape_read(at, out);
         else
             br_blob_add(out, br_bytes(at, size));
         if (size == 0)

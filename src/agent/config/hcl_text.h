@@ -17,4 +17,7 @@
  */
 size_t br_hcl_text_read(const char *text, bool sees_braces, struct br_blob *out);
 
+/* `at` is at a backslash. Appends what the escape means, and returns its size, or 0 if it is invalid. */
+size_t br_hcl_escape_read(const char *at, struct br_blob *out);
+
 #endif

@@ -1,6 +1,7 @@
 /* See pipeline.h. Each step narrows or sorts a list, and the last may make a text. */
 #include "agent/dropin/pipeline.h"
 
+#include "agent/config/hcl_text.h"
 #include "agent/dropin/arithmetic.h"
 #include "base/check.h"
 #include "base/pattern.h"
@@ -444,23 +445,24 @@ static int run_step(struct br_pipeline *pipeline, struct template_step *step)
                   name);
 }
 
-/* Reads a bare word, a "text" with backslashes, or a `text` without. Returns false if it is cut or too long. */
+/* Reads a bare word, a "text" with Go's escapes, or a `text` without. Returns false if it is cut or too long. */
 static bool take_template_word(const char **at, char out[STEP_WORD_MAX])
 {
     const char quote = **at;
     bool is_quoted = quote == '"' || quote == '`';
-    size_t size = 0;
+    struct br_blob word = BR_BLOB_EMPTY;
     *at += is_quoted;
-    for (; **at != 0 && size + 1 < STEP_WORD_MAX; (*at)++) {
-        if (is_quoted ? **at == quote : strchr(BR_PIPELINE_BLANKS "|}\"`", **at) != NULL)
-            break;
-        *at += quote == '"' && **at == '\\' && (*at)[1] != 0;
-        out[size++] = **at;
+    while (**at != 0 && (is_quoted ? **at != quote : strchr(BR_PIPELINE_BLANKS "|}\"`", **at) == NULL)) {
+        bool is_escape = quote == '"' && **at == '\\' && (*at)[1] != 0;
+        size_t size = is_escape ? br_hcl_escape_read(*at, &word) : 0;
+        if (size == 0) /* Go refuses an unknown escape, but release 0.3 has dropped its backslash */
+            br_blob_add(&word, br_bytes(*at + is_escape, 1));
+        *at += size > 0 ? size : 1u + is_escape;
     }
-    out[size] = 0;
-    if (!is_quoted)
-        return size > 0 && size + 1 < STEP_WORD_MAX;
-    return **at == quote && *(*at)++ != 0;
+    bool fits = !word.failed && word.size + !is_quoted < STEP_WORD_MAX;
+    (void)snprintf(out, STEP_WORD_MAX, "%s", br_blob_string(&word));
+    br_blob_release(&word);
+    return fits && (is_quoted ? **at == quote && *(*at)++ != 0 : out[0] != 0);
 }
 
 bool br_pipeline_is_end(const char *at)

@@ -363,6 +363,7 @@ static void test_templates_choose_among_interfaces(void **state)
         {"127.0.0.1 {{ GetPrivateIPs }}", "127.0.0.1 10.0.0.9 172.17.0.1 192.168.1.5"},
         {"{{- GetPublicIP -}}:8301", "198.20.0.7:8301"},
         {"{{ GetInterfaceIP \"eth0\" }}", "192.168.1.5"},
+        {"{{ GetInterfaceIP \"\\u0065\\164h\\x31\" }} {{ \"\\.\\\\\\\"\" }} {{ `\\x31` }}", "198.20.0.7 .\\\" \\x31"},
         {"{{ GetInterfaceIP `lo` }}", ""},
         {"{{ \"eth1\" | GetInterfaceIP }} {{ `10.0.0.1` }}", "198.20.0.7 10.0.0.1"},
         {"{{ GetDefaultInterfaces | attr `name` | GetInterfaceIP }}", "192.168.1.5"},
