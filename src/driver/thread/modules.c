@@ -126,7 +126,8 @@ static void add_advice(char *why, const char *advice)
 static const char *advice_for_limit(enum bruit_kv_limit limit)
 {
     switch (limit) {
-    case BRUIT_KV_LIMIT_MEMORY:
+    case BRUIT_KV_LIMIT_MEMORY: /* the store does not tell which of the two it has reached */
+        return "raise kv_memory to that of the other members, and memory_max if the program sets it, or delete keys";
     case BRUIT_KV_LIMIT_KEYS: return "raise kv_memory to that of the other members, or delete keys";
     case BRUIT_KV_LIMIT_WRITERS:
         return "it has too many writers; rewrite or delete the keys of those that are gone";

@@ -690,6 +690,7 @@ static void test_a_member_that_cannot_hold_the_store_says_so(void **state)
     struct bruit_thread *small = start_with((struct bruit_thread_options){.name = "small", .kv_memory = 65536}, seed);
     expect_advice(bruit_thread_wait_synced(small, PATIENCE), BRUIT_EFULL, "raise kv_memory");
     expect_advice(bruit_thread_get(small, KEY, NULL, 0), BRUIT_EFULL, "raise kv_memory");
+    expect_advice(bruit_thread_get(small, KEY, NULL, 0), BRUIT_EFULL, "memory_max if the program sets it, or delete");
     bruit_thread_free(small);
     bruit_thread_free(seed);
 }
