@@ -167,6 +167,11 @@ bool br_host_is_name_held(const struct bruit_host *host)
     return host->engine->name_wait.since != BRUIT_NEVER;
 }
 
+bool br_host_is_join_displacing(const struct bruit_host *host)
+{
+    return host->engine->is_join_displacing;
+}
+
 void br_name_note_rival(struct bruit_engine *engine)
 {
     engine->name_wait.rival_at = br_time_max(engine->core.now, 1);
@@ -174,7 +179,7 @@ void br_name_note_rival(struct bruit_engine *engine)
 
 void br_host_note_rival(struct bruit_host *host, const struct bruit_addr *addr)
 {
-    struct bruit_addr plain = br_addr_unmapped(addr);
+    struct bruit_addr plain = addr != NULL ? br_addr_unmapped(addr) : (struct bruit_addr){0};
     if (!is_home(&host->engine->core, &plain))
         br_name_note_rival(host->engine);
 }

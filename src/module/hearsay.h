@@ -19,5 +19,7 @@ bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct brui
 
 /* Could a process of our name run beyond a cut, among enough members to keep the name? Costs a pass over the roll. */
 bool br_status_may_lose_name(const struct bruit_engine *engine);
+/* The same for another member's name, which a replacement has taken over on our side of the cut. */
+bool br_status_is_name_contested(const struct bruit_engine *engine, struct bruit_bytes name);
 
 #endif

@@ -43,8 +43,10 @@ bool br_host_awaits_members(const struct bruit_host *host);
 
 /* Do others list our name at another address? They then send their messages for us there. */
 bool br_host_is_name_held(const struct bruit_host *host);
-/* A *rival* is a process of our name at another address, which may still run. A member has our name at `addr`. */
+/* A *rival* is a process of our name at another address, which may still run. `addr` is NULL if it is unknown. */
 void br_host_note_rival(struct bruit_host *host, const struct bruit_addr *addr);
+/* During BRUIT_CHANGE_JOINED: did the view have this name at another address, for a member that may still run? */
+bool br_host_is_join_displacing(const struct bruit_host *host);
 /* When we last heard of a rival; 0 if never. */
 bruit_time br_host_rival_heard_at(const struct bruit_host *host);
 /* The cluster has decided for another member of our name. A leave then says no goodbye, which would remove that one. */

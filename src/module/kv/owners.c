@@ -208,9 +208,11 @@ static bruit_time forgetting_time(const struct br_kv *kv)
     return timeout != 0 ? timeout : BRUIT_SECOND * 24 * 3600;
 }
 
-static bool may_delete_for_others(const struct br_kv *kv)
+/* The leave of a replacement says nothing of the member that it has displaced. */
+static bool may_delete_for(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
 {
-    return !kv->catchup.is_awaited && !br_kv_is_in_minority(kv);
+    return !kv->catchup.is_awaited && !br_kv_is_in_minority(kv) &&
+           !br_status_is_name_contested(bruit_host_engine(kv->host), br_buf_bytes(owner->name));
 }
 
 static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owner, enum bruit_status status,
@@ -222,7 +224,7 @@ static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owne
     bool is_forgotten = is_unlisted && owner->was_listed && owner->has_failed;
     bool is_written_off = status == BRUIT_STATUS_LEFT || is_forgotten;
     bool is_overdue = owner->phase == OWNER_GIVEN_UP || has_phase_lasted(kv, owner, forgetting_time(kv));
-    bool may_judge = !is_stranger && may_delete_for_others(kv);
+    bool may_judge = !is_stranger && may_delete_for(kv, owner);
     bool is_given_up = may_judge && ((is_written_off && !owner->has_news) || (is_unlisted && is_overdue));
     if (is_given_up != (owner->phase == OWNER_GIVEN_UP))
         enter_owner_phase(kv, owner, is_given_up ? OWNER_GIVEN_UP : OWNER_ENDED);
@@ -308,7 +310,7 @@ static uint32_t held_absence(const struct br_kv *kv, uint32_t sibling)
 static bool is_value_given_up(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
 {
     bool is_covered = owner->has_left && held_absence(kv, sibling) & BR_KV_LEFT;
-    return owner->phase == OWNER_GIVEN_UP || (owner->phase == OWNER_ENDED && is_covered && may_delete_for_others(kv));
+    return owner->phase == OWNER_GIVEN_UP || (owner->phase == OWNER_ENDED && is_covered && may_delete_for(kv, owner));
 }
 
 bruit_time br_kv_owners_given_up_since(struct br_kv *kv, uint32_t sibling)

@@ -51,6 +51,7 @@ struct br_reach {
     uint32_t answers_owed;  /* before the tally is counted again; 0: there is no tally */
     bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
     bool is_cut_off;
+    bool has_rivals;    /* some entry of the roll may have `has_rival` */
     bool may_miss_live; /* some live member may not be reached: it is absent from a roll call, or restarts */
 };
 
@@ -131,6 +132,18 @@ void br_reach_settle(struct br_status *s);
 /* Raises `total_max` to those that count now and `unknown` others. */
 void br_reach_note_total(struct br_status *s, uint32_t unknown);
 
+/* ---- contested.c ---- */
+
+/* Is this a failure that no longer counts towards a cut, although its member may still run? */
+bool br_contested_is_silent(const struct br_status *s, uint32_t entry);
+/* Do we lack a majority against a rival? Sets how many of the silent have counted for that. */
+bool br_contested_could_rival_win(const struct br_status *s, uint32_t *silent_count);
+void br_contested_note_rival(struct br_status *s, uint32_t entry);
+/* The member is about to be listed as alive again, at `addr`. */
+void br_contested_member_returns(struct br_status *s, uint32_t entry, const struct bruit_addr *addr);
+/* At each reap: forgets the rivals once they cannot win. */
+void br_contested_review(struct br_status *s);
+
 /* ---- remember.c ---- */
 
 /* Puts a member that the engine does not know onto the roll as failed. Returns as bruit_status_remember(). */
@@ -140,7 +153,7 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
 
 /* ---- unreached.c ---- */
 
-/* The value of the key "Unreached" in a sync; nothing unless we are in a minority. Returns 0 or BRUIT_ENOMEM. */
+/* The value of the key "Unreached" in a sync; nothing without a minority or a contested name. 0 or BRUIT_ENOMEM. */
 int br_status_write_unreached(const struct br_status *s, struct bruit_document *document);
 void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, bool is_our_join);
 

@@ -226,6 +226,8 @@ void br_status_add_member(struct br_status *s, bruit_node node)
     bool is_new = entry == BR_ROLL_NONE;
     if (is_new)
         entry = br_roll_add(&s->roll, node);
+    else
+        br_contested_member_returns(s, entry, &member.addr);
     if (entry == BR_ROLL_NONE || br_roll_bind(&s->roll, entry, node) != 0) {
         BR_TRACE(s->tracer, event_lost, .name = member.name);
         s->is_behind = true;
@@ -522,6 +524,7 @@ static void reap(struct br_status *s)
     catch_up(s);
     emit_all_untold(s);
     br_reach_settle(s);
+    br_contested_review(s);
     for (uint32_t i = 0; i < s->roll.used; i++)
         if (s->roll.entries[i].used && is_expired(s, i))
             erase(s, i, false);

@@ -58,32 +58,6 @@ void br_reach_note_total(struct br_status *s, uint32_t unknown)
         s->reach.total_max = count.total + unknown;
 }
 
-/*
- * A rival counts as one more member out of reach, or both could find a majority by counting themselves. For the same
- * reason a tally proves nothing here, so a silent member that has once counted does so until it is removed.
- */
-bool br_status_may_lose_name(const struct bruit_engine *engine)
-{
-    const struct br_status *s = br_status_of(engine);
-    struct bruit_reach count;
-    struct bruit_status_member member;
-    if (s == NULL)
-        return false;
-    if (s->reach.is_minority || br_host_rival_heard_at(s->host) == 0)
-        return s->reach.is_minority;
-    (void)count_reach(s, &count);
-    uint32_t total = count.total;
-    for (uint32_t entry = 0; entry < s->roll.used && total < s->reach.total_max; entry++) {
-        const struct br_roll_entry *e = &s->roll.entries[entry];
-        if (!e->used || e->status != BRUIT_STATUS_FAILED || !e->is_settled)
-            continue;
-        br_roll_describe(&s->roll, entry, &member);
-        total += br_standing_of(BRUIT_DEAD, br_cause_make(member.cause, member.evidence), e->has_announced) ==
-                 BR_OUT_OF_REACH;
-    }
-    return total > count.reached && !br_is_majority(count.reached, total + 1);
-}
-
 /* ---- settling failures ---- */
 
 static void begin_tally(struct br_status *s)
