@@ -159,7 +159,8 @@ int br_life_announce_restart(struct bruit_engine *engine)
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_restart != NULL)
             engine->hosts[i].hooks.on_restart(engine->hosts[i].state);
-    if (!br_has_own_trait(&engine->core, BRUIT_TRAIT_WATCHING))
+    /* Those who list the loser of a name would await its return, and meanwhile refuse the winner. */
+    if (!br_has_own_trait(&engine->core, BRUIT_TRAIT_WATCHING) || engine->name_wait.is_lost)
         return 0;
     int status = br_life_announce(engine, br_process_restarting(&engine->core));
     if (status == 0)

@@ -116,6 +116,39 @@ static void test_the_leave_of_a_twin_does_not_remove_the_holder(void **state)
     world_free(w);
 }
 
+/* n4 meets a twin of n0 behind a cut. The twin loses the vote and stops, and n4 must not await its return. */
+static void test_the_loser_of_a_name_announces_no_restart(void **state)
+{
+    (void)state;
+    struct world *w = world_new(5);
+    bruit_config_standard_modules(&w->config);
+    w->config.watch = BRUIT_WATCH_ON;
+    world_cluster(w, 5);
+    assert_true(world_wait_all_alive(w, 30 * S));
+    uint32_t twin = world_add(w);
+    world_partition(w, 4, true);
+    world_run(w, 60 * S);
+    strcpy(w->nodes[twin].name, "n0");
+    assert_int_equal(world_start(w, twin), 0);
+    assert_int_equal(world_join(w, twin, 4), 0);
+    world_run(w, 5 * S);
+    world_partition(w, 4, false);
+    for (bruit_time until = w->now + 120 * S; world_last_event(w, twin, BRUIT_EVENT_NAME_LOST) == NULL;) {
+        assert_true(w->now < until);
+        world_run(w, BRUIT_MILLISECOND);
+    }
+    assert_int_equal(bruit_announce_restart(w->nodes[twin].engine, w->now), 0);
+    world_settle(w, twin);
+    world_run(w, S / 2);
+    world_kill(w, twin);
+    world_run(w, 5 * S);
+    struct bruit_status_member member;
+    assert_int_equal(bruit_status_find(w->nodes[4].engine, world_bytes("n0"), &member), 0);
+    assert_int_equal(member.status, BRUIT_STATUS_ALIVE);
+    assert_memory_equal(member.addr.ip, w->nodes[0].addr.ip, 4);
+    world_free(w);
+}
+
 static void test_a_literal_seed_is_joined_under_a_new_name_if_it_is_alone(void **state)
 {
     (void)state;
@@ -231,6 +264,7 @@ int main(void)
         cmocka_unit_test(test_a_member_follows_its_address),
         cmocka_unit_test(test_a_leave_forgets_all_members),
         cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),
+        cmocka_unit_test(test_the_loser_of_a_name_announces_no_restart),
         cmocka_unit_test(test_a_literal_seed_is_joined_under_a_new_name_if_it_is_alone),
         cmocka_unit_test(test_a_restart_with_the_other_form_of_its_address_is_no_conflict),
     };
