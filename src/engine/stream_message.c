@@ -159,6 +159,14 @@ int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream
 
 /* ---- reading: pings and modules' messages ---- */
 
+/* 0 if the view has the name at another address: that one is silent because the member has moved. */
+static uint32_t find_pinger(const struct br_core *core, const struct br_ping *ping)
+{
+    uint32_t slot = br_view_find_text(&core->view, ping->source_node);
+    struct br_alive source = {.addr = ping->source_addr, .port = ping->source_port};
+    return slot != 0 && br_fragment_same_address(br_core_fragment(core, slot), &source) ? slot : 0;
+}
+
 static void answer_ping(struct bruit_engine *engine, struct br_stream *stream, const struct br_ping *ping)
 {
     struct bruit_bytes name = br_core_name(&engine->core, engine->core.self);
@@ -166,7 +174,7 @@ static void answer_ping(struct bruit_engine *engine, struct br_stream *stream, c
         br_stream_drop(engine, stream, BRUIT_DROP_NOT_FOR_US, BRUIT_EREFUSED);
         return;
     }
-    br_path_doubt(&engine->path, br_view_find_text(&engine->core.view, ping->source_node));
+    br_path_doubt(&engine->path, find_pinger(&engine->core, ping));
     uint8_t buffer[32];
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);

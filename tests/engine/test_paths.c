@@ -1,4 +1,5 @@
 /* What a member finds out about its paths: the largest datagram that arrives, and whether any does. */
+#include "codec/addr.h"
 #include "engine/engine.h"
 #include "support/world.h"
 
@@ -130,6 +131,29 @@ static void test_a_path_without_datagrams_is_silent_until_its_first_ack(void **s
     assert_false(br_path_has_silent(path));
 }
 
+/* n1 comes back at another address, and pings n0 over a stream. That says nothing about its old address. */
+static void test_a_ping_from_another_address_blames_no_firewall(void **state)
+{
+    (void)state;
+    begin(3);
+    struct bruit_addr moved = world_addr(9, 9, 7946);
+    uint8_t buffer[128];
+    struct br_writer writer;
+    br_writer_init(&writer, buffer, sizeof buffer);
+    br_ping_encode(&writer, &(struct br_ping){.seq = 1,
+                                              .node = world_bytes("n0"),
+                                              .source_addr = br_addr_ip(&moved),
+                                              .source_port = moved.port,
+                                              .source_node = world_bytes("n1")});
+    world_pause(w, 1);
+    int line = world_dial(w, 0, &moved);
+    assert_true(line >= 0);
+    world_line_write(w, &w->lines[line], br_writer_bytes(&writer));
+    world_run(w, 2500 * MS);
+    assert_int_equal(world_traced(w, 0, "answers over TCP"), 0);
+    assert_false(is_silent(1));
+}
+
 static void test_a_member_without_datagrams_greets_many_at_first_and_then_two(void **state)
 {
     uint64_t connections = 0;
@@ -159,6 +183,7 @@ int main(void)
         TEST(test_the_limit_falls_at_the_first_sign_and_is_tried_again_after_ten_minutes),
         TEST(test_a_short_loss_of_large_datagrams_lowers_nothing_for_good),
         TEST(test_a_path_without_datagrams_is_silent_until_its_first_ack),
+        TEST(test_a_ping_from_another_address_blames_no_firewall),
         TEST(test_a_member_without_datagrams_greets_many_at_first_and_then_two),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
