@@ -179,6 +179,17 @@ def test_http_55_ttl_and_alias(lab):
 
 
 @discovery()
+def test_a_leave_fails_no_alias(lab):
+    node = Node(lab)
+    Node(lab, "other", join=node)
+    node.register("db")
+    node.register("proxy", Check={"AliasService": "db"})
+    becomes(lambda: node.read("agent/checks")["service:proxy"]["Status"], "passing")
+    node.leave("rpc")
+    assert not node.log_since(0, "is now critical")
+
+
+@discovery()
 def test_http_55_grpc(lab):
     host, (certificate, key) = lab.block.address(10), make_certificate(lab)
     start(lab, python_with("grpc"), "-c", GRPC_SERVER, host, certificate, key)

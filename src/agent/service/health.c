@@ -288,6 +288,8 @@ static void review_alias(struct br_local_check *check, const struct br_catalog *
     check->streak = 1;
     check->is_pending = false;
     if (node == NULL || (id[0] != 0 && service == NULL)) {
+        if (node == catalog->self && check->local->agent->state >= BR_AGENT_LEAVING)
+            return; /* our own leave has withdrawn it */
         (void)snprintf(output, sizeof output, "There is no %s %.200s",
                        node == NULL ? "node" : "service with the ID", node == NULL ? name : id);
         br_local_set_health(check, BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
