@@ -92,8 +92,8 @@ int bruit_stored(struct bruit_engine *engine, uint64_t token, int status, bruit_
     for (; reported < token; reported++, engine->store_fetched--)
         drop_first(engine);
     br_ring_trim(&engine->store, STORE_WRITES_KEPT);
-    if (engine->tls != NULL && status != 0)
-        br_tls_store_failed(engine->tls);
+    if (engine->tls != NULL)
+        br_tls_stored(engine->tls, status);
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].module->on_stored != NULL)
             engine->hosts[i].module->on_stored(engine->hosts[i].state, token, status);

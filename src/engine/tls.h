@@ -14,7 +14,8 @@ bruit_time br_tls_deadline(const struct br_tls *tls);
 void br_tls_tick(struct br_tls *tls);
 /* At each look of a stop. Returns how many notes the program has given us that no peer is known to have. */
 uint32_t br_tls_hand_over(struct br_tls *tls);
-void br_tls_store_failed(struct br_tls *tls);
+/* The store has reported on writes, ours or those of a module. */
+void br_tls_stored(struct br_tls *tls, int status);
 /* The text of BRUIT_EKEY when we refuse a peer by our notes. */
 #define BR_TLS_PEER_IS_REVOKED "it has been revoked"
 bool br_tls_bans_name(const struct br_tls *tls, struct bruit_bytes name);

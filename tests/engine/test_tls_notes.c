@@ -1,4 +1,5 @@
 /* Revocations between whole engines. */
+#include "engine/engine.h"
 #include "engine/tls_cluster.h"
 
 #include "cipher/crl.h"
@@ -282,6 +283,40 @@ static void test_a_revocation_survives_a_restart(void **state)
     assert_string_equal(status_of(0).refusal, "it has been revoked");
 }
 
+static void repeat_revocation(const char *nonce)
+{
+    assert_int_equal(give_order(0, "ca", (struct br_order){.name = bruit_text("gone"), .nonce = bruit_text(nonce)}), 0);
+}
+
+static void expect_only_last_note_on_disk(void)
+{
+    assert_int_equal(w->nodes[0].record_count, 1);
+    assert_memory_equal(w->nodes[0].records[0].bytes, last_note, sizeof last_note);
+}
+
+/* The write of a repeat is refused by a full queue, and that of the next by the disk. A crash may come at any time. */
+static void test_a_replaced_note_stays_on_the_disk_until_its_successor_is_there(void **state)
+{
+    (void)state;
+    w->has_disks = w->config.has_store = true;
+    cluster(1, BRUIT_TLS_REQUIRE);
+    repeat_revocation("0123456789abcde1");
+    world_run(w, BRUIT_SECOND);
+    for (int is_disk = 0; is_disk <= 1; is_disk++) {
+        size_t taken = is_disk ? 0 : BRUIT_STORE_QUEUE_MAX - 2 * BRUIT_TLS_MARK_SIZE; /* a deletion still fits */
+        w->nodes[0].engine->store_size += taken;
+        w->nodes[0].disk_error = is_disk ? BRUIT_EIO : 0;
+        repeat_revocation(is_disk ? "0123456789abcde3" : "0123456789abcde2");
+        w->nodes[0].engine->store_size -= taken;
+        w->nodes[0].disk_error = 0;
+        world_run(w, BRUIT_SECOND);
+        assert_int_equal(w->nodes[0].record_count, 1);
+        assert_memory_not_equal(w->nodes[0].records[0].bytes, last_note, sizeof last_note);
+        world_run(w, 10 * BRUIT_SECOND);
+        expect_only_last_note_on_disk();
+    }
+}
+
 /* The disk even has one too many. These notes need no signature, because nobody trusts their authority. */
 static void test_the_notes_of_a_dropped_authority_give_way(void **state)
 {
@@ -323,6 +358,7 @@ int main(void)
         TEST(test_a_member_at_off_is_no_refusal_for_one_at_accept),
         TEST(test_a_crl_bans_all_below_an_intermediate),
         TEST(test_a_revocation_survives_a_restart),
+        TEST(test_a_replaced_note_stays_on_the_disk_until_its_successor_is_there),
         TEST(test_the_notes_of_a_dropped_authority_give_way),
     };
 #ifdef BRUIT_STATIC

@@ -117,7 +117,7 @@ static inline int give_order(uint32_t node, const char *signer, struct br_order 
     uint8_t buffer[4096];
     char command[100];
     struct br_writer note;
-    order.nonce = bruit_text("0123456789abcdef");
+    order.nonce = order.nonce.size > 0 ? order.nonce : bruit_text("0123456789abcdef");
     order.pattern = bruit_text(PATTERN);
     br_writer_init(&note, buffer, sizeof buffer);
     br_tls_note_write_order(&note, providers[node].authorities(providers[node].context).data, &order);

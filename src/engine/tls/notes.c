@@ -27,11 +27,12 @@ void br_notes_fini(struct br_tls *tls)
     for (uint32_t i = 0; i < tls->note_count; i++)
         free_kept_note(tls, &tls->notes[i]);
     br_alloc_free(&tls->core->alloc, tls->notes, tls->note_capacity * sizeof *tls->notes);
+    br_alloc_free(&tls->core->alloc, tls->stale, tls->stale_capacity * sizeof *tls->stale);
 }
 
 /* ---- the disk ---- */
 
-void br_tls_store_failed(struct br_tls *tls)
+static void save_notes_later(struct br_tls *tls)
 {
     if (tls->save_at == BRUIT_NEVER)
         tls->save_at = br_time_add(tls->core->now, NOTES_SAVE_RETRY);
@@ -48,7 +49,7 @@ static void store_note(struct br_tls *tls, const uint8_t *id, struct br_buf *byt
     int status = br_store_write(tls->engine, BR_STORE_OF_TLS, br_bytes(id, BRUIT_TLS_MARK_SIZE), bytes,
                                 br_buf_bytes(bytes).size, &tls->store_token);
     if (status != 0 && status != BRUIT_ENOSYS)
-        br_tls_store_failed(tls);
+        save_notes_later(tls);
 }
 
 void br_notes_save(struct br_tls *tls)
@@ -80,6 +81,40 @@ static void forget_note(struct br_tls *tls, uint32_t place)
     tls->notes_size -= note->bytes->size;
     free_kept_note(tls, note);
     memmove(note, note + 1, (--tls->note_count - place) * sizeof *note);
+}
+
+/* Without room in the list the note stays on the disk, which is safe: the next start finds that it is outdated. */
+static void retire_note(struct br_tls *tls, uint32_t place)
+{
+    void *stale = tls->core->config.has_store && tls->stale_count < BRUIT_TLS_NOTES_MAX
+                      ? br_array_reserve(&tls->core->alloc, tls->stale, &tls->stale_capacity, tls->stale_count + 1,
+                                         sizeof *tls->stale)
+                      : NULL;
+    if (stale != NULL) {
+        tls->stale = stale;
+        memcpy(tls->stale[tls->stale_count++], tls->notes[place].id, BRUIT_TLS_MARK_SIZE);
+    }
+    forget_note(tls, place);
+}
+
+/* The disk loses a note only once it has all that we hold. Else a crash could leave it without the successor too. */
+static void delete_stale_notes(struct br_tls *tls)
+{
+    for (; tls->stale_count > 0 && !br_notes_are_unsaved(tls); tls->stale_count--) {
+        struct bruit_bytes id = br_bytes(tls->stale[tls->stale_count - 1], BRUIT_TLS_MARK_SIZE);
+        uint64_t token;
+        bool is_back;
+        (void)place_of_note(tls, id.data, &is_back);
+        if (!is_back && br_store_write(tls->engine, BR_STORE_OF_TLS, id, NULL, 0, &token) != 0)
+            return; /* until the next result of the store */
+    }
+}
+
+void br_tls_stored(struct br_tls *tls, int status)
+{
+    if (status != 0)
+        save_notes_later(tls);
+    delete_stale_notes(tls);
 }
 
 /* Takes over what `note` holds, also when it fails. */
@@ -152,13 +187,10 @@ static bool is_outdated_note(const struct br_tls *tls, const struct br_kept_note
 
 static void remove_outdated_notes(struct br_tls *tls)
 {
-    for (uint32_t i = tls->note_count; i-- > 0;) {
-        struct br_kept_note *note = &tls->notes[i];
-        if (note->arrival == 0 || !is_outdated_note(tls, note))
-            continue;
-        store_note(tls, note->id, NULL);
-        forget_note(tls, i);
-    }
+    for (uint32_t i = tls->note_count; i-- > 0;)
+        if (tls->notes[i].arrival != 0 && is_outdated_note(tls, &tls->notes[i]))
+            retire_note(tls, i);
+    delete_stale_notes(tls);
 }
 
 static bool trusts_authority_of(const struct br_tls *tls, const struct br_kept_note *note)
@@ -170,10 +202,8 @@ static bool trusts_authority_of(const struct br_tls *tls, const struct br_kept_n
 static void make_room_for(struct br_tls *tls, struct bruit_bytes bytes)
 {
     for (uint32_t i = tls->note_count; i-- > 0 && !has_room_for(tls, bytes);)
-        if (!trusts_authority_of(tls, &tls->notes[i])) {
-            store_note(tls, tls->notes[i].id, NULL);
-            forget_note(tls, i);
-        }
+        if (!trusts_authority_of(tls, &tls->notes[i]))
+            retire_note(tls, i);
 }
 
 int br_notes_take(struct br_tls *tls, struct bruit_bytes bytes)

@@ -126,6 +126,9 @@ struct br_tls {
     uint32_t note_capacity;
     size_t notes_size;
     uint64_t store_token; /* of the last write of a note */
+    uint8_t (*stale)[BRUIT_TLS_MARK_SIZE]; /* the IDs of notes that only the disk still has */
+    uint32_t stale_count;
+    uint32_t stale_capacity;
     uint32_t arrivals;
     uint8_t ledger_bytes[BR_LEDGER_SIZE_MAX];
     struct bruit_bytes ledger;
