@@ -144,6 +144,21 @@ def test_doctor_names_modes_that_are_two_steps_apart_on_both_sides(lab: Any, ahe
 
 
 @discovery()
+def test_doctor_at_off_takes_the_visit_of_a_member_that_has_failed_since_for_no_gap(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2, encrypt_key=random_key(32), tls_mode="off")
+    alpha.reload(tls_mode="accept")
+    alpha.revoke(root, "-timeout=1ms", "gone")
+    beta.logs("a TLS client hello")
+    alpha.kill()
+    becomes(beta.alive, ["beta"])
+    assert "tls-mode" not in beta.findings(), beta.findings()
+    alpha.write_settings(tls_mode="require", retry_join=[beta.gossip_address])
+    alpha.start()
+    until(lambda: "tls-mode" in beta.findings(), SECONDS, beta.findings)
+
+
+@discovery()
 def test_doctor_blames_no_firewall_for_an_authority_that_was_dropped_early(lab: Any) -> None:
     root, new = Pair(lab), Pair(lab)
     alpha = Peer(lab, "alpha", [root, new], new.issue("alpha"))

@@ -69,6 +69,9 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
     bool is_invited =
         br_reply_is(line, "Kind", "link_invited") && time_ms - last->restart_ms >= RESTART_EFFECT_MS;
     bool is_failure = br_reply_is(line, "Kind", "member_failed") && age < FAILURE_MS;
+    /* A member at `accept` calls with TLS too, and may fail later. One that is two steps away calls again. */
+    if (is_failure)
+        diagnosis->tls_caller[0] = 0;
     if (is_failure && peer->has_returned)
         peer->has_flapped = true;
     else if (is_failure)

@@ -147,6 +147,8 @@ static bool is_news_of_refusal(struct br_recorder *recorder, const struct bruit_
 void br_recorder_hear(struct br_recorder *recorder, const struct bruit_trace_record *record,
                       struct bruit_bytes text)
 {
+    if (record->id == br_trace_id_member_failed) /* the doctor counts only calls with TLS that come after it */
+        recorder->refused_ms[BRUIT_DROP_FOREIGN_TLS] = 0;
     if (is_news_of_refusal(recorder, record))
         add(recorder, record, NULL, text);
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++)
