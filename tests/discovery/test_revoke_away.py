@@ -185,6 +185,20 @@ def test_the_key_of_a_member_that_is_down_is_not_banned_for_another_name(lab: An
 
 
 @discovery()
+def test_a_readmission_takes_the_certificate_of_another_member_only_with_shared(lab: Any) -> None:
+    root = Pair(lab)
+    alpha = Peer(lab, "alpha", [root], root.issue("any"), tls_name="any.test")
+    beta = Peer(lab, "beta", [root], root.issue("any"), alpha, tls_name="any.test")
+    await_cluster([alpha, beta])
+    alpha.revoke(root, "-cert=" + root.issue("any").certificate, "gamma")
+    words = ("-readmit", "-cert=" + beta.own.certificate, "gamma")
+    assert "that of the member beta" in alpha.revoke(root, *words).get("error", "")
+    same(states(alpha), ["revoked"])
+    alpha.revoke(root, "-shared", *words)
+    same(states(alpha), ["readmitted", "replaced"])
+
+
+@discovery()
 def test_members_tell_that_a_certificate_is_also_an_administrators(lab: Any) -> None:
     root = Pair(lab)
     [alpha] = trusting_cluster(lab, root, 1)

@@ -21,7 +21,7 @@ static const struct br_flag flags[] = {
     {"readmit", BR_FLAG_SWITCH, offsetof(struct options, readmit), NULL, NULL,
      "Free the name for the new certificate of -cert, and for later ones. Older ones and the banned keys stay out."},
     {"shared", BR_FLAG_SWITCH, offsetof(struct options, shared), NULL, NULL,
-     "Also ban a key that other members have. They are all out then."},
+     "Also ban a key that other members have. They are all out then. With -readmit, accept such a key."},
     {"signer", BR_FLAG_TEXT, offsetof(struct options, signer_file), "path", "ca.pem",
      "The certificate of the authority or of an administrator. With -crl, that of the CRL's issuer."},
     {"signer-key", BR_FLAG_TEXT, offsetof(struct options, signer_key_file), "path", NULL,
@@ -148,8 +148,8 @@ static const char *judge_words(const struct br_cli *cli, const struct options *o
     bool takes_name = !options->list && options->crl_file == NULL;
     if (options->list + options->undo + options->readmit + (options->crl_file != NULL) > 1)
         return "Give only one of -list, -undo, -readmit and -crl.";
-    if (options->shared && (!takes_name || options->undo || options->readmit))
-        return "-shared is for the revocation of a name.";
+    if (options->shared && (!takes_name || options->undo))
+        return "-shared is for the revocation of a name, and for -readmit.";
     if (options->cert_file != NULL && (!takes_name || options->undo))
         return "-cert is for the revocation of a name, and for -readmit.";
     if (options->readmit && options->cert_file == NULL)

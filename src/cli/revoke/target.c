@@ -175,6 +175,26 @@ static bool was_seen_before_ban(const struct br_revoke *job)
     return was_seen;
 }
 
+/* A pattern without {name} admits any member's certificate under this name, so the wrong file passes all else. */
+static bool check_key_is_unshared(const struct br_revoke *job)
+{
+    struct br_reports reports = {.items = NULL};
+    bool is_unshared = true;
+    bool has_asked = br_reports_gather(&reports, &job->cli->session, NULL, job->name, SEEN_SURVEY_TIME) == 0;
+    for (size_t i = 0; has_asked && is_unshared && i < reports.members.count; i++) {
+        const struct br_tls_report *report = br_reports_at(&reports, i);
+        struct bruit_bytes name = reports.members.items[i].name;
+        if (report != NULL && !br_tls_names_equal(name, br_bytes_string(job->name)) &&
+            memcmp(report->key, job->member.marks.data, BRUIT_TLS_MARK_SIZE) == 0)
+            is_unshared = !br_cli_error(job->cli,
+                                        "Error in -cert %s: its key is that of the member %.*s. Give the new host's "
+                                        "certificate, or add -shared if the two shall share this one",
+                                        job->options->cert_file, BR_PRINT_BYTES(name));
+    }
+    br_reports_release(&reports);
+    return is_unshared;
+}
+
 bool br_revoke_find_valid_from(struct br_revoke *job)
 {
     const char *path = job->options->cert_file;
@@ -212,7 +232,7 @@ bool br_revoke_find_valid_from(struct br_revoke *job)
                              "a certificate with a new key",
                              path, job->name);
     job->valid_from = member.valid_from;
-    return true;
+    return job->options->shared || check_key_is_unshared(job);
 }
 
 /* Collects the keys that the member has had, and those of them that have also been seen under another name. */
@@ -372,8 +392,9 @@ bool br_revoke_find_lifted(struct br_revoke *job)
                              job->name);
     if (job->lifted.size == 0)
         return !br_cli_error(job->cli,
-                             "Error: the name %s is not revoked, but the revocation of another name may ban its key. "
-                             "\"bruit revoke -list\" shows what is revoked",
+                             "Error: the name %s is not revoked as far as this agent knows, but the revocation of "
+                             "another name may ban its key. \"bruit revoke -list\" shows what is revoked: on a revoked "
+                             "host, ask another member",
                              job->name);
     /* The keys of a ban that was readmitted before say nothing about the host that came after it. */
     return ban_has_keys || job->options->undo ||
