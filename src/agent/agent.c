@@ -49,12 +49,17 @@ static void set_process_limits(struct br_agent *agent)
                        inherited);
 }
 
-/* Keeps the process small: all threads share one arena, and memory that a burst needed goes back to the system. */
+/*
+ * Keeps the process small: all threads share one arena, and memory that a burst needed goes back to the system.
+ *
+ * A busy link takes and frees a few buffers of 64 KiB for each record. The threshold must be above their sum, or each
+ * record costs two calls of brk() and fresh pages. features/memory.c returns what is below it.
+ */
 static void tune_allocator(void)
 {
 #ifdef __GLIBC__
     (void)mallopt(M_ARENA_MAX, 1);
-    (void)mallopt(M_TRIM_THRESHOLD, 64 * 1024);
+    (void)mallopt(M_TRIM_THRESHOLD, 256 * 1024);
     (void)mallopt(M_TOP_PAD, 16 * 1024);
     (void)mallopt(M_MMAP_THRESHOLD, 128 * 1024);
 #endif
