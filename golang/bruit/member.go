@@ -147,7 +147,7 @@ func (m *Member) openEngine(config *Config, advertise netip.AddrPort) error {
 	m.streams = streams{open: map[C.uint32_t]*stream{}, linger: time.Duration(settings.stream_timeout)}
 	m.seeds.isOn = settings.retry_interval != 0
 	config.configureModules(m.engine)
-	m.setWallTime(m.now())
+	m.startWallClock()
 	if settings.has_store {
 		if err := m.disk.file.Load(unsafe.Pointer(m.engine)); err != nil {
 			m.disk.file.Close() // an engine with only some of the records must write nothing

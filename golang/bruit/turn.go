@@ -1,6 +1,18 @@
 package bruit
 
 // #include <bruit/bruit.h>
+// #include <time.h>
+//
+// static uint64_t read_wall_clock(void *context) {
+// 	struct timespec wall;
+// 	if (clock_gettime(CLOCK_REALTIME, &wall) != 0 || wall.tv_sec <= 0)
+// 		return 0;
+// 	return (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec;
+// }
+//
+// static void lend_wall_clock(struct bruit_engine *engine) {
+// 	(void)bruit_kv_set_wall_clock(engine, read_wall_clock, NULL); // it fails without a store
+// }
 import "C"
 
 // The driver has no loop. Each goroutine with an input takes the lock, passes the input, and pulls the outputs in a
@@ -97,6 +109,12 @@ func (m *Member) tick(now C.bruit_time) {
 	if deadline <= now && !m.clock.hasWaited {
 		C.bruit_tick(m.engine, now)
 	}
+}
+
+// startWallClock lets the store read the clock before each write, so that it notices a rollback of the machine in time.
+func (m *Member) startWallClock() {
+	C.lend_wall_clock(m.engine)
+	m.setWallTime(m.now())
 }
 
 func (m *Member) setWallTime(now C.bruit_time) {

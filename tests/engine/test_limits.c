@@ -319,6 +319,7 @@ static void test_an_engine_without_kv_or_services_says_so(void **state)
     bruit_kv_options_default(&options);
     MISSING(bruit_kv_configure(engine, &options));
     MISSING(bruit_kv_set_limits(engine, 1, 1));
+    MISSING(bruit_kv_set_wall_clock(engine, NULL, NULL));
     MISSING(bruit_kv_expect_join(engine, true, w->now));
     MISSING(bruit_kv_get(engine, name, 0, &entry));
     MISSING(bruit_kv_put(engine, name, name, NULL, NULL, w->now));

@@ -83,12 +83,21 @@ static const char *const lifetimes[] = {"", "expires", "owned", NULL};
 /* In the order of enum bruit_kv_limit. */
 static const char *const limits[] = {"", "memory", "keys", "writers", "siblings", "disk"};
 
+static uint64_t read_wall_clock(void *context)
+{
+    (void)context;
+    struct timespec wall;
+    if (clock_gettime(CLOCK_REALTIME, &wall) != 0 || wall.tv_sec <= 0)
+        return 0;
+    return (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec;
+}
+
 /* Gives the module the wall time, with which it stamps writes. */
 static void set_wall_time(struct br_agent *agent, bruit_time now)
 {
-    struct timespec wall;
-    if (clock_gettime(CLOCK_REALTIME, &wall) == 0 && wall.tv_sec > 0)
-        bruit_kv_wall_time(agent->engine, (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec, now);
+    uint64_t unix_ns = read_wall_clock(NULL);
+    if (unix_ns != 0)
+        bruit_kv_wall_time(agent->engine, unix_ns, now);
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -500,6 +509,7 @@ static int open_kv(struct br_agent *agent)
     if (error != 0)
         (void)snprintf(agent->why, BR_WHY_MAX, "replicated state: %s", bruit_strerror(error));
     struct kv *kv = br_feature_state(agent, &br_feature_kv);
+    (void)bruit_kv_set_wall_clock(agent->engine, read_wall_clock, NULL); /* the agent has the module */
     set_wall_time(agent, br_agent_now(agent));
     br_agent_start_timer(agent, &kv->wall_timer, on_wall_timer, WALL_INTERVAL);
     return error;

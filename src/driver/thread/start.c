@@ -163,12 +163,20 @@ static int open_driver(struct bruit_thread *thread, const struct setup *setup)
     return 0;
 }
 
-static void set_wall_time(struct bruit_uv *uv)
+static uint64_t read_wall_time(void *context)
 {
+    (void)context;
     struct timespec wall;
     if (timespec_get(&wall, TIME_UTC) == 0 || wall.tv_sec <= 0)
+        return 0;
+    return (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec;
+}
+
+static void set_wall_time(struct bruit_uv *uv)
+{
+    uint64_t unix_ns = read_wall_time(NULL);
+    if (unix_ns == 0)
         return;
-    uint64_t unix_ns = (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_nsec;
     bruit_kv_wall_time(bruit_uv_engine(uv), unix_ns, bruit_uv_now(uv));
     (void)bruit_status_keep(bruit_uv_engine(uv), unix_ns, bruit_uv_now(uv)); /* it fails without a data_dir */
 }
@@ -230,6 +238,7 @@ static int start_member(struct bruit_thread *thread, const struct setup *setup)
         return refuse_start(setup, BRUIT_EIO, "cannot create an event loop: ", uv_strerror(status));
     int error = open_driver(thread, setup);
     if (error == 0) {
+        (void)bruit_kv_set_wall_clock(bruit_uv_engine(thread->uv), read_wall_time, NULL); /* it fails without a store */
         set_wall_time(thread->uv);
         error = load_disk(thread, setup);
     }

@@ -4,6 +4,10 @@
  * Each life of a store draws a new actor at its first write. So no disk, whether it is a backup, a copy or the
  * original, can give a dot twice.
  *
+ * A running machine that is copied or rolled back keeps its actor in memory. But it resumes later than its memory says,
+ * so its time *jumps*: the engine was stalled, or the wall clock moves against the engine's. The next write then draws
+ * a new actor too. A machine whose clocks are rolled back with it sees nothing; fork.c repairs what it can of that.
+ *
  * No actor is ever forgotten. One without siblings is *idle*. When many are, their dots move to the archive. It costs
  * nine bytes for each and travels only where it differs. That changes nothing about what the context covers, so any
  * member may do it at any time, even to an actor that writes again.
@@ -14,6 +18,51 @@
 
 /* New actors between two looks for idle ones. A quarter of a small actors_max takes its place. */
 #define LOOK_EVERY 64
+
+/* A busy machine is late by less, and NTP corrects less than this in a minute. */
+#define JUMP_MIN (2 * BRUIT_SECOND)
+/*
+ * An actor stays listed while it has a value. So the least jump doubles after this many new actors: stalls of a minute
+ * cost a life 40 actors however often they come, and a rollback by more is still noticed.
+ */
+#define JUMPS_PER_DOUBLING 8
+
+/* ------------------------------------------------------------------ jumps of the time */
+
+void br_kv_actor_on_jump(struct br_kv *kv, bruit_time size)
+{
+    uint32_t doublings = kv->actors.jumps / JUMPS_PER_DOUBLING;
+    BR_ASSERT(doublings < 64); /* no size passes the test below from 34 on */
+    if (size >> doublings <= JUMP_MIN || !kv->actors.is_drawn || kv->actors.is_outdated)
+        return;
+    kv->actors.is_outdated = true;
+    kv->actors.jumps++;
+}
+
+void br_kv_actor_on_wall_time(struct br_kv *kv, uint64_t unix_ns, bruit_time now)
+{
+    uint64_t expected = br_kv_clock_wall(&kv->clock, now);
+    if (expected != 0)
+        br_kv_actor_on_jump(kv, unix_ns > expected ? unix_ns - expected : expected - unix_ns);
+    br_kv_clock_set(&kv->clock, unix_ns, now);
+}
+
+/* Once for each time of the engine, so that the actor does not change between the seal of a record and its write. */
+static void read_wall_clock(struct br_kv *kv)
+{
+    struct br_kv_actors *actors = &kv->actors;
+    bruit_time now = br_kv_now(kv);
+    if (actors->wall_clock == NULL || kv->clock.told_at == now)
+        return;
+    uint64_t unix_ns = actors->wall_clock(actors->wall_context);
+    br_kv_actor_on_wall_time(kv, unix_ns != 0 ? unix_ns : br_kv_clock_wall(&kv->clock, now), now);
+}
+
+uint64_t br_kv_actor_stamp(struct br_kv *kv)
+{
+    read_wall_clock(kv);
+    return br_kv_clock_tick(&kv->clock, br_kv_now(kv));
+}
 
 /* ------------------------------------------------------------------ our actor ID */
 
@@ -31,10 +80,10 @@ uint64_t br_kv_actor_draw(struct br_kv *kv)
     return actor == 0 ? 1 : actor;
 }
 
-/* Returns false while a write is not durable: under a former actor it would count as exposed. */
+/* Returns false while writes of two actors wait for the disk. */
 static bool renew_actor(struct br_kv *kv)
 {
-    if (kv->disk.state == BR_KV_DISK_WORKING && kv->waits.durable < kv->store.counter)
+    if (!br_kv_waits_end_actor(kv))
         return false;
     /* Without entropy and a clock, only the loaded state tells this life from the last. */
     const struct br_kv_context *c = &kv->store.context;
@@ -42,7 +91,7 @@ static bool renew_actor(struct br_kv *kv)
     while (actor == 0 || br_kv_context_knows(c, actor))
         actor = br_kv_actor_draw(kv) ^ state;
     br_kv_store_set_actor(&kv->store, actor, 0);
-    kv->waits.durable = 0;
+    kv->handover.asked_counter = 0; /* it counted for the former actor */
     kv->actors.is_drawn = true;
     kv->actors.is_outdated = false;
     return true;
@@ -53,15 +102,18 @@ void br_kv_actor_renew_if_impersonated(struct br_kv *kv)
     if (!kv->store.is_impersonated)
         return;
     (void)br_kv_fork_mark(kv, kv->store.actor); /* without room, a peer finds the fork */
-    (void)renew_actor(kv);                      /* the disk repeats it when our writes are durable */
+    /* A peer's context would cover our writes that are not durable, so the disk repeats this when they are. */
+    if (kv->disk.state != BR_KV_DISK_WORKING || kv->waits.durable >= kv->store.counter)
+        (void)renew_actor(kv); /* no write waits, so it succeeds */
 }
 
 bool br_kv_actor_prepare_write(struct br_kv *kv)
 {
+    read_wall_clock(kv);
     br_kv_actor_renew_if_impersonated(kv);
-    if (!kv->actors.is_drawn || kv->actors.is_outdated)
-        (void)renew_actor(kv); /* the first always succeeds, and the next write repeats another */
-    return !kv->store.is_impersonated;
+    if (kv->store.is_impersonated)
+        return false;
+    return (kv->actors.is_drawn && !kv->actors.is_outdated) || renew_actor(kv);
 }
 
 /* ------------------------------------------------------------------ archiving */
@@ -69,8 +121,8 @@ bool br_kv_actor_prepare_write(struct br_kv *kv)
 static bool is_idle_actor(const struct br_kv *kv, const struct br_kv_actor *actor)
 {
     return actor->is_used && actor->sibling_count == 0 && !actor->is_archived &&
-           actor->id != kv->store.actor && !br_kv_actor_is_forked(actor) &&
-           !br_kv_upgrade_doubts(kv, actor->id);
+           actor->id != kv->store.actor && actor->id != kv->waits.former.actor &&
+           !br_kv_actor_is_forked(actor) && !br_kv_upgrade_doubts(kv, actor->id);
 }
 
 /* Idle actors must not take the places of those with values, here or at a member of 0.1. */

@@ -2,8 +2,7 @@
 #ifndef BR_MODULE_KV_ACTORS_H
 #define BR_MODULE_KV_ACTORS_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include <bruit/kv.h>
 
 struct br_kv;
 
@@ -12,7 +11,18 @@ struct br_kv_actors {
     bool is_outdated;   /* the machine may have been copied or rolled back since then */
     bool has_leftovers; /* archived actors are still listed, because their buckets wait for the disk */
     uint32_t look_at;   /* we look for idle actors when so many are listed */
+    uint32_t jumps;     /* how often a jump of the time has outdated the actor */
+
+    bruit_kv_wall_clock_fn wall_clock; /* or NULL */
+    void *wall_context;
 };
+
+/* The engine's time or the wall clock has moved by `size` more than expected. */
+void br_kv_actor_on_jump(struct br_kv *kv, bruit_time size);
+/* Sets the wall clock, and looks for a jump. */
+void br_kv_actor_on_wall_time(struct br_kv *kv, uint64_t unix_ns, bruit_time now);
+/* The timestamp for a write of ours. */
+uint64_t br_kv_actor_stamp(struct br_kv *kv);
 
 /* A random actor ID, never 0. */
 uint64_t br_kv_actor_draw(struct br_kv *kv);

@@ -404,7 +404,7 @@ static int write_key(struct br_kv *kv, struct bruit_bytes key, struct bruit_byte
     struct br_kv_put put = {.key = key,
                             .value = value,
                             .is_delete = is_delete,
-                            .hlc = br_kv_clock_tick(&kv->clock, br_kv_now(kv)),
+                            .hlc = br_kv_actor_stamp(kv),
                             .replaces_all = how->mode != BRUIT_KV_SEEN,
                             .replaces = dots};
     if (how->mode == BRUIT_KV_SEEN)

@@ -56,7 +56,7 @@ static void remove_sibling(struct br_kv *kv, uint32_t sibling)
     memcpy(name, key.data, key.size);
     struct br_kv_put put = {.key = br_bytes(name, key.size),
                             .is_delete = true,
-                            .hlc = br_kv_clock_tick(&kv->clock, br_kv_now(kv)),
+                            .hlc = br_kv_actor_stamp(kv),
                             .replaces = &dot,
                             .replaces_count = 1};
     if (kv->is_leaving || br_kv_put_local(kv, &put, 0) != 0)

@@ -22,6 +22,7 @@ struct br_kv_handover {
     /* At all times. */
     struct br_kv_dot written; /* the program's last write */
     uint64_t unconfirmed;     /* the program's writes since a peer last had all of them */
+    bool has_many_actors;     /* among those writes, so `written` does not stand for all */
     uint64_t asked_counter;   /* our counter when the current comparison began */
     /*
      * The last time at which a peer may have lacked a write: it was new, or the peer was, or the peer fetched.

@@ -30,9 +30,6 @@
 /* Gossip repeats the return of a member for about this long, so a shorter stall does not hide it. */
 #define STALL_MIN BRUIT_SECOND
 
-/* A wall clock that jumps by more may belong to a machine that was suspended, and copied meanwhile. */
-#define WALL_JUMP (2 * BRUIT_SECOND)
-
 struct br_kv *br_kv_of(const struct bruit_engine *engine)
 {
     return bruit_engine_module(engine, &bruit_kv_module);
@@ -102,6 +99,7 @@ static void kv_on_joined(void *self, uint32_t contacted, uint32_t flags)
 
 static void kv_on_stall(void *self, bruit_time gap)
 {
+    br_kv_actor_on_jump(self, gap);
     br_kv_catchup_on_stall(self, gap);
     if (gap >= STALL_MIN)
         br_kv_owners_on_stall(self);
@@ -296,10 +294,17 @@ void bruit_kv_wall_time(struct bruit_engine *engine, uint64_t unix_ns, bruit_tim
     if (kv == NULL)
         return;
     bruit_host_input(kv->host, now);
-    uint64_t expected = br_kv_clock_wall(&kv->clock, now);
-    if (expected != 0 && (unix_ns > expected ? unix_ns - expected : expected - unix_ns) > WALL_JUMP)
-        kv->actors.is_outdated = true;
-    br_kv_clock_set(&kv->clock, unix_ns, now);
+    br_kv_actor_on_wall_time(kv, unix_ns, now);
+}
+
+int bruit_kv_set_wall_clock(struct bruit_engine *engine, bruit_kv_wall_clock_fn read, void *context)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    if (kv == NULL)
+        return BRUIT_ENOENT;
+    kv->actors.wall_clock = read;
+    kv->actors.wall_context = context;
+    return 0;
 }
 
 /* ------------------------------------------------------------------ the module */

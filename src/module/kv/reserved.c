@@ -78,7 +78,7 @@ int br_kv_reserved_write(struct br_kv *kv, struct bruit_bytes key, struct bruit_
                             .value = value,
                             .is_delete = value.size == 0,
                             .replaces_all = true,
-                            .hlc = br_kv_clock_tick(&kv->clock, br_kv_now(kv))};
+                            .hlc = br_kv_actor_stamp(kv)};
     return br_kv_put_local(kv, &put, 0);
 }
 

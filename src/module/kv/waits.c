@@ -7,8 +7,24 @@
 
 bool br_kv_is_exposed(const struct br_kv *kv, struct br_kv_dot dot)
 {
-    return kv->disk.state != BR_KV_DISK_WORKING || dot.actor != kv->store.actor ||
-           dot.counter <= kv->waits.durable;
+    if (kv->disk.state != BR_KV_DISK_WORKING)
+        return true;
+    if (dot.actor == kv->store.actor)
+        return dot.counter <= kv->waits.durable;
+    return dot.actor != kv->waits.former.actor || dot.counter <= kv->waits.former.counter;
+}
+
+bool br_kv_waits_end_actor(struct br_kv *kv)
+{
+    struct br_kv_waits *waits = &kv->waits;
+    if (kv->disk.state == BR_KV_DISK_WORKING && waits->durable < kv->store.counter) {
+        if (waits->former.actor != 0)
+            return false;
+        waits->former = (struct br_kv_dot){kv->store.actor, waits->durable};
+        waits->former_token = kv->disk.token;
+    }
+    waits->durable = 0;
+    return true;
 }
 
 bool br_kv_key_is_exposed(const struct br_kv *kv, uint32_t key)
@@ -57,6 +73,8 @@ static void finish_wait(struct br_kv *kv, const struct br_kv_wait *wait, int err
     }
     if (wait->dot.actor == kv->store.actor && wait->dot.counter > kv->waits.durable)
         kv->waits.durable = wait->dot.counter;
+    if (wait->dot.actor == kv->waits.former.actor && wait->dot.counter > kv->waits.former.counter)
+        kv->waits.former.counter = wait->dot.counter;
     br_kv_publish(kv, wait->dot, wait->item);
     br_kv_request_durable(kv, wait->request, wait->dot, wait->item, error);
     br_buf_drop(kv->alloc, wait->item);
@@ -95,5 +113,7 @@ void br_kv_waits_settle(struct br_kv *kv, int error)
     }
     if (kv->disk.state != BR_KV_DISK_WORKING)
         waits->durable = kv->store.counter;
+    if (kv->disk.state != BR_KV_DISK_WORKING || waits->former_token <= kv->disk.stored)
+        waits->former = (struct br_kv_dot){0};
     br_kv_actor_renew_if_impersonated(kv); /* the renewal may have waited for these writes */
 }

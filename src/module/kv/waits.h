@@ -32,6 +32,10 @@ struct br_kv_waits {
     struct br_ring ring; /* struct br_kv_wait, by token */
     uint32_t deletes;    /* our deletes among them */
     uint64_t durable;    /* the counter of our last write that waits no longer */
+
+    /* The same for the actor before this one, until the operation `former_token` is durable. Actor 0: none waits. */
+    struct br_kv_dot former;
+    uint64_t former_token;
 };
 
 void br_kv_waits_init(struct br_kv *kv);
@@ -41,6 +45,9 @@ void br_kv_waits_fini(struct br_kv *kv);
 void br_kv_wait(struct br_kv *kv, const struct br_kv_wait *wait);
 /* Finishes the waits that the disk has served; with an `error` of the disk, all. */
 void br_kv_waits_settle(struct br_kv *kv, int error);
+
+/* Call this just before our actor changes. Returns false, and it must not, while writes of the last two wait. */
+bool br_kv_waits_end_actor(struct br_kv *kv);
 
 /* May other members see this write? And all siblings of this key? */
 bool br_kv_is_exposed(const struct br_kv *kv, struct br_kv_dot dot);

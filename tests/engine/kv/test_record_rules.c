@@ -273,7 +273,7 @@ static void test_idle_actors_above_the_limit_move_to_the_archive_and_its_records
     assert_true(stat_now().actors == 1 && stat_now().archived == 5 && has_seen((struct br_kv_dot){3, 1}));
 }
 
-static void test_a_jump_of_the_wall_clock_brings_one_new_actor_when_the_writes_are_durable(void **state)
+static void test_a_jump_of_the_wall_clock_brings_one_new_actor_at_once(void **state)
 {
     (void)state;
     begin_with_a_disk(0);
@@ -281,9 +281,10 @@ static void test_a_jump_of_the_wall_clock_brings_one_new_actor_when_the_writes_a
     uint64_t actor = stat_now().actor;
     kv_tell_time(w, 0, 3 * S);
     kv_put(w, 0, "b", "value");
-    assert_int_equal(stat_now().actor, actor);
-    for (uint64_t counter = 1; counter <= 2; counter++) {
-        struct bruit_kv_entry entry;
+    struct bruit_kv_entry entry;
+    assert_true(stat_now().actor != actor && stat_now().counter == 1);
+    assert_true(bruit_kv_get(engine, bruit_text("a"), 0, &entry) == 0 && !entry.is_durable);
+    for (uint64_t counter = 2; counter <= 3; counter++) {
         world_run(w, 250 * MS);
         kv_put(w, 0, "c", "value");
         assert_true(stat_now().actor != actor && stat_now().counter == counter);
@@ -463,7 +464,7 @@ int main(void)
         TEST(test_a_delete_during_an_outage_brings_the_next_try_and_reaches_the_disk),
         TEST(test_a_deletion_that_the_disk_has_lost_is_repeated),
         TEST(test_idle_actors_above_the_limit_move_to_the_archive_and_its_records),
-        TEST(test_a_jump_of_the_wall_clock_brings_one_new_actor_when_the_writes_are_durable),
+        TEST(test_a_jump_of_the_wall_clock_brings_one_new_actor_at_once),
         TEST(test_an_old_disk_is_stale_only_beyond_the_horizon_and_with_values_that_others_have_seen),
         TEST(test_the_check_of_a_stale_disk_drops_only_shared_values_of_forgotten_actors),
         TEST(test_two_values_of_one_dot_are_both_kept_under_new_names),

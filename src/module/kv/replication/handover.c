@@ -51,6 +51,7 @@ void br_kv_handover_fini(struct br_kv *kv)
 void br_kv_handover_on_write(struct br_kv *kv)
 {
     struct br_kv_handover *h = &kv->handover;
+    h->has_many_actors = h->unconfirmed > 0 && (h->has_many_actors || h->written.actor != kv->store.actor);
     h->written = (struct br_kv_dot){.actor = kv->store.actor, .counter = kv->store.counter};
     h->unconfirmed++;
 }
@@ -65,7 +66,7 @@ void br_kv_reserved_owe_removal(struct br_kv *kv)
 void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
 {
     struct br_kv_handover *h = &kv->handover;
-    if (br_kv_is_in_minority(kv))
+    if (br_kv_is_in_minority(kv) || (theirs != NULL && h->has_many_actors))
         return;
     uint64_t held = theirs != NULL ? br_kv_context_base(theirs, h->written.actor) : h->asked_counter;
     uint64_t lacking = held < h->written.counter ? h->written.counter - held : 0;

@@ -55,14 +55,20 @@ static void send_answer(struct br_kv *kv, bruit_node to, const struct br_writer 
 static void write_context(struct br_kv *kv, struct br_writer *w, bool has_names)
 {
     struct br_kv_context *c = &kv->store.context;
-    uint32_t own =
-        kv->disk.state == BR_KV_DISK_WORKING ? br_kv_context_find(c, kv->store.actor) : BR_KV_ACTOR_NONE;
-    uint64_t base = own == BR_KV_ACTOR_NONE ? 0 : c->actors[own].base;
-    if (base > kv->waits.durable)
-        c->actors[own].base = kv->waits.durable;
+    const struct br_kv_dot durable[2] = {{kv->store.actor, kv->waits.durable}, kv->waits.former};
+    uint32_t own[2];
+    uint64_t base[2];
+    for (size_t i = 0; i < 2; i++) {
+        bool may_wait = kv->disk.state == BR_KV_DISK_WORKING && durable[i].actor != 0;
+        own[i] = may_wait ? br_kv_context_find(c, durable[i].actor) : BR_KV_ACTOR_NONE;
+        base[i] = own[i] == BR_KV_ACTOR_NONE ? 0 : c->actors[own[i]].base;
+        if (base[i] > durable[i].counter)
+            c->actors[own[i]].base = durable[i].counter;
+    }
     br_kv_context_encode(c, w, has_names);
-    if (own != BR_KV_ACTOR_NONE)
-        c->actors[own].base = base;
+    for (size_t i = 0; i < 2; i++)
+        if (own[i] != BR_KV_ACTOR_NONE)
+            c->actors[own[i]].base = base[i];
 }
 
 static bool is_equal_to(const struct br_kv *kv, const struct br_kv_digest *ours,
@@ -372,7 +378,9 @@ static void answer_question(struct br_kv *kv, bruit_node from, struct bruit_byte
 /* False while the first write of our actor waits for the disk: the context would reveal the actor. */
 static bool has_durable_context(const struct br_kv *kv)
 {
-    return kv->disk.state != BR_KV_DISK_WORKING || kv->waits.durable > 0 || kv->store.counter == 0;
+    const struct br_kv_waits *waits = &kv->waits;
+    return kv->disk.state != BR_KV_DISK_WORKING ||
+           ((waits->durable > 0 || kv->store.counter == 0) && (waits->former.counter > 0 || waits->former.actor == 0));
 }
 
 static bool is_parked(const struct br_kv *kv, bruit_node from, const struct br_kv_session *session)
