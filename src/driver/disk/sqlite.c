@@ -352,7 +352,9 @@ static bool has_own_records(const struct br_sqlite *store)
 static int open_file(struct br_sqlite *store, char *why)
 {
     int64_t format = 0;
-    bool has_wal = br_wal_exists(store);
+    uint64_t receipt = 0;
+    bool has_receipt = br_wal_read_receipt(store, &receipt);
+    bool has_wal = !has_receipt && br_wal_exists(store);
     store->had_damaged_wal = has_wal && br_frames_are_damaged(store->path);
     uint64_t serial_min = has_wal ? br_seal_serial_without_wal(store) : 0;
     int code = connect_to_file(store, has_wal);
@@ -364,7 +366,7 @@ static int open_file(struct br_sqlite *store, char *why)
     code = check_file(store, format, serial_min);
     if (code == SQLITE_OK && (has_wal || !store->is_sealed))
         code = br_tables_walk(store, NULL, NULL, &error);
-    store->lacked_wal = store->seal.is_open && !has_wal;
+    store->lacked_wal = store->seal.is_open && !has_wal && !(has_receipt && receipt == store->seal.serial);
     if (code == SQLITE_OK)
         code = br_wal_begin(store);
     store->is_unproven = has_wal && !store->is_sealed && has_own_records(store);

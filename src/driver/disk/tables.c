@@ -303,6 +303,7 @@ static int write_in_steps(struct br_sqlite *store, const struct bruit_store_op *
         } else if (code == SQLITE_FULL && step > 1) {
             step /= 2;
         } else {
+            (void)br_wal_checkpoint(store, true); /* the torn commit would look like damage after a kill */
             return code;
         }
     }
@@ -420,7 +421,11 @@ void br_tables_finish(struct br_sqlite *store)
 {
     if (store->log_size > 0)
         (void)fold_log(store, NULL, 0); /* if not, the next start reads the log */
-    (void)mark_seal(store, false);      /* if not, the next start warns without need */
+    if (mark_seal(store, false) == SQLITE_OK)
+        return;
+    /* The seal still says that a log belongs to the file, so one must stay. */
+    (void)br_wal_checkpoint(store, true); /* if not, the log keeps its commits */
+    (void)br_wal_keep_at_close(store, true);
 }
 
 void br_tables_release(struct br_sqlite *store)

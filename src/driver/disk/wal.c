@@ -1,6 +1,7 @@
 /* SQLite's write-ahead log; see wal.h. It follows the pages "Write-Ahead Logging" and "Database File Format". */
 #include "driver/disk/wal.h"
 
+#include "base/bytes.h"
 #include "driver/disk/database.h"
 
 #include <fcntl.h>
@@ -20,7 +21,18 @@
 /* Enough to replace a value of BRUIT_KV_LARGE_VALUE_MAX. A volume below 10 MiB reserves an eighth of its size. */
 #define RESERVE_USUAL 1310720
 
+/* A receipt is this word, "bruit:ok", and the serial of the seal. SQLite takes a log without a header for empty. */
+#define RECEIPT_MAGIC UINT64_C(0x62727569743a6f6b)
+#define RECEIPT_SIZE 16
+
 /* ------------------------------------------------------------------ the file */
+
+static int open_wal(const struct br_sqlite *store, int flags)
+{
+    char path[PATH_MAX + 8];
+    (void)snprintf(path, sizeof path, "%s-wal", store->path);
+    return open(path, flags | O_CLOEXEC);
+}
 
 static bool stat_wal(const struct br_sqlite *store, struct stat *out)
 {
@@ -33,6 +45,38 @@ bool br_wal_exists(const struct br_sqlite *store)
 {
     struct stat about;
     return stat_wal(store, &about) && about.st_size > 0;
+}
+
+bool br_wal_read_receipt(const struct br_sqlite *store, uint64_t *serial)
+{
+    uint8_t bytes[RECEIPT_SIZE + 1];
+    int file = open_wal(store, O_RDONLY);
+    if (file < 0)
+        return false;
+    ssize_t size = read(file, bytes, sizeof bytes);
+    (void)close(file); /* it was only read */
+    if (size != RECEIPT_SIZE)
+        return false;
+    struct br_reader r;
+    br_reader_init(&r, br_bytes(bytes, RECEIPT_SIZE));
+    bool is_receipt = br_read_u64(&r) == RECEIPT_MAGIC;
+    *serial = br_read_u64(&r);
+    return is_receipt;
+}
+
+/* It takes one of the blocks that the log has just given back. If it fails, a start warns without need. */
+static void write_receipt(const struct br_sqlite *store)
+{
+    uint8_t bytes[RECEIPT_SIZE];
+    struct stat about;
+    br_store_u64(bytes, RECEIPT_MAGIC);
+    br_store_u64(bytes + 8, store->seal.serial);
+    int file = open_wal(store, O_WRONLY);
+    if (file < 0)
+        return;
+    if (fstat(file, &about) == 0 && about.st_size == 0 && write(file, bytes, sizeof bytes) == RECEIPT_SIZE)
+        (void)fsync(file);
+    (void)close(file);
 }
 
 int br_wal_keep_at_close(struct br_sqlite *store, bool keeps)
@@ -97,6 +141,8 @@ int br_wal_checkpoint(struct br_sqlite *store, bool truncates)
     if (truncates)
         store->wal.size = 0;
     int code = br_database_execute(store, truncates ? "PRAGMA wal_checkpoint(TRUNCATE)" : "PRAGMA wal_checkpoint");
+    if (truncates && code == SQLITE_OK)
+        write_receipt(store);
     note_database_size(store);
     return code;
 }

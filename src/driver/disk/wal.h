@@ -33,6 +33,12 @@ struct br_wal {
 /* Whether a log with any content lies beside state.db. */
 bool br_wal_exists(const struct br_sqlite *store);
 
+/*
+ * Whether the log is only a *receipt*: we have emptied it for room, when state.db had all commits up to `serial`.
+ * An empty file would look like a log that somebody else has emptied.
+ */
+bool br_wal_read_receipt(const struct br_sqlite *store, uint64_t *serial);
+
 /* Whether closing the database leaves both files as they are, instead of copying the log to state.db. */
 int br_wal_keep_at_close(struct br_sqlite *store, bool keeps);
 
@@ -45,7 +51,7 @@ void br_wal_end(struct br_sqlite *store);
 /* Commits the open transaction. SQLITE_FULL if state.db may not grow by so much. The caller rolls back. */
 int br_wal_commit(struct br_sqlite *store);
 
-/* Copies the log to state.db. With `truncates`, it also gives the log's room back to the volume. */
+/* Copies the log to state.db. With `truncates`, it also gives the log's room back, and leaves a receipt. */
 int br_wal_checkpoint(struct br_sqlite *store, bool truncates);
 
 /*

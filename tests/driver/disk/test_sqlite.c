@@ -581,6 +581,57 @@ static void test_a_log_that_is_removed_after_a_crash_is_missed(void **state)
     br_sqlite_close(store);
 }
 
+/* A process writes "early", empties the log as on a full volume, and ends: killed, or orderly but unable to commit. */
+static void empty_log_and_end(bool closes)
+{
+    int status;
+    pid_t child = fork();
+    if (child == 0) {
+        struct br_sqlite *store;
+        if (br_sqlite_open(&store, folder, words, why) != 0 || write_one(store, "early") != 0 ||
+            br_wal_checkpoint(store, true) != 0)
+            _exit(1);
+        (void)signal(SIGXFSZ, SIG_IGN);
+        if (closes && setrlimit(RLIMIT_FSIZE, &(struct rlimit){4096, 4096}) == 0)
+            br_sqlite_close(store);
+        _exit(0);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+}
+
+static void test_a_log_that_we_have_emptied_is_not_missed(void **state)
+{
+    (void)state;
+    for (int closes = 0; closes < 2; closes++) {
+        empty_log_and_end(closes);
+        struct br_sqlite *store = open_store();
+        assert_false(br_sqlite_lacked_wal(store));
+        assert_false(br_sqlite_had_damaged_wal(store));
+        assert_string_equal(all_of(store), "kv.early=1 ");
+        br_sqlite_close(store);
+    }
+}
+
+static void test_an_emptied_log_vouches_for_no_older_file(void **state)
+{
+    (void)state;
+    uint8_t *old;
+    char path[128];
+    (void)snprintf(path, sizeof path, "%s/state.db", folder);
+    empty_log_and_end(false);
+    size_t size = read_file(path, &old);
+    empty_log_and_end(false);
+    FILE *file = fopen(path, "w");
+    assert_non_null(file);
+    assert_int_equal(fwrite(old, 1, size, file), size);
+    assert_int_equal(fclose(file), 0);
+    free(old);
+    struct br_sqlite *store = open_store();
+    assert_true(br_sqlite_lacked_wal(store));
+    br_sqlite_close(store);
+}
+
 /* A tool for log files empties it in place. Nothing is confirmed after that, and state.db stays sound. */
 static void test_a_log_that_is_emptied_in_use_ends_all_writes(void **state)
 {
@@ -638,6 +689,8 @@ int main(void)
         TEST(test_a_file_that_was_taken_away_is_missed),
         TEST(test_a_log_that_is_removed_in_use_is_replaced),
         TEST(test_a_log_that_is_removed_after_a_crash_is_missed),
+        TEST(test_a_log_that_we_have_emptied_is_not_missed),
+        TEST(test_an_emptied_log_vouches_for_no_older_file),
         TEST(test_a_log_that_is_emptied_in_use_ends_all_writes),
         TEST(test_a_file_that_is_emptied_in_use_ends_all_writes),
     };
