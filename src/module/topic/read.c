@@ -54,14 +54,17 @@ static bool has_overrun(const struct br_topic *t, uint64_t cursor, struct bruit_
     return false;
 }
 
-/* Moves a cursor that lies outside the log to its beginning. Returns whether `out` has a gap for that. */
-static bool catch_up_cursor(struct br_topic *t, uint64_t *cursor, struct bruit_bytes name, uint32_t flags,
-                            struct bruit_topic_message *out)
+/*
+ * Moves a cursor that lies outside the log to its beginning. Returns whether `out` has a gap for that. The cursor 0
+ * takes whatever is kept of older messages, but is owed all that came behind `subscribed`, if that is known.
+ */
+static bool catch_up_cursor(struct br_topic *t, uint64_t *cursor, uint64_t subscribed, struct bruit_bytes name,
+                            uint32_t flags, struct bruit_topic_message *out)
 {
     br_topic_arm(t, BRUIT_EVENT_TOPIC);
     if (*cursor >= t->evicted && *cursor <= t->evicted + t->log.count)
         return false;
-    bool has_missed = has_overrun(t, *cursor, name, flags);
+    bool has_missed = has_overrun(t, *cursor != 0 ? *cursor : subscribed, name, flags);
     *cursor = t->evicted;
     if (has_missed) {
         t->stats.overruns++;
@@ -121,7 +124,7 @@ bool bruit_topic_next(struct bruit_engine *engine, uint64_t *cursor, struct brui
         return false;
     t->bare.replays |=
         *cursor < t->origin || *cursor > t->evicted + t->log.count; /* 0, or of an earlier engine */
-    if (catch_up_cursor(t, cursor, prefix, 0, out))
+    if (catch_up_cursor(t, cursor, 0, prefix, 0, out))
         return true;
     do
         entry = next_selected(t, cursor, prefix, 0);
@@ -197,7 +200,7 @@ bool bruit_topic_read(struct bruit_engine *engine, struct bruit_topic_reader *re
     const struct br_topic_entry *entry;
     if (t == NULL)
         return false;
-    if (catch_up_cursor(t, &reader->cursor, name, reader->flags, out))
+    if (catch_up_cursor(t, &reader->cursor, reader->subscribed, name, reader->flags, out))
         return true;
     do
         entry = next_selected(t, &reader->cursor, name, reader->flags);

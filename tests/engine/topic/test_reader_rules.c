@@ -153,6 +153,26 @@ static void test_a_reader_that_has_missed_a_gap_of_any_topic_is_overrun(void **s
     assert_true(is_all_read());
 }
 
+static void test_a_late_first_read_is_overrun_only_by_what_came_after_the_subscription(void **state)
+{
+    (void)state;
+    static const uint32_t kinds[] = {BRUIT_TOPIC_REPLAY, BRUIT_TOPIC_NEWEST};
+    begin(1);
+    configure(S, 65536);
+    for (size_t i = 0; i < 2; i++) {
+        subscribe("news", kinds[i]);
+        struct bruit_topic_reader early = reader;
+        send_piece(1, i + 1, 10, 0);
+        subscribe("news", kinds[i]);
+        assert_int_equal(bruit_topic_publish(engine, bruit_text("other"), bruit_text("a"), w->now), 0);
+        world_run(w, 3 * S);
+        assert_true(is_all_read());
+        reader = early;
+        assert_int_equal(next_read().gap, BRUIT_GAP_OVERRUN);
+        assert_true(is_all_read());
+    }
+}
+
 static void test_a_reader_may_have_the_longest_name(void **state)
 {
     (void)state;
@@ -293,6 +313,7 @@ int main(void)
         TEST(test_the_newest_message_is_not_one_that_a_neighbour_is_ahead_of),
         TEST(test_a_bare_cursor_gets_what_was_born_up_to_250_ms_before_it),
         TEST(test_a_reader_that_has_missed_a_gap_of_any_topic_is_overrun),
+        TEST(test_a_late_first_read_is_overrun_only_by_what_came_after_the_subscription),
         TEST(test_a_reader_may_have_the_longest_name),
         TEST(test_the_judge_is_called_once_until_it_has_asked_again),
         TEST(test_each_message_without_a_verdict_is_ignored_keep_time_after_its_last_piece),
