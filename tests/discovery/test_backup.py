@@ -288,6 +288,7 @@ def test_hidden_keys_are_counted_by_a_backup_and_can_be_deleted(lab):
     owner.agent.pause()
     until(lambda: not contents(node), 90, "the keys are hidden")
     assert "hidden while their owner is away: 4" in run(lab, "backup", "-rpc-addr=" + node.rpc_text, "-")[2]
+    assert "hidden while their owner is away: 4" in consul(lab, node, "export", "-stale")[2]
     same(consul(lab, node, "delete", "one")[0], 0)
     same(consul(lab, node, "delete", "-recurse", "tree/")[0], 0)
     same(call(node, "kv-stat")["keys"], 1)

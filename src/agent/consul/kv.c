@@ -181,6 +181,9 @@ static void render_export_page(struct br_http_request *request, struct bruit_byt
     br_http_add_header(request, "X-Bruit-Page", has_more ? "more" : "last");
     if (caveat != BR_CAVEAT_NONE)
         br_http_add_header(request, "X-Bruit-Caveat", "%s", br_caveat_word(caveat));
+    uint64_t hidden = after.size == 0 || !has_more ? br_kv_count_hidden(engine) : 0; /* it walks the whole store */
+    if (hidden > 0)
+        br_http_add_header(request, "X-Bruit-Hidden", "%" PRIu64, hidden);
 }
 
 static void render_kv(struct br_http_request *request, struct br_source_mark *mark)

@@ -110,6 +110,8 @@ static size_t take_reply_header(char *line, size_t size, size_t count, void *con
         (void)snprintf(call->page, sizeof call->page, "%.4s", text + 14);
     if (strncasecmp(text, "X-Bruit-Caveat: ", 16) == 0)
         (void)snprintf(call->caveat, sizeof call->caveat, "%.*s", (int)strcspn(text + 16, "\r\n"), text + 16);
+    if (strncasecmp(text, "X-Bruit-Hidden: ", 16) == 0)
+        call->hidden = strtoull(text + 16, NULL, 10);
     return size * count;
 }
 
@@ -255,6 +257,7 @@ static long send_patiently(struct br_invocation *call, const char *method)
     for (bruit_time until = br_clock_now() + REFUSAL_PATIENCE;; br_clock_sleep(REFUSAL_PAUSE)) {
         call->text.size = 0;
         call->index[0] = call->page[0] = call->caveat[0] = 0;
+        call->hidden = 0;
         long status = send_request(call, method);
         if (status != 429 || !call->waits_at_429 || br_clock_now() >= until)
             return status;

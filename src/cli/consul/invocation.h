@@ -39,6 +39,7 @@ struct br_invocation {
     char index[24];   /* its X-Consul-Index, or "" */
     char page[8];     /* its X-Bruit-Page, or "" */
     char caveat[16];  /* its X-Bruit-Caveat, or "" */
+    uint64_t hidden;  /* its X-Bruit-Hidden, or 0 */
     struct br_blob text; /* its body */
     json_t *reply;       /* the body, if that was JSON; numbers above 2^63 are texts */
     char why[BR_WHY_MAX];

@@ -6,6 +6,8 @@
 #include "cli/clock.h"
 #include "text/json.h"
 
+#include <inttypes.h>
+
 #define MISSING_KEY "Error! Missing KEY argument"
 #define QUERY_FAILED "Error querying Consul agent"
 
@@ -112,11 +114,13 @@ int br_invoke_kv_export(struct br_invocation *call)
 {
     struct br_blob last = BR_BLOB_EMPTY;
     enum br_caveat caveat, worst = BR_CAVEAT_NONE;
+    uint64_t hidden = 0;
     bool is_sound = true;
     call->allows_404 = call->waits_at_429 = true;
     do {
         is_sound = fetch_export_page(call, &last, &caveat);
         worst = caveat > worst ? caveat : worst;
+        hidden = call->hidden > hidden ? call->hidden : hidden;
         for (size_t i = 0; is_sound && i < json_array_size(call->reply); i++) {
             const json_t *entry = json_array_get(call->reply, i);
             is_sound = print_export_entry(call, entry, last.size == 0);
@@ -128,6 +132,10 @@ int br_invoke_kv_export(struct br_invocation *call)
         (void)puts(last.size == 0 ? "[]" : "\n]");
     if (is_sound && worst != BR_CAVEAT_NONE)
         (void)br_invocation_fail("Warning: the agent %s, so the export may lack writes", br_caveat_clause(worst));
+    if (is_sound && hidden > 0)
+        (void)br_invocation_fail("Warning: the export lacks values that are hidden while their owner is away: %" PRIu64
+                                 " in the whole store. Take another when the owner is back",
+                                 hidden);
     br_blob_release(&last);
     return is_sound ? 0 : 1;
 }
