@@ -174,10 +174,13 @@ def test_an_agent_that_lacks_keys_replaces_no_backup(lab):
     assert "not synced" in command(lab, early, "backup", path, code=1)
     assert "remove the file first" in command(lab, Node(lab, name="empty"), "backup", path, code=1)
     database = os.path.join(folder(lab), "state.db")
-    with open(database, "wb") as file:
-        file.write(b"SQLite format 3\0")
-    assert "is no backup" in command(lab, node, "backup", database, code=1)
-    same(os.stat(database).st_size, 16)
+    for content in (b"SQLite format 3\0", b"bruit"):
+        with open(database, "wb") as file:
+            file.write(content)
+        assert "is no backup" in command(lab, node, "backup", database, code=1)
+        same(os.stat(database).st_size, len(content))
+    os.truncate(database, 0)
+    command(lab, node, "backup", database)
     same((os.stat(path).st_ino, os.listdir(os.path.dirname(path))), (before.st_ino, ["keys"]))
 
 

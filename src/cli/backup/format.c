@@ -125,8 +125,9 @@ bool br_backup_is_at(const char *path)
     if (file == NULL)
         return false;
     size_t size = fread(start, 1, sizeof start, file);
+    bool is_empty = size == 0 && !ferror(file); /* as mktemp leaves it */
     (void)fclose(file); /* it was only read */
-    return memcmp(start, MAGIC, size) == 0;
+    return is_empty || (size == sizeof start && memcmp(start, MAGIC, size) == 0);
 }
 
 int br_backup_read_head(struct br_backup_file *backup, char why[BR_WHY_MAX])

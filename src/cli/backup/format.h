@@ -37,7 +37,7 @@ bool br_backup_write_head(struct br_backup_file *backup, uint64_t taken_ms);
 bool br_backup_write_record(struct br_backup_file *backup, const struct br_backup_record *record);
 bool br_backup_write_end(struct br_backup_file *backup);
 
-/* Does the file at `path` begin like a backup of any version, whole or not? */
+/* Is the file at `path` empty, or does it begin like a backup of any version, whole or not? */
 bool br_backup_is_at(const char *path);
 
 /* Reads from the file's position, as if nothing was read before. Returns 0, or an error with a clause in `why`. */
