@@ -159,6 +159,21 @@ def test_a_damaged_backup_changes_nothing(lab):
     same(list(contents(other)), [b"mine"])
 
 
+@discovery(once=True)
+def test_flags_survive_many_deletes_and_restores_while_an_owner_is_away(lab):
+    """Such a restore adds to the records of flags, of which a key has at most 64."""
+    source, node = Node(lab), Node(lab, name="target")
+    put(source, b"away", b"1", Lifetime="owned")
+    source.put("kv/flagged?flags=7", "v")
+    backup = command(lab, source, "backup", "-")
+    Node(lab, name="peer", join=node.agent)
+    until(lambda: call(node, "kv-stat")["peers"] == 1 and call(node, "readiness")["Synced"], 40, "it has a peer")
+    for _ in range(66):
+        command(lab, node, "restore", "-", data=backup)
+        same(node.read("kv/flagged")[0]["Flags"], 7)
+        call(node, "kv-delete", Key=b"flagged")
+
+
 @discovery()
 def test_an_agent_that_lacks_keys_replaces_no_backup(lab):
     path, node = os.path.join(folder(lab), "keys"), Node(lab)

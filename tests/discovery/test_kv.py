@@ -52,6 +52,15 @@ def test_http_66_flags_and_sizes(lab):
     becomes(lambda: beta.get("kv/large?raw").text, "x" * 524288)
 
 
+@discovery(once=True)
+def test_flags_go_with_the_value_that_the_command_line_removes(lab):
+    node = Node(lab)
+    for words, keys in ((("delete", "a"), 0), (("put", "a", "y"), 1)):
+        node.put("kv/a?flags=7", "x")
+        kv_command(lab, node, *words)
+        same(node.rpc().call("kv-stat", has_answer=True)["keys"], keys)
+
+
 @discovery()
 def test_http_67_blocking(lab):
     alpha, beta = cluster(lab, 2)

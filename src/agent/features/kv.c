@@ -24,6 +24,9 @@
 /* -kv-memory also limits the number of keys, because small ones cost more than their bytes. */
 #define BYTES_PER_KEY 64
 
+/* As many as a key has concurrent values. */
+#define FLAG_RECORDS_MAX 64
+
 enum watch_warning { WARNING_UNWANTED, WARNING_WANTED, WARNING_SENT };
 
 struct kv {
@@ -273,6 +276,55 @@ static void prepare_writes(struct br_agent *agent, struct kv *kv, bruit_time now
     kv->full_member = bruit_kv_stat(agent->engine, &stat) == 0 ? stat.full_member : 0;
 }
 
+/* The records of flags (agent/consul/flags.h) of the values that a key shows. */
+struct flag_records {
+    size_t count;
+    struct flag_record {
+        uint64_t actor, counter;             /* of the record */
+        uint64_t value_actor, value_counter; /* of its value */
+    } items[FLAG_RECORDS_MAX];
+};
+
+static void find_flag_records(const struct bruit_engine *engine, struct bruit_bytes key, struct flag_records *out)
+{
+    struct bruit_bytes flags_key = BR_KV_FLAGS_KEY(key);
+    struct bruit_kv_entry record, value;
+    uint64_t flags;
+    out->count = 0;
+    for (uint32_t i = 0; bruit_kv_get(engine, flags_key, i, &record) == 0; i++)
+        for (uint32_t k = 0; out->count < FLAG_RECORDS_MAX && bruit_kv_get(engine, key, k, &value) == 0; k++)
+            if (br_kv_flags_parse(record.value, value.actor, value.counter, &flags))
+                out->items[out->count++] =
+                    (struct flag_record){record.actor, record.counter, value.actor, value.counter};
+}
+
+/* Deletes the records whose values a write has just removed. Any other may belong to a value that is yet to show. */
+static void drop_flag_records(struct bruit_engine *engine, struct bruit_bytes key, const struct flag_records *records,
+                              bruit_time now)
+{
+    uint8_t names[FLAG_RECORDS_MAX][2 * sizeof(uint64_t)];
+    size_t count = 0;
+    for (const struct flag_record *record = records->items; record < records->items + records->count; record++) {
+        struct bruit_kv_entry value;
+        bool is_shown = false;
+        for (uint32_t k = 0; !is_shown && bruit_kv_get(engine, key, k, &value) == 0; k++)
+            is_shown = value.actor == record->value_actor && value.counter == record->value_counter;
+        if (is_shown)
+            continue;
+        br_store_u64(names[count], record->actor);
+        br_store_u64(names[count++] + sizeof(uint64_t), record->counter);
+    }
+    if (count == 0)
+        return;
+    /* Only a delete of all values also replaces the tombstones of earlier ones, which would fill the key otherwise. */
+    struct bruit_kv_write how = {.struct_size = sizeof how};
+    if (bruit_kv_get(engine, BR_KV_FLAGS_KEY(key), (uint32_t)count, &(struct bruit_kv_entry){0}) == 0) {
+        how.mode = BRUIT_KV_SEEN;
+        how.seen = br_bytes(names, count * sizeof names[0]);
+    }
+    (void)bruit_kv_delete(engine, BR_KV_FLAGS_KEY(key), &how, NULL, now); /* one that stays only takes room */
+}
+
 /* `kv-put` and `kv-delete`: write. If a disk or other members must confirm it, finish_write() answers later. */
 static const char *execute_kv_write(struct br_request *request)
 {
@@ -305,11 +357,14 @@ static const char *execute_kv_write(struct br_request *request)
     args->how.mode = (enum bruit_kv_mode)mode;
     args->how.lifetime = (enum bruit_kv_lifetime)lifetime;
     prepare_writes(request->agent, kv, now);
+    struct flag_records records;
+    find_flag_records(engine, args->key, &records);
     uint32_t *awaited = args->how.ack > 1 || br_options_has_data(&request->agent->options) ? &id : NULL;
     int error = is_delete ? bruit_kv_delete(engine, args->key, &args->how, awaited, now)
                           : bruit_kv_put(engine, args->key, args->value, &args->how, awaited, now);
     if (error != 0)
         return explain_refused_write(request, is_delete, error);
+    drop_flag_records(engine, args->key, &records, now);
     if (awaited == NULL) {
         struct bruit_kv_done done = {.wanted = 1, .held = 1, .full_member = kv->full_member};
         write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key));
