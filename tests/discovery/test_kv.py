@@ -156,6 +156,40 @@ box$ cat first
 
 
 @discovery(once=True)
+def test_a_recursive_delete_that_a_stop_interrupts_does_not_answer_503(lab):
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    rpc = node.agent.rpc()
+    for batch in range(50):
+        for number in range(100):
+            rpc.send("kv-put", {"Key": f"app/{batch:02}{number:02}", "Value": b""})
+        for _ in range(2 * 100):
+            same(rpc.read()["Error"], "")
+    rpc.call("kv-watch", {"Prefix": "app/0000"})
+    same((rpc.read(), rpc.read())[1]["Gap"], True)
+    delete = node.send("DELETE", "kv/app/?recurse")
+    same((rpc.read(), rpc.read())[1]["Entries"], [])
+    node.agent.process.terminate()
+    answer = delete.answer()
+    if answer.status != 200:  # the delete may have been faster than the signal
+        answer.expect(500)
+
+
+@discovery(once=True)
+def test_a_put_whose_flags_find_no_room_gets_503_only_if_nothing_has_changed(lab):
+    node = Node(lab, flags=["-kv-memory=1MiB"])
+    node.put("kv/k", "old")
+    for bit in range(19, -1, -1):
+        for name in "ab":
+            node.request("PUT", f"kv/{name}{bit}", "x" * 2 ** bit)
+    node.put("kv/k?flags=42", "new", status=503)
+    same(node.get("kv/k?raw").text, "old")
+    node.put("kv/k?flags=42", "n", status=500).expect(500, "The value is written, but not its flags")
+    same(node.get("kv/k?raw").text, "n")
+    node.put("kv/a19?flags=42", "smaller")
+    same(flags_of(node, "a19"), 42)
+
+
+@discovery(once=True)
 def test_a_huge_value_is_refused_with_an_answer(lab):
     node = Node(lab)
     rpc = node.agent.rpc()

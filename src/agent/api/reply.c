@@ -19,6 +19,15 @@ struct http_caller {
 
 #define HTTP_CALLER_OF(pointer) BR_LIST_OF(pointer, struct http_caller, caller)
 
+/* The command has run by now, and 503 would promise that it has changed nothing. */
+static void fail_for_memory(struct br_http_request *request)
+{
+    if (request->method == BR_HTTP_GET || request->method == BR_HTTP_HEAD)
+        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
+    else
+        br_http_fail(request, 500, "The agent has no memory for the answer: the request may have taken effect");
+}
+
 /* Writes the answer of the command, unless the request has failed already. */
 static void write_answer(struct http_caller *http, const char *error, const struct br_blob *body)
 {
@@ -29,7 +38,7 @@ static void write_answer(struct http_caller *http, const char *error, const stru
         return;
     error = error != NULL && error[0] == 0 ? NULL : error;
     if (body->failed) {
-        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
+        fail_for_memory(request);
     } else if (command->write_answer != NULL) {
         command->write_answer(request, error, br_blob_bytes(body));
     } else if (error != NULL) {
@@ -97,7 +106,7 @@ static void reject_http_caller(struct br_caller *caller, enum br_rejection rejec
 {
     struct br_http_request *request = HTTP_CALLER_OF(caller)->request;
     if (rejection == BR_REJECT_NO_MEMORY)
-        br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
+        fail_for_memory(request);
     else
         br_http_fail(request, rejection == BR_REJECT_TOO_BIG ? 413 : 400, "%s", reason);
     br_http_finish(request);

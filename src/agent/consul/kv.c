@@ -15,6 +15,7 @@
 
 /* A recursive delete gives the loop a turn after this many keys. */
 #define DELETES_AT_ONCE 128
+#define DELETED_IN_PART "Not all keys are deleted yet: repeat the request"
 
 /* A listing is written in one turn of the loop, which must stay well below the timeout of a probe. */
 #define LISTING_SIZE_MAX ((size_t)16 << 20)
@@ -30,6 +31,7 @@ struct flags {
 struct kv_write {
     uint32_t id;   /* the module's request that is awaited, or 0 */
     bool has_more; /* a recursive delete continues after `last` */
+    bool is_begun; /* a key has changed, so no answer may say that nothing has */
     bool may_miss; /* a delete may concern keys for which the store had no room */
     size_t last_size;
     uint8_t last[BRUIT_KV_KEY_MAX];
@@ -264,7 +266,23 @@ static int change_key(struct br_http_request *request, struct bruit_bytes key,
     if (write->id != 0)
         bruit_kv_forget(engine, write->id);
     write->id = id;
+    write->is_begun = true;
     return 0;
+}
+
+/* Is it certain that the flags will find no room? A value that replaces a larger one, or several, makes room itself. */
+static bool lacks_room_for_flags(const struct br_http_request *request, uint64_t flags)
+{
+    const struct bruit_engine *engine = request->agent->engine;
+    struct bruit_bytes key = br_bytes_string(request->rest);
+    struct bruit_kv_entry old;
+    char shortest[BR_KV_FLAGS_TEXT_MAX];
+    if (bruit_kv_get(engine, key, 0, &old) == 0 ? old.value.size > request->body.size || old.sibling_count > 1
+                                                : br_kv_is_deletable(engine, key))
+        return false;
+    size_t size = br_kv_flags_head(0, 0, shortest);
+    (void)snprintf(shortest + size, sizeof shortest - size, "%" PRIu64, flags);
+    return bruit_kv_check(engine, BR_KV_FLAGS_KEY(key), br_bytes_string(shortest), NULL, 0) == BRUIT_EFULL;
 }
 
 /* An unchanged value is written too: it must win against an earlier write that has not arrived here yet. */
@@ -274,6 +292,8 @@ static int put_key(struct br_http_request *request, uint64_t flags)
     struct bruit_bytes key = br_bytes_string(request->rest);
     struct bruit_kv_entry entry;
     char text[BR_KV_FLAGS_TEXT_MAX];
+    if (flags != 0 && bruit_kv_check(engine, key, request->body, NULL, 0) == 0 && lacks_room_for_flags(request, flags))
+        return BRUIT_EFULL;
     int error = change_key(request, key, &request->body);
     if (error != 0)
         return error;
@@ -310,26 +330,31 @@ static int delete_next_keys(struct br_http_request *request)
     return error;
 }
 
+/* The status 503 promises that nothing was written, so a request that has made a part never gets it. */
 static void explain_refused_change(struct br_http_request *request, int error)
 {
+    const struct kv_write *write = request->context;
+    const char *cause = error == BRUIT_EFULL     ? "The store is busy or full: try again, or raise -kv-memory"
+                        : error == BRUIT_ECLOSED ? "This agent is stopping: ask another one"
+                                                 : br_agent_strerror(error);
     char limit[256];
-    if (request->method == BR_HTTP_PUT &&
-        bruit_kv_check(request->agent->engine, br_bytes_string(request->rest), request->body, limit,
-                       sizeof limit) == error)
+    if (write != NULL && write->is_begun)
+        br_http_fail(request, 500, "%s. %s", cause,
+                     request->method == BR_HTTP_PUT ? "The value is written, but not its flags: repeat the request"
+                                                    : DELETED_IN_PART);
+    else if (request->method == BR_HTTP_PUT &&
+             bruit_kv_check(request->agent->engine, br_bytes_string(request->rest), request->body, limit,
+                            sizeof limit) == error)
         br_http_fail(request, error == BRUIT_ETOOBIG ? 413 : error == BRUIT_EINVAL ? 400 : 507, "%s", limit);
-    else if (error == BRUIT_EFULL)
-        br_http_fail(request, 503, "The store is busy or full: try again, or raise -kv-memory");
-    else if (error == BRUIT_ECLOSED)
-        br_http_fail(request, 503, "This agent is stopping: ask another one");
     else
-        br_http_fail(request, 500, "%s", br_agent_strerror(error));
+        br_http_fail(request, error == BRUIT_EFULL || error == BRUIT_ECLOSED ? 503 : 500, "%s", cause);
 }
 
 static void explain_unsaved_change(struct br_http_request *request)
 {
     const struct kv_write *write = request->context;
     br_http_fail(request, 500, "The write is only in memory, since the disk is full, slow or broken: check -data-dir%s",
-                 write->has_more ? ". Not all keys are deleted yet: repeat the request" : "");
+                 write->has_more ? ". " DELETED_IN_PART : "");
 }
 
 static void finish_kv_write(struct br_http_request *request)

@@ -285,7 +285,10 @@ bool br_http_is_trusted(const struct br_http_request *request)
 
 void br_http_limit_answer(struct br_http_request *request)
 {
-    (void)admit_to_memory(BR_HTTP_CONNECTION_OF(request), request->json.out.size); /* the status tells */
+    bool is_read = request->method == BR_HTTP_GET || request->method == BR_HTTP_HEAD;
+    /* The request has been served by now, and 503 would promise that it has changed nothing. */
+    if (!admit_to_memory(BR_HTTP_CONNECTION_OF(request), request->json.out.size) && !is_read)
+        br_http_fail(request, 500, "The request has taken effect, but slow clients hold the memory for its answer");
 }
 
 struct br_http_refusal br_http_readmit(struct br_http_connection *connection)

@@ -44,14 +44,20 @@ static void answer_later(struct br_http_request *request)
     br_http_suspend(request, &streams, 0, NULL);
 }
 
+static void ignore_write(struct br_agent *agent)
+{
+    (void)agent;
+}
+
 static int start_server(void **state)
 {
     static const struct br_http_route routes[] = {
         {.path = "/events*", .handle = begin_stream, .methods = BR_HTTP_GET},
         {.path = "/slow", .handle = answer_slowly, .methods = BR_HTTP_GET | BR_HTTP_PUT},
-        {.path = "/later", .handle = answer_later, .methods = BR_HTTP_GET},
+        {.path = "/later", .handle = answer_later, .methods = BR_HTTP_GET | BR_HTTP_PUT},
         {0}};
-    struct br_http_options options = {.groups = {{.routes = routes}}, .group_count = 1, .binds.count = 1};
+    struct br_http_options options = {
+        .groups = {{.routes = routes}}, .group_count = 1, .binds.count = 1, .after_write = ignore_write};
     char why[BR_WHY_MAX];
     (void)state;
     closed_count = 0;
@@ -163,17 +169,23 @@ static void test_a_small_read_passes_the_limits_of_rate_and_memory(void **state)
     (void)close(reader);
 }
 
-static void test_the_limit_of_memory_applies_after_a_wait(void **state)
+static void expect_no_memory_after_a_wait(const char *request, const char *answer)
 {
-    (void)state;
-    int fd = send_request("GET /later");
+    int fd = send_request(request);
     RUN_UNTIL(!br_list_is_empty(&streams));
     http->held += BR_HTTP_HELD_MAX + 1;
     br_blob_printf(&first_stream()->json.out, "%8193s", "0");
     br_http_finish(first_stream());
-    RUN_UNTIL(has_received(fd, "128 MiB for slow clients"));
+    RUN_UNTIL(has_received(fd, answer));
     http->held -= BR_HTTP_HELD_MAX + 1;
     (void)close(fd);
+}
+
+static void test_the_limit_of_memory_applies_after_a_wait(void **state)
+{
+    (void)state;
+    expect_no_memory_after_a_wait("GET /later", "128 MiB for slow clients");
+    expect_no_memory_after_a_wait("PUT /later", "500 Internal");
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start_server, stop_server)
