@@ -105,23 +105,6 @@ def test_a_stream_resumes_and_reports_a_restart(lab: Lab) -> None:
 
 
 @discovery(once=True)
-def test_a_stream_that_resumes_keeps_its_beginning(lab: Lab) -> None:
-    alpha, beta = Node(lab), Node(lab, "beta")
-    for payload in (b"oldest", b"old"):
-        alpha.put("bruit/topic/t", payload)
-    becomes(lambda: Events(alpha, "t?newest").next()[1]["Age"] > 500_000_000, True)
-    ids = {query: Events(beta, "t" + query).last_id for query in ("", "?newest", "?replay")}
-    same(lab.command("ours", "join", "-rpc-addr=" + beta.rpc_text, alpha.address)[0], 0)
-    replay = Events(beta, "t", ids["?replay"])
-    same([replay.payload(), replay.payload()], [b"oldest", b"old"])
-    same(Events(beta, "t?newest", ids["?newest"]).payload(), b"old")
-    beta.put("bruit/topic/t", b"new")
-    same(Events(beta, "t", Events(beta, "t", ids[""]).last_id).payload(), b"new")
-    same(Events(beta, "t?replay", ids[""]).payload(), b"oldest")
-    assert all(text.isdigit() and len(text) <= 19 for text in ids.values()), "release 0.3 would refuse an ID"
-
-
-@discovery(once=True)
 def test_a_replay_that_breaks_before_its_first_message_reads_a_gap(lab: Lab) -> None:
     node = Node(lab, flags=["-topic-memory=2MiB"])
     node.put("bruit/topic/t", b"old")
@@ -129,6 +112,14 @@ def test_a_replay_that_breaks_before_its_first_message_reads_a_gap(lab: Lab) -> 
     for _ in range(4):
         node.put("bruit/topic/t", b"x" * MIB)
     same(Events(node, "t?replay", ready_id).next()[0], "gap")
+
+
+@discovery(once=True)
+def test_an_id_is_exact_as_a_number_of_javascript(lab: Lab) -> None:
+    node = Node(lab)
+    node.put("bruit/topic/t", b"old")
+    for query in ("", "?newest", "?replay"):
+        assert 0 < int(Events(node, "t" + query).last_id) < 2 ** 53, query
 
 
 @discovery()

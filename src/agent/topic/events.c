@@ -1,13 +1,9 @@
 /*
- * GET /v1/bruit/topic/PREFIX: messages and gaps as server-sent events, whose ID holds the cursor.
+ * GET /v1/bruit/topic/PREFIX: messages and gaps as server-sent events, whose ID is the cursor.
  *
  * A reader is a cursor into the messages that the engine keeps. A large payload is written in pieces as the reader
  * takes them, so a slow reader holds one piece. If the engine drops a message that is half written, the stream ends
  * before the event is complete. The client then connects again with the last ID, and reads the gap.
- *
- * A reader without a replay must get no older messages after it has connected again either. Its ID has no room for the
- * time at which it began: agents of 0.3, which may stand behind the same proxy, refuse all but 19 digits. So the bits
- * above the cursor name a place where we keep that beginning. An ID whose place is gone goes on as a replay.
  */
 #include "agent/http/request.h"
 #include "agent/topic/feature.h"
@@ -18,75 +14,19 @@
 /* A multiple of 3, so that pieces of base64 join without padding. */
 #define PIECE_SIZE 49152
 
-/* So many places fit between the cursor and the 63rd bit. The place 0 means none. */
-#define PLACE_COUNT 1024
-
-struct beginning {
-    uint64_t oldest, newest; /* the cursors of the IDs that name this place */
-    uint64_t subscribed;
-    bruit_time since;
-    uint32_t flags;
-};
-
 struct readers {
-    struct beginning beginnings[PLACE_COUNT];
-    size_t last_place;
     struct br_list streams;
     uv_timer_t id_timer;
 };
 
 struct reader {
     struct bruit_topic_reader subscription; /* its cursor is before the message that is being written */
-    uint64_t sent_id; /* the cursor in the client's Last-Event-ID */
-    size_t place;     /* of its beginning, unless another reader has taken that since */
+    uint64_t sent_id; /* the client's Last-Event-ID */
     uint64_t writing; /* the cursor of that message; 0: none */
     size_t offset;    /* in its payload */
     bruit_time served_at; /* when it last took something */
     bool is_text;
 };
-
-static bool is_beginning_of(const struct beginning *kept, const struct bruit_topic_reader *subscription)
-{
-    return kept->oldest != 0 && kept->oldest <= subscription->cursor && kept->since == subscription->since &&
-           kept->subscribed == subscription->subscribed && kept->flags == (subscription->flags & BRUIT_TOPIC_NEWEST);
-}
-
-/* The ID for the reader's cursor. A place is reused only for later cursors, so no ID gets a wrong beginning. */
-static uint64_t issue_id(struct readers *readers, struct reader *reader)
-{
-    const struct bruit_topic_reader *subscription = &reader->subscription;
-    uint64_t cursor = reader->sent_id = subscription->cursor;
-    if (subscription->flags & BRUIT_TOPIC_REPLAY)
-        return cursor;
-    if (!is_beginning_of(&readers->beginnings[reader->place], subscription)) {
-        reader->place = readers->last_place = readers->last_place % (PLACE_COUNT - 1) + 1;
-        if (readers->beginnings[reader->place].newest >= cursor)
-            return cursor;
-        readers->beginnings[reader->place] = (struct beginning){.oldest = cursor,
-                                                                .subscribed = subscription->subscribed,
-                                                                .since = subscription->since,
-                                                                .flags = subscription->flags & BRUIT_TOPIC_NEWEST};
-    }
-    struct beginning *kept = &readers->beginnings[reader->place];
-    kept->newest = cursor > kept->newest ? cursor : kept->newest;
-    return (uint64_t)reader->place << BR_TOPIC_CURSOR_BITS | cursor;
-}
-
-/* Turns the replay behind an ID back into the subscription that the ID came from, if we still know that. */
-static void restore_beginning(const struct readers *readers, struct reader *reader, uint64_t id)
-{
-    struct bruit_topic_reader *subscription = &reader->subscription;
-    size_t place = (size_t)(id >> BR_TOPIC_CURSOR_BITS);
-    if (place == 0 || place >= PLACE_COUNT)
-        return;
-    const struct beginning *kept = &readers->beginnings[place];
-    if (subscription->cursor < kept->oldest || subscription->cursor > kept->newest)
-        return;
-    reader->place = place;
-    subscription->subscribed = kept->subscribed;
-    subscription->since = kept->since;
-    subscription->flags = (subscription->flags & BRUIT_TOPIC_EXACT) | kept->flags;
-}
 
 /* Writes the event up to the opening quote of the payload, or for a gap up to its last field. */
 static void begin_event(struct br_blob *out, struct reader *reader, const struct bruit_topic_message *message)
@@ -158,8 +98,8 @@ static bool send_next(struct br_http_request *stream)
         begin_event(&out, reader, &message);
     write_piece(&out, reader, message.payload);
     if (reader->offset == message.payload.size) {
-        reader->subscription.cursor = cursor;
-        br_blob_printf(&out, "\"}\nid: %" PRIu64 "\n\n", issue_id(stream->state, reader));
+        br_blob_printf(&out, "\"}\nid: %" PRIu64 "\n\n", cursor);
+        reader->subscription.cursor = reader->sent_id = cursor;
         reader->writing = 0;
     }
     bool is_sent = !out.failed;
@@ -183,7 +123,8 @@ static void on_id_timer(uv_timer_t *timer)
         if (reader->writing != 0 || reader->sent_id == reader->subscription.cursor ||
             !br_http_is_writable(stream))
             continue;
-        (void)snprintf(line, sizeof line, "id: %" PRIu64 "\n\n", issue_id(readers, reader));
+        reader->sent_id = reader->subscription.cursor;
+        (void)snprintf(line, sizeof line, "id: %" PRIu64 "\n\n", reader->subscription.cursor);
         br_http_send_text(stream, br_bytes_string(line));
     }
 }
@@ -243,7 +184,7 @@ static bool read_switch(struct br_http_request *request, const char *name, uint3
 }
 
 /* A browser sends Last-Event-ID with the URL of its first request, so the header wins. Returns false after an error. */
-static bool subscribe_client(struct br_http_request *request, struct reader *out)
+static bool subscribe_client(struct br_http_request *request, struct bruit_topic_reader *out)
 {
     const char *id = br_http_header(request, "Last-Event-ID"), *error = NULL;
     uint32_t flags = 0;
@@ -253,45 +194,42 @@ static bool subscribe_client(struct br_http_request *request, struct reader *out
         !read_switch(request, "exact", BRUIT_TOPIC_EXACT, &flags) ||
         !read_switch(request, "newest", BRUIT_TOPIC_NEWEST, &flags))
         return false;
-    uint64_t number = id == NULL ? 0 : strtoull(id, NULL, 10);
     if (id != NULL && (id[0] == 0 || strlen(id) > 19 || id[strspn(id, "0123456789")] != 0))
         error = "Last-Event-ID and 'cursor' must be the ID of an event of this stream";
     else
-        error = br_topics_subscribe(request->agent, &out->subscription, br_bytes_string(request->rest),
+        error = br_topics_subscribe(request->agent, out, br_bytes_string(request->rest),
                                     id != NULL && !(flags & BRUIT_TOPIC_NEWEST) ? flags | BRUIT_TOPIC_REPLAY
                                                                                 : flags,
-                                    number);
+                                    id == NULL ? 0 : strtoull(id, NULL, 10));
     if (error != NULL)
         br_http_fail(request, 400, "%s", error);
-    else if (!(flags & BRUIT_TOPIC_REPLAY))
-        restore_beginning(request->state, out, number);
     return error == NULL;
 }
 
 static void serve_events(struct br_http_request *request)
 {
     struct readers *readers = request->state;
-    struct reader fresh = {.place = 0};
-    struct bruit_topic_message first;
+    struct bruit_topic_reader subscription;
     char ready[64];
-    if (!subscribe_client(request, &fresh))
+    if (!subscribe_client(request, &subscription))
         return;
     struct reader *reader = malloc(sizeof *reader);
     if (reader == NULL) {
         br_http_fail(request, 503, "%s", br_agent_strerror(BRUIT_ENOMEM));
         return;
     }
-    *reader = fresh;
     /* The ID 0 would hide a restart, and all that is dropped before the client is back. So find the first message. */
-    if (fresh.subscription.cursor == 0) {
-        bool has_message = bruit_topic_read(request->agent->engine, &fresh.subscription, &first, 0);
-        reader->subscription.cursor = fresh.subscription.cursor - has_message;
+    if (subscription.cursor == 0) {
+        struct bruit_topic_reader trial = subscription;
+        bool has_message = bruit_topic_read(request->agent->engine, &trial, &(struct bruit_topic_message){0}, 0);
+        subscription.cursor = trial.cursor - has_message;
     }
+    *reader = (struct reader){.subscription = subscription, .sent_id = subscription.cursor};
     request->context = reader;
     request->on_close = free_reader;
     request->on_drained = serve_reader;
     br_http_stream(request, &readers->streams);
-    (void)snprintf(ready, sizeof ready, "event: ready\ndata: {}\nid: %" PRIu64 "\n\n", issue_id(readers, reader));
+    (void)snprintf(ready, sizeof ready, "event: ready\ndata: {}\nid: %" PRIu64 "\n\n", reader->sent_id);
     br_http_send_text(request, br_bytes_string(ready));
 }
 

@@ -12,10 +12,6 @@ extern const struct br_feature br_feature_direct;
 /* A subscriber gets at most this many messages in one turn of the loop, so that a replay delays no probe. */
 #define BR_TOPIC_BATCH_MAX 256
 
-/* The ID of a server-sent event has the cursor in so many low bits. events.c says what is above them. */
-#define BR_TOPIC_CURSOR_BITS 53
-#define BR_TOPIC_CURSOR_MASK ((UINT64_C(1) << BR_TOPIC_CURSOR_BITS) - 1)
-
 /* bruit_topic_subscribe() for a client. A cursor other than 0 says where it begins. Returns NULL, or what is wrong. */
 const char *br_topics_subscribe(struct br_agent *agent, struct bruit_topic_reader *reader,
                                 struct bruit_bytes name, uint32_t flags, uint64_t cursor);

@@ -124,8 +124,8 @@ const char *br_topics_subscribe(struct br_agent *agent, struct bruit_topic_reade
         return "An exact subscription needs the name of a topic";
     if (bruit_topic_subscribe(agent->engine, reader, name, flags, br_agent_now(agent)) != 0)
         return "A subscription begins either with a replay or with the newest message: choose one";
-    if (cursor != 0) /* it may be the ID of an event */
-        reader->cursor = (cursor & BR_TOPIC_CURSOR_MASK) != 0 ? cursor & BR_TOPIC_CURSOR_MASK : cursor;
+    if (cursor != 0)
+        reader->cursor = cursor;
     return NULL;
 }
 
