@@ -44,6 +44,21 @@ static void add_refusal(struct br_diagnosis *diagnosis, struct bruit_bytes text)
         br_diagnosis_add(diagnosis, BR_FAULT_STRANGERS, "%.*s", BR_PRINT_BYTES(text));
 }
 
+/* A conflict ends with the rival's address. If a live member has that now, the claim was old, as after a swap. */
+static bool is_rival_replaced(const struct br_diagnosis *diagnosis, const struct br_doctor_peer *subject,
+                              struct bruit_bytes conflict)
+{
+    for (size_t i = 0; i < diagnosis->peer_count; i++) {
+        const struct br_doctor_peer *peer = &diagnosis->peers[i];
+        size_t size = strlen(peer->address);
+        if (peer != subject && br_doctor_peer_is(peer, "alive") && conflict.size > size &&
+            conflict.data[conflict.size - size - 1] == ' ' &&
+            memcmp(conflict.data + conflict.size - size, peer->address, size) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* Turns one recorded line into a finding or a note on its member. Lines come oldest first. */
 static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, uint64_t now_ms,
                           struct last_times *last)
@@ -79,7 +94,7 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
     else if (br_reply_is(line, "Kind", "member_join") && peer->has_failed)
         peer->has_returned = true;
     else if (is_conflict && age < CONFLICT_MS)
-        peer->has_conflict = true;
+        peer->has_conflict |= !is_rival_replaced(diagnosis, peer, text);
     else if (is_refusal && age < STRANGER_MS)
         add_refusal(diagnosis, text);
     else if (br_reply_is(line, "Kind", "foreign_stream") && age < STRANGER_MS)

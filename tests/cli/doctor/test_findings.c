@@ -146,12 +146,14 @@ static void test_a_name_that_has_moved_is_no_conflict(void **state)
     (void)state;
     members("alive");
     stats("bruit 0.1.0", "false");
-    memory(5);
+    memory(6);
     line("a", "conflict", "Conflicting address for a", 50);
     line("a", "name_free", "The cluster lists the name a at our address now", 42);
     line("b", "conflict", "Conflicting address for b", 20);
     line("b", "member_failed", "EventMemberFailed: b 10.0.0.9", 14);
     line("b", "member_join", "EventMemberJoin: b 10.0.0.2", 13);
+    /* An old claim names the address that a has taken over. */
+    line("b", "conflict", "Conflicting address for b. Mine: 10.0.0.2:7946 Theirs: 10.0.0.1:7946", 12);
     pings();
     views(2, 2);
     store(0);
