@@ -81,6 +81,24 @@ def test_preflight_blocks_each_running_setting_that_the_start_refuses(lab: Any) 
 
 
 @discovery()
+def test_preflight_sees_acls_that_only_the_servers_have(lab: Any) -> None:
+    answers: Any = {"catalog/services": {}, "catalog/datacenters": ["dc1"], "agent/self": {
+        "Config": {"NodeName": "a", "Datacenter": "dc1"}, "DebugConfig": {"DevMode": True, "ACLsEnabled": False}}}
+
+    def verdict(tags: Any, nodes: list[str]) -> Any:
+        answers["agent/members"] = [{"Name": "a", "Tags": {"role": "node"}},
+                                    {"Name": "s", "Tags": {"role": "consul", **tags}}]
+        answers["catalog/nodes"] = [{"Node": name} for name in nodes]
+        return lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500", "/dev/null")[0]
+
+    with mock_consul(lab, answers) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        same([verdict({"acls": mode}, ["a", "s"]) for mode in "012"], [0, 2, 2])
+        same(verdict({}, []), 1)
+        server.shutdown()
+
+
+@discovery()
 def test_preflight_judges_the_values_of_files_that_the_running_agent_does_not_have(lab: Any) -> None:
     answers: Any = {"catalog/services": {}, "catalog/datacenters": ["dc1"], "agent/self": {
         "Config": {"NodeName": "a", "Datacenter": "dc1"}, "Stats": {"serf_lan": {"encrypted": "true"}},

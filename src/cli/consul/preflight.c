@@ -109,6 +109,31 @@ void br_preflight_report(struct br_preflight *preflight, const char *name, const
 
 /* ------------------------------------------------------------------ the agent */
 
+/* A client without ACLs of its own passes on what the servers have filtered, without a word. */
+static void check_acls_of_servers(struct br_preflight *preflight, const char *own_name)
+{
+    json_t *members = br_preflight_ask(preflight, "agent/members", "", JSON_ARRAY);
+    bool is_member = false, is_listed = false;
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *member = json_array_get(members, i), *tags = json_object_get(member, "Tags");
+        const char *name = br_schema_text(member, "Name"), *mode = br_schema_text(tags, "acls");
+        is_member |= strcmp(name, own_name) == 0;
+        /* The mode 1 is on, and 2 the older kind of ACLs. */
+        if (strcmp(br_schema_text(tags, "role"), "consul") == 0 && (strcmp(mode, "1") == 0 || strcmp(mode, "2") == 0))
+            br_preflight_block(preflight, "ACLs are on at the server %s. The checks below use the token in "
+                                          "CONSUL_HTTP_TOKEN", name);
+    }
+    json_decref(members);
+    if (preflight->is_blocked || !is_member)
+        return;
+    json_t *nodes = br_preflight_ask(preflight, "catalog/nodes", "", JSON_ARRAY);
+    for (size_t i = 0; i < json_array_size(nodes); i++)
+        is_listed |= strcmp(br_schema_text(json_array_get(nodes, i), "Node"), own_name) == 0;
+    if (nodes != NULL && !is_listed)
+        br_preflight_doubt(preflight, "the catalogue lacks this node, so ACLs of the servers may hide it and more");
+    json_decref(nodes);
+}
+
 /* `self` is NULL if Consul has refused to describe itself, which only its ACLs do. */
 static void check_acls(struct br_preflight *preflight, const json_t *self)
 {
@@ -117,6 +142,8 @@ static void check_acls(struct br_preflight *preflight, const json_t *self)
         br_preflight_block(preflight, "ACLs are on. The checks below use the token in CONSUL_HTTP_TOKEN");
     else if (!json_is_false(json_object_get(settings, "ACLsEnabled")))
         br_preflight_doubt(preflight, "the agent does not show whether ACLs are on");
+    else
+        check_acls_of_servers(preflight, br_schema_text(json_object_get(self, "Config"), "NodeName"));
     br_preflight_report(
         preflight, "acls", "off",
         "bruit has one kind of token to read and one to write (http_token_file), and no policies. If "
