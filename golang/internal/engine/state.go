@@ -8,6 +8,7 @@ package engine
 // #pragma GCC optimize("-ffp-contract=off")
 // #endif
 // #include "abi/br_native.h"
+// #include "module/kv/absent.c"
 // #include "module/kv/actors.c"
 // #include "module/kv/api.c"
 // #include "module/kv/commit.c"

@@ -14,6 +14,7 @@
  *     upgrade.c       the one check of an old disk of release 0.1 or 0.2
  *     expiry.c        deletes expired values, values of owners that are given up, and tombstones
  *     owners.c        hides the values of owners that are away
+ *     absent.c        the phases of those owners
  *     lives.c         which of the values that we own belong to an earlier life
  *     health.c        whether we are behind or full, and which peer is full or has a wrong clock
  *     module.c        options and hooks

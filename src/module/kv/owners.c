@@ -23,12 +23,12 @@
  * whether its owner has left. So the next process goes on from the disk, and a peer from a hidden value that it gets
  * from us. Only time in which a process has missed the owner counts, so no wall clock is needed.
  *
- * lives.c decides about the values that we own.
+ * absent.c moves the owners through their phases. lives.c decides about the values that we own.
  */
-#include "base/array.h"
 #include "base/bytes.h"
 #include "base/check.h"
 #include "module/hearsay.h"
+#include "module/kv/absent.h"
 #include "module/kv/core.h"
 
 #include <bruit/status.h>
@@ -36,270 +36,8 @@
 /* Limits of one tick: values hidden or shown, and slots searched. */
 #define CHANGE_BUDGET 256
 #define WALK_BUDGET 4096
-#define ABSENT_MAX 65536
-/* No hook tells us when a failure is no longer in doubt, so we ask this often during a grace. */
-#define REVIEW_EVERY BRUIT_SECOND
-/* Afterwards nothing is urgent. A walk this often also drops the owners whose values are gone. */
-#define TIDY_EVERY (30 * BRUIT_SECOND)
-/* All members ask an owner that has returned whether it is synced, so they do it rarely. */
-#define ASK_EVERY (5 * BRUIT_SECOND)
 /* Without room on the disk or in memory, a walk is repeated after this time. */
 #define WALK_AGAIN (200 * BRUIT_MILLISECOND)
-
-/* The values note the time of their phase whenever our own count has doubled, within these bounds in seconds. */
-#define NOTE_MIN 2
-#define NOTE_MAX 3600
-
-enum owner_phase { OWNER_GRACE, OWNER_ENDED, OWNER_GIVEN_UP, OWNER_RETURNED, OWNER_BACK };
-
-struct br_kv_absent_owner {
-    struct br_buf *name; /* held */
-    bruit_time since;    /* we count the time of the phase from here */
-    uint32_t carried;    /* seconds of the phase before that */
-    uint32_t noted;      /* the seconds that the values are to carry */
-    enum owner_phase phase;
-    uint32_t life;   /* the last that we have known, or 0; a value that names none belongs to it */
-    bool has_failed; /* or left, before our eyes */
-    bool was_listed; /* it has had a status during this absence */
-    bool has_left;   /* that was its status at the last look */
-    bool had_left;   /* so the disk says of all its values */
-    bool has_news;   /* a value has come since it went, so our knowledge of its end may be outdated */
-    bool is_synced;  /* it has told us so since its return */
-    bool is_awaited; /* a value is in question until then, or until it answers without a store */
-    bool has_values; /* the present walk has met one */
-};
-
-/* ------------------------------------------------------------------ the table */
-
-/* Sets `index` to the place that the name has or would have. */
-static struct br_kv_absent_owner *find_absent_owner(const struct br_kv *kv, struct bruit_bytes name,
-                                                    uint32_t *index)
-{
-    uint32_t low = 0, high = kv->owners.count;
-    while (low < high) {
-        *index = low + (high - low) / 2;
-        int order = br_bytes_compare(br_buf_bytes(kv->owners.absent[*index].name), name);
-        if (order == 0)
-            return &kv->owners.absent[*index];
-        if (order < 0)
-            low = *index + 1;
-        else
-            high = *index;
-    }
-    *index = low;
-    return NULL;
-}
-
-static void walk_by(struct br_kv *kv, bruit_time delay)
-{
-    kv->owners.walk_at = br_time_min(kv->owners.walk_at, br_time_add(br_kv_now(kv), delay));
-}
-
-static void enter_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner, enum owner_phase phase)
-{
-    owner->phase = phase;
-    owner->since = br_kv_now(kv);
-    owner->carried = owner->noted = 0;
-    if (phase < OWNER_RETURNED)
-        owner->is_synced = owner->is_awaited = false;
-    kv->owners.review_at = 0;
-    walk_by(kv, phase == OWNER_GRACE ? TIDY_EVERY : 0);
-}
-
-/* NULL without room. A later walk then tries again. */
-static struct br_kv_absent_owner *add_absent_owner(struct br_kv *kv, struct bruit_bytes name, uint32_t index,
-                                                   enum owner_phase phase)
-{
-    struct br_kv_owners *o = &kv->owners;
-    BR_ASSERT(index <= o->count);
-    void *more = o->count == ABSENT_MAX
-                     ? NULL
-                     : br_array_reserve(kv->alloc, o->absent, &o->capacity, o->count + 1, sizeof *o->absent);
-    o->absent = more != NULL ? more : o->absent;
-    struct br_buf *copy = more != NULL ? br_buf_new(kv->alloc, name) : NULL;
-    if (copy == NULL) {
-        walk_by(kv, TIDY_EVERY);
-        return NULL;
-    }
-    struct br_kv_absent_owner *owner = &o->absent[index];
-    memmove(owner + 1, owner, (o->count++ - index) * sizeof *owner);
-    *owner = (struct br_kv_absent_owner){.name = copy, .has_values = true};
-    enter_owner_phase(kv, owner, phase);
-    return owner;
-}
-
-void br_kv_owners_init(struct br_kv *kv)
-{
-    kv->owners = (struct br_kv_owners){.review_at = BRUIT_NEVER, .walk_at = BRUIT_NEVER, .cursor = BR_KV_NONE};
-}
-
-void br_kv_owners_fini(struct br_kv *kv)
-{
-    struct br_kv_owners *o = &kv->owners;
-    while (o->count > 0)
-        br_buf_drop(kv->alloc, o->absent[--o->count].name);
-    br_alloc_free(kv->alloc, o->absent, o->capacity * sizeof *o->absent);
-    o->absent = NULL;
-    o->capacity = 0;
-}
-
-/* ------------------------------------------------------------------ phases */
-
-static bool is_owner_alive(const struct br_kv *kv, struct bruit_bytes name)
-{
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    struct bruit_member member;
-    return bruit_member_get(engine, bruit_member_find(engine, name), &member) == 0 &&
-           (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT);
-}
-
-/* Without the status module, only the view knows of a leave. */
-static enum bruit_status status_of_owner(const struct br_kv *kv, struct bruit_bytes name)
-{
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    struct bruit_status_member listed;
-    struct bruit_member member;
-    if (bruit_status_find(engine, name, &listed) == 0)
-        return br_status_is_left_by_hearsay(engine, name) ? BRUIT_STATUS_FAILED : listed.status;
-    bool has_left = bruit_member_get(engine, bruit_member_find(engine, name), &member) == 0 &&
-                    member.state == BRUIT_LEFT;
-    return has_left ? BRUIT_STATUS_LEFT : BRUIT_STATUS_NONE;
-}
-
-static bruit_time time_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
-{
-    return br_time_add(owner->carried * BRUIT_SECOND, br_time_since(owner->since, br_kv_now(kv)));
-}
-
-static bool has_phase_lasted(const struct br_kv *kv, const struct br_kv_absent_owner *owner, bruit_time duration)
-{
-    return time_in_phase(kv, owner) >= duration;
-}
-
-static uint32_t seconds_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
-{
-    return (uint32_t)br_time_min(time_in_phase(kv, owner) / BRUIT_SECOND, BR_KV_ABSENT_SECONDS);
-}
-
-/* Counts on from `seconds`, which the values then carry. */
-static void count_from(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds)
-{
-    if (seconds != owner->noted)
-        walk_by(kv, 0);
-    owner->carried = owner->noted = seconds;
-    owner->since = br_kv_now(kv);
-}
-
-/* Each note writes all values of the owner again. With these steps, a crash loses at most half of our count. */
-static void note_time_in_phase(struct br_kv *kv, struct br_kv_absent_owner *owner)
-{
-    BR_ASSERT(owner->carried <= owner->noted);
-    uint32_t step = owner->noted - owner->carried, seconds = seconds_in_phase(kv, owner);
-    if (seconds < owner->noted + (step < NOTE_MIN ? NOTE_MIN : step < NOTE_MAX ? step : NOTE_MAX))
-        return;
-    owner->noted = seconds;
-    walk_by(kv, 0);
-}
-
-/* Without the status module nobody remembers a member, so the time is that of its default. */
-static bruit_time forgetting_time(const struct br_kv *kv)
-{
-    bruit_time timeout = bruit_status_reconnect_timeout(bruit_host_engine(kv->host));
-    return timeout != 0 ? timeout : BRUIT_SECOND * 24 * 3600;
-}
-
-/* The leave of a replacement says nothing of the member that it has displaced. */
-static bool may_delete_for(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
-{
-    return !kv->catchup.is_awaited && !br_kv_is_in_minority(kv) &&
-           !br_status_is_name_contested(bruit_host_engine(kv->host), br_buf_bytes(owner->name));
-}
-
-static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owner, enum bruit_status status,
-                               bool is_stranger)
-{
-    BR_ASSERT(owner->phase == OWNER_ENDED || owner->phase == OWNER_GIVEN_UP);
-    bool is_unlisted = status == BRUIT_STATUS_NONE;
-    /* The age of a failure from before our start comes from the wall clock, so then we count the time ourselves. */
-    bool is_forgotten = is_unlisted && owner->was_listed && owner->has_failed;
-    bool is_written_off = status == BRUIT_STATUS_LEFT || is_forgotten;
-    bool is_overdue = owner->phase == OWNER_GIVEN_UP || has_phase_lasted(kv, owner, forgetting_time(kv));
-    bool may_judge = !is_stranger && may_delete_for(kv, owner);
-    bool is_given_up = may_judge && ((is_written_off && !owner->has_news) || (is_unlisted && is_overdue));
-    if (is_given_up != (owner->phase == OWNER_GIVEN_UP))
-        enter_owner_phase(kv, owner, is_given_up ? OWNER_GIVEN_UP : OWNER_ENDED);
-}
-
-/*
- * With probes alone, a cut may end before we have failed enough members to know of it. But the relays of our probes are
- * silent too meanwhile, which soon gives us the worst local health.
- */
-static bool may_be_in_minority(const struct br_kv *kv)
-{
-    struct bruit_stats stats;
-    bruit_stats_get(bruit_host_engine(kv->host), &stats);
-    return br_kv_is_in_minority(kv) ||
-           (stats.health > 0 && stats.health + 1 == bruit_host_config(kv->host)->awareness_max);
-}
-
-static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *owner)
-{
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    struct bruit_bytes name = br_buf_bytes(owner->name);
-    enum bruit_status status = owner->had_left ? BRUIT_STATUS_LEFT : status_of_owner(kv, name);
-    bool is_listed = status != BRUIT_STATUS_NONE;
-    /* Until we know the cluster, an owner that we have never heard of may well be alive. */
-    bool is_stranger = !is_listed && !owner->was_listed && !owner->has_failed &&
-                       (kv->catchup.is_active || !br_kv_has_peer(kv));
-    bool is_in_doubt = is_stranger || (!owner->had_left && bruit_status_is_in_doubt(engine, name));
-    owner->was_listed |= is_listed;
-    if (status == BRUIT_STATUS_LEFT && !owner->has_left) { /* a leave covers the values that we have by then */
-        owner->has_news = false;
-        walk_by(kv, 0);
-    }
-    owner->has_left = status == BRUIT_STATUS_LEFT;
-    /* In a majority the grace runs on while we wait for the answers that end the doubt. */
-    if (is_stranger || (is_in_doubt && may_be_in_minority(kv)))
-        count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
-    if (owner->phase == OWNER_GRACE && !is_in_doubt && has_phase_lasted(kv, owner, kv->options.owner_grace))
-        enter_owner_phase(kv, owner, OWNER_ENDED);
-    if (owner->phase != OWNER_GRACE)
-        review_ended_owner(kv, owner, status, is_stranger);
-    note_time_in_phase(kv, owner);
-}
-
-static void review_owner(struct br_kv *kv, struct br_kv_absent_owner *owner)
-{
-    bool is_alive = is_owner_alive(kv, br_buf_bytes(owner->name));
-    if (is_alive != (owner->phase >= OWNER_RETURNED)) {
-        owner->was_listed = owner->has_news = owner->had_left = false;
-        enter_owner_phase(kv, owner, is_alive ? OWNER_RETURNED : OWNER_GRACE);
-    }
-    if (!is_alive)
-        review_missing_owner(kv, owner);
-    else if (owner->phase == OWNER_RETURNED && has_phase_lasted(kv, owner, kv->options.owner_grace))
-        enter_owner_phase(kv, owner, OWNER_BACK);
-    bruit_node node = owner->is_awaited ? bruit_member_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name)) : 0;
-    if (node != 0 && bruit_host_is_peer(kv->host, node))
-        br_kv_ping(kv, node);
-    else if (node != 0)
-        br_host_ask_for_answer(kv->host, node);
-}
-
-static void review_owners(struct br_kv *kv)
-{
-    bruit_time now = br_kv_now(kv), next = BRUIT_NEVER;
-    for (uint32_t i = 0; i < kv->owners.count; i++) {
-        struct br_kv_absent_owner *owner = &kv->owners.absent[i];
-        review_owner(kv, owner);
-        bruit_time end = br_time_add(owner->since, kv->options.owner_grace);
-        bool is_waiting = owner->phase == OWNER_GRACE || owner->phase == OWNER_RETURNED;
-        bruit_time pause = owner->phase == OWNER_GRACE ? REVIEW_EVERY : owner->is_awaited ? ASK_EVERY : TIDY_EVERY;
-        next = br_time_min(next, br_time_add(now, pause));
-        next = is_waiting && end > now ? br_time_min(next, end) : next;
-    }
-    kv->owners.review_at = next;
-}
 
 static uint32_t held_absence(const struct br_kv *kv, uint32_t sibling)
 {
@@ -310,16 +48,17 @@ static uint32_t held_absence(const struct br_kv *kv, uint32_t sibling)
 static bool is_value_given_up(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
 {
     bool is_covered = owner->has_left && held_absence(kv, sibling) & BR_KV_LEFT;
-    return owner->phase == OWNER_GIVEN_UP || (owner->phase == OWNER_ENDED && is_covered && may_delete_for(kv, owner));
+    return owner->phase == OWNER_GIVEN_UP ||
+           (owner->phase == OWNER_ENDED && is_covered && br_kv_absent_may_delete(kv, owner));
 }
 
 bruit_time br_kv_owners_given_up_since(struct br_kv *kv, uint32_t sibling)
 {
     uint32_t index;
-    struct br_kv_absent_owner *owner = find_absent_owner(kv, br_kv_store_owner(&kv->store, sibling), &index);
+    struct br_kv_absent_owner *owner = br_kv_absent_find(kv, br_kv_store_owner(&kv->store, sibling), &index);
     if (owner == NULL)
         return BRUIT_NEVER;
-    review_owner(kv, owner);
+    br_kv_absent_review(kv, owner);
     return is_value_given_up(kv, owner, sibling) ? owner->since : BRUIT_NEVER;
 }
 
@@ -401,13 +140,13 @@ static struct br_kv_absent_owner *follow_owner_of(struct br_kv *kv, uint32_t sib
 {
     struct bruit_bytes name = br_kv_store_owner(&kv->store, sibling);
     uint32_t index, absence = held_absence(kv, sibling);
-    struct br_kv_absent_owner *owner = find_absent_owner(kv, name, &index);
+    struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
     if (owner != NULL || br_bytes_equal(name, br_kv_own_name(kv)))
         return owner;
-    bool is_alive = is_owner_alive(kv, name);
+    bool is_alive = br_kv_is_owner_alive(kv, name);
     if (is_alive && !is_value_in_question(kv, sibling))
         return NULL;
-    owner = add_absent_owner(kv, name, index,
+    owner = br_kv_absent_add(kv, name, index,
                              is_alive ? OWNER_RETURNED : absence & BR_KV_HIDDEN ? OWNER_ENDED : OWNER_GRACE);
     if (owner != NULL && !is_alive) {
         owner->carried = owner->noted = absence & BR_KV_ABSENT_SECONDS;
@@ -433,9 +172,9 @@ static void limit_to_absence(struct br_kv *kv, struct br_kv_absent_owner *owner,
     uint32_t seconds = absence & BR_KV_ABSENT_SECONDS;
     owner->had_left &= (absence & BR_KV_LEFT) != 0;
     if (phase < owner->phase) {
-        enter_owner_phase(kv, owner, phase);
+        br_kv_absent_enter_phase(kv, owner, phase);
     } else if (phase == owner->phase && seconds < (phase == OWNER_GRACE ? owner->carried : owner->noted)) {
-        count_from(kv, owner, seconds); /* no value prolongs a grace that we have seen begin */
+        br_kv_absent_count_from(kv, owner, seconds); /* no value prolongs a grace that we have seen begin */
     }
 }
 
@@ -451,7 +190,7 @@ static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
         kv->owners.review_at = 0;
     }
     if (changes && !br_kv_set_absence(kv, sibling, absence))
-        walk_by(kv, WALK_AGAIN);
+        br_kv_owners_walk_by(kv, WALK_AGAIN);
     if (is_value_given_up(kv, owner, sibling))
         br_kv_expiry_plan_removal(kv, sibling, owner->since);
     return changes;
@@ -470,7 +209,7 @@ static void end_walk(struct br_kv *kv)
     o->count = kept;
     o->cursor = BR_KV_NONE;
     if (kept > 0)
-        walk_by(kv, TIDY_EVERY);
+        br_kv_owners_walk_by(kv, TIDY_EVERY);
     else
         br_kv_owners_fini(kv);
 }
@@ -498,9 +237,9 @@ static void continue_walk(struct br_kv *kv)
 static void count_from_goodbye(struct br_kv *kv, struct br_kv_absent_owner *owner, bruit_time goodbye)
 {
     bruit_time age = br_time_min(br_time_since(goodbye, br_kv_now(kv)), kv->options.owner_grace);
-    if (owner->phase == OWNER_GRACE && !owner->has_news && age > time_in_phase(kv, owner))
-        count_from(kv, owner, (uint32_t)br_time_min(age / BRUIT_SECOND, BR_KV_ABSENT_SECONDS));
-    review_owner(kv, owner);
+    if (owner->phase == OWNER_GRACE && !owner->has_news && age > br_kv_absent_time(kv, owner))
+        br_kv_absent_count_from(kv, owner, (uint32_t)br_time_min(age / BRUIT_SECOND, BR_KV_ABSENT_SECONDS));
+    br_kv_absent_review(kv, owner);
 }
 
 /* Of a peer's absence we take only that the value is hidden, and for how long. */
@@ -517,7 +256,7 @@ void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
         absence |= BR_KV_LEFT;
     } else if (owner->phase < OWNER_RETURNED) {
         owner->has_news = true;
-        owner->has_left = status_of_owner(kv, br_buf_bytes(owner->name)) == BRUIT_STATUS_LEFT;
+        owner->has_left = br_kv_status_of_owner(kv, br_buf_bytes(owner->name)) == BRUIT_STATUS_LEFT;
         limit_to_absence(kv, owner, absence & BR_KV_HIDDEN ? absence : 0);
     }
     (void)apply_owner_phase(kv, owner, sibling, absence);
@@ -527,7 +266,7 @@ void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
 static void look_for_orphans(struct br_kv *kv, bruit_node node)
 {
     if (kv->store.owned_count > 0 && !bruit_host_is_peer(kv->host, node))
-        walk_by(kv, REVIEW_EVERY);
+        br_kv_owners_walk_by(kv, REVIEW_EVERY);
 }
 
 void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
@@ -535,7 +274,7 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     struct bruit_bytes name = bruit_member_name(engine, node);
     uint32_t index;
-    struct br_kv_absent_owner *owner = find_absent_owner(kv, name, &index);
+    struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
     bool is_self = node == bruit_member_self(engine); /* then a cut may have begun or ended */
     if (is_self ? kv->owners.count > 0 : owner != NULL && changes & BRUIT_CHANGE_JOINED)
         kv->owners.review_at = 0;
@@ -544,22 +283,22 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     if (is_self || kv->store.owned_count == 0 || !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
     if (owner == NULL)
-        owner = add_absent_owner(kv, name, index, OWNER_GRACE);
+        owner = br_kv_absent_add(kv, name, index, OWNER_GRACE);
     if (owner == NULL)
         return;
     owner->life = br_host_life(kv->host, node);
     owner->has_news = owner->had_left = false;
     owner->has_failed = owner->has_values = true;
     if (owner->phase != OWNER_ENDED)
-        enter_owner_phase(kv, owner, OWNER_GRACE);
+        br_kv_absent_enter_phase(kv, owner, OWNER_GRACE);
 }
 
 void br_kv_owners_on_process(void *self, bruit_node node)
 {
     struct br_kv *kv = self;
     uint32_t index;
-    if (find_absent_owner(kv, bruit_member_name(bruit_host_engine(kv->host), node), &index) != NULL)
-        walk_by(kv, 0);
+    if (br_kv_absent_find(kv, bruit_member_name(bruit_host_engine(kv->host), node), &index) != NULL)
+        br_kv_owners_walk_by(kv, 0);
     else
         look_for_orphans(kv, node);
 }
@@ -569,12 +308,12 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags)
 {
     uint32_t index;
     struct br_kv_absent_owner *owner =
-        find_absent_owner(kv, bruit_member_name(bruit_host_engine(kv->host), from), &index);
+        br_kv_absent_find(kv, bruit_member_name(bruit_host_engine(kv->host), from), &index);
     if (owner == NULL || !owner->is_awaited || (flags & BR_KV_UNSYNCED && br_kv_health_full_peer(kv) != from))
         return;
     owner->is_synced = true;
     owner->is_awaited = false;
-    enter_owner_phase(kv, owner, OWNER_RETURNED);
+    br_kv_absent_enter_phase(kv, owner, OWNER_RETURNED);
 }
 
 /* A host that stalls often must still forget, so the long phase goes on. */
@@ -582,7 +321,7 @@ void br_kv_owners_on_stall(struct br_kv *kv)
 {
     for (uint32_t i = 0; i < kv->owners.count; i++)
         if (kv->owners.absent[i].phase != OWNER_ENDED)
-            count_from(kv, &kv->owners.absent[i], 0);
+            br_kv_absent_count_from(kv, &kv->owners.absent[i], 0);
 }
 
 void br_kv_owners_start(struct br_kv *kv)
@@ -597,12 +336,12 @@ void br_kv_owners_start(struct br_kv *kv)
 /* No tick may follow, so this walks over all values at once. */
 void br_kv_owners_on_restart(struct br_kv *kv)
 {
-    review_owners(kv);
+    br_kv_absent_review_all(kv);
     for (uint32_t slot = 0; slot < kv->store.siblings.used && kv->owners.count > 0; slot++) {
         struct br_kv_absent_owner *owner = owner_in_slot(kv, slot);
         if (owner == NULL)
             continue;
-        owner->noted = seconds_in_phase(kv, owner);
+        owner->noted = br_kv_absent_seconds(kv, owner);
         (void)apply_owner_phase(kv, owner, slot, held_absence(kv, slot));
     }
 }
@@ -616,7 +355,7 @@ void br_kv_owners_tick(struct br_kv *kv)
 {
     struct br_kv_owners *o = &kv->owners;
     if (o->review_at <= br_kv_now(kv))
-        review_owners(kv);
+        br_kv_absent_review_all(kv);
     if (o->cursor == BR_KV_NONE && o->walk_at <= br_kv_now(kv)) {
         o->cursor = 0;
         o->walk_at = BRUIT_NEVER;
@@ -642,7 +381,7 @@ void br_kv_owners_verify(const struct br_kv *kv)
         BR_ASSERT(owner->carried <= owner->noted);
         BR_ASSERT(owner->phase >= OWNER_RETURNED || !(owner->is_synced || owner->is_awaited));
         BR_ASSERT(!owner->is_synced || !owner->is_awaited);
-        BR_ASSERT(o->review_at == 0 || !is_owner_alive(kv, name) || owner->phase >= OWNER_RETURNED);
+        BR_ASSERT(o->review_at == 0 || !br_kv_is_owner_alive(kv, name) || owner->phase >= OWNER_RETURNED);
         BR_ASSERT(!owner->is_awaited || o->review_at <= br_time_add(br_kv_now(kv), ASK_EVERY));
         BR_ASSERT(owner->phase != OWNER_GRACE || o->review_at <= br_time_add(br_kv_now(kv), REVIEW_EVERY));
     }
@@ -651,9 +390,9 @@ void br_kv_owners_verify(const struct br_kv *kv)
         if (value->key == BR_KV_NONE || value->life != BR_KV_OWNED)
             continue;
         struct bruit_bytes name = br_kv_store_owner(&kv->store, slot);
-        const struct br_kv_absent_owner *owner = find_absent_owner(kv, name, &index);
+        const struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
         bool is_ended = owner != NULL && (owner->phase == OWNER_ENDED || owner->phase == OWNER_GIVEN_UP);
-        BR_ASSERT(owner != NULL || is_walking || o->walk_at != BRUIT_NEVER || is_owner_alive(kv, name) ||
+        BR_ASSERT(owner != NULL || is_walking || o->walk_at != BRUIT_NEVER || br_kv_is_owner_alive(kv, name) ||
                   br_bytes_equal(name, br_kv_own_name(kv)));
         BR_ASSERT(!is_ended || is_walking || value->is_expired || o->walk_at <= br_kv_now(kv) + WALK_AGAIN);
     }

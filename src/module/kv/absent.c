@@ -1,0 +1,245 @@
+/*
+ * The table of the owners that are away, and the phase of each. owners.c describes the phases, and applies them to the
+ * values. Nothing here looks at a value.
+ */
+#include "module/kv/absent.h"
+
+#include "base/array.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "module/hearsay.h"
+#include "module/kv/core.h"
+
+#include <bruit/status.h>
+
+#define ABSENT_MAX 65536
+
+/* The values note the time of their phase whenever our own count has doubled, within these bounds in seconds. */
+#define NOTE_MIN 2
+#define NOTE_MAX 3600
+
+/* ------------------------------------------------------------------ the table */
+
+struct br_kv_absent_owner *br_kv_absent_find(const struct br_kv *kv, struct bruit_bytes name, uint32_t *index)
+{
+    uint32_t low = 0, high = kv->owners.count;
+    while (low < high) {
+        *index = low + (high - low) / 2;
+        int order = br_bytes_compare(br_buf_bytes(kv->owners.absent[*index].name), name);
+        if (order == 0)
+            return &kv->owners.absent[*index];
+        if (order < 0)
+            low = *index + 1;
+        else
+            high = *index;
+    }
+    *index = low;
+    return NULL;
+}
+
+void br_kv_owners_walk_by(struct br_kv *kv, bruit_time delay)
+{
+    kv->owners.walk_at = br_time_min(kv->owners.walk_at, br_time_add(br_kv_now(kv), delay));
+}
+
+void br_kv_absent_enter_phase(struct br_kv *kv, struct br_kv_absent_owner *owner, enum owner_phase phase)
+{
+    owner->phase = phase;
+    owner->since = br_kv_now(kv);
+    owner->carried = owner->noted = 0;
+    if (phase < OWNER_RETURNED)
+        owner->is_synced = owner->is_awaited = false;
+    kv->owners.review_at = 0;
+    br_kv_owners_walk_by(kv, phase == OWNER_GRACE ? TIDY_EVERY : 0);
+}
+
+struct br_kv_absent_owner *br_kv_absent_add(struct br_kv *kv, struct bruit_bytes name, uint32_t index,
+                                            enum owner_phase phase)
+{
+    struct br_kv_owners *o = &kv->owners;
+    BR_ASSERT(index <= o->count);
+    void *more = o->count == ABSENT_MAX
+                     ? NULL
+                     : br_array_reserve(kv->alloc, o->absent, &o->capacity, o->count + 1, sizeof *o->absent);
+    o->absent = more != NULL ? more : o->absent;
+    struct br_buf *copy = more != NULL ? br_buf_new(kv->alloc, name) : NULL;
+    if (copy == NULL) {
+        br_kv_owners_walk_by(kv, TIDY_EVERY);
+        return NULL;
+    }
+    struct br_kv_absent_owner *owner = &o->absent[index];
+    memmove(owner + 1, owner, (o->count++ - index) * sizeof *owner);
+    *owner = (struct br_kv_absent_owner){.name = copy, .has_values = true};
+    br_kv_absent_enter_phase(kv, owner, phase);
+    return owner;
+}
+
+void br_kv_owners_init(struct br_kv *kv)
+{
+    kv->owners = (struct br_kv_owners){.review_at = BRUIT_NEVER, .walk_at = BRUIT_NEVER, .cursor = BR_KV_NONE};
+}
+
+void br_kv_owners_fini(struct br_kv *kv)
+{
+    struct br_kv_owners *o = &kv->owners;
+    while (o->count > 0)
+        br_buf_drop(kv->alloc, o->absent[--o->count].name);
+    br_alloc_free(kv->alloc, o->absent, o->capacity * sizeof *o->absent);
+    o->absent = NULL;
+    o->capacity = 0;
+}
+
+/* ------------------------------------------------------------------ phases */
+
+bool br_kv_is_owner_alive(const struct br_kv *kv, struct bruit_bytes name)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    struct bruit_member member;
+    return bruit_member_get(engine, bruit_member_find(engine, name), &member) == 0 &&
+           (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT);
+}
+
+enum bruit_status br_kv_status_of_owner(const struct br_kv *kv, struct bruit_bytes name)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    struct bruit_status_member listed;
+    struct bruit_member member;
+    if (bruit_status_find(engine, name, &listed) == 0)
+        return br_status_is_left_by_hearsay(engine, name) ? BRUIT_STATUS_FAILED : listed.status;
+    bool has_left = bruit_member_get(engine, bruit_member_find(engine, name), &member) == 0 &&
+                    member.state == BRUIT_LEFT;
+    return has_left ? BRUIT_STATUS_LEFT : BRUIT_STATUS_NONE;
+}
+
+bruit_time br_kv_absent_time(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
+{
+    return br_time_add(owner->carried * BRUIT_SECOND, br_time_since(owner->since, br_kv_now(kv)));
+}
+
+static bool has_phase_lasted(const struct br_kv *kv, const struct br_kv_absent_owner *owner, bruit_time duration)
+{
+    return br_kv_absent_time(kv, owner) >= duration;
+}
+
+uint32_t br_kv_absent_seconds(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
+{
+    return (uint32_t)br_time_min(br_kv_absent_time(kv, owner) / BRUIT_SECOND, BR_KV_ABSENT_SECONDS);
+}
+
+void br_kv_absent_count_from(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds)
+{
+    if (seconds != owner->noted)
+        br_kv_owners_walk_by(kv, 0);
+    owner->carried = owner->noted = seconds;
+    owner->since = br_kv_now(kv);
+}
+
+/* Each note writes all values of the owner again. With these steps, a crash loses at most half of our count. */
+static void note_time_in_phase(struct br_kv *kv, struct br_kv_absent_owner *owner)
+{
+    BR_ASSERT(owner->carried <= owner->noted);
+    uint32_t step = owner->noted - owner->carried, seconds = br_kv_absent_seconds(kv, owner);
+    if (seconds < owner->noted + (step < NOTE_MIN ? NOTE_MIN : step < NOTE_MAX ? step : NOTE_MAX))
+        return;
+    owner->noted = seconds;
+    br_kv_owners_walk_by(kv, 0);
+}
+
+/* Without the status module nobody remembers a member, so the time is that of its default. */
+static bruit_time forgetting_time(const struct br_kv *kv)
+{
+    bruit_time timeout = bruit_status_reconnect_timeout(bruit_host_engine(kv->host));
+    return timeout != 0 ? timeout : BRUIT_SECOND * 24 * 3600;
+}
+
+bool br_kv_absent_may_delete(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
+{
+    return !kv->catchup.is_awaited && !br_kv_is_in_minority(kv) &&
+           !br_status_is_name_contested(bruit_host_engine(kv->host), br_buf_bytes(owner->name));
+}
+
+static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owner, enum bruit_status status,
+                               bool is_stranger)
+{
+    BR_ASSERT(owner->phase == OWNER_ENDED || owner->phase == OWNER_GIVEN_UP);
+    bool is_unlisted = status == BRUIT_STATUS_NONE;
+    /* The age of a failure from before our start comes from the wall clock, so then we count the time ourselves. */
+    bool is_forgotten = is_unlisted && owner->was_listed && owner->has_failed;
+    bool is_written_off = status == BRUIT_STATUS_LEFT || is_forgotten;
+    bool is_overdue = owner->phase == OWNER_GIVEN_UP || has_phase_lasted(kv, owner, forgetting_time(kv));
+    bool may_judge = !is_stranger && br_kv_absent_may_delete(kv, owner);
+    bool is_given_up = may_judge && ((is_written_off && !owner->has_news) || (is_unlisted && is_overdue));
+    if (is_given_up != (owner->phase == OWNER_GIVEN_UP))
+        br_kv_absent_enter_phase(kv, owner, is_given_up ? OWNER_GIVEN_UP : OWNER_ENDED);
+}
+
+/*
+ * With probes alone, a cut may end before we have failed enough members to know of it. But the relays of our probes are
+ * silent too meanwhile, which soon gives us the worst local health.
+ */
+static bool may_be_in_minority(const struct br_kv *kv)
+{
+    struct bruit_stats stats;
+    bruit_stats_get(bruit_host_engine(kv->host), &stats);
+    return br_kv_is_in_minority(kv) ||
+           (stats.health > 0 && stats.health + 1 == bruit_host_config(kv->host)->awareness_max);
+}
+
+static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *owner)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    struct bruit_bytes name = br_buf_bytes(owner->name);
+    enum bruit_status status = owner->had_left ? BRUIT_STATUS_LEFT : br_kv_status_of_owner(kv, name);
+    bool is_listed = status != BRUIT_STATUS_NONE;
+    /* Until we know the cluster, an owner that we have never heard of may well be alive. */
+    bool is_stranger = !is_listed && !owner->was_listed && !owner->has_failed &&
+                       (kv->catchup.is_active || !br_kv_has_peer(kv));
+    bool is_in_doubt = is_stranger || (!owner->had_left && bruit_status_is_in_doubt(engine, name));
+    owner->was_listed |= is_listed;
+    if (status == BRUIT_STATUS_LEFT && !owner->has_left) { /* a leave covers the values that we have by then */
+        owner->has_news = false;
+        br_kv_owners_walk_by(kv, 0);
+    }
+    owner->has_left = status == BRUIT_STATUS_LEFT;
+    /* In a majority the grace runs on while we wait for the answers that end the doubt. */
+    if (is_stranger || (is_in_doubt && may_be_in_minority(kv)))
+        br_kv_absent_count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
+    if (owner->phase == OWNER_GRACE && !is_in_doubt && has_phase_lasted(kv, owner, kv->options.owner_grace))
+        br_kv_absent_enter_phase(kv, owner, OWNER_ENDED);
+    if (owner->phase != OWNER_GRACE)
+        review_ended_owner(kv, owner, status, is_stranger);
+    note_time_in_phase(kv, owner);
+}
+
+void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
+{
+    bool is_alive = br_kv_is_owner_alive(kv, br_buf_bytes(owner->name));
+    if (is_alive != (owner->phase >= OWNER_RETURNED)) {
+        owner->was_listed = owner->has_news = owner->had_left = false;
+        br_kv_absent_enter_phase(kv, owner, is_alive ? OWNER_RETURNED : OWNER_GRACE);
+    }
+    if (!is_alive)
+        review_missing_owner(kv, owner);
+    else if (owner->phase == OWNER_RETURNED && has_phase_lasted(kv, owner, kv->options.owner_grace))
+        br_kv_absent_enter_phase(kv, owner, OWNER_BACK);
+    bruit_node node = owner->is_awaited ? bruit_member_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name)) : 0;
+    if (node != 0 && bruit_host_is_peer(kv->host, node))
+        br_kv_ping(kv, node);
+    else if (node != 0)
+        br_host_ask_for_answer(kv->host, node);
+}
+
+void br_kv_absent_review_all(struct br_kv *kv)
+{
+    bruit_time now = br_kv_now(kv), next = BRUIT_NEVER;
+    for (uint32_t i = 0; i < kv->owners.count; i++) {
+        struct br_kv_absent_owner *owner = &kv->owners.absent[i];
+        br_kv_absent_review(kv, owner);
+        bruit_time end = br_time_add(owner->since, kv->options.owner_grace);
+        bool is_waiting = owner->phase == OWNER_GRACE || owner->phase == OWNER_RETURNED;
+        bruit_time pause = owner->phase == OWNER_GRACE ? REVIEW_EVERY : owner->is_awaited ? ASK_EVERY : TIDY_EVERY;
+        next = br_time_min(next, br_time_add(now, pause));
+        next = is_waiting && end > now ? br_time_min(next, end) : next;
+    }
+    kv->owners.review_at = next;
+}

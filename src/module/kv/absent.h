@@ -1,0 +1,54 @@
+/* The owners that are away, and their phases. Only absent.c and owners.c include this. */
+#ifndef BR_MODULE_KV_ABSENT_H
+#define BR_MODULE_KV_ABSENT_H
+
+#include "module/kv/owners.h"
+
+#include <bruit/status.h>
+
+/* No hook tells us when a failure is no longer in doubt, so we ask this often during a grace. */
+#define REVIEW_EVERY BRUIT_SECOND
+/* Afterwards nothing is urgent. A walk this often also drops the owners whose values are gone. */
+#define TIDY_EVERY (30 * BRUIT_SECOND)
+/* All members ask an owner that has returned whether it is synced, so they do it rarely. */
+#define ASK_EVERY (5 * BRUIT_SECOND)
+
+enum owner_phase { OWNER_GRACE, OWNER_ENDED, OWNER_GIVEN_UP, OWNER_RETURNED, OWNER_BACK };
+
+struct br_kv_absent_owner {
+    struct br_buf *name; /* held */
+    bruit_time since;    /* we count the time of the phase from here */
+    uint32_t carried;    /* seconds of the phase before that */
+    uint32_t noted;      /* the seconds that the values are to carry */
+    enum owner_phase phase;
+    uint32_t life;   /* the last that we have known, or 0; a value that names none belongs to it */
+    bool has_failed; /* or left, before our eyes */
+    bool was_listed; /* it has had a status during this absence */
+    bool has_left;   /* that was its status at the last look */
+    bool had_left;   /* so the disk says of all its values */
+    bool has_news;   /* a value has come since it went, so our knowledge of its end may be outdated */
+    bool is_synced;  /* it has told us so since its return */
+    bool is_awaited; /* a value is in question until then, or until it answers without a store */
+    bool has_values; /* the present walk has met one */
+};
+
+/* Sets `index` to the place that the name has or would have. */
+struct br_kv_absent_owner *br_kv_absent_find(const struct br_kv *kv, struct bruit_bytes name, uint32_t *index);
+/* NULL without room. A later walk then tries again. */
+struct br_kv_absent_owner *br_kv_absent_add(struct br_kv *kv, struct bruit_bytes name, uint32_t index,
+                                            enum owner_phase phase);
+void br_kv_owners_walk_by(struct br_kv *kv, bruit_time delay);
+void br_kv_absent_enter_phase(struct br_kv *kv, struct br_kv_absent_owner *owner, enum owner_phase phase);
+bool br_kv_is_owner_alive(const struct br_kv *kv, struct bruit_bytes name);
+/* Without the status module, only the view knows of a leave. */
+enum bruit_status br_kv_status_of_owner(const struct br_kv *kv, struct bruit_bytes name);
+bruit_time br_kv_absent_time(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
+uint32_t br_kv_absent_seconds(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
+/* Counts on from `seconds`, which the values then carry. */
+void br_kv_absent_count_from(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds);
+/* The leave of a replacement says nothing of the member that it has displaced. */
+bool br_kv_absent_may_delete(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
+void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner);
+void br_kv_absent_review_all(struct br_kv *kv);
+
+#endif
