@@ -158,17 +158,46 @@ bool br_kv_absent_may_delete(const struct br_kv *kv, const struct br_kv_absent_o
            !br_status_is_name_contested(bruit_host_engine(kv->host), br_buf_bytes(owner->name));
 }
 
+bool br_kv_absent_has_said_goodbye(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
+{
+    struct bruit_status_member listed;
+    if (!owner->has_left || owner->had_left)
+        return owner->has_left;
+    return bruit_status_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name), &listed) != 0 ||
+           listed.cause == BRUIT_CAUSE_NONE;
+}
+
+static bool is_written_off(const struct br_kv_absent_owner *owner, enum bruit_status status)
+{
+    /* The age of a failure from before our start comes from the wall clock, so then we count the time ourselves. */
+    bool is_forgotten = status == BRUIT_STATUS_NONE && owner->was_listed && owner->has_failed;
+    return (status == BRUIT_STATUS_LEFT || is_forgotten) && !owner->has_news;
+}
+
+void br_kv_absent_outdate_verdicts(struct br_kv *kv)
+{
+    for (uint32_t i = 0; i < kv->owners.count; i++) {
+        struct br_kv_absent_owner *owner = &kv->owners.absent[i];
+        enum bruit_status status = br_kv_status_of_owner(kv, br_buf_bytes(owner->name));
+        if (!is_written_off(owner, status))
+            continue;
+        owner->has_left |= status == BRUIT_STATUS_LEFT; /* the next review must not take the leave for new */
+        if (br_kv_absent_has_said_goodbye(kv, owner))
+            continue;
+        owner->has_news = true;
+        if (owner->phase == OWNER_GIVEN_UP)
+            br_kv_absent_enter_phase(kv, owner, OWNER_ENDED);
+    }
+}
+
 static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owner, enum bruit_status status,
                                bool is_stranger)
 {
     BR_ASSERT(owner->phase == OWNER_ENDED || owner->phase == OWNER_GIVEN_UP);
     bool is_unlisted = status == BRUIT_STATUS_NONE;
-    /* The age of a failure from before our start comes from the wall clock, so then we count the time ourselves. */
-    bool is_forgotten = is_unlisted && owner->was_listed && owner->has_failed;
-    bool is_written_off = status == BRUIT_STATUS_LEFT || is_forgotten;
     bool is_overdue = owner->phase == OWNER_GIVEN_UP || has_phase_lasted(kv, owner, forgetting_time(kv));
     bool may_judge = !is_stranger && br_kv_absent_may_delete(kv, owner);
-    bool is_given_up = may_judge && ((is_written_off && !owner->has_news) || (is_unlisted && is_overdue));
+    bool is_given_up = may_judge && (is_written_off(owner, status) || (is_unlisted && is_overdue));
     if (is_given_up != (owner->phase == OWNER_GIVEN_UP))
         br_kv_absent_enter_phase(kv, owner, is_given_up ? OWNER_GIVEN_UP : OWNER_ENDED);
 }
@@ -232,6 +261,10 @@ void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
 void br_kv_absent_review_all(struct br_kv *kv)
 {
     bruit_time now = br_kv_now(kv), next = BRUIT_NEVER;
+    bool was_in_minority = kv->owners.is_in_minority;
+    kv->owners.is_in_minority = br_kv_is_in_minority(kv);
+    if (kv->owners.is_in_minority && !was_in_minority)
+        br_kv_absent_outdate_verdicts(kv);
     for (uint32_t i = 0; i < kv->owners.count; i++) {
         struct br_kv_absent_owner *owner = &kv->owners.absent[i];
         br_kv_absent_review(kv, owner);

@@ -25,8 +25,8 @@ struct br_kv_absent_owner {
     bool has_failed; /* or left, before our eyes */
     bool was_listed; /* it has had a status during this absence */
     bool has_left;   /* that was its status at the last look */
-    bool had_left;   /* so the disk says of all its values */
-    bool has_news;   /* a value has come since it went, so our knowledge of its end may be outdated */
+    bool had_left;   /* the disk says of all its values that it has said goodbye */
+    bool has_news;   /* our knowledge of its end may be outdated: a value has come since, or we have been away */
     bool is_synced;  /* it has told us so since its return */
     bool is_awaited; /* a value is in question until then, or until it answers without a store */
     bool has_values; /* the present walk has met one */
@@ -48,6 +48,10 @@ uint32_t br_kv_absent_seconds(const struct br_kv *kv, const struct br_kv_absent_
 void br_kv_absent_count_from(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds);
 /* The leave of a replacement says nothing of the member that it has displaced. */
 bool br_kv_absent_may_delete(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
+/* Has it left by itself? A force-leave is only a verdict, which the owner can refute. */
+bool br_kv_absent_has_said_goodbye(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
+/* We may miss a refutation now, so the verdicts that we have heard so far no longer give an owner up. */
+void br_kv_absent_outdate_verdicts(struct br_kv *kv);
 void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner);
 void br_kv_absent_review_all(struct br_kv *kv);
 

@@ -19,9 +19,12 @@
  * A value that comes after its owner's end is *news*: it may be of a life that we have missed, so it begins another
  * grace, and the end that we know of does not delete it. Only a value that names a life which has said goodbye is not.
  *
+ * Only a goodbye is a fact. An owner can refute a force-leave, so that gives it up only at a member that has been with
+ * the cluster ever since. A stall or the beginning of a cut counts as news, and the disk does not keep such a leave.
+ *
  * Each copy of a value carries its *absence* (codec/kv.h): whether it is hidden, how long its phase has lasted, and
- * whether its owner has left. So the next process goes on from the disk, and a peer from a hidden value that it gets
- * from us. Only time in which a process has missed the owner counts, so no wall clock is needed.
+ * whether its owner has said goodbye. So the next process goes on from the disk, and a peer from a hidden value that it
+ * gets from us. Only time in which a process has missed the owner counts, so no wall clock is needed.
  *
  * absent.c moves the owners through their phases. lives.c decides about the values that we own.
  */
@@ -44,7 +47,7 @@ static uint32_t held_absence(const struct br_kv *kv, uint32_t sibling)
     return br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
 }
 
-/* News keeps its owner from being given up, but not the values that the leave has covered before. */
+/* News keeps its owner from being given up, but not the values that a goodbye has covered before. */
 static bool is_value_given_up(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
 {
     bool is_covered = owner->has_left && held_absence(kv, sibling) & BR_KV_LEFT;
@@ -121,7 +124,7 @@ static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner
 static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling,
                                  uint32_t held)
 {
-    uint32_t left = !owner->has_left ? 0 : owner->has_news ? held & BR_KV_LEFT : BR_KV_LEFT;
+    uint32_t left = !br_kv_absent_has_said_goodbye(kv, owner) ? 0 : owner->has_news ? held & BR_KV_LEFT : BR_KV_LEFT;
     uint32_t hidden = held & BR_KV_HIDDEN ? held & (BR_KV_HIDDEN | BR_KV_ABSENT_SECONDS) : 0;
     switch (owner->phase) {
     case OWNER_GRACE: return left | (hidden != 0 ? hidden : owner->noted);
@@ -278,6 +281,8 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     bool is_self = node == bruit_member_self(engine); /* then a cut may have begun or ended */
     if (is_self ? kv->owners.count > 0 : owner != NULL && changes & BRUIT_CHANGE_JOINED)
         kv->owners.review_at = 0;
+    if (is_self && kv->owners.count == 0) /* then no review notes it */
+        kv->owners.is_in_minority = br_kv_is_in_minority(kv);
     if (!is_self && changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_PEER))
         look_for_orphans(kv, node);
     if (is_self || kv->store.owned_count == 0 || !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
@@ -319,6 +324,7 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags)
 /* A host that stalls often must still forget, so the long phase goes on. */
 void br_kv_owners_on_stall(struct br_kv *kv)
 {
+    br_kv_absent_outdate_verdicts(kv);
     for (uint32_t i = 0; i < kv->owners.count; i++)
         if (kv->owners.absent[i].phase != OWNER_ENDED)
             br_kv_absent_count_from(kv, &kv->owners.absent[i], 0);
