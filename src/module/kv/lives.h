@@ -21,6 +21,9 @@ struct br_kv_lives {
     bool is_unused;       /* the disk still has the record "r" of that one */
     bool is_restarting;   /* the next one is to keep ours */
     bool lacks_own_writes; /* the predecessor's disk had failed, so only peers have its last writes */
+    bool follows_unheard; /* the disk says that a process has served of which the cluster has not heard */
+    bool is_unheard;      /* the disk is to say so */
+    bool is_heard;        /* this process has been synced in a majority */
     bool has_compared;    /* a comparison has gone through all keys */
     bool has_first_sync_ended;
 };
@@ -36,6 +39,8 @@ void br_kv_lives_start(struct br_kv *kv);
 void br_kv_lives_on_life(struct br_kv *kv);
 /* This process serves, so its crash ends the values that it has continued. */
 void br_kv_lives_on_serving(struct br_kv *kv);
+/* The same, because it is about to write a value that it owns. */
+void br_kv_lives_on_own_write(struct br_kv *kv);
 /* Call this at each tick, and after each comparison; `has_compared`: that has gone through all keys. */
 void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared);
 /* We announce a restart. */

@@ -385,6 +385,39 @@ static void test_a_failed_disk_turns_no_announced_restart_into_a_crash(void **st
     }
 }
 
+static void restart_expecting(struct world *w, uint32_t node)
+{
+    kv_restart(w, node, node);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+}
+
+/* The cluster hears the announcement of n1, but not of the successors that crash. The first of them has served. */
+static void test_a_crash_that_the_cluster_has_missed_uses_an_announcement_up(void **state)
+{
+    (void)state;
+    for (unsigned crashes = 1; crashes <= 2; crashes++) {
+        struct world *w = start_cluster(1, true, true);
+        put_for(w, 1, 1, "first");
+        world_run(w, S);
+        stop(w, 1);
+        world_partition(w, 1, true);
+        for (unsigned i = 0; i < crashes; i++) {
+            restart_expecting(w, 1);
+            if (i == 0)
+                put_for(w, 1, 1, "second");
+            world_run(w, S);
+            world_kill(w, 1);
+        }
+        world_partition(w, 1, false);
+        restart_expecting(w, 1);
+        assert_int_equal(world_join(w, 1, 0), 0);
+        world_run(w, 20 * S);
+        for (uint32_t i = 0; i < NODES; i++)
+            assert_true(kv_get(w, i, "first") == NULL && kv_get(w, i, "second") == NULL);
+        world_free(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -400,6 +433,7 @@ int main(void)
         cmocka_unit_test(test_a_late_value_outlasts_any_number_of_announced_restarts),
         cmocka_unit_test(test_a_process_that_never_synced_passes_the_life_of_its_predecessor_on),
         cmocka_unit_test(test_a_failed_disk_turns_no_announced_restart_into_a_crash),
+        cmocka_unit_test(test_a_crash_that_the_cluster_has_missed_uses_an_announcement_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
