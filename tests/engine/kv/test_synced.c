@@ -693,6 +693,30 @@ static void test_a_write_and_a_restart_do_not_end_the_wait_of_a_refused_store(vo
     world_free(w);
 }
 
+/* The same with another newcomer, which is then a member on that disk. */
+static void test_a_remembered_newcomer_does_not_end_the_wait_of_a_refused_store(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(11, 1);
+    w->has_disks = w->config.has_store = true;
+    uint32_t a = start_refused(w), b = start_refused(w);
+    assert_int_equal(world_join(w, b, a), 0);
+    world_run(w, S);
+    kv_put(w, a, "beat", "1");
+    world_run(w, S);
+    for (uint32_t node = a; node <= b; node++) {
+        uint32_t other = a + b - node;
+        struct br_remembered member = {.name = bruit_text(w->nodes[other].name), .addr = w->nodes[other].addr};
+        world_kill(w, node);
+        kv_restart(w, node, node);
+        assert_int_equal(br_remembered_add(w->nodes[node].engine, &member), 0);
+        assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+        retry_joins(w, a, 100 * S);
+        assert_false(is_synced(w, a) || is_synced(w, b));
+    }
+    world_free(w);
+}
+
 static void test_start_empty_overrides_a_refusal(void **state)
 {
     (void)state;
@@ -800,6 +824,7 @@ int main(void)
         cmocka_unit_test(test_an_empty_store_waits_while_its_peer_is_refused),
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_that_refused_it_is_down),
         cmocka_unit_test(test_a_write_and_a_restart_do_not_end_the_wait_of_a_refused_store),
+        cmocka_unit_test(test_a_remembered_newcomer_does_not_end_the_wait_of_a_refused_store),
         cmocka_unit_test(test_start_empty_overrides_a_refusal),
         cmocka_unit_test(test_an_empty_store_waits_for_the_resolver),
         cmocka_unit_test(test_a_restarted_member_without_seeds_joins_those_who_ping_it),

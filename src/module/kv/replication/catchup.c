@@ -337,11 +337,14 @@ static struct br_obstacle own_obstacle(const struct br_kv *kv)
     return kv->catchup.is_awaited ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
 }
 
-/* The keys of a marked disk that names no member may be only those that clients wrote while the store was held back. */
+/*
+ * A disk that has never been complete may have only what clients wrote meanwhile, and name only other newcomers. One
+ * that has lacked room is exempt, because all stores of its cluster may be as full, and then none ends the wait.
+ */
 static bool heeds_obstacles(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    return c->is_ignorant || (c->was_incomplete && !c->has_members && br_kv_is_newcomer(kv));
+    return c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv));
 }
 
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
