@@ -28,7 +28,7 @@ static inline bool br_fate_counts(struct br_fate fate)
 struct br_remembered {
     struct bruit_bytes name;
     struct bruit_addr addr;
-    bool has_failed; /* else it was alive, and the rest is zero */
+    bool has_failed; /* else it was alive; the rest is zero, but an announced restart sets fate.is_discounted */
     bruit_time age;  /* of the failure */
     struct br_fate fate;
 };

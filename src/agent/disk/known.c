@@ -48,12 +48,6 @@ struct br_known_member *br_known_find(const struct br_known *known, struct bruit
     return index == BR_TABLE_NONE ? NULL : known->members[index];
 }
 
-struct br_known_member *br_known_find_failed(const struct br_known *known, struct bruit_bytes name)
-{
-    struct br_known_member *member = br_known_find(known, name);
-    return member == NULL || member->failed_at_s == 0 ? NULL : member;
-}
-
 static bool reserve_place(struct br_known *known)
 {
     if (known->count == known->capacity) {

@@ -28,9 +28,8 @@ struct br_known {
 void br_known_init(struct br_known *known);
 void br_known_fini(struct br_known *known);
 
-/* NULL if the name is unknown; the second also if the member is alive. */
+/* NULL if the name is unknown. */
 struct br_known_member *br_known_find(const struct br_known *known, struct bruit_bytes name);
-struct br_known_member *br_known_find_failed(const struct br_known *known, struct bruit_bytes name);
 
 /* Adds or replaces a member, without a fate. Without room or memory a new one stays unknown. */
 void br_known_put(struct br_known *known, struct bruit_bytes name, const char *addr, uint64_t failed_at_s);

@@ -138,13 +138,13 @@ static bool take_byte(struct bruit_bytes *line, uint8_t *out)
     return size > 0 && value <= UINT8_MAX && take_prefix(line, " ");
 }
 
-/* Anything else than three numbers and the name of a failed member is somebody's comment. */
+/* Anything else than three numbers and the name of a known member is somebody's comment. */
 static void take_fate(struct reader *r, struct bruit_bytes line)
 {
     uint8_t cause, evidence, is_discounted;
     if (!take_byte(&line, &cause) || !take_byte(&line, &evidence) || !take_byte(&line, &is_discounted))
         return;
-    struct br_known_member *member = br_known_find_failed(&r->content->known, line);
+    struct br_known_member *member = br_known_find(&r->content->known, line);
     if (member != NULL)
         member->fate = (struct br_fate){cause, evidence, is_discounted != 0};
 }

@@ -317,8 +317,7 @@ void br_snapshot_failed(struct br_snapshot *s, struct bruit_bytes name, const st
 void br_snapshot_set_fate(struct br_snapshot *s, struct bruit_bytes name, struct br_fate fate, bruit_time now)
 {
     struct br_blob line = BR_BLOB_EMPTY;
-    struct br_known_member *member =
-        s->content.has_left ? NULL : br_known_find_failed(&s->content.known, name);
+    struct br_known_member *member = s->content.has_left ? NULL : br_known_find(&s->content.known, name);
     if (member == NULL || br_fate_equal(member->fate, fate))
         return;
     member->fate = fate;

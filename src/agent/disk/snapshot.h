@@ -9,8 +9,8 @@
  * cannot be replaced.
  *
  * There are three differences from Serf. A failed member stays known through `#failed: UNIX-SECONDS NAME ADDR`, which
- * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it, with the three
- * numbers of struct br_fate. An incomplete last line is removed before new lines are appended.
+ * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,
+ * with the three numbers of struct br_fate. An incomplete last line is removed before new lines are appended.
  * Names with a line break are omitted, because the format cannot represent them.
  *
  * There is no timer here: the caller passes the time, and calls br_snapshot_flush when lines may be waiting.

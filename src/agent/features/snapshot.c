@@ -70,17 +70,16 @@ static void save_member_clock(struct br_agent *agent)
 static void save_fate(struct br_agent *agent, struct bruit_bytes name)
 {
     struct br_remembered member;
-    if (br_remembered_find(agent->engine, name, &member) && member.has_failed)
+    if (br_remembered_find(agent->engine, name, &member))
         br_snapshot_set_fate(br_agent_snapshot(agent), name, member.fate, br_agent_now(agent));
 }
 
-/* The cause of a failure may come later than the failure, and it stops counting without an event. */
+/* The cause of a failure may come later than the failure, and a member stops counting without an event. */
 static void save_fates(struct br_agent *agent)
 {
     const struct br_snapshot *file = br_agent_snapshot(agent);
     for (size_t i = 0; file != NULL && i < br_snapshot_count(file); i++)
-        if (br_snapshot_failed_at(file, i) != 0)
-            save_fate(agent, br_snapshot_name(file, i));
+        save_fate(agent, br_snapshot_name(file, i));
 }
 
 /* The engine has found out which of the remembered members have failed or left while we were down. */

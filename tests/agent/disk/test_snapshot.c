@@ -521,6 +521,21 @@ static void test_failed_members_stay_until_they_are_reaped(void **state)
     br_snapshot_close(s);
 }
 
+static void test_an_announced_restart_is_kept_until_the_member_is_back(void **state)
+{
+    (void)state;
+    struct br_snapshot *s = open_it(false);
+    alive(s, "away", "10.0.0.3", BRUIT_SECOND);
+    for (int is_away = 1; is_away >= 0; is_away--) {
+        br_snapshot_set_fate(s, br_bytes_text("away"), (struct br_fate){.is_discounted = is_away}, BRUIT_SECOND);
+        br_snapshot_close(s);
+        s = open_it(false);
+        assert_int_equal(br_snapshot_failed_at(s, 0), 0);
+        assert_int_equal(br_snapshot_fate(s, 0).is_discounted, is_away);
+    }
+    br_snapshot_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -534,6 +549,7 @@ int main(void)
         TEST(test_a_file_that_cannot_be_replaced_stays_small),
         TEST(test_a_disk_that_was_full_has_everything_later),
         TEST(test_failed_members_stay_until_they_are_reaped),
+        TEST(test_an_announced_restart_is_kept_until_the_member_is_back),
         TEST(test_hostile_files_are_bounded),
         TEST(test_what_is_no_file_is_refused),
         TEST(test_changes_during_a_slow_write_are_written_later),

@@ -68,6 +68,7 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
         return false;
     br_roll_describe(&s->roll, entry, &member);
     *out = (struct br_remembered){.name = member.name, .addr = member.addr};
+    out->fate.is_discounted = e->has_announced;
     if (e->status != BRUIT_STATUS_FAILED)
         return true;
     out->has_failed = true;

@@ -26,6 +26,8 @@ void br_status_on_process(void *self, bruit_node node)
     bool is_restarting = br_host_is_restarting(s->host, node);
     if (is_restarting && !is_anybody_away(s))
         s->away_since = bruit_host_now(s->host);
+    if (s->roll.entries[entry].has_announced != is_restarting)
+        br_stored_note(s, entry);
     s->roll.entries[entry].has_announced = is_restarting;
     s->reach.may_miss_live |= is_restarting;
     br_reach_review_soon(s); /* an answer may end a cut, and a restart changes who counts */

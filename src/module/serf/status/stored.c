@@ -5,7 +5,7 @@
  *     key     'm', name
  *     value   u8 version (1), u8 size of the IP address, the address, u16 port,
  *             u64 time of the failure in milliseconds since 1970 (0: it is alive),
- *             u8 cause, u8 evidence, u8 flags (1: the failure did not count as out of reach)
+ *             u8 cause, u8 evidence, u8 flags (1: it did not count as out of reach, or had announced a restart)
  *
  * Readers ignore further bytes and flags. Timer: the next save, at once after a change, so that a list of verdicts
  * costs one pass over the roll.
@@ -61,6 +61,7 @@ bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struc
     if (r.failed || version != MEMBER_VERSION || port == 0 || br_addr_make(&out->addr, ip, port) != 0)
         return false;
     out->has_failed = failed_ms != 0;
+    out->fate.is_discounted = fate.is_discounted;
     if (out->has_failed) {
         out->age = br_time_mul(BRUIT_MILLISECOND, br_time_since(failed_ms, wall_ms));
         out->fate = fate;
