@@ -65,7 +65,10 @@ static bool mark_serial(const struct br_ssl *ssl, const uint8_t *issuer, const v
     return !w.failed && ssl->EVP_Digest(text, br_writer_size(&w), out, NULL, ssl->EVP_sha256(), NULL) == 1;
 }
 
-/* With `buffer` NULL it only counts. Addresses and the common name are no names of a member. */
+/*
+ * With `buffer` NULL it only counts. Addresses and the common name are no names of a member. Readers of the list tell
+ * a URI by its colon, so a name that would pass for the other type is left out.
+ */
 static size_t write_names(const struct br_ssl *ssl, const void *list, uint8_t *buffer)
 {
     size_t size = 0;
@@ -75,6 +78,8 @@ static size_t write_names(const struct br_ssl *ssl, const void *list, uint8_t *b
         struct bruit_bytes name =
             type == NAME_DNS || type == NAME_URI ? bytes_of_string(ssl, value) : br_bytes(NULL, 0);
         if (name.size == 0 || name.size > UINT8_MAX || size + 1 + name.size > NAMES_SIZE_MAX)
+            continue;
+        if ((memchr(name.data, ':', name.size) != NULL) != (type == NAME_URI))
             continue;
         if (buffer != NULL) {
             buffer[size] = (uint8_t)name.size;
