@@ -67,6 +67,8 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(int, X509_STORE_CTX_init, (void *, void *, void *, void *))                                  \
     X(int, X509_STORE_CTX_set_purpose, (void *, int))                                              \
     X(int, X509_STORE_CTX_get_error, (const void *))                                               \
+    X(void, X509_STORE_CTX_set_error, (void *, int))                                               \
+    X(int, X509_check_issued, (void *, void *))                                                    \
     X(void *, X509_STORE_CTX_get0_chain, (const void *))                                           \
     X(void *, X509_STORE_CTX_get1_chain, (const void *))                                           \
     X(void, X509_STORE_CTX_set0_verified_chain, (void *, void *))                                  \

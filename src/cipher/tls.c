@@ -79,6 +79,8 @@ static const char *explain_session(const struct ssl_session *session)
     case REASON_ALERT + 42: return "it says that our certificate is not valid yet by its clock, or too weak";
     case REASON_ALERT + 43: return "it says that our certificate is not for both servers and clients";
     case REASON_ALERT + 45: return "it says that our certificate has expired";
+    case REASON_ALERT + 46: return "it refuses our certificate: its log says why";
+    case REASON_ALERT + 51: /* a wrong signature: it has tried an authority of the same name */
     case REASON_ALERT + 48: return "it says that our certificate is from an unknown authority";
     default: return "it does not speak TLS 1.3 as members do, or bytes were changed on the way";
     }

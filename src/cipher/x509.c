@@ -15,11 +15,18 @@ enum { CTRL_GROUPS = 92, CTRL_OLDEST = 123 };
 #define VERIFY_BOTH_SIDES 3
 #define TLS_1_3 0x304
 #define REASON_NO_START_LINE 108
+#define ERROR_ISSUER_SERIAL 31
 
 /* OpenSSL's memory escapes the engine's accounting, so what a stranger can make it hold is bounded here. */
 #define CHAIN_SIZE_MAX 32768
 #define NAMES_SIZE_MAX 16384
 #define SERIAL_SIZE_MAX 64
+
+/* 7 is a wrong signature, which is what another authority of the same name looks like. */
+static bool is_unknown_authority(long error)
+{
+    return error == 2 || error == 7 || (error >= 18 && error <= 21);
+}
 
 const char *br_ssl_verify_text(long error, bool is_ours)
 {
@@ -32,8 +39,12 @@ const char *br_ssl_verify_text(long error, bool is_ours)
         {"a key or a signature in its chain is too weak, as RSA below 2,048 bits and SHA-1 are",
          "a key or a signature in our chain is too weak, as RSA below 2,048 bits and SHA-1 are"},
     };
-    bool is_weak = error >= 66 && error <= 68;
-    bool is_unknown = error == 2 || error == 7 || (error >= 18 && error <= 21);
+    if (error == ERROR_ISSUER_SERIAL)
+        return is_ours ? "our chain names another serial number of its authority: list the authority's old and new "
+                         "certificate in tls_ca_file, on all members"
+                       : "its chain names another serial number of its authority: list the authority's old and new "
+                         "certificate in tls_ca_file, on all members";
+    bool is_weak = error >= 66 && error <= 68, is_unknown = is_unknown_authority(error);
     return texts[error == 9 ? 1 : error == 10 ? 2 : is_unknown ? 3 : error == 26 ? 4 : is_weak ? 5 : 0][is_ours];
 }
 
@@ -159,6 +170,27 @@ bruit_time br_ssl_authority_lasts(void *context, const uint8_t mark[BRUIT_TLS_MA
     return 0;
 }
 
+/* OpenSSL calls an authority unknown if a certificate names another serial number than that of our copy of it. */
+static bool fail_verification(const struct br_ssl *ssl, const void *listed, void *check)
+{
+    const void *shown = ssl->X509_STORE_CTX_get0_untrusted(check);
+    bool is_unknown = is_unknown_authority(ssl->X509_STORE_CTX_get_error(check));
+    for (int i = 0; is_unknown && i < ssl->OPENSSL_sk_num(shown) && i < BR_SSL_CHAIN_MAX; i++) {
+        void *certificate = ssl->OPENSSL_sk_value(shown, i);
+        bool has_issuer = false, has_other_copy = false;
+        for (int k = 0; k < ssl->OPENSSL_sk_num(listed); k++) {
+            void *copy = ssl->OPENSSL_sk_value(listed, k);
+            int error = ssl->X509_check_issued(copy, certificate);
+            has_issuer |= error == 0;
+            has_other_copy |=
+                error == ERROR_ISSUER_SERIAL && ssl->X509_verify(certificate, ssl->X509_get0_pubkey(copy)) == 1;
+        }
+        if (has_other_copy && !has_issuer)
+            ssl->X509_STORE_CTX_set_error(check, ERROR_ISSUER_SERIAL);
+    }
+    return false;
+}
+
 /*
  * X509_verify_cert(), but the intermediates that a member shows come before our copies of them. Copies differ between
  * members, who would then disagree on whom a CRL lists and on when a chain expires. Ours only stand in for a missing
@@ -184,7 +216,7 @@ static bool verify_as_shown(const struct br_ssl *ssl, const void *listed, void *
     ssl->OPENSSL_sk_free(roots);
     ssl->ERR_clear_error(); /* SSL_get_error() would take what is left for a failure */
     if (chain == NULL)
-        return ssl->X509_verify_cert(check) == 1;
+        return ssl->X509_verify_cert(check) == 1 || fail_verification(ssl, listed, check);
     ssl->X509_STORE_CTX_set0_verified_chain(check, chain);
     return true;
 }

@@ -39,3 +39,29 @@ def test_the_type_of_an_alternative_name_counts(lab: Any) -> None:
     for kind, notes in (("DNS", "0"), ("URI", "1")):
         alpha.revoke(Pair(lab, root, kind + ":urn:bruit:admin"), "beta")
         same(alpha.tls()["notes"], notes)
+
+
+@discovery()
+def test_both_sides_call_an_authority_of_the_same_name_unknown(lab: Any) -> None:
+    root, other = root_named(lab, "it"), root_named(lab, "it")
+    alpha = Peer(lab, "alpha", [root], issue(root, "alpha", "none"))
+    beta = Peer(lab, "beta", [other], issue(other, "beta", "none"), alpha)
+    alpha.logs("it says that our certificate is from an unknown authority")
+    beta.logs("its certificate is from an unknown authority")
+
+
+@discovery()
+def test_the_refusal_of_an_authority_with_a_new_serial_number_leads_out(lab: Any) -> None:
+    old = root_named(lab, "it")
+    new, identifier = root_named(lab, "it", old), "keyid,issuer:always"
+    alpha = Peer(lab, "alpha", [old], issue(old, "alpha", identifier))
+    alpha.trust(new)
+    alpha.says(1, "list the authority's old and new certificate", "reload")
+    alpha.trust(old)
+    beta = Peer(lab, "beta", [new], issue(new, "beta", identifier), alpha)
+    alpha.logs("it refuses our certificate")
+    until(lambda: "old and new certificate" in str(beta.findings()), SECONDS, beta.findings)
+    for peer, order in ((alpha, (old, new)), (beta, (new, old))):
+        peer.trust(*order)
+        peer.reload()
+    await_cluster([alpha, beta])

@@ -35,7 +35,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_TLS_OUTDATED] =
         {"tls-outdated", "its certificate of that authority has expired or does within 30 days, unlike other members'",
          "It then refuses the members below that authority, unless that is an intermediate which they show.",
-         "Give it the -tls-ca-file of those members."},
+         "Add their certificate of that authority to its -tls-ca-file. Keep the old one beside it: certificates may "
+         "name its serial number."},
     [BR_FAULT_TLS_REFUSAL] =
         {"tls-refusal", "TLS with this address failed in the last two minutes",
          "That host is no member, or one whose certificate or settings are wrong. The log has all such addresses.",
