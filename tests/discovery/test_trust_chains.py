@@ -65,3 +65,23 @@ def test_the_refusal_of_an_authority_with_a_new_serial_number_leads_out(lab: Any
         peer.trust(*order)
         peer.reload()
     await_cluster([alpha, beta])
+
+
+@discovery({"name": {"subject": "other", "identifier": "keyid"},
+            "serial": {"subject": "it", "identifier": "keyid,issuer:always"}})
+def test_doctor_goes_on_only_after_handshakes(lab: Any, subject: str, identifier: str) -> None:
+    """The asked agent gets on with both others, who refuse each other."""
+    old = root_named(lab, "it")
+    new = root_named(lab, subject, old)
+    alpha = Peer(lab, "alpha", [old, new], issue(old, "alpha", identifier), tls_mode="accept")
+    beta = Peer(lab, "beta", [old], issue(old, "beta", identifier), alpha, tls_mode="accept")
+    gamma = Peer(lab, "gamma", [old, new], issue(new, "gamma", identifier), alpha, tls_mode="accept")
+    await_cluster([alpha, beta, gamma])
+    text = alpha.run("doctor")[1]
+    assert "not all handshakes between them succeed: do not go on yet" in text and "beta, gamma: it" in text, text
+    beta.reload(tls_mode="send")
+    until(lambda: beta.run("join", gamma.gossip_address)[0] == 1 and "gamma at " in str(beta.findings()), SECONDS,
+          beta.findings)
+    beta.trust(old, new)
+    beta.reload(tls_mode="accept")
+    alpha.says(0, "go on with send", "doctor")

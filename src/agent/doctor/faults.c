@@ -37,6 +37,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "It then refuses the members below that authority, unless that is an intermediate which they show.",
          "Add their certificate of that authority to its -tls-ca-file. Keep the old one beside it: certificates may "
          "name its serial number."},
+    [BR_FAULT_TLS_TRIAL] =
+        {"tls-trial", "it has tried handshakes with other members, and not all have succeeded",
+         "Once they depend on TLS, these members cannot connect, and one may drop out.",
+         "Mend the cause that the logs of both sides give after \"no connection with\". If there is none, check TCP."},
     [BR_FAULT_TLS_REFUSAL] =
         {"tls-refusal", "TLS with this address failed in the last two minutes",
          "That host is no member, or one whose certificate or settings are wrong. The log has all such addresses.",

@@ -2,6 +2,7 @@
 #include "agent/doctor/diagnosis.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #define DAY_SECONDS UINT64_C(86400)
 /* A change of authority takes time, and repeats the notes that shall stay. */
@@ -27,16 +28,41 @@ static uint64_t number_of_text(struct bruit_bytes digits)
     return number;
 }
 
+/* A peer that has dialled comes from any port, and has no verified name, so only its host says who it may be. */
+static void name_address(const struct br_diagnosis *diagnosis, struct bruit_bytes address, struct br_blob *out)
+{
+    const struct br_doctor_peer *first = NULL;
+    size_t count = 0, host_size = address.size;
+    while (host_size > 0 && address.data[host_size - 1] != ':')
+        host_size--;
+    for (size_t i = 0; i < diagnosis->peer_count && host_size > 0; i++) {
+        const struct br_doctor_peer *peer = &diagnosis->peers[i];
+        if (peer == diagnosis->self || strncmp(peer->address, (const char *)address.data, host_size) != 0)
+            continue;
+        if (br_bytes_equal(br_bytes_string(peer->address), address)) {
+            br_blob_printf(out, "%.*s at %s", BR_PRINT_BYTES(peer->name), peer->address);
+            return;
+        }
+        first = count++ == 0 ? peer : first;
+    }
+    br_blob_add(out, address);
+    if (first != NULL)
+        br_blob_printf(out, " on the host of %.*s%s", BR_PRINT_BYTES(first->name), count > 1 ? " and others" : "");
+}
+
 void br_diagnose_refusal(struct br_diagnosis *diagnosis, struct br_reply stats)
 {
     struct br_reply tls = br_reply_field(stats, "tls");
     struct bruit_bytes refusal = br_reply_text(tls, "refusal");
     struct br_doctor_finding *finding = &diagnosis->findings[BR_FAULT_TLS_REFUSAL];
+    struct br_blob who = BR_BLOB_EMPTY;
     br_blob_release(&finding->subjects);
     finding->count = 0;
-    if (refusal.size > 0)
-        br_diagnosis_add(diagnosis, BR_FAULT_TLS_REFUSAL, "%.*s (%.*s)",
-                         BR_PRINT_BYTES(br_reply_text(tls, "refusal_addr")), BR_PRINT_BYTES(refusal));
+    if (refusal.size == 0)
+        return;
+    name_address(diagnosis, br_reply_text(tls, "refusal_addr"), &who);
+    br_diagnosis_add(diagnosis, BR_FAULT_TLS_REFUSAL, "%s (%.*s)", br_blob_string(&who), BR_PRINT_BYTES(refusal));
+    br_blob_release(&who);
 }
 
 void br_diagnose_tls(struct br_diagnosis *diagnosis, struct br_reply stats)

@@ -7,12 +7,16 @@
 #include "text/quote.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 #define SURVEY_TIME BRUIT_SECOND
 #define SILENT_SURVEYS_MAX 2
 /* After a change, a member replaces its links within 5 s. */
 #define SETTLING_TIME (8 * BRUIT_SECOND)
 #define SETTLING_PAUSE (200 * BRUIT_MILLISECOND)
+/* A handshake takes a few round trips, and may wait for its turn. */
+#define TRIAL_TIME (5 * BRUIT_SECOND)
+#define TRIAL_PAUSE (50 * BRUIT_MILLISECOND)
 /* Members count the time left of one certificate by their own clocks. Nothing special about an hour. */
 #define CLOCKS_APART_SECONDS 3600
 
@@ -25,6 +29,7 @@ struct tally {
     size_t away; /* members that are not alive, and may return */
     struct bruit_bytes first_away;
     bool may_lack_members;
+    bool has_passed_trial;
 };
 
 static bool is_alive_at(const struct br_reports *reports, size_t index)
@@ -133,7 +138,7 @@ static void diagnose_steps(struct br_doctor *doctor, const struct br_reports *re
     }
 }
 
-/* At `accept` nobody dials with TLS, so a member that would be refused shows only by its settings. */
+/* A trial does not cover all pairs of a large cluster, and does not say which setting is wrong. */
 static const char *find_obstacle(const struct br_diagnosis *diagnosis)
 {
     if (diagnosis->findings[BR_FAULT_TLS_NAME].count > 0)
@@ -141,6 +146,58 @@ static const char *find_obstacle(const struct br_diagnosis *diagnosis)
     if (diagnosis->findings[BR_FAULT_TLS_AUTHORITIES].count > 0)
         return "their authorities differ";
     return diagnosis->findings[BR_FAULT_TLS_EXPIRED].count > 0 ? "a certificate has expired" : NULL;
+}
+
+static size_t count_flag(const struct br_reports *reports, uint8_t flags)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < reports->members.count; i++) {
+        const struct br_tls_report *report = report_with_tls(reports, i);
+        count += report != NULL && (report->flags & flags) != 0;
+    }
+    return count;
+}
+
+/* A member without TLS would log each handshake, and one that is known to differ needs no proof. */
+static bool is_trial_due(const struct br_doctor *doctor, const struct br_reports *reports, const struct tally *tally)
+{
+    const struct br_tls_report *own = br_reports_find(reports, doctor->diagnosis->self->name);
+    return own != NULL && tally->modes[BRUIT_TLS_OFF] + tally->silent == 0 && is_uniform(tally) &&
+           find_obstacle(doctor->diagnosis) == NULL &&
+           (tally->lowest_mode != BRUIT_TLS_REQUIRE || own->authorities.size > BR_REPORT_AUTHORITY_SIZE);
+}
+
+/* Has the members try handshakes with each other. Each "go on" rests on this. Returns false if the session fails. */
+static bool run_trial(struct br_doctor *doctor, struct tally *tally)
+{
+    struct br_reports reports = {.items = NULL};
+    struct br_reply stats;
+    uint8_t mark[BRUIT_TLS_MARK_SIZE] = {0};
+    bruit_time deadline = br_clock_now() + TRIAL_TIME;
+    bool is_open;
+    br_store_u64(mark + BR_TRIAL_ID_AT, (deadline ^ (uint64_t)getpid() << 40) | 1); /* it only has to be new */
+    while ((is_open = br_reports_gather(&reports, doctor->session, mark, "", SURVEY_TIME) == 0) &&
+           count_flag(&reports, BR_REPORT_TRIAL_PASSED | BR_REPORT_TRIAL_FAILED) <
+               br_members_count(&reports.members, "alive") &&
+           br_clock_now() < deadline)
+        br_clock_sleep(TRIAL_PAUSE);
+    tally->has_passed_trial = is_open;
+    for (size_t i = 0; is_open && i < reports.members.count; i++) {
+        const struct br_tls_report *report = br_reports_at(&reports, i);
+        uint8_t flags = report != NULL ? report->flags : 0;
+        if (!is_alive_at(&reports, i) || (flags & BR_REPORT_TRIAL_PASSED) != 0)
+            continue;
+        tally->has_passed_trial = false;
+        br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_TRIAL, "%.*s%s", BR_PRINT_BYTES(reports.members.items[i].name),
+                         (flags & BR_REPORT_TRIAL_FAILED) != 0 ? "" : " (no result in time)");
+    }
+    br_reports_release(&reports);
+    if (!is_open || tally->has_passed_trial)
+        return is_open;
+    if (br_session_request(doctor->session, "stats", NULL, &stats) != 0)
+        return false;
+    br_diagnose_refusal(doctor->diagnosis, stats);
+    return true;
 }
 
 static void report_steps(struct br_doctor *doctor, const struct tally *tally, const char *absence)
@@ -167,6 +224,11 @@ static void report_steps(struct br_doctor *doctor, const struct tally *tally, co
                                      "all %zu live members are at %s, but %zu still have old connections: do not go on "
                                      "yet",
                                      tally->alive, word, tally->settling);
+    else if (!tally->has_passed_trial)
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
+                                     "all %zu live members are at %s, but not all handshakes between them succeed: do "
+                                     "not go on yet",
+                                     tally->alive, word);
     else
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu members are at %s: go on with %s",
                                      tally->alive, word, br_tls_mode_word(tally->lowest_mode + 1));
@@ -243,7 +305,7 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
         uint16_t common = count_issued(reports, &in_use, &issued);
         bool is_partial = common != in_use.in_chain;
         bool is_unfinished = !br_doctor_diagnose_outgoing(doctor, &in_use) || common == 0 ||
-                             tally->silent + tally->settling > 0;
+                             tally->silent + tally->settling > 0 || !tally->has_passed_trial;
         bool would_notes_end = doctor->diagnosis->findings[BR_FAULT_TLS_OUTGOING].count > 0 ||
                                doctor->diagnosis->findings[BR_FAULT_TLS_RETURNING].count > 0;
         (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
@@ -356,6 +418,9 @@ bool br_doctor_check_tls(struct br_doctor *doctor)
         diagnose_differences(doctor, &reports);
         diagnose_outdated_copies(doctor, &reports);
         diagnose_steps(doctor, &reports, &tally);
+        is_done = !is_trial_due(doctor, &reports, &tally) || run_trial(doctor, &tally);
+    }
+    if (is_done) {
         report_steps(doctor, &tally, br_blob_string(&absence));
         check_authorities(doctor, &reports, &tally, br_blob_string(&absence));
     }

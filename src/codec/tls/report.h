@@ -1,7 +1,7 @@
 /*
  * The internal query by which a member is asked about its TLS, and its answer (docs/internals/wire/tls.md).
  *
- *     question   mark[32]  name          the mark is the ID of a note, or a key
+ *     question   mark[32]  name          the mark is the ID of a note, a key, or 24 zeros and the ID of a trial
  *     report     mode:u8  flags:u8  seconds_left:u32  key[32]  in_chain:u16  count:u8 authorities[8]...
  *                count:u8 (key[32] flags:u8)...  size:u8 pattern  [count:u8 expiries:u32...]
  *
@@ -23,6 +23,8 @@
 #define BR_REPORT_SEEN_SIZE (BRUIT_TLS_MARK_SIZE + 1)
 #define BR_REPORT_SEEN_MAX 8
 #define BR_REPORT_SIZE_MAX 512
+/* Where the ID of a trial stands in the mark of a question. It is not 0. */
+#define BR_TRIAL_ID_AT (BRUIT_TLS_MARK_SIZE - sizeof(uint64_t))
 
 enum br_report_flag {
     BR_REPORT_STORES = 1,   /* its notes survive a restart */
@@ -31,6 +33,8 @@ enum br_report_flag {
     BR_REPORT_UNSAVED = 8,  /* it has a store, but not all of its notes are there yet */
     /* its notes ban the certificate with which the member of the question has last connected to it */
     BR_REPORT_SAW_BANNED = 16,
+    BR_REPORT_TRIAL_PASSED = 32, /* all handshakes of the trial of the question have succeeded */
+    BR_REPORT_TRIAL_FAILED = 64, /* one of them has not */
 };
 
 enum br_seen_flag {

@@ -7,8 +7,62 @@
 #include "codec/tls/report.h"
 
 #include "base/siphash.h"
+#include "member/pick.h"
 #include "engine/tls/state.h"
 #include "engine/tls/view.h"
+
+/* ---- trials: only a handshake shows all that would make members refuse each other ---- */
+
+static bool is_live_peer(const void *context, uint32_t slot)
+{
+    const struct br_core *core = context;
+    return slot != core->self && br_view_is_live(&core->view, slot);
+}
+
+static void begin_trial(struct br_tls *tls, uint64_t id)
+{
+    struct br_tls_trial *trial = &tls->trial;
+    uint32_t slots[BR_TRIAL_VISITS];
+    memmove(trial->ids + 1, trial->ids, (BR_TRIAL_IDS - 1) * sizeof id);
+    trial->ids[0] = id;
+    trial->count = br_pick(&tls->core->view, &tls->rng, BR_TRIAL_VISITS, is_live_peer, tls->core, slots);
+    for (uint32_t i = 0; i < trial->count; i++) {
+        uint32_t place = tls->tunnel_count;
+        br_tunnel_visit(tls, slots[i]);
+        trial->numbers[i] = place < tls->tunnel_count ? tls->tunnels[place]->number : 0; /* without memory it fails */
+    }
+}
+
+static void pass_trial_visit(struct br_tls_trial *trial, uint32_t number)
+{
+    for (uint32_t i = 0; i < trial->count; i++)
+        if (trial->numbers[i] == number)
+            trial->numbers[i] = trial->numbers[--trial->count];
+}
+
+static bool is_trial_running(const struct br_tls *tls)
+{
+    for (uint32_t i = 0; i < tls->trial.count; i++) {
+        const struct br_tunnel *tunnel = br_tunnel_find(tls, tls->trial.numbers[i]);
+        if (tunnel != NULL && tunnel->stage != BR_TUNNEL_ENDING)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the flags for the trial that a question asks for, and begins it if it is new. */
+static uint8_t answer_trial(struct br_tls *tls, const uint8_t *mark)
+{
+    static const uint8_t zeros[BR_TRIAL_ID_AT] = {0};
+    uint64_t id = br_load_u64(mark + BR_TRIAL_ID_AT);
+    if (id == 0 || memcmp(mark, zeros, sizeof zeros) != 0 || is_trial_running(tls))
+        return 0;
+    for (size_t i = 0; i < BR_TRIAL_IDS; i++)
+        if (tls->trial.ids[i] == id)
+            return tls->trial.count == 0 ? BR_REPORT_TRIAL_PASSED : BR_REPORT_TRIAL_FAILED;
+    begin_trial(tls, id);
+    return 0;
+}
 
 /* ---- the keys of peers ---- */
 
@@ -30,6 +84,7 @@ void br_report_note_peer(const struct br_tunnel *tunnel)
     struct br_seen_peer peer = {.name_hash = hash_peer_name(br_buf_bytes(tunnel->name))}, *seen = tunnel->tls->seen;
     size_t place = 0;
     BR_ASSERT(tunnel->peer.marks.size >= sizeof peer.key);
+    pass_trial_visit(&tunnel->tls->trial, tunnel->number);
     memcpy(peer.key, tunnel->peer.marks.data, sizeof peer.key);
     peer.is_administrator =
         br_tls_pattern_admits(br_bytes_string(BRUIT_TLS_ADMIN_URI), tunnel->peer.names, br_buf_bytes(tunnel->name));
@@ -161,6 +216,7 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
             report.flags |= BR_REPORT_HAS_NOTE;
         struct bruit_bytes name = br_reader_rest(&r);
         if (name.size == 0) {
+            report.flags |= answer_trial(tls, mark.data);
             report.pattern = tls->pattern;
             report.expiries = list_expiries(tls->provider, expiries);
         } else {

@@ -31,6 +31,17 @@ struct br_seen_peer {
     bool is_administrator;
 };
 
+/* A trial has handshakes with so many members, so with all others in a cluster of nine. It takes about 20 ms of CPU. */
+#define BR_TRIAL_VISITS 8
+/* So many doctors may ask at once without starting each other's trials anew. */
+#define BR_TRIAL_IDS 4
+
+struct br_tls_trial {
+    uint64_t ids[BR_TRIAL_IDS];        /* the latest first. The latest trial answers for all of them */
+    uint32_t numbers[BR_TRIAL_VISITS]; /* of its visits that have not succeeded */
+    uint32_t count;
+};
+
 struct br_kept_note {
     struct br_buf *bytes;
     struct br_tls_note parts; /* points into `bytes` */
@@ -156,6 +167,7 @@ struct br_tls {
     struct bruit_addr refusal_addr;
     bruit_time refused_at;
     struct br_seen_peer seen[BR_TLS_SEEN_MAX];
+    struct br_tls_trial trial;
     bruit_time quiet_until;  /* of the log about refusals */
     bruit_time hand_over_at; /* the next visit of a stop may begin then */
 
