@@ -415,7 +415,7 @@ def test_an_issuer_has_one_crl_under_whichever_authorities(lab: Any) -> None:
     alpha.reload()
     beta.says(1, "this member has been revoked", "join", alpha.gossip_address)
     alpha.revoke(low, "-crl=" + mended)
-    same(states(alpha), [("(CRL)", "replaced"), ("(CRL)", "revoked")])
+    same(states(alpha), [("(CRL)", "empty"), ("(CRL)", "replaced")])
     beta.says(0, "", "join", alpha.gossip_address)
 
 

@@ -85,3 +85,17 @@ def test_doctor_goes_on_only_after_handshakes(lab: Any, subject: str, identifier
     beta.trust(old, new)
     beta.reload(tls_mode="accept")
     alpha.says(0, "go on with send", "doctor")
+
+
+@discovery()
+def test_an_empty_crl_revokes_nobody_and_a_damaged_file_may_have_revocations(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    crl = write_file(lab, "it.crl", root.run_ca("-gencrl").decode())
+    assert "tokens" not in alpha.says(2, "revokes nobody", "revoke", "-signer=" + root.certificate, "-crl=" + crl)
+    alpha.says(0, "empty", "revoke", "-list")
+    alpha.kill()
+    for path in Path(alpha.files, "data").glob("state.db*"):
+        path.write_bytes(b"?" * 4096)
+    alpha.start(wait=False)
+    alpha.logs("repeat each revocation")

@@ -62,6 +62,8 @@ static void write_note_row(const struct br_revoke *job, struct br_reply note)
     bool is_crl = br_reply_is(note, "Kind", "crl");
     if (br_revoke_is_lapsed_readmission(job, note))
         state = br_bytes_string("lapsed-readmission");
+    if (is_crl && br_reply_is(note, "State", "revoked") && br_reply_uint(note, "Serials") == 0)
+        state = br_bytes_string("empty");
     br_json_object(&cli->json, NULL);
     br_json_string(&cli->json, "id", id);
     br_json_text(&cli->json, "name", br_reply_text(note, "Name"));

@@ -270,6 +270,15 @@ static bool tell_about_keys(const struct outcome *outcome)
     return true;
 }
 
+static bool is_empty_crl(const struct br_revoke *job)
+{
+    struct br_replies notes = br_reply_list(job->final, "Notes");
+    for (size_t i = 0; i < notes.count && job->crl.size > 0; i++)
+        if (memcmp(br_reply_text(notes.items[i], "ID").data, job->id, sizeof job->id) == 0)
+            return br_reply_uint(notes.items[i], "Serials") == 0;
+    return false;
+}
+
 /* Returns whether the host may still get in. */
 static bool tell_about_ban(const struct outcome *outcome)
 {
@@ -282,8 +291,11 @@ static bool tell_about_ban(const struct outcome *outcome)
         br_cli_line(cli, "Its certificate is also an administrator's: " BR_ADMIN_STAYS ".");
     (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
                        "\n  They forget this at a restart, until another member tells them again.");
-    br_cli_line(cli, "Replace the HTTP and RPC tokens that %s had: they still work.",
-                outcome->job->crl.size > 0 ? "any host on the CRL" : "the host");
+    if (is_empty_crl(outcome->job))
+        br_cli_line(cli, "This CRL lists no certificate, so it revokes nobody.");
+    else
+        br_cli_line(cli, "Replace the HTTP and RPC tokens that %s had: they still work.",
+                    outcome->job->crl.size > 0 ? "any host on the CRL" : "the host");
     return is_open;
 }
 

@@ -27,7 +27,7 @@ static void explain_damage(const struct disk_load *load, struct bruit_bytes key)
     (void)snprintf(
         load->why, BR_WHY_MAX,
         "the record \"%s\" in %.300s is damaged: move the file away, and the other members give back "
-        "what they have",
+        "what they have" BR_REVOCATIONS_GO,
         shown, load->path);
 }
 

@@ -149,13 +149,14 @@ static int explain_error(const struct br_sqlite *store, int code, char *why)
     case SQLITE_NOTADB:
         (void)snprintf(
             why, BR_WHY_MAX,
-            "%.300s is not a state file of bruit: move it away, or choose another directory with %s", path,
-            option);
+            "%.300s is not a state file of bruit: move it away, or choose another directory with %s" BR_REVOCATIONS_GO,
+            path, option);
         return BRUIT_EFORMAT;
     case SQLITE_ERROR: /* a table or a column is missing */
     case SQLITE_CORRUPT:
         (void)snprintf(why, BR_WHY_MAX,
-                       "%.300s is damaged: move it away, and the other members give back what they have",
+                       "%.300s is damaged: move it away, and the other members give back what they "
+                       "have" BR_REVOCATIONS_GO,
                        path);
         return BRUIT_EFORMAT;
     case SQLITE_FULL:
@@ -182,7 +183,8 @@ static int explain_start(const struct br_sqlite *store, int code, bool has_wal, 
     if (has_wal && error == BRUIT_EFORMAT && (code & 0xff) != SQLITE_NOTADB)
         (void)snprintf(why, BR_WHY_MAX,
                        "%.300s is damaged, or the state.db-wal beside it is from another time: if either is a copy, "
-                       "remove state.db-wal; otherwise move both away, and the other members give back what they have",
+                       "remove state.db-wal; otherwise move both away, and the other members give back what they "
+                       "have" BR_REVOCATIONS_GO,
                        store->path);
     return error;
 }

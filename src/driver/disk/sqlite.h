@@ -24,6 +24,9 @@
 
 #include <bruit/engine.h>
 
+/* Ends the advice to move a file away. A damaged one cannot tell whether it has any. */
+#define BR_REVOCATIONS_GO ". If members were revoked, repeat each revocation that `bruit revoke -list` then lacks"
+
 struct br_sqlite;
 
 /* How error messages name things. Both texts are static. */
