@@ -11,6 +11,9 @@
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
+#include "link/offer.h"
+
+#include <bruit/tls.h>
 
 /* ---- the table ---- */
 
@@ -170,13 +173,22 @@ void br_stream_drop(struct bruit_engine *engine, struct br_stream *stream, enum 
 
 /* ---- inputs ---- */
 
+static bool does_link_owe_offer(const struct bruit_engine *engine, const struct br_link *link)
+{
+    struct bruit_tls_status tls;
+    bruit_tls_status_get(engine, &tls);
+    return tls.mode != BRUIT_TLS_OFF && link->wire == &engine->wire;
+}
+
 int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time now)
 {
     br_engine_input(engine, now);
     if (engine->tls != NULL)
         br_tunnel_opened(engine->tls, number);
     struct br_link *link = br_links_find_stream(&engine->links, number);
-    if (link != NULL)
+    if (link != NULL && does_link_owe_offer(engine, link))
+        br_link_opened_offering_tls(&engine->links, link);
+    else if (link != NULL)
         br_link_opened(&engine->links, link);
     struct br_stream *stream = br_streams_find(&engine->streams, number);
     if (stream == NULL || stream->stage != BR_STREAM_OPENING)

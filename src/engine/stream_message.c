@@ -8,11 +8,41 @@
 #include "codec/addr.h"
 #include "engine/engine.h"
 #include "engine/veto.h"
+#include "link/offer.h"
+
+#include <bruit/tls.h>
 
 /* ---- writing ---- */
 
 /* Bulk data of modules is sent as it is: LZW is slower than a LAN, and makes random bytes a third longer. */
 #define COMPRESSED_USER_MAX 8192
+
+/* Has the stream no TLS, although our mode is at least `mode`? */
+static bool is_plain_at(const struct bruit_engine *engine, const struct br_stream *stream, enum bruit_tls_mode mode)
+{
+    struct bruit_tls_status tls;
+    bruit_tls_status_get(engine, &tls);
+    return tls.mode >= mode && stream->reader.wire == &engine->wire;
+}
+
+static bool owes_offer(const struct bruit_engine *engine, const struct br_stream *stream)
+{
+    return stream->purpose != BR_STREAM_THEIRS && is_plain_at(engine, stream, BRUIT_TLS_ACCEPT);
+}
+
+static int send_with_offer(struct bruit_engine *engine, struct br_stream *stream, const struct br_wire *wire,
+                           struct bruit_bytes message)
+{
+    struct br_buffer copy = {0};
+    int status = br_buffer_reserve(&copy, &engine->core.alloc, message.size + BR_TLS_OFFER_SIZE);
+    if (status != 0)
+        return status;
+    memcpy(copy.data, message.data, message.size);
+    size_t size = br_tls_offer_add(copy.data, message.size);
+    status = br_frame_write(wire, &engine->scratch, br_bytes(copy.data, size), true, &stream->out);
+    br_buffer_free(&copy, &engine->core.alloc);
+    return status;
+}
 
 static int send_message(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes message)
 {
@@ -23,6 +53,8 @@ static int send_message(struct bruit_engine *engine, struct br_stream *stream, s
     struct br_wire wire = *stream->reader.wire;
     if (stream->purpose == BR_STREAM_USER && message.size > COMPRESSED_USER_MAX)
         wire.compression = false;
+    if (owes_offer(engine, stream))
+        return send_with_offer(engine, stream, &wire, message);
     return br_frame_write(&wire, &engine->scratch, message, dialled, &stream->out);
 }
 
@@ -35,7 +67,8 @@ static int send_state(struct bruit_engine *engine, struct br_stream *stream, boo
     BR_ASSERT(stream->out.memory.data == NULL); /* it is what a stream says first */
     if (status == 0)
         engine->core.counters.local_state = message.size;
-    if (status == 0 && !br_frame_take(stream->reader.wire, &buffer, message, dialled, &stream->out))
+    if (status == 0 &&
+        (owes_offer(engine, stream) || !br_frame_take(stream->reader.wire, &buffer, message, dialled, &stream->out)))
         status = send_message(engine, stream, message);
     br_buffer_free(&buffer, &engine->core.alloc);
     return status;
@@ -512,6 +545,20 @@ static bool is_expected(const struct br_stream *stream, uint8_t type)
     }
 }
 
+/*
+ * Refuses a peer that we could not dial in turn: it would pass for a member, and hear of nothing. True also while too
+ * little has come to tell.
+ */
+static bool screen_offer(struct bruit_engine *engine, struct br_stream *stream, const struct br_frame_message *message)
+{
+    if (stream->purpose != BR_STREAM_THEIRS || !is_plain_at(engine, stream, BRUIT_TLS_SEND))
+        return false;
+    enum br_tls_offer offer = br_tls_offer_find(message->type, message->body);
+    if (offer == BR_TLS_OFFER_MISSING || (offer == BR_TLS_OFFER_MORE && message->complete))
+        br_stream_refuse_plain(engine, stream);
+    return offer != BR_TLS_OFFER_MADE;
+}
+
 static void read_message(struct bruit_engine *engine, struct br_stream *stream,
                          const struct br_frame_message *message)
 {
@@ -523,6 +570,8 @@ static void read_message(struct bruit_engine *engine, struct br_stream *stream,
         refuse_detector(engine, stream);
         return;
     }
+    if (screen_offer(engine, stream, message))
+        return;
     switch (message->type) {
     case BR_HEARTBEAT: read_heartbeat_state(engine, stream, message); break;
     case BR_LINK: read_hello(engine, stream, message); break;

@@ -1,6 +1,7 @@
 /* The hellos with which a link begins; see link.h. */
 #include "base/check.h"
 #include "codec/addr.h"
+#include "link/offer.h"
 #include "link/parts.h"
 
 /* An answer with its envelope, or an error message. Whoever sends more is not answering our hello. */
@@ -28,11 +29,11 @@ static struct bruit_bytes list_channels(const struct br_links *links, uint8_t *b
     return br_writer_bytes(&w);
 }
 
-static int write_hello(struct br_links *links, struct br_link *link, enum br_link_refusal refusal)
+static int write_hello(struct br_links *links, struct br_link *link, enum br_link_refusal refusal, bool offers_tls)
 {
     const struct br_core *core = links->core;
     uint8_t channels[BR_LINK_CHANNELS_SIZE_MAX];
-    uint8_t message[BR_LINK_HELLO_SIZE_MAX];
+    uint8_t message[BR_LINK_HELLO_SIZE_MAX + BR_TLS_OFFER_SIZE];
     uint8_t *nonce = link->sending.nonces;
     if (draw_link_nonce(links, nonce) != 0)
         return BRUIT_EIO;
@@ -57,12 +58,13 @@ static int write_hello(struct br_links *links, struct br_link *link, enum br_lin
             hello.channels = list_channels(links, channels);
     }
     struct br_writer w;
-    br_writer_init(&w, message, sizeof message);
+    br_writer_init(&w, message, BR_LINK_HELLO_SIZE_MAX);
     br_link_hello_encode(&w, &hello);
     BR_ASSERT(!w.failed);
     struct br_wire wire = *link->wire;
     wire.compression = false;
-    return br_frame_write(&wire, links->scratch, br_writer_bytes(&w), link->is_dialled, &link->out);
+    size_t size = offers_tls ? br_tls_offer_add(message, br_writer_size(&w)) : br_writer_size(&w);
+    return br_frame_write(&wire, links->scratch, br_bytes(message, size), link->is_dialled, &link->out);
 }
 
 static int take_hello(struct br_links *links, struct br_link *link, const struct br_link_hello *hello)
@@ -76,7 +78,7 @@ static int take_hello(struct br_links *links, struct br_link *link, const struct
 
 /* ---- we dial ---- */
 
-int br_link_greet(struct br_links *links, struct br_link *link)
+int br_link_greet(struct br_links *links, struct br_link *link, bool offers_tls)
 {
     BR_ASSERT(link->is_dialled);
     BR_ASSERT(link->answer == NULL);
@@ -84,7 +86,7 @@ int br_link_greet(struct br_links *links, struct br_link *link)
     if (link->answer == NULL)
         return BRUIT_ENOMEM;
     br_frame_reader_init(link->answer, link->wire, links->scratch, false);
-    return write_hello(links, link, BR_LINK_WELCOME);
+    return write_hello(links, link, BR_LINK_WELCOME, offers_tls);
 }
 
 void br_link_free_answer(struct br_links *links, struct br_link *link)
@@ -238,7 +240,7 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
         links->listener->drop(links->context, peer, BRUIT_DROP_LINK_REFUSED);
     int status = is_welcome ? take_hello(links, link, hello) : 0;
     if (status == 0)
-        status = write_hello(links, link, refusal);
+        status = write_hello(links, link, refusal, false);
     if (status != 0 || !is_welcome) {
         br_link_close(links, link, BR_LINK_END_ORDERLY, status);
         return 0;

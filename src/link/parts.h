@@ -72,7 +72,7 @@ int br_link_keep(struct br_links *links, struct br_link *link, struct bruit_byte
 /* ---- greeting.c ---- */
 
 /* The stream is open: writes our hello. Returns 0, or an error. */
-int br_link_greet(struct br_links *links, struct br_link *link);
+int br_link_greet(struct br_links *links, struct br_link *link, bool offers_tls);
 /* Bytes of their answer have come. */
 void br_link_read_answer(struct br_links *links, struct br_link *link, struct bruit_bytes bytes);
 void br_link_free_answer(struct br_links *links, struct br_link *link);

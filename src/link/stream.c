@@ -1,18 +1,29 @@
 /* The stream below a link: what the driver reports of it, and what the driver is told to do; see link.h. */
 #include "base/check.h"
+#include "link/offer.h"
 #include "link/parts.h"
 
 /* ---- what the driver reports ---- */
 
-void br_link_opened(struct br_links *links, struct br_link *link)
+static void greet_on_opening(struct br_links *links, struct br_link *link, bool offers_tls)
 {
     if (link->stage != BR_LINK_OPENING)
         return;
     links->core->stats.streams_out++;
     br_link_enter(links, link, BR_LINK_GREETING);
-    int status = br_link_greet(links, link);
+    int status = br_link_greet(links, link, offers_tls);
     if (status != 0)
         br_link_close(links, link, BR_LINK_END_ORDERLY, status);
+}
+
+void br_link_opened(struct br_links *links, struct br_link *link)
+{
+    greet_on_opening(links, link, false);
+}
+
+void br_link_opened_offering_tls(struct br_links *links, struct br_link *link)
+{
+    greet_on_opening(links, link, true);
 }
 
 void br_link_sent(struct br_links *links, struct br_link *link)

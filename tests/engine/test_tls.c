@@ -312,6 +312,81 @@ static void test_moves_from_a_shared_key_and_back(void **state)
     expect_nobody(NODES, BRUIT_CHANGE_SUSPECTED);
 }
 
+static void use_gossip_key(const char *text)
+{
+    static struct bruit_bytes keys[2];
+    static unsigned turn;
+    struct bruit_bytes *key = &keys[turn++ % 2];
+    *key = bruit_text(text);
+    w->config.keys = key;
+    w->config.key_count = key->size > 0;
+}
+
+/* n2 stays at `off` while the others go to `send`, and then it restarts. Neither side takes the other for a member. */
+static void leave_one_at_off(void)
+{
+    cluster(3, BRUIT_TLS_OFF);
+    for (enum bruit_tls_mode mode = BRUIT_TLS_ACCEPT; mode <= BRUIT_TLS_SEND; mode++) {
+        configure(0, mode, PATTERN, false);
+        configure(1, mode, PATTERN, false);
+        world_run(w, 3 * BRUIT_SECOND);
+    }
+    world_run(w, 60 * BRUIT_SECOND);
+    assert_true(world_state(w, 2, 0) != BRUIT_ALIVE && world_state(w, 0, 2) != BRUIT_ALIVE);
+    world_kill(w, 2);
+    start(2, BRUIT_TLS_OFF);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    world_run(w, BRUIT_SECOND);
+    assert_string_equal(world_last_event(w, 2, BRUIT_EVENT_JOIN_DONE)->text,
+                        "this member requires TLS with a certificate");
+    assert_true(world_state(w, 2, 0) == WORLD_UNKNOWN && world_state(w, 0, 2) != BRUIT_ALIVE);
+    configure(2, BRUIT_TLS_ACCEPT, PATTERN, false);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    assert_true(world_wait_all_alive(w, 20 * BRUIT_SECOND));
+}
+
+static void test_send_refuses_off_without_a_gossip_key(void **state)
+{
+    (void)state;
+    w->shreds = true;
+    leave_one_at_off();
+}
+
+static void test_send_refuses_off_with_a_gossip_key(void **state)
+{
+    (void)state;
+    use_gossip_key("0123456789abcdef");
+    leave_one_at_off();
+}
+
+static void test_send_refuses_off_with_heartbeats(void **state)
+{
+    (void)state;
+    use_gossip_key("0123456789abcdef");
+    w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
+    leave_one_at_off();
+}
+
+/* On the way back, n0 could dial n1 but not the reverse. So it is refused also when it dials. */
+static void test_send_refuses_accept_with_another_gossip_key(void **state)
+{
+    static const char *const keys[] = {"", "0123456789abcdef", "fedcba9876543210"};
+    for (unsigned pair = 0; pair < 9; pair++) {
+        (void)end(state);
+        (void)begin(state);
+        for (uint32_t i = 0; i < 2; i++) {
+            use_gossip_key(keys[i == 0 ? pair / 3 : pair % 3]);
+            provide(world_add(w), "ca", i == 0 ? "n0" : "n1");
+            start(i, i == 0 ? BRUIT_TLS_SEND : BRUIT_TLS_ACCEPT);
+        }
+        assert_int_equal(world_join(w, 0, 1), 0);
+        world_run(w, BRUIT_SECOND);
+        assert_int_equal(world_state(w, 0, 1) == BRUIT_ALIVE, pair / 3 == pair % 3);
+        if (pair / 3 != pair % 3)
+            assert_true(strstr(status_of(0).refusal, "gossip key") && strstr(status_of(1).refusal, "gossip key"));
+    }
+}
+
 /* The old authority has signed a note, which members drop one by one. */
 static void test_changes_the_authority(void **state)
 {
@@ -405,6 +480,10 @@ int main(void)
         TEST(test_replaces_a_key_whose_notes_are_lost),
         TEST(test_reads_a_key_while_its_successor_settles),
         TEST(test_moves_from_a_shared_key_and_back),
+        TEST(test_send_refuses_off_without_a_gossip_key),
+        TEST(test_send_refuses_off_with_a_gossip_key),
+        TEST(test_send_refuses_off_with_heartbeats),
+        TEST(test_send_refuses_accept_with_another_gossip_key),
         TEST(test_changes_the_authority),
         TEST(test_a_stranger_gets_few_handshakes),
         TEST(test_a_renewal_loses_no_message),

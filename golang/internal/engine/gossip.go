@@ -10,6 +10,7 @@ package engine
 // #include "abi/br_native.h"
 // #include "link/greeting.c"
 // #include "link/invite.c"
+// #include "link/offer.c"
 // #include "link/stall.c"
 // #include "link/stream.c"
 // #include "link/table.c"

@@ -45,6 +45,7 @@ int br_tls_hello_decode(struct br_tls_hello *out, struct bruit_bytes body)
     out->ledger = read_ledger(&r);
     out->pattern = br_read_counted(&r, 1);
     out->mode = br_read_u8(&r);
+    out->sample = br_read_counted(&r, 1);
     return r.failed || out->name.size == 0 || out->ledger.size == 0 ? BRUIT_EFORMAT : 0;
 }
 
@@ -55,6 +56,7 @@ void br_tls_hello_encode(struct br_writer *w, const struct br_tls_hello *hello)
     br_write_counted(w, hello->ledger, BR_LEDGER_ENTRY);
     br_write_counted(w, hello->pattern, 1);
     br_write_u8(w, hello->mode);
+    br_write_counted(w, hello->sample, 1);
 }
 
 int br_tls_update_decode(struct br_tls_update *out, struct bruit_bytes body)

@@ -33,6 +33,7 @@ enum br_tls_refusal {
     BR_REFUSAL_NOTES,    /* a note was forged, or found no room */
     BR_REFUSAL_AUTHORITY, /* it was dropped after the handshake had begun */
     BR_REFUSAL_MODE,      /* one side requires TLS, and the other does not send with it */
+    BR_REFUSAL_GOSSIP_KEY, /* one side sends with a gossip key, or with none, and the other cannot read that */
     BR_REFUSAL_COUNT,
 };
 
@@ -55,6 +56,7 @@ struct br_tls_hello {
     struct bruit_bytes ledger;  /* with all authorities that the sender trusts */
     struct bruit_bytes pattern;
     uint8_t mode; /* enum bruit_tls_mode */
+    struct bruit_bytes sample; /* at `accept`: a frame as the sender writes it without TLS */
 };
 
 struct br_tls_key {

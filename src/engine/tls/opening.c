@@ -19,6 +19,7 @@ static const char *const refusal_texts[BR_REFUSAL_COUNT][2] = {
     {"one of its revocations is forged, or finds no room", "it cannot take our revocations"},
     {"its certificate is from an authority that we no longer trust", "it no longer trusts our authority"},
     {"its tls_mode is two steps from ours", "its tls_mode is two steps from ours"},
+    {"it is at accept, and its gossip key differs from ours", "it cannot read us at accept: its gossip key differs"},
 };
 
 void br_opening_refuse(struct br_tunnel *tunnel, enum br_tls_refusal refusal)
@@ -28,14 +29,38 @@ void br_opening_refuse(struct br_tunnel *tunnel, enum br_tls_refusal refusal)
     br_tunnel_fail(tunnel, refusal == BR_REFUSAL_STRANGER ? BRUIT_ERESET : BRUIT_EKEY, refusal_texts[refusal][0]);
 }
 
+/* Without memory the sample stays empty, and is not judged. */
+static struct br_frame write_plain_sample(const struct br_tls *tls)
+{
+    static const uint8_t empty_ping[] = {BR_PING, 0x80};
+    struct br_frame sample = {0};
+    struct br_wire wire = tls->engine->wire;
+    wire.compression = false;
+    if (tls->mode == BRUIT_TLS_ACCEPT)
+        (void)br_frame_write(&wire, &tls->engine->scratch, br_bytes(empty_ping, sizeof empty_ping), false, &sample);
+    return sample;
+}
+
+static bool refuses_plain_sample(const struct br_tls *tls, struct bruit_bytes sample)
+{
+    struct br_frame_reader reader;
+    struct br_frame_message message;
+    br_frame_reader_init(&reader, &tls->engine->wire, &tls->engine->scratch, false);
+    bool is_refused = sample.size > 0 && br_frame_read(&reader, sample, &message) == BR_FRAME_REFUSED;
+    br_frame_reader_fini(&reader);
+    return is_refused;
+}
+
 static void send_tls_hello(struct br_tunnel *tunnel)
 {
     const struct br_tls *tls = tunnel->tls;
     uint8_t buffer[BR_CONTROL_SIZE_MAX / 2];
+    struct br_frame sample = write_plain_sample(tls);
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);
     br_tls_hello_encode(&w, &(struct br_tls_hello){tls->core->config.name, tls->core->config.label, tls->ledger,
-                                                   tls->pattern, (uint8_t)tls->mode});
+                                                   tls->pattern, (uint8_t)tls->mode, sample.bytes});
+    br_frame_free(&sample, &tls->core->alloc);
     BR_ASSERT(!w.failed);
     br_tunnel_write(tunnel, BR_CONTROL_HELLO, br_writer_bytes(&w));
 }
@@ -148,7 +173,9 @@ static enum br_tls_refusal judge_tls_hello(struct br_tunnel *tunnel, struct brui
     if (br_notes_ban_peer(tunnel))
         return BR_REFUSAL_REVOKED;
     /* Only one side could dial the other, which would pass for a member although nothing that it begins arrives. */
-    return hello.mode + 1u < tls->mode || tls->mode + 1u < hello.mode ? BR_REFUSAL_MODE : BR_REFUSAL_COUNT;
+    if (hello.mode + 1u < tls->mode || tls->mode + 1u < hello.mode)
+        return BR_REFUSAL_MODE;
+    return refuses_plain_sample(tls, hello.sample) ? BR_REFUSAL_GOSSIP_KEY : BR_REFUSAL_COUNT;
 }
 
 static void take_tls_hello(struct br_tunnel *tunnel, struct bruit_bytes body)
