@@ -387,6 +387,24 @@ static void test_send_refuses_accept_with_another_gossip_key(void **state)
     }
 }
 
+/* The others have a key from an earlier step, which n2 has lost in a restart. */
+static void test_the_step_to_send_brings_the_key_to_a_restarted_member(void **state)
+{
+    (void)state;
+    w->config.watch = BRUIT_WATCH_OFF; /* or a new link would bring it */
+    cluster(3, BRUIT_TLS_SEND);
+    for (uint32_t i = 0; i < 3; i++)
+        configure(i, BRUIT_TLS_ACCEPT, PATTERN, false);
+    world_kill(w, 2);
+    start(2, BRUIT_TLS_ACCEPT);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    world_run(w, 15 * BRUIT_SECOND);
+    assert_false(status_of(2).has_key);
+    configure(0, BRUIT_TLS_SEND, PATTERN, false);
+    world_run(w, 15 * BRUIT_SECOND);
+    assert_int_equal(world_stats(w, 2).drops[BRUIT_DROP_UNDECRYPTABLE], 0);
+}
+
 /* The old authority has signed a note, which members drop one by one. */
 static void test_changes_the_authority(void **state)
 {
@@ -484,6 +502,7 @@ int main(void)
         TEST(test_send_refuses_off_with_a_gossip_key),
         TEST(test_send_refuses_off_with_heartbeats),
         TEST(test_send_refuses_accept_with_another_gossip_key),
+        TEST(test_the_step_to_send_brings_the_key_to_a_restarted_member),
         TEST(test_changes_the_authority),
         TEST(test_a_stranger_gets_few_handshakes),
         TEST(test_a_renewal_loses_no_message),

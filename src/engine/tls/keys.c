@@ -238,6 +238,17 @@ void br_keys_ensure(struct br_tls *tls, uint32_t generation)
 }
 
 /*
+ * A member that has started at `accept` has no key, and only a new one goes round to all. The key in use travels with
+ * it. A key that has not settled yet is going round already.
+ */
+void br_keys_before_sending(struct br_tls *tls)
+{
+    br_keys_ensure(tls, 0);
+    if (tls->newest != NULL && key_age_ms(tls, tls->newest) >= KEY_SETTLED_MS && tls->newest->generation < UINT32_MAX)
+        make_datagram_key(tls, tls->newest->generation + 1, br_buf_bytes(tls->newest->ledger), is_key_outdated(tls));
+}
+
+/*
  * A key that named these notes before we could verify them may have passed between us and the member whom they ban.
  * The others have the notes already and would go on reading it, so rule 5 applies.
  */

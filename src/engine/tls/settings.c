@@ -106,7 +106,7 @@ static void change_mode(struct br_tls *tls, enum bruit_tls_mode mode)
     tls->mode = mode;
     tls->last_plain = tls->engine->streams.last;
     if (mode == BRUIT_TLS_SEND && tls->engine->wire.wrapping == 0 && has_peers) {
-        br_keys_ensure(tls, 0);
+        br_keys_before_sending(tls);
         tls->wrap_at = br_time_add(tls->core->now, FIRST_KEY_LEAD);
     } else {
         set_wrapping(tls, mode >= BRUIT_TLS_SEND);
@@ -261,7 +261,37 @@ static bool is_worth_a_visit(const void *context, uint32_t slot)
     return slot != core->self && br_view_is_live(&core->view, slot);
 }
 
-/* The links that exist have heard of the key already. */
+/* The live member whose name follows ours, or else the first; 0 if we are alone. */
+static uint32_t next_by_name(const struct br_core *core)
+{
+    uint32_t best[2] = {0, 0}; /* among the names before ours, and after it */
+    for (uint32_t place = 0; place < core->view.count; place++) {
+        uint32_t slot = core->view.order[place];
+        if (!is_worth_a_visit(core, slot))
+            continue;
+        uint32_t *least = &best[br_bytes_compare(br_core_name(core, slot), core->config.name) > 0];
+        if (*least == 0 || br_bytes_compare(br_core_name(core, slot), br_core_name(core, *least)) < 0)
+            *least = slot;
+    }
+    return best[1] != 0 ? best[1] : best[0];
+}
+
+/* A visit that is under way tells the key that we have then. */
+static bool is_being_visited(const struct br_tls *tls, uint32_t slot)
+{
+    for (uint32_t i = 0; i < tls->tunnel_count; i++) {
+        const struct br_tunnel *tunnel = tls->tunnels[i];
+        if (!tunnel->has_stream && tunnel->stage < BR_TUNNEL_OPEN &&
+            br_bytes_equal(br_buf_bytes(tunnel->name), br_core_name(tls->core, slot)))
+            return true;
+    }
+    return false;
+}
+
+/*
+ * Random visits alone miss one member in twenty, so a key also goes round a ring. That is the ring of watch links,
+ * which have heard of it already. Where those may lack TLS or be missing, one of the visits goes to the next name.
+ */
 static void spread_key(struct br_tls *tls)
 {
     uint32_t slots[SPREAD_VISITS], links = 0, visits = 0;
@@ -270,10 +300,19 @@ static void spread_key(struct br_tls *tls)
         links += tls->tunnels[i]->is_watched && tls->tunnels[i]->stage == BR_TUNNEL_OPEN;
         visits += !tls->tunnels[i]->has_stream && tls->tunnels[i]->stage < BR_TUNNEL_OPEN;
     }
-    if (visits >= 2 * SPREAD_VISITS || (links >= 2 && br_view_live_count(&tls->core->view) <= RING_MEMBERS_MAX))
+    bool has_ring = tls->mode == BRUIT_TLS_REQUIRE && links >= 2;
+    uint32_t next = has_ring ? 0 : next_by_name(tls->core);
+    if (next != 0 && !is_being_visited(tls, next))
+        br_tunnel_visit(tls, next);
+    if (visits >= 2 * SPREAD_VISITS || (has_ring && br_view_live_count(&tls->core->view) <= RING_MEMBERS_MAX))
         return; /* a visit that is under way tells the key that we have then */
-    for (uint32_t n = br_pick(&tls->core->view, &tls->rng, SPREAD_VISITS, is_worth_a_visit, tls->core, slots); n > 0;)
-        br_tunnel_visit(tls, slots[--n]);
+    uint32_t count = br_pick(&tls->core->view, &tls->rng, SPREAD_VISITS, is_worth_a_visit, tls->core, slots);
+    for (uint32_t i = 0, left = SPREAD_VISITS - (next != 0); i < count && left > 0; i++) {
+        if (slots[i] == next)
+            continue;
+        br_tunnel_visit(tls, slots[i]);
+        left--;
+    }
 }
 
 /* One visit gives the notes to a member, and the hello of the next shows that it has them. */

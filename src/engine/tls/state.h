@@ -217,6 +217,8 @@ void br_keys_clear(struct br_tls *tls);
 void br_keys_after_notes(struct br_tls *tls);
 /* Makes a key if we have none. Generation 0 yields to every key that two members have agreed on. */
 void br_keys_ensure(struct br_tls *tls, uint32_t generation);
+/* We are about to seal datagrams, so all members need our key. */
+void br_keys_before_sending(struct br_tls *tls);
 /* `trusted` is the peer's ledger. Returns whether the peer should hear of our key again. */
 bool br_keys_take(struct br_tls *tls, const struct br_tls_update *update, struct bruit_bytes trusted);
 void br_keys_describe(struct br_tls *tls, struct br_tls_update *out);
