@@ -37,9 +37,6 @@ void br_doctor_report_findings(struct br_doctor *doctor)
         br_cli_line(cli, "\nNo faults found, as far as this agent can tell.");
     else
         br_cli_line(cli, "\n%u finding%s:", count, count == 1 ? "" : "s, the most serious first");
-    if (count == 0 && doctor->diagnosis->is_isolated)
-        br_cli_line(cli,
-                    "But it is alone, so the network was not tested. `bruit join ADDRESS` joins a cluster.");
     for (int i = 0; i < BR_FAULT_COUNT; i++) {
         struct br_doctor_finding *finding = &doctor->diagnosis->findings[i];
         if (finding->count == 0)
@@ -51,4 +48,7 @@ void br_doctor_report_findings(struct br_doctor *doctor)
             br_cli_line(cli, "         %.*s", (int)(end - line), line);
         br_cli_line(cli, "  means  %s\n  do     %s", br_faults[i].means, br_faults[i].advice);
     }
+    if (count == 0 && doctor->diagnosis->is_isolated)
+        br_cli_line(cli, "%s is alone, so the network was not tested. `bruit join ADDRESS` joins a cluster.",
+                    warnings > 0 ? "\nThis agent" : "But it");
 }
