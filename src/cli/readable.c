@@ -1,12 +1,14 @@
 /* Files that the agent's user cannot read; see readable.h. */
 #include "cli/readable.h"
 
+#include "agent/disk/file.h"
 #include "agent/dropin/settings.h"
 #include "base/check.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -67,6 +69,12 @@ static void inspect_files(const struct inspection *inspection, const struct br_o
             inspect_path(inspection, value->bytes);
     for (size_t i = 0; i < sizeof secrets / sizeof secrets[0]; i++)
         inspect_path(inspection, secrets[i]);
+    if (options->consul != NULL && options->keyring_file != NULL && br_file_is_absent(options->keyring_file)) {
+        char theirs[PATH_MAX];
+        (void)snprintf(theirs, sizeof theirs, "%s/" BR_DROPIN_THEIR_KEYRING,
+                       br_setting_text(options->consul, "data_dir"));
+        inspect_path(inspection, theirs);
+    }
 }
 
 void br_note_unreadable_files(const struct br_options *options, br_options_note_fn note, void *context)

@@ -68,3 +68,52 @@ def test_a_seed_file_in_utf_16_is_named(lab: Any) -> None:
         file.write(lab.block.address(1))
     node = Node(lab, flags=["-retry-join=file://" + seeds])
     until(lambda: node.log_since(0, "save it as UTF-8"), SECONDS, "the advice")
+
+
+def run_without_privileges(lab: Any, *words: str) -> tuple[int, str]:
+    """In a user namespace that maps nobody, the mode of a file holds for root too."""
+    isolated = ["unshare", "--user", "--net"]
+    if subprocess.run([*isolated, "true"], check=False).returncode != 0:
+        raise Skip("this system allows no namespaces")
+    done = subprocess.run([*isolated, lab.binaries["ours"], *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          text=True, timeout=SECONDS * PATIENCE, check=False)
+    return done.returncode, done.stdout
+
+
+@discovery({"without_key": {"more": {}}, "outdated_key": {"more": {"encrypt": "Z2dnZ2dnZ2dnZ2dnZ2dnZw=="}}})
+def test_a_keyring_of_consul_in_a_closed_folder_is_not_taken_for_absent(lab: Any, more: Any) -> None:
+    data = folder(lab)
+    os.mkdir(data + "/serf", 0)
+    settings = write_file(lab, "a.json", {"data_dir": data, "bind_addr": "127.0.0.1", **more})
+    try:
+        for words in ("validate", settings), ("agent", "-config-file", settings):
+            code, out = run_without_privileges(lab, "consul", *words)
+            assert "serf/local.keyring" in out, out
+        same((code, os.path.exists(data + "/bruit/local.keyring")), (1, False))
+    finally:
+        os.rmdir(data + "/serf")
+
+
+@discovery()
+def test_a_file_in_a_closed_folder_is_not_left_out_of_the_authorities(lab: Any) -> None:
+    files = folder(lab)
+    for words in ("ca",), ("cert", "a"):
+        subprocess.run([os.path.abspath(lab.binaries["ours"]), "tls", *words], cwd=files, check=True,
+                       capture_output=True)
+    os.mkdir(files + "/closed", 0)
+    os.mkdir(files + "/all")
+    os.symlink("../ca.pem", files + "/all/ca.pem")
+    os.symlink("../closed/crl.pem", files + "/all/crl.pem")
+    try:
+        for kind, more in (("tls", {"tls_ca_file": files + "/all", "tls_mode": "require",
+                                    "tls_name": "{name}.bruit.internal"}),
+                           ("https", {"https_client_ca_file": files + "/all", "https_addr": "127.0.0.1:8501"})):
+            settings = {"node_name": "a", f"{kind}_cert_file": files + "/a.pem",
+                        f"{kind}_key_file": files + "/a-key.pem", **more}
+            code, out = run_without_privileges(lab, "validate", write_file(lab, "a.json", settings))
+            assert code != 0 and "crl.pem" in out, out
+        code, out = run_without_privileges(lab, "tls", "cert", f"-ca-file={files}/ca.pem", f"-out={files}",
+                                           f"-ca-key-file={files}/closed/key.pem", "b")
+        assert "Permission denied" in out and "bruit tls ca" not in out, out
+    finally:
+        os.rmdir(files + "/closed")

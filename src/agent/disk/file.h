@@ -1,8 +1,11 @@
-/* Writes to files. All functions block. */
+/* Looks for files, and writes to them. All functions block. */
 #ifndef BR_AGENT_DISK_FILE_H
 #define BR_AGENT_DISK_FILE_H
 
 #include "base/bytes.h"
+
+/* Whether there is certainly no such file. One that this user cannot look for may be there. Sets errno. */
+bool br_file_is_absent(const char *path);
 
 /* Writes all of it, or returns false with errno set. */
 bool br_file_write(int fd, struct bruit_bytes bytes);

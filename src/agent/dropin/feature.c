@@ -3,6 +3,7 @@
 
 #include "agent/config/changes.h"
 #include "agent/config/cautions.h"
+#include "agent/disk/file.h"
 #include "agent/disk/saved.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"
@@ -129,7 +130,7 @@ static bool read_stored_keyring(const struct br_options *options, struct br_keyr
     if (options->keyring_file == NULL)
         return false;
     (void)snprintf(theirs, sizeof theirs, "%s/" BR_DROPIN_THEIR_KEYRING, br_setting_text(options->consul, "data_dir"));
-    const char *path = access(options->keyring_file, F_OK) == 0 ? options->keyring_file : theirs;
+    const char *path = br_file_is_absent(options->keyring_file) ? theirs : options->keyring_file;
     return br_keyring_file_read(path, out, why) == 0;
 }
 

@@ -41,13 +41,16 @@ static int create_keyring(struct br_agent *agent)
     const char *ours = agent->options.keyring_file, *key = br_setting_text(agent->options.consul, "encrypt");
     bool is_first = br_takeover_is_first(agent);
     int error = 0;
-    if (!is_first && access(ours, F_OK) == 0) /* that of a failed first start does not count */
+    if (!is_first && !br_file_is_absent(ours)) /* that of a failed first start does not count */
         return 0;
-    if (access(br_dropin_path(agent, BR_DROPIN_THEIR_KEYRING, path), F_OK) == 0 && (is_first || key[0] == 0))
+    if (!br_file_is_absent(br_dropin_path(agent, BR_DROPIN_THEIR_KEYRING, path)) && (is_first || key[0] == 0))
         error = br_json_file_read(&file, path, agent->why);
     else
         br_blob_printf(&file.text, "[\"%.*s\"]\n", (int)strcspn(key, "\r\n"), key);
-    if (!is_first && key[0] == 0)
+    if (error != 0)
+        error = br_why(agent->why, error, "Cannot take over Consul's gossip keys: %s: let this user read that file",
+                       agent->why);
+    else if (!is_first && key[0] == 0)
         br_log_note(&agent->log,
                     "Warning: %s is missing, so Consul's keyring replaces it, with any key that was removed since "
                     "the move. If the key has changed, write it into 'encrypt', remove that file, and restart",

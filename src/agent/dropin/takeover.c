@@ -54,10 +54,12 @@ static bruit_time changed_at(const char *data_dir, const char *name)
 
 static bool has_any_file(const char *data_dir, const char *names)
 {
-    char name[BR_CONSUL_NAME_MAX];
-    while (br_consul_next_name(&names, name))
-        if (changed_at(data_dir, name) != 0)
+    char name[BR_CONSUL_NAME_MAX], path[PATH_MAX];
+    while (br_consul_next_name(&names, name)) {
+        (void)snprintf(path, sizeof path, "%s/%s", data_dir, name);
+        if (!br_file_is_absent(path))
             return true;
+    }
     return false;
 }
 

@@ -2,6 +2,7 @@
 #include "agent/dropin/settings.h"
 
 #include "agent/config/definition.h"
+#include "agent/disk/file.h"
 #include "agent/dropin/template.h"
 #include "base/check.h"
 #include "text/libc.h"
@@ -402,7 +403,7 @@ static void translate_storage(struct translation *t)
     const char *ours = derive_text(t, "data_dir", "%s/" BR_DROPIN_OUR_KEYRING, folder);
     const char *theirs = derive_text(t, "data_dir", "%s/" BR_DROPIN_THEIR_KEYRING, folder);
     if (br_setting_is_on(t->settings, "disable_keyring_file") ||
-        (options->encrypt == NULL && access(ours, F_OK) != 0 && access(theirs, F_OK) != 0))
+        (options->encrypt == NULL && br_file_is_absent(ours) && br_file_is_absent(theirs)))
         return;
     options->keyring_file = ours;
     options->encrypt = NULL;

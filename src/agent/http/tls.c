@@ -2,6 +2,7 @@
 #include "agent/http/tls.h"
 
 #include "agent/config/json.h"
+#include "agent/disk/file.h"
 #include "agent/http/crls.h"
 #include "agent/http/gnutls.h"
 #include "base/check.h"
@@ -138,7 +139,7 @@ static int load_folder(struct br_tls *tls, struct br_config_files *files, const 
         bool exists = stat(child, &status) == 0;
         if (!exists || S_ISREG(status.st_mode)) /* a link may get its target later */
             br_config_note_input(files, child);
-        if (error == 0 && exists && S_ISREG(status.st_mode)) {
+        if (error == 0 && (exists ? S_ISREG(status.st_mode) : !br_file_is_absent(child))) {
             error = load_authorities(tls, child, why);
             error = depth > 0 && error != BRUIT_ENOMEM ? 0 : error;
         } else if (error == 0 && may_descend && lstat(child, &status) == 0 && S_ISDIR(status.st_mode)) {

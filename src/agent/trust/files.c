@@ -1,6 +1,7 @@
 /* Reads and tries the files of TLS between members; see files.h. */
 #include "agent/trust/files.h"
 
+#include "agent/disk/file.h"
 #include "base/check.h"
 #include "base/siphash.h"
 #include "codec/tls/control.h"
@@ -49,7 +50,8 @@ static int read_authority_files(struct br_json_file *out, const char *path, stru
         struct stat status;
         br_blob_printf(&joined, "%s/%s", path, entries[i]->d_name);
         const char *child = br_blob_string(&joined);
-        if (error == 0 && stat(child, &status) == 0 && S_ISREG(status.st_mode)) {
+        /* What we cannot look at may be a CRL, so reading it must fail. */
+        if (error == 0 && (stat(child, &status) == 0 ? S_ISREG(status.st_mode) : !br_file_is_absent(child))) {
             error = read_trust_file(&one, "-tls-ca-file", child, inputs, why);
             if (error == 0 && one.text.size > 2 && memcmp(one.text.data, DER_START, 2) == 0)
                 error = br_why(why, BRUIT_EINVAL, "-tls-ca-file: %.300s is in DER: convert it to PEM", child);

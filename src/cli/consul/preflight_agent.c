@@ -7,6 +7,7 @@
 
 #include "agent/catalog/catalog.h"
 #include "agent/config/definition.h"
+#include "agent/disk/file.h"
 #include "agent/dropin/settings.h"
 #include "agent/dropin/takeover.h"
 #include "cli/validation.h"
@@ -313,6 +314,16 @@ static void rehearse_takeover(void *context, const struct br_options *options)
     }
 }
 
+static bool is_closed_to_us(const char *data_dir, const char *name, char *why)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/%s", data_dir, name);
+    if (br_file_is_absent(path) || access(path, R_OK) == 0)
+        return false;
+    (void)br_why(why, BRUIT_EIO, "reading %s in it: %s", name, strerror(errno));
+    return true;
+}
+
 /* On another host, or from another working directory, the same path may lead to another agent's folder. */
 static bool is_folder_of_agent(const char *data_dir, const json_t *config, char *why)
 {
@@ -322,6 +333,8 @@ static bool is_folder_of_agent(const char *data_dir, const json_t *config, char 
         (void)br_why(why, BRUIT_EIO, "looking for serf/ in it: %s", strerror(errno));
         return false;
     }
+    if (is_closed_to_us(data_dir, BR_DROPIN_THEIR_KEYRING, why) || is_closed_to_us(data_dir, "node-id", why))
+        return false;
     (void)snprintf(path, sizeof path, "%s/node-id", data_dir); /* it is absent if a setting gives the ID */
     FILE *file = fopen(path, "re");
     bool is_other = file != NULL && fscanf(file, "%39s", id) == 1 &&
@@ -380,7 +393,7 @@ static const char *find_config_folder(void)
 {
     const char *folders[] = {getenv("CONSUL_CONFIG_DIR"), "/etc/consul.d", "/consul/config", "/etc/consul"};
     for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++)
-        if (folders[i] != NULL && access(folders[i], F_OK) == 0)
+        if (folders[i] != NULL && !br_file_is_absent(folders[i]))
             return folders[i];
     return NULL;
 }

@@ -1,5 +1,6 @@
 /* bruit tls ca and bruit tls cert: an authority and certificates, for those who have none. */
 #include "cli/command.h"
+#include "agent/disk/file.h"
 #include "cli/tls/issue.h"
 
 #include <bruit/tls.h>
@@ -49,7 +50,7 @@ static int write_files(struct br_cli *cli, struct br_issue *issue)
     if (options->out[0] != 0)
         (void)mkdir(options->out, 0700); /* the write tells what is wrong */
     if (!br_issue_write(issue)) {
-        bool lacks_authority = issue->authority_file != NULL && access(issue->authority_key_file, F_OK) != 0;
+        bool lacks_authority = issue->authority_file != NULL && br_file_is_absent(issue->authority_key_file);
         return br_cli_error(cli, "Error: %s%s", issue->why,
                             lacks_authority ? ": run \"bruit tls ca\" first, or give -ca-file and -ca-key-file" : "");
     }
