@@ -385,7 +385,7 @@ old$ curl -sf -o /dev/null localhost:8500/v1/query -d '{{"Name": "nearest", "Ser
 old$ {PUT}/catalog/register -d '{{"Node": "rds", "Address": "10.0.0.9", "Service": {{"Service": "sql"}}}}'
 old$ {PUT}/agent/service/register -d '{{"Name": "native", "Connect": {{"Native": true}}}}'
 old$ {PUT}/agent/service/register -d '{{"Name": "rabbitmq", "Check": {{"TTL": "1h", "Notes": "{note}"}}}}'
-old$ {PUT}/kv/vault/core/seal-config -d '{{}}' && {PUT}/kv/prod -d '{{"version":4,"terraform_version":"1.5.0"}}'
+old$ {PUT}/kv/vault/core/seal-config -d '{{}}' && {PUT}/kv/prod -d '{{"terraform_version":"1.5.0","serial":1}}'
 old$ {PUT}/kv/{"k" * 513} && {PUT}/session/create -d '{{"Name": "cron"}}'
 old$ echo 'acl {{ enabled = true }}' > acl.hcl
 old$ {VERDICT % "conf acl.hcl"}

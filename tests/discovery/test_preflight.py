@@ -1,4 +1,5 @@
 """`preflight` blocks each setting that the start refuses, also if only the running Consul shows it."""
+import base64
 import http.server
 import json
 import pathlib
@@ -6,7 +7,7 @@ import re
 import threading
 from typing import Any
 
-from harness import discovery, folder, same
+from harness import discovery, folder, same, write_file
 
 KEYS = pathlib.Path(__file__).parents[2] / "src/agent/config/consul_keys.def"
 
@@ -77,6 +78,41 @@ def test_preflight_blocks_each_running_setting_that_the_start_refuses(lab: Any) 
         for harmless in ({"AutoEncryptTLS": True}, {**AUTO_ENCRYPT, "TLS": {"HTTPS": {"CertFile": "a.pem"}}},
                          {"AutoConfig": {"Enabled": False}, "Cloud": {"ResourceID": "", "ClientSecret": "hidden"}}):
             same(verdict(harmless), (0, False))
+        server.shutdown()
+
+
+@discovery()
+def test_preflight_does_not_block_a_mesh_that_is_only_on_by_default(lab: Any) -> None:
+    answers: Any = {"catalog/services": {}, "catalog/datacenters": ["dc1"]}
+
+    def is_blocked(version: str, text: str = "") -> bool:
+        answers["agent/self"] = {"Config": {"NodeName": "a", "Datacenter": "dc1", "Version": version},
+                                 "DebugConfig": {"DevMode": False, "ACLsEnabled": False, "ConnectEnabled": True}}
+        return bool(lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500",
+                                write_file(lab, "a.hcl", text))[0] == 2)
+
+    with mock_consul(lab, answers) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        same([is_blocked(version) for version in ("1.9.17", "1.13.9", "1.14.0", "2.0.0")], [True, True, False, False])
+        same(is_blocked("1.14.0", "connect { enabled = true }"), True)
+        server.shutdown()
+
+
+@discovery()
+def test_preflight_tells_the_keys_of_programs_from_similar_ones(lab: Any) -> None:
+    answers: Any = {"catalog/services": {}, "catalog/datacenters": ["dc1"], "agent/self": {
+        "Config": {"NodeName": "a", "Datacenter": "dc1"}, "DebugConfig": {"DevMode": True, "ACLsEnabled": False}}}
+    with mock_consul(lab, answers) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        for key, value, code in (("ci", '{"terraform_version":"1.5.0"}', 0), ("app", '{"current-hash":"a"}', 0),
+                                 ("app/status", "up", 0), ("app/history", "[[1]]", 0),
+                                 ("prod", '{"version":4,"terraform_version":"1.5.0","serial":1}', 2),
+                                 ("prod", '{"chunks":["prod/0"],"current-hash":"a"}', 2), ("vault/core/lock", "", 2),
+                                 ("service/a/status", '{"optime":1}', 2), ("service/a/optime/leader", "1", 2),
+                                 ("service/a/history", '[[1,2,"no recovery target specified"]]', 2)):
+            answers["kv/"] = [{"Key": key, "Flags": 0, "Value": base64.b64encode(value.encode()).decode()}]
+            same((key, lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500",
+                                   "/dev/null")[0]), (key, code))
         server.shutdown()
 
 

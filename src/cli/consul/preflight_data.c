@@ -67,7 +67,8 @@ static bool has_value_mark(const json_t *entry, const char *mark)
     uint8_t head[HEAD_TEXT_SIZE];
     size_t size = sizeof head;
     (void)snprintf(text, sizeof text, "%.*s", HEAD_TEXT_SIZE, br_schema_text(entry, "Value"));
-    return br_base64_decode(text, head, &size, why) == 0 && memmem(head, size, mark, strlen(mark)) != NULL;
+    return mark[0] == 0 ||
+           (br_base64_decode(text, head, &size, why) == 0 && memmem(head, size, mark, strlen(mark)) != NULL);
 }
 
 /* A program that is stopped, or that locks only for a moment, holds no session. Its keys still give it away. */
@@ -75,21 +76,24 @@ static bool find_program(struct br_preflight *preflight, const json_t *entry)
 {
     static const struct {
         enum br_preflight_program program;
-        const char *key_end, *value_mark, *what; /* NULL matches any value */
+        const char *key_end, *value_marks[2], *what; /* the value has both; "" is in each */
     } marks[] = {
-        {BR_USES_VAULT, "core/seal-config", NULL, "the storage of Vault"},
-        {BR_USES_VAULT, "core/lock", NULL, "the lock of Vault"},
-        {BR_USES_PATRONI, "", "\"conn_url\":\"postgres", "a member of Patroni"},
-        {BR_USES_PATRONI, "/config", "\"loop_wait\"", "the settings of Patroni"},
-        {BR_USES_TERRAFORM, "", "\"terraform_version\"", "a state of Terraform"},
-        {BR_USES_TERRAFORM, "", "\"current-hash\"", "a state of Terraform"},
-        {BR_USES_TERRAFORM, "/.lockinfo", NULL, "a lock of Terraform"},
-        {BR_USES_RABBITMQ, "/startup_lock", NULL, "the lock of RabbitMQ"},
+        {BR_USES_VAULT, "core/seal-config", {"", ""}, "the storage of Vault"},
+        {BR_USES_VAULT, "core/lock", {"", ""}, "the lock of Vault"},
+        {BR_USES_PATRONI, "", {"\"conn_url\":\"postgres", ""}, "a member of Patroni"},
+        {BR_USES_PATRONI, "/config", {"\"loop_wait\"", ""}, "the settings of Patroni"},
+        {BR_USES_PATRONI, "/status", {"{\"optime\":", ""}, "the status of Patroni"},
+        {BR_USES_PATRONI, "/optime/leader", {"", ""}, "the status of Patroni"},
+        {BR_USES_PATRONI, "/history", {"[[", "\"no recovery target specified\""}, "the history of Patroni"},
+        {BR_USES_TERRAFORM, "", {"\"terraform_version\"", "\"serial\""}, "a state of Terraform"},
+        {BR_USES_TERRAFORM, "", {"\"current-hash\"", "\"chunks\""}, "a state of Terraform"},
+        {BR_USES_TERRAFORM, "/.lockinfo", {"", ""}, "a lock of Terraform"},
+        {BR_USES_RABBITMQ, "/startup_lock", {"", ""}, "the lock of RabbitMQ"},
     };
     const char *key = br_schema_text(entry, "Key");
     for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
-        if (!ends_with(key, marks[i].key_end) ||
-            (marks[i].value_mark != NULL && !has_value_mark(entry, marks[i].value_mark)))
+        if (!ends_with(key, marks[i].key_end) || !has_value_mark(entry, marks[i].value_marks[0]) ||
+            !has_value_mark(entry, marks[i].value_marks[1]))
             continue;
         preflight->uses[marks[i].program] = true;
         br_preflight_block(preflight, "%s is %s", key, marks[i].what);
