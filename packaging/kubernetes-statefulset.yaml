@@ -9,7 +9,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: bruit
+  name: "bruit"
   labels:
     app.kubernetes.io/name: "bruit"
 spec:
@@ -21,7 +21,7 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: bruit
+  name: "bruit"
   labels:
     app.kubernetes.io/name: "bruit"
 data:
@@ -35,7 +35,7 @@ data:
 apiVersion: v1
 kind: Service
 metadata:
-  name: bruit
+  name: "bruit"
   labels:
     app.kubernetes.io/name: "bruit"
 spec:
@@ -79,11 +79,11 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: bruit
+  name: "bruit"
   labels:
     app.kubernetes.io/name: "bruit"
 spec:
-  serviceName: bruit
+  serviceName: "bruit"
   replicas: 3
   # No agent is the first: each joins whichever others run.
   podManagementPolicy: Parallel
@@ -120,12 +120,18 @@ spec:
               app.kubernetes.io/name: "bruit"
       initContainers:
         - name: prepare
-          image: localhost/bruit:0.3.0
+          image: "localhost/bruit:0.3.0"
           imagePullPolicy: IfNotPresent
           command:
             - sh
             - -ec
             - |
+              # Without a key the agent would run, and let every pod join.
+              if ! cat /etc/bruit/*.json /etc/bruit/*.hcl /etc/bruit-settings/*.json 2>/dev/null | tr -d ' \t\r\n' |
+                  grep -Eq '(encrypt|encrypt_key|keyring_file)"?[:=]"[^"]'; then
+                echo 'The secret bruit has no gossip key: it needs key.json with {"encrypt_key": "KEY"}' >&2
+                exit 1
+              fi
               # The first pods wait until Kubernetes has published their addresses. Otherwise the cluster's DNS would
               # say that there are no seeds, and cache that for 30 s.
               [ -e /data/state.db ] || sleep 3
@@ -140,10 +146,12 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
+            - {name: settings, mountPath: /etc/bruit-settings, readOnly: true}
+            - {name: config, mountPath: /etc/bruit, readOnly: true}
             - {name: data, mountPath: /data}
       containers:
         - name: bruit
-          image: localhost/bruit:0.3.0
+          image: "localhost/bruit:0.3.0"
           imagePullPolicy: IfNotPresent
           args:
             - agent
@@ -206,15 +214,15 @@ spec:
             - {name: data, mountPath: /data}
       volumes:
         - name: settings
-          configMap: {name: bruit}
+          configMap: {name: "bruit"}
         - name: config
-          secret: {secretName: bruit}
+          secret: {secretName: "bruit"}
         - name: tokens
-          secret: {secretName: bruit-tokens}
+          secret: {secretName: "bruit-tokens"}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 1Gi}
+          requests: {storage: "1Gi"}

@@ -9,7 +9,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: bruit
+  name: "bruit"
   labels:
     app.kubernetes.io/name: "bruit"
 data:
@@ -23,7 +23,7 @@ data:
 apiVersion: v1
 kind: Service
 metadata:
-  name: bruit
+  name: "bruit"
   labels:
     app.kubernetes.io/name: "bruit"
 spec:
@@ -81,7 +81,7 @@ spec:
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
-  name: bruit
+  name: "bruit"
   labels:
     app.kubernetes.io/name: "bruit"
 spec:
@@ -113,12 +113,18 @@ spec:
         - operator: Exists
       initContainers:
         - name: prepare
-          image: localhost/bruit:0.3.0
+          image: "localhost/bruit:0.3.0"
           imagePullPolicy: IfNotPresent
           command:
             - sh
             - -ec
             - |
+              # Without a key the agent would run, and let every pod join.
+              if ! cat /etc/bruit/*.json /etc/bruit/*.hcl /etc/bruit-settings/*.json 2>/dev/null | tr -d ' \t\r\n' |
+                  grep -Eq '(encrypt|encrypt_key|keyring_file)"?[:=]"[^"]'; then
+                echo 'The secret bruit has no gossip key: it needs key.json with {"encrypt_key": "KEY"}' >&2
+                exit 1
+              fi
               # The first pods wait until Kubernetes has published their addresses. Otherwise the cluster's DNS would
               # say that there are no seeds, and cache that for 30 s.
               [ -e /data/state.db ] || sleep 3
@@ -140,10 +146,12 @@ spec:
           env:
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
           volumeMounts:
+            - {name: settings, mountPath: /etc/bruit-settings, readOnly: true}
+            - {name: config, mountPath: /etc/bruit, readOnly: true}
             - {name: data, mountPath: /data, subPathExpr: $(POD_NAMESPACE)/bruit}
       containers:
         - name: bruit
-          image: localhost/bruit:0.3.0
+          image: "localhost/bruit:0.3.0"
           imagePullPolicy: IfNotPresent
           args:
             - agent
@@ -207,12 +215,12 @@ spec:
             - {name: data, mountPath: /data, subPathExpr: $(POD_NAMESPACE)/bruit}
       volumes:
         - name: settings
-          configMap: {name: bruit}
+          configMap: {name: "bruit"}
         - name: config
-          secret: {secretName: bruit}
+          secret: {secretName: "bruit"}
         - name: tokens
-          secret: {secretName: bruit-tokens}
+          secret: {secretName: "bruit-tokens"}
         - name: data
           hostPath:
-            path: /var/lib/bruit-pods
+            path: "/var/lib/bruit-pods"
             type: DirectoryOrCreate

@@ -6,7 +6,8 @@ replicas: 3
 
 image:
   repository: localhost/bruit
-  tag: "" # default: the chart's appVersion
+  # Default: the chart's appVersion. Quote a number, or use --set-string: YAML reads 1.10 as 1.1, and 010 as 8.
+  tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of secrets
 

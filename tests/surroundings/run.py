@@ -11,6 +11,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "docs", "release")]
 
+import chart_values  # noqa: E402
 import trial_certificates  # noqa: E402
 import trial_compose  # noqa: E402
 import trial_kubernetes  # noqa: E402
@@ -31,7 +32,7 @@ CANNOT_RUN = 77
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("trial", choices=["manifests", *TRIALS],
-                        help="`manifests` only compares those of Kubernetes with the chart, and needs no root")
+                        help="`manifests` only renders the chart, and needs no root")
     parser.add_argument("--build", type=Path, default=ROOT / "build/release", help="the folder with the program bruit")
     parser.add_argument("--hold", action="store_true", help="after a failure, keep the hosts until Ctrl-C")
     return parser.parse_args()
@@ -89,6 +90,7 @@ def main() -> int:
         fetch_programs(FOLDER / "programs")
         os.environ["PATH"] += f":{FOLDER}/programs/bin"
         print(output_of([str(ROOT / "packaging/render-manifests"), "--check"]))
+        chart_values.run()
         return 0
     except (Skip, unittest.SkipTest) as reason:
         print(reason)

@@ -10,7 +10,7 @@
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ .Release.Name | quote }}
   labels:
     {{ include "bruit.label" . }}
 spec:
@@ -23,13 +23,13 @@ spec:
 apiVersion: apps/v1
 kind: {{ .Values.kind }}
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ .Release.Name | quote }}
   labels:
     {{ include "bruit.label" . }}
 spec:
   {{- if not $isDaemonSet }}
-  serviceName: {{ .Release.Name }}
-  replicas: {{ .Values.replicas }}
+  serviceName: {{ .Release.Name | quote }}
+  replicas: {{ int .Values.replicas }}
   # No agent is the first: each joins whichever others run.
   podManagementPolicy: Parallel
   {{- end }}
@@ -63,11 +63,11 @@ spec:
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets:
         {{- range . }}
-        - name: {{ . }}
+        - name: {{ . | quote }}
         {{- end }}
       {{- end }}
       {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector:
@@ -91,12 +91,18 @@ spec:
       {{- end }}
       initContainers:
         - name: prepare
-          image: {{ include "bruit.image" . }}
+          image: {{ include "bruit.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command:
             - sh
             - -ec
             - |
+              # Without a key the agent would run, and let every pod join.
+              if ! cat /etc/bruit/*.json /etc/bruit/*.hcl /etc/bruit-settings/*.json 2>/dev/null | tr -d ' \t\r\n' |
+                  grep -Eq '(encrypt|encrypt_key|keyring_file)"?[:=]"[^"]'; then
+                echo 'The secret {{ include "bruit.keySecret" . }} has no gossip key: it needs key.json with {"encrypt_key": "KEY"}' >&2
+                exit 1
+              fi
               # The first pods wait until Kubernetes has published their addresses. Otherwise the cluster's DNS would
               # say that there are no seeds, and cache that for 30 s.
               [ -e /data/state.db ] || sleep 3
@@ -122,13 +128,15 @@ spec:
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
           {{- end }}
           volumeMounts:
+            - {name: settings, mountPath: /etc/bruit-settings, readOnly: true}
+            - {name: config, mountPath: /etc/bruit, readOnly: true}
             - {{ $dataMount }}
         {{- if and .Values.tls.mode .Values.tls.secret }}
         {{- include "bruit.tlsSidecar" . | trim | nindent 8 }}
         {{- end }}
       containers:
         - name: bruit
-          image: {{ include "bruit.image" . }}
+          image: {{ include "bruit.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
             - agent
@@ -213,14 +221,14 @@ spec:
             - {{ $dataMount }}
       volumes:
         - name: settings
-          configMap: {name: {{ .Release.Name }}}
+          configMap: {name: {{ .Release.Name | quote }}}
         - name: config
-          secret: {secretName: {{ include "bruit.keySecret" . }}}
+          secret: {secretName: {{ include "bruit.keySecret" . | quote }}}
         - name: tokens
-          secret: {secretName: {{ include "bruit.tokenSecret" . }}}
+          secret: {secretName: {{ include "bruit.tokenSecret" . | quote }}}
         {{- with .Values.secrets.certificate }}
         - name: certificate
-          secret: {secretName: {{ . }}}
+          secret: {secretName: {{ . | quote }}}
         {{- end }}
         {{- if .Values.tls.mode }}
         {{- include "bruit.tlsVolumes" . | trim | nindent 8 }}
@@ -228,7 +236,7 @@ spec:
         {{- if $hasHostPath }}
         - name: data
           hostPath:
-            path: {{ .Values.storage.hostPath }}
+            path: {{ .Values.storage.hostPath | quote }}
             type: DirectoryOrCreate
         {{- else if $isDaemonSet }}
         - name: data
@@ -241,8 +249,8 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
+        storageClassName: {{ . | quote }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.storage.size }}}
+          requests: {storage: {{ .Values.storage.size | quote }}}
   {{- end }}

@@ -2,7 +2,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ .Release.Name | quote }}
   labels:
     {{ include "bruit.label" . }}
     {{- with .Values.prometheus.labels }}
@@ -14,9 +14,9 @@ spec:
       {{ include "bruit.label" . }}
   podMetricsEndpoints:
     - port: http
-      interval: {{ .Values.prometheus.interval }}
+      interval: {{ .Values.prometheus.interval | quote }}
       authorization:
         credentials:
-          name: {{ include "bruit.tokenSecret" . }}
-          key: {{ .Values.prometheus.tokenKey }}
+          name: {{ include "bruit.tokenSecret" . | quote }}
+          key: {{ .Values.prometheus.tokenKey | quote }}
 {{- end }}

@@ -66,7 +66,7 @@
 {{- $field := ternary "spec.nodeName" "metadata.name" (eq .Values.kind "DaemonSet") }}
 # The agent must not see the keys of other members. A subPath would hide them too, but never gets renewed files.
 - name: own-files
-  image: {{ include "bruit.image" . }}
+  image: {{ include "bruit.image" . | quote }}
   imagePullPolicy: {{ .Values.image.pullPolicy }}
   restartPolicy: Always
   command:
