@@ -89,6 +89,8 @@ void br_note_unreadable_files(const struct br_options *options, br_options_note_
     if (user->pw_uid == own_uid || (initgroups(user->pw_name, user->pw_gid) == 0 &&
                                     setegid(user->pw_gid) == 0 && seteuid(user->pw_uid) == 0))
         inspect_files(&(struct inspection){user->pw_name, note, context}, options);
-    bool is_restored = seteuid(own_uid) == 0 && setegid(own_gid) == 0;
+    /* A user that its namespace does not map cannot even become itself. */
+    bool is_restored =
+        (geteuid() == own_uid || seteuid(own_uid) == 0) && (getegid() == own_gid || setegid(own_gid) == 0);
     BR_ASSERT(is_restored);
 }

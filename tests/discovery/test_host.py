@@ -86,10 +86,10 @@ def test_a_keyring_of_consul_in_a_closed_folder_is_not_taken_for_absent(lab: Any
     os.mkdir(data + "/serf", 0)
     settings = write_file(lab, "a.json", {"data_dir": data, "bind_addr": "127.0.0.1", **more})
     try:
-        for words in ("validate", settings), ("agent", "-config-file", settings):
+        for words, wanted in (("validate", settings), 0), (("agent", "-config-file", settings), 1):
             code, out = run_without_privileges(lab, "consul", *words)
-            assert "serf/local.keyring" in out, out
-        same((code, os.path.exists(data + "/bruit/local.keyring")), (1, False))
+            assert code == wanted and "serf/local.keyring" in out, out
+        assert not os.path.exists(data + "/bruit/local.keyring")
     finally:
         os.rmdir(data + "/serf")
 
