@@ -259,7 +259,8 @@ static void free_unused_names(struct br_topic *t, struct br_topic_subject *subje
 
 static void init_feed(struct br_topic *t, struct br_topic_feed *feed, int64_t born)
 {
-    feed->born = born;
+    feed->born = feed->newest_born = born;
+    feed->logged_born = feed->followed = INT64_MIN;
     feed->lost_born = feed->bulk_at = feed->hope_at = -BR_TOPIC_AGE_MAX;
     feed->parent = BR_TOPIC_NO_PARENT;
     br_ring_init(&feed->kept, &t->alloc, sizeof(struct br_topic_entry *), UINT32_MAX / 2);

@@ -157,6 +157,9 @@ static void append_entry(struct br_topic *t, struct br_topic_entry *entry)
     t->stats.gaps += entry->gap != BRUIT_GAP_NONE;
     t->stats.lost += entry->lost;
     if (entry->feed != NULL) {
+        /* Ages lack different times on the wire. A reader that takes one entry for new must do so with the next. */
+        entry->born = entry->feed->logged_born = br_topic_later(entry->born, entry->feed->logged_born);
+        entry->followed = entry->feed->followed;
         entry->feed->entries++;
         entry->feed->has_readers = true;
         entry->feed->subject->lost += entry->lost;

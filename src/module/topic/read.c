@@ -3,6 +3,9 @@
  * subscribed. Messages can arrive long after they were published, at a start or after a cut, so the place in the log
  * does not tell what is new to a reader. Their time of birth does.
  *
+ * A reader that has had one entry of a feed gets all later ones. Births never fall within a feed, which settles that
+ * for new messages. For a reader that began with the newest old one, the feed remembers when it subscribed.
+ *
  * The readers of release 0.3 are bare cursors, which have no room for a time. So all of an engine's share the time of
  * the first one, until one of them asks for a replay.
  */
@@ -167,6 +170,11 @@ static bool is_before_reader(const struct br_topic *t, const struct bruit_topic_
            is_born_before(entry, (int64_t)(reader->since - t->started));
 }
 
+static int64_t newest_birth(const struct br_topic_feed *feed)
+{
+    return feed->is_own ? feed->born : feed->newest_born;
+}
+
 /* Does the topic have a later message, here or at a neighbour? */
 static bool is_outdated(const struct br_topic_entry *entry)
 {
@@ -177,18 +185,27 @@ static bool is_outdated(const struct br_topic_entry *entry)
         return true;
     BR_LIST_EACH(link, &feed->subject->feeds)
     {
-        if (BR_LIST_OF(link, struct br_topic_feed, in_subject)->born > feed->born)
+        if (newest_birth(BR_LIST_OF(link, struct br_topic_feed, in_subject)) > newest_birth(feed))
             return true;
     }
     return false;
 }
 
-static bool is_for_reader(const struct br_topic *t, const struct bruit_topic_reader *reader,
-                          const struct br_topic_entry *entry)
+/* Returns whether the reader gets the entry. If it does so as the newest, it follows the feed from there on. */
+static bool offer_to_reader(const struct br_topic *t, const struct bruit_topic_reader *reader,
+                            const struct br_topic_entry *entry)
 {
     if (reader->flags & BRUIT_TOPIC_REPLAY || !is_before_reader(t, reader, entry))
         return true;
-    return reader->flags & BRUIT_TOPIC_NEWEST && entry->feed != NULL && !is_outdated(entry);
+    if (!(reader->flags & BRUIT_TOPIC_NEWEST) || entry->feed == NULL)
+        return false;
+    int64_t since = (int64_t)(reader->since - t->started);
+    if (entry->cursor > reader->subscribed && since <= entry->followed)
+        return true;
+    if (is_outdated(entry))
+        return false;
+    entry->feed->followed = br_topic_later(entry->feed->followed, since);
+    return true;
 }
 
 bool bruit_topic_read(struct bruit_engine *engine, struct bruit_topic_reader *reader,
@@ -204,7 +221,7 @@ bool bruit_topic_read(struct bruit_engine *engine, struct bruit_topic_reader *re
         return true;
     do
         entry = next_selected(t, &reader->cursor, name, reader->flags);
-    while (entry != NULL && !is_for_reader(t, reader, entry));
+    while (entry != NULL && !offer_to_reader(t, reader, entry));
     if (entry == NULL)
         return false;
     br_topic_describe(t, entry, out);

@@ -2,7 +2,28 @@
 #include "base/check.h"
 #include "module/topic/state.h"
 
+/*
+ * Takes an estimate of when a message was born, and returns the best one. An age lacks the time on the wire, so that is
+ * the earliest. It often comes from a have, which has gone ahead of the pieces that fill a slow link.
+ */
+static int64_t estimate_birth(struct br_topic_feed *feed, uint64_t number, int64_t born)
+{
+    br_topic_feed_touch(feed, born);
+    if (number > feed->newest || (number == feed->newest && born < feed->newest_born)) {
+        feed->newest = number;
+        feed->newest_born = born;
+    }
+    return born < feed->newest_born ? born : feed->newest_born;
+}
+
 /* ---- have ---- */
+
+static void note_offered_birth(const struct br_topic *t, struct br_topic_feed *feed, const struct br_topic_have *have)
+{
+    uint64_t last_begun = br_topic_messages_at(have->offer + BR_TOPIC_POSITION_STEP - 1);
+    if (have->offer > br_topic_got(feed) && !feed->is_own)
+        (void)estimate_birth(feed, last_begun, br_topic_now(t) - have->age); /* its pieces will ask again */
+}
 
 static void take_topic_ask(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
                            const struct br_topic_have *have)
@@ -24,8 +45,7 @@ static void take_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint
 {
     struct br_topic_edge *edge = &feed->edges[peer];
     int64_t now = br_topic_now(t);
-    if (have->offer > br_topic_got(feed) && !feed->is_own)
-        br_topic_feed_touch(feed, now - have->age);
+    note_offered_birth(t, feed, have);
     if (edge->offer != 0 && edge->offer < have->offer && have->offer <= br_topic_got(feed) &&
         edge->mode != BR_TOPIC_PUSH)
         feed->hope_at = now;
@@ -59,6 +79,7 @@ static bool begin_partial(struct br_topic *t, struct br_topic_feed *feed, const 
     BR_ASSERT(feed->partial == NULL);
     BR_ASSERT(!feed->is_own);
     int64_t born = br_topic_now(t) - piece->age;
+    int64_t best_born = estimate_birth(feed, piece->number, born);
     bool needs_verdict = feed->subject->is_checked && !piece->is_ignored;
     bool waits = needs_verdict || feed->waiting.count > 0;
     if (br_topic_is_beyond_horizon(t, born)) {
@@ -66,7 +87,6 @@ static bool begin_partial(struct br_topic *t, struct br_topic_feed *feed, const 
             br_topic_hold(t, feed, 0);
         return false;
     }
-    br_topic_feed_touch(feed, born);
     if (!br_topic_feed_admit(t, feed))
         return false;
     if (((waits || piece->size > BR_TOPIC_PIECE_SIZE) && !br_topic_has_room(t, piece->size)) ||
@@ -75,7 +95,7 @@ static bool begin_partial(struct br_topic *t, struct br_topic_feed *feed, const 
         br_topic_hold(t, feed, piece->size);
         return false;
     }
-    feed->partial->born = born;
+    feed->partial->born = best_born;
     feed->partial->needs_verdict = needs_verdict;
     if (!waits)
         br_topic_begin_message(t, feed, piece->size);
@@ -189,8 +209,7 @@ void br_topic_receive_count(struct br_topic *t, bruit_node sender, const struct 
         feed = meet_feed(t, frame);
     if (feed == NULL || feed->is_own)
         return;
-    if (frame->have.offer > br_topic_got(feed))
-        br_topic_feed_touch(feed, br_topic_now(t) - frame->have.age);
+    note_offered_birth(t, feed, &frame->have);
     br_topic_note_last(t, feed, sender, &frame->have);
 }
 

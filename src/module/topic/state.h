@@ -44,6 +44,7 @@ struct br_topic_entry {
     uint64_t cursor; /* while it waits for a verdict: the ticket */
     int64_t born;    /* of a gap: that of the newest message that it stands for */
     int64_t arrived;
+    int64_t followed; /* that of its feed, when it came into the log */
     uint32_t size;
     bruit_node source; /* the neighbour that sent its last piece */
     uint8_t gap;       /* enum bruit_gap */
@@ -122,6 +123,10 @@ struct br_topic_feed {
     uint32_t entries;               /* in the log */
     uint64_t evicted;               /* the cursor of the newest one that has left the log */
     int64_t born;                   /* of the newest message that we know of */
+    uint64_t newest;                /* the number of that message, unless the feed is our own */
+    int64_t newest_born;            /* the earliest estimate of its birth, where `born` is the latest */
+    int64_t logged_born;            /* of the last entry that has come into the log */
+    int64_t followed;               /* when the latest reader subscribed that has had an entry as the newest */
     int64_t sent_at;                /* when we last gave a piece to a link */
     int64_t lost_born;              /* of the newest one that is not kept */
     struct br_topic_meter meter;

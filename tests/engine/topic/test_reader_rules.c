@@ -115,6 +115,63 @@ static void test_the_newest_message_is_not_one_that_a_neighbour_is_ahead_of(void
     assert_int_equal(next_read().number, 2);
 }
 
+/* n1 has published twice, and n2 after that. Their announcements are quick, but the pieces of n1 take seconds. */
+static void test_a_slow_link_does_not_make_a_replaced_message_the_newest(void **state)
+{
+    (void)state;
+    begin(2);
+    subscribe("news", BRUIT_TOPIC_NEWEST);
+    HAVE(1, .offer = AT(2), .kept = 2, .age = 2 * S);
+    feed = 2;
+    publisher = "n2";
+    PIECE(2, .number = 1, .age = S);
+    assert_text(next_read().publisher, "n2");
+    world_run(w, 3 * S);
+    feed = THEIRS;
+    publisher = "n1";
+    PIECE(1, .number = 1, .age = 2 * S);
+    PIECE(1, .number = 2, .age = 2 * S);
+    assert_int_equal(stats().received, 3);
+    assert_true(is_all_read());
+    subscribe("news", BRUIT_TOPIC_NEWEST);
+    assert_text(next_read().publisher, "n2");
+    assert_true(is_all_read());
+}
+
+static void test_only_a_reader_that_has_had_the_newest_message_gets_all_behind_it(void **state)
+{
+    (void)state;
+    begin_with_a_parent(1);
+    world_run(w, 6 * S);
+    subscribe("news", 0);
+    struct bruit_topic_reader from_now_on = reader;
+    subscribe("news", BRUIT_TOPIC_NEWEST);
+    assert_int_equal(next_read().number, 1);
+    struct bruit_topic_reader follower = reader;
+    HAVE(1, .offer = AT(3), .kept = 3);
+    subscribe("news", BRUIT_TOPIC_NEWEST);
+    PIECE(1, .number = 2, .age = 6 * S);
+    PIECE(1, .number = 3, .age = 0);
+    assert_int_equal(next_read().number, 3);
+    reader = from_now_on;
+    assert_int_equal(next_read().number, 3);
+    reader = follower;
+    assert_int_equal(next_read().number, 2);
+    assert_int_equal(next_read().number, 3);
+}
+
+/* Both are older than the reader, but the first was so long on the wire that it seems new. */
+static void test_a_reader_that_has_had_a_slow_message_gets_the_quick_one_behind_it(void **state)
+{
+    (void)state;
+    begin(1);
+    subscribe("news", 0);
+    PIECE(1, .number = 1, .age = 0);
+    PIECE(1, .number = 2, .age = S);
+    assert_int_equal(next_read().number, 1);
+    assert_int_equal(next_read().number, 2);
+}
+
 static void test_a_bare_cursor_gets_what_was_born_up_to_250_ms_before_it(void **state)
 {
     (void)state;
@@ -311,6 +368,9 @@ int main(void)
         TEST(test_a_reader_gets_what_was_born_at_its_subscription_or_later),
         TEST(test_a_gap_is_for_the_readers_that_its_messages_were_for),
         TEST(test_the_newest_message_is_not_one_that_a_neighbour_is_ahead_of),
+        TEST(test_a_slow_link_does_not_make_a_replaced_message_the_newest),
+        TEST(test_only_a_reader_that_has_had_the_newest_message_gets_all_behind_it),
+        TEST(test_a_reader_that_has_had_a_slow_message_gets_the_quick_one_behind_it),
         TEST(test_a_bare_cursor_gets_what_was_born_up_to_250_ms_before_it),
         TEST(test_a_reader_that_has_missed_a_gap_of_any_topic_is_overrun),
         TEST(test_a_late_first_read_is_overrun_only_by_what_came_after_the_subscription),
