@@ -4,7 +4,7 @@
  * An expiring one may end when its time is over. An owned one ends for good only when its owner leaves, is forgotten,
  * or starts again without an announced restart that has kept its disk. A node that takes the owner for failed "hides
  * the value 30 s after it has seen the owner fail", and shows it again when the owner is back.
- * A verdict of a minority is no failure.
+ * A verdict of a minority is no failure, and a force-leave that the owner has refuted is no leave.
  */
 #include "base/time.h"
 #include "sim/scenario/checks/values.h"
@@ -93,6 +93,17 @@ static bool has_missed_for(const struct br_run *run, const struct ledger *ledger
     return br_truth_runs(run, node) && br_truth_has_lasted(run, since, duration);
 }
 
+/* A node that was already cut off when it heard of a force-leave cannot know of the refutation. */
+static bool does_force_leave_stand(const struct br_run *run, const struct ledger *ledger, uint32_t node,
+                                   uint32_t owner)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    bruit_time forced_out = run->nodes[owner].forced_out;
+    bool was_cut_off =
+        truth->standing == BR_STANDING_MINORITY && truth->standing_since <= ledger->heard_out_at[node][owner];
+    return forced_out != 0 && (ledger->refuted_at[owner] <= forced_out || was_cut_off);
+}
+
 static bool is_given_up(const struct br_run *run, const struct ledger *ledger, uint32_t owner)
 {
     const struct br_run_node *process = &run->nodes[owner];
@@ -103,7 +114,7 @@ static bool is_given_up(const struct br_run *run, const struct ledger *ledger, u
         if (!has_store(run, i) || !br_run_has_module(run, i, &bruit_status_module))
             continue;
         bruit_time timeout = bruit_status_reconnect_timeout(bruit_sim_engine(run->sim, i));
-        bool has_left = process->has_left || process->forced_out != 0;
+        bool has_left = process->has_left || does_force_leave_stand(run, ledger, i, owner);
         if (has_missed_for(run, ledger, i, owner, has_left ? grace : timeout - timeout / 8))
             return true;
     }
@@ -150,8 +161,33 @@ static bool is_sure_of_name(const struct br_run *run, uint32_t owner)
     return run->truth->nodes[owner].standing == BR_STANDING_MAJORITY && (others == 0 || 2 * reached > others);
 }
 
+/* A force-leave is refuted when most nodes have the owner as alive, and one of them had it as gone by that leave. */
+static void follow_force_leave(const struct br_run *run, struct ledger *ledger, uint32_t owner)
+{
+    bruit_time forced_out = run->nodes[owner].forced_out;
+    uint32_t alive_count = 0;
+    bool has_witness = false;
+    if (forced_out == 0 || ledger->refuted_at[owner] > forced_out)
+        return;
+    for (uint32_t i = 0; i < run->count; i++) {
+        struct bruit_status_member member;
+        bruit_time *heard_at = &ledger->heard_out_at[i][owner];
+        if (!br_run_is_member(run, i) ||
+            bruit_status_find(bruit_sim_engine(run->sim, i), bruit_sim_name(run->sim, owner), &member) != 0)
+            continue;
+        if ((member.status == BRUIT_STATUS_LEFT || member.status == BRUIT_STATUS_LEAVING) && *heard_at < forced_out)
+            *heard_at = br_run_now(run);
+        alive_count += member.status == BRUIT_STATUS_ALIVE;
+        has_witness |= member.status == BRUIT_STATUS_ALIVE && *heard_at >= forced_out;
+    }
+    if (has_witness && 2 * alive_count > run->count)
+        ledger->refuted_at[owner] = br_run_now(run);
+}
+
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
 {
+    for (uint32_t owner = 0; owner < run->count; owner++)
+        follow_force_leave(run, ledger, owner);
     for (uint32_t owner = 0; owner < run->count; owner++)
         if (!is_sure_of_name(run, owner))
             ledger->name_unsure_at[owner] = br_run_now(run);

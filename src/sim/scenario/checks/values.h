@@ -75,6 +75,8 @@ struct ledger {
     bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
     bruit_time name_unsure_at[BR_TRUTH_NODES_MAX]; /* when it last could not know that its name is its own */
     bruit_time rejoined_at[BR_TRUTH_NODES_MAX]; /* when it last said that it is no longer cut off */
+    bruit_time refuted_at[BR_TRUTH_NODES_MAX];  /* when most nodes had heard it refute a force-leave */
+    bruit_time heard_out_at[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* by observer and subject: of a force-leave */
     /*
      * By observer and subject: since when the observer has taken the subject for gone and may have been right. A start
      * moves it on by the observer's downtime.
