@@ -83,7 +83,10 @@ def test_a_restore_counts_the_keys_that_it_does_not_name(lab):
     same(json.loads(command(lab, node, "restore", "-dry-run", "-format=json", path))["changes"],
          [{"change": "add" if i < 25 else "replace", "key": f"{i:02}"} for i in range(35)])
     lines = command(lab, node, "restore", path).decode().splitlines()
-    same([line for line in lines if " more" in line], ["add      and 15 more; -dry-run lists all"])
+    same([line for line in lines if " more" in line], ["... and 15 more to add; -dry-run lists all."])
+    for prefix, is_missing in (("0", False), ("zz/", True)):
+        code, _, err = run(lab, "restore", "-rpc-addr=" + node.rpc_text, "-prune", "-prefix=" + prefix, path)
+        same((code, "no key that begins with" in err), (0, is_missing))
 
 
 # RPC has always accepted keys below the prefix of the flags. Only the records of flags are not saved as keys.
@@ -139,7 +142,8 @@ def test_a_restore_revives_nothing_that_has_ended(lab):
     put(node, b"second", b"3", Lifetime="expires", TTL=10**9)
     backup = command(lab, node, "backup", "-")
     until(lambda: b"second" not in contents(node), 10, "the value expires")
-    assert b"1 whose owner is not alive" in command(lab, other, "restore", "-", data=backup)
+    told = command(lab, other, "restore", "-", data=backup)
+    assert b"1 value that has expired, and 1 whose owner is not alive" in told
     same(list(contents(other)), [b"hour"])
     assert 3500 * 10**9 < call(other, "kv-get", Key=b"hour")["Entries"][0]["TTL"] < 3599.5 * 10**9
 

@@ -74,6 +74,7 @@ struct restoring {
 
     uint64_t planned[CHANGE_COUNT], expired, orphaned;
     bool can_make_room;
+    bool has_met_prefix; /* in a record of the file */
     bool is_blind; /* the agent had a caveat when the plan was made */
     uint64_t deleted, written, differing;
     uint64_t returning; /* hidden values of alive owners, which the walks miss */
@@ -133,6 +134,7 @@ static int keep_ahead(struct restoring *r)
     struct br_backup_record record = r->ahead;
     if (record.key.size < r->prefix.size || !br_bytes_equal(br_bytes(record.key.data, r->prefix.size), r->prefix))
         return 0;
+    r->has_met_prefix = true;
     bool is_expired = record.lifetime == BRUIT_KV_EXPIRES && remaining_ms(r, &record) == 0;
     bool is_orphaned = lacks_owner(r, &record);
     r->expired += is_expired;
@@ -394,8 +396,8 @@ static void tell_plan(struct restoring *r)
     char taken[BR_KV_STAMP_TEXT_MAX];
     for (size_t i = 0; i < CHANGE_NONE && !r->options->dry_run; i++)
         if (r->planned[i] > NAMES_MAX)
-            br_cli_line(cli, "%-7s  and %" PRIu64 " more; -dry-run lists all", change_names[i],
-                        r->planned[i] - NAMES_MAX);
+            br_cli_line(cli, "... and %" PRIu64 " more to %s; -dry-run lists all.", r->planned[i] - NAMES_MAX,
+                        change_names[i]);
     (void)br_kv_format_stamp(br_time_mul(BRUIT_MILLISECOND, r->backup.taken_ms), taken);
     br_cli_line(cli,
                 "The backup of %s has %" PRIu64 " keys to add, %" PRIu64 " to replace and %" PRIu64
@@ -403,8 +405,10 @@ static void tell_plan(struct restoring *r)
                 taken, r->planned[CHANGE_ADD], r->planned[CHANGE_REPLACE], r->planned[CHANGE_DELETE],
                 r->planned[CHANGE_NONE], r->is_blind ? "look equal here, and are written too" : "are equal");
     if (r->expired + r->orphaned > 0)
-        br_cli_line(cli, "Left out: %" PRIu64 " values that have expired, and %" PRIu64 " whose owner is not alive.",
-                    r->expired, r->orphaned);
+        br_cli_line(cli, "Left out: %" PRIu64 " %s expired, and %" PRIu64 " whose owner is not alive.", r->expired,
+                    r->expired == 1 ? "value that has" : "values that have", r->orphaned);
+    if (r->prefix.size > 0 && !r->has_met_prefix)
+        br_cli_warn(cli, "the backup has no key that begins with this -prefix");
     br_json_string(&cli->json, "taken", taken);
     for (size_t i = 0; i < CHANGE_COUNT; i++)
         br_json_uint(&cli->json, change_names[i], r->planned[i]);

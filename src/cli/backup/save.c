@@ -151,7 +151,8 @@ static int save_keys(struct saving *saving)
     error = br_backup_source_first(source, br_bytes_text(""));
     while (error == 0 && source->key.size > 0) {
         error = save_key(saving);
-        br_backup_tell_progress(saving->cli, &told_at, saving->keys, source->key_count);
+        uint64_t all = source->key_count > source->skipped_count ? source->key_count - source->skipped_count : 0;
+        br_backup_tell_progress(saving->cli, &told_at, saving->keys, all);
     }
     if (error == 0)
         error = check_agent(saving, 0);

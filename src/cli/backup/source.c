@@ -213,11 +213,11 @@ static bool holds_only_flags(const struct br_backup_source *source)
 
 int br_backup_source_next(struct br_backup_source *source)
 {
-    int error;
-    do
-        error = take_entry(source);
-    while (error == 0 && source->key.size > 0 && (source->values.count == 0 || holds_only_flags(source)));
-    return error;
+    for (;; source->skipped_count++) {
+        int error = take_entry(source);
+        if (error != 0 || source->key.size == 0 || (source->values.count > 0 && !holds_only_flags(source)))
+            return error;
+    }
 }
 
 /* Agents before 0.4 do not send the flags with a value. */

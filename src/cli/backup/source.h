@@ -28,6 +28,7 @@ struct br_backup_source {
     bool has_flags;              /* the store has a key of flags */
     uint64_t page_ms, values_ms; /* the wall time at which each was read */
     uint64_t key_count;          /* in the whole store, for progress */
+    uint64_t skipped_count;      /* those of them that were passed over, such as the keys of flags */
     uint64_t hidden_count;       /* values of absent owners, which no read shows; the most at any check */
     uint64_t merged_count;       /* writes of other members that the agent has stored, at the last check */
     uint64_t store_count;        /* alive members that hold keys, with this agent */
