@@ -546,8 +546,8 @@ static void test_the_newcomer_that_loses_its_name_ends_with_1(void **state)
     expect_end(first, 0);
 }
 
-/* A second leave while the first is under way: it is refused, and the agent is gone at once, with 0. */
-static void test_second_leave_over_rpc_kills_the_agent(void **state)
+/* A second leave while the first is under way: it is refused, and the first one goes on. */
+static void test_second_leave_over_rpc_is_refused(void **state)
 {
     struct br_session first, second;
     static const char leave[] = "\x82\xa7"
@@ -721,7 +721,7 @@ int main(void)
         cmocka_unit_test(test_retry_join_makes_one_attempt_more_than_its_maximum),
         cmocka_unit_test(test_agent_joins_and_leaves),
         cmocka_unit_test(test_the_newcomer_that_loses_its_name_ends_with_1),
-        cmocka_unit_test(test_second_leave_over_rpc_kills_the_agent),
+        cmocka_unit_test(test_second_leave_over_rpc_is_refused),
         cmocka_unit_test(test_hangup_does_not_end_a_leave),
         cmocka_unit_test(test_tags_change_over_rpc_and_come_back_with_hangup),
         cmocka_unit_test(test_monitor_streams_old_and_new_lines_until_the_end),

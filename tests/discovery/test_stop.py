@@ -114,6 +114,27 @@ def test_a_stop_says_what_stays_behind(lab: Any, signals: int) -> None:
         begin_stop(slow, "SIGTERM")
     same(exit_code(slow), UNSENT)
     becomes(lambda: len(slow.log_since(0, "stays behind.*messages on topics")), 1)
+    becomes(lambda: len(slow.log_since(0, "has stopped before.*" + ("stop-timeout" if signals == 1 else "signal"))), 1)
+
+
+@discovery()
+def test_a_leave_outlasts_a_second_leave_and_a_first_signal(lab: Any) -> None:
+    """The write waits for the paused member, although another one has it and so nothing would stay behind."""
+    alpha = Node(lab, "alpha")
+    beta, gamma = Node(lab, "beta", join=alpha), Node(lab, "gamma", join=alpha)
+    await_sync(lab, [alpha, beta, gamma])
+    gamma.pause()
+    alpha.rpc().send("kv-put", {"Key": "k", "Value": "v", "Ack": 3})
+    becomes(lambda: beta.get("kv/k?raw&stale").body, b"v")
+    leave = [lab.binaries["ours"], "leave", "-rpc-addr=" + alpha.rpc_text]
+    with subprocess.Popen(leave, stdout=subprocess.DEVNULL) as first:
+        becomes(lambda: len(alpha.log_since(0, "requesting graceful leave")), 1)
+        second = subprocess.run(leave, capture_output=True, check=False)
+        assert b"already in progress" in second.stdout + second.stderr, second
+        begin_stop(alpha, "SIGTERM")
+        becomes(lambda: len(alpha.log_since(0, "Caught signal")), 1)
+        gamma.resume()
+        same((exit_code(alpha), first.wait()), (0, 0))
 
 
 @discovery()

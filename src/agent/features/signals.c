@@ -11,7 +11,7 @@ struct signals {
     bool has_requested_stop; /* the next SIGINT or SIGTERM stops the agent at once */
 };
 
-/* Reloads, leaves or stops for a restart, as the signal and the options say. Only SIGHUP ends no stop. */
+/* Reloads, leaves or stops for a restart, as the signal and the options say. Only a second one ends a stop. */
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct br_agent *agent = handle->data;
@@ -33,14 +33,14 @@ static void on_signal(uv_signal_t *handle, int number)
             br_reload_start(agent);
         return;
     }
+    signals->has_requested_stop = true;
     if (agent->state >= BR_AGENT_LEAVING) {
-        br_stop_at_once(agent);
+        br_log_step(&agent->log, "The agent is stopping already; a second signal ends it at once");
         return;
     }
     bool leaves = is_graceful && agent->state == BR_AGENT_RUNNING;
     if (leaves)
         br_log_step(&agent->log, "Gracefully shutting down agent...");
-    signals->has_requested_stop = true;
     int error = br_stop_begin(agent, leaves ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART);
     if (error != 0) {
         br_log_note(&agent->log, "Error: %s", br_agent_strerror(error));

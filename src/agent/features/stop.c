@@ -15,6 +15,7 @@ struct stop {
     uv_timer_t linger_timer;
     bool is_failure; /* nobody has asked for the stop: the agent cannot go on */
     bool has_ended; /* the engine's stop has; the agent may still linger */
+    bool is_cut_short; /* a second signal has ended the hand-over */
 };
 
 int br_stop_begin(struct br_agent *agent, enum bruit_stop_kind kind)
@@ -39,12 +40,14 @@ int br_stop_begin(struct br_agent *agent, enum bruit_stop_kind kind)
 /* Returns whether something stays behind, and then has the sentence for it. */
 static bool explain_remains(const struct br_agent *agent, char sentence[2 * BR_WHY_MAX])
 {
+    const struct stop *stop = br_feature_state(agent, &br_feature_stop);
     char what[BR_WHY_MAX];
     bool has_remains = bruit_stop_remains(agent->engine, what, sizeof what) > 0;
     (void)snprintf(sentence, 2 * BR_WHY_MAX,
-                   "The agent has stopped before another member had all that it had accepted (%s). The others "
-                   "may be full or out of reach: run `bruit doctor` there. On a slow network, raise -stop-timeout",
-                   what);
+                   "The agent has stopped before another member had all that it had accepted (%s). %s", what,
+                   stop->is_cut_short ? "A second signal has ended the hand-over: send only one, and wait"
+                                      : "The others may be full or out of reach: run `bruit doctor` there. On a slow "
+                                        "network, raise -stop-timeout");
     return has_remains;
 }
 
@@ -78,8 +81,10 @@ static void end_agent(struct br_agent *agent, int exit_code)
 
 void br_stop_at_once(struct br_agent *agent)
 {
+    struct stop *stop = br_feature_state(agent, &br_feature_stop);
     if (agent->state == BR_AGENT_STOPPED)
         return;
+    stop->is_cut_short = !stop->has_ended;
     bruit_stop_hurry(agent->engine, br_agent_now(agent));
     br_agent_kick(agent); /* the first datagrams of the goodbye or the announcement still get out */
     if (agent->state != BR_AGENT_STOPPED)
@@ -120,7 +125,7 @@ static void on_stop_event(struct br_agent *agent, const struct bruit_event *even
     br_agent_start_timer(agent, &stop->linger_timer, on_linger_timer, status.leave_propagate_delay);
 }
 
-/* `leave`: answers when the leave has spread. As in Serf, an error stops the agent too, but not amid a hand-over. */
+/* `leave`: answers when the leave has spread. As in Serf, an error stops the agent too, but never amid a stop. */
 static const char *execute_leave(struct br_request *request)
 {
     struct stop *stop = request->state;
@@ -128,12 +133,11 @@ static const char *execute_leave(struct br_request *request)
     int error = agent->state == BR_AGENT_LEAVING ? BRUIT_EBUSY : br_stop_begin(agent, BRUIT_STOP_LEAVE);
     if (error == BRUIT_EBUSY && stop->kind == BRUIT_STOP_RESTART)
         return "This agent is stopping for a restart: ask its successor to leave";
-    if (error == BRUIT_EBUSY && bruit_stop_remains(agent->engine, NULL, 0) > 0)
+    if (error == BRUIT_EBUSY)
         return "Leave already in progress";
     struct br_call *call = br_call_open(request, &stop->leave_calls, BR_CALL_BLOCKING, 0);
     if (error != 0) {
-        br_call_finish(call, error == BRUIT_EBUSY ? "Leave already in progress" : br_agent_strerror(error),
-                       NULL);
+        br_call_finish(call, br_agent_strerror(error), NULL);
         br_agent_stop(agent, 0);
     }
     return NULL;
