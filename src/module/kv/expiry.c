@@ -17,6 +17,7 @@
 #include "base/bytes.h"
 #include "base/siphash.h"
 #include "module/kv/core.h"
+#include "module/kv/store/index.h"
 
 /* Alarms or tombstones handled in one tick. */
 #define BUDGET 256
@@ -105,6 +106,17 @@ static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
         remove_in_turn(kv, sibling, since, false, kv->options.owner_grace);
 }
 
+/*
+ * An expired value may raise the index of a stronger sibling. Nothing remembers that after its removal, so it stays
+ * hidden until the clock alone gives the next write a higher index. Returns how long that takes, or 0.
+ */
+static bruit_time wait_for_index(struct br_kv *kv, uint32_t sibling)
+{
+    uint64_t upheld = br_kv_store_upheld_index(&kv->store, sibling);
+    uint64_t present = upheld == 0 ? 0 : br_index_of_time(br_kv_actor_stamp(kv));
+    return upheld > present ? br_time_mul(BR_INDEX_STEP, upheld - present) : 0;
+}
+
 /* The first alarm of a value with a ttl is its expiry. Watchers hear of it then, whenever the value is removed. */
 static void on_ttl_alarm(struct br_kv *kv, uint32_t sibling)
 {
@@ -117,8 +129,9 @@ static void on_ttl_alarm(struct br_kv *kv, uint32_t sibling)
     }
     br_kv_notify_watchers(kv);
     bool is_ours = br_kv_store_dot(&kv->store, sibling).actor == kv->store.actor;
-    if (br_kv_sibling_removable(s) > now)
-        set_alarm(kv, sibling, br_kv_sibling_removable(s));
+    bruit_time removable = br_time_max(br_kv_sibling_removable(s), br_time_add(now, wait_for_index(kv, sibling)));
+    if (removable > now)
+        set_alarm(kv, sibling, removable);
     else
         remove_in_turn(kv, sibling, br_kv_sibling_expires(s), is_ours, kv->options.ttl_grace);
 }

@@ -297,6 +297,30 @@ static void test_a_write_has_a_higher_index_than_what_it_replaces(void **state)
     }
 }
 
+/* A losing sibling raises the index of the winner, and expires. The next write comes when any tombstone is gone. */
+static void test_a_write_exceeds_an_index_that_an_expired_sibling_has_raised(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 2, NULL, false);
+    struct bruit_kv_write expiring = {.struct_size = sizeof expiring, .lifetime = BRUIT_KV_EXPIRES, .ttl = 5 * S};
+    kv_tell_time(w, 1, 7200 * S);
+    kv_put(w, 1, "a", "from the future"); /* so the loser gets a high index, as that of a busy writer has */
+    world_run(w, S);
+    world_kill(w, 1); /* by its clock, the loser could go at once */
+    assert_int_equal(kv_put_how(w, 0, "a", "loser", &expiring, NULL), 0);
+    world_run(w, S);
+    kv_start(w, world_add(w));
+    kv_put(w, 2, "a", "winner");
+    world_run(w, 2 * S);
+    assert_true(kv_has(w, 0, "a", "winner") && kv_siblings(w, 0, "a") == 2);
+    uint64_t seen = read_entry(w, 0, 0).index;
+    world_run(w, 120 * S);
+    assert_int_equal(kv_siblings(w, 0, "a"), 1);
+    kv_put(w, 0, "a", "new");
+    assert_true(read_entry(w, 0, 0).index > seen);
+    world_free(w);
+}
+
 /* A newcomer gets the value by a comparison, long after all have forgotten what it replaced. */
 static void test_a_newcomer_shows_the_same_index(void **state)
 {
@@ -356,6 +380,7 @@ int main(void)
         cmocka_unit_test(test_large_values_of_many_writers_end_with_one_winner),
         cmocka_unit_test(test_a_low_limit_of_siblings_harms_nobody),
         cmocka_unit_test(test_a_write_has_a_higher_index_than_what_it_replaces),
+        cmocka_unit_test(test_a_write_exceeds_an_index_that_an_expired_sibling_has_raised),
         cmocka_unit_test(test_a_newcomer_shows_the_same_index),
         cmocka_unit_test(test_planted_bugs_are_found),
     };

@@ -6,8 +6,9 @@
  * as an attribute of the write (codec/kv.h). A higher timestamp would not do: those of an actor must ascend, so one
  * wrong clock would pull all later writes along.
  */
+#include "module/kv/store/index.h"
+
 #include "base/check.h"
-#include "module/kv/store/map.h"
 
 /* This leaves one number free above each value. The agent gives it to the value together with its Consul flags. */
 #define INDEX_GAP 2
@@ -30,13 +31,13 @@ static uint64_t written_index(const struct br_kv_store *s, uint32_t sibling)
  * A sibling must exceed the weaker ones, which a reader may have seen as the winner before. It does so by the time
  * between them, so that it still rises when a write takes the place of several siblings in between.
  */
-uint64_t br_kv_store_index(const struct br_kv_store *s, uint32_t sibling)
+static uint64_t index_without(const struct br_kv_store *s, uint32_t sibling, uint32_t absent)
 {
     BR_ASSERT(!br_kv_store_sibling(s, sibling)->is_delete);
     uint32_t values[BR_KV_SIBLINGS_MAX], count = 0;
     uint64_t index = 0, hlc = 0;
     for (uint32_t at = sibling; at != BR_KV_NONE; at = br_kv_store_next(s, at))
-        if (!br_kv_store_sibling(s, at)->is_delete)
+        if (at != absent && !br_kv_store_sibling(s, at)->is_delete)
             values[count++] = at;
     while (count-- > 0) {
         uint64_t own = written_index(s, values[count]), own_hlc = br_kv_store_sibling(s, values[count])->hlc;
@@ -45,6 +46,21 @@ uint64_t br_kv_store_index(const struct br_kv_store *s, uint32_t sibling)
         hlc = own_hlc;
     }
     return index;
+}
+
+uint64_t br_kv_store_index(const struct br_kv_store *s, uint32_t sibling)
+{
+    return index_without(s, sibling, BR_KV_NONE);
+}
+
+uint64_t br_kv_store_upheld_index(const struct br_kv_store *s, uint32_t sibling)
+{
+    BR_ASSERT(!br_kv_store_sibling(s, sibling)->is_delete);
+    uint32_t key = br_kv_store_sibling(s, sibling)->key;
+    for (uint32_t at = br_kv_store_first(s, key); at != sibling; at = br_kv_store_next(s, at))
+        if (!br_kv_store_sibling(s, at)->is_delete && index_without(s, at, sibling) < br_kv_store_index(s, at))
+            return br_kv_store_index(s, at);
+    return 0;
 }
 
 uint64_t br_kv_store_choose_index(const struct br_kv_store *s, uint32_t key, const struct br_kv_write *write)
