@@ -296,6 +296,37 @@ def test_a_restore_with_ack_confirms_every_key(lab):
     same(call(other, "kv-get", Key=b"key")["Entries"][0]["Counter"], 2)
 
 
+@discovery()
+def test_a_restore_that_waits_for_a_member_keeps_the_flags(lab):
+    node = Node(lab)
+    other = Node(lab, name="other", join=node.agent)
+    until(lambda: call(node, "kv-stat")["peers"] == 1, 40, "both hold keys")
+    node.put("kv/key?flags=7", "v")
+    path, saved = os.path.join(folder(lab), "keys"), contents(node)
+    command(lab, node, "backup", path)
+    other.pause()
+    with subprocess.Popen([lab.binaries["ours"], "restore", "-rpc-addr=" + node.rpc_text, "-ack=2", path],
+                          stdout=subprocess.DEVNULL) as restore:
+        try:
+            until(lambda: call(node, "kv-get", Key=b"key")["Entries"][0]["Counter"] > 1, 20, "the key is rewritten")
+            same(contents(node), saved)
+        finally:
+            other.resume()
+        same(restore.wait(), 0)
+    same(contents(other), saved)
+
+
+@discovery()
+def test_flags_take_the_same_room_whoever_writes_them(lab):
+    source, busy = Node(lab), Node(lab, name="busy")
+    source.put("kv/key?flags=7", "v")
+    for _ in range(10):
+        put(busy, b"key", b"old")
+    command(lab, busy, "restore", "-", data=command(lab, source, "backup", "-"))
+    same(contents(busy), contents(source))
+    same(call(busy, "kv-stat")["bytes"], call(source, "kv-stat")["bytes"])
+
+
 # An agent hides the keys of an owner 30 s after its failure.
 @discovery(long=True)
 def test_hidden_keys_are_counted_by_a_backup_and_can_be_deleted(lab):

@@ -42,6 +42,29 @@ static inline size_t br_kv_flags_head(uint64_t actor, uint64_t counter, char tex
     return (size_t)snprintf(text, BR_KV_FLAGS_TEXT_MAX, "1 %016" PRIx64 " %" PRIu64 " ", actor, counter);
 }
 
+/*
+ * Writes a whole record. A restore gives a value another counter, and a full store must still fit. So zeros before the
+ * flags make up for the digits that the counter lacks, unless `is_short`. All releases read both forms.
+ */
+static inline struct bruit_bytes br_kv_flags_record(uint64_t actor, uint64_t counter, uint64_t flags, bool is_short,
+                                                    char text[BR_KV_FLAGS_TEXT_MAX])
+{
+    size_t size = br_kv_flags_head(actor, counter, text);
+    while (!is_short && size < sizeof "1 0123456789abcdef 1234567890 " - 1)
+        text[size++] = '0';
+    (void)snprintf(text + size, BR_KV_FLAGS_TEXT_MAX - size, "%" PRIu64, flags);
+    return br_bytes_string(text);
+}
+
+/* Is there room only for a short record, in the place of another one? Releases before 0.4 wrote those. */
+static inline bool br_kv_flags_must_be_short(const struct bruit_engine *engine, struct bruit_bytes key, uint64_t flags)
+{
+    char text[BR_KV_FLAGS_TEXT_MAX];
+    return bruit_kv_get(engine, BR_KV_FLAGS_KEY(key), 0, &(struct bruit_kv_entry){0}) == 0 &&
+           bruit_kv_check(engine, BR_KV_FLAGS_KEY(key), br_kv_flags_record(0, 0, flags, false, text), NULL, 0) ==
+               BRUIT_EFULL;
+}
+
 /* Reads a value of a key of flags. Returns false if it belongs to another write. */
 static inline bool br_kv_flags_parse(struct bruit_bytes record, uint64_t actor, uint64_t counter, uint64_t *out)
 {

@@ -280,9 +280,9 @@ static bool lacks_room_for_flags(const struct br_http_request *request, uint64_t
     if (bruit_kv_get(engine, key, 0, &old) == 0 ? old.value.size > request->body.size || old.sibling_count > 1
                                                 : br_kv_is_deletable(engine, key))
         return false;
-    size_t size = br_kv_flags_head(0, 0, shortest);
-    (void)snprintf(shortest + size, sizeof shortest - size, "%" PRIu64, flags);
-    return bruit_kv_check(engine, BR_KV_FLAGS_KEY(key), br_bytes_string(shortest), NULL, 0) == BRUIT_EFULL;
+    struct bruit_bytes record =
+        br_kv_flags_record(0, 0, flags, br_kv_flags_must_be_short(engine, key, flags), shortest);
+    return bruit_kv_check(engine, BR_KV_FLAGS_KEY(key), record, NULL, 0) == BRUIT_EFULL;
 }
 
 /* An unchanged value is written too: it must win against an earlier write that has not arrived here yet. */
@@ -299,9 +299,8 @@ static int put_key(struct br_http_request *request, uint64_t flags)
         return error;
     if (flags == 0 || bruit_kv_get(engine, key, 0, &entry) != 0)
         return change_key(request, BR_KV_FLAGS_KEY(key), NULL);
-    size_t size = br_kv_flags_head(entry.actor, entry.counter, text);
-    (void)snprintf(text + size, sizeof text - size, "%" PRIu64, flags);
-    struct bruit_bytes record = br_bytes_string(text);
+    struct bruit_bytes record =
+        br_kv_flags_record(entry.actor, entry.counter, flags, br_kv_flags_must_be_short(engine, key, flags), text);
     return change_key(request, BR_KV_FLAGS_KEY(key), &record);
 }
 

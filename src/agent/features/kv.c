@@ -1,6 +1,7 @@
 /* Replicated state (<bruit/kv.h>) for RPC clients: docs/reference/rpc.md has the commands. */
 #include "agent/features/list.h"
 
+#include "agent/consul/flag_records.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
 #include "agent/service/feature.h"
@@ -24,9 +25,6 @@
 /* -kv-memory also limits the number of keys, because small ones cost more than their bytes. */
 #define BYTES_PER_KEY 64
 
-/* As many as a key has concurrent values. */
-#define FLAG_RECORDS_MAX 64
-
 enum watch_warning { WARNING_UNWANTED, WARNING_WANTED, WARNING_SENT };
 
 struct kv {
@@ -36,6 +34,11 @@ struct kv {
     uv_timer_t wall_timer, room_timer;
     uint64_t prepared_ms; /* the loop's time when `full_member` was read */
     bruit_node full_member;
+    /* A put with flags waits for two writes. Its call has the first id, and then the one that is still open. */
+    struct write_pair {
+        uint32_t value_id, flags_id;
+    } pairs[BRUIT_KV_REQUESTS_MAX / 2];
+    size_t pair_count;
 };
 
 struct read_args {
@@ -65,6 +68,7 @@ static const struct br_mp_field watch_fields[] = {
 struct write_args {
     struct bruit_bytes key, lifetime, mode, value;
     struct bruit_kv_write how;
+    uint64_t flags;
 };
 
 static const struct br_mp_field write_fields[] = {
@@ -78,6 +82,7 @@ static const struct br_mp_field write_fields[] = {
     BR_RPC_FIELD(write_args, how.ack_timeout, "Timeout", U64, 7),
     BR_RPC_FIELD(write_args, value, "Value", BYTES, 8),
     BR_RPC_FIELD(write_args, how.version, "Version", U64, 9),
+    BR_RPC_FIELD(write_args, flags, "Flags", U64, BR_MP_NO_PLACE),
 };
 
 /* In the order of enum bruit_kv_mode and of enum bruit_kv_lifetime. */
@@ -276,53 +281,27 @@ static void prepare_writes(struct br_agent *agent, struct kv *kv, bruit_time now
     kv->full_member = bruit_kv_stat(agent->engine, &stat) == 0 ? stat.full_member : 0;
 }
 
-/* The records of flags (agent/consul/flags.h) of the values that a key shows. */
-struct flag_records {
-    size_t count;
-    struct flag_record {
-        uint64_t actor, counter;             /* of the record */
-        uint64_t value_actor, value_counter; /* of its value */
-    } items[FLAG_RECORDS_MAX];
-};
-
-static void find_flag_records(const struct bruit_engine *engine, struct bruit_bytes key, struct flag_records *out)
+static const char *explain_refused_flags(struct br_request *request, int error)
 {
-    struct bruit_bytes flags_key = BR_KV_FLAGS_KEY(key);
-    struct bruit_kv_entry record, value;
-    uint64_t flags;
-    out->count = 0;
-    for (uint32_t i = 0; bruit_kv_get(engine, flags_key, i, &record) == 0; i++)
-        for (uint32_t k = 0; out->count < FLAG_RECORDS_MAX && bruit_kv_get(engine, key, k, &value) == 0; k++)
-            if (br_kv_flags_parse(record.value, value.actor, value.counter, &flags))
-                out->items[out->count++] =
-                    (struct flag_record){record.actor, record.counter, value.actor, value.counter};
+    const struct write_args *args = request->args;
+    char text[BR_KV_FLAGS_TEXT_MAX], limit[256];
+    struct bruit_bytes record = br_kv_flags_record(0, 0, args->flags, false, text);
+    if (bruit_kv_check(request->agent->engine, BR_KV_FLAGS_KEY(args->key), record, limit, sizeof limit) != error)
+        (void)snprintf(limit, sizeof limit, "%s", error == BRUIT_ENOENT ? "it is hidden" : bruit_strerror(error));
+    return br_request_error(request, "the value is written, but not its flags: %s", limit);
 }
 
-/* Deletes the records whose values a write has just removed. Any other may belong to a value that is yet to show. */
-static void drop_flag_records(struct bruit_engine *engine, struct bruit_bytes key, const struct flag_records *records,
-                              bruit_time now)
+/* Takes the pair that has this write out of the list. Without one, `value_id` is `id` and `flags_id` is 0. */
+static struct write_pair take_pair(struct kv *kv, uint32_t id)
 {
-    uint8_t names[FLAG_RECORDS_MAX][2 * sizeof(uint64_t)];
-    size_t count = 0;
-    for (const struct flag_record *record = records->items; record < records->items + records->count; record++) {
-        struct bruit_kv_entry value;
-        bool is_shown = false;
-        for (uint32_t k = 0; !is_shown && bruit_kv_get(engine, key, k, &value) == 0; k++)
-            is_shown = value.actor == record->value_actor && value.counter == record->value_counter;
-        if (is_shown)
+    for (size_t i = 0; i < kv->pair_count; i++) {
+        struct write_pair pair = kv->pairs[i];
+        if (pair.value_id != id && pair.flags_id != id)
             continue;
-        br_store_u64(names[count], record->actor);
-        br_store_u64(names[count++] + sizeof(uint64_t), record->counter);
+        kv->pairs[i] = kv->pairs[--kv->pair_count];
+        return pair;
     }
-    if (count == 0)
-        return;
-    /* Only a delete of all values also replaces the tombstones of earlier ones, which would fill the key otherwise. */
-    struct bruit_kv_write how = {.struct_size = sizeof how};
-    if (bruit_kv_get(engine, BR_KV_FLAGS_KEY(key), (uint32_t)count, &(struct bruit_kv_entry){0}) == 0) {
-        how.mode = BRUIT_KV_SEEN;
-        how.seen = br_bytes(names, count * sizeof names[0]);
-    }
-    (void)bruit_kv_delete(engine, BR_KV_FLAGS_KEY(key), &how, NULL, now); /* one that stays only takes room */
+    return (struct write_pair){id, 0};
 }
 
 /* `kv-put` and `kv-delete`: write. If a disk or other members must confirm it, finish_write() answers later. */
@@ -334,7 +313,11 @@ static const char *execute_kv_write(struct br_request *request)
     bool is_delete = strcmp(request->command->name, "kv-delete") == 0;
     int mode = br_rpc_find_word(modes, args->mode), lifetime = br_rpc_find_word(lifetimes, args->lifetime);
     bruit_time now = br_agent_now(request->agent);
-    uint32_t id = 0;
+    bool has_flags = !is_delete && args->flags != 0;
+    uint32_t id = 0, flags_id = 0;
+    if (has_flags && args->key.size > BRUIT_KV_KEY_MAX - BR_KV_FLAGS_PREFIX_SIZE)
+        return br_request_error(request, "a key with flags has at most %zu bytes",
+                                BRUIT_KV_KEY_MAX - BR_KV_FLAGS_PREFIX_SIZE);
     if (mode < 0)
         return "there is no such mode: it is empty, \"compare\" or \"seen\"";
     if (lifetime < 0)
@@ -349,7 +332,8 @@ static const char *execute_kv_write(struct br_request *request)
     if (lifetime != BRUIT_KV_PERMANENT && mode == BRUIT_KV_REPLACE &&
         br_gate_command(request, BR_GATE_PATIENCE) != NULL && request->is_postponed)
         return BR_GATE_UNSYNCED;
-    if (!br_calls_have_room(&kv->writes, request->client, BRUIT_KV_REQUESTS_MAX))
+    if (!br_calls_have_room(&kv->writes, request->client, BRUIT_KV_REQUESTS_MAX) ||
+        (has_flags && kv->pair_count == BRUIT_KV_REQUESTS_MAX / 2))
         return br_request_error(request,
                                 "too many writes are under way (%d for a client, %d in all): try again later",
                                 BRUIT_KV_REQUESTS_MAX / 2, BRUIT_KV_REQUESTS_MAX);
@@ -357,14 +341,25 @@ static const char *execute_kv_write(struct br_request *request)
     args->how.mode = (enum bruit_kv_mode)mode;
     args->how.lifetime = (enum bruit_kv_lifetime)lifetime;
     prepare_writes(request->agent, kv, now);
-    struct flag_records records;
-    find_flag_records(engine, args->key, &records);
+    struct br_flag_records records;
+    br_flag_records_find(engine, args->key, &records);
     uint32_t *awaited = args->how.ack > 1 || br_options_has_data(&request->agent->options) ? &id : NULL;
     int error = is_delete ? bruit_kv_delete(engine, args->key, &args->how, awaited, now)
                           : bruit_kv_put(engine, args->key, args->value, &args->how, awaited, now);
     if (error != 0)
         return explain_refused_write(request, is_delete, error);
-    drop_flag_records(engine, args->key, &records, now);
+    if (!has_flags || mode == BRUIT_KV_SEEN) /* otherwise the new record replaces them */
+        br_flag_records_drop(engine, args->key, &records, now);
+    if (has_flags)
+        error = br_flag_records_put(engine, args->key, args->value, args->flags, &args->how,
+                                    awaited == NULL ? NULL : &flags_id, now);
+    if (error != 0) {
+        if (awaited != NULL)
+            bruit_kv_forget(engine, id);
+        return explain_refused_flags(request, error);
+    }
+    if (flags_id != 0)
+        kv->pairs[kv->pair_count++] = (struct write_pair){id, flags_id};
     if (awaited == NULL) {
         struct bruit_kv_done done = {.wanted = 1, .held = 1, .full_member = kv->full_member};
         write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key));
@@ -379,13 +374,24 @@ static const char *execute_kv_write(struct br_request *request)
 /* Frees the module's place for a write whose client has gone. The write itself stays. */
 static void cancel_write(struct br_agent *agent, struct br_call *call)
 {
+    struct write_pair pair = take_pair(br_feature_state(agent, &br_feature_kv), (uint32_t)call->id);
+    if (pair.flags_id != 0)
+        bruit_kv_forget(agent->engine, pair.flags_id);
     bruit_kv_forget(agent->engine, (uint32_t)call->id);
 }
 
-static void finish_write(const struct bruit_engine *engine, struct kv *kv, const struct bruit_kv_done *done)
+static void finish_write(struct bruit_engine *engine, struct kv *kv, const struct bruit_kv_done *done)
 {
-    struct br_call *call = br_calls_find(&kv->writes, NULL, done->request);
+    struct write_pair pair = take_pair(kv, done->request);
+    struct br_call *call = br_calls_find(&kv->writes, NULL, pair.value_id);
     struct br_blob body = BR_BLOB_EMPTY;
+    uint32_t open_id = done->request == pair.value_id ? pair.flags_id : pair.value_id;
+    if (open_id != 0 && call != NULL && done->error == 0) {
+        call->id = open_id;
+        return;
+    }
+    if (open_id != 0)
+        bruit_kv_forget(engine, open_id);
     if (call == NULL)
         return;
     write_result(&body, engine, done, call->value);

@@ -186,7 +186,7 @@ static bool is_same_value(const struct br_backup_record *a, const struct br_back
  */
 struct stored_key {
     bool is_equal; /* to the file's current key */
-    bool has_flags;
+    bool has_loose_flags; /* at an agent before 0.4, which does not remove flags with their value */
     bool shrinks;     /* its values are larger than those of the file */
     bool is_orphaned; /* the owner of one of its values is not alive */
     bool may_hide;    /* it may also have such values that do not show */
@@ -212,7 +212,8 @@ static int compare_values(struct restoring *r, struct stored_key *out)
         if (is_orphan)
             continue;
         out->is_equal = out->is_equal && count < r->count && is_same_value(&stored, &r->values[count]);
-        out->has_flags |= stored.flags != 0;
+        out->has_loose_flags |=
+            stored.flags != 0 && br_reply_type(r->source.values.items[i], "Flags") == BR_MP_INVALID;
         br_backup_source_name_value(&r->source, i, &names);
         size += stored.value.size;
         count++;
@@ -254,13 +255,14 @@ static uint64_t count_writes(const struct restoring *r)
            (needs_write(r, CHANGE_NONE) ? r->planned[CHANGE_NONE] : 0);
 }
 
-/* Flags of a value that goes would stay behind as a key of their own. That key also has those of spared values. */
+/* Loose flags would outlast their value as a key of their own. That key also has those of spared values. */
 static int make_change(struct restoring *r, enum change change, struct bruit_bytes key,
                        const struct stored_key *stored)
 {
     struct bruit_bytes nothing = br_bytes_text("");
     const struct bruit_bytes *seen = stored->is_orphaned || stored->may_hide ? &stored->replaceable : NULL;
-    int error = stored->has_flags && seen == NULL ? br_backup_delete(&r->writer, BR_KV_FLAGS_KEY(key), NULL) : 0;
+    bool drops_flags = stored->has_loose_flags && seen == NULL;
+    int error = drops_flags ? br_backup_delete(&r->writer, BR_KV_FLAGS_KEY(key), NULL) : 0;
     if (change == CHANGE_DELETE && error == 0)
         error = br_backup_delete(&r->writer, key, seen);
     for (size_t i = 0; change != CHANGE_DELETE && i < r->count && error == 0; i++) {

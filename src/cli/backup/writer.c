@@ -40,14 +40,19 @@ static void add_put(struct br_backup_writer *writer, const struct br_backup_reco
                     const struct bruit_bytes *seen)
 {
     static const char *const lifetimes[] = {"", "expires", "owned"};
-    begin_write(writer, "kv-put", record->key, seen, 4);
+    begin_write(writer, "kv-put", record->key, seen, record->flags != 0 ? 5 : 4);
+    if (record->flags != 0)
+        br_pack_uint(&writer->requests, "Flags", record->flags);
     br_pack_string(&writer->requests, "Lifetime", lifetimes[record->lifetime]);
     br_pack_bin(&writer->requests, "Owner", record->owner);
     br_pack_uint(&writer->requests, "TTL", ttl);
     br_pack_bin(&writer->requests, "Value", record->value);
 }
 
-/* Notes which write a flagged value has become, unless somebody else has replaced it already. */
+/*
+ * Notes which write a flagged value has become, unless somebody else has replaced it already.
+ * An agent that tells the flags of a value has written them with it, and needs nothing more.
+ */
 static void note_write(struct br_backup_writer *writer, uint64_t seq, struct br_reply reply)
 {
     for (size_t i = 0; i < writer->flagged_count; i++) {
@@ -55,7 +60,8 @@ static void note_write(struct br_backup_writer *writer, uint64_t seq, struct br_
         struct br_replies entries =
             flagged->seq == seq ? br_reply_list(reply, "Entries") : (struct br_replies){.count = 0};
         struct br_kv_entry entry = entries.count > 0 ? br_kv_entry_decode(entries.items[0]) : (struct br_kv_entry){0};
-        if (entries.count > 0 && br_crc32(entry.value) == flagged->value_checksum) {
+        if (entries.count > 0 && br_reply_type(entries.items[0], "Flags") == BR_MP_INVALID &&
+            br_crc32(entry.value) == flagged->value_checksum) {
             flagged->actor = entry.actor;
             flagged->counter = entry.counter;
         }
@@ -103,10 +109,9 @@ int br_backup_flush(struct br_backup_writer *writer)
     for (size_t i = 0; error == 0 && i < writer->flagged_count; i++) {
         const struct br_backup_flagged *flagged = &writer->flagged[i];
         char text[BR_KV_FLAGS_TEXT_MAX];
-        size_t size = br_kv_flags_head(flagged->actor, flagged->counter, text);
-        (void)snprintf(text + size, sizeof text - size, "%" PRIu64, flagged->flags);
+        struct bruit_bytes value = br_kv_flags_record(flagged->actor, flagged->counter, flagged->flags, true, text);
         struct br_backup_record record = {.key = BR_KV_FLAGS_KEY(br_bytes(flagged->key, flagged->key_size)),
-                                          .value = br_bytes_string(text)};
+                                          .value = value};
         if (flagged->actor != 0)
             add_put(writer, &record, 0, flagged->is_sibling ? &nothing : NULL);
     }

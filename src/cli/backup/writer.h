@@ -16,7 +16,7 @@ struct br_backup_writer {
     uint32_t ack;            /* members that must hold each write */
     struct br_blob requests; /* not sent yet */
     size_t count;            /* of these */
-    /* Flags name the write of their value, so they follow when that is known. */
+    /* Flags name the write of their value, so for an agent before 0.4 they follow when that is known. */
     struct br_backup_flagged {
         uint8_t key[BRUIT_KV_KEY_MAX];
         size_t key_size;
