@@ -151,8 +151,9 @@ const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem,
     BR_ASSERT(signer->member.names == NULL);
     if (!br_ssl_identify(ssl, list, NULL, &signer->member))
         wrong = "it needs 1 to 6 undamaged certificates in PEM";
-    else if (ssl->X509_check_ca(ssl->OPENSSL_sk_value(list, 0)) == 1)
-        wrong = "it is an authority's, so all of that authority's members would be out: give the member's own";
+    else if (ssl->X509_check_ca(ssl->OPENSSL_sk_value(list, 0)) != 0)
+        wrong = "it is an authority's, or can issue others as one does, so no member can have it: give the member's "
+                "own. Only a CRL bans an issuer";
     else if (br_ssl_has_second_leaf(ssl, list))
         wrong = "it has several members' certificates: repeat the command for each, in a file of its own";
     *out = br_ssl_describe(ssl, &signer->member);

@@ -16,6 +16,7 @@ enum { CTRL_GROUPS = 92, CTRL_OLDEST = 123 };
 #define TLS_1_3 0x304
 #define REASON_NO_START_LINE 108
 #define ERROR_ISSUER_SERIAL 31
+#define ERROR_CAN_ISSUE 37
 
 /* OpenSSL's memory escapes the engine's accounting, so what a stranger can make it hold is bounded here. */
 #define CHAIN_SIZE_MAX 32768
@@ -39,6 +40,10 @@ const char *br_ssl_verify_text(long error, bool is_ours)
         {"a key or a signature in its chain is too weak, as RSA below 2,048 bits and SHA-1 are",
          "a key or a signature in our chain is too weak, as RSA below 2,048 bits and SHA-1 are"},
     };
+    if (error == ERROR_CAN_ISSUE)
+        return is_ours ? "our certificate can issue others: make one with \"bruit tls cert\", or with "
+                         "basicConstraints=CA:FALSE and without keyCertSign"
+                       : "its certificate can issue others: it needs one with basicConstraints=CA:FALSE";
     if (error == ERROR_ISSUER_SERIAL)
         return is_ours ? "our chain names another serial number of its authority: list the authority's old and new "
                          "certificate in tls_ca_file, on all members"
@@ -221,10 +226,19 @@ static bool verify_as_shown(const struct br_ssl *ssl, const void *listed, void *
     return true;
 }
 
+/* Whoever steals a key that can issue certificates makes new members with it, which no ban of that key keeps out. */
+static bool verify_member(const struct br_ssl *ssl, const void *listed, void *check)
+{
+    if (ssl->X509_check_ca(ssl->X509_STORE_CTX_get0_cert(check)) == 0)
+        return verify_as_shown(ssl, listed, check);
+    ssl->X509_STORE_CTX_set_error(check, ERROR_CAN_ISSUE);
+    return false;
+}
+
 static int verify_in_handshake(void *check, void *context)
 {
     const struct br_ssl *ssl = context;
-    return verify_as_shown(ssl, ssl->files.roots, check);
+    return verify_member(ssl, ssl->files.roots, check);
 }
 
 /* Verifies the first of `certificates` for a purpose. Returns 0, or an X509_V_ERR. */
@@ -237,7 +251,7 @@ static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *fil
         ssl->X509_STORE_CTX_init(check, ssl->SSL_CTX_get_cert_store(files->context),
                                  ssl->OPENSSL_sk_value(certificates, 0), certificates) == 1 &&
         ssl->X509_STORE_CTX_set_purpose(check, purpose) == 1) {
-        if (verify_as_shown(ssl, files->roots, check))
+        if (verify_member(ssl, files->roots, check))
             error = out != NULL && !br_ssl_identify(ssl, ssl->X509_STORE_CTX_get0_chain(check), files->roots, out);
         else if (ssl->X509_STORE_CTX_get_error(check) != 0)
             error = ssl->X509_STORE_CTX_get_error(check);
@@ -547,7 +561,8 @@ static void *key_of_signer(const struct br_ssl *ssl, void *certificate, const st
     if (root == NULL || memcmp(signer->marks, proof->authority, BRUIT_TLS_MARK_SIZE) == 0)
         return root;
     /* Other results than 1 are guesses, such as from the key usage of a certificate that is no authority. */
-    bool may_sign = proof->is_crl ? ssl->X509_check_ca(certificate) == 1 : is_administrator(signer);
+    int can_issue = ssl->X509_check_ca(certificate);
+    bool may_sign = proof->is_crl ? can_issue == 1 : can_issue == 0 && is_administrator(signer);
     return may_sign && ssl->X509_verify(certificate, root) == 1 ? ssl->X509_get0_pubkey(certificate) : NULL;
 }
 

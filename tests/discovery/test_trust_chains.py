@@ -5,7 +5,7 @@ from typing import Any
 from certificates import NEW_KEY, openssl
 from harness import SECONDS, discovery, same, write_file
 from support import until
-from trust import Pair, Peer, await_cluster, replace, settings_for, text_of, trusting_cluster
+from trust import Pair, Peer, await_cluster, replace, s_client, settings_for, text_of, trusting_cluster
 
 
 def root_named(lab: Any, subject: str, key_of: Pair | None = None) -> Pair:
@@ -99,3 +99,17 @@ def test_an_empty_crl_revokes_nobody_and_a_damaged_file_may_have_revocations(lab
         path.write_bytes(b"?" * 4096)
     alpha.start(wait=False)
     alpha.logs("repeat each revocation")
+
+
+@discovery()
+def test_a_certificate_that_can_issue_others_is_no_members_and_no_administrators(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    for right in ("keyUsage=digitalSignature,keyCertSign", "basicConstraints=CA:TRUE"):
+        own = Pair(lab, root, "DNS:alpha.test,URI:urn:bruit:admin", key=(*NEW_KEY, "-addext", right))
+        assert "can issue others" in alpha.revoke(own, "beta").get("error", "")
+        assert "can issue others" in alpha.revoke(root, "-cert=" + own.certificate, "alpha")["error"]
+        alpha.show(own)
+        alpha.says(1, "basicConstraints=CA:FALSE", "reload")
+    s_client(alpha, "-cert", own.certificate, "-key", own.key)
+    alpha.logs("its certificate can issue others")
