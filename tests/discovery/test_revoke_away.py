@@ -290,3 +290,18 @@ def test_a_readmitted_member_confirms_later_lifts_of_its_name(lab: Any) -> None:
     Peer(lab, "gamma", [root], new, alpha)
     becomes(alpha.alive, ["alpha", "beta", "gamma"])
     same([alpha.revoke(root, *words)["confirmed"] for words in (readmit, ("-undo", first))], [3, 3])
+
+
+@discovery()
+def test_a_member_with_another_pattern_confirms_only_what_holds_there(lab: Any) -> None:
+    root = Pair(lab)
+    own, other, old, new = (Pair(lab, root, f"DNS:{name}.test,DNS:{name}.next")
+                            for name in ("alpha", "beta", "gamma", "gamma"))
+    alpha = Peer(lab, "alpha", [root], own)
+    beta = Peer(lab, "beta", [root], other, alpha, tls_name="{name}.next")
+    await_cluster([alpha, beta])
+    for words in (["-cert=" + old.certificate], ["-readmit", "-cert=" + new.certificate]):
+        result = alpha.revoke(root, *words, "gamma")
+        same([result.get(key) for key in ("confirmed", "not_in_force", "complete")], [1, ["beta"], False])
+        result = beta.revoke(root, *words, "gamma")
+        same((result["confirmed"], result["complete"]), (2, True))

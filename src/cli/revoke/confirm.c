@@ -49,9 +49,16 @@ static bool has_confirmed(const struct outcome *outcome, const struct br_member 
     return is_staying(outcome, member, "alive") && report != NULL && report->flags & BR_REPORT_HAS_NOTE;
 }
 
+/* This answer is final, so nobody waits for another. */
+static bool has_void_note(const struct outcome *outcome, const struct br_member *member)
+{
+    const struct br_tls_report *report = br_reports_find(&outcome->after, member->name);
+    return is_staying(outcome, member, "alive") && report != NULL && report->flags & BR_REPORT_NOTE_VOID;
+}
+
 static bool is_unconfirmed(const struct outcome *outcome, const struct br_member *member)
 {
-    return is_staying(outcome, member, "alive") && !has_confirmed(outcome, member);
+    return is_staying(outcome, member, "alive") && !has_confirmed(outcome, member) && !has_void_note(outcome, member);
 }
 
 static bool distrusts_signer(const struct outcome *outcome, const struct br_member *member)
@@ -300,8 +307,9 @@ static bool tell_about_ban(const struct outcome *outcome)
 }
 
 /* An agent that is cut off, revoked, or has not joined yet, confirms its own note. That must not look like success. */
-static bool tell_if_alone(const struct outcome *outcome, size_t confirmed)
+static bool tell_if_alone(const struct outcome *outcome)
 {
+    size_t confirmed = count_members(outcome, has_confirmed) + count_members(outcome, has_void_note);
     bool is_alone = confirmed <= 1 && (count_missing(outcome) > 0 || outcome->after.members.count == 1);
     bool is_minority = count_members(outcome, is_down) >= confirmed;
     br_json_bool(&outcome->job->cli->json, "alone", is_alone || is_minority || outcome->may_lack_members);
@@ -335,11 +343,14 @@ static int tell_outcome(const struct outcome *outcome)
     struct br_cli *cli = outcome->job->cli;
     size_t confirmed = count_members(outcome, has_confirmed);
     br_cli_line(cli, "%zu of %zu live members have confirmed.", confirmed,
-                confirmed + count_members(outcome, is_unconfirmed));
+                confirmed + count_members(outcome, is_unconfirmed) + count_members(outcome, has_void_note));
     br_json_uint(&cli->json, "confirmed", confirmed);
     bool is_incomplete = list_members(outcome, is_unconfirmed, "unconfirmed", "Not confirmed: ",
                                       "\n  They learn it from any member that knows, if they trust its signer.\n"
                                       "  \"bruit doctor\" says why they have not.") > 0;
+    is_incomplete |= list_members(outcome, has_void_note, "not_in_force", "Not in force on: ",
+                                  "\n  They have the note, but another tls_name, or a note that overrules it.\n"
+                                  "  See \"bruit revoke -list\" there, and repeat this at one of them.") > 0;
     (void)list_members(outcome, distrusts_signer, "distrusting", "Without the signer's authority: ",
                        "\n  They cannot take this note. Repeat this with a signer that all members trust.");
     is_incomplete |= list_members(outcome, is_unsaved, "unsaved", "Not yet on the disk of: ",
@@ -354,7 +365,7 @@ static int tell_outcome(const struct outcome *outcome)
         br_cli_line(cli, "This took several notes, and not all live members have confirmed and saved each.\n"
                          "  Compare \"bruit revoke -list\" on the members.");
     is_incomplete |= outcome->job->is_part_unconfirmed;
-    is_incomplete |= tell_if_alone(outcome, confirmed);
+    is_incomplete |= tell_if_alone(outcome);
     bool is_overruled = br_revoke_tell_if_overruled(outcome->job);
     is_incomplete |= is_overruled;
     if (!br_revoke_is_lift(outcome->job))

@@ -510,7 +510,7 @@ static const char *judge_final_notes(const struct br_revoke *job)
     return NULL;
 }
 
-/* Members confirm that they have a note, also one that another has ended. Only the notes tell what holds. */
+/* Members do not say why a note fails to hold, nor whether a freed name is banned by another. The notes tell. */
 bool br_revoke_tell_if_overruled(const struct br_revoke *job)
 {
     const char *wrong = judge_final_notes(job);

@@ -35,6 +35,7 @@ enum br_report_flag {
     BR_REPORT_SAW_BANNED = 16,
     BR_REPORT_TRIAL_PASSED = 32, /* all handshakes of the trial of the question have succeeded */
     BR_REPORT_TRIAL_FAILED = 64, /* one of them has not */
+    BR_REPORT_NOTE_VOID = 128,   /* in place of HAS_NOTE: it has the note, but what that orders does not hold there */
 };
 
 enum br_seen_flag {

@@ -196,6 +196,41 @@ static void describe_own_tls(const struct br_tls *tls, struct br_tls_report *out
         out->flags |= br_notes_are_unsaved(tls) ? BR_REPORT_UNSAVED : BR_REPORT_STORES;
 }
 
+static bool has_readmission_like(const struct br_tls *tls, const struct br_order *asked)
+{
+    for (uint32_t i = 0; i < tls->note_count; i++) {
+        const struct br_kept_note *note = &tls->notes[i];
+        const struct br_order *order = &note->parts.order;
+        if (note->arrival != 0 && note->lift == 0 && order->lift == BR_LIFT_NAME &&
+            br_tls_names_equal(order->name, asked->name) && order->valid_from >= asked->valid_from &&
+            br_tls_patterns_meet(tls->pattern, order->pattern))
+            return true;
+    }
+    return false;
+}
+
+/* Our pattern and our authorities may differ from the asker's. Another note that does the same counts too. */
+static bool does_note_hold(const struct br_tls *tls, const struct br_kept_note *note)
+{
+    const struct br_order *order = &note->parts.order;
+    if (note->parts.proof.is_crl)
+        return note->lift == 0 && !note->is_overruled;
+    for (size_t at = 0; at < order->marks.size; at += BRUIT_TLS_MARK_SIZE)
+        if (!br_notes_ban_marks(tls, br_bytes(order->marks.data + at, BRUIT_TLS_MARK_SIZE)))
+            return false;
+    if (order->name.size == 0)
+        return true;
+    return order->lift == BR_LIFT_NAME ? has_readmission_like(tls, order) : br_tls_bans_name(tls, order->name);
+}
+
+static const struct br_kept_note *find_verified_note(const struct br_tls *tls, const uint8_t *id)
+{
+    for (uint32_t i = 0; tls != NULL && i < tls->note_count; i++)
+        if (tls->notes[i].arrival != 0 && memcmp(tls->notes[i].id, id, BRUIT_TLS_MARK_SIZE) == 0)
+            return &tls->notes[i];
+    return NULL;
+}
+
 bool br_tls_answer(struct bruit_host *host, const struct bruit_question *question)
 {
     struct br_tls *tls = host->engine->tls;
@@ -213,7 +248,8 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
         describe_own_tls(tls, &report, authorities);
     if (report.mode != BRUIT_TLS_OFF && !r.failed) {
         if (br_tls_has_note(host->engine, mark.data) && !br_keys_are_narrowing(tls))
-            report.flags |= BR_REPORT_HAS_NOTE;
+            report.flags |=
+                does_note_hold(tls, find_verified_note(tls, mark.data)) ? BR_REPORT_HAS_NOTE : BR_REPORT_NOTE_VOID;
         struct bruit_bytes name = br_reader_rest(&r);
         if (name.size == 0) {
             report.flags |= answer_trial(tls, mark.data);
@@ -262,11 +298,7 @@ uint32_t br_tls_notes_percent(const struct bruit_engine *engine)
 
 bool br_tls_has_note(const struct bruit_engine *engine, const uint8_t *id)
 {
-    struct br_tls_note_view note;
-    for (size_t i = 0; br_tls_note_at(engine, i, &note); i++)
-        if (memcmp(note.id, id, BRUIT_TLS_MARK_SIZE) == 0)
-            return note.is_in_force;
-    return false;
+    return find_verified_note(engine->tls, id) != NULL;
 }
 
 struct br_tls_refusal_seen br_tls_latest_refusal(const struct bruit_engine *engine)
