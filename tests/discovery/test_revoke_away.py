@@ -305,3 +305,13 @@ def test_a_member_with_another_pattern_confirms_only_what_holds_there(lab: Any) 
         same([result.get(key) for key in ("confirmed", "not_in_force", "complete")], [1, ["beta"], False])
         result = beta.revoke(root, *words, "gamma")
         same((result["confirmed"], result["complete"]), (2, True))
+
+
+@discovery()
+def test_the_mode_of_an_absent_member_is_not_taken_for_require(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    beta.says(0, "", "leave")
+    becomes(alpha.alive, ["alpha"])
+    assert "require it, but beta cannot be asked" in alpha.run("doctor")[1]
+    alpha.says(2, "each absent member has -tls-mode=require", "revoke", "-signer=" + root.certificate, "gamma")

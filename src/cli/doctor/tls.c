@@ -107,6 +107,13 @@ static bool count_away(struct br_doctor *doctor, const struct br_reports *report
     return true;
 }
 
+static void name_absent(const struct tally *tally, struct br_blob *out)
+{
+    br_quote_plain(out, tally->first_away);
+    if (tally->away > 1)
+        br_blob_printf(out, " and %zu more", tally->away - 1);
+}
+
 /* Writes who would miss the next step, of a move or of a change of authority, and what to do. Or it writes nothing. */
 static void describe_absence(const struct br_doctor *doctor, const struct tally *tally, struct br_blob *out)
 {
@@ -115,9 +122,7 @@ static void describe_absence(const struct br_doctor *doctor, const struct tally 
     } else if (tally->may_lack_members) {
         br_blob_text(out, UNSYNCED ": do not go on yet");
     } else if (tally->away > 0) {
-        br_quote_plain(out, tally->first_away);
-        if (tally->away > 1)
-            br_blob_printf(out, " and %zu more", tally->away - 1);
+        name_absent(tally, out);
         br_blob_text(out, " would miss the step: do not go on yet. Start each member that has left or failed, or "
                           "remove it with `bruit force-leave -prune NAME`");
     }
@@ -200,6 +205,18 @@ static bool run_trial(struct br_doctor *doctor, struct tally *tally)
     return true;
 }
 
+/* One member that returns at a lower step lets a revoked host in again. */
+static void report_absent_modes(struct br_doctor *doctor, const struct tally *tally)
+{
+    struct br_blob who = BR_BLOB_EMPTY;
+    name_absent(tally, &who);
+    (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
+                                 "all %zu live members require it, but %s cannot be asked: see that each member that "
+                                 "has left or failed requires it before it returns",
+                                 tally->alive, br_blob_string(&who));
+    br_blob_release(&who);
+}
+
 static void report_steps(struct br_doctor *doctor, const struct tally *tally, const char *absence)
 {
     const char *word = br_tls_mode_word(tally->lowest_mode), *obstacle = find_obstacle(doctor->diagnosis);
@@ -209,6 +226,8 @@ static void report_steps(struct br_doctor *doctor, const struct tally *tally, co
                                      tally->modes[BRUIT_TLS_OFF], tally->modes[BRUIT_TLS_ACCEPT],
                                      tally->modes[BRUIT_TLS_SEND], tally->modes[BRUIT_TLS_REQUIRE], tally->silent,
                                      tally->lowest_mode == BRUIT_TLS_REQUIRE ? "" : ": do not go on yet");
+    else if (tally->lowest_mode == BRUIT_TLS_REQUIRE && tally->away > 0 && !tally->may_lack_members)
+        report_absent_modes(doctor, tally);
     else if (tally->lowest_mode == BRUIT_TLS_REQUIRE)
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu live members require it%s", tally->alive,
                                      tally->may_lack_members ? ", but " UNSYNCED : "");

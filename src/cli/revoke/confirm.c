@@ -293,6 +293,9 @@ static bool tell_about_ban(const struct outcome *outcome)
     (void)list_members(outcome, is_also_out, "also_out", "Also out of the cluster: ", "");
     bool is_open = list_members(outcome, lacks_require, "not_requiring", "Without -tls-mode=require: ",
                                 "\n  They still admit whoever has the gossip key, or everybody if there is none.") > 0;
+    if (count_members(outcome, is_down) + count_members(outcome, has_left) > 0)
+        br_cli_line(cli, "See that each absent member has -tls-mode=require before it returns.\n"
+                         "  Below that it admits whoever has the gossip key, also once it knows of this.");
     is_open |= tell_about_keys(outcome) || outcome->job->is_administrator;
     if (outcome->job->is_administrator)
         br_cli_line(cli, "Its certificate is also an administrator's: " BR_ADMIN_STAYS ".");
