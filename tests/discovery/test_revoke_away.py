@@ -117,7 +117,7 @@ def test_a_readmission_outlasts_a_repeat_that_has_missed_it_and_the_undo_of_that
     alpha.resume()
     becomes(lambda: states(alpha), ["readmitted", "revoked"])
     result = alpha.revoke(root, "-undo", "gamma")
-    same((result["complete"], result["freed"], [ban["key"] for ban in result["still_banned"]]), (False, [], keys))
+    same((result["complete"], result["freed"], [ban["key"] for ban in result["still_banned"]]), (True, [], keys))
     Peer(lab, "gamma", [root], stolen).says(1, "this member has been revoked", "join", alpha.gossip_address)
 
 
@@ -315,3 +315,18 @@ def test_the_mode_of_an_absent_member_is_not_taken_for_require(lab: Any) -> None
     becomes(alpha.alive, ["alpha"])
     assert "require it, but beta cannot be asked" in alpha.run("doctor")[1]
     alpha.says(2, "each absent member has -tls-mode=require", "revoke", "-signer=" + root.certificate, "gamma")
+
+
+@discovery()
+def test_the_ban_of_an_old_certificate_tells_that_it_hits_the_new_host_and_can_be_undone(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _ = trusting_cluster(lab, root, 2)
+    signer, old = "-signer=" + root.certificate, "-cert=" + dated(root, "gamma", "20200101000000Z").certificate
+    alpha.revoke(root, old, "gamma")
+    alpha.revoke(root, "-readmit", "-cert=" + root.issue("gamma").certificate, "gamma")
+    alpha.says(0, "whose new host is now out too", "revoke", signer, old, "gamma")
+    alpha.says(0, "Another note still bans the key", "revoke", signer, "-undo", "gamma")
+    both = "-cert=" + Pair(lab, root, "DNS:gamma.test,DNS:delta.test").certificate
+    for name in ("delta", "gamma"):
+        alpha.revoke(root, both, name)
+    alpha.says(2, "Another note still bans the key", "revoke", signer, "-undo", "gamma")

@@ -60,7 +60,7 @@ def test_an_undo_names_the_note_that_still_bans_the_key(lab: Any) -> None:
     assert "-undo " + first["id"] in alpha.revoke(root, "-undo", "gamma")["error"]
     alpha.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
     result = alpha.revoke(root, "-undo", "gamma")
-    same((result["complete"], result["still_banned"]), (False, [{"key": first["keys"][0], "id": first["id"]}]))
+    same((result["complete"], result["still_banned"]), (True, [{"key": first["keys"][0], "id": first["id"]}]))
     result = alpha.revoke(root, "-undo", first["id"].upper())
     same((result["complete"], result["still_banned"], result["left"], result["freed"]), (True, [], [], first["keys"]))
 

@@ -297,6 +297,7 @@ static bool tell_about_ban(const struct outcome *outcome)
         br_cli_line(cli, "See that each absent member has -tls-mode=require before it returns.\n"
                          "  Below that it admits whoever has the gossip key, also once it knows of this.");
     is_open |= tell_about_keys(outcome) || outcome->job->is_administrator;
+    br_revoke_tell_if_readmitted(outcome->job);
     if (outcome->job->is_administrator)
         br_cli_line(cli, "Its certificate is also an administrator's: " BR_ADMIN_STAYS ".");
     (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",

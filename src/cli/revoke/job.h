@@ -92,9 +92,11 @@ bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key);
 const uint8_t *br_revoke_ban_of_name(const struct br_revoke *job, struct br_reply state);
 /* Returns whether the `final` notes differ from what was asked for, and says how. */
 bool br_revoke_tell_if_overruled(const struct br_revoke *job);
+/* After a ban with -cert, says if that is from before a readmission, so that the new host may not be meant. */
+void br_revoke_tell_if_readmitted(const struct br_revoke *job);
 /* After an -undo, names the keys that no other note of the agent bans. */
 void br_revoke_tell_freed_keys(const struct br_revoke *job);
-/* After an -undo, names the notes that still ban a key of the member. Returns whether none of its keys is free. */
+/* After an -undo, names the notes that still ban a key of the member. Returns whether it stays out by them. */
 bool br_revoke_tell_remaining_bans(const struct br_revoke *job);
 /* Adds to `keys` those of the name's earlier notes, also from under another pattern, which the new note succeeds. */
 void br_revoke_add_banned_keys(struct br_revoke *job);

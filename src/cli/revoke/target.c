@@ -458,18 +458,37 @@ void br_revoke_tell_freed_keys(const struct br_revoke *job)
     br_blob_release(&keys);
 }
 
-/* A ban after a readmission has the thief's key beside the member's. That one should stay, so it is no failure. */
+/* Whoever undoes a readmission means to free such keys, so then none is passed over. */
+static bool is_key_of_replaced_host(const struct br_revoke *job, const uint8_t *key)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    bool is_replaced = false;
+    for (size_t i = 0; i < notes.count; i++) {
+        struct br_reply note = notes.items[i];
+        if (!br_reply_is(note, "State", "readmitted") || !br_tls_names_equal(br_reply_text(note, "Name"), job->freed))
+            continue;
+        if (is_being_lifted(job, note))
+            return false;
+        is_replaced |= bans_key(note, key);
+    }
+    return is_replaced;
+}
+
+/* A ban after a readmission may have the thief's key. That one should stay, so it is no failure. */
 bool br_revoke_tell_remaining_bans(const struct br_revoke *job)
 {
     struct br_blob keys = BR_BLOB_EMPTY;
     find_lifted_keys(job, &keys);
-    bool are_all_banned = keys.size > 0;
+    bool is_any_free = false, is_any_missed = false;
     br_json_array(&job->cli->json, "still_banned");
-    for (size_t at = 0; at < keys.size; at += BRUIT_TLS_MARK_SIZE)
-        are_all_banned &= tell_remaining_bans_of(job, keys.data + at);
+    for (size_t at = 0; at < keys.size; at += BRUIT_TLS_MARK_SIZE) {
+        bool is_banned = tell_remaining_bans_of(job, keys.data + at);
+        is_any_free |= !is_banned;
+        is_any_missed |= is_banned && !is_key_of_replaced_host(job, keys.data + at);
+    }
     br_json_close(&job->cli->json);
     br_blob_release(&keys);
-    return are_all_banned;
+    return is_any_missed && !is_any_free;
 }
 
 const uint8_t *br_revoke_ban_of_name(const struct br_revoke *job, struct br_reply state)
@@ -481,6 +500,15 @@ const uint8_t *br_revoke_ban_of_name(const struct br_revoke *job, struct br_repl
             br_tls_names_equal(br_reply_text(notes.items[i], "Name"), name))
             return br_reply_text(notes.items[i], "ID").data;
     return NULL;
+}
+
+void br_revoke_tell_if_readmitted(const struct br_revoke *job)
+{
+    if (job->options->cert_file != NULL && job->member.valid_from < earliest_admitted(job))
+        br_cli_line(job->cli,
+                    "This certificate is older than the readmission of %s, whose new host is now out too.\n"
+                    "  If that shall stay, -undo this, and revoke the certificate under another name that it has.",
+                    job->name);
 }
 
 static bool does_own_note_end_as(const struct br_revoke *job, const char *state)
