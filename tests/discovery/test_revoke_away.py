@@ -330,3 +330,19 @@ def test_the_ban_of_an_old_certificate_tells_that_it_hits_the_new_host_and_can_b
     for name in ("delta", "gamma"):
         alpha.revoke(root, both, name)
     alpha.says(2, "Another note still bans the key", "revoke", signer, "-undo", "gamma")
+
+
+@discovery({"running": {"is_paused": False}, "failed": {"is_paused": True}})
+def test_heartbeats_do_not_bring_back_a_member_that_is_revoked_at_accept(lab: Any, is_paused: bool) -> None:
+    root = Pair(lab)
+    alpha, _, gamma = trusting_cluster(lab, root, 3, detector="heartbeat", tls_mode="accept")
+    if is_paused:
+        gamma.pause()
+        becomes(alpha.alive, ["alpha", "beta"])
+    alpha.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
+    if is_paused:
+        gamma.resume()
+    becomes(lambda: b'"revoked"' in alpha.get("agent/metrics?format=prometheus").body.lower(), True)
+    same(alpha.alive(), ["alpha", "beta"])
+    alpha.revoke(root, "-undo", "gamma")
+    becomes(alpha.alive, ["alpha", "beta", "gamma"])

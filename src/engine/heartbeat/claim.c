@@ -35,6 +35,17 @@ static void wake(struct br_heartbeat_exchange *x, uint32_t generation, uint32_t 
                    .version = 1}); /* not 0: we know its identity; see claim_self() */
 }
 
+/* Below `require`, a revoked host still reaches us. No claim brings it back, as none would add it (engine/claim.c). */
+static bool refuse_if_revoked(struct bruit_engine *engine, uint32_t slot)
+{
+    struct br_core *core = &engine->core;
+    if (BR_LIKELY(engine->tls == NULL) || br_view_is_live(&core->view, slot) ||
+        !br_tls_bans_name(engine->tls, br_core_name(core, slot)))
+        return false;
+    br_core_drop(core, BRUIT_DROP_REVOKED);
+    return true;
+}
+
 /* A heartbeat of a known member came. A greater one of a dead member brings it back, if it is great enough. */
 static void hear_heartbeat(struct br_heartbeat_exchange *x, uint32_t slot, uint32_t heartbeat)
 {
@@ -42,7 +53,7 @@ static void hear_heartbeat(struct br_heartbeat_exchange *x, uint32_t slot, uint3
     struct br_core *core = &engine->core;
     uint32_t known = core->pulse.heartbeat[slot];
     bool was_dead = core->view.state[slot] == BRUIT_DEAD;
-    if (heartbeat <= known)
+    if (heartbeat <= known || (was_dead && refuse_if_revoked(engine, slot)))
         return;
     if (was_dead && !br_heartbeat_lives(&engine->heartbeat, slot, heartbeat)) {
         if (br_digest_find(&engine->digest, x->sender) == slot)
@@ -146,7 +157,11 @@ static int claim_known(struct br_heartbeat_exchange *x, uint32_t slot, const str
     switch (br_heartbeat_relation(&engine->heartbeat, slot, entry)) {
     case BR_HEARTBEAT_FORGED: refuse_entry(x, slot, entry); return 0;
     case BR_HEARTBEAT_OLDER: br_heartbeat_correct(x, slot, entry); break;
-    case BR_HEARTBEAT_REBORN: be_reborn(engine, slot, entry); break;
+    case BR_HEARTBEAT_REBORN:
+        if (refuse_if_revoked(engine, slot))
+            return 0;
+        be_reborn(engine, slot, entry);
+        break;
     case BR_HEARTBEAT_GONE: br_heartbeat_become(engine, slot, BRUIT_LEFT); break;
     case BR_HEARTBEAT_NEWER: hear_heartbeat(x, slot, entry->heartbeat); break;
     case BR_HEARTBEAT_SAME: break;
