@@ -346,3 +346,15 @@ def test_heartbeats_do_not_bring_back_a_member_that_is_revoked_at_accept(lab: An
     same(alpha.alive(), ["alpha", "beta"])
     alpha.revoke(root, "-undo", "gamma")
     becomes(alpha.alive, ["alpha", "beta", "gamma"])
+
+
+@discovery()
+def test_a_datagram_under_a_dropped_key_is_no_wrong_gossip_key_after_the_way_back(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    alpha.revoke(root, "beta")
+    alpha.logs("Dropped a packet")
+    beta.kill()
+    for mode in ("send", "accept", "off"):
+        alpha.reload(tls_mode=mode)
+    assert "no installed key" not in alpha.run("doctor")[1]

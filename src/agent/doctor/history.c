@@ -73,9 +73,6 @@ static void evaluate_line(struct br_diagnosis *diagnosis, struct br_reply line, 
         br_reply_is(line, "Kind", "packet_dropped") || br_reply_is(line, "Kind", "stream_dropped");
     const char *no_key = bruit_drop_text(BRUIT_DROP_UNDECRYPTABLE);
     bool is_unreadable = is_refusal && text.size > 0 && memmem(text.data, text.size, no_key, strlen(no_key)) != NULL;
-    /* With TLS, each revocation makes the datagrams on their way unreadable. A wrong gossip key fails streams too. */
-    if (is_unreadable && diagnosis->has_tls && br_reply_is(line, "Kind", "packet_dropped"))
-        return;
     diagnosis->has_unreadable_input |= is_unreadable && age < STRANGER_MS;
     /* A member that restarts at a new address conflicts with its former self until the name is its own. Two agents
      * that both run conflict again at the next exchange of state. */

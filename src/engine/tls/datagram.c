@@ -93,5 +93,8 @@ const struct br_wire *br_tls_unwrap(struct br_tls *tls, const struct bruit_addr 
     }
     if (!is_known)
         repair_key_with(tls, from);
-    return drop_envelope(tls, from, BRUIT_DROP_UNDECRYPTABLE);
+    /* Each revocation does this to the datagrams on their way, so the text must not be that of a wrong gossip key. */
+    br_core_drop(core, BRUIT_DROP_UNDECRYPTABLE);
+    BR_TRACE(&core->tracer, packet_dropped, .from = *from, .reason = "no datagram key of TLS opens it");
+    return NULL;
 }
