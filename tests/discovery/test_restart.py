@@ -88,6 +88,23 @@ def test_damaged_states_do_not_stop_the_agent(lab: Any) -> None:
     until(lambda: node.log_since(0, "Ignoring .*checks.state"), 30, "a warning")
 
 
+@discovery()
+def test_one_success_after_a_restart_does_not_end_a_failure(lab: Any) -> None:
+    data, server = folder(lab), web_server(lab)
+    server.status = 500
+    check = {"http": server.url + "/health", "interval": "1s", "timeout": "900ms", "success_before_passing": 100}
+    node = Node(lab, flags=["-data-dir=" + data], config={"service": {"name": "web", "check": check}})
+    await_saved(data, '"streak"')
+    until(lambda: checks(node)["service:web"][1], 30, "the check has failed")
+    stop(node)
+    server.status = 200
+    node.start()
+    for _ in range(2):  # a run begins only after the result of the one before
+        server.requests.clear()
+        until(lambda: server.requests, 30, "the check runs")
+    same(checks(node)["service:web"][0], "critical")
+
+
 # Release 0.2 saved no states.
 @discovery({"saved": {"has_states": True}, "unsaved": {"has_states": False}})
 def test_a_restart_wakes_no_watcher_with_states(lab: Any, has_states: bool) -> None:

@@ -282,14 +282,18 @@ static void restore_check_state(struct br_local_check *check, const json_t *save
         return;
     bruit_time now = br_agent_now(check->local->agent);
     bruit_time left = br_time_since(age, read_duration(saved, "valid_ms"));
-    double streak = json_number_value(json_object_get(saved, "streak"));
+    double number = json_number_value(json_object_get(saved, "streak"));
+    int32_t streak = number >= -BR_LOCAL_STREAK_MAX && number <= BR_LOCAL_STREAK_MAX ? (int32_t)number : 0;
     enum bruit_health health = read_health(saved);
     const char *output = br_schema_text(saved, "output");
     if (check->runner != NULL && left >= HOLD_TIME) {
         br_local_resume_check(check, health, output);
-        check->streak = streak >= -BR_LOCAL_STREAK_MAX && streak <= BR_LOCAL_STREAK_MAX ? (int32_t)streak : 0;
+        check->streak = streak;
         check->valid_until = check->expires_at = now + br_time_min(left, br_runner_period(check->runner));
         br_runner_report_within(check->runner, left);
+    } else if (check->runner != NULL && health == BRUIT_HEALTH_CRITICAL) {
+        br_local_resume_check(check, health, output); /* a failure does not go out of date */
+        check->streak = streak;
     } else if (check->runner != NULL) {
         br_local_resume_check(check, BRUIT_HEALTH_CRITICAL, "");
     } else if (br_local_is_wrapped(check) && br_local_tells_end(health, output)) {
