@@ -251,17 +251,17 @@ PLANT(void, br_kv_owners_start, struct br_kv *kv)
     __real_br_kv_owners_start(kv);
 }
 
-PLANT(void, br_kv_lives_on_serving, struct br_kv *kv)
+PLANT(void, br_kv_lives_on_own_write, struct br_kv *kv)
 {
     if (planted_bug != ONLY_SYNC_USES_UP || !kv->catchup.is_awaited)
-        __real_br_kv_lives_on_serving(kv);
+        __real_br_kv_lives_on_own_write(kv);
 }
 
 PLANT(void, br_kv_lives_start, struct br_kv *kv)
 {
     __real_br_kv_lives_start(kv);
     if (planted_bug == OPENING_USES_UP)
-        __real_br_kv_lives_on_serving(kv);
+        br_kv_lives_on_serving(kv);
 }
 
 PLANT(int, br_native_kv_get, const struct bruit_engine *engine, struct bruit_bytes key, uint32_t sibling,
