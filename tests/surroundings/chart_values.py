@@ -12,6 +12,7 @@ REFUSED = {
     "image: {tag: 20261229}": "tag",
     "image: {tag: 1.0}": "tag",
     "replicas: null": "replicas",
+    "settings: {http_addr: 127.0.0.1}": "settings.http_addr",
     "podAnnotations: {a: true}": "podAnnotations",
     "secrets: {key: a, tokens: a}": "different secrets",
     "secrets: {certificate: bruit}": "different secrets",

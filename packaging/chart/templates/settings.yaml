@@ -1,3 +1,8 @@
+{{- range list "advertise" "data_dir" "dns_addr" "http_addr" "http_token_file" }}
+{{- if hasKey $.Values.settings . }}
+{{- fail (printf "settings.%s would have no effect, because the chart sets it with a flag: remove it" .) }}
+{{- end }}
+{{- end -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
