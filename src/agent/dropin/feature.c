@@ -114,11 +114,11 @@ static void note_key_settings(struct br_options *options, const json_t *running,
         br_setting_warn_no_effect(options, "encrypt",
                                   has_key ? KEY_OVERRIDDEN : "Only a restart switches encryption on.");
     if (has_key && !br_setting_is_on(running, "encrypt_verify_incoming"))
-        br_options_note_no_effect(options, "encrypt, for what is received", "the gossip key, for what is received,",
+        br_options_note_no_effect(options, "encrypt, for what is received", "on incoming gossip, the key",
                                   "With encrypt_verify_incoming = false, every host may join without it. Remove "
                                   "that once all agents encrypt, and restart.");
     if (has_key && !br_setting_is_on(running, "encrypt_verify_outgoing"))
-        br_options_note_no_effect(options, "encrypt, for what is sent", "the gossip key, for what is sent,",
+        br_options_note_no_effect(options, "encrypt, for what is sent", "on outgoing gossip, the key",
                                   "With encrypt_verify_outgoing = false, gossip is sent in the clear. Remove that "
                                   "once all agents have the key, and restart.");
 }
