@@ -341,6 +341,37 @@ def test_each_kind_of_501_is_logged_once_and_listed_by_the_doctor(lab: Any) -> N
 
 
 @discovery()
+def test_unclean_paths_are_redirected_but_stored_names_stay(lab: Any) -> None:
+    node = Node(lab)
+    for path, clean in (("health/service//web?tag=a%26b&passing", "health/service/web?tag=a%26b&passing="),
+                        ("/v1//catalog/./x/../services", "catalog/services"), ("//v1/kv/a%20b//", "kv/a%20b/")):
+        same(node.get(path).expect(301).headers["Location"], "/v1/" + clean)
+    node.register("web", ID="http://a")
+    node.request("PUT", "agent/service/deregister/http://a").expect(200)
+    node.request("PUT", "kv/a//b", "1", {"User-Agent": "joiner"}).expect(200)
+    same((node.get("kv/a//b?raw").text, node.get("kv/a/b").status, node.get("kv/a//c").status), ("1", 404, 404))
+    [finding] = node.read("bruit/doctor")["findings"]
+    assert "key-path-cleaning: 3 requests" in finding["details"], finding
+    [line] = until(lambda: node.log_since(0, "Got a key with"), SECONDS, "the warning")
+    assert "joiner at 127." in line, line
+
+
+@discovery()
+def test_a_read_that_finds_nothing_is_led_to_the_cleaned_key(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play(f"""
+box& consul {SERVER} > log
+box$ consul kv put cfg/one 1 > /dev/null && consul kv get cfg//one && consul kv get -recurse cfg//
+1
+cfg/one:1
+box$ consul kv put cfg//one 2 > /dev/null && consul kv export > all && consul kv delete cfg//one > /dev/null
+box$ consul kv get cfg//one && consul kv import @all > /dev/null && consul kv get cfg//one && consul kv get cfg/one
+1
+2
+1
+""")
+
+
+@discovery()
 def test_validate_points_a_person_to_preflight(lab: Any) -> None:
     program("script")
     Site(lab, lab.binaries["ours"]).play("""

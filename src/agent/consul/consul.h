@@ -23,6 +23,7 @@ enum br_consul_lack {
     BR_LACKS_ACLS,
     BR_LACKS_SERVERS,
     BR_LACKS_FEDERATION,
+    BR_LACKS_CLEAN_KEYS, /* only recorded: the request is served */
     BR_LACK_COUNT
 };
 
@@ -144,6 +145,9 @@ br_http_fn br_consul_join, br_consul_force_leave, br_consul_monitor, br_consul_o
 /* refusal.c: status 501. br_consul_refuse_route() takes the reason from its route. */
 void br_consul_refuse(struct br_http_request *request, enum br_consul_lack lack);
 br_http_fn br_consul_refuse_route;
+
+/* Tells the log and the doctor if the key has a path that Consul would clean. Returns whether it has. */
+bool br_consul_note_unclean_key(struct br_http_request *request);
 
 /* Writes the map "unsupported" of the command `stats`, once a request was refused in this way. */
 void br_consul_write_refusals(const struct br_consul *consul, bruit_time now, struct br_blob *out);

@@ -8,6 +8,7 @@
 #include "agent/core/caveat.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
+#include "agent/http/target.h"
 #include "module/kv_hidden.h"
 
 #include <inttypes.h>
@@ -231,6 +232,15 @@ static bool has_answer_here(const struct br_http_request *request)
     return bruit_kv_can_answer(request->agent->engine, br_bytes_string(request->rest), is_listing(request));
 }
 
+static bool is_known_absent(const struct br_http_request *request)
+{
+    struct bruit_engine *engine = request->agent->engine;
+    struct bruit_bytes key = br_bytes_string(request->rest);
+    struct bruit_kv_entry entry;
+    return !br_kv_is_too_small(engine) && (is_listing(request) ? !bruit_kv_list(engine, key, br_bytes(NULL, 0), &entry)
+                                                               : bruit_kv_get(engine, key, 0, &entry) != 0);
+}
+
 void br_consul_get_kv(struct br_http_request *request)
 {
     static const struct br_source source = {update_kv_mark, render_kv};
@@ -238,7 +248,9 @@ void br_consul_get_kv(struct br_http_request *request)
     if (!check_key(request, is_listing(request), BRUIT_KV_KEY_MAX) ||
         (!has_answer_here(request) && !br_gate_http(request)))
         return;
-    if (after == NULL)
+    if (br_consul_note_unclean_key(request) && request->agent->options.dialect != NULL && is_known_absent(request))
+        br_http_redirect_to_clean_path(request);
+    else if (after == NULL)
         br_consul_query(request, &source);
     else if (br_consul_check_scope(request))
         render_export_page(request, br_bytes_string(after));
@@ -414,6 +426,7 @@ void br_consul_write_kv(struct br_http_request *request)
     /* A delete removes only what we hold. */
     if (request->method == BR_HTTP_DELETE && !has_answer_here(request) && !br_gate_http(request))
         return;
+    (void)br_consul_note_unclean_key(request); /* a write takes the key as it is */
     request->context = calloc(1, sizeof(struct kv_write));
     if (request->context == NULL) {
         explain_refused_change(request, BRUIT_ENOMEM);

@@ -5,6 +5,7 @@
  */
 #include "agent/consul/consul.h"
 
+#include "agent/http/target.h"
 #include "base/time.h"
 #include "codec/addr.h"
 
@@ -40,6 +41,8 @@ static const struct {
                           "servers to operate or back up. Use `bruit doctor`, `bruit keys` and -data-dir"},
     [BR_LACKS_FEDERATION] = {"federation",
                              "WAN pool. Use one cluster with -profile=wan, or one for each datacenter"},
+    [BR_LACKS_CLEAN_KEYS] = {"key-path-cleaning",
+                             "Consul redirects to the cleaned path, but in bruit this can be a key of its own"},
 };
 
 struct br_consul_refusals {
@@ -80,7 +83,13 @@ static void record_refusal(struct br_http_request *request, enum br_consul_lack 
     describe_client(request, client);
     remember_client(refusals, client);
     refusals->last_at = br_agent_now(request->agent);
-    if (refusals->count++ == 0)
+    if (refusals->count++ > 0)
+        return;
+    if (lack == BR_LACKS_CLEAN_KEYS)
+        BR_LOG(request->agent, WARN,
+               "Got a key with \"//\", \".\" or \"..\" in its path from %s: %s. \"bruit doctor\" counts further ones",
+               client, lacks[lack].reason);
+    else
         BR_LOG(
             request->agent, WARN,
             "Answered 501 to %s for %s: bruit has no %s. \"bruit doctor\" counts further requests of this kind",
@@ -97,6 +106,14 @@ void br_consul_refuse(struct br_http_request *request, enum br_consul_lack lack)
 void br_consul_refuse_route(struct br_http_request *request)
 {
     br_consul_refuse(request, (enum br_consul_lack)request->route->variant);
+}
+
+bool br_consul_note_unclean_key(struct br_http_request *request)
+{
+    if (!br_http_has_unclean_path(request))
+        return false;
+    record_refusal(request, BR_LACKS_CLEAN_KEYS);
+    return true;
 }
 
 void br_consul_write_refusals(const struct br_consul *consul, bruit_time now, struct br_blob *out)

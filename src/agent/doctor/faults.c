@@ -97,7 +97,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "The key-value store works in memory only. Writes report an error, and a restart may lose them.",
          "Free space in the -data-dir or repair the disk; the log has the error. The agent then recovers by itself."},
     [BR_FAULT_RELOAD] =
-        {"reload", "the last reload of this agent has not applied this",
+        {"reload", "not applied by the last reload of this agent",
          "The agent runs with what it had before: an old token, key or certificate may still be in use.",
          "The log has the reason, and `bruit reload` shows it again. Mend a faulty file and reload. "
          "For settings that need a restart, restart the agent."},
@@ -231,8 +231,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "`bruit keys -list` shows them. Run `bruit keys -use=KEY` for the newest, and -remove=KEY for all others."},
     [BR_FAULT_UNSUPPORTED] =
         {"unsupported", "clients have asked this agent for these features of Consul, which bruit lacks",
-         "They got the status 501. A program that needs a lock or a transaction fails, and may retry in silence.",
-         "Give these programs another store: see docs/operating/from-consul.md. A restart clears this list."},
+         "They got the status 501. A program that needs a lock or a transaction fails, and may retry in silence. "
+         "Only key-path-cleaning is served: a key with // or a dot segment differs from the cleaned one.",
+         "Give these programs another store, or mend their paths: see docs/operating/from-consul.md. "
+         "A restart clears this list."},
     [BR_FAULT_NO_EFFECT] =
         {"no-effect", "these settings have no effect",
          "The agent runs as if they were not there, so it may be slower or less protected than its files suggest.",

@@ -1,6 +1,7 @@
 /* What happens between the headers of a request and its handler: routing, rights and limits. */
 #include "agent/http/connection.h"
 
+#include "agent/http/target.h"
 #include "codec/addr.h"
 
 #include <strings.h>
@@ -218,6 +219,14 @@ static bool admit_surplus(struct br_http_connection *connection, const struct br
     return attempt->is_public;
 }
 
+/* Keys, topics and the IDs of local services and checks may contain "//", and must stay within reach. */
+static bool ends_in_literal_name(const struct br_http_request *request)
+{
+    const char *pattern = request->route != NULL ? request->route->path : "";
+    return strcmp(pattern, "/v1/kv/*") == 0 || strncmp(pattern, "/v1/bruit/", 10) == 0 ||
+           (strncmp(pattern, "/v1/agent/", 10) == 0 && request->rest[0] != '/');
+}
+
 bool br_http_admit(struct br_http_connection *connection, const char *method, const char *version)
 {
     struct br_http_request *request = &connection->request;
@@ -239,6 +248,8 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
                      BR_HTTP_RATE, BR_HTTP_RATE / BR_HTTP_WRITE_COST);
     } else if (refusal.status != 0) {
         br_http_fail(request, refusal.status, "%s", refusal.reason);
+    } else if (br_http_has_unclean_path(request) && !ends_in_literal_name(request)) {
+        br_http_redirect_to_clean_path(request);
     } else if (methods == 0) {
         br_http_fail(request, 404,
                      "Invalid URL path: this agent has no such endpoint; those of the API begin with /v1/");

@@ -1,6 +1,7 @@
 /* Parses the target of a request; see target.h. */
 #include "agent/http/target.h"
 
+#include "agent/http/connection.h"
 #include "base/check.h"
 #include "text/word.h"
 
@@ -71,4 +72,54 @@ void br_http_target_copy(const struct br_blob *target, const char *ignored, stru
         if (at == 0 || !br_word_is_one_of(text + at, ignored))
             br_blob_add(out, br_bytes(text + at, size));
     }
+}
+
+/* 1 for the segment ".", 2 for "..", else 0. */
+static size_t count_dots(const char *segment)
+{
+    size_t size = strcspn(segment, "/");
+    return size <= 2 && strspn(segment, ".") == size ? size : 0;
+}
+
+bool br_http_has_unclean_path(const struct br_http_request *request)
+{
+    const char *path = (const char *)BR_HTTP_CONNECTION_OF(request)->target.data;
+    for (const char *at = path; path[0] == '/' && (at = strchr(at, '/')) != NULL; at++)
+        if (at[1] == '/' || count_dots(at + 1) > 0)
+            return true;
+    return false;
+}
+
+static void encode_part(struct br_blob *out, char separator, const char *text, size_t size)
+{
+    br_blob_printf(out, "%c", separator);
+    for (size_t i = 0; i < size; i++)
+        if (isalnum((uint8_t)text[i]) || strchr("-._~", text[i]) != NULL)
+            br_blob_add(out, br_bytes(text + i, 1));
+        else
+            br_blob_printf(out, "%%%02X", (uint8_t)text[i]);
+}
+
+void br_http_redirect_to_clean_path(struct br_http_request *request)
+{
+    const struct br_blob *target = &BR_HTTP_CONNECTION_OF(request)->target;
+    const char *path = (const char *)target->data, *at = path;
+    struct br_blob url = BR_BLOB_EMPTY;
+    BR_ASSERT(path[0] == '/');
+    for (size_t size; *at != 0; at += size) {
+        size = strcspn(++at, "/");
+        if (count_dots(at) == 2)
+            while (url.size > 0 && url.data[--url.size] != '/')
+                continue;
+        else if (size > 0 && count_dots(at) == 0)
+            encode_part(&url, '/', at, size);
+    }
+    if (url.size == 0 || at[-1] == '/')
+        br_blob_text(&url, "/");
+    for (size_t i = 0; ++at < path + target->size; i++, at += strlen(at))
+        encode_part(&url, i == 0 ? '?' : i % 2 == 1 ? '=' : '&', at, strlen(at));
+    br_http_add_header(request, "Location", "%s", br_blob_string(&url));
+    request->status = 301;
+    br_http_static(request, BR_HTTP_TEXT, br_bytes_string("Moved Permanently"));
+    br_blob_release(&url);
 }

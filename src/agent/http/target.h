@@ -20,4 +20,12 @@ const char *br_http_target_param(const struct br_blob *target, const char *name,
 /* Appends the target without the `ignored` parameters, which are written as "a|b". */
 void br_http_target_copy(const struct br_blob *target, const char *ignored, struct br_blob *out);
 
+struct br_http_request;
+
+/* Whether the path has a doubled slash, or a segment "." or "..". Consul redirects such a request. */
+bool br_http_has_unclean_path(const struct br_http_request *request);
+
+/* Answers with 301 and the cleaned path, which keeps a final slash and the parameters. */
+void br_http_redirect_to_clean_path(struct br_http_request *request);
+
 #endif

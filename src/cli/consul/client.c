@@ -104,6 +104,11 @@ static size_t take_reply_header(char *line, size_t size, size_t count, void *con
     struct br_invocation *call = context;
     char text[40];
     (void)snprintf(text, sizeof text, "%.*s", (int)(size * count), line);
+    if (strncasecmp(text, "Location: /v1/", 14) == 0) { /* only on this agent, so the token goes nowhere else */
+        call->target.size = 0;
+        for (size_t at = 10; at < size * count && isgraph((uint8_t)line[at]); at++)
+            br_blob_add(&call->target, br_bytes(line + at, 1));
+    }
     if (strncasecmp(text, "X-Consul-Index: ", 16) == 0)
         (void)snprintf(call->index, sizeof call->index, "%.*s", (int)strspn(text + 16, "0123456789"), text + 16);
     if (strncasecmp(text, "X-Bruit-Page: ", 14) == 0)
@@ -267,6 +272,8 @@ static long send_patiently(struct br_invocation *call, const char *method)
 bool br_invocation_try(struct br_invocation *call, const char *method)
 {
     long status = call->http_status = send_patiently(call, method);
+    if (status == 301 && strcmp(method, "GET") == 0) /* the target is now the cleaned path */
+        status = call->http_status = send_patiently(call, method);
     bool is_done = status == 200 || (status == 404 && call->allows_404);
     json_decref(call->reply);
     call->reply = NULL;
