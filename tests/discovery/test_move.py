@@ -501,6 +501,9 @@ BLOCKS   services
 BLOCKS   data_dir
 not yet:
 {wanted}
+old$ {PUT}/agent/check/register -d '{{"Name": "quiet", "TTL": "1h", "Status": "passing"}}'
+old$ bruit consul preflight filed.hcl | grep -o '"quiet" has no report'
+"quiet" has no report
 old$ CONSUL_DATA_DIR=elsewhere bruit consul preflight filed.hcl | grep -o '^unknown *[a-z_]*'
 unknown  data_dir
 old$ mkdir data/bruit && touch data/bruit/state.db

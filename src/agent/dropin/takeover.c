@@ -291,6 +291,27 @@ static void take_reports(const struct tally *tally, const struct br_registration
     }
 }
 
+/* Consul may still show the status with which such a check was registered. */
+static void note_unreported(const struct tally *tally, const struct br_registrations *found)
+{
+    char sentence[BR_WHY_MAX];
+    const char *service;
+    json_t *checks;
+    json_object_foreach(found->checks, service, checks)
+    {
+        for (size_t i = 0; i < json_array_size(checks); i++) {
+            const json_t *check = json_array_get(checks, i);
+            const char *id = br_schema_text(check, "CheckID");
+            if (json_number_value(json_object_get(check, "TTL")) == 0 || br_schema_has(found->reports, id))
+                continue;
+            (void)br_why(sentence, BRUIT_EINVAL,
+                         "The TTL check \"%.100s\" has no report, so it is critical after the move until it gets one",
+                         SHOWN(id));
+            tally->note(tally->context, sentence);
+        }
+    }
+}
+
 static bool has_first_request(const char *data_dir)
 {
     char path[PATH_MAX];
@@ -481,6 +502,7 @@ bool br_takeover_rehearse(const struct br_options *options, const char *data_dir
     note_rivals(&tally, &found);
     take_services(&tally, &found);
     take_other_checks(&tally, &found);
+    note_unreported(&tally, &found);
     if (br_local_rehearse_limits(tally.known, why) != 0)
         warn(context, why);
     br_registrations_fini(&found);
