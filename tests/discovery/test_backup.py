@@ -443,3 +443,12 @@ def test_a_nearly_full_store_takes_its_own_backup(lab):
             command(lab, node, "backup", path)
     assert b"8 keys written" in command(lab, node, "restore", path)
     same(contents(node), saved)
+
+
+@discovery(once=True)
+def test_a_backup_does_not_replace_a_link_that_leads_nowhere(lab):
+    node, link = Node(lab), folder(lab) + "/latest"
+    os.makedirs(os.path.dirname(link), exist_ok=True)
+    os.symlink("unmounted/state.backup", link)
+    assert "cannot be written" in command(lab, node, "backup", link, code=1)
+    assert os.path.islink(link)

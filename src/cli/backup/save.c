@@ -54,8 +54,12 @@ static FILE *open_output(struct saving *saving, const char *name)
         return stdout;
     if (stat(name, &about) == 0 && !S_ISREG(about.st_mode))
         return fopen(name, "we");
-    if (realpath(name, saving->path) == NULL) /* a link stays a link */
+    if (realpath(name, saving->path) == NULL) {
+        /* A link stays a link, also one to a volume that is not mounted. `errno` still says why it leads nowhere. */
+        if (lstat(name, &about) == 0)
+            return NULL;
         (void)snprintf(saving->path, sizeof saving->path, "%s", name);
+    }
     (void)snprintf(unfinished, sizeof unfinished, "%s.XXXXXX", saving->path);
     int fd = mkstemp(unfinished);
     if (fd < 0) {
