@@ -511,6 +511,22 @@ static void test_the_only_source_of_a_rejected_message_gets_another_chance_after
     assert_asked(2, BR_TOPIC_PUSH, AT(1));
 }
 
+/* n1 has dropped message 2. n2 keeps it, and sends other bytes each time. */
+static void test_a_skip_waits_for_one_more_copy_of_a_rejected_message(void **state)
+{
+    (void)state;
+    begin_with_a_parent(2);
+    assert_int_equal(bruit_topic_check(engine, bruit_text(""), true, w->now), 0);
+    send_piece(2, 2, 10, 0);
+    judge(2, BRUIT_TOPIC_REJECT);
+    HAVE(1, .offer = AT(2), .kept = 0);
+    world_run(w, 5100 * MS);
+    send_piece(2, 2, 11, 0);
+    judge(2, BRUIT_TOPIC_REJECT);
+    world_run(w, 5100 * MS);
+    expect_gap(BRUIT_GAP_EXPIRED, 2, 1);
+}
+
 static void test_messages_wait_for_a_verdict_only_while_they_fit_and_for_keep_time(void **state)
 {
     (void)state;
@@ -764,6 +780,7 @@ int main(void)
         TEST(test_messages_from_before_the_start_are_no_gap),
         TEST(test_a_rejected_message_is_fetched_elsewhere_and_ignored_if_it_is_the_same),
         TEST(test_the_only_source_of_a_rejected_message_gets_another_chance_after_five_seconds),
+        TEST(test_a_skip_waits_for_one_more_copy_of_a_rejected_message),
         TEST(test_messages_wait_for_a_verdict_only_while_they_fit_and_for_keep_time),
         TEST(test_an_ignored_message_replaces_the_pieces_that_have_come),
         TEST(test_a_stop_waits_for_a_neighbour_that_stays_and_has_all),

@@ -213,15 +213,21 @@ static int64_t seek_parent(struct br_topic *t, struct br_topic_feed *feed, const
         br_topic_adopt(t, feed, c->server);
         return now;
     }
-    if (c->skipper != BR_TOPIC_NO_PARENT) {
-        look_behind_refusals(t, feed);
-        return await_or_skip(t, feed, c);
+    /*
+     * No other copy of a rejected message has come, so we ask its sender again, which may keep later ones too. A skip
+     * waits for that only once, or a neighbour with ever new bytes could hold up the feed.
+     */
+    bool may_refetch = c->has_spoiled && (c->skipper == BR_TOPIC_NO_PARENT || !feed->has_refetched);
+    if (may_refetch && now >= feed->wait_since + TREE_LONG_PATIENCE) {
+        for (uint8_t i = 0; i < t->peer_end; i++)
+            feed->edges[i].is_spoiled = false;
+        feed->has_refetched = true;
+        return now;
     }
-    if (!c->has_spoiled || now < feed->wait_since + TREE_LONG_PATIENCE)
+    if (c->skipper == BR_TOPIC_NO_PARENT)
         return now + BR_TOPIC_SECOND;
-    for (uint8_t i = 0; i < t->peer_end; i++)
-        feed->edges[i].is_spoiled = false;
-    return now;
+    look_behind_refusals(t, feed);
+    return await_or_skip(t, feed, c);
 }
 
 static int64_t judge_parent(struct br_topic *t, struct br_topic_feed *feed, const struct tree_choice *c)

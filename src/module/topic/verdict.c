@@ -83,6 +83,7 @@ static void fetch_elsewhere(struct br_topic *t, struct br_topic_feed *feed,
     for (uint8_t i = 0; i < t->peer_end; i++)
         feed->edges[i].is_spoiled =
             &t->peers[i] == source || (feed->edges[i].is_spoiled && feed->rejected == entry->number);
+    feed->has_refetched &= feed->rejected == entry->number;
     feed->rejected = entry->number;
     feed->rejected_hash = payload_hash(t, entry);
     br_topic_drop_pending(t, feed);
