@@ -3,17 +3,17 @@
 #include "module/topic/state.h"
 
 /*
- * Takes an estimate of when a message was born, and returns the best one. An age lacks the time on the wire, so that is
- * the earliest. It often comes from a have, which has gone ahead of the pieces that fill a slow link.
+ * Takes an estimate of when a message was born. An age lacks the time on the wire, so the earliest is the best. It
+ * often comes from a have, which has gone ahead of the pieces that fill a slow link. But a neighbour whose clock has
+ * jumped gives one that is too early. So it only ranks feeds, and never makes a message older than a reader.
  */
-static int64_t estimate_birth(struct br_topic_feed *feed, uint64_t number, int64_t born)
+static void estimate_birth(struct br_topic_feed *feed, uint64_t number, int64_t born)
 {
     br_topic_feed_touch(feed, born);
     if (number > feed->newest || (number == feed->newest && born < feed->newest_born)) {
         feed->newest = number;
         feed->newest_born = born;
     }
-    return born < feed->newest_born ? born : feed->newest_born;
 }
 
 /* ---- have ---- */
@@ -22,7 +22,7 @@ static void note_offered_birth(const struct br_topic *t, struct br_topic_feed *f
 {
     uint64_t last_begun = br_topic_messages_at(have->offer + BR_TOPIC_POSITION_STEP - 1);
     if (have->offer > br_topic_got(feed) && !feed->is_own)
-        (void)estimate_birth(feed, last_begun, br_topic_now(t) - have->age); /* its pieces will ask again */
+        estimate_birth(feed, last_begun, br_topic_now(t) - have->age);
 }
 
 static void take_topic_ask(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
@@ -79,7 +79,7 @@ static bool begin_partial(struct br_topic *t, struct br_topic_feed *feed, const 
     BR_ASSERT(feed->partial == NULL);
     BR_ASSERT(!feed->is_own);
     int64_t born = br_topic_now(t) - piece->age;
-    int64_t best_born = estimate_birth(feed, piece->number, born);
+    estimate_birth(feed, piece->number, born);
     bool needs_verdict = feed->subject->is_checked && !piece->is_ignored;
     bool waits = needs_verdict || feed->waiting.count > 0;
     if (br_topic_is_beyond_horizon(t, born)) {
@@ -95,7 +95,7 @@ static bool begin_partial(struct br_topic *t, struct br_topic_feed *feed, const 
         br_topic_hold(t, feed, piece->size);
         return false;
     }
-    feed->partial->born = best_born;
+    feed->partial->born = born;
     feed->partial->needs_verdict = needs_verdict;
     if (!waits)
         br_topic_begin_message(t, feed, piece->size);

@@ -132,10 +132,25 @@ static void test_a_slow_link_does_not_make_a_replaced_message_the_newest(void **
     PIECE(1, .number = 1, .age = 2 * S);
     PIECE(1, .number = 2, .age = 2 * S);
     assert_int_equal(stats().received, 3);
-    assert_true(is_all_read());
+    assert_int_equal(next_read().number, 1); /* both were on their way when this reader began */
+    assert_int_equal(next_read().number, 2);
     subscribe("news", BRUIT_TOPIC_NEWEST);
     assert_text(next_read().publisher, "n2");
     assert_true(is_all_read());
+}
+
+/* The clock of n1 has jumped, so it announces a new message as an old one. n2 brings it with its true age. */
+static void test_a_wrong_age_in_an_announcement_withholds_no_message(void **state)
+{
+    (void)state;
+    begin(2);
+    subscribe("news", 0);
+    world_run(w, S);
+    HAVE(1, .offer = AT(2), .kept = 2, .age = 60 * S);
+    PIECE(2, .number = 1, .age = 0);
+    PIECE(2, .number = 2, .age = 0);
+    assert_int_equal(next_read().number, 1);
+    assert_int_equal(next_read().number, 2);
 }
 
 static void test_only_a_reader_that_has_had_the_newest_message_gets_all_behind_it(void **state)
@@ -369,6 +384,7 @@ int main(void)
         TEST(test_a_gap_is_for_the_readers_that_its_messages_were_for),
         TEST(test_the_newest_message_is_not_one_that_a_neighbour_is_ahead_of),
         TEST(test_a_slow_link_does_not_make_a_replaced_message_the_newest),
+        TEST(test_a_wrong_age_in_an_announcement_withholds_no_message),
         TEST(test_only_a_reader_that_has_had_the_newest_message_gets_all_behind_it),
         TEST(test_a_reader_that_has_had_a_slow_message_gets_the_quick_one_behind_it),
         TEST(test_a_bare_cursor_gets_what_was_born_up_to_250_ms_before_it),
