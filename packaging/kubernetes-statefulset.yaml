@@ -126,12 +126,6 @@ spec:
             - sh
             - -ec
             - |
-              # Without a key the agent would run, and let every pod join.
-              if ! cat /etc/bruit/*.json /etc/bruit/*.hcl /etc/bruit-settings/*.json 2>/dev/null | tr -d ' \t\r\n' |
-                  grep -Eq '(encrypt|encrypt_key|keyring_file)"?[:=]"[^"]'; then
-                echo 'The secret bruit has no gossip key: it needs key.json with {"encrypt_key": "KEY"}' >&2
-                exit 1
-              fi
               # The first pods wait until Kubernetes has published their addresses. Otherwise the cluster's DNS would
               # say that there are no seeds, and cache that for 30 s.
               [ -e /data/state.db ] || sleep 3
@@ -146,8 +140,6 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
-            - {name: settings, mountPath: /etc/bruit-settings, readOnly: true}
-            - {name: config, mountPath: /etc/bruit, readOnly: true}
             - {name: data, mountPath: /data}
       containers:
         - name: bruit
@@ -163,6 +155,7 @@ spec:
             - -retry-join=bruit
             - -config-dir=/etc/bruit-settings
             - -config-dir=/etc/bruit
+            - -require-encryption
             - -auto-reload-config
             - -data-dir=/data
             - -http-addr=0.0.0.0:8500

@@ -278,3 +278,14 @@ def test_an_agent_whose_peers_are_silent_keeps_its_key(lab: Any) -> None:
     becomes(lambda: sorted(member["Status"] for member in node.read("agent/members")), [1, 4])
     volume.update(key_json=settings_of(NEW))
     same("only after a restart" in refusal_of_reload(node), True)
+
+
+@discovery(once=True)
+def test_an_agent_that_requires_encryption_starts_only_with_a_key(lab: Any) -> None:
+    volume = Volume(lab, key_json=json.dumps({"encrypt_key": OLD}))
+    flags = ["-require-encryption", "-config-dir=" + volume.path]
+    Node(lab, flags=flags)
+    for text in ("{}", '{"encrypt_key": ""}'):
+        volume.update(key_json=text)
+        code, out, err = lab.command("ours", "agent", "-bind=" + lab.block.address(2), *flags)
+        same((code, "No gossip key is set" in out + err), (1, True))

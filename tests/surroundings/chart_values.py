@@ -1,9 +1,6 @@
-"""What the chart makes of unusual values and secrets. It needs Helm, but no cluster."""
+"""What the chart makes of unusual values. It needs Helm, but no cluster."""
 import re
 import subprocess
-import tempfile
-import textwrap
-from pathlib import Path
 
 from supplies import ROOT
 
@@ -27,23 +24,11 @@ storage: {className: "014", size: "015"}
 priorityClassName: "016"
 prometheus: {podMonitor: true, tokenKey: "017"}
 """
-KEY = "Z2dnZ2dnZ2dnZ2dnZ2dnZw=="
 
 
 def render(values: str, release: str = "bruit") -> subprocess.CompletedProcess[str]:
     return subprocess.run(["helm", "template", release, str(ROOT / "packaging/chart"), "-f", "-"], input=values,
                           capture_output=True, text=True, check=False)
-
-
-def is_prepared(objects: str, name: str, text: str) -> bool:
-    """Runs the script of the init container with a secret that has one file."""
-    script = textwrap.dedent(objects.split("- |\n")[1].split("          resources:")[0])
-    with tempfile.TemporaryDirectory() as root:
-        for path, content in ((f"etc/bruit/{name}", text), ("data/state.db", "")):
-            Path(root, path).parent.mkdir(parents=True)
-            Path(root, path).write_text(content)
-        return subprocess.run(["sh", "-ec", re.sub(" /(etc|data)", r" \1", script)], cwd=root, capture_output=True,
-                              check=False).returncode == 0
 
 
 def run() -> None:
@@ -54,9 +39,4 @@ def run() -> None:
         done = render(f"kind: {kind}{NUMBERS}", release="no")
         bare = re.findall(r"^.*(?: 01\d[:}]?|: no}?)$|^ *01\d:", done.stdout, re.MULTILINE)
         assert done.returncode == 0 and not bare, f"YAML takes these for no texts: {bare} {done.stderr}"
-    objects = render("kind: StatefulSet").stdout
-    for name, text, has_key in (("key.json", f'{{"encrypt_key":\n "{KEY}"}}', True),
-                                ("gossip.json", f'{{"encrypt_key": "{KEY}"}}', True),
-                                ("key", f'{{"encrypt_key": "{KEY}"}}', False),
-                                ("key.json", '{"encrypt_key": ""}', False), ("key.json", "{}", False)):
-        assert is_prepared(objects, name, text) == has_key, f"a secret with {text} in {name}"
+        assert "- -require-encryption" in done.stdout, "a secret without a key would open the cluster"

@@ -97,12 +97,6 @@ spec:
             - sh
             - -ec
             - |
-              # Without a key the agent would run, and let every pod join.
-              if ! cat /etc/bruit/*.json /etc/bruit/*.hcl /etc/bruit-settings/*.json 2>/dev/null | tr -d ' \t\r\n' |
-                  grep -Eq '(encrypt|encrypt_key|keyring_file)"?[:=]"[^"]'; then
-                echo 'The secret {{ include "bruit.keySecret" . }} has no gossip key: it needs key.json with {"encrypt_key": "KEY"}' >&2
-                exit 1
-              fi
               # The first pods wait until Kubernetes has published their addresses. Otherwise the cluster's DNS would
               # say that there are no seeds, and cache that for 30 s.
               [ -e /data/state.db ] || sleep 3
@@ -128,8 +122,6 @@ spec:
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
           {{- end }}
           volumeMounts:
-            - {name: settings, mountPath: /etc/bruit-settings, readOnly: true}
-            - {name: config, mountPath: /etc/bruit, readOnly: true}
             - {{ $dataMount }}
         {{- if and .Values.tls.mode .Values.tls.secret }}
         {{- include "bruit.tlsSidecar" . | trim | nindent 8 }}
@@ -154,6 +146,7 @@ spec:
             - -retry-join={{ .Release.Name }}
             - -config-dir=/etc/bruit-settings
             - -config-dir=/etc/bruit
+            - -require-encryption
             - -auto-reload-config
             - -data-dir=/data
             - -http-addr=0.0.0.0:8500

@@ -1,4 +1,4 @@
-{{- range list "advertise" "data_dir" "dns_addr" "http_addr" "http_token_file" }}
+{{- range list "advertise" "auto_reload_config" "data_dir" "dns_addr" "http_addr" "http_token_file" "node_name" "require_encryption" }}
 {{- if hasKey $.Values.settings . }}
 {{- fail (printf "settings.%s would have no effect, because the chart sets it with a flag: remove it" .) }}
 {{- end }}

@@ -171,6 +171,9 @@ static const struct br_option table[] = {
          "With -snapshot or -data-dir: rejoin the cluster even if this member had left it."),
     FLAG("replay", BR_FLAG_SWITCH, replay, NULL, NULL, "replay_on_join",
          "When joining, receive the recent user events that other members still have."),
+    FLAG("require-encryption", BR_FLAG_SWITCH, require_encryption, NULL, NULL, "require_encryption",
+         "Refuse to start without a gossip key or -tls-mode=require, so that a file which has lost its key cannot "
+         "open the cluster."),
     FLAG("retry-interval", BR_FLAG_SIGNED_DURATION, retry_interval, "30s", "30s", "retry_interval",
          "The time between two attempts of -retry-join, and between two lookups of its seeds."),
     FLAG("retry-join", BR_FLAG_LIST, retry_join, "addr", NULL, "retry_join",

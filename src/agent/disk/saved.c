@@ -232,6 +232,11 @@ int br_options_check_rivals(const struct br_options *options, char why[BR_WHY_MA
         return br_why(why, BRUIT_EINVAL,
                       "decrypt_keys needs encrypt_key: name the key that encrypts there, or list all keys in "
                       "a keyring file");
+    if (error == 0 && options->require_encryption && options->key_size == 0 && options->keyring_file == NULL &&
+        options->tls_step != BRUIT_TLS_REQUIRE)
+        return br_why(why, BRUIT_EINVAL,
+                      "No gossip key is set, and -require-encryption forbids to run without one: the configuration "
+                      "needs a file such as key.json with {\"encrypt_key\": \"KEY\"}");
     if (error != 0 || options->keyring_file == NULL || options->key_size == 0)
         return error;
     return br_why(why, BRUIT_EINVAL,
