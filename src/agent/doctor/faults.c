@@ -232,9 +232,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_UNSUPPORTED] =
         {"unsupported", "clients have asked this agent for these features of Consul, which bruit lacks",
          "They got the status 501. A program that needs a lock or a transaction fails, and may retry in silence. "
-         "Only key-path-cleaning is served: a key with // or a dot segment differs from the cleaned one.",
-         "Give these programs another store, or mend their paths: see docs/operating/from-consul.md. "
-         "A restart clears this list."},
+         "(If key-path-cleaning is listed, those were served, but a key with // or a dot segment is one of its own.)",
+         "Give these programs another store: see docs/operating/from-consul.md. A restart clears this list."},
     [BR_FAULT_NO_EFFECT] =
         {"no-effect", "these settings have no effect",
          "The agent runs as if they were not there, so it may be slower or less protected than its files suggest.",
