@@ -13,6 +13,8 @@
 size_t br_carry_room(const struct bruit_engine *engine)
 {
     size_t budget = br_packet_budget(&engine->wire, engine->path.size);
+    if (budget > engine->broadcast.room_whole) /* just before TLS begins to wrap datagrams */
+        budget = engine->broadcast.room_whole;
     BR_ASSERT_SLOW(budget > BR_BROADCAST_OVERHEAD);
     return budget - BR_BROADCAST_OVERHEAD;
 }
@@ -47,7 +49,7 @@ static int queue_send(struct bruit_engine *engine, struct br_ring *sends, const 
     struct br_buf *copy = br_buf_new(&engine->core.alloc, message);
     if (copy == NULL)
         return BRUIT_ENOMEM;
-    *(struct br_user_send *)br_ring_push(sends) = (struct br_user_send){*to, copy};
+    *(struct br_user_send *)br_ring_push(sends) = (struct br_user_send){*to, copy, 0};
     return 0;
 }
 

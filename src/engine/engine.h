@@ -155,6 +155,7 @@ struct bruit_host {
 struct br_user_send {
     struct bruit_addr to;
     struct br_buf *message;
+    uint64_t name_id; /* as in struct br_send */
 };
 
 struct br_queued_event {
@@ -380,7 +381,10 @@ void br_hearsay_answer_with_goodbye(struct bruit_engine *engine, const struct br
 /* ---- output.c ---- */
 
 /* Sends a copy of a message, which begins with its type byte, in a datagram of its own. Without room it is dropped. */
-void br_engine_send_raw(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message);
+void br_engine_send_raw(struct bruit_engine *engine, const struct bruit_addr *to, uint64_t name_id,
+                        struct bruit_bytes message);
+/* The other member that advertises this address and has not left, or 0. It looks at all members. */
+uint32_t br_engine_member_at(const struct bruit_engine *engine, const struct bruit_addr *addr);
 
 /* ---- watch.c ---- */
 

@@ -12,6 +12,7 @@
  */
 #include "base/check.h"
 #include "codec/addr.h"
+#include "codec/heartbeat.h"
 #include "engine/engine.h"
 
 /* Type byte, three keys, an incarnation and two names, rounded up. */
@@ -38,7 +39,7 @@ void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes na
     br_writer_init(&w, buffer, sizeof buffer);
     br_suspect_encode(&w, &(struct br_suspect){incarnation, name, engine->core.config.name, 0});
     BR_ASSERT(!w.failed);
-    br_engine_send_raw(engine, to, br_writer_bytes(&w));
+    br_engine_send_raw(engine, to, 0, br_writer_bytes(&w));
 }
 
 /* A goodbye has no receipts. But a member that has missed it suspects the leaver before it fails it. */
@@ -55,7 +56,9 @@ void br_hearsay_answer_with_goodbye(struct bruit_engine *engine, const struct br
     br_dead_encode(
         &w, &(struct br_dead){.incarnation = suspect->incarnation, .node = suspect->node, .from = suspect->node});
     BR_ASSERT(!w.failed);
-    br_engine_send_raw(engine, engine->packet_from, br_writer_bytes(&w));
+    /* A suspicion does not name its sender. At an address that nobody advertises, only the accuser can be meant. */
+    bool is_home = engine->wire.wrapping == 0 || br_engine_member_at(engine, engine->packet_from) != 0;
+    br_engine_send_raw(engine, engine->packet_from, is_home ? 0 : br_heartbeat_id(suspect->from), br_writer_bytes(&w));
 }
 
 bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)

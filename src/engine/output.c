@@ -325,7 +325,21 @@ static size_t encode_heartbeat(struct bruit_engine *engine, const struct br_send
 
 /* ---- raw messages ---- */
 
-void br_engine_send_raw(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message)
+uint32_t br_engine_member_at(const struct bruit_engine *engine, const struct bruit_addr *addr)
+{
+    const struct br_core *core = &engine->core;
+    struct bruit_addr plain = br_addr_unmapped(addr);
+    for (uint32_t place = 0; place < core->view.count; place++) {
+        uint32_t slot = core->view.order[place];
+        struct bruit_addr home = br_core_addr(core, slot);
+        if (slot != core->self && core->view.state[slot] != BRUIT_LEFT && br_addr_equal(&home, &plain))
+            return slot;
+    }
+    return 0;
+}
+
+void br_engine_send_raw(struct bruit_engine *engine, const struct bruit_addr *to, uint64_t name_id,
+                        struct bruit_bytes message)
 {
     struct br_buf *copy = br_buf_new(&engine->core.alloc, message);
     struct br_user_send *send = copy == NULL ? NULL : br_ring_push(&engine->raw_sends);
@@ -334,7 +348,7 @@ void br_engine_send_raw(struct bruit_engine *engine, const struct bruit_addr *to
         br_buf_drop(&engine->core.alloc, copy);
         return;
     }
-    *send = (struct br_user_send){br_addr_unmapped(to), copy};
+    *send = (struct br_user_send){br_addr_unmapped(to), copy, name_id};
 }
 
 static size_t next_raw(struct bruit_engine *engine, uint8_t *buffer, size_t capacity, struct bruit_datagram *out)
@@ -343,7 +357,7 @@ static size_t next_raw(struct bruit_engine *engine, uint8_t *buffer, size_t capa
     struct br_user_send *answer;
     while (size == 0 && (answer = br_ring_front(&engine->raw_sends)) != NULL) {
         struct br_packet_builder builder;
-        struct br_send send = {.kind = BR_SEND_HEARTBEAT, .to = answer->to};
+        struct br_send send = {.kind = BR_SEND_HEARTBEAT, .to = answer->to, .name_id = answer->name_id};
         br_packet_begin(&builder, &engine->wire, &engine->scratch, buffer, capacity, false);
         if (br_packet_add(&builder, br_buf_bytes(answer->message)) == 0)
             size = finish_packet(engine, &builder, &send, out);

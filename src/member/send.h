@@ -31,6 +31,7 @@ enum br_send_kind {
 
 struct br_send {
     struct bruit_addr to; /* where the datagram goes, IPv4 in 4 bytes */
+    uint64_t name_id;     /* without a slot: br_heartbeat_id() of whom we answer, or 0. TLS seals for it */
     uint32_t seq;         /* of the ping, indirect ping, ack or nack */
     uint32_t slot;        /* the member it goes to; 0 when it is not known as one */
     uint32_t about;       /* the member it is about, or 0 */

@@ -4,8 +4,8 @@
  *     kind:u8  key_id:u32  nonce[12]  sealed( age:u32  datagram )  tag[16]
  *
  * `age` is that of the key in milliseconds, so no wall clock matters. The additional data is the kind, the key's ID and
- * the addressee: its name, or its address if the sender knows no name. So a recording is of no use at another member,
- * and replay.h makes it useless at the same one.
+ * the addressee: its name, the id of its name, or its address if the sender knows neither. So a recording is of no use
+ * at another member, and replay.h makes it useless at the same one.
  */
 #ifndef BR_CODEC_TLS_ENVELOPE_H
 #define BR_CODEC_TLS_ENVELOPE_H
@@ -14,7 +14,7 @@
 #include <bruit/error.h>
 
 /* No other datagram begins with these: messages have small types, and a label has 0xf4. */
-enum br_envelope_kind { BR_ENVELOPE_NAMED = 0xf5, BR_ENVELOPE_ADDRESSED = 0xf6 };
+enum br_envelope_kind { BR_ENVELOPE_NAMED = 0xf5, BR_ENVELOPE_ADDRESSED = 0xf6, BR_ENVELOPE_NAME_ID = 0xf7 };
 
 #define BR_ENVELOPE_NONCE 12
 #define BR_ENVELOPE_LEAD 21 /* the bytes before the datagram */
@@ -31,8 +31,7 @@ struct br_envelope {
 
 static inline bool br_envelope_begins(struct bruit_bytes datagram)
 {
-    return datagram.size > 0 &&
-           (datagram.data[0] == BR_ENVELOPE_NAMED || datagram.data[0] == BR_ENVELOPE_ADDRESSED);
+    return datagram.size > 0 && datagram.data[0] >= BR_ENVELOPE_NAMED && datagram.data[0] <= BR_ENVELOPE_NAME_ID;
 }
 
 /* An address as an addressee, written into `out`. Both forms of an IPv4 address give the same bytes. */

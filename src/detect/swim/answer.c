@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "base/time.h"
 #include "codec/addr.h"
+#include "codec/heartbeat.h"
 
 void br_answer_init(struct br_answer *a, struct br_core *core)
 {
@@ -92,14 +93,15 @@ static bool named_address(const struct source *source, const struct bruit_addr *
     return true;
 }
 
-/* The address to answer to, and the slot of the member that is there, or 0. */
+/* The address to answer to, and the slot of the member that is there, or else the id of the name that has asked. */
 static void find_asker(const struct br_core *core, const struct source *source, const struct bruit_addr *from,
-                       struct bruit_addr *to, uint32_t *slot)
+                       struct bruit_addr *to, uint32_t *slot, uint64_t *name_id)
 {
     uint32_t sender = source->node.size == 0 ? 0 : br_view_find_text(&core->view, source->node);
     if (!named_address(source, from, to) || (core->config.strict_relay && !is_at(core, sender, to)))
         *to = br_addr_unmapped(from);
     *slot = is_at(core, sender, to) ? sender : 0;
+    *name_id = *slot != 0 || source->node.size == 0 ? 0 : br_heartbeat_id(source->node);
 }
 
 /* ---- our own acks ---- */
@@ -110,7 +112,7 @@ enum bruit_drop br_answer_ping(struct br_answer *a, const struct br_ping *ping, 
         return refuse_ping(a, BRUIT_DROP_NOT_FOR_US);
     struct source source = {ping->source_addr, ping->source_port, ping->source_node};
     struct br_send send = {.kind = BR_SEND_ACK, .seq = ping->seq, .payload = true};
-    find_asker(a->core, &source, from, &send.to, &send.slot);
+    find_asker(a->core, &source, from, &send.to, &send.slot, &send.name_id);
     return owe(a, &send);
 }
 
@@ -175,7 +177,7 @@ enum bruit_drop br_answer_indirect(struct br_answer *a, const struct br_indirect
         .name = name,
         .nack = request->nack,
     };
-    find_asker(core, &source, from, &relay->to, &relay->their_slot);
+    find_asker(core, &source, from, &relay->to, &relay->their_slot, &relay->their_name_id);
     a->seq += BR_SEQ_STRIDE;
     return owe(a, &(struct br_send){
                       .kind = BR_SEND_RELAYED,
@@ -193,6 +195,7 @@ static void end_relay(struct br_answer *a, struct br_relay *relay, enum br_send_
     if (kind != BR_SEND_NONE)
         (void)owe(a, &(struct br_send){.kind = (uint8_t)kind,
                                        .to = relay->to,
+                                       .name_id = relay->their_name_id,
                                        .seq = relay->their_seq,
                                        .slot = relay->their_slot});
     drop_name(a, relay);

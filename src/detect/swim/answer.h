@@ -26,6 +26,7 @@
 /* One ping that we send for somebody else. */
 struct br_relay {
     bruit_time deadline;
+    uint64_t their_name_id; /* as in struct br_send */
     struct bruit_addr to; /* who asked */
     uint32_t seq;         /* ours */
     uint32_t their_seq;

@@ -1,7 +1,26 @@
 /* Seals and opens datagrams with the members' own key, and repairs the key when that fails. */
-#include "codec/addr.h"
+#include "codec/heartbeat.h"
 #include "codec/tls/envelope.h"
 #include "engine/tls/state.h"
+
+/* An answer goes to a source address, which its addressee may not know as its own. So the address comes last. */
+static uint8_t envelope_kind_of(const struct br_send *send)
+{
+    return send->slot != 0 ? BR_ENVELOPE_NAMED : send->name_id != 0 ? BR_ENVELOPE_NAME_ID : BR_ENVELOPE_ADDRESSED;
+}
+
+static struct bruit_bytes addressee_of(const struct br_core *core, uint8_t kind, const struct br_send *send,
+                                       uint8_t out[BR_ENVELOPE_ADDRESS_MAX])
+{
+    struct br_writer w;
+    if (kind == BR_ENVELOPE_NAMED)
+        return br_core_name(core, send->slot);
+    if (kind == BR_ENVELOPE_ADDRESSED)
+        return br_envelope_address(&send->to, out);
+    br_writer_init(&w, out, BR_ENVELOPE_ADDRESS_MAX);
+    br_write_u64(&w, send->name_id);
+    return br_writer_bytes(&w);
+}
 
 int br_tls_wrap(struct br_tls *tls, const struct br_send *send, uint8_t *buffer, size_t *size)
 {
@@ -10,36 +29,31 @@ int br_tls_wrap(struct br_tls *tls, const struct br_send *send, uint8_t *buffer,
     BR_ASSERT(tls->provider != NULL);
     br_keys_ensure(tls, 0);
     const struct br_datagram_key *key = br_keys_in_use(tls);
-    struct br_envelope envelope = {.kind = send->slot != 0 ? BR_ENVELOPE_NAMED : BR_ENVELOPE_ADDRESSED};
+    struct br_envelope envelope = {.kind = envelope_kind_of(send)};
     if (key == NULL || env->entropy(env->context, envelope.nonce, sizeof envelope.nonce) != 0)
         return BRUIT_EIO;
     envelope.key_id = key->id;
     envelope.age_ms = (uint32_t)(br_tls_now_ms(tls) - key->born_ms);
     memmove(buffer + BR_ENVELOPE_LEAD, buffer, *size);
-    int status = br_envelope_seal(
-        &envelope, tls->provider->cipher, key->prepared,
-        send->slot != 0 ? br_core_name(tls->core, send->slot) : br_envelope_address(&send->to, address), buffer, *size);
+    int status = br_envelope_seal(&envelope, tls->provider->cipher, key->prepared,
+                                  addressee_of(tls->core, envelope.kind, send, address), buffer, *size);
     *size += BR_ENVELOPE_OVERHEAD;
     return status;
 }
 
-/* Anybody can forge the source of a datagram, so we visit only known members, and few of them. */
+/*
+ * Anybody can forge the source of a datagram, so we visit only known members, and few of them. The search has a price
+ * too, but a small one: a revoked agent that goes on sending must not use up the visits.
+ */
 static void repair_key_with(struct br_tls *tls, const struct bruit_addr *from)
 {
-    const struct br_core *core = tls->core;
-    struct bruit_addr source = br_addr_unmapped(from);
-    br_token_bucket_fill(&tls->repairs, core->now);
-    if (tls->repairs.level <= 0)
+    br_token_bucket_fill(&tls->repairs, tls->core->now);
+    if (tls->repairs.level < BR_REPAIR_TOKENS)
         return;
-    br_token_bucket_take(&tls->repairs, 1);
-    for (uint32_t place = 0; place < core->view.count; place++) {
-        uint32_t slot = core->view.order[place];
-        struct bruit_addr addr = br_core_addr(core, slot);
-        if (slot != core->self && core->view.state[slot] != BRUIT_LEFT && br_addr_equal(&addr, &source)) {
-            br_tunnel_visit(tls, slot);
-            return;
-        }
-    }
+    uint32_t slot = br_engine_member_at(tls->engine, from);
+    br_token_bucket_take(&tls->repairs, slot != 0 ? BR_REPAIR_TOKENS : 1);
+    if (slot != 0)
+        br_tunnel_visit(tls, slot);
 }
 
 static const struct br_wire *drop_envelope(struct br_tls *tls, const struct bruit_addr *from, enum bruit_drop reason)
@@ -78,9 +92,10 @@ const struct br_wire *br_tls_unwrap(struct br_tls *tls, const struct bruit_addr 
         return tls->mode == BRUIT_TLS_REQUIRE ? drop_envelope(tls, from, BRUIT_DROP_NOT_SEALED) : &tls->engine->wire;
     if (br_buffer_reserve(opened, &core->alloc, packet->size) != 0)
         return NULL;
-    struct bruit_addr home = br_core_addr(core, core->self);
-    struct bruit_bytes us =
-        envelope.kind == BR_ENVELOPE_NAMED ? core->config.name : br_envelope_address(&home, address);
+    struct br_send to_us = {.to = br_core_addr(core, core->self),
+                            .name_id = envelope.kind == BR_ENVELOPE_NAME_ID ? br_heartbeat_id(core->config.name) : 0,
+                            .slot = core->self};
+    struct bruit_bytes us = addressee_of(core, envelope.kind, &to_us, address);
     bool is_known = false;
     (void)br_keys_in_use(tls); /* an urgent key may have ended the others */
     for (struct br_datagram_key *key = tls->keys; key < tls->keys + BR_TLS_KEYS_MAX; key++) {
@@ -95,6 +110,8 @@ const struct br_wire *br_tls_unwrap(struct br_tls *tls, const struct bruit_addr 
         repair_key_with(tls, from);
     /* Each revocation does this to the datagrams on their way, so the text must not be that of a wrong gossip key. */
     br_core_drop(core, BRUIT_DROP_UNDECRYPTABLE);
-    BR_TRACE(&core->tracer, packet_dropped, .from = *from, .reason = "no datagram key of TLS opens it");
+    BR_TRACE(&core->tracer, packet_dropped, .from = *from,
+             .reason = is_known ? "TLS has sealed it for another member or address, or it is damaged"
+                                : "no datagram key of TLS opens it");
     return NULL;
 }

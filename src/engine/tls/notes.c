@@ -472,17 +472,20 @@ static void ask_for_certificate(struct br_tls *tls, struct bruit_bytes name)
  * handshake that we began under our present notes makes it leave.
  *
  * Before the hello, the name is only that of the member whom we dialled. A thief may have answered at its address.
+ * So a certificate that admits any name, such as "*", counts only if the member has shown it before.
  */
 void br_notes_refuse_peer(struct br_tunnel *tunnel)
 {
     struct br_tls *tls = tunnel->tls;
     struct bruit_bytes name = br_buf_bytes(tunnel->name);
     if (tunnel->name != NULL && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, name)) {
+        bool is_named = !br_tls_pattern_admits(tls->pattern, tunnel->peer.names, br_bytes_text("*")) ||
+                        br_report_knows_peer(tunnel);
         if (is_shut_out_by_readmission(tls, name, &tunnel->peer))
             end_old_host(tls, name, &tunnel->addr);
-        else if (tunnel->stage == BR_TUNNEL_HELLO && tunnel->first_arrivals == tls->arrivals)
+        else if (is_named && tunnel->stage == BR_TUNNEL_HELLO && tunnel->first_arrivals == tls->arrivals)
             expel_member(tls, name);
-        else
+        else if (is_named)
             ask_for_certificate(tls, name);
     }
     br_opening_refuse(tunnel, BR_REFUSAL_REVOKED);

@@ -97,6 +97,16 @@ void br_report_note_peer(const struct br_tunnel *tunnel)
     seen[0] = peer;
 }
 
+bool br_report_knows_peer(const struct br_tunnel *tunnel)
+{
+    const struct br_tls *tls = tunnel->tls;
+    uint64_t name_hash = hash_peer_name(br_buf_bytes(tunnel->name));
+    for (const struct br_seen_peer *peer = tls->seen; peer < tls->seen + BR_TLS_SEEN_MAX; peer++)
+        if (peer->name_hash == name_hash && memcmp(peer->key, tunnel->peer.marks.data, sizeof peer->key) == 0)
+            return true;
+    return false;
+}
+
 static bool has_other_name(const struct br_tls *tls, uint64_t name_hash, const uint8_t *key)
 {
     for (const struct br_seen_peer *other = tls->seen; other < tls->seen + BR_TLS_SEEN_MAX; other++)

@@ -39,7 +39,8 @@ static struct br_tls *tls_of(struct bruit_engine *engine)
     br_rng_init(&tls->rng, core->config.seed, "tls");
     br_token_bucket_init(&tls->strangers, HANDSHAKES_A_SECOND, HANDSHAKES_AT_ONCE, core->now);
     tls->members = tls->strangers;
-    br_token_bucket_init(&tls->repairs, REPAIRS_A_SECOND, REPAIRS_A_SECOND, core->now);
+    uint64_t repair_tokens = (uint64_t)REPAIRS_A_SECOND * BR_REPAIR_TOKENS;
+    br_token_bucket_init(&tls->repairs, repair_tokens, repair_tokens, core->now);
     return engine->tls = tls;
 }
 
@@ -82,6 +83,15 @@ static void set_wrapping(struct br_tls *tls, bool wraps)
     br_broadcast_set_room(&engine->broadcast, br_packet_budget(&engine->wire, tls->core->config.packet_size_max));
 }
 
+/* Broadcasts that are queued from now on must still fit when the wrapping begins. */
+static void plan_wrapping(struct br_tls *tls)
+{
+    struct br_wire wire = tls->engine->wire;
+    wire.wrapping = BR_ENVELOPE_OVERHEAD;
+    tls->wrap_at = br_time_add(tls->core->now, FIRST_KEY_LEAD);
+    br_broadcast_set_room(&tls->engine->broadcast, br_packet_budget(&wire, tls->core->config.packet_size_max));
+}
+
 static void end_plain_streams(struct br_tls *tls)
 {
     struct bruit_engine *engine = tls->engine;
@@ -107,7 +117,7 @@ static void change_mode(struct br_tls *tls, enum bruit_tls_mode mode)
     tls->last_plain = tls->engine->streams.last;
     if (mode == BRUIT_TLS_SEND && tls->engine->wire.wrapping == 0 && has_peers) {
         br_keys_before_sending(tls);
-        tls->wrap_at = br_time_add(tls->core->now, FIRST_KEY_LEAD);
+        plan_wrapping(tls);
     } else {
         set_wrapping(tls, mode >= BRUIT_TLS_SEND);
     }

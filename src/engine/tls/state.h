@@ -21,6 +21,8 @@
 #include "engine/engine.h"
 
 #define BR_TLS_KEYS_MAX 8
+/* What a visit takes from `repairs`. A search that finds no member takes 1. */
+#define BR_REPAIR_TOKENS 64
 /* A member keeps the keys of so many peers. So about as many peers know its key, in a cluster of any size. */
 #define BR_TLS_SEEN_MAX 64
 
@@ -248,6 +250,8 @@ void br_tunnels_tick(struct br_tls *tls);
 void br_report_fini(struct br_tls *tls);
 /* Remembers the name and the certificate of a peer whose hello was welcome. */
 void br_report_note_peer(const struct br_tunnel *tunnel);
+/* Do we remember that a member of this name was admitted with this key? */
+bool br_report_knows_peer(const struct br_tunnel *tunnel);
 
 /* ---- opening.c ---- */
 
