@@ -38,6 +38,22 @@ def test_repeats_replace_each_other_in_whatever_order_the_keys_are_found(lab: An
 
 
 @discovery()
+def test_silence_before_a_revocation_is_waited_for_or_told(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    def queries() -> int:
+        return int(alpha.rpc().call("stats", has_answer=True)["serf"]["query_time"])
+    beta.pause()
+    with ThreadPoolExecutor() as pool:
+        before, revoking = queries(), pool.submit(alpha.revoke, root, "gamma")
+        becomes(lambda: queries() >= before + 2, True)
+        beta.resume()
+        same(revoking.result()["silent"], [])
+    beta.pause()
+    same(alpha.revoke(root, "-timeout=1ms", "gamma")["silent"], ["beta"])
+
+
+@discovery()
 def test_a_member_that_is_leaving_is_listed(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta = trusting_cluster(lab, root, 2)
@@ -253,6 +269,9 @@ def test_an_order_that_is_overruled_during_its_wait_is_incomplete(lab: Any) -> N
     crl = "-crl=" + write_file(lab, "empty.crl", root.run_ca("-gencrl").decode())
 
     def overrule(words: list[str], opposite: list[str]) -> None:
+        beta.kill()     # a new process: the suspicion from the last pause would run out during this one
+        beta.start()
+        await_cluster([alpha, beta])
         before = alpha.run("revoke", "-list")[1]
         beta.pause()
         with ThreadPoolExecutor() as pool:

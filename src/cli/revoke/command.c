@@ -1,12 +1,15 @@
 /* bruit revoke: shuts a member out of a cluster with TLS, lists who is out, and takes that back; see job.h. */
 #include "cli/revoke/job.h"
 
+#include "base/time.h"
 #include "codec/tls/pattern.h"
 
 #include <sys/stat.h>
 
 /* A healthy member answers at once. The one that is to be revoked must not delay it for long by its silence. */
 #define FIRST_SURVEY_TIME (400 * BRUIT_MILLISECOND)
+/* Lost datagrams and another revocation silence a member for a moment. One that stays silent delays the ban so long. */
+#define SURVEYS_TIME_MAX BRUIT_SECOND
 
 static const struct br_flag flags[] = {
     {"cert", BR_FLAG_TEXT, offsetof(struct options, cert_file), "path", NULL,
@@ -101,12 +104,33 @@ static int list_notes(struct br_revoke *job)
     return 0;
 }
 
+bool br_revoke_was_silent(const struct br_revoke *job, const struct br_reports *reports, struct bruit_bytes name)
+{
+    const struct br_member *member = reports->items == NULL ? NULL : br_members_find(&reports->members, name, NULL);
+    return member != NULL && br_member_is(member, "alive") && br_reports_find(reports, name) == NULL &&
+           !br_tls_names_equal(name, br_bytes_string(job->name));
+}
+
+static int survey_until_answered(struct br_revoke *job)
+{
+    struct br_reports *reports = &job->before;
+    bruit_time deadline = br_clock_now() + br_time_min(job->options->timeout, SURVEYS_TIME_MAX);
+    for (;;) {
+        int error = br_reports_gather(reports, &job->cli->session, job->member.marks.data, job->name,
+                                      FIRST_SURVEY_TIME);
+        bool is_any_silent = false;
+        for (size_t i = 0; error == 0 && !is_any_silent && i < reports->members.count; i++)
+            is_any_silent = br_revoke_was_silent(job, reports, reports->members.items[i].name);
+        if (!is_any_silent || br_clock_now() >= deadline)
+            return error;
+        br_clock_sleep(10 * BRUIT_MILLISECOND); /* a query may end at once */
+    }
+}
+
 /* A revocation goes ahead even if the agent cannot ask now. */
 static bool survey_before(struct br_revoke *job)
 {
-    struct br_session *session = &job->cli->session;
-    return br_reports_gather(&job->before, session, job->member.marks.data, job->name, FIRST_SURVEY_TIME) == 0 ||
-           session->state == BR_SESSION_OPEN;
+    return survey_until_answered(job) == 0 || job->cli->session.state == BR_SESSION_OPEN;
 }
 
 /* A ban ignores capitals, but members remember a key under the exact name. Returns whether the name has changed. */

@@ -123,6 +123,12 @@ static bool has_spared_key(const struct outcome *outcome, const struct br_member
     return !is_named(outcome->job, member) && had_key_among(outcome->job, member, &outcome->job->spared);
 }
 
+static bool was_silent_before(const struct outcome *outcome, const struct br_member *member)
+{
+    const struct br_revoke *job = outcome->job;
+    return job->crl.size == 0 && br_revoke_was_silent(job, &job->before, member->name);
+}
+
 static size_t count_members(const struct outcome *outcome, member_test *test)
 {
     size_t count = 0;
@@ -272,6 +278,10 @@ static bool tell_about_keys(const struct outcome *outcome)
                               "  If it is an administrator's: " BR_ADMIN_STAYS ".");
         return true;
     }
+    if (count_members(outcome, was_silent_before) > 0) {
+        br_cli_line(job->cli, "No member that has answered knows its key, so only the name is banned.");
+        return true;
+    }
     br_cli_line(job->cli, "Nobody knows its key, so the host can return under %s.\n  Give its certificate with -cert.",
                 is_open ? "any other name" : "another name that its certificate has");
     return true;
@@ -296,6 +306,9 @@ static bool tell_about_ban(const struct outcome *outcome)
     if (count_members(outcome, is_down) + count_members(outcome, has_left) > 0)
         br_cli_line(cli, "See that each absent member has -tls-mode=require before it returns.\n"
                          "  Below that it admits whoever has the gossip key, also once it knows of this.");
+    is_open |= list_members(outcome, was_silent_before, "silent", "Silent when asked for its keys: ",
+                            "\n  They may know another key of it, so repeat this. One that shares a banned key is\n"
+                            "  shut out: give it a certificate of its own, or -undo this.") > 0;
     is_open |= tell_about_keys(outcome) || outcome->job->is_administrator;
     br_revoke_tell_if_readmitted(outcome->job);
     if (outcome->job->is_administrator)

@@ -79,6 +79,8 @@ const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);
 
 /* command.c: asks the agent for its notes. `out` points into `bytes`. */
 bool br_revoke_fetch_notes(struct br_cli *cli, struct br_blob *bytes, struct br_reply *out);
+/* Was this member alive, and has not answered? The one that the command names does not count. */
+bool br_revoke_was_silent(const struct br_revoke *job, const struct br_reports *reports, struct bruit_bytes name);
 
 /* target.c: fills `member`. Whether it has the right name is judged later, when the spelling is known. */
 bool br_revoke_read_certificate(struct br_revoke *job);
