@@ -3,6 +3,7 @@ import os
 import re
 import resource
 import subprocess
+import time
 from base64 import b64decode
 from pathlib import Path
 from typing import Any
@@ -544,6 +545,12 @@ def test_what_ends_with_an_authority_is_announced(lab: Any) -> None:
     for signer in (old, new):
         alpha.revoke(signer, stolen, "delta")
         alpha.revoke(signer, "-readmit", "-cert=" + new.issue("delta").certificate, "delta")
+        same("delta: it is revoked only by" in alpha.run("doctor")[1], signer is old)
+    second = int(time.time())
+    until(lambda: int(time.time()) > second + 1, 5, "a new certificate has a later date")
+    later = "-cert=" + new.issue("delta").certificate
+    for signer in (old, new):
+        alpha.revoke(signer, "-readmit", later, "delta")
         same("delta: it is revoked only by" in alpha.run("doctor")[1], signer is old)
     alpha.says(0, "sign with the one that stays", "revoke", "-signer=" + old.certificate, "-undo", "gamma")
 

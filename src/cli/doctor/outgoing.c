@@ -59,10 +59,28 @@ static bool would_free(const struct outlook *outlook, struct br_reply note, cons
     return true;
 }
 
+/* A readmission also shuts out the certificates of its name from before its date. */
+static bool would_admit_older(const struct outlook *outlook, struct br_reply note)
+{
+    if (!br_reply_is(note, "State", "readmitted"))
+        return false;
+    for (size_t i = 0; i < outlook->notes.count; i++) {
+        struct br_reply other = outlook->notes.items[i];
+        if (!has_staying(outlook, br_reply_text(other, "Authority")) ||
+            !br_tls_names_equal(br_reply_text(other, "Name"), br_reply_text(note, "Name")))
+            continue;
+        bool is_as_late = br_reply_is(other, "State", "readmitted") &&
+                          br_reply_uint(other, "ValidFrom") >= br_reply_uint(note, "ValidFrom");
+        if (is_as_late || br_reply_is(other, "State", "revoked") || would_return(outlook, other))
+            return false;
+    }
+    return true;
+}
+
 static bool would_ban_end(const struct outlook *outlook, struct br_reply note)
 {
     struct bruit_bytes keys = br_reply_text(note, "Keys");
-    bool would_end = would_free(outlook, note, NULL);
+    bool would_end = would_free(outlook, note, NULL) || would_admit_older(outlook, note);
     for (size_t at = 0; at + BRUIT_TLS_MARK_SIZE <= keys.size; at += BRUIT_TLS_MARK_SIZE)
         would_end = would_end || would_free(outlook, note, keys.data + at);
     return would_end;
