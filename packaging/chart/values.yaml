@@ -48,7 +48,7 @@ storage:
   size: 1Gi
   className: ""
 
-# Keys of docs/reference/options.md. A change rolls the pods.
+# Keys of docs/reference/options.md. A change rolls the pods. Give sizes with a unit, such as 256MiB.
 settings:
   # The services of an agent keep their state for this long while its pod is replaced.
   service_grace: 2m

@@ -147,6 +147,21 @@ def test_an_agent_with_a_disk_stays_unready_while_its_seed_refuses_it(lab: Any) 
 
 
 @discovery()
+def test_an_agent_that_is_too_small_from_its_start_stops_a_rollout(lab: Any) -> None:
+    large = Node(lab)
+    same(run(large, "kv put", "large", "v" * 50000)[0], 0)
+    small = Node(lab, "small", flags=["-kv-memory=20kB"], join=large)
+    becomes(lambda: small.get("bruit/ready").json["Synced"], True)
+    ready = small.get("bruit/ready")
+    same((ready.status, "raise kv_memory" in ready.json.get("Why", "")), (503, True))
+    same(run(large, "kv delete", "large")[0], 0)
+    becomes(lambda: small.get("bruit/ready").status, 200)
+    same(run(large, "kv put", "large", "v" * 50000)[0], 0)
+    becomes(lambda: small.get("kv/large").status, 500)
+    same(small.get("bruit/ready").status, 200)
+
+
+@discovery()
 def test_an_agent_that_is_too_small_denies_no_service(lab: Any) -> None:
     large = Node(lab)
     large.register("web")

@@ -3,6 +3,7 @@
  *
  *     readiness               -> {Caveat: text, CutOff: bool, Synced: bool}; Why: text if a seed holds the sync back
  *     GET /v1/bruit/ready     the same without Caveat; status 503 until the agent is synced, and while it is shut out
+ *                             or has never had room for the cluster's keys
  */
 #include "agent/features/list.h"
 
@@ -11,6 +12,7 @@
 #include "agent/dns/feature.h"
 #include "agent/http/feature.h"
 #include "agent/http/server.h"
+#include "module/kv_hidden.h"
 #include "module/search.h"
 
 #include <bruit/service.h>
@@ -21,6 +23,8 @@
 
 /* Agents that -discover can find answer within a second. */
 #define DISCOVERY_TIME (3 * BRUIT_SECOND)
+
+#define TOO_SMALL "this agent has no room for all keys and services of its cluster: raise kv_memory, or delete keys"
 
 struct readiness {
     uv_timer_t retry_timer, discovery_timer;
@@ -53,12 +57,19 @@ bool br_readiness_is_shut_out(struct br_agent *agent)
     return !readiness->was_ready && !agent->options.start_empty && has_obstacle_for(agent, 0) && !is_in_majority(agent);
 }
 
+/* An update would go on to replace the agents that have all keys. A store that fills up later stays in service. */
+static bool is_too_small_to_begin(struct br_agent *agent)
+{
+    const struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    return !readiness->was_ready && br_kv_is_too_small(agent->engine);
+}
+
 static bool is_ready(struct br_agent *agent)
 {
     struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
     if (!br_agent_is_synced(agent))
         return false;
-    readiness->was_ready = !br_readiness_is_shut_out(agent);
+    readiness->was_ready = !br_readiness_is_shut_out(agent) && !is_too_small_to_begin(agent);
     return readiness->was_ready;
 }
 
@@ -81,7 +92,9 @@ static void on_readiness_event(struct br_agent *agent, const struct bruit_event 
     if (event->type != BRUIT_EVENT_KV_SYNCED)
         return;
     BR_LOG(agent, INFO, "Synced: reads are answered now");
-    if (!is_ready(agent) && has_obstacle_for(agent, BRUIT_SECOND)) /* an answered lookup lingers for a moment */
+    if (is_too_small_to_begin(agent))
+        BR_LOG(agent, WARN, "Not ready, because " TOO_SMALL);
+    else if (!is_ready(agent) && has_obstacle_for(agent, BRUIT_SECOND)) /* an answered lookup lingers for a moment */
         BR_LOG(agent, WARN, "Not ready, because this agent reaches no majority and %.*s",
                BR_PRINT_BYTES(br_search_obstacle(agent->engine).why));
     br_agent_start_timer(agent, &readiness->retry_timer, on_retry_timer, 0);
@@ -141,6 +154,8 @@ static void serve_readiness(struct br_http_request *request)
     br_json_bool(&request->json, "Synced", br_agent_is_synced(request->agent));
     if (bruit_kv_is_held_back(request->agent->engine, why, sizeof why))
         br_json_string(&request->json, "Why", why);
+    else if (is_too_small_to_begin(request->agent))
+        br_json_string(&request->json, "Why", TOO_SMALL);
     else if (request->status == 503 &&
              (br_agent_is_synced(request->agent) || br_search_obstacle(request->agent->engine).is_certain))
         br_json_text(&request->json, "Why", br_search_obstacle(request->agent->engine).why);
