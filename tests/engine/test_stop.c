@@ -125,6 +125,23 @@ static void test_heir_hands_over_in_its_turn(void **state)
     assert_int_equal(topics_of(w, 0).received, 1);
 }
 
+/* n0 and n1 know only of each other that they have the messages. The newcomer n3 has them too, but must be asked. */
+static void test_two_that_stop_together_ask_the_newcomer(void **state)
+{
+    struct world *w = *state;
+    assert_int_equal(leave(w, 2), 0);
+    assert_int_equal(publish(w, 0, 20000), 0);
+    assert_int_equal(publish(w, 1, 20000), 0);
+    world_run(w, S);
+    add_members(w, 1);
+    world_run(w, 3 * S);
+    assert_int_equal(topics_of(w, 3).received, 2);
+    begin(w, 0, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    begin(w, 1, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+    assert_int_equal(await_end(w, 0, 2 * S), 0);
+    assert_int_equal(await_end(w, 1, 2 * S), 0);
+}
+
 static void test_heir_that_is_cut_off_says_what_stays_behind(void **state)
 {
     struct world *w = *state;
@@ -1083,6 +1100,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_idle_member_stops_at_once_and_accepts_nothing),
         TEST(test_heir_hands_over_in_its_turn),
+        TEST(test_two_that_stop_together_ask_the_newcomer),
         TEST(test_heir_that_is_cut_off_says_what_stays_behind),
         TEST(test_heir_that_takes_nothing_gives_way),
         TEST(test_write_that_nobody_has_does_not_hold_up_a_stop),

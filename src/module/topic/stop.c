@@ -93,6 +93,18 @@ static void tell_neighbours(struct br_topic *t, struct br_topic_feed *feed)
     }
 }
 
+/*
+ * A neighbour does not tell us unasked that it has caught up with us. We spare the question while one is known to have
+ * the feed, but that one may turn out to stop too, or go. Once is enough, because each new session asks anyway.
+ */
+static void seek_heir(struct br_topic *t, struct br_topic_feed *feed)
+{
+    if (feed->has_sought_heir || !br_topic_may_lack_heir(t, feed))
+        return;
+    feed->has_sought_heir = true;
+    tell_neighbours(t, feed);
+}
+
 void br_topic_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_topic *t = self;
@@ -110,8 +122,7 @@ void br_topic_on_stop(void *self, enum bruit_stop_kind kind)
             feed->kept.count > 0 && (!is_feed_settled(t, feed) || br_topic_now(t) < t->relied_until);
         if (is_recent || (feed->held < feed->head && (feed->is_own || feed->kept.count > 0)))
             feed->owed = feed->head;
-        if (br_topic_may_lack_heir(t, feed))
-            tell_neighbours(t, feed);
+        seek_heir(t, feed);
         if (feed->parent != BR_TOPIC_NO_PARENT)
             br_topic_adopt(t, feed, BR_TOPIC_NO_PARENT);
     }
@@ -253,6 +264,7 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
             if (feed->is_last_told)
                 tell_neighbours(t, feed);
         }
+        seek_heir(t, feed);
         bool needs_heir = feed->head > 0 && may_be_unspread(t, feed->born, may_anybody_stay, out);
         if (feed->owed == 0 && !needs_heir)
             continue;
