@@ -109,9 +109,8 @@ class Load:
         until(lambda: not self.missing_writes(at), PATIENCE_SECONDS,
               lambda: f"{at} has the writes of {self.name}, but lacks {self.missing_writes(at)}")
 
-    def check_messages(self, at: Member, allows_gaps: bool) -> int:
-        """Returns how many are in gaps."""
-        number = lost = 0
+    def check_messages(self, at: Member) -> None:
+        number = 0
         with contextlib.closing(at.open()[0]) as rpc:
             rpc.call("topic-subscribe", {"Prefix": self.name, "Replay": True})
             while number < len(self.messages):
@@ -119,11 +118,10 @@ class Load:
                     record = (rpc.read(), rpc.read())[1]
                 except TimeoutError:
                     raise Failure(f"{at} has {number} of {len(self.messages)} messages of {self.name}") from None
-                is_right = allows_gaps if record["Gap"] else as_bytes(record["Payload"]) == self.messages[number]
+                is_right = not record["Gap"] and as_bytes(record["Payload"]) == self.messages[number]
                 if record["Number"] != number + 1 or not is_right:
                     raise Failure(f"{at} reads {record!r:.300} after message {number} of {self.name}")
-                number, lost = number + (record["Lost"] or 1), lost + record["Lost"]
-        return lost
+                number += 1
 
     def check_answers(self) -> None:
         if missing := [question for question, answer in self.answers.items() if self.received.get(question) != answer]:
@@ -214,14 +212,14 @@ class Trial:
         """The stopped agents are still down, so their disks hide no loss."""
         victims = [load.agent for load in loads]
         for load, has_reported in zip(loads, reports, strict=True):
-            self.counts["stops that report a rest while others stay"] += has_reported
+            if has_reported:  # each backlog fits the link
+                raise Failure(f"{load.agent} reports a rest, although others stay")
             for agent in self.cluster.agents:
                 if agent not in victims:
-                    self.counts["messages in gaps"] += load.check_messages(agent, has_reported)
-                if agent not in victims and not has_reported:
+                    load.check_messages(agent)
                     load.check_writes(agent)
             # An asker that stops too no longer waits for its answer.
-            if not has_reported and len(victims) == 1:
+            if len(victims) == 1:
                 load.check_answers()
                 self.counts["answers checked"] += len(load.answers)
             self.counts["messages checked"] += len(load.messages)
@@ -260,9 +258,6 @@ def main() -> int:
         trial = Trial(cluster, options.seed)
         for number in range(options.first, options.first + options.rounds):
             trial.play(number)
-        # The links could carry each backlog, so an agent that always reported a rest would not be right either.
-        if trial.counts["stops that report a rest while others stay"] > options.rounds // 10:
-            raise Failure(f"too many stops report a rest: {dict(trial.counts)}")
     except Failure as failure:
         print(f"FAILED: {failure}\nThe logs and files of the agents are in {folder}")
         return 1
