@@ -215,6 +215,19 @@ def test_a_readmission_takes_the_certificate_of_another_member_only_with_shared(
 
 
 @discovery()
+def test_a_shared_key_that_is_banned_already_is_not_called_free(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, shared = Peer(lab, "alpha", [root], root.issue("any"), tls_name="any.test"), root.issue("any")
+    beta, gamma = (Peer(lab, name, [root], shared, alpha, tls_name="any.test") for name in ("beta", "gamma"))
+    await_cluster([alpha, beta, gamma])
+    gamma.show(root.issue("any"))
+    gamma.reload()
+    alpha.revoke(root, "-shared", "beta")
+    await_cluster([alpha, gamma])
+    assert "not banned" not in alpha.run("revoke", "-signer=" + root.certificate, "gamma")[1]
+
+
+@discovery()
 def test_members_tell_that_a_certificate_is_also_an_administrators(lab: Any) -> None:
     root = Pair(lab)
     [alpha] = trusting_cluster(lab, root, 1)

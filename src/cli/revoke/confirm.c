@@ -244,6 +244,16 @@ static size_t count_missing(const struct outcome *outcome)
     return count_members(outcome, is_unconfirmed) + count_members(outcome, is_down) + count_members(outcome, has_left);
 }
 
+/* Returns the last of the keys that no earlier note bans, or NULL. */
+static const uint8_t *find_unbanned(const struct br_revoke *job, const struct br_blob *keys)
+{
+    const uint8_t *unbanned = NULL;
+    for (size_t at = 0; at < keys->size; at += BRUIT_TLS_MARK_SIZE)
+        if (!br_revoke_is_key_banned(job, keys->data + at))
+            unbanned = keys->data + at;
+    return unbanned;
+}
+
 /* Returns whether the host may still have a key that admits it. */
 static bool tell_about_keys(const struct outcome *outcome)
 {
@@ -251,17 +261,15 @@ static bool tell_about_keys(const struct outcome *outcome)
     static const char shared_advice[] =
         "\n  That key is not banned, so the host can return under another name. Give them\n"
         "  certificates of their own and repeat this with -shared, which bans all who have it.";
+    const uint8_t *spared = find_unbanned(job, &job->spared), *unbanned = find_unbanned(job, &job->reported);
     if (list_members(outcome, has_spared_key, "shares_key", "Its key is also that of: ", shared_advice) == 0 &&
-        job->spared.size > 0)
-        br_cli_line(job->cli, "Its key has also been seen under other names.%s", shared_advice);
+        spared != NULL)
+        br_cli_line(job->cli, "Its key %s has also been seen under other names.%s", BR_MARK_TEXT(spared),
+                    shared_advice);
     if (job->keys.size > 0 && count_missing(outcome) > 0)
         br_cli_line(job->cli, "A member that has not confirmed is shut out too if it has a banned key.\n"
                               "  The others may not know its key: they forget keys at a restart.");
     bool is_open = admits_any_name(br_reply_text(job->state, "Pattern"));
-    const uint8_t *unbanned = NULL;
-    for (size_t at = 0; at < job->reported.size; at += BRUIT_TLS_MARK_SIZE)
-        if (!br_revoke_is_key_banned(job, job->reported.data + at))
-            unbanned = job->reported.data + at;
     if (unbanned != NULL)
         br_cli_line(job->cli, "Members have also seen it with the key %s, which is not banned.\n"
                               "  To ban all that they have seen, repeat this without -cert.",
@@ -271,7 +279,7 @@ static bool tell_about_keys(const struct outcome *outcome)
         br_cli_line(job->cli, "Members may have seen it with more keys than they can report at once.\n"
                               "  Repeat this to ban those too.");
     if (job->crl.size > 0 || job->keys.size + job->spared.size > 0)
-        return job->spared.size > 0 || unbanned != NULL || has_more;
+        return spared != NULL || unbanned != NULL || has_more;
     if (br_members_find(&outcome->after.members, br_bytes_string(job->name), NULL) == NULL) {
         br_cli_line(job->cli, "No member has this name, and nobody knows a key of it.\n"
                               "  Check the spelling. To ban a key too, give its certificate with -cert.\n"
