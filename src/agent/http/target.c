@@ -117,7 +117,7 @@ void br_http_redirect_to_clean_path(struct br_http_request *request)
     if (url.size == 0 || at[-1] == '/')
         br_blob_text(&url, "/");
     for (size_t i = 0; ++at < path + target->size; i++, at += strlen(at))
-        encode_part(&url, i == 0 ? '?' : i % 2 == 1 ? '=' : '&', at, strlen(at));
+        encode_part(&url, (char)(i == 0 ? '?' : i % 2 == 1 ? '=' : '&'), at, strlen(at));
     br_http_add_header(request, "Location", "%s", br_blob_string(&url));
     request->status = 301;
     br_http_static(request, BR_HTTP_TEXT, br_bytes_string("Moved Permanently"));
