@@ -119,12 +119,15 @@ int br_interface_has_flag(const struct br_interface *interface, const char *flag
     return BRUIT_EINVAL;
 }
 
-int br_interface_is_of_rfc(const struct br_interface *interface, const char *number)
+int br_interface_is_of_rfc(const struct br_interface *interface, const char *number, bool is_plain)
 {
     static const char *const rfcs[][2] = {
         {"1918", RFC_1918},        {"3927", "169.254.0.0/16"},          {"4193", "fc00::/7"},
         {"6598", "100.64.0.0/10"}, {"6890", SPECIAL " " NOT_FORWARDED},
     };
+    /* Consul reads the RFC's 2001::/23 as a /16, so it takes many public addresses for private ones. */
+    if (!is_plain && strcmp(number, "6890") == 0 && is_in_any(interface, "2001::/16"))
+        return 1;
     for (size_t i = 0; i < sizeof rfcs / sizeof rfcs[0]; i++)
         if (strcmp(rfcs[i][0], number) == 0)
             return is_in_any(interface, rfcs[i][1]);

@@ -35,6 +35,6 @@ int br_interface_is_in(const struct br_interface *interface, const char *network
 int br_interface_has_flag(const struct br_interface *interface, const char *flag);
 
 /* Returns 1 or 0 for an RFC such as "1918"; BRUIT_EINVAL for one that is not known here. */
-int br_interface_is_of_rfc(const struct br_interface *interface, const char *number);
+int br_interface_is_of_rfc(const struct br_interface *interface, const char *number, bool is_plain);
 
 #endif

@@ -51,7 +51,7 @@ static int matches_choice(const struct br_pipeline *pipeline, const struct br_in
     if (br_word_is_one_of(selector, "flag|flags"))
         return br_interface_has_flag(interface, choice);
     if (br_word_is_one_of(selector, "rfc|rfcs"))
-        return br_interface_is_of_rfc(interface, choice);
+        return br_interface_is_of_rfc(interface, choice, pipeline->is_plain);
     if (strcmp(selector, "network") == 0)
         return matches_network(pipeline, interface, choice);
     if (strcmp(selector, "size") == 0) {
@@ -173,7 +173,7 @@ static int filter_list(struct br_pipeline *pipeline, const struct template_step 
 
 #define NO_ORDER INT32_MIN
 
-static int compare_by(const struct br_interface *a, const struct br_interface *b, const char *key)
+static int compare_by(const struct br_interface *a, const struct br_interface *b, const char *key, bool is_plain)
 {
     if (strcmp(key, "default") == 0)
         return b->is_default - a->is_default;
@@ -182,16 +182,17 @@ static int compare_by(const struct br_interface *a, const struct br_interface *b
     if (strcmp(key, "size") == 0) /* the larger network first */
         return a->addr.size != b->addr.size ? 0 : (int)a->prefix - (int)b->prefix;
     if (strcmp(key, "private") == 0 && a->addr.size != b->addr.size) /* Consul then looks at `a` only */
-        return -br_interface_is_of_rfc(a, "6890");
+        return -br_interface_is_of_rfc(a, "6890", is_plain);
     if (strcmp(key, "private") == 0)
-        return br_interface_is_of_rfc(b, "6890") - br_interface_is_of_rfc(a, "6890");
+        return br_interface_is_of_rfc(b, "6890", is_plain) - br_interface_is_of_rfc(a, "6890", is_plain);
     if (strcmp(key, "address") == 0)
         return a->addr.size != b->addr.size ? 0 : memcmp(a->addr.ip, b->addr.ip, a->addr.size);
     return strcmp(key, "name") == 0 ? strcmp(a->name, b->name) : NO_ORDER;
 }
 
 /* `keys` is like "default,-size". Returns NO_ORDER if any of them is unknown. */
-static int compare_interfaces(const struct br_interface *a, const struct br_interface *b, const char *keys)
+static int compare_interfaces(const struct br_interface *a, const struct br_interface *b, const char *keys,
+                              bool is_plain)
 {
     char text[STEP_WORD_MAX];
     int first = 0;
@@ -199,7 +200,7 @@ static int compare_interfaces(const struct br_interface *a, const struct br_inte
     for (char *rest = text; rest != NULL;) {
         char *key = strsep(&rest, ",");
         key += strspn(key, " ");
-        int order = compare_by(a, b, key + (*key == '-' || *key == '+'));
+        int order = compare_by(a, b, key + (*key == '-' || *key == '+'), is_plain);
         if (order == NO_ORDER)
             return order;
         first = first != 0 ? first : *key == '-' ? -order : order;
@@ -215,13 +216,13 @@ static int sort_list(struct br_pipeline *pipeline, const struct template_step *s
 {
     static const struct br_interface sample = {.addr.size = 4};
     struct br_interface *items = pipeline->list.items;
-    if (compare_interfaces(&sample, &sample, step->words[1]) == NO_ORDER)
+    if (compare_interfaces(&sample, &sample, step->words[1], pipeline->is_plain) == NO_ORDER)
         return br_why(pipeline->why, BRUIT_EINVAL,
                       "cannot sort by \"%s\": write default, type, size, private, address or name",
                       step->words[1]);
     for (size_t i = 6; pipeline->list.count <= 12 && i < pipeline->list.count; i++) {
         struct br_interface moved = items[i];
-        if (compare_interfaces(&moved, &items[i - 6], step->words[1]) < 0) {
+        if (compare_interfaces(&moved, &items[i - 6], step->words[1], pipeline->is_plain) < 0) {
             items[i] = items[i - 6];
             items[i - 6] = moved;
         }
@@ -229,7 +230,8 @@ static int sort_list(struct br_pipeline *pipeline, const struct template_step *s
     for (size_t i = 1; i < pipeline->list.count; i++) {
         struct br_interface moved = items[i];
         size_t place = i;
-        for (; place > 0 && compare_interfaces(&moved, &items[place - 1], step->words[1]) < 0; place--)
+        for (; place > 0 && compare_interfaces(&moved, &items[place - 1], step->words[1],
+                                               pipeline->is_plain) < 0; place--)
             items[place] = items[place - 1];
         items[place] = moved;
     }

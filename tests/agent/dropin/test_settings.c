@@ -422,6 +422,20 @@ static void test_templates_choose_among_interfaces(void **state)
     br_blob_release(&plain);
 }
 
+static void test_templates_take_all_of_2001_for_private_as_consul_does(void **state)
+{
+    struct br_interface item = {"eth0", {.ip = {0x20, 0x01, 0x41, 0xd0, [15] = 5}, .size = 16}, 64, IFF_UP, true};
+    static const char text[] = "{{GetPrivateIP}}/{{GetPublicIP}}";
+    struct br_blob out = BR_BLOB_EMPTY, plain = BR_BLOB_EMPTY;
+    (void)state;
+    assert_int_equal(br_template_expand(text, &(struct br_interfaces){&item, 1}, &out, why), 0);
+    assert_string_equal(br_blob_string(&out), "2001:41d0::5/");
+    assert_int_equal(br_template_expand_plainly(text, &(struct br_interfaces){&item, 1}, &plain, why), 0);
+    assert_string_equal(br_blob_string(&plain), "/2001:41d0::5");
+    br_blob_release(&out);
+    br_blob_release(&plain);
+}
+
 /* ------------------------------------------------------------------ the table and its page */
 
 static void test_no_row_hides_another(void **state)
@@ -506,6 +520,7 @@ int main(int argc, char **argv)
         TEST(test_a_watch_becomes_a_route_and_a_command),
         TEST(test_serfs_agent_points_to_consuls),
         TEST(test_templates_choose_among_interfaces),
+        TEST(test_templates_take_all_of_2001_for_private_as_consul_does),
         TEST(test_no_row_hides_another),
         TEST(test_page_ends_with_the_table),
     };
