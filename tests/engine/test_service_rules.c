@@ -155,6 +155,21 @@ static void test_a_removal_or_a_leave_does_not_wait_for_the_end_of_a_hold(void *
     assert_false(lists(1, "n1", "b"));
 }
 
+static void test_a_full_store_takes_a_service_again_after_a_restart(void **state)
+{
+    (void)state;
+    begin(3, BRUIT_WATCH_ON);
+    put(1, "a");
+    world_run(w, S);
+    restart_with_hold(1);
+    assert_int_equal(bruit_kv_set_limits(w->nodes[1].engine, 1, 1), 0);
+    put(1, "a");
+    assert_int_equal(try_to_put(1, "b", BRUIT_HEALTH_PASSING), BRUIT_EFULL);
+    assert_int_equal(bruit_service_hold(w->nodes[1].engine, 0, w->now), 0);
+    world_run(w, 5 * S);
+    assert_int_equal(count_passing(), 1);
+}
+
 static void test_each_call_is_an_input(void **state)
 {
     struct bruit_service service = {.struct_size = sizeof service, .id = "a", .name = "web"};
@@ -296,6 +311,7 @@ int main(void)
         TEST(test_a_service_does_not_pass_if_the_checks_of_its_member_cannot_be_read),
         TEST(test_a_store_that_lacks_room_says_so_instead_of_a_count_and_tells_when_that_changes),
         TEST(test_a_removal_or_a_leave_does_not_wait_for_the_end_of_a_hold),
+        TEST(test_a_full_store_takes_a_service_again_after_a_restart),
         TEST(test_each_call_is_an_input),
         TEST(test_no_member_behind_a_cut_is_absent_before_the_cut_is_known),
         TEST(test_a_minority_that_fails_is_absent_and_no_cut_is_assumed),

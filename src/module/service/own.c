@@ -158,12 +158,21 @@ static int validate_own_service(const struct bruit_service *service)
     return (id_size == 0) == (name_size == 0) ? 0 : BRUIT_EINVAL;
 }
 
-/* Opens an empty place at `index` for `value`. A full store does not refuse the member's own record. */
+/* A full store refuses neither the member's own record, nor one that replaces the record of an earlier life. */
+static bool has_room_for_own(const struct br_services *services, const struct br_buf *value)
+{
+    struct br_service_key key;
+    br_service_key_make(&key, br_service_own_name(services), own_id(value));
+    return own_id(value)[0] == 0 || br_kv_reserved_count_values(services->kv, br_service_key_bytes(&key)) > 0 ||
+           br_kv_reserved_fits(services->kv, value->size);
+}
+
+/* Opens an empty place at `index` for `value`. */
 static int insert_own_place(struct br_services *services, uint32_t index, const struct br_buf *value)
 {
     const size_t item = sizeof(struct br_buf *);
     BR_ASSERT(index <= services->own_count);
-    if (own_id(value)[0] != 0 && !br_kv_reserved_fits(services->kv, value->size))
+    if (!has_room_for_own(services, value))
         return BRUIT_EFULL;
     if (services->own_count == services->own_capacity) {
         uint32_t capacity = 2 * services->own_capacity + 4;
