@@ -15,6 +15,8 @@ uint64_t br_kv_count_hidden(const struct bruit_engine *engine);
 uint64_t br_kv_count_returning(const struct bruit_engine *engine, struct bruit_bytes prefix);
 /* Has the store had no room for a write of others, which it still lacks? */
 bool br_kv_is_too_small(const struct bruit_engine *engine);
+/* Does it hold more than its limits allow? That takes a call of bruit_kv_set_limits(). */
+bool br_kv_is_overfull(const struct bruit_engine *engine);
 /* Do we reach at most half of the members, for however long? */
 bool br_kv_is_cut_off(const struct bruit_engine *engine);
 /* Is there a sign that peers have writes which we lack? Unlike BRUIT_KV_BEHIND, being ahead of them does not count. */

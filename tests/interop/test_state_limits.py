@@ -1,4 +1,6 @@
 """Replicated state at the limits that -kv-memory and -kv-rate set."""
+import contextlib
+import http.client
 import subprocess
 import tempfile
 
@@ -64,9 +66,13 @@ def test_a_small_container_lowers_the_limit_and_keeps_old_data(lab):
             put(agent, b"%d" % i, 60000)
         agent.kill()
         argv = agent.argv(None)
-        agent.argv = lambda join: IN_SMALL_CONTAINER + argv
+        agent.argv = lambda join: [*IN_SMALL_CONTAINER, *argv, f"-http-addr={agent.rpc_address[0]}:8500"]
         agent.start()
         code, out, err = lab.command("ours", "kv", "put", "-rpc-addr=" + agent.rpc_text, "k", "v")
         if stat(agent)["keys"] != 30 or code != 1 or "1048576 bytes" not in err:
             raise Failure(f"{stat(agent)['keys']} keys, and a write: {code}, {out + err!r}")
+        with contextlib.closing(http.client.HTTPConnection(agent.rpc_address[0], 8500, timeout=60)) as probe:
+            probe.request("GET", "/v1/bruit/ready")
+            if b"no room" not in (answer := probe.getresponse()).read() or answer.status != 503:
+                raise Failure("a rollout would go on")
         agent.kill()

@@ -61,7 +61,7 @@ bool br_readiness_is_shut_out(struct br_agent *agent)
 static bool is_too_small_to_begin(struct br_agent *agent)
 {
     const struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
-    return !readiness->was_ready && br_kv_is_too_small(agent->engine);
+    return !readiness->was_ready && (br_kv_is_too_small(agent->engine) || br_kv_is_overfull(agent->engine));
 }
 
 static bool is_ready(struct br_agent *agent)

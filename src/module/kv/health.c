@@ -112,6 +112,13 @@ bool br_kv_is_too_small(const struct bruit_engine *engine)
     return kv != NULL && br_kv_lacks_room(kv);
 }
 
+bool br_kv_is_overfull(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    return kv != NULL && (kv->store.live_keys > kv->store.limits.keys_max ||
+                          br_kv_store_live_bytes(&kv->store) > kv->store.limits.bytes_max);
+}
+
 void br_kv_health_review_room(struct br_kv *kv)
 {
     bool lacked_room = kv->health.lacks_room;
