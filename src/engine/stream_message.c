@@ -417,6 +417,8 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
         br_datacenter_adopt(engine, state);
     if (status == 0 && has_members && is_ours)
         br_name_answered(engine, &stream->peer, &stream->own);
+    if (status == 0 && stream->purpose == BR_STREAM_JOIN && engine->tls != NULL)
+        br_tls_joined(engine->tls, &stream->peer);
     if (is_ours)
         br_stream_end(engine, stream, status);
 }

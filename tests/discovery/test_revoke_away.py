@@ -381,6 +381,19 @@ def test_heartbeats_do_not_bring_back_a_member_that_is_revoked_at_accept(lab: An
 
 
 @discovery()
+def test_a_join_at_accept_brings_a_missed_undo(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2, tls_mode="accept")
+    alpha.revoke(root, "-cert=" + root.issue("gamma").certificate, "gamma")
+    becomes(lambda: states(beta), ["revoked"])
+    beta.kill()
+    alpha.revoke(root, "-timeout=1s", "-undo", "gamma")
+    becomes(alpha.alive, ["alpha"])
+    beta.start(join=alpha)
+    becomes(lambda: "undone" in states(beta), True)
+
+
+@discovery()
 def test_a_datagram_under_a_dropped_key_is_no_wrong_gossip_key_after_the_way_back(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta = trusting_cluster(lab, root, 2)

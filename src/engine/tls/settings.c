@@ -325,6 +325,21 @@ static void spread_key(struct br_tls *tls)
     }
 }
 
+/*
+ * At `accept` a join has no TLS, so it brings no notes, and ours may have been lifted while we were away. Without notes
+ * we spare the visit, which a peer without TLS would log.
+ */
+void br_tls_joined(struct br_tls *tls, const struct bruit_addr *peer)
+{
+    if (tls->mode != BRUIT_TLS_ACCEPT || tls->note_count == 0)
+        return;
+    uint32_t slot = br_engine_member_at(tls->engine, peer);
+    if (slot == 0 && br_pick(&tls->core->view, &tls->rng, 1, is_worth_a_visit, tls->core, &slot) == 0)
+        return;
+    if (!is_being_visited(tls, slot))
+        br_tunnel_visit(tls, slot);
+}
+
 /* One visit gives the notes to a member, and the hello of the next shows that it has them. */
 uint32_t br_tls_hand_over(struct br_tls *tls)
 {
