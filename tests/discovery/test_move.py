@@ -653,6 +653,27 @@ box$ {API}/agent/services | grep -o '"ID":"[a-z0-9-]*"'; cat data/bruit/local.ke
 
 
 @discovery()
+def test_only_a_start_that_counts_leaves_its_members_to_the_next(lab: Any) -> None:
+    """The first start meets the stand-in for a server of Consul. The second one serves, and meets another member."""
+    other = "bruit agent -bind=0.0.0.0:9301 -rpc-addr=127.0.0.1:9373 -join=127.0.0.1:8301"
+    recorded_site(lab).play(f"""
+box& consul {SERVER} > first
+box$ consul members > /dev/null && test -e pid && test ! -e data/bruit/take-over
+box$ {other} -node=theirs -tag role=consul -tag vsn_min=2 > theirs.log 2>&1 & \
+while test -e pid; do sleep 0.01; done; kill -9 $!; wait; grep -q theirs data/bruit/members.state
+box& consul {SERVER} > second
+box$ consul members > /dev/null && test -e pid && test ! -e data/bruit/take-over
+box$ {other} -node=friend > friend.log 2>&1 & \
+until consul members | grep -q friend; do sleep 0.01; done; kill -9 $!; wait
+box$ test ! -e data/bruit/take-over && kill "$(cat pid)"
+box$ test ! -e pid
+box& consul {SERVER} > third
+box$ consul members > /dev/null && grep -o 'theirs\\|friend' data/bruit/members.state | sort -u
+friend
+""")
+
+
+@discovery()
 def test_a_reload_that_admits_every_host_is_logged(lab: Any) -> None:
     Site(lab, lab.binaries["ours"]).play(f"""
 box$ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a -keyout key -out cert 2> made

@@ -4,9 +4,14 @@
  */
 #include "agent/features/list.h"
 
+#include "agent/config/why.h"
 #include "agent/disk/snapshot.h"
+#include "agent/dropin/takeover.h"
 #include "agent/metrics/feature.h"
 #include "module/remembered.h"
+
+#include <errno.h>
+#include <unistd.h>
 
 /*
  * The member clock also moves without events. Serf saves it every 500 ms; at rest we do so ten times less often. A
@@ -38,6 +43,9 @@ static int open_snapshot(struct br_agent *agent)
     if (path == NULL) {
         br_blob_printf(&snapshot->path, "%s/" FILE_NAME, options->data_dir);
         path = br_blob_string(&snapshot->path);
+        /* A failed first start in Consul's data_dir does not count, and the members that it met may be Consul's. */
+        if (options->consul != NULL && br_takeover_is_first(agent) && unlink(path) != 0 && errno != ENOENT)
+            return br_why_errno(agent->why, "remove", path);
     }
     int error = br_snapshot_open(&snapshot->file, path, options->rejoin, &agent->log, agent->why);
     if (error != 0)
