@@ -106,6 +106,7 @@ def test_preflight_tells_the_keys_of_programs_from_similar_ones(lab: Any) -> Non
         threading.Thread(target=server.serve_forever, daemon=True).start()
         for key, value, code in (("ci", '{"terraform_version":"1.5.0"}', 0), ("app", '{"current-hash":"a"}', 0),
                                  ("app/status", "up", 0), ("app/history", "[[1]]", 0),
+                                 ("game/highscore/lock", "", 0), ("core/lock", "", 2),
                                  ("prod", '{"version":4,"terraform_version":"1.5.0","serial":1}', 2),
                                  ("prod", '{"chunks":["prod/0"],"current-hash":"a"}', 2), ("vault/core/lock", "", 2),
                                  ("service/a/status", '{"optime":1}', 2), ("service/a/optime/leader", "1", 2),

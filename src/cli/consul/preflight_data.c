@@ -56,9 +56,13 @@ static void check_sessions(struct br_preflight *preflight, const json_t *entries
         "bruit has no sessions or locks. Give these programs etcd or their database for them.");
 }
 
-static bool ends_with(const char *text, const char *end)
+/* An `end` that begins with a word must be at the start of the key, or behind a slash. */
+static bool ends_with(const char *key, const char *end)
 {
-    return strlen(text) >= strlen(end) && strcmp(text + strlen(text) - strlen(end), end) == 0;
+    size_t key_size = strlen(key), end_size = strlen(end);
+    if (key_size < end_size || strcmp(key + key_size - end_size, end) != 0)
+        return false;
+    return end[0] == 0 || end[0] == '/' || key_size == end_size || key[key_size - end_size - 1] == '/';
 }
 
 static bool has_value_mark(const json_t *entry, const char *mark)
