@@ -257,6 +257,19 @@ def test_two_agents_with_the_same_wrong_key_stay_unready_and_take_the_right_one(
 
 
 @discovery()
+def test_two_empty_agents_with_the_same_wrong_key_take_the_right_one(lab: Any) -> None:
+    seed, volume = Node(lab, "seed", flags=["-encrypt=" + OLD]), Volume(lab, key_json=settings_of(NEW))
+    flags = ["-config-dir=" + volume.path, "-retry-join=" + seed.gossip_address, "-retry-interval=1s"]
+    first = Node(lab, "first", flags=flags)
+    nodes = [first, Node(lab, "second", flags=[*flags, "-retry-join=" + first.gossip_address])]
+    becomes(lambda: [len(node.members()) for node in nodes], [2, 2])
+    becomes(lambda: ["refuses it" in node.get("bruit/ready").json.get("Why", "") for node in nodes], [True] * 2)
+    volume.update(key_json=settings_of(OLD))
+    same([warnings_of_reload(node) for node in nodes], [""] * 2)
+    becomes(lambda: [node.get("bruit/ready").status for node in nodes], [200] * 2)
+
+
+@discovery()
 def test_one_seed_that_refuses_does_not_let_the_key_change_in_one_step(lab: Any) -> None:
     volume = Volume(lab, key_json=settings_of(OLD))
     first = Node(lab, "first", config={"encrypt_key": OLD})

@@ -266,8 +266,10 @@ static bool has_nobody_to_lose(struct br_agent *agent)
     struct bruit_status_counts counts;
     bruit_status_counts(agent->engine, &counts);
     bool has_obstacle = br_search_obstacle(agent->engine).is_certain;
+    /* Its company has the same wrong key. Empty newcomers know only each other, so they look like a majority. */
     if (bruit_member_alive_count(agent->engine) > 1)
-        return has_obstacle && br_readiness_is_shut_out(agent); /* its company has the same wrong key */
+        return has_obstacle && (br_readiness_is_shut_out(agent) ||
+                                bruit_kv_is_held_back(agent->engine, (char[BRUIT_KV_WHY_MAX]){0}, BRUIT_KV_WHY_MAX));
     return counts.failed == 0 || has_obstacle;
 }
 
