@@ -290,6 +290,15 @@ def test_nothing_that_counts_is_skipped_in_a_file(lab: Any) -> None:
 
 
 @discovery()
+def test_a_reload_does_not_open_a_cluster_that_requires_encryption(lab: Any) -> None:
+    [alpha] = trusting_cluster(lab, Pair(lab), 1, require_encryption=True)
+    for settings in ({}, {"encrypt_key": random_key(32)}):
+        alpha.write_settings(tls_mode="send", **settings)
+        alpha.says(1, "only after a restart" if settings else "first restart it with a gossip key", "reload")
+        same(alpha.tls()["mode"], "require")
+
+
+@discovery()
 def test_lost_settings_do_not_open_the_cluster_at_a_start(lab: Any) -> None:
     [alpha] = trusting_cluster(lab, Pair(lab), 1)
     alpha.kill()

@@ -129,6 +129,12 @@ int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, c
     enum bruit_tls_mode old_mode = trust->settings != NULL ? trust->settings->mode : BRUIT_TLS_OFF;
     if (old_mode == BRUIT_TLS_OFF && fresh->mode == BRUIT_TLS_OFF)
         return 0;
+    /* The running agent's key counts, because no reload switches encryption on. */
+    if (agent->options.require_encryption && fresh->mode != BRUIT_TLS_REQUIRE &&
+        bruit_key_get(agent->engine, 0).size == 0)
+        return br_why(why, BRUIT_EINVAL,
+                      "below require this agent would admit everybody, which -require-encryption forbids: first "
+                      "restart it with a gossip key");
     int error = fresh->is_mode_given ? 0 : check_implied_step(agent, old_mode, fresh->mode, why);
     if (error == 0 && trust->settings == NULL && (trust->settings = calloc(1, sizeof *trust->settings)) == NULL)
         error = br_why(why, BRUIT_ENOMEM, "out of memory");
