@@ -184,8 +184,29 @@ static void follow_force_leave(const struct br_run *run, struct ledger *ledger, 
         ledger->refuted_at[owner] = br_run_now(run);
 }
 
+/*
+ * "Until a majority has answered it after the failure, the 30 s also begin anew while its local health is at its
+ * worst".
+ */
+static bool guesses_cut(const struct br_run *run, uint32_t node)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    struct bruit_stats stats;
+    bool has_doubt = false;
+    if (!br_truth_runs(run, node))
+        return false;
+    bruit_stats_get(engine, &stats);
+    for (uint32_t owner = 0; stats.health > 0 && stats.health + 1 >= run->limits.awareness_max && owner < run->count;
+         owner++)
+        has_doubt |= !br_truth_runs(run, owner) && bruit_status_is_in_doubt(engine, bruit_sim_name(run->sim, owner));
+    return has_doubt;
+}
+
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
 {
+    for (uint32_t node = 0; node < run->count; node++)
+        if (guesses_cut(run, node))
+            ledger->guessed_cut_at[node] = br_run_now(run);
     for (uint32_t owner = 0; owner < run->count; owner++)
         follow_force_leave(run, ledger, owner);
     for (uint32_t owner = 0; owner < run->count; owner++)
@@ -257,7 +278,8 @@ static bruit_time knows_of_end_since(const struct br_run *run, const struct ledg
         return BRUIT_NEVER;
     bool has_seen_crash = br_truth_saw_end(run, node, owner) && !run->nodes[owner].has_announced;
     bool is_sure = truth->standing == BR_STANDING_MAJORITY;
-    bruit_time since = is_sure ? br_time_max(truth->standing_since, ledger->rejoined_at[node]) : BRUIT_NEVER;
+    bruit_time rejoined_at = br_time_max(ledger->rejoined_at[node], ledger->guessed_cut_at[node]);
+    bruit_time since = is_sure ? br_time_max(truth->standing_since, rejoined_at) : BRUIT_NEVER;
     return br_time_max(br_time_max(pair->lists_since, truth->sound_since), has_seen_crash ? 0 : since);
 }
 

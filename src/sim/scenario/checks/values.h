@@ -75,6 +75,7 @@ struct ledger {
     bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
     bruit_time name_unsure_at[BR_TRUTH_NODES_MAX]; /* when it last could not know that its name is its own */
     bruit_time rejoined_at[BR_TRUTH_NODES_MAX]; /* when it last said that it is no longer cut off */
+    bruit_time guessed_cut_at[BR_TRUTH_NODES_MAX]; /* when it last doubted a failure for its local health */
     bruit_time refuted_at[BR_TRUTH_NODES_MAX];  /* when most nodes had heard it refute a force-leave */
     bruit_time heard_out_at[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* by observer and subject: of a force-leave */
     /*
