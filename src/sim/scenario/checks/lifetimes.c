@@ -184,10 +184,7 @@ static void follow_force_leave(const struct br_run *run, struct ledger *ledger, 
         ledger->refuted_at[owner] = br_run_now(run);
 }
 
-/*
- * "Until a majority has answered it after the failure, the 30 s also begin anew while its local health is at its
- * worst".
- */
+/* Until a majority has answered, "the 30 s also begin anew while its local health" is at its worst. */
 static bool guesses_cut(const struct br_run *run, uint32_t node)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
