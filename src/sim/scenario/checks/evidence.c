@@ -26,7 +26,7 @@ struct cell {
 
 struct evidence {
     struct br_pairs *cells;
-    bool is_probed[]; /* by subject: somebody's probe of it failed, or somebody has recalled its end */
+    bool is_probed[]; /* by subject: a node has traced probe_failed or end_recalled about the subject */
 };
 
 static int begin(struct br_run *run, void **state)
