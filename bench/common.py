@@ -199,6 +199,11 @@ def figure(values):
             "each": values}
 
 
+def overlap(one, other):
+    """Whether the ranges of two figures meet. The difference of their medians may then be noise."""
+    return one["min"] <= other["max"] and other["min"] <= one["max"]
+
+
 def share(values):
     """As figure, without each: for the many agents of one cluster."""
     out = figure(values)

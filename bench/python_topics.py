@@ -157,6 +157,12 @@ def spread(values: list[float]) -> str:
     return f"{statistics.median(values):.1f} ({min(values):.1f}–{max(values):.1f})"
 
 
+def growth(beside_idle: list[list[float]], alone: list[list[float]]) -> str:
+    """Idle subscriptions cannot save CPU, so a factor below 1 is noise."""
+    more, less = (common.figure([sum(run) for run in runs]) for runs in (beside_idle, alone))
+    return f"{more['median'] / less['median']:.2f}" if more["min"] > less["max"] else "no more"
+
+
 def report(results: dict[tuple[str, int, str], list[list[float]]]) -> bool:
     """Prints the table. Returns whether bruit has met its targets."""
     medians = {case: statistics.median(map(sum, runs)) for case, runs in results.items()}
@@ -167,7 +173,7 @@ def report(results: dict[tuple[str, int, str], list[list[float]]]) -> bool:
         own = medians[mode, idle, system]
         cells = [mode, f"{idle:,}", system, spread([sum(run) for run in runs]), *parts[:3],
                  "" if system == "bruit" else f"{medians[mode, idle, 'bruit'] / own:.2f}",
-                 f"{own / medians[mode, 0, system]:.2f}" if idle else ""]
+                 growth(runs, results[mode, 0, system]) if idle else ""]
         print("| " + " | ".join(cells) + " |")
     is_cheapest = all(medians[mode, idle, "bruit"] <= cost for (mode, idle, _), cost in medians.items())
     return is_cheapest and all(medians[mode, IDLE, "bruit"] <= IDLE_RATIO_MAX * medians[mode, 0, "bruit"]

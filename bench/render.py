@@ -24,6 +24,7 @@ COMMITTED = os.path.join(common.HERE, "results.json")
 PAGE = os.path.join(ROOT, "docs", "reference", "performance.md")
 README = os.path.join(ROOT, "README.md")
 IN_SIMULATED_TIME = ("simulated", "simulated_topics")
+SCATTER_MAX = 10    # the median of runs that differ by more than this factor is a matter of luck
 NAMES = {"plain": "plain", "comp": "compressed", "sealed": "sealed", "comp+seal": "compressed and sealed",
          "nocomp": "compression off"}
 CASES = {"ping": "ping, answered", "known": "20 known members", "new": "20 new members"}
@@ -57,9 +58,14 @@ def pooled(figures):
 
 
 def ratio(ours, theirs):
-    """As `1/14` or `0.83`."""
-    if not ours or not theirs:
+    """Of two figures' medians, as `1/14` or `1.2`. Where their runs do not support one number, it says what they do."""
+    if not ours.get("median") or not theirs.get("median"):
         return "-"
+    if common.overlap(ours, theirs):
+        return "ranges overlap"
+    if any(figure["max"] > SCATTER_MAX * figure["min"] for figure in (ours, theirs)):
+        return "lower" if ours["median"] < theirs["median"] else "higher"
+    ours, theirs = ours["median"], theirs["median"]
     return "1/%s" % number(theirs / ours, 2) if ours < theirs else number(ours / theirs, 2)
 
 
@@ -115,11 +121,15 @@ def packets(results):
     for (case, variant), c in packet_cases(results).items():
         us, alone = c["us"], alone_of(results, case, variant)
         rows.append([CASES[case], NAMES[variant], "%.0f" % c["packet_bytes"], spread(us["memberlist"]),
-                     spread(us["bruit"]), spread(us["echo"]), spread(alone),
-                     ratio(us["bruit"]["median"], us["memberlist"]["median"]), us["bruit"]["n"]])
+                     spread(us["bruit"]), _echo(us), spread(alone),
+                     ratio(us["bruit"], us["memberlist"]), us["bruit"]["n"]])
     return table(["packet", "variant", "bytes", "memberlist, µs", "bruit, µs", "bare echo, µs", "engine alone, µs",
                   "bruit / memberlist", "n"], rows) \
         + _losses(results) + source(results, "packets", "alone")
+
+
+def _echo(us):
+    return "within bruit's range" if common.overlap(us["echo"], us["bruit"]) else spread(us["echo"])
 
 
 def _losses(results):
@@ -138,7 +148,7 @@ def agents(results):
         us = c["us"]
         if "serf agent" in us:
             rows.append([CASES[case], spread(us["serf agent"]), spread(us["bruit agent"]),
-                         ratio(us["bruit agent"]["median"], us["serf agent"]["median"]), us["bruit agent"]["n"]])
+                         ratio(us["bruit agent"], us["serf agent"]), us["bruit agent"]["n"]])
     return table(["packet", "serf agent, µs", "bruit agent, µs", "ratio", "n"], rows) + source(results, "packets")
 
 
@@ -166,7 +176,7 @@ def pushpull(results):
             alone = alone_of(results, "sync", c["variant"]) if what == "sync" else None
             rows.append([text, variant, spread(theirs[what]["both_s"], 1e3), spread(ours[what]["both_s"], 1e3),
                          spread(alone, 1e-3) if alone else "-",
-                         ratio(ours[what]["both_s"]["median"], theirs[what]["both_s"]["median"]),
+                         ratio(ours[what]["both_s"], theirs[what]["both_s"]),
                          "%s / %s" % (number(theirs[what]["wall_s"]["median"] * 1e3, 3),
                                       number(ours[what]["wall_s"]["median"] * 1e3, 3)),
                          ours[what]["both_s"]["n"]])
@@ -183,7 +193,7 @@ def kinds_of(results, name):
 def of_serfs(kind, ours, kinds, figure_of):
     """A median as a share of that of real Serf in the same run; "-" for Serf itself, and where it has none."""
     theirs = figure_of(kinds["serf"]) if kind != "serf" and "serf" in kinds else None
-    return ratio(ours["median"], theirs["median"]) if ours and theirs else "-"
+    return ratio(ours, theirs) if ours and theirs else "-"
 
 
 def converge(results):
@@ -276,7 +286,9 @@ def forming(results):
                "at_rest_after_complete_s": "then until rest, s",
                "kb_each_until_rest": "kB sent by each agent until then",
                "cpu_ms_each_until_rest": "its ms of CPU"}
-    rows = [[number(results[name][key]) for key in columns] for name in names]
+    # The traffic is sampled in windows, so a 0 only says that the first window was quiet already.
+    rows = [[number(results[name][key]) if results[name][key] else "too short to measure" for key in columns]
+            for name in names]
     return table(list(columns.values()), rows) + source(results, *names)
 
 
@@ -355,7 +367,11 @@ def _discovery_row(row):
     theirs, ours = row["consul"], row["bruit"]
     if isinstance(ours, str):
         return [row["what"], theirs, ours, "", 1]
-    return [row["what"], spread(theirs), spread(ours), ratio(ours["median"], theirs["median"]), ours["n"]]
+    return [row["what"], spread(theirs), spread(ours), ratio(ours, theirs), ours["n"]]
+
+
+def _is_all_zero(row):
+    return all(isinstance(row[kind], dict) and row[kind].get("max") == 0 for kind in ("consul", "bruit"))
 
 
 def discovery(results):
@@ -370,7 +386,7 @@ def _beside_consul(results, *parts):
     names = [name for name in parts if name in results]
     if not names:
         return "The comparison with Consul was not measured."
-    rows = [_discovery_row(row) for name in names for row in results[name]["rows"]]
+    rows = [_discovery_row(row) for name in names for row in results[name]["rows"] if not _is_all_zero(row)]
     return table(["what", "Consul 1.7.3", "bruit", "ratio", "n"], rows) + source(results, *names)
 
 

@@ -274,13 +274,15 @@ def measure_move(cluster: Cluster, rows: Rows) -> None:
 def print_table(count: int, rows: Rows) -> None:
     def cell(values: list[float]) -> str:
         spread = f" ({min(values):.3g} to {max(values):.3g})" if len(values) > 1 else ""
-        return f"{statistics.median(values):.4g}{spread}" if values else ""
+        return f"{statistics.median(values):.3g}{spread}" if values else ""
 
     print(f"| {count} agents | {KEY} | {TLS} | difference | ratio |\n|---|---|---|---|---|")
     for row, columns in rows.items():
         key, tls = columns.get(KEY, []), columns.get(TLS, [])
         compared = [statistics.median(each) for each in (key, tls) if each and "writes" not in row]
         against = f"{compared[1] - compared[0]:+.3g} | {compared[1] / compared[0]:.2f}" if len(compared) == 2 else "|"
+        if len(compared) == 2 and common.overlap(common.figure(key), common.figure(tls)):
+            against = "ranges overlap |"
         print(f"| {row} | {cell(key)} | {cell(tls)} | {against} |")
 
 
