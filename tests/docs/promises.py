@@ -7,6 +7,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/internals/promises.md"
 CONCEPTS = sorted(ROOT.glob("docs/concepts/*.md"))
+EXACT_RULES = [ROOT / f"docs/reference/{name}.md" for name in ("verdicts", "owned-values", "stop-reports")]
 ROW = re.compile(r"^\| \[.+?\]\((.+?)\) \| (.+) \| `(.+)` \| `(\w+)` \|$", re.MULTILINE)
 
 
@@ -67,7 +68,7 @@ class Promises(unittest.TestCase):
         self.assertEqual([words for words in bold + guarantees if plain(words).rstrip(".") not in listed], [])
 
     def test_checks_quote_their_exceptions_from_the_manual(self) -> None:
-        pages = [*CONCEPTS, *ROOT.glob("docs/operating/*.md")]
+        pages = [*CONCEPTS, *EXACT_RULES, *ROOT.glob("docs/operating/*.md")]
         manual = spoken(" ".join(path.read_text() for path in pages))
         sources = [*ROOT.glob("src/sim/scenario/checks/*"), ROOT / "src/sim/scenario/truth.c"]
         quotes = [(path.name, spoken(quote).rstrip(". ")) for path in sources
