@@ -3,8 +3,10 @@ import glob
 import http.server
 import json
 import os
+import re
 import threading
 import unittest.mock
+from pathlib import Path
 from typing import Any
 
 from harness import SECONDS, VECTORS, Node, discovery, folder, same, write_file
@@ -16,12 +18,28 @@ SERVER = "agent -server -bootstrap -data-dir=data -pid-file=pid -hcl='performanc
 API = "curl -s localhost:8500/v1"
 PUT = "curl -sf -o /dev/null -X PUT localhost:8500/v1"
 
+PAGE = (Path(__file__).resolve().parents[2] / "docs/operating/from-consul.md").read_text()
+
 OLD_KEY, NEW_KEY = "c2l4dGVlbiBieXRlcyBvaw==", "AAAAAAAAAAAAAAAAAAAAAA=="
 
 # Names, contents, modes and times of all that is Consul's.
 FINGERPRINT = "find data -mindepth 1 -path data/bruit -prune -o -printf '%p %m %T@\\n' -type f -exec cksum {} + | sort"
 VERDICT = ("bruit consul preflight %s > report; echo $?; "
            "grep -o '^BLOCKS *[a-z_]*\\|^[A-Za-z]* needs\\|^move:\\|^not yet:' report")
+
+
+def on_the_way_back(start: str) -> str:
+    """The command that begins with these words, in the manual's steps back to Consul."""
+    [command] = re.findall(f"`({re.escape(start)}[^`]*)`", PAGE.partition("### The way back")[2].partition("\n## ")[0])
+    return str(command)
+
+
+def check_report_of_the_page(report: str) -> None:
+    """Numbers vary, and the page leaves lines out."""
+    shown = PAGE.partition("$ bruit consul preflight /etc/consul.d\n")[2].partition("```")[0]
+    assert shown
+    printed = re.sub(r"\d+", "N", report).splitlines()
+    same([line for line in re.sub(r"\d+", "N", shown).splitlines() if line != "..." and line not in printed], [])
 
 
 def recorded_site(lab: Any) -> Site:
@@ -554,6 +572,9 @@ BLOCKS   sessions
 Patroni needs
 not yet:
 "shop-pg1" on the node db holds service/shop/
+""")
+    check_report_of_the_page(Path(site.root, "db/report").read_text())
+    site.play(f"""
 db$ touch stop
 db$ test ! -e stop && test ! -e pg/postmaster.pid
 db$ for id in $({API}/session/list | grep -o '[0-9a-f-]\\{{36\\}}'); do {PUT}/session/destroy/$id; done
@@ -562,7 +583,7 @@ db$ {VERDICT % ""}
 BLOCKS   locks
 Patroni needs
 not yet:
-db$ consul kv delete -recurse service/shop > /dev/null; {VERDICT % ""}
+db$ consul kv delete -recurse service/shop > /dev/null; {VERDICT % "/dev/null"}
 0
 move:
 """)
@@ -574,6 +595,7 @@ def test_a_cluster_moves_from_consul_and_back(lab: Any) -> None:
 old& consul {SERVER} -encrypt=c2l4dGVlbiBieXRlcyBvaw==
 old$ consul kv put -flags=7 a/b c && consul kv export > keys.json
 Success! Data written to: a/b
+old$ consul kv put a/deleted-since e > /dev/null
 old$ {PUT}/agent/service/register -d '{{"Name": "web", "Port": 80, "Check": {{"TTL": "1h"}}}}'
 old$ {PUT}/agent/check/pass/service:web && consul maint -enable -reason=moving
 Node maintenance is now enabled
@@ -593,10 +615,17 @@ moving
 []
 old$ consul maint -disable > /dev/null && {API}/health/service/web?passing | grep -o '"Port":80'
 "Port":80
-old$ consul kv put a/new d > /dev/null && bruit consul kv export > newer.json && kill "$(cat pid)"
+old$ bruit kv put a//odd f > /dev/null && bruit {on_the_way_back("consul kv export >")}
+old$ {on_the_way_back("grep -E")} | wc -l
+1
+old$ bruit kv delete a//odd > /dev/null && consul kv put a/new d > /dev/null
+old$ bruit {on_the_way_back("consul kv export >")} && ! {on_the_way_back("grep -E")} && kill "$(cat pid)"
 old$ test ! -e pid && {FINGERPRINT} | cmp - before
 old& consul {SERVER}
-old$ consul kv import @newer.json > /dev/null && bruit consul kv get -recurse a
+old$ consul kv get a/deleted-since
+e
+old$ {on_the_way_back("consul kv delete")} > /dev/null
+old$ {on_the_way_back("consul kv import")} > /dev/null && bruit consul kv get -recurse a
 a/b:c
 a/new:d
 """)

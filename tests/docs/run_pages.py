@@ -26,7 +26,7 @@ HERE = Path(__file__).resolve().parent
 PAGES = ["start.md", "operating/configure.md", "concepts/events-and-queries.md", "operating/troubleshooting.md",
          "operating/security.md", "operating/upgrade.md", "operating/certificates.md"]
 LONG_PAGES = ["operating/backup.md"]    # each leave of an agent takes seconds
-# This block shows a report about a real Consul, which tests/discovery/test_move.py has.
+# This block shows a report about a real Consul, with which tests/discovery/test_move.py compares it.
 PREFLIGHT = ("operating/from-consul.md", "Is it for your cluster?")
 # The PID namespace ends all agents with the test.
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
