@@ -9,6 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from hosts import Host, Network, run_shell
+from manual import only_block
 from rig.waiting import Skip, until
 
 SECONDS = 60
@@ -57,6 +58,38 @@ def encrypt(network: Network, agent: str) -> None:
     host = network.new_host()
     start_agent(host, agent)
     host.run("""bruit keys -list | grep -F "$(cut -d '"' -f 2 keyring)" """)
+
+
+def install_agent(host: Host, seeds: list[str]) -> None:
+    host.write("/etc/bruit/cluster.json", json.dumps({"retry_join": seeds}))
+    host.run("mkdir -p /var/lib/bruit; systemctl start bruit")
+
+
+@follows("security.md", "Begin the state anew")
+def begin_state_anew(network: Network, back_up: str, delete: str, start: str, restore: str) -> None:
+    hosts = [network.new_host() for _ in range(2)]
+    for host in hosts:
+        install_agent(host, [each.address for each in hosts])
+    hosts[0].run("bruit wait -members=2 -synced; bruit kv put -ack=2 kept yes\n" + back_up)
+    hosts[0].run("bruit kv put -ack=2 forged yes")
+    for step in delete, start:
+        for host in hosts:
+            host.run(step)
+    hosts[0].run(restore)
+    hosts[1].run("bruit kv get kept      # prints yes")
+    assert "forged" not in hosts[1].output_of("bruit kv list")
+
+
+@follows("backup.md", "Restore a data directory")
+def restore_lone_host(network: Network, restore: str) -> None:
+    """All disks are lost, and this host is the first to come back. It waits 30 s for its seed."""
+    host, seed = network.new_host(), network.new_host()
+    for each in seed, host:
+        install_agent(each, [seed.address])
+    host.run("bruit wait -members=2 -synced; bruit kv put colour green\n" +
+             only_block("operating/backup.md", "Copy a data directory"))
+    seed.run('kill -9 "$(cat "$HOST_ROOT/pid")"')
+    host.run(restore)
 
 
 @follows("certificates.md", "A new cluster")
