@@ -92,6 +92,11 @@ struct bruit_tls_provider {
 
     /* From now until the last listed certificate of the authority with this mark expires. May be NULL. */
     bruit_time (*authority_lasts)(void *context, const uint8_t mark[BRUIT_TLS_MARK_SIZE]);
+    /*
+     * After the handshake: would the present authorities admit the peer's chain too? If so, peer() describes it as they
+     * do from now on. The session stays usable either way. May be NULL if a chain depends only on its root's key.
+     */
+    bool (*verify_again)(void *session);
 };
 
 /* ------------------------------------------------------------------ the provider on OpenSSL: libbruit-openssl */

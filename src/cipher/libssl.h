@@ -76,6 +76,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void *, X509_STORE_CTX_get0_untrusted, (const void *))                                       \
     X(void *, X509_STORE_CTX_get0_param, (const void *))                                           \
     X(int, X509_VERIFY_PARAM_set1, (void *, const void *))                                         \
+    X(void, X509_VERIFY_PARAM_set_auth_level, (void *, int))                                       \
     X(void, X509_STORE_CTX_set0_trusted_stack, (void *, void *))                                   \
     X(int, X509_verify_cert, (void *))                                                             \
     X(void *, d2i_X509_CRL, (void *, const uint8_t **, long))                                      \
@@ -118,6 +119,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(int, SSL_has_pending, (const void *))                                                        \
     X(int, SSL_is_init_finished, (const void *))                                                   \
     X(long, SSL_get_verify_result, (const void *))                                                 \
+    X(void *, SSL_get_peer_cert_chain, (const void *))                                             \
     X(void *, SSL_get0_verified_chain, (const void *))
 
 #define BR_SSL_REASON_MASK 0x7fffffUL
@@ -150,6 +152,7 @@ struct br_ssl {
 #undef BR_SSL_MEMBER
     struct bruit_cipher cipher;
     struct br_ssl_files files;
+    uint64_t renewals; /* of `files` */
     void *transport;  /* the BIO_METHOD of sessions */
     void *epoch;      /* 1970, as an ASN1_TIME */
     uint8_t *serials; /* of the last CRL */
@@ -185,6 +188,8 @@ int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struc
 void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files);
 /* It verifies nothing. `roots`, or NULL, may extend the expiry. The caller frees out->names, also after false. */
 bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *roots, struct br_ssl_identity *out);
+/* Verifies the peer of a finished handshake by the present files. The caller frees out->names, also after false. */
+bool br_ssl_verify_peer(const struct br_ssl *ssl, const void *connection, bool is_dialler, struct br_ssl_identity *out);
 struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct br_ssl_identity *identity);
 bruit_time br_ssl_authority_lasts(void *context, const uint8_t mark[BRUIT_TLS_MARK_SIZE]);
 int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struct bruit_tls_crl *crl);

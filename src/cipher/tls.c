@@ -23,6 +23,8 @@ struct ssl_session {
     struct bruit_bytes input; /* what OpenSSL has not read yet; empty outside read_session() */
     struct br_ssl_identity peer;
     const char *failure;
+    uint64_t renewals; /* br_ssl.renewals of the files that verify the peer */
+    bool is_dialler;
     bool is_verified;
 };
 
@@ -148,6 +150,25 @@ static bool describe_peer(void *opaque, struct bruit_tls_identity *out)
     return session->is_verified;
 }
 
+/* The names are those of the same certificate. The old ones stay, because the engine points at them. */
+static bool verify_peer_again(void *opaque)
+{
+    struct ssl_session *session = opaque;
+    const struct br_ssl *ssl = session->ssl;
+    struct br_ssl_identity peer = {0};
+    BR_ASSERT(session->is_verified);
+    if (session->renewals == ssl->renewals)
+        return true;
+    bool is_good = br_ssl_verify_peer(ssl, session->connection, session->is_dialler, &peer);
+    ssl->CRYPTO_free(peer.names, "", 0);
+    if (!is_good)
+        return false;
+    peer.names = session->peer.names;
+    session->peer = peer;
+    session->renewals = ssl->renewals;
+    return true;
+}
+
 static const char *failure_of_session(void *opaque)
 {
     return ((const struct ssl_session *)opaque)->failure;
@@ -167,7 +188,8 @@ static void *open_ssl_session(void *context, bool is_dialler, bruit_tls_send_fn 
     struct ssl_session *session = ssl->CRYPTO_zalloc(sizeof *session, "", 0);
     if (session == NULL)
         return NULL;
-    *session = (struct ssl_session){.ssl = ssl, .send = send_bytes, .owner = owner};
+    *session = (struct ssl_session){
+        .ssl = ssl, .send = send_bytes, .owner = owner, .renewals = ssl->renewals, .is_dialler = is_dialler};
     session->connection = ssl->SSL_new(ssl->files.context);
     void *bio = session->connection == NULL ? NULL : ssl->BIO_new(ssl->transport);
     if (bio == NULL) {
@@ -302,7 +324,8 @@ int bruit_tls_openssl(struct bruit_tls_provider *out, const struct bruit_tls_pem
                                        .write = write_session,
                                        .peer = describe_peer,
                                        .failure = failure_of_session,
-                                       .authority_lasts = br_ssl_authority_lasts};
+                                       .authority_lasts = br_ssl_authority_lasts,
+                                       .verify_again = verify_peer_again};
     ssl->epoch = ssl->ASN1_TIME_set(NULL, 0);
     int error = ssl->epoch == NULL || !define_transport(ssl) ? BRUIT_ENOMEM : bruit_cipher_openssl(&ssl->cipher);
     if (error == 0)
@@ -326,6 +349,7 @@ int bruit_tls_openssl_renew(struct bruit_tls_provider *provider, const struct br
     br_ssl_free_files(ssl, error == 0 ? &old : &files);
     if (error != 0)
         ssl->files = old;
+    ssl->renewals += error == 0;
     return error;
 }
 

@@ -13,6 +13,7 @@ enum { CTRL_GROUPS = 92, CTRL_OLDEST = 123 };
 #define MODE_NO_AUTO_CHAIN 0x8
 #define MODE_RELEASE_BUFFERS 0x10
 #define VERIFY_BOTH_SIDES 3
+#define SECURITY_LEVEL 2
 #define TLS_1_3 0x304
 #define REASON_NO_START_LINE 108
 #define ERROR_ISSUER_SERIAL 31
@@ -243,7 +244,7 @@ static int verify_in_handshake(void *check, void *context)
 
 /* Verifies the first of `certificates` for a purpose. Returns 0, or an X509_V_ERR. */
 static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *files, void *certificates, int purpose,
-                        struct br_ssl_identity *out)
+                        int level, struct br_ssl_identity *out)
 {
     int error = 1;
     void *check = ssl->X509_STORE_CTX_new();
@@ -251,6 +252,7 @@ static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *fil
         ssl->X509_STORE_CTX_init(check, ssl->SSL_CTX_get_cert_store(files->context),
                                  ssl->OPENSSL_sk_value(certificates, 0), certificates) == 1 &&
         ssl->X509_STORE_CTX_set_purpose(check, purpose) == 1) {
+        ssl->X509_VERIFY_PARAM_set_auth_level(ssl->X509_STORE_CTX_get0_param(check), level);
         if (verify_member(ssl, files->roots, check))
             error = out != NULL && !br_ssl_identify(ssl, ssl->X509_STORE_CTX_get0_chain(check), files->roots, out);
         else if (ssl->X509_STORE_CTX_get_error(check) != 0)
@@ -258,6 +260,21 @@ static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *fil
     }
     ssl->X509_STORE_CTX_free(check);
     return error;
+}
+
+bool br_ssl_verify_peer(const struct br_ssl *ssl, const void *connection, bool is_dialler, struct br_ssl_identity *out)
+{
+    /* For an acceptor, `shown` lacks the peer's own certificate. */
+    void *shown = ssl->SSL_get_peer_cert_chain(connection), *chain = ssl->OPENSSL_sk_new_null();
+    void *leaf = ssl->OPENSSL_sk_value(ssl->SSL_get0_verified_chain(connection), 0);
+    bool is_good = chain != NULL && leaf != NULL && ssl->OPENSSL_sk_push(chain, leaf) > 0;
+    for (int i = 0; i < ssl->OPENSSL_sk_num(shown) && is_good; i++)
+        is_good = ssl->OPENSSL_sk_push(chain, ssl->OPENSSL_sk_value(shown, i)) > 0;
+    int purpose = is_dialler ? PURPOSE_SERVER : PURPOSE_CLIENT;
+    is_good = is_good && verify_chain(ssl, &ssl->files, chain, purpose, SECURITY_LEVEL, out) == 0;
+    ssl->OPENSSL_sk_free(chain);
+    ssl->ERR_clear_error();
+    return is_good;
 }
 
 /* ---- files ---- */
@@ -322,7 +339,7 @@ static bool set_up_context(struct br_ssl *ssl, void *context)
     (void)ssl->SSL_CTX_ctrl(context, CTRL_READ_AHEAD, 1, NULL);                                   /* return values, */
     (void)ssl->SSL_CTX_ctrl(context, CTRL_CACHE, 0, NULL);                                        /* not errors */
     (void)ssl->SSL_CTX_ctrl(context, CTRL_CERT_LIST, CHAIN_SIZE_MAX, NULL);
-    ssl->SSL_CTX_set_security_level(context, 2);
+    ssl->SSL_CTX_set_security_level(context, SECURITY_LEVEL);
     ssl->SSL_CTX_set_verify(context, VERIFY_BOTH_SIDES, NULL);
     ssl->SSL_CTX_set_cert_verify_callback(context, verify_in_handshake, ssl);
     ssl->SSL_CTX_set_verify_depth(context, BR_SSL_CHAIN_MAX - 2);
@@ -393,9 +410,9 @@ static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, v
         return "the file of our certificate has a second one that is no intermediate: keep only the current one";
     if (key == NULL)
         return "the file of our key has none in PEM, or one with a password";
-    int error = verify_chain(ssl, files, chain, PURPOSE_CLIENT, NULL);
+    int error = verify_chain(ssl, files, chain, PURPOSE_CLIENT, 0, NULL);
     if (error == 0)
-        error = verify_chain(ssl, files, chain, PURPOSE_SERVER, &files->self);
+        error = verify_chain(ssl, files, chain, PURPOSE_SERVER, 0, &files->self);
     if (error != 0)
         return br_ssl_verify_text(error, true);
     void *intermediates = ssl->OPENSSL_sk_new_null();

@@ -391,6 +391,25 @@ def test_an_intermediate_keeps_nobody_in_without_its_root(lab: Any) -> None:
     becomes(alpha.alive, ["alpha"], 2 * SECONDS)
 
 
+@discovery({"dropped": {"is_dropped": True}, "expired": {"is_dropped": False}})
+def test_a_member_that_needs_our_copy_of_its_intermediate_goes_with_that(lab: Any, is_dropped: bool) -> None:
+    root = Pair(lab)
+    middle = Pair(lab, root)
+    bare = middle.issue("beta")
+    replace(bare.certificate, bare.chain.removesuffix(middle.chain))
+    alpha = Peer(lab, "alpha", [root, middle], middle.issue("alpha"))
+    beta = Peer(lab, "beta", [root, middle], bare, alpha)
+    gamma = Peer(lab, "gamma", [root, middle], middle.issue("gamma"), alpha)
+    await_cluster([alpha, beta, gamma])
+    for peer in (alpha, gamma):
+        peer.trust(root, *([] if is_dropped else [middle.again(root, days=-1)]))
+        peer.reload()
+    alpha.logs("an authority that we no longer trust")
+    becomes(alpha.alive, ["alpha", "gamma"], 2 * SECONDS)
+    assert alpha.tls()["key_id"] != beta.tls()["key_id"]
+    same(alpha.log_since(0, "EventMemberFailed: gamma"), [])
+
+
 @discovery()
 def test_a_flood_of_handshakes_fails_no_member(lab: Any) -> None:
     """The client only repeats one hello, so it can ask for more than the agent can answer."""

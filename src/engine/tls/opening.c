@@ -67,16 +67,19 @@ static void send_tls_hello(struct br_tunnel *tunnel)
 
 /*
  * The provider has verified the chain with the authorities that we had when the handshake began. As in a handshake,
- * only its root counts: a listed intermediate admits nobody by itself.
+ * a listed intermediate admits nobody without its root, but a chain that lacks it needs our copy.
  */
 bool br_opening_refuse_stranger(struct br_tunnel *tunnel)
 {
     const struct br_tls *tls = tunnel->tls;
-    struct bruit_bytes authorities = tls->provider->authorities(tls->provider->context);
+    const struct bruit_tls_provider *provider = tls->provider;
+    bool is_verified = provider->verify_again == NULL ||
+                       (provider->verify_again(tunnel->session) && provider->peer(tunnel->session, &tunnel->peer));
+    struct bruit_bytes authorities = provider->authorities(provider->context);
     struct bruit_bytes name = br_buf_bytes(tunnel->stage > BR_TUNNEL_HELLO ? tunnel->name : NULL);
     struct bruit_bytes marks = tunnel->peer.marks;
     BR_ASSERT(marks.size >= BRUIT_TLS_MARK_SIZE);
-    bool is_trusted = br_marks_have(authorities, marks.data + marks.size - BRUIT_TLS_MARK_SIZE);
+    bool is_trusted = is_verified && br_marks_have(authorities, marks.data + marks.size - BRUIT_TLS_MARK_SIZE);
     if (is_trusted && br_tls_pattern_admits(tls->pattern, tunnel->peer.names, name))
         return false;
     br_opening_refuse(tunnel, is_trusted ? BR_REFUSAL_NAME : BR_REFUSAL_AUTHORITY);

@@ -141,13 +141,14 @@ static bool may_admit_fewer(const struct br_tls *tls, const struct bruit_tls_pro
     return tls->pattern.size > 0 && !br_bytes_equal(pattern, tls->pattern);
 }
 
-/* Those who are no longer admitted lose their connections now, and the key with the next one. */
-static void narrow_now(struct br_tls *tls)
+/* Ends the connections that a handshake would refuse now, and returns whether there were any. */
+static bool refuse_strangers(struct br_tls *tls)
 {
+    bool has_refused = false;
     for (uint32_t i = 0; i < tls->tunnel_count; i++)
         if (tls->tunnels[i]->stage >= BR_TUNNEL_HELLO && tls->tunnels[i]->stage != BR_TUNNEL_ENDING)
-            (void)br_opening_refuse_stranger(tls->tunnels[i]);
-    br_keys_after_narrowing(tls, tls->core->now);
+            has_refused |= br_opening_refuse_stranger(tls->tunnels[i]);
+    return has_refused;
 }
 
 /* New links bring the notes, if any member has them. */
@@ -195,8 +196,10 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
         tls->key_lifetime = options->key_lifetime != 0 ? options->key_lifetime : 3600 * BRUIT_SECOND;
         br_notes_review(tls);
         br_notes_settle(tls, arrivals);
+        /* Another certificate of the same authority may admit fewer too. Who is refused must also lose the key. */
+        is_narrowing |= is_outdating && refuse_strangers(tls);
         if (is_narrowing)
-            narrow_now(tls);
+            br_keys_after_narrowing(tls, engine->core.now);
         /* The key may name notes of a new authority that nobody has any more. Then no newcomer would take it. */
         else if (tls->newest != NULL && !br_notes_match(tls, br_buf_bytes(tls->newest->ledger), br_bytes(NULL, 0)))
             await_missing_notes(tls);
