@@ -25,9 +25,11 @@ static bool is_plain_at(const struct bruit_engine *engine, const struct br_strea
     return tls.mode >= mode && stream->reader.wire == &engine->wire;
 }
 
+/* In an answer, the offer says that we have notes. Only a peer that has made one itself gets it. */
 static bool owes_offer(const struct bruit_engine *engine, const struct br_stream *stream)
 {
-    return stream->purpose != BR_STREAM_THEIRS && is_plain_at(engine, stream, BRUIT_TLS_ACCEPT);
+    return (stream->purpose != BR_STREAM_THEIRS || (stream->has_offer && br_tls_has_notes(engine->tls))) &&
+           is_plain_at(engine, stream, BRUIT_TLS_ACCEPT);
 }
 
 static int send_with_offer(struct bruit_engine *engine, struct br_stream *stream, const struct br_wire *wire,
@@ -373,6 +375,8 @@ static void exchange_part(struct bruit_engine *engine, struct br_stream *stream,
     }
     if (status == 0 && stream->sums == NULL && sums.size == (size_t)stream->sum_count * BR_SUM_SIZE)
         br_exchange_follow_up(engine, stream->index, sums);
+    if (status == 0 && engine->tls != NULL)
+        br_tls_synced(engine->tls, &stream->peer, false, stream->has_offer);
     br_stream_end(engine, stream, status);
 }
 
@@ -417,8 +421,8 @@ static void exchange_state(struct bruit_engine *engine, struct br_stream *stream
         br_datacenter_adopt(engine, state);
     if (status == 0 && has_members && is_ours)
         br_name_answered(engine, &stream->peer, &stream->own);
-    if (status == 0 && stream->purpose == BR_STREAM_JOIN && engine->tls != NULL)
-        br_tls_joined(engine->tls, &stream->peer);
+    if (status == 0 && is_ours && engine->tls != NULL)
+        br_tls_synced(engine->tls, &stream->peer, stream->purpose == BR_STREAM_JOIN, stream->has_offer);
     if (is_ours)
         br_stream_end(engine, stream, status);
 }
@@ -574,6 +578,9 @@ static void read_message(struct bruit_engine *engine, struct br_stream *stream,
     }
     if (screen_offer(engine, stream, message))
         return;
+    bool is_state = message->type == BR_PUSHPULL || message->type == BR_HEARTBEAT;
+    if (is_state && is_plain_at(engine, stream, BRUIT_TLS_ACCEPT))
+        stream->has_offer = br_tls_offer_find(message->type, message->body) == BR_TLS_OFFER_MADE;
     switch (message->type) {
     case BR_HEARTBEAT: read_heartbeat_state(engine, stream, message); break;
     case BR_LINK: read_hello(engine, stream, message); break;

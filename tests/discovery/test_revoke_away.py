@@ -393,6 +393,15 @@ def test_a_join_at_accept_brings_a_missed_undo(lab: Any) -> None:
     becomes(lambda: "undone" in states(beta), True)
 
 
+@discovery({"swim": {"detector": "swim"}, "heartbeat": {"detector": "heartbeat"}})
+def test_a_join_at_accept_brings_the_first_note(lab: Any, detector: str) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1, tls_mode="accept", detector=detector)
+    alpha.revoke(root, "-cert=" + root.issue("gamma").certificate, "gamma")
+    beta = Peer(lab, "beta", [root], root.issue("beta"), alpha, tls_mode="accept", detector=detector)
+    becomes(lambda: states(beta), ["revoked"])
+
+
 @discovery()
 def test_a_datagram_under_a_dropped_key_is_no_wrong_gossip_key_after_the_way_back(lab: Any) -> None:
     root = Pair(lab)

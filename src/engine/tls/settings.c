@@ -328,16 +328,26 @@ static void spread_key(struct br_tls *tls)
     }
 }
 
-/*
- * At `accept` a join has no TLS, so it brings no notes, and ours may have been lifted while we were away. Without notes
- * we spare the visit, which a peer without TLS would log.
- */
-void br_tls_joined(struct br_tls *tls, const struct bruit_addr *peer)
+bool br_tls_has_notes(const struct br_tls *tls)
 {
-    if (tls->mode != BRUIT_TLS_ACCEPT || tls->note_count == 0)
+    for (uint32_t i = 0; i < tls->note_count; i++)
+        if (tls->notes[i].arrival != 0)
+            return true;
+    return false;
+}
+
+/*
+ * At `accept` joins and syncs have no TLS, so they bring no notes, and ours may have been lifted while we were away.
+ * If neither side has notes we spare the visit, which a peer without TLS would log.
+ */
+void br_tls_synced(struct br_tls *tls, const struct bruit_addr *peer, bool is_join, bool peer_has_notes)
+{
+    bool may_ask_anybody = is_join && tls->note_count > 0;
+    if (tls->mode != BRUIT_TLS_ACCEPT || !(peer_has_notes || may_ask_anybody))
         return;
     uint32_t slot = br_engine_member_at(tls->engine, peer);
-    if (slot == 0 && br_pick(&tls->core->view, &tls->rng, 1, is_worth_a_visit, tls->core, &slot) == 0)
+    if (slot == 0 &&
+        (!may_ask_anybody || br_pick(&tls->core->view, &tls->rng, 1, is_worth_a_visit, tls->core, &slot) == 0))
         return;
     if (!is_being_visited(tls, slot))
         br_tunnel_visit(tls, slot);
