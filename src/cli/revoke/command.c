@@ -133,19 +133,18 @@ static bool survey_before(struct br_revoke *job)
     return survey_until_answered(job) == 0 || job->cli->session.state == BR_SESSION_OPEN;
 }
 
-/* A ban ignores capitals, but members remember a key under the exact name. Returns whether the name has changed. */
-static bool correct_spelling(struct br_revoke *job)
+/* A ban ignores capitals, but the list of members and the URIs in certificates do not. */
+static void correct_spelling(struct br_revoke *job)
 {
     const struct br_members *members = &job->before.members;
     if (br_members_find(members, br_bytes_string(job->name), NULL) != NULL)
-        return false;
+        return;
     for (size_t i = 0; i < members->count; i++)
         if (br_tls_names_equal(members->items[i].name, br_bytes_string(job->name))) {
             (void)snprintf(job->spelling, sizeof job->spelling, "%.*s", BR_PRINT_BYTES(members->items[i].name));
             job->name = job->spelling;
-            return true;
+            return;
         }
-    return false;
 }
 
 static int change_notes(struct br_revoke *job)
@@ -158,8 +157,9 @@ static int change_notes(struct br_revoke *job)
             return 1;
         return br_revoke_submit(job) ? br_revoke_confirm(job) : 1;
     }
-    if (!survey_before(job) || (correct_spelling(job) && !survey_before(job)))
+    if (!survey_before(job))
         return br_cli_session_error(cli);
+    correct_spelling(job);
     if (job->crl.size == 0 && !br_revoke_find_keys(job))
         return 1;
     br_revoke_add_banned_keys(job);

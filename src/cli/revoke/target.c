@@ -122,56 +122,20 @@ static bool refuse_older_certificate(const struct br_revoke *job, time_t earlies
                          job->options->cert_file, job->name, date);
 }
 
-/* Adds another spelling of the job's name, with its terminator, unless `spellings` has it. */
-static void add_spelling(const struct br_revoke *job, struct br_blob *spellings, struct bruit_bytes name)
-{
-    if (!br_tls_names_equal(name, br_bytes_string(job->name)) || name.size != strlen(job->name))
-        return;
-    for (size_t at = 0; at + name.size < spellings->size; at += name.size + 1)
-        if (memcmp(spellings->data + at, name.data, name.size) == 0)
-            return;
-    br_blob_add(spellings, name);
-    br_blob_add(spellings, br_bytes((const uint8_t *)"", 1));
-}
-
-/* The members that the agent lists may add to `spellings`. */
-static bool was_seen_as(const struct br_revoke *job, const char *name, struct br_blob *spellings)
+/* A banned name opens no connection, so a key that members remember under it is from before the ban. */
+static bool was_seen_before_ban(const struct br_revoke *job)
 {
     struct br_reports reports = {.items = NULL};
     bool was_seen = false;
     /* Like a revocation, a readmission goes ahead even if the agent cannot ask now. */
-    bool has_asked = br_reports_gather(&reports, &job->cli->session, NULL, name, SEEN_SURVEY_TIME) == 0;
+    bool has_asked = br_revoke_ban_of_name(job, job->state) != NULL &&
+                     br_reports_gather(&reports, &job->cli->session, NULL, job->name, SEEN_SURVEY_TIME) == 0;
     for (size_t i = 0; has_asked && i < reports.members.count; i++) {
         const struct br_tls_report *report = br_reports_at(&reports, i);
         for (size_t at = 0; report != NULL && at < report->seen.size; at += BR_REPORT_SEEN_SIZE)
             was_seen |= memcmp(report->seen.data + at, job->member.marks.data, BRUIT_TLS_MARK_SIZE) == 0;
-        add_spelling(job, spellings, reports.members.items[i].name);
     }
     br_reports_release(&reports);
-    return was_seen;
-}
-
-/*
- * A banned name opens no connection, so a key that members remember under it is from before the ban. They remember it
- * under the exact name, so they are asked for each spelling: as typed, as in the notes, and as in the list of members.
- */
-static bool was_seen_before_ban(const struct br_revoke *job)
-{
-    struct br_replies notes = br_reply_list(job->state, "Notes");
-    struct br_blob spellings = BR_BLOB_EMPTY;
-    size_t size = strlen(job->name) + 1;
-    bool is_banned = false, was_seen = false;
-    add_spelling(job, &spellings, br_bytes_string(job->name));
-    for (size_t i = 0; i < notes.count; i++) {
-        is_banned |= is_ban_of_name(job, notes.items[i]) && br_reply_is(notes.items[i], "State", "revoked");
-        add_spelling(job, &spellings, br_reply_text(notes.items[i], "Name"));
-    }
-    for (size_t at = 0; is_banned && !was_seen && at + size <= spellings.size; at += size) {
-        char name[BRUIT_NAME_MAX + 1]; /* a copy, because `spellings` may move as it grows */
-        memcpy(name, spellings.data + at, size);
-        was_seen = was_seen_as(job, name, &spellings);
-    }
-    br_blob_release(&spellings);
     return was_seen;
 }
 
@@ -235,15 +199,23 @@ bool br_revoke_find_valid_from(struct br_revoke *job)
     return job->options->shared || check_key_is_unshared(job);
 }
 
+/* Members whose names differ only in capitals are banned together. */
+static bool is_subject_at(const struct br_revoke *job, size_t index)
+{
+    return br_tls_names_equal(job->before.members.items[index].name, br_bytes_string(job->name));
+}
+
 /* Collects the keys that the member has had, and those of them that have also been seen under another name. */
 static void add_reported_keys(struct br_revoke *job, struct br_blob *found, struct br_blob *shared)
 {
-    const struct br_tls_report *own = br_reports_find(&job->before, br_bytes_string(job->name));
-    if (own != NULL && own->mode != BRUIT_TLS_OFF)
-        add_mark(found, own->key);
     for (size_t i = 0; i < job->before.members.count; i++) {
         const struct br_tls_report *report = br_reports_at(&job->before, i);
-        for (size_t at = 0; report != NULL && report != own && at < report->seen.size; at += BR_REPORT_SEEN_SIZE) {
+        if (report != NULL && is_subject_at(job, i) && report->mode != BRUIT_TLS_OFF)
+            add_mark(found, report->key);
+    }
+    for (size_t i = 0; i < job->before.members.count; i++) {
+        const struct br_tls_report *report = is_subject_at(job, i) ? NULL : br_reports_at(&job->before, i);
+        for (size_t at = 0; report != NULL && at < report->seen.size; at += BR_REPORT_SEEN_SIZE) {
             add_mark(found, report->seen.data + at);
             uint8_t flags = report->seen.data[at + BRUIT_TLS_MARK_SIZE];
             job->is_administrator |= (flags & BR_SEEN_ADMINISTRATOR) != 0;
@@ -253,7 +225,7 @@ static void add_reported_keys(struct br_revoke *job, struct br_blob *found, stru
     }
     for (size_t i = 0; i < job->before.members.count; i++) {
         const struct br_tls_report *report = br_reports_at(&job->before, i);
-        if (report != NULL && report != own && br_marks_have(br_blob_bytes(found), report->key))
+        if (report != NULL && !is_subject_at(job, i) && br_marks_have(br_blob_bytes(found), report->key))
             add_mark(shared, report->key);
     }
 }

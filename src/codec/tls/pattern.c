@@ -60,7 +60,7 @@ const char *br_tls_pattern_check(struct bruit_bytes pattern)
     return NULL;
 }
 
-static uint8_t fold_name_byte(uint8_t c)
+uint8_t br_tls_fold_name_byte(uint8_t c)
 {
     return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 'a' - 'A') : c;
 }
@@ -70,7 +70,7 @@ bool br_tls_names_equal(struct bruit_bytes a, struct bruit_bytes b)
     if (a.size != b.size)
         return false;
     for (size_t i = 0; i < a.size; i++)
-        if (fold_name_byte(a.data[i]) != fold_name_byte(b.data[i]))
+        if (br_tls_fold_name_byte(a.data[i]) != br_tls_fold_name_byte(b.data[i]))
             return false;
     return true;
 }

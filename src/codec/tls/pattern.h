@@ -26,6 +26,9 @@ bool br_tls_patterns_meet(struct bruit_bytes a, struct bruit_bytes b);
 /* Has `wide` every alternative of `narrow`? */
 bool br_tls_pattern_covers(struct bruit_bytes wide, struct bruit_bytes narrow);
 
+/* Makes an ASCII capital small. */
+uint8_t br_tls_fold_name_byte(uint8_t c);
+
 /* Compares two names without the case of ASCII letters. */
 bool br_tls_names_equal(struct bruit_bytes a, struct bruit_bytes b);
 

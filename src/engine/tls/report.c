@@ -72,6 +72,15 @@ static uint64_t hash_peer_name(struct bruit_bytes name)
     return br_siphash13(key, name) | 1; /* 0 is a free place */
 }
 
+static uint64_t hash_folded_name(struct bruit_bytes name)
+{
+    uint8_t folded[BRUIT_NAME_MAX];
+    size_t size = name.size < sizeof folded ? name.size : sizeof folded;
+    for (size_t i = 0; i < size; i++)
+        folded[i] = br_tls_fold_name_byte(name.data[i]);
+    return hash_peer_name(br_bytes(folded, size));
+}
+
 void br_report_fini(struct br_tls *tls)
 {
     for (size_t place = 0; place < BR_TLS_SEEN_MAX; place++)
@@ -85,6 +94,7 @@ void br_report_note_peer(const struct br_tunnel *tunnel)
     size_t place = 0;
     BR_ASSERT(tunnel->peer.marks.size >= sizeof peer.key);
     pass_trial_visit(&tunnel->tls->trial, tunnel->number);
+    peer.folded_hash = hash_folded_name(br_buf_bytes(tunnel->name));
     memcpy(peer.key, tunnel->peer.marks.data, sizeof peer.key);
     peer.is_administrator =
         br_tls_pattern_admits(br_bytes_string(BRUIT_TLS_ADMIN_URI), tunnel->peer.names, br_buf_bytes(tunnel->name));
@@ -107,10 +117,11 @@ bool br_report_knows_peer(const struct br_tunnel *tunnel)
     return false;
 }
 
-static bool has_other_name(const struct br_tls *tls, uint64_t name_hash, const uint8_t *key)
+static bool has_other_name(const struct br_tls *tls, uint64_t folded_hash, const uint8_t *key)
 {
     for (const struct br_seen_peer *other = tls->seen; other < tls->seen + BR_TLS_SEEN_MAX; other++)
-        if (other->name_hash != 0 && other->name_hash != name_hash && memcmp(other->key, key, sizeof other->key) == 0)
+        if (other->folded_hash != 0 && other->folded_hash != folded_hash &&
+            memcmp(other->key, key, sizeof other->key) == 0)
             return true;
     return false;
 }
@@ -118,23 +129,23 @@ static bool has_other_name(const struct br_tls *tls, uint64_t name_hash, const u
 static struct bruit_bytes list_seen_keys(struct br_tls *tls, struct bruit_bytes name, const uint8_t *asked_key,
                                          uint8_t buffer[BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE])
 {
-    uint64_t name_hash = hash_peer_name(name);
+    uint64_t folded_hash = hash_folded_name(name);
     struct br_writer w;
     for (uint32_t i = 0; i < tls->tunnel_count; i++) /* a link may be older than all that is remembered */
-        if (tls->tunnels[i]->stage == BR_TUNNEL_OPEN && br_bytes_equal(br_buf_bytes(tls->tunnels[i]->name), name))
+        if (tls->tunnels[i]->stage == BR_TUNNEL_OPEN && br_tls_names_equal(br_buf_bytes(tls->tunnels[i]->name), name))
             br_report_note_peer(tls->tunnels[i]);
     br_writer_init(&w, buffer, (size_t)BR_REPORT_SEEN_MAX * BR_REPORT_SEEN_SIZE);
-    if (has_other_name(tls, name_hash, asked_key)) {
+    if (has_other_name(tls, folded_hash, asked_key)) {
         br_write_bytes(&w, br_bytes(asked_key, BRUIT_TLS_MARK_SIZE));
         br_write_u8(&w, BR_SEEN_SHARED);
     }
     /* Banned keys come last, so that the repeat of a revocation finds those that had no room. */
     for (int is_banned = 0; is_banned <= 1; is_banned++)
         for (const struct br_seen_peer *peer = tls->seen; peer < tls->seen + BR_TLS_SEEN_MAX; peer++)
-            if (peer->name_hash == name_hash && br_writer_room(&w) > 0 &&
+            if (peer->folded_hash == folded_hash && br_writer_room(&w) > 0 &&
                 br_notes_ban_marks(tls, br_bytes(peer->key, sizeof peer->key)) == is_banned) {
                 br_write_bytes(&w, br_bytes(peer->key, sizeof peer->key));
-                br_write_u8(&w, (uint8_t)((has_other_name(tls, name_hash, peer->key) ? BR_SEEN_SHARED : 0) |
+                br_write_u8(&w, (uint8_t)((has_other_name(tls, folded_hash, peer->key) ? BR_SEEN_SHARED : 0) |
                                           (peer->is_administrator ? BR_SEEN_ADMINISTRATOR : 0)));
             }
     return br_writer_bytes(&w);

@@ -28,6 +28,7 @@
 
 struct br_seen_peer {
     uint64_t name_hash;
+    uint64_t folded_hash; /* of the name without its capitals, which a ban ignores too */
     uint8_t key[BRUIT_TLS_MARK_SIZE];
     struct br_buf *marks; /* of its chain, for a later CRL; NULL if memory was short */
     bool is_administrator;
