@@ -2,7 +2,7 @@
 from typing import Any
 
 from harness import becomes, discovery, same
-from trust import Pair, Peer, trusting_cluster
+from trust import Pair, Peer, await_cluster, trusting_cluster
 
 
 @discovery()
@@ -14,3 +14,27 @@ def test_the_keys_of_a_name_are_found_in_any_capitals(lab: Any) -> None:
         becomes(lambda: name in alpha.alive(), True)  # noqa: B023
     result = alpha.revoke(root, "beta")
     same((len(result["keys"]), result["shares_key"]), (2, []))
+
+
+@discovery()
+def test_a_revocation_tells_of_earlier_certificates_and_of_seeds(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _, _ = trusting_cluster(lab, root, 3)
+    text = alpha.says(0, "that has a second name admits it", "revoke", "-signer=" + root.certificate, "gamma")
+    assert "Take the host out of all members' seeds" in text, text
+
+
+@discovery()
+def test_the_file_of_another_member_is_not_taken_for_a_shared_key(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, shared = Peer(lab, "alpha", [root], root.issue("any"), tls_name="any.test"), root.issue("any")
+    peers = [Peer(lab, name, [root], own, alpha, tls_name="any.test")
+             for name, own in (("beta", shared), ("gamma", root.issue("any")), ("delta", shared))]
+    await_cluster([alpha, *peers])
+    words = ("revoke", "-signer=" + root.certificate, "-cert=" + shared.certificate)
+    text = alpha.says(2, "repeat this with the right one", *words, "gamma")
+    assert "repeat this with -shared" not in text and "admits it under any other name" in text, text
+    alpha.says(2, "repeat this with -shared", *words, "delta")
+    alpha.revoke(root, "-shared", "delta")
+    becomes(lambda: alpha.members()["beta"].status, "left")
+    assert "a banned key has shut out stays out" in alpha.run(*words, "delta")[1]

@@ -262,10 +262,14 @@ static bool tell_about_keys(const struct outcome *outcome)
         "\n  That key is not banned, so the host can return under another name. Give them\n"
         "  certificates of their own and repeat this with -shared, which bans all who have it.";
     const uint8_t *spared = find_unbanned(job, &job->spared), *unbanned = find_unbanned(job, &job->reported);
-    if (list_members(outcome, has_spared_key, "shares_key", "Its key is also that of: ", shared_advice) == 0 &&
-        spared != NULL)
-        br_cli_line(job->cli, "Its key %s has also been seen under other names.%s", BR_MARK_TEXT(spared),
-                    shared_advice);
+    static const char file_advice[] =
+        "\n  That key is not banned. Nobody has seen it under this name, so -cert may be another\n"
+        "  member's file: repeat this with the right one. If they do share it, give them certificates\n"
+        "  of their own, and only then add -shared.";
+    const char *advice =
+        job->options->cert_file != NULL && !br_revoke_was_seen_with_certificate(job) ? file_advice : shared_advice;
+    if (list_members(outcome, has_spared_key, "shares_key", "Its key is also that of: ", advice) == 0 && spared != NULL)
+        br_cli_line(job->cli, "Its key %s has also been seen under other names.%s", BR_MARK_TEXT(spared), advice);
     if (job->keys.size > 0 && count_missing(outcome) > 0)
         br_cli_line(job->cli, "A member that has not confirmed is shut out too if it has a banned key.\n"
                               "  The others may not know its key: they forget keys at a restart.");
@@ -278,6 +282,11 @@ static bool tell_about_keys(const struct outcome *outcome)
     if (has_more)
         br_cli_line(job->cli, "Members may have seen it with more keys than they can report at once.\n"
                               "  Repeat this to ban those too.");
+    /* No member can know what it has forgotten, and no repeat would end this warning. So it changes no exit code. */
+    if (job->crl.size == 0 && job->keys.size + job->spared.size > 0)
+        br_cli_line(job->cli, "An earlier certificate of the host %s.\n"
+                              "  Members forget keys, so revoke each such one that has not expired with -cert too.",
+                    is_open ? "admits it under any other name" : "that has a second name admits it under that");
     if (job->crl.size > 0 || job->keys.size + job->spared.size > 0)
         return spared != NULL || unbanned != NULL || has_more;
     if (br_members_find(&outcome->after.members, br_bytes_string(job->name), NULL) == NULL) {
@@ -323,11 +332,13 @@ static bool tell_about_ban(const struct outcome *outcome)
         br_cli_line(cli, "Its certificate is also an administrator's: " BR_ADMIN_STAYS ".");
     (void)list_members(outcome, lacks_store, "without_data_dir", "Without a data directory: ",
                        "\n  They forget this at a restart, until another member tells them again.");
+    const char *host = outcome->job->crl.size > 0 ? "any host on the CRL" : "the host";
     if (is_empty_crl(outcome->job))
         br_cli_line(cli, "This CRL lists no certificate, so it revokes nobody.");
     else
-        br_cli_line(cli, "Replace the HTTP and RPC tokens that %s had: they still work.",
-                    outcome->job->crl.size > 0 ? "any host on the CRL" : "the host");
+        br_cli_line(cli, "Take %s out of all members' seeds, or they keep trying it, and may wait for it at a start.\n"
+                         "Replace the HTTP and RPC tokens that %s had: they still work.",
+                    host, host);
     return is_open;
 }
 
@@ -385,7 +396,8 @@ static int tell_outcome(const struct outcome *outcome)
     if (down > 0 && outcome->job->crl.size > 0)
         br_cli_line(cli, "  The members cannot tell that the CRL lists them. If it does, revoke their names too.");
     (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left or are leaving: ",
-                       "\n  Unless a CRL has it, one that returns acts as before, until it meets a member that knows.");
+                       "\n  One that a CRL or a banned key has shut out stays out. Any other that returns acts as\n"
+                       "  before, until it meets a member that knows.");
     if (outcome->job->is_part_unconfirmed)
         br_cli_line(cli, "This took several notes, and not all live members have confirmed and saved each.\n"
                          "  Compare \"bruit revoke -list\" on the members.");

@@ -88,6 +88,8 @@ bool br_revoke_read_certificate(struct br_revoke *job);
 bool br_revoke_find_keys(struct br_revoke *job);
 bool br_revoke_find_lifted(struct br_revoke *job);
 bool br_revoke_find_valid_from(struct br_revoke *job);
+/* With -cert: does a member know its key under the command's name? It prints nothing. */
+bool br_revoke_was_seen_with_certificate(const struct br_revoke *job);
 /* By a note that the agent had before this command. It prints nothing. */
 bool br_revoke_is_key_banned(const struct br_revoke *job, const uint8_t *key);
 /* The ID of a note in `state` that bans the command's name, or NULL. It prints nothing. */

@@ -230,6 +230,22 @@ static void add_reported_keys(struct br_revoke *job, struct br_blob *found, stru
     }
 }
 
+/* A report lists the key of the question once if another name has had it, and once more if this name has. */
+bool br_revoke_was_seen_with_certificate(const struct br_revoke *job)
+{
+    const uint8_t *key = job->member.marks.data;
+    for (size_t i = 0; i < job->before.members.count; i++) {
+        const struct br_tls_report *report = br_reports_at(&job->before, i);
+        if (report != NULL && is_subject_at(job, i) && memcmp(report->key, key, BRUIT_TLS_MARK_SIZE) == 0)
+            return true;
+        for (size_t at = 0; report != NULL && at < report->seen.size; at += BR_REPORT_SEEN_SIZE)
+            if (memcmp(report->seen.data + at, key, BRUIT_TLS_MARK_SIZE) == 0 &&
+                (at > 0 || !(report->seen.data[BRUIT_TLS_MARK_SIZE] & BR_SEEN_SHARED)))
+                return true;
+    }
+    return false;
+}
+
 bool br_revoke_find_keys(struct br_revoke *job)
 {
     struct bruit_bytes asked = br_reply_text(job->state, "Name");
