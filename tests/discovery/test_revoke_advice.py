@@ -1,4 +1,5 @@
 """What `bruit revoke` and `bruit doctor` tell an operator to do."""
+import os
 from typing import Any
 
 from harness import becomes, discovery, same
@@ -38,3 +39,22 @@ def test_the_file_of_another_member_is_not_taken_for_a_shared_key(lab: Any) -> N
     alpha.revoke(root, "-shared", "delta")
     becomes(lambda: alpha.members()["beta"].status, "left")
     assert "a banned key has shut out stays out" in alpha.run(*words, "delta")[1]
+
+
+@discovery()
+def test_doctor_does_not_call_ok_what_must_wait(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2, tls_mode="accept")
+    beta.trust(root, Pair(lab))
+    beta.reload()
+    rows = [line.split()[:2] for line in alpha.run("doctor")[1].splitlines() if "do not go on yet" in line]
+    same(rows, [["wait", "tls"], ["wait", "trust"]])
+
+
+@discovery()
+def test_doctor_says_to_take_a_revoked_host_out_of_the_seeds(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, _ = trusting_cluster(lab, root, 2)
+    alpha.revoke(root, "beta")
+    becomes(lambda: "tls-refusal" in alpha.findings(), True)
+    alpha.says(0, "take it out of the seeds", "doctor")

@@ -44,7 +44,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_TLS_REFUSAL] =
         {"tls-refusal", "TLS with this address failed in the last two minutes",
          "That host is no member, or one whose certificate or settings are wrong. The log has all such addresses.",
-         "If it should be a member, run `bruit doctor` there. If it is revoked or a stranger, nothing is to do."},
+         "If it should be a member, run `bruit doctor` there. If it is revoked, take it out of the seeds. For a "
+         "stranger, nothing is to do."},
     [BR_FAULT_TLS_STEP] =
         {"tls-step", "the move to TLS is not finished, and no member is at a lower step than these",
          "Until all members require TLS, a host needs no certificate to get in, and a revocation keeps nobody out.",

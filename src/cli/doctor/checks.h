@@ -40,7 +40,7 @@ bool br_doctor_check_views(struct br_doctor *doctor);
 bool br_doctor_check_store(struct br_doctor *doctor);
 
 /* Prints the line of a finished check. Returns true, which the check can return. */
-enum br_check { BR_CHECK_OK, BR_CHECK_WRONG, BR_CHECK_SKIPPED };
+enum br_check { BR_CHECK_OK, BR_CHECK_WRONG, BR_CHECK_WAIT, BR_CHECK_SKIPPED };
 bool br_doctor_report_check(struct br_doctor *doctor, const char *name, enum br_check result,
                             const char *format, ...) __attribute__((format(printf, 4, 5)));
 

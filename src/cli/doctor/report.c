@@ -4,8 +4,8 @@
 bool br_doctor_report_check(struct br_doctor *doctor, const char *name, enum br_check result,
                             const char *format, ...)
 {
-    static const char *const text_results[] = {"ok", "WRONG", "skipped"};
-    static const char *const json_results[] = {"ok", "wrong", "skipped"};
+    static const char *const text_results[] = {"ok", "WRONG", "wait", "skipped"};
+    static const char *const json_results[] = {"ok", "wrong", "wait", "skipped"};
     struct br_cli *cli = doctor->cli;
     struct br_blob text = BR_BLOB_EMPTY;
     BR_ASSERT(result <= BR_CHECK_SKIPPED);

@@ -221,7 +221,8 @@ static void report_steps(struct br_doctor *doctor, const struct tally *tally, co
 {
     const char *word = br_tls_mode_word(tally->lowest_mode), *obstacle = find_obstacle(doctor->diagnosis);
     if (!is_uniform(tally))
-        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
+        (void)br_doctor_report_check(doctor, "tls",
+                                     tally->lowest_mode == BRUIT_TLS_REQUIRE ? BR_CHECK_OK : BR_CHECK_WAIT,
                                      "%zu off, %zu accept, %zu send, %zu require, %zu unknown%s",
                                      tally->modes[BRUIT_TLS_OFF], tally->modes[BRUIT_TLS_ACCEPT],
                                      tally->modes[BRUIT_TLS_SEND], tally->modes[BRUIT_TLS_REQUIRE], tally->silent,
@@ -232,19 +233,19 @@ static void report_steps(struct br_doctor *doctor, const struct tally *tally, co
         (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu live members require it%s", tally->alive,
                                      tally->may_lack_members ? ", but " UNSYNCED : "");
     else if (obstacle != NULL)
-        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_WAIT,
                                      "all %zu live members are at %s, but %s: do not go on yet", tally->alive, word,
                                      obstacle);
     else if (absence[0] != 0)
-        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK, "all %zu live members are at %s, but %s", tally->alive,
-                                     word, absence);
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_WAIT, "all %zu live members are at %s, but %s",
+                                     tally->alive, word, absence);
     else if (tally->settling > 0)
-        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_WAIT,
                                      "all %zu live members are at %s, but %zu still have old connections: do not go on "
                                      "yet",
                                      tally->alive, word, tally->settling);
     else if (!tally->has_passed_trial)
-        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_OK,
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_WAIT,
                                      "all %zu live members are at %s, but not all handshakes between them succeed: do "
                                      "not go on yet",
                                      tally->alive, word);
@@ -317,7 +318,7 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
     const struct br_tls_report *own = br_reports_find(reports, doctor->diagnosis->self->name);
     struct br_blob issued = BR_BLOB_EMPTY;
     if (doctor->diagnosis->findings[BR_FAULT_TLS_AUTHORITIES].count > 0) {
-        (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
+        (void)br_doctor_report_check(doctor, "trust", BR_CHECK_WAIT,
                                      "not all members trust the same authorities: do not go on yet");
     } else if (own != NULL && own->authorities.size > BR_REPORT_AUTHORITY_SIZE) {
         struct br_tls_report in_use = *own;
@@ -327,7 +328,7 @@ static void check_authorities(struct br_doctor *doctor, const struct br_reports 
                              tally->silent + tally->settling > 0 || !tally->has_passed_trial;
         bool would_notes_end = doctor->diagnosis->findings[BR_FAULT_TLS_OUTGOING].count > 0 ||
                                doctor->diagnosis->findings[BR_FAULT_TLS_RETURNING].count > 0;
-        (void)br_doctor_report_check(doctor, "trust", BR_CHECK_OK,
+        (void)br_doctor_report_check(doctor, "trust", absence[0] != 0 || is_unfinished ? BR_CHECK_WAIT : BR_CHECK_OK,
                                      "all trust the same %zu authorities; certificates: %s: %s%s",
                                      own->authorities.size / BR_REPORT_AUTHORITY_SIZE, br_blob_string(&issued),
                                      absence[0] != 0 ? absence
