@@ -58,3 +58,14 @@ def test_doctor_says_to_take_a_revoked_host_out_of_the_seeds(lab: Any) -> None:
     alpha.revoke(root, "beta")
     becomes(lambda: "tls-refusal" in alpha.findings(), True)
     alpha.says(0, "take it out of the seeds", "doctor")
+
+
+@discovery()
+def test_the_warning_of_a_lost_log_tells_of_revocations(lab: Any) -> None:
+    root = Pair(lab)
+    [alpha] = trusting_cluster(lab, root, 1)
+    alpha.revoke(root, "beta")
+    alpha.kill()
+    os.unlink(alpha.files + "/data/state.db-wal")
+    alpha.start()
+    alpha.logs("repeat each revocation")
