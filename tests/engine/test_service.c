@@ -264,6 +264,33 @@ static void test_members_that_start_during_a_restart_share_its_grace(void **stat
     assert_false(passes_at(last));
 }
 
+/* A service of n0 may have a check that is an alias of n1. */
+static void test_a_member_without_services_has_a_grace_too(void **state)
+{
+    (void)state;
+    for (uint32_t node = 0; node < 4; node++)
+        assert_int_equal(bruit_service_set_grace(w->nodes[node].engine, 100 * S), 0);
+    put(0, "a", PASSING);
+    world_run(w, S);
+    assert_int_equal(bruit_announce_restart(w->nodes[1].engine, w->now), 0);
+    world_settle(w, 1);
+    world_run(w, BRUIT_RESTART_LEAD);
+    world_kill(w, 1);
+    world_run(w, 60 * S);
+    assert_int_equal(presence("n1"), BRUIT_PRESENT);
+    uint32_t newcomer = world_add(w);
+    start_through(newcomer, 0);
+    assert_int_equal(bruit_service_presence(w->nodes[newcomer].engine, bruit_text("n1")), BRUIT_PRESENT);
+    (void)changes();
+    world_run(w, 80 * S);
+    assert_int_equal(presence("n1"), BRUIT_ABSENT);
+    assert_non_null(strstr(changes(), "n1: "));
+    restart(1);
+    assert_int_equal(presence("n1"), BRUIT_PRESENT);
+    crash(1);
+    assert_int_equal(presence("n1"), BRUIT_PRESENT);
+}
+
 static void test_a_hold_keeps_the_records_of_the_earlier_life_until_it_ends(void **state)
 {
     (void)state;
@@ -530,6 +557,7 @@ int main(void)
         TEST(test_the_checks_of_a_member_count_for_its_services_alone),
         TEST(test_services_of_a_crashed_member_keep_their_state_for_the_grace),
         TEST(test_members_that_start_during_a_restart_share_its_grace),
+        TEST(test_a_member_without_services_has_a_grace_too),
         TEST(test_a_hold_keeps_the_records_of_the_earlier_life_until_it_ends),
         TEST(test_a_tied_service_says_why_it_is_critical),
         TEST(test_a_restart_behind_a_cut_reports_the_removal_of_a_tied_service),

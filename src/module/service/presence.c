@@ -1,13 +1,14 @@
 /*
  * Whether the services of a member count. That follows from its status, from a cut, and from its *absence*: an entry
- * that we keep for a member with records, from its failure until its records can be trusted again.
+ * that we keep for a member with records, from its failure until its records can be trusted again. A member without
+ * records has one only for its grace.
  *
  *     from        to          when
  *     (none)      GRACE       it has crashed or announced a restart, so its host runs: the services keep their state
  *     (none)      GRACE       a sync says so of a member whose failure we have not seen (grace.c); also from UNKNOWN
  *     (none)      DOWN        any other failure, or a leave
  *     (none)      UNKNOWN     a sweep finds records of a member that we have never known
- *     GRACE       DOWN        the grace is over
+ *     GRACE       DOWN        the grace is over; to (none) if it has no records
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
  *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
@@ -103,6 +104,13 @@ static bool has_records(const struct br_services *services, struct bruit_bytes n
     return name.size > 0 && br_service_key_next(services, name, &key);
 }
 
+/* An empty name stands for all members. */
+static bool may_have_records(const struct br_services *services, struct bruit_bytes name)
+{
+    return !bruit_kv_is_synced(bruit_host_engine(services->host)) ||
+           (name.size == 0 ? br_kv_reserved_exists(services->kv) : has_records(services, name));
+}
+
 static uint64_t newest_stamp(const struct br_services *services, struct bruit_bytes name)
 {
     struct br_service_key key = {.size = 0};
@@ -192,8 +200,9 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     /* The records of its successor may be here already, and would pass for old ones. */
     if (member->cause == BRUIT_CAUSE_RESTARTED && !was_critical)
         return;
-    bool may_get_records = is_host_up && !bruit_kv_is_synced(bruit_host_engine(services->host));
-    if (absence == NULL && (may_get_records || has_records(services, member->name)))
+    /* The check of any service may be an alias of this member. A cluster without services needs no grace. */
+    bool needs_grace = is_host_up && may_have_records(services, br_bytes(NULL, 0));
+    if (absence == NULL && (needs_grace || has_records(services, member->name)))
         absence = add_absence(services, member->name, index);
     if (absence == NULL)
         return;
@@ -372,7 +381,10 @@ void br_service_review_presence(struct br_services *services)
         }
         if (absence->phase == BR_ABSENCE_GRACE && is_due) {
             br_service_note_change(services, name);
-            enter_phase(services, absence, BR_ABSENCE_DOWN, BRUIT_NEVER);
+            if (may_have_records(services, name))
+                enter_phase(services, absence, BR_ABSENCE_DOWN, BRUIT_NEVER);
+            else
+                remove_absence(services, absence);
         } else if (are_records_current(services, absence)) {
             br_service_note_change(services, name);
             remove_absence(services, absence);
