@@ -5,6 +5,7 @@ import os
 import resource
 import socket
 
+from dns_client import resolve
 from harness import Answer, Node, becomes, discovery, same, write_file
 from support import until
 
@@ -197,6 +198,30 @@ def test_probes_are_answered_beyond_the_limit_of_connections(lab):
     node.resume()
     for probe in probes:
         same((probe.answer().status, probe.connection.sock), (200, None))
+
+
+@discovery({"512": {"files": 512}, "1024": {"files": 1024}})
+def test_probes_and_members_are_answered_when_clients_fill_all_shares(lab, files):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
+    program = lab.binaries["ours"]
+    lab.binaries["ours"] = write_file(lab, "limited", f'#!/bin/sh\nulimit -n {files}; exec "{program}" "$@"\n')
+    os.chmod(lab.binaries["ours"], 0o700)
+    node = Node(lab, dns=True)
+    node.get("bruit/ready").expect(200)
+    held = [socket.create_connection(node.rpc_address) for _ in range(files * 9 // 16)]
+    held += [socket.create_connection(node.dns_address) for _ in range(256)]
+    held += [node.connect() for _ in range(files // 3)]
+    node.get("bruit/ready").expect(200)
+    node.get("status/leader").expect(429, "open files")
+    node.pause()
+    held += [node.connect() for _ in range(200)]
+    probe = node.send("GET", "bruit/ready")
+    held += [node.connect() for _ in range(200)]
+    node.resume()
+    same(probe.answer().status, 200)
+    same(resolve(node, "alpha.node.consul", tcp=True).rcode, "NOERROR")
+    other = Node(lab, "beta", join=node)
+    becomes(lambda: sorted(other.members()), ["alpha", "beta"])
 
 
 @discovery(long=True)

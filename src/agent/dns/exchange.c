@@ -3,6 +3,7 @@
 
 #include "agent/dns/answer.h"
 #include "agent/dns/stream.h"
+#include "agent/files/shares.h"
 #include "base/check.h"
 #include "driver/uv/sock.h"
 
@@ -96,7 +97,8 @@ struct br_dns_exchange *br_dns_exchange_start(uv_loop_t *loop, const struct br_d
     int fd = br_socket_connect(options->recursor, options->is_tcp ? SOCK_STREAM : SOCK_DGRAM);
     if (fd < 0)
         return NULL;
-    struct br_dns_exchange *exchange = calloc(1, sizeof *exchange + options->query.size);
+    struct br_dns_exchange *exchange =
+        br_files_is_reserved(fd) ? NULL : calloc(1, sizeof *exchange + options->query.size);
     if (exchange == NULL || uv_random(NULL, NULL, exchange->query, 2, 0, NULL) != 0 ||
         uv_poll_init(loop, &exchange->poll, fd) != 0) {
         free(exchange);

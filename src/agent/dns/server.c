@@ -16,6 +16,7 @@
 
 #include "agent/dns/exchange.h"
 #include "agent/dns/stream.h"
+#include "agent/files/shares.h"
 #include "base/check.h"
 #include "base/list.h"
 #include "codec/addr.h"
@@ -171,7 +172,8 @@ static void on_recursor_response(void *context, struct bruit_bytes response)
 static bool start_recursion(struct br_dns_server *server, const struct recursion *pending)
 {
     size_t size = sizeof *pending + pending->query.size + pending->forwarded.size;
-    struct recursion *recursion = server->recursion_count < RECURSIONS_MAX ? malloc(size) : NULL;
+    bool has_place = server->recursion_count < br_files_share(BR_FILES_DNS, RECURSIONS_MAX);
+    struct recursion *recursion = has_place ? malloc(size) : NULL;
     if (recursion == NULL)
         return false;
     *recursion = *pending;
@@ -411,15 +413,18 @@ static void on_connection_accepted(void *context, int fd)
     const int on = 1;
     if (fd < 0)
         return;
+    bool is_reserved = br_files_is_reserved(fd);
+    if (server->connection_count >= (is_reserved ? 1 : br_files_share(BR_FILES_DNS, CONNECTIONS_MAX))) {
+        server->options.stats->evicted_connections++;
+        close_connection(oldest_connection(server));
+    }
+    if (is_reserved && (fd = br_files_leave_reserve(fd)) < 0)
+        return;
     struct connection *connection = calloc(1, sizeof *connection);
     if (connection == NULL || uv_poll_init(server->options.loop, &connection->poll, fd) != 0) {
         free(connection);
         (void)close(fd);
         return;
-    }
-    if (server->connection_count == CONNECTIONS_MAX) {
-        server->options.stats->evicted_connections++;
-        close_connection(oldest_connection(server));
     }
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* or a second reply waits for an ACK */
     connection->server = server;

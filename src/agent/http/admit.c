@@ -6,9 +6,9 @@
 
 #include <strings.h>
 
-#define SURPLUS_TEXT                                                                          \
-    "Too many connections: this agent serves %zu, and keeps a quarter of them for loopback. " \
-    "Close some, or ask another agent"
+#define SURPLUS_TEXT                                                                                  \
+    "Too many connections: this agent serves %zu at most, and keeps a quarter of them for loopback. " \
+    "Close some, ask another agent, or raise its limit of open files (ulimit -Hn)"
 
 #define PARAMS_MAX 64
 #define SMALL_BODY_MAX 8192

@@ -16,6 +16,7 @@
 #include "agent/http/connection.h"
 
 #include "agent/config/network.h"
+#include "agent/files/shares.h"
 #include "agent/http/target.h"
 #include "driver/uv/sock.h"
 
@@ -190,7 +191,8 @@ static void enlist_connection(struct br_http *http, struct br_http_connection *c
 {
     /* Other hosts cannot take the places that local services need for their heartbeats. */
     size_t reserved = br_network_is_loopback(&connection->peer) ? 0 : http->connections_max / 4;
-    connection->is_surplus = http->stats.connections >= http->connections_max - reserved;
+    connection->is_surplus =
+        http->stats.connections >= http->connections_max - reserved || br_files_is_reserved(connection->fd);
     br_list_push_back(connection->is_surplus ? &http->surplus : &http->connections, &connection->link);
     connection->first_turn = http->turn_count;
     http->stats.connections += !connection->is_surplus;
@@ -199,7 +201,7 @@ static void enlist_connection(struct br_http *http, struct br_http_connection *c
 
 bool br_http_shed_surplus(struct br_http *http)
 {
-    for (; http->surplus_count > BR_HTTP_SURPLUS_MAX; http->surplus_count--) {
+    for (; http->surplus_count > http->surplus_max; http->surplus_count--) {
         struct br_http_connection *oldest = BR_LIST_OF(http->surplus.next, struct br_http_connection, link);
         if (http->turn_count - oldest->first_turn < SURPLUS_TURNS)
             return true;

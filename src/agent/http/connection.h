@@ -48,7 +48,7 @@ struct br_http {
     struct br_list connections;
     struct br_list postponed; /* requests */
     struct br_list surplus;   /* connections beyond the limit, the oldest first */
-    size_t connections_max, surplus_count;
+    size_t connections_max, surplus_count, surplus_max;
     size_t held;
     /* Until then, a failed handshake of this kind is a repeat. */
     uint64_t quiet_until_ms[BR_HTTP_HANDSHAKE_FAULTS];

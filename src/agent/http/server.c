@@ -2,16 +2,19 @@
 #include "agent/http/connection.h"
 
 #include "agent/config/why.h"
+#include "agent/files/shares.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
 
 #include <limits.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
-/* Room in the library for connections beyond the limit, until they are closed. */
-#define CONNECTIONS_SPARE (8u * BR_HTTP_SURPLUS_MAX)
+/*
+ * Room in the library for connections beyond the limit, until they are closed. A turn accepts surplus_max. Those of
+ * several turns must fit, or a flood of clients would push a probe out.
+ */
+#define CONNECTIONS_SPARE(http) (8 * (http)->surplus_max)
 
 /*
  * While a TLS handshake waits for its peer, the library asks for turn after turn. After this many that nothing has
@@ -21,9 +24,6 @@
 
 /* A handshake with an RSA key of 4,096 bits takes 10 ms. Further connections wait in the kernel for the next turn. */
 #define TLS_ACCEPTS_MAX 8
-
-/* The connections of several turns must fit into the spare room, or a flood of clients would push a probe out. */
-#define PLAIN_ACCEPTS_MAX BR_HTTP_SURPLUS_MAX
 
 static void on_library_turn(uv_idle_t *turn);
 static void on_library_timer(uv_timer_t *timer);
@@ -89,7 +89,8 @@ void br_http_schedule(struct br_http *http)
 static void add_connection(struct br_http *http, struct br_http_daemon *daemon, int fd)
 {
     union br_sockaddr unused = {.any.sa_family = AF_INET}; /* the connection asks the socket for its peer */
-    if (fd >= 0 && http->library_count >= http->connections_max + CONNECTIONS_SPARE) {
+    size_t served_max = br_files_is_reserved(fd) ? http->stats.connections : http->connections_max;
+    if (fd >= 0 && http->library_count >= served_max + CONNECTIONS_SPARE(http)) {
         if (daemon == &http->plain)
             br_http_refuse_surplus(http, fd);
         (void)close(fd);
@@ -116,14 +117,6 @@ static void on_tls_accepted(void *server, int fd)
     add_connection(server, &((struct br_http *)server)->secure, fd);
 }
 
-/* RPC clients may take half of the descriptors. Gossip, checks and the disk need some of the others. */
-static size_t connection_limit(void)
-{
-    struct rlimit files;
-    bool is_few = getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / 3 < BR_HTTP_CONNECTIONS_MAX;
-    return is_few ? (size_t)files.rlim_cur / 3 : BR_HTTP_CONNECTIONS_MAX;
-}
-
 /* The library demands a source of certificates. GnuTLS asks it only for a session that br_tls_attach() has missed. */
 static int offer_no_certificate(void)
 {
@@ -142,7 +135,7 @@ static bool start_daemon(struct br_http *http, struct br_http_daemon *daemon)
         BR_MHD_OPTION_NOTIFY_CONNECTION, br_http_on_connection, http,
         BR_MHD_OPTION_URI_LOG_CALLBACK, br_http_on_target, http,
         BR_MHD_OPTION_NOTIFY_COMPLETED, br_http_on_completed, http,
-        BR_MHD_OPTION_CONNECTION_LIMIT, (unsigned)http->connections_max + CONNECTIONS_SPARE,
+        BR_MHD_OPTION_CONNECTION_LIMIT, (unsigned)(http->connections_max + CONNECTIONS_SPARE(http)),
         BR_MHD_OPTION_CONNECTION_MEMORY_LIMIT, BR_HTTP_CONNECTION_MEMORY,
         BR_MHD_OPTION_CONNECTION_TIMEOUT, BR_HTTP_IDLE_SECONDS,
         is_tls ? BR_MHD_OPTION_HTTPS_PRIORITIES : BR_MHD_OPTION_END,
@@ -173,7 +166,7 @@ static int start_listeners(struct br_http *http, struct br_http_daemon *daemon, 
         if (error != 0)
             return br_why(why, BRUIT_EIO, "listen tcp %s: %s: give another -http%s-addr", text,
                           uv_strerror(error), is_tls ? "s" : "");
-        listener->accepts_max = is_tls ? TLS_ACCEPTS_MAX : PLAIN_ACCEPTS_MAX;
+        listener->accepts_max = is_tls ? TLS_ACCEPTS_MAX : (int)http->surplus_max;
     }
     if ((binds->count > 0 || (!is_tls && http->options.adopts)) && !start_daemon(http, daemon))
         return br_why(why, BRUIT_EIO,
@@ -200,7 +193,8 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
     http->guard.host_count = options->host_count;
     http->guard.writers = options->writers;
     http->guard.writer_count = options->writer_count;
-    http->connections_max = connection_limit();
+    http->connections_max = br_files_share(BR_FILES_HTTP, BR_HTTP_CONNECTIONS_MAX);
+    http->surplus_max = br_files_share(BR_FILES_HTTP_SURPLUS, BR_HTTP_SURPLUS_MAX);
     br_list_init(&http->connections);
     br_list_init(&http->surplus);
     br_list_init(&http->postponed);

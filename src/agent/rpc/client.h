@@ -20,6 +20,7 @@ struct br_rpc {
     struct br_rpc_stats stats;
     struct br_list clients; /* including closed ones that are not freed yet */
     size_t clients_max;
+    size_t clients_at_refusal; /* fewer than clients_max if the open files ran short */
     size_t surplus_count; /* connections beyond clients_max, which stats.clients does not count */
     size_t handle_count;  /* listener, timer, flusher and clients; closing the last one frees the server */
     uv_timer_t turn_timer;

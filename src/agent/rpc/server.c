@@ -1,13 +1,13 @@
 /* The listener of the RPC server; see server.h. */
 #include "agent/rpc/client.h"
 
+#include "agent/files/shares.h"
 #include "codec/addr.h"
 #include "driver/uv/sock.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 /* Counts a refused connection. To keep the log short, it reports the first, the second, the fourth, and so on. */
@@ -27,23 +27,17 @@ static void on_connection(void *owner, int fd)
 {
     struct br_rpc *rpc = owner;
     char reason[48] = "no memory is left";
-    bool is_surplus = rpc->stats.clients >= rpc->clients_max;
-    bool has_place = fd >= 0 && (!is_surplus || rpc->surplus_count <= rpc->clients_max / 16);
+    bool is_reserved = br_files_is_reserved(fd), is_surplus = is_reserved || rpc->stats.clients >= rpc->clients_max;
+    bool has_place = fd >= 0 && (!is_surplus || rpc->surplus_count <= (is_reserved ? 1 : rpc->clients_max / 16));
     bool is_open = has_place && br_client_new(rpc, fd, is_surplus) != NULL;
-    if (is_surplus)
+    if (is_surplus) {
+        rpc->clients_at_refusal = rpc->stats.clients;
         (void)snprintf(reason, sizeof reason, "%zu are connected", rpc->stats.clients);
+    }
     if (is_surplus || !is_open)
-        count_refusal(rpc, fd < 0 ? "no more files may be open (ulimit -n)" : reason);
+        count_refusal(rpc, fd < 0 || is_reserved ? "no more files may be open (ulimit -n)" : reason);
     if (fd >= 0 && !is_open)
         (void)close(fd);
-}
-
-/* Clients get at most half of the descriptors. Gossip, handlers and the disk need the others. */
-static size_t client_limit(void)
-{
-    struct rlimit files;
-    bool is_few = getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / 2 < BR_RPC_CLIENTS_MAX;
-    return is_few ? (size_t)files.rlim_cur / 2 : BR_RPC_CLIENTS_MAX;
 }
 
 /* Go's words for a failed bind, with advice. */
@@ -81,7 +75,7 @@ int br_rpc_new(struct br_rpc **out, uv_loop_t *loop, const struct br_rpc_options
     }
     rpc->options = *options;
     rpc->options.table.groups[rpc->options.table.count++].commands = br_rpc_session_commands;
-    rpc->clients_max = client_limit();
+    rpc->clients_max = br_files_share(BR_FILES_RPC, BR_RPC_CLIENTS_MAX);
     rpc->handle_count = options->bind.size == 0 ? 2 : 3;
     br_list_init(&rpc->clients);
     br_list_init(&rpc->turn_queue);

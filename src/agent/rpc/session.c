@@ -86,7 +86,7 @@ void br_client_execute(struct br_client *client, struct br_request *request)
     BR_ASSERT(client->state == BR_CLIENT_READING);
     client->rpc->stats.commands++;
     if (client->is_surplus) {
-        size_t max = client->rpc->clients_max;
+        size_t max = client->rpc->clients_at_refusal;
         br_request_error(request, "Too many clients: this agent serves %zu at once; close some%s", max,
                          max < BR_RPC_CLIENTS_MAX ? ", or raise its limit of open files (ulimit -Hn)" : "");
         br_client_refuse(client, request->seq, request->why);
