@@ -170,8 +170,12 @@ def test_an_agent_that_is_too_small_denies_no_service(lab: Any) -> None:
     same(small.read("health/service/db"), [])
     large.register("db", Tags=[f"{i:0200}" for i in range(150)])
     becomes(lambda: resolve(small, DB).rcode, "SERVFAIL")
-    for path in ("health/service/db", "health/service/web?tag=new", "catalog/service/db", "health/checks/db"):
+    for path in ("health/service/db", "health/service/web?tag=new", "catalog/service/db", "health/checks/db",
+                 "catalog/services?filter=ServiceName==db", "catalog/node/alpha?filter=Service==db",
+                 "catalog/node-services/alpha?filter=Service==db", "health/state/critical"):
         small.get(path).expect(500, "no room")
+    for path in ("catalog/services", "catalog/node/alpha", "catalog/node/small", "catalog/nodes?node-meta=a:b"):
+        small.get(path).expect(200)
     fails(run(small, "service show", "db"), "no room")
     for words in (["service list"], ["service show", "web"]):
         code, text = run(small, *words)

@@ -147,10 +147,12 @@ static void write_memoized_row(struct br_json *json, const struct br_field *sche
     memcpy(memo->bytes, json->out.data + start, memo->size);
 }
 
-static bool is_of_one_service(const struct view *view)
+/* An answer without any service or check says that there is none, which a store without room for all cannot know. */
+static void refuse_denial(struct view *view)
 {
     unsigned variant = view->request->route->variant;
-    return variant == BR_VIEW_SERVICE || variant == BR_VIEW_HEALTH_SERVICE || variant == BR_VIEW_HEALTH_CHECKS;
+    if (view->catalog->is_too_small && variant != BR_VIEW_NODES && variant != BR_VIEW_EMPTY)
+        br_http_fail(view->request, 500, "No instance is known, but " BR_GATE_TOO_SMALL);
 }
 
 static void write_rows(struct view *view)
@@ -170,8 +172,8 @@ static void write_rows(struct view *view)
     }
     json->out.failed |= view->rows.failed;
     br_blob_release(&view->rows);
-    if (count == 0 && view->catalog->is_too_small && is_of_one_service(view))
-        br_http_fail(view->request, 500, "No instance is known, but " BR_GATE_TOO_SMALL);
+    if (count == 0)
+        refuse_denial(view);
 }
 
 /* ------------------------------------------------------------------ the views */
@@ -181,8 +183,8 @@ static int compare_tags(const void *left, const void *right)
     return strcmp(*(const char *const *)left, *(const char *const *)right);
 }
 
-/* Writes a service with the different tags of its wanted instances, if it has such instances. */
-static void write_service_tags(struct view *view, const struct br_catalog_service *service)
+/* Writes a service with the different tags of its wanted instances, and returns whether it has any. */
+static bool write_service_tags(struct view *view, const struct br_catalog_service *service)
 {
     struct br_json *json = &view->request->json;
     struct br_blob pointers = BR_BLOB_EMPTY;
@@ -195,7 +197,7 @@ static void write_service_tags(struct view *view, const struct br_catalog_servic
         br_blob_add(&pointers, br_bytes(row.service->tags, row.service->tag_count * sizeof(char *)));
     }
     if (!is_wanted)
-        return;
+        return false;
     const char **tags = (void *)pointers.data;
     size_t count = pointers.size / sizeof *tags;
     if (count > 1)
@@ -207,13 +209,17 @@ static void write_service_tags(struct view *view, const struct br_catalog_servic
     br_json_close(json);
     json->out.failed |= pointers.failed;
     br_blob_release(&pointers);
+    return true;
 }
 
 static void write_services(struct view *view)
 {
+    bool has_any = false;
     br_json_object(&view->request->json, NULL);
     for (size_t i = 0; i < view->catalog->service_count; i++)
-        write_service_tags(view, view->catalog->services[i]);
+        has_any |= write_service_tags(view, view->catalog->services[i]);
+    if (!has_any)
+        refuse_denial(view);
 }
 
 /* Returns whether one of the rows is healthy. */
@@ -287,7 +293,7 @@ static void write_node(struct view *view)
     const struct br_catalog_node *node = find_node(view->catalog, view->request->rest);
     struct br_json *json = &view->request->json;
     struct br_row row = node_row(view, node);
-    bool is_map = view->request->route->variant == BR_VIEW_NODE;
+    bool is_map = view->request->route->variant == BR_VIEW_NODE, has_any = false;
     if (node == NULL) {
         br_blob_text(&json->out, is_map ? "null" : "{\"Node\":null,\"Services\":null}");
         return;
@@ -297,9 +303,13 @@ static void write_node(struct view *view)
     (is_map ? br_json_object : br_json_array)(json, "Services");
     for (size_t i = 0; i < node->instance_count; i++) {
         row = instance_row(view, node->instances[i]);
-        if (br_filter_matches(view->filter, &row))
-            br_row_write(json, is_map ? row.service->id : NULL, view->schema, &row);
+        if (!br_filter_matches(view->filter, &row))
+            continue;
+        br_row_write(json, is_map ? row.service->id : NULL, view->schema, &row);
+        has_any = true;
     }
+    if (!has_any && node != view->catalog->self)
+        refuse_denial(view);
 }
 
 static void write_service_checks(struct view *view)
