@@ -196,3 +196,12 @@ def test_a_huge_value_is_refused_with_an_answer(lab):
     rpc.send("kv-put", {"Key": "huge", "Value": bytes(80 << 20)})
     assert "too large" in rpc.read()["Error"]
     node.agent.drop_rpc()
+
+
+@discovery()
+def test_a_full_store_names_the_flag_of_the_agent(lab):
+    node = Node(lab, flags=["-kv-memory=20kB"])
+    words = "the store is full at its limit of 20000 bytes: delete something, or raise -kv-memory on all agents"
+    node.request("PUT", "kv/a", "x" * 30000).expect(507, words)
+    service = {"Name": "db", "Tags": [f"{i:0200}" for i in range(150)]}
+    node.request("PUT", "agent/service/register", service).expect(500, words)

@@ -348,14 +348,13 @@ static void explain_refused_change(struct br_http_request *request, int error)
     const char *cause = error == BRUIT_EFULL     ? "The store is busy or full: try again, or raise -kv-memory"
                         : error == BRUIT_ECLOSED ? "This agent is stopping: ask another one"
                                                  : br_agent_strerror(error);
-    char limit[256];
+    char limit[BR_WHY_MAX];
     if (write != NULL && write->is_begun)
         br_http_fail(request, 500, "%s. %s", cause,
                      request->method == BR_HTTP_PUT ? "The value is written, but not its flags: repeat the request"
                                                     : DELETED_IN_PART);
     else if (request->method == BR_HTTP_PUT &&
-             bruit_kv_check(request->agent->engine, br_bytes_string(request->rest), request->body, limit,
-                            sizeof limit) == error)
+             br_agent_check_write(request->agent, br_bytes_string(request->rest), request->body, limit) == error)
         br_http_fail(request, error == BRUIT_ETOOBIG ? 413 : error == BRUIT_EINVAL ? 400 : 507, "%s", limit);
     else
         br_http_fail(request, error == BRUIT_EFULL || error == BRUIT_ECLOSED ? 503 : 500, "%s", cause);

@@ -191,6 +191,17 @@ const char *br_agent_strerror(int error)
                                  : bruit_strerror(error);
 }
 
+int br_agent_check_write(const struct br_agent *agent, struct bruit_bytes key, struct bruit_bytes value,
+                         char why[BR_WHY_MAX])
+{
+    static const char field_end[] = "_max is ";
+    int error = bruit_kv_check(agent->engine, key, value, why, BR_WHY_MAX);
+    const char *limit = error == BRUIT_EFULL ? strstr(why, field_end) : NULL;
+    return limit == NULL ? error
+                         : br_why(why, error, "the store is full at its limit of %s, or raise -kv-memory on all agents",
+                                  limit + strlen(field_end));
+}
+
 void br_agent_print_note(void *agent, const char *note)
 {
     br_log_note(&((struct br_agent *)agent)->log, "%s", note);

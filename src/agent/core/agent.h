@@ -149,6 +149,10 @@ void br_reload_fail(struct br_agent *agent, const char *format, ...) __attribute
 /* Like bruit_strerror(), but with advice that an operator can follow: the agent has no memory_max. */
 const char *br_agent_strerror(int error);
 
+/* Like bruit_kv_check(), but a full store names the agent's flag instead of the library's fields. */
+int br_agent_check_write(const struct br_agent *agent, struct bruit_bytes key, struct bruit_bytes value,
+                         char why[BR_WHY_MAX]);
+
 /* Prints a warning about the configuration; a br_options_note_fn. */
 void br_agent_print_note(void *agent, const char *note);
 

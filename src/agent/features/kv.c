@@ -214,10 +214,8 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
     if (error == BRUIT_ECLOSED)
         return "this agent is stopping and takes no more writes: ask another agent, or wait for its restart";
     char limit[BR_WHY_MAX];
-    if (bruit_kv_check(request->agent->engine, args->key, args->value, limit, sizeof limit) == error)
-        return br_request_error(request, "%s%s", limit,
-                                strstr(limit, "is full") != NULL ? ", or raise -kv-memory on all agents"
-                                                                 : "");
+    if (br_agent_check_write(request->agent, args->key, args->value, limit) == error)
+        return br_request_error(request, "%s", limit);
     if (error == BRUIT_EINVAL && args->how.ack > BRUIT_KV_ACK_MAX)
         return br_request_error(request, "a write waits for %d members at most", BRUIT_KV_ACK_MAX);
     if (error == BRUIT_EINVAL)
@@ -284,9 +282,9 @@ static void prepare_writes(struct br_agent *agent, struct kv *kv, bruit_time now
 static const char *explain_refused_flags(struct br_request *request, int error)
 {
     const struct write_args *args = request->args;
-    char text[BR_KV_FLAGS_TEXT_MAX], limit[256];
+    char text[BR_KV_FLAGS_TEXT_MAX], limit[BR_WHY_MAX];
     struct bruit_bytes record = br_kv_flags_record(0, 0, args->flags, false, text);
-    if (bruit_kv_check(request->agent->engine, BR_KV_FLAGS_KEY(args->key), record, limit, sizeof limit) != error)
+    if (br_agent_check_write(request->agent, BR_KV_FLAGS_KEY(args->key), record, limit) != error)
         (void)snprintf(limit, sizeof limit, "%s", error == BRUIT_ENOENT ? "it is hidden" : bruit_strerror(error));
     return br_request_error(request, "the value is written, but not its flags: %s", limit);
 }

@@ -458,8 +458,7 @@ static int validate_room(const struct br_local *local, const struct change *chan
     void *value = calloc(1, size);
     if (value == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
-    int error = bruit_kv_check(local->agent->engine, br_bytes_text("\377unused"), br_bytes(value, size), why,
-                               BR_WHY_MAX);
+    int error = br_agent_check_write(local->agent, br_bytes_text("\377unused"), br_bytes(value, size), why);
     free(value);
     return error == 0 ? 0 : br_why(why, BRUIT_EFULL, "Services are kept in replicated state, but %s", why);
 }
