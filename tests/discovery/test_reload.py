@@ -65,9 +65,8 @@ def not_applied(node: Node, query: str = "") -> list[str]:
 def test_tokens_change_beside_a_broken_file_and_the_doctor_knows_of_a_failed_reload(lab: Any) -> None:
     tokens, settings = Volume(lab, tokens="write old"), Volume(lab, key_json=settings_of(OLD))
     node = Node(lab, flags=[f"-http-token-file={tokens.path}/tokens", "-config-dir=" + settings.path])
-    for token_text, text, wanted in (("write new", "{", ["all settings except the HTTP tokens"]),
-                                     ("", settings_of(OLD),
-                                      ["the HTTP tokens and all settings except the gossip keys"]),
+    for token_text, text, wanted in (("write new", "{", ["everything except the HTTP tokens"]),
+                                     ("", settings_of(OLD), ["everything except the gossip keys"]),
                                      ("write new", settings_of(OLD), [])):
         tokens.update(tokens=token_text)
         settings.update(key_json=text)
@@ -158,7 +157,7 @@ def test_a_removed_file_is_a_change_and_tags_outlast_automatic_reloads(lab: Any)
     node = Node(lab, flags=["-auto-reload-config", f"-http-token-file={tokens.path}/tokens"])
     lab.command("ours", "tags", "-rpc-addr=" + node.rpc_text, "-set", "color=red")
     tokens.update()
-    becomes(lambda: not_applied(node, "?token=old"), ["the HTTP tokens and all settings"])
+    becomes(lambda: not_applied(node, "?token=old"), ["everything"])
     tokens.update(tokens="write new")
     becomes(lambda: node.get("agent/self?token=new").status, 200)
     assert "color=red" in lab.command("ours", "members", "-rpc-addr=" + node.rpc_text)[1]

@@ -99,7 +99,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Free space in the -data-dir or repair the disk; the log has the error. The agent then recovers by itself."},
     [BR_FAULT_RELOAD] =
         {"reload", "not applied by the last reload of this agent",
-         "The agent runs with what it had before: an old token, key or certificate may still be in use.",
+         "For these, the agent runs with what it had before: an old token, key or certificate may still be in use.",
          "The log has the reason, and `bruit reload` shows it again. Mend a faulty file and reload. "
          "For settings that need a restart, restart the agent."},
     [BR_FAULT_STORE_FULL] =

@@ -258,10 +258,7 @@ static void describe_failure(struct br_reload *reload, const struct br_reload_at
                            attempt->tls_why[0] != 0 ? "the HTTPS certificate" : NULL,
                            attempt->trust_why[0] != 0 && !attempt->awaits_trust_files ? "TLS between members" : NULL,
                            attempt->keeps_keys ? "the gossip keys" : NULL,
-                           !is_valid                 ? "all settings"
-                           : attempt->keeps_settings ? "some settings"
-                           : restarts[0] != 0        ? restarts
-                                                     : NULL};
+                           attempt->keeps_settings ? "some settings" : restarts[0] != 0 ? restarts : NULL};
     const char *applied[] = {attempt->has_tokens ? "the HTTP tokens" : NULL,
                              attempt->has_set_certificate ? "the HTTPS certificate" : NULL,
                              attempt->trust.settings.mode != BRUIT_TLS_OFF && attempt->trust_why[0] == 0
@@ -269,9 +266,10 @@ static void describe_failure(struct br_reload *reload, const struct br_reload_at
                                  : NULL,
                              attempt->has_keys && attempt->keys.count > 0 && !attempt->keeps_keys ? "the gossip keys"
                                                                                                   : NULL};
-    reload->failure[0] = 0;
-    append_parts(reload, "", parts, sizeof parts / sizeof parts[0]);
-    if (!is_valid && attempt->agent->state < BR_AGENT_LEAVING)
+    (void)snprintf(reload->failure, sizeof reload->failure, "%s", is_valid ? "" : "everything");
+    if (is_valid)
+        append_parts(reload, "", parts, sizeof parts / sizeof parts[0]);
+    else if (attempt->agent->state < BR_AGENT_LEAVING)
         append_parts(reload, " except ", applied, sizeof applied / sizeof applied[0]);
 }
 
@@ -399,7 +397,7 @@ static void start_attempt(struct br_agent *agent)
     reload->started_count++;
     if (attempt == NULL) {
         br_log_note(&agent->log, "Failed to reload configs: out of memory");
-        (void)snprintf(reload->failure, sizeof reload->failure, "all settings");
+        (void)snprintf(reload->failure, sizeof reload->failure, "everything");
         while (reload->calls.first != NULL)
             br_call_finish(reload->calls.first, br_agent_strerror(BRUIT_ENOMEM), NULL);
         br_systemd_reloaded(agent);
