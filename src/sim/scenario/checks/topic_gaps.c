@@ -34,7 +34,7 @@ static bool was_well_since(const struct br_run *run, uint32_t node, bruit_time t
            entry->proxy_dead_until <= time && !entry->is_odd;
 }
 
-/* ---- expired: "No neighbour kept the messages any more: this member was cut off, stopped or too slow." ---- */
+/* ---- expired: "No neighbour kept the messages any more: this member was cut off, paused or too slow." ---- */
 
 struct bruit_topic_feed br_truth_listed(const struct br_run *run, uint32_t node, uint64_t id)
 {
@@ -97,7 +97,7 @@ static const char *judge_expired(const struct br_run *run, const struct br_topic
     bool may_vanish = feed->is_ended && (!feed->is_handed_over || last <= feed->vanished);
     return was_cut_off || was_stopped || was_too_slow || may_vanish
                ? NULL
-               : "as expired, but it was not cut off, stopped or too slow";
+               : "as expired, but it was not cut off, paused or too slow";
 }
 
 /* ---- ignored: "A program's check, here or on the way, dropped the message, or took longer than keep_time." ---- */
