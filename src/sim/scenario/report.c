@@ -209,6 +209,8 @@ static const char *limit_of_truth(const struct br_run *run)
         return ", because the links lose more than 1 %, or lose some while gossip has no time to refute";
     if (run->truth == NULL)
         return ", except between faults, because the run has more than 64 nodes";
+    if (br_truth_is_window_too_short(run))
+        return ", because a round trip takes the whole window, so that healthy nodes may fail; raise \"watch_window\"";
     return run->had_odd_network ? ", while \"network\" made the links worse" : NULL;
 }
 

@@ -438,6 +438,8 @@ void br_truth_started(struct br_run *run, uint32_t node)
     truth->watches = br_watch_is_on(&engine->watch);
     if (truth->watches)
         run->truth->window = br_time_min(run->truth->window, engine->watch.window);
+    if (br_truth_is_window_too_short(run))
+        run->truth->is_fair = run->truth->is_lossless = false;
     run->truth->do_all_watch &= truth->watches;
     run->truth->has_fast_watch |= engine->core.config.watch == BRUIT_WATCH_FAST;
     /* A disk keeps a cut whose end its process had not noticed yet. */
@@ -499,9 +501,11 @@ int br_truth_begin(struct br_run *run)
         return BRUIT_ENOMEM;
     for (size_t i = 0; i < count; i++)
         truth->nodes[i].sound_since = truth->nodes[i].paused_since = truth->nodes[i].exposed_from = BRUIT_NEVER;
-    for (size_t i = 0; i < count * count; i++)
+    for (size_t i = 0; i < count * count; i++) {
+        truth->pairs[i].away_since = BRUIT_NEVER;
         truth->pairs[i].silence =
             (struct br_silence){.due = BRUIT_NEVER, .overdue_at = BRUIT_NEVER, .ended = BRUIT_NEVER};
+    }
     truth->window = BRUIT_NEVER;
     truth->do_all_watch = true;
     truth->first_doubt.time = BRUIT_NEVER;

@@ -66,6 +66,7 @@ struct br_truth_pair {
     enum bruit_sim_path path; /* both directions together: blocked only if both are */
     bruit_time clear_since;   /* BRUIT_NEVER while the path is not clear */
     bruit_time lost_at;       /* when they were last in touch */
+    bruit_time away_since;    /* the subject has been paused, or on another side; BRUIT_NEVER: it is not */
     struct br_silence silence; /* between a node and itself: its pauses */
     bool accuses_from_afar;   /* its side gossips against the subject, and has no way to it */
     bool lists;               /* the observer takes the subject for alive or suspect */
@@ -88,7 +89,7 @@ struct br_doubt {
 
 struct br_truth {
     struct br_doubt first_doubt;
-    bool is_fair;     /* the links lose so little that a false verdict is a mistake, and not chance */
+    bool is_fair;     /* the links are so good that a false verdict is a mistake, and not chance */
     bool is_lossless; /* they lose nothing */
     bool has_resets;  /* the scenario ends or refuses connections, which starts examinations at once */
     bool do_all_watch, has_fast_watch; /* of all processes so far */
@@ -102,7 +103,7 @@ struct br_truth {
 int br_truth_begin(struct br_run *run);
 void br_truth_end(struct br_run *run);
 
-/* The field `is_fair`, for a run of any size. */
+/* The field `is_fair` as far as loss decides it, for a run of any size. */
 bool br_truth_is_fair(const struct br_run *run);
 
 /* What the runner tells. Each does nothing in a run without truth. */
@@ -160,12 +161,19 @@ bruit_time br_truth_at_peace_since(const struct br_run *run, uint32_t observer);
 bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* The same, or the observer has lost it while it was in the majority. Otherwise others may know better. */
 bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject);
+/*
+ * Since when the observer has had to take the subject for gone, or BRUIT_NEVER: its process has ended, or it has been
+ * paused or on another side while the observer was in the majority.
+ */
+bruit_time br_truth_gone_since(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* Whether the node is in a minority, and for a shorter time than cut_off_timeout. */
 bool br_truth_is_cut_off(const struct br_run *run, uint32_t node);
 /* Whether a silence of the subject has been too long for the observer, now or less than `duration` ago. */
 bool br_truth_was_silent(const struct br_run *run, uint32_t observer, uint32_t subject, bruit_time duration);
 /* On the links of the settings. */
 bruit_time br_truth_round_trip_max(const struct br_run *run);
+/* Whether no answer on those links comes within the window, so that watching fails healthy members. */
+bool br_truth_is_window_too_short(const struct br_run *run);
 /* How long a member may need to hear from the others again. */
 bruit_time br_truth_two_rounds(const struct br_run *run);
 /* Whether somebody may rightly say now that the node has failed. */

@@ -33,8 +33,6 @@ static void test_a_short_pause_or_cut_excuses_nothing(void **state)
     (void)state;
     expect_finding("accuracy", "nodes 5\nlatency 2s\nfor 30s\nat 0s pause all for 1ms\n");
     expect_finding("accuracy", "nodes 5\nlatency 2s\nfor 30s\nat 0s partition n0..n1 for 1ms\n");
-    expect_finding("majority",
-                   "nodes 5\nlike agent\nwithout accuracy\nlatency 2s\nfor 18s\nat 1s pause all for 1ms\n");
 }
 
 static void test_a_witness_behind_a_new_cut_may_find_a_crash_as_silence(void **state)

@@ -265,6 +265,8 @@ static void test_a_check_that_cannot_judge_says_so(void **state)
         {"nodes 3;latency 3s;for 40s;at 1s calm;loss 11%", "convergence and reunion, because"},
         {"nodes 3;latency 3s;for 40s;at 1s calm;mtu 1000", "convergence and reunion, because"},
         {"nodes 3;latency 3s;for 40s;at 1s calm;bandwidth 1GiB", "convergence and reunion, because"},
+        {"nodes 3;watch on;latency 1s;for 20s;at 1s calm", "because a round trip takes the whole window"},
+        {"nodes 1;like agent;for 5s;at 1s calm", " answers,"}, /* its own service does not count */
         {"nodes 3;at 1s network jitter 1ms;at 5s calm", "while \"network\" made the links worse"},
         {"nodes 3;latency 3s;for 40s;at 0s delay 1us of all", "nothing wrong, but not all was checked"},
         {"nodes 3;at 1s duplicate 1% of n2", "The first was the link between n0 and n2, at 1.000 s"},

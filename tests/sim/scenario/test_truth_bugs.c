@@ -37,6 +37,7 @@ enum bug {
     HIDES_JOINS,         /* programs are not told that one has joined again */
     TRUSTS_ONE_WATCHER,  /* one report of a watcher fails a member, without witnesses */
     HAS_SHORT_WINDOW,    /* silence counts after half of the window */
+    WAITS_FOR_THE_STALLED, /* a suspicion of a process that hangs never ends */
     SPARES_DEAD_HOSTS,   /* the services of a dead host get the grace of a restart */
     RENEWS_TTL,          /* a value goes to the disk and to a newcomer with its whole ttl */
     HIDES_EARLY,         /* an owned value ends 27 s after the verdict */
@@ -106,6 +107,14 @@ PLANT(int, br_claim_suspect, struct bruit_engine *engine, const struct br_suspec
     if (planted_bug == FORGETS_THE_STALL)
         told.cause = BRUIT_CAUSE_NONE;
     return __real_br_claim_suspect(engine, &told);
+}
+
+PLANT(bool, br_suspicion_pop_due, struct br_suspicion *s, bruit_time now, uint32_t *slot, uint32_t *confirmations)
+{
+    while (__real_br_suspicion_pop_due(s, now, slot, confirmations))
+        if (planted_bug != WAITS_FOR_THE_STALLED)
+            return true;
+    return false;
 }
 
 PLANT(int, br_native_status_event, const struct bruit_event *event, struct bruit_status_member *out)
@@ -361,10 +370,18 @@ static const struct proof proofs[] = {
     {HIDES_FAILURES, "restarts", "at 12s restart n0\nat 20s cpu n2 1us"},
     {HIDES_JOINS, "restarts", "watch off\nat 12s restart n0 after 20s"},
     {COUNTS_THE_STOPPED, "majority", "at 12s stop n0\nat 20s stop n1"},
+    /* A short pause is no cut, so the check does not wait for two rounds of probes after it. */
+    {COUNTS_THE_STOPPED, "majority", "nodes 9\nfor 26s\nat 1s pause all for 1ms\nat 8s stop n0..n4"},
     {ALWAYS_IN_MAJORITY, "minority", "at 12s partition n0 for 30s"},
     {TRUSTS_ONE_WATCHER, "watching", "at 12s cut between n0 and n1 for 1m"},
     {TRUSTS_ONE_WATCHER, "accuracy", "nodes 5\nat 12s cut between n0 and n1 for 1m"},
-    {HAS_SHORT_WINDOW, "accuracy", "for 20s\nat 12s freeze n0 for 2900ms"},
+    {HAS_SHORT_WINDOW, "accuracy", "for 20s\nat 12s freeze n0 for 2890ms"},
+    /* A member that still runs is gone too. */
+    {WAITS_FOR_THE_STALLED, "completeness", "for 120s\nat 12s pause n0"},
+    {SERVES_THE_DEAD, "outage", "for 30s\nat 12s pause n0"},
+    {SERVES_THE_DEAD, "outage", "for 30s\nat 12s partition n0"},
+    {NEVER_EXPIRES, "lifetimes", "for 60s\nat 5s put n1 lease x owned\nat 12s pause n1"},
+    {HIDES_LATE, "lifetimes", "for 60s\nat 5s put n1 lease x owned\nat 12s partition n1"},
     {SPARES_DEAD_HOSTS, "outage", "for 30s\nat 12s freeze n0\nat 12s kill n0"},
     {RENEWS_TTL, "lifetimes", "for 80s\nat 5s put n1 session x ttl 1m\nat 40s restart n0 without state\n"
                               "at 50s kill n1"},

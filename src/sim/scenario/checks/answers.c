@@ -219,7 +219,7 @@ static void ask(struct br_run *run, void *state, uint32_t observer, uint32_t sub
 {
     bool *owes = &debts_of(run, state, observer)[subject];
     const struct bruit_instance *instance = br_offer_find(run, observer, subject);
-    if (*owes)
+    if (*owes && observer != subject) /* its own service says nothing about gossip */
         br_run_applies(run, &br_check_answers);
     if (instance != NULL && instance->health == BRUIT_HEALTH_PASSING &&
         bruit_service_is_synced(bruit_sim_engine(run->sim, observer))) {

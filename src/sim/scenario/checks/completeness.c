@@ -6,7 +6,8 @@
  * either, as long as it does not run.
  *
  * The faults of others do not excuse a node that has been in the majority (truth.h) all that time. Nor does it need a
- * sync about a member that it has listed throughout, because it probes that member itself.
+ * sync about a member that it has listed throughout, because it probes that member itself. Such a node must also
+ * fail a member that still runs, but has been paused or out of everybody's reach for as long.
  */
 #include "sim/scenario/truth.h"
 
@@ -37,14 +38,14 @@ static void look_from_majority(struct br_run *run, uint32_t node)
         return;
     for (uint32_t x = 0; x < run->count; x++) {
         const struct br_truth_pair *pair = br_truth_pair(run, node, x);
-        if (run->nodes[x].is_odd || bruit_sim_starts(run->sim, x) == 0 ||
-            !br_truth_has_lasted(run, run->nodes[x].stopped, limit))
+        bruit_time gone_since = br_truth_gone_since(run, node, x);
+        if (run->nodes[x].is_odd || bruit_sim_starts(run->sim, x) == 0 || !br_truth_has_lasted(run, gone_since, limit))
             continue;
         br_run_applies(run, &br_check_completeness);
         if (pair->lists && br_truth_has_lasted(run, pair->lists_since, limit))
             br_run_find(run, &br_check_completeness,
-                        "n%u is in the majority, and still lists n%u, which ended %.1f s ago", (unsigned)node,
-                        (unsigned)x, (double)(br_run_now(run) - run->nodes[x].stopped) / 1e9);
+                        "n%u is in the majority, and still lists n%u, which %s %.1f s ago", (unsigned)node, (unsigned)x,
+                        br_truth_runs(run, x) ? "fell silent" : "ended", (double)(br_run_now(run) - gone_since) / 1e9);
     }
 }
 

@@ -1,9 +1,9 @@
 /*
  * The health of a service follows its process.
  *
- * Outage: once a node has failed a member whose process has ended, and the grace is over, the service does not pass
- * there. And once it is critical it stays so, also for stale reads, until a new process has published it. A tied
- * service has no grace.
+ * Outage: once a node has failed a member that is gone (truth.h), and the grace is over, the service does not pass
+ * there. If the process has ended, a critical service stays so, also for stale reads, until a new process has
+ * published it. A tied service has no grace.
  * Renewal: a node that lists a running member and has the same records shows its service as passing. And a node that
  * starts while a member is away for a restart keeps that member's service in rotation if all the others do.
  */
@@ -76,7 +76,7 @@ static void judge_outage(struct br_run *run, bool *was_critical, uint32_t observ
     if (is_due || *was_critical)
         br_run_applies(run, &br_check_outage);
     if (passes && is_due)
-        br_run_find(run, &br_check_outage, "at n%u the service of n%u passes, which has ended and is known to have",
+        br_run_find(run, &br_check_outage, "at n%u the service of n%u passes, which is gone and is known to be",
                     (unsigned)observer, (unsigned)subject);
     else if (*was_critical && (passes || (passes_stale && br_truth_saw_end(run, observer, subject))))
         br_run_find(run, &br_check_outage, "at n%u the service of n%u passes again%s, but its process has ended",
@@ -94,7 +94,7 @@ static void look_at_outages(struct br_run *run, void *state)
             *was_critical = *was_critical && br_truth_pair(run, observer, subject)->is_witness &&
                             !br_truth_runs(run, subject);
             if (br_offers_are_read_by(run, observer) && run->truth->nodes[observer].is_sound &&
-                !br_truth_runs(run, subject) && !run->nodes[subject].is_odd &&
+                br_truth_gone_since(run, observer, subject) != BRUIT_NEVER && !run->nodes[subject].is_odd &&
                 bruit_sim_starts(run->sim, subject) > 0)
                 judge_outage(run, was_critical, observer, subject);
         }
@@ -102,7 +102,7 @@ static void look_at_outages(struct br_run *run, void *state)
 
 const struct br_check br_check_outage = {
     .name = "outage",
-    .sentence = "the service of a process that has ended turns critical, and stays so",
+    .sentence = "the service of a member that is gone turns critical, and stays so if it has ended",
     .begin = begin_outage,
     .look = look_at_outages,
 };

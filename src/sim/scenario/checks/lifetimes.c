@@ -263,7 +263,7 @@ bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, co
 /* ------------------------------------------------------------------ values must end */
 
 /*
- * Since when the node has known that the owner has ended, and has had the right to act on it; or BRUIT_NEVER. After a
+ * Since when the node has known that the owner is gone, and has had the right to act on it; or BRUIT_NEVER. After a
  * cut "it counts the 30 s from when it knows that it is back in a majority". The check "majority" bounds that.
  */
 static bruit_time knows_of_end_since(const struct br_run *run, const struct ledger *ledger, uint32_t node,
@@ -271,12 +271,15 @@ static bruit_time knows_of_end_since(const struct br_run *run, const struct ledg
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
     const struct br_truth_pair *pair = br_truth_pair(run, node, owner);
-    if (br_truth_runs(run, owner) || pair->lists)
+    bruit_time gone_since = br_truth_gone_since(run, node, owner);
+    if (gone_since == BRUIT_NEVER || pair->lists)
         return BRUIT_NEVER;
     bool has_seen_crash = br_truth_saw_end(run, node, owner) && !run->nodes[owner].has_announced;
     bool is_sure = truth->standing == BR_STANDING_MAJORITY;
     bruit_time rejoined_at = br_time_max(ledger->rejoined_at[node], ledger->guessed_cut_at[node]);
     bruit_time since = is_sure ? br_time_max(truth->standing_since, rejoined_at) : BRUIT_NEVER;
+    if (br_truth_runs(run, owner)) /* it may have been heard until then, without being listed */
+        since = br_time_max(since, gone_since);
     return br_time_max(br_time_max(pair->lists_since, truth->sound_since), has_seen_crash ? 0 : since);
 }
 
@@ -323,7 +326,8 @@ const char *br_find_overstay(const struct br_run *run, const struct ledger *ledg
                     may_end_since(run, value, node));
     if (br_truth_has_lasted(run, known_since, OWNER_GRACE_MAX) &&
         br_truth_has_lasted(run, peace_since, OWNER_GRACE_MAX))
-        return "shows a value long after its owner has ended";
+        return br_truth_runs(run, value->owner) ? "shows a value long after its owner has failed"
+                                                : "shows a value long after its owner has ended";
     bruit_time met_since = node == value->owner ? 0
                                                 : br_time_max(br_truth_known_since(run, node, value->owner),
                                                               ledger->name_unsure_at[value->owner]);

@@ -4,6 +4,8 @@
 
 /* A little less than cut_off_timeout, which counts from a verdict. */
 #define CUT_MAX (14 * 60 * BRUIT_SECOND)
+/* An examination waits a quarter of the window for a connection, but "150 ms with -watch=fast". */
+#define DIAL_TIME_FAST (150 * BRUIT_MILLISECOND)
 
 bruit_time br_truth_touch_since(const struct br_run *run, uint32_t a, uint32_t b)
 {
@@ -41,6 +43,13 @@ static bool was_link_closed(const struct br_run *run, uint32_t observer, uint32_
     return false;
 }
 
+/* "If a round trip takes longer, the refusal comes too late, and every crash is silence." */
+static bool does_refusal_come_in_time(const struct br_run *run)
+{
+    bruit_time window = run->truth->window;
+    return br_truth_round_trip_max(run) < br_time_max(window / 4, br_time_min(window / 2, DIAL_TIME_FAST));
+}
+
 bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct br_run_node *process = &run->nodes[subject];
@@ -54,13 +63,23 @@ bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subj
     if (process->has_announced)
         return is_orderly && do_both_watch;
     return do_both_watch && !nodes[subject].has_proxy && nodes[subject].is_crash_alone &&
-           (run->truth->is_lossless || was_link_closed(run, observer, subject));
+           does_refusal_come_in_time(run) && (run->truth->is_lossless || was_link_closed(run, observer, subject));
 }
 
 bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     return br_truth_saw_end(run, observer, subject) || (pair->is_witness && !pair->may_count);
+}
+
+bruit_time br_truth_gone_since(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[observer];
+    if (!br_truth_runs(run, subject))
+        return run->nodes[subject].stopped;
+    if (truth->standing != BR_STANDING_MAJORITY || run->nodes[subject].is_odd)
+        return BRUIT_NEVER;
+    return br_time_max(br_truth_pair(run, observer, subject)->away_since, truth->standing_since);
 }
 
 bool br_truth_is_cut_off(const struct br_run *run, uint32_t node)
@@ -90,4 +109,11 @@ bruit_time br_truth_round_trip_max(const struct br_run *run)
 {
     const struct br_scenario *scenario = run->scenario;
     return 2 * br_time_max(trip_max(&scenario->config.link), scenario->has_across ? trip_max(&scenario->across) : 0);
+}
+
+bool br_truth_is_window_too_short(const struct br_run *run)
+{
+    const struct br_scenario *scenario = run->scenario;
+    bruit_time latency = br_time_max(scenario->config.link.latency, br_scenario_across(scenario)->latency);
+    return 2 * latency >= run->truth->window;
 }

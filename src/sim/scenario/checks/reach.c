@@ -14,6 +14,8 @@
 #include <stdlib.h>
 
 #define SOON_AFTER (30 * BRUIT_SECOND)
+/* The manual promises no earlier notice for shorter timers. */
+#define DEFAULT_WINDOW (2 * BRUIT_SECOND)
 
 static const struct bruit_engine *judged_engine(const struct br_run *run, uint32_t node)
 {
@@ -122,8 +124,9 @@ static bruit_time time_to_notice(const struct br_run *run, uint32_t node, bruit_
         if (i == node || br_truth_pair(run, node, i)->must_count)
             is_watched = is_watched && run->truth->nodes[i].watches && !run->truth->nodes[i].has_proxy;
     bool is_repeated = healed_at != 0 && br_time_since(healed_at, truth->standing_since) < SOON_AFTER;
+    bruit_time window = br_time_max(bruit_sim_engine(run->sim, node)->watch.window, DEFAULT_WINDOW);
     if (is_watched)
-        return 2 * bruit_sim_engine(run->sim, node)->watch.window + (is_repeated ? 2 : 1) * run->limits.probe_interval;
+        return 2 * window + (is_repeated ? 2 : 1) * br_time_max(run->limits.probe_interval, BRUIT_SECOND);
     return br_run_detection_max(run) +
            3 * (bruit_time)run->count * (run->limits.awareness_max + 1) * run->limits.probe_interval;
 }

@@ -8,7 +8,7 @@
 #include "base/time.h"
 #include "sim/scenario/truth.h"
 
-/* "A host may pause for 2.9 s without being reported, which is the window and 0.9 s more." */
+/* A host may pause for "the window and 0.9 s more, less two round trips". */
 #define BEYOND_WINDOW (900 * BRUIT_MILLISECOND)
 
 bool br_truth_was_silent(const struct br_run *run, uint32_t observer, uint32_t subject, bruit_time duration)
@@ -66,7 +66,9 @@ static bruit_time silence_max(const struct br_run *run, uint32_t node)
     bruit_time by_probes = does_gossip ? br_time_since(5 * config->gossip_interval, suspicion) : 0;
     if (may_be_examined(run, node) || (run->truth->window != BRUIT_NEVER && may_roll_be_called(run, node)))
         return br_time_min(by_probes, run->truth->window) / 2;
-    return br_time_min(by_probes, br_time_add(run->truth->window, run->truth->has_fast_watch ? 0 : BEYOND_WINDOW));
+    bruit_time window = run->truth->window;
+    bruit_time by_watching = br_time_since(2 * br_truth_round_trip_max(run), br_time_add(window, BEYOND_WINDOW));
+    return br_time_min(br_time_min(by_probes, by_watching), run->truth->has_fast_watch ? window : BRUIT_NEVER);
 }
 
 /*
@@ -108,9 +110,21 @@ static void follow_silence(const struct br_run *run, uint32_t observer, uint32_t
     }
 }
 
+/* Unlike a silence on one path, this leaves the subject no way to refute a suspicion. */
+static void follow_absence(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    bool is_paused = nodes[subject].paused_since != BRUIT_NEVER && run->nodes[subject].troubles <= 1;
+    bool is_away = br_truth_runs(run, subject) && (is_paused || nodes[subject].side != nodes[observer].side);
+    pair->away_since = is_away ? br_time_min(pair->away_since, br_run_now(run)) : BRUIT_NEVER;
+}
+
 void br_truth_follow_silences(const struct br_run *run)
 {
     for (uint32_t observer = 0; observer < run->count; observer++)
-        for (uint32_t subject = 0; subject < run->count; subject++)
+        for (uint32_t subject = 0; subject < run->count; subject++) {
             follow_silence(run, observer, subject);
+            follow_absence(run, observer, subject);
+        }
 }
