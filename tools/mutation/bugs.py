@@ -49,6 +49,16 @@ def is_spared(node: tree_sitter.Node) -> bool:
     return node.type == "if_statement" and b"BR_TRACE_IS_WANTED" in text_of(node.child_by_field_name("condition"))
 
 
+def forgotten(kind: str, switched: str) -> tuple[str, str, str]:
+    """A forgotten condition is still evaluated, and may have effects. So the plain form keeps it too.
+
+    >>> bugs = bugs_in("a.c", b"int f(void) { if (a && g()) {} return b || h(); }")
+    >>> [bug.plain for bug in bugs if "forgotten" in bug.kind]
+    ['((a && g()) && false)', '(a && ((g()) || true))', '(b || ((h()) && false))']
+    """
+    return kind, switched.replace("!IS_ON", "false").replace("IS_ON", "true"), switched
+
+
 def changes_of_operation(node: tree_sitter.Node) -> Iterator[tuple[str, str, str]]:
     left, operator, right = (text_of(node.child_by_field_name(part)).decode() for part in ("left", "operator", "right"))
     right_form, wrong_form = text_of(node).decode(), f"{left} {OTHER_OPERATOR.get(operator)} {right}"
@@ -63,9 +73,9 @@ def changes_of_operation(node: tree_sitter.Node) -> Iterator[tuple[str, str, str
     elif operator in OTHER_OPERATOR:
         yield "wrong operator", wrong_form, f"(IS_ON ? {wrong_form} : {right_form})"
     if operator == "&&":
-        yield "condition forgotten", left, f"({left} && (({right}) || IS_ON))"
+        yield forgotten("condition forgotten", f"({left} && (({right}) || IS_ON))")
     elif operator == "||":
-        yield "condition forgotten", left, f"({left} || (({right}) && !IS_ON))"
+        yield forgotten("condition forgotten", f"({left} || (({right}) && !IS_ON))")
 
 
 def changes_of(node: tree_sitter.Node) -> Iterator[tuple[str, str, str]]:
@@ -74,7 +84,7 @@ def changes_of(node: tree_sitter.Node) -> Iterator[tuple[str, str, str]]:
     if node.type == "expression_statement" and node.named_children and text.endswith(";"):  # not a macro for a loop
         yield "statement forgotten", ";", f"{{ if (!IS_ON) {text} }}"
     elif node.type == "parenthesized_expression" and node.parent and node.parent.type == "if_statement":
-        yield "case forgotten", "(false)", f"({text} && !IS_ON)"
+        yield forgotten("case forgotten", f"({text} && !IS_ON)")
     elif node.type in OTHER_TRUTH:
         yield "wrong truth value", OTHER_TRUTH[node.type], f"(IS_ON != {text})"
     elif node.type == "binary_expression":
