@@ -4,6 +4,7 @@ import argparse
 import contextlib
 import os
 import random
+import re
 import shutil
 import sys
 import tempfile
@@ -27,6 +28,7 @@ SHORT = ["key:1 delay:2 ahead:3 2", "crash:3 slow:1 behind:2 2", "resolver:1 dis
          "restart:4 leave:2 1", "pause:5 2", "reject:2 3", "slow:3 delay:4 3"]
 SETTLING_SECONDS = 180  # ends only a test that hangs; Serf repairs a view every 30 s, with a peer drawn by lot
 CANNOT_RUN = 77
+INTERRUPTED = 130
 STARTED = now()
 
 
@@ -91,6 +93,19 @@ class Trial:
             member.is_touched = False
 
 
+def mistake_in(plan: str, member_count: int) -> str | None:
+    *faults, seconds = plan.split() or [""]
+    if not re.fullmatch(r"[0-9]+(\.[0-9]+)?", seconds):
+        return "it must end with the seconds for which its faults last, as in 'crash:1 5'"
+    for name, _, numbers in (fault.partition(":") for fault in faults):
+        victims = numbers.split(",")
+        if name not in FAULTS:
+            return f"there is no fault '{name}'; the faults are {', '.join(FAULTS)}"
+        if len(set(victims) & {str(number + 1) for number in range(member_count)}) < len(victims):
+            return f"'{name}' needs its victims, each once, from 1 to {member_count}, as in '{name}:1,2'"
+    return None
+
+
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bruit", type=Path, help="the program")
@@ -101,7 +116,11 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--agents", type=int, default=5, choices=range(4, 50), metavar="4..49", help="of the program")
     parser.add_argument("--old", action="store_true", help="add an agent of the last release")
     parser.add_argument("--serf", action="store_true", help="add an agent of Serf")
-    return parser.parse_args()
+    options = parser.parse_intermixed_args()
+    for plan in options.plans:
+        if mistake := mistake_in(plan, options.agents + options.old + options.serf):
+            parser.error(f"the round '{plan}': {mistake}")
+    return options
 
 
 def programs_of(options: argparse.Namespace) -> list[tuple[str, str]]:
@@ -133,6 +152,9 @@ def main() -> int:
     except Failure as failure:
         say(f"FAILED: {failure}\nThe logs and files of the agents are in {folder}")
         return 1
+    except KeyboardInterrupt:
+        say(f"Interrupted. The logs and files of the agents are in {folder}")
+        return INTERRUPTED
     finally:
         for member in cluster.members:
             if member.is_running:

@@ -1,0 +1,40 @@
+#!/usr/bin/env python3
+"""run.py takes the commands of its README, and refuses a wrong round before it starts an agent."""
+import contextlib
+import io
+import shlex
+import sys
+import unittest
+from pathlib import Path
+from unittest import mock
+
+sys.dont_write_bytecode = True
+
+from run import SHORT, parse_options  # noqa: E402
+
+
+def plans_of(*words: str) -> list[str]:
+    with mock.patch("sys.argv", ["run.py", *words]):
+        return list(parse_options().plans)
+
+
+class Options(unittest.TestCase):
+    def test_the_commands_of_the_readme_are_taken(self) -> None:
+        lines = Path(__file__).with_name("README.md").read_text().splitlines()
+        commands = [line.strip().partition("  ")[0] for line in lines if line.startswith("    tests/chaos/run.py")]
+        self.assertEqual([plans_of(*shlex.split(command)[1:]) for command in commands],
+                         [[], [], ["cut:1,2 crash:3 20"]])
+
+    def test_good_rounds_are_taken(self) -> None:
+        plans = [*SHORT, "0.5", "crash:6 1"]
+        self.assertEqual(plans_of("bruit", "--serf", *plans), plans)
+
+    def test_wrong_rounds_are_refused(self) -> None:
+        for plan in ("crsh:1 1", "crash:1", "crash:0 1", "crash:6 1", "crash 1", "crash:1,1 1", "crash:1 -1", ""):
+            with self.subTest(plan), contextlib.redirect_stderr(io.StringIO()) as said:
+                self.assertRaises(SystemExit, plans_of, "bruit", plan)
+                self.assertIn(f"the round '{plan}'", said.getvalue())
+
+
+if __name__ == "__main__":
+    unittest.main()
