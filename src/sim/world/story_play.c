@@ -212,8 +212,11 @@ int bruit_sim_story_play(struct bruit_sim *sim, const struct bruit_sim_story *st
     struct play play = {.sim = sim, .story = story, .holds = holds, .context = context};
     if (story->count == 0 || bruit_sim_count(sim) != story->nodes || bruit_sim_now(sim) > story->steps[0].at)
         return BRUIT_EINVAL;
-    for (uint32_t node = 0; node < story->nodes; node++)
+    for (uint32_t node = 0; node < story->nodes; node++) {
+        if (bruit_sim_condition(sim, node) == BRUIT_SIM_STOPPED)
+            return BRUIT_EINVAL;
         play.processes[node] = (struct process){.exit_at = BRUIT_NEVER, .retry_at = BRUIT_NEVER};
+    }
     sim->on_story_event = hear;
     sim->story = &play;
     for (uint32_t i = 0; i < story->count; i++)

@@ -223,6 +223,27 @@ static void test_an_interrupt_ends_a_story(void **state)
     bruit_sim_free(sim);
 }
 
+static void test_a_loop_that_could_test_nothing_fails(void **state)
+{
+    static const uint32_t wrong[][2] = {{1, 1}, {BRUIT_SIM_STORY_NODES_MAX + 1, 1}, {3, BRUIT_SIM_STORY_STEPS_MAX + 1}};
+    struct bruit_sim_config config;
+    struct bruit_sim *sim;
+    (void)state;
+    bruit_sim_config_default(&config);
+    config.nodes = 3;
+    assert_int_equal(bruit_sim_new(&sim, &config, NULL, 0), 0);
+    struct bruit_sim_story story = find_story(3, "nodes 3\nat 12000ms kill n0\n");
+    assert_int_equal(bruit_sim_story_play(sim, &story, NULL, NULL), BRUIT_EINVAL);
+    assert_int_equal(bruit_sim_preload(sim), 0);
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        story = (struct bruit_sim_story){.nodes = wrong[i][0]};
+        assert_true(bruit_sim_story_next(&story, wrong[i][1]));
+        assert_int_equal(bruit_sim_story_play(sim, &story, NULL, NULL), BRUIT_EINVAL);
+        assert_false(bruit_sim_story_next(&story, wrong[i][1]));
+    }
+    bruit_sim_free(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -234,6 +255,7 @@ int main(void)
         cmocka_unit_test(test_a_played_story_does_what_its_text_says),
         cmocka_unit_test(test_a_stop_in_a_story_lasts_until_all_is_handed_over),
         cmocka_unit_test(test_an_interrupt_ends_a_story),
+        cmocka_unit_test(test_a_loop_that_could_test_nothing_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
