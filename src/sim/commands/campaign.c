@@ -4,6 +4,7 @@
 #include "sim/scenario/report.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <string.h>
 
 bool br_campaign_read_checks(const char *command, const char *names, uint64_t *checks)
@@ -51,6 +52,15 @@ bool br_campaign_save(const char *command, const char *path, const char *title,
     if (!is_good)
         (void)br_tool_fail(command, "cannot write %s: %s.", path, strerror(errno));
     return is_good;
+}
+
+void br_campaign_note_rest(struct br_report *report, const struct br_swarm_result *result, uint64_t count,
+                           const char *unit)
+{
+    if (result->is_whole)
+        return;
+    br_report_note(report, "Ended early: %" PRIu64 " %s were not run.", count - result->done, unit);
+    br_report_mark_partial(report);
 }
 
 int br_campaign_end(const char *command, struct br_report *report, const struct br_tool_output *output)

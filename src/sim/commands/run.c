@@ -13,6 +13,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #define COMMAND "bruit-sim run"
 
@@ -20,7 +22,7 @@ struct options {
     uint64_t seed;
     bool trace;
     bool language;
-    const char *record;
+    struct br_values records; /* the last one counts */
     uint64_t memory;
     struct br_tool_output output;
 };
@@ -36,7 +38,7 @@ static const struct br_flag flags[] = {
     {.name = "What to show", .kind = BR_FLAG_HEADING},
     {"trace", BR_FLAG_SWITCH, offsetof(struct options, trace), NULL, NULL,
      "Print all trace records of all engines."},
-    {"record", BR_FLAG_TEXT, offsetof(struct options, record), "nX=FILE", NULL,
+    {"record", BR_FLAG_LIST, offsetof(struct options, records), "nX=FILE", NULL,
      "Record the inputs of node X in a file, for bruit-sim replay."},
     {"language", BR_FLAG_SWITCH, offsetof(struct options, language), NULL, NULL,
      "Print all statements of the language, and stop."},
@@ -78,6 +80,30 @@ static int refuse(const char *path, const struct br_scenario_error *error)
     else
         (void)fprintf(stderr, "%s: %s.\n", path, error->text);
     return BR_OUTCOME_REFUSED;
+}
+
+static const char *record_of(const struct options *options)
+{
+    return options->records.count == 0 ? NULL : options->records.items[options->records.count - 1];
+}
+
+/* Also under another name. `output` may be NULL. */
+static bool is_the_scenario(const char *output, const char *path)
+{
+    struct stat written, read;
+    if (output == NULL || stat(output, &written) != 0 || !S_ISREG(written.st_mode))
+        return false;
+    int status = strcmp(path, "-") == 0 ? fstat(STDIN_FILENO, &read) : stat(path, &read);
+    return status == 0 && read.st_dev == written.st_dev && read.st_ino == written.st_ino;
+}
+
+/* The flag that would overwrite the scenario, or NULL. */
+static const char *find_overwriter(const struct options *options, const char *path)
+{
+    const char *equals = record_of(options) == NULL ? NULL : strchr(record_of(options), '=');
+    if (equals != NULL && is_the_scenario(equals + 1, path))
+        return "--record";
+    return is_the_scenario(options->output.html, path) ? "--html" : NULL;
 }
 
 /* nX=FILE */
@@ -131,7 +157,7 @@ static int run_scenario(const struct options *options, const char *path, const s
                                          .on_progress = options->trace ? NULL : show_progress};
     struct br_run *run;
     char why[400];
-    if (options->record != NULL && open_record(options->record, scenario, &run_options.recorder) != 0)
+    if (record_of(options) != NULL && open_record(record_of(options), scenario, &run_options.recorder) != 0)
         return BR_OUTCOME_REFUSED;
     struct br_report *report = br_report_new("run", path);
     br_run_describe(report, scenario);
@@ -153,6 +179,8 @@ static int run_scenario(const struct options *options, const char *path, const s
     br_tool_progress_end();
     if (run_options.recorder != NULL && is_short_of_memory(scenario, br_recorder_node(run_options.recorder)))
         br_report_note(report, "Warning: a replay may decide otherwise, because the fault \"memory\" is not recorded.");
+    if (options->records.count > 1)
+        br_report_note(report, "Warning: only the last --record counts. Run it again for each other node.");
     br_run_summarize(report, run, is_whole);
     if (run_options.recorder != NULL)
         br_report_note(report, "Recorded %" PRIu64 " inputs; the node's trace hash is %016" PRIx64 ".",
@@ -168,22 +196,16 @@ static int run_scenario(const struct options *options, const char *path, const s
     return outcome != BR_OUTCOME_GOOD ? (int)outcome : !is_whole ? BR_TOOL_INTERRUPTED : code;
 }
 
-static int run_command(int argc, char **argv)
+static int run_file(const struct options *options, const char *path)
 {
-    struct options options = {.seed = NO_SEED};
     struct br_scenario *scenario;
     struct br_scenario_error error;
     size_t size;
-    int words = br_tool_parse(&usage, &options, argc, argv);
-    if (words < 0)
-        return words == -1 ? 0 : BR_OUTCOME_REFUSED;
-    if (options.language)
-        return print_language();
-    if (argc - words != 1) {
-        (void)br_tool_fail(COMMAND, "give it one file; see \"bruit-sim run --help\".");
+    const char *flag = find_overwriter(options, path);
+    if (flag != NULL) {
+        (void)br_tool_fail(COMMAND, "%s would overwrite the scenario: give it another file.", flag);
         return BR_OUTCOME_REFUSED;
     }
-    const char *path = argv[words];
     char *text = br_scenario_read(path, &size, &error);
     if (text == NULL)
         return refuse(path, &error);
@@ -191,10 +213,26 @@ static int run_command(int argc, char **argv)
     free(text);
     if (status != 0)
         return refuse(path, &error);
-    if (options.seed != NO_SEED)
-        scenario->config.seed = options.seed;
-    int code = run_scenario(&options, path, scenario);
+    if (options->seed != NO_SEED)
+        scenario->config.seed = options->seed;
+    int code = run_scenario(options, path, scenario);
     br_scenario_free(scenario);
+    return code;
+}
+
+static int run_command(int argc, char **argv)
+{
+    struct options options = {.seed = NO_SEED};
+    int words = br_tool_parse(&usage, &options, argc, argv), code = BR_OUTCOME_REFUSED;
+    if (words < 0)
+        code = words == -1 ? 0 : BR_OUTCOME_REFUSED;
+    else if (options.language)
+        code = print_language();
+    else if (argc - words != 1)
+        (void)br_tool_fail(COMMAND, "give it one file; see \"bruit-sim run --help\".");
+    else
+        code = run_file(&options, argv[words]);
+    br_flags_release(flags, usage.flag_count, &options);
     return code;
 }
 

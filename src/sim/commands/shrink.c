@@ -33,7 +33,9 @@ static const struct br_tool_usage usage = {
     .synopsis = "[FLAGS] [FILE.scn]",
     .about =
         "  Removes lines, words and nodes from a failing scenario as long as the same check, or the same\n"
-        "  line, still fails. The result is short enough to understand, and to keep as a test.\n",
+        "  line, still fails. The result is short enough to understand, and to keep as a test.\n\n"
+        "  The exit code is 0 if there is a result, 1 if the scenario does not fail or the result cannot be\n"
+        "  written, 4 if the scenario was refused, and 130 after Ctrl-C.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .examples = "  bruit sim shrink swarm-4711.scn > short.scn\n"

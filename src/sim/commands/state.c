@@ -251,8 +251,7 @@ static int run_seeds(struct options *options)
         br_report_note(report, "From the end of the faults to equal stores: %.1f s in the mean.",
                        (double)result.figures[BR_STATE_QUIET_MS] / 1000 /
                            (double)result.figures[BR_STATE_EPOCHS]);
-    if (!result.is_whole)
-        br_report_note(report, "Ended early: %" PRIu64 " seeds were not run.", options->seeds - result.done);
+    br_campaign_note_rest(report, &result, options->seeds, "seeds");
     br_report_note(report,
                    "%" PRIu64 " seeds, %" PRIu64 " writes, %" PRIu64 " engine events, %" PRIu64 " failed.",
                    result.done, result.figures[BR_STATE_WRITES], result.events, result.failed);

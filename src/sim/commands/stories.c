@@ -16,6 +16,8 @@
 
 /* Counting these takes seconds, and running them a week. */
 #define STORIES_MAX 20000000
+/* In a single story a probe may be the first by luck, so a few stories do not show which detector is better. */
+#define SAMPLE_RUNS_MIN 200
 
 struct options {
     uint64_t nodes, steps, seeds, every, jobs, minutes, show;
@@ -199,13 +201,17 @@ static int conclude(struct br_report *report, const struct br_swarm_result *resu
 {
     const struct options *options = shelf->options;
     br_campaign_list_checks(report, &result->coverage);
+    bool is_enough = result->done >= SAMPLE_RUNS_MIN || (result->is_whole && options->every == 1);
     /* A run that fails ends early, and so lacks some of its figures. */
-    bool is_worse = !compare_detection(report, result->figures) && result->failed == 0;
+    bool is_worse = !compare_detection(report, result->figures) && is_enough && result->failed == 0;
     if (result->failure_count > 0)
         list_failures(report, result, shelf);
-    if (!result->is_whole)
-        br_report_note(report, "Ended early: %" PRIu64 " of %" PRIu64 " runs are left.", runs - result->done,
-                       runs);
+    if (is_worse)
+        br_report_note(report, "Warning: the table \"detection\" shows that watching is worse than probes alone.");
+    else if (!is_enough && result->failed == 0)
+        br_report_note(report, "Not checked: whether watching is worse than probes alone. A sample needs %d runs.",
+                       SAMPLE_RUNS_MIN);
+    br_campaign_note_rest(report, result, runs, "of the runs");
     br_report_note(report, "%" PRIu64 " stories in %" PRIu64 " runs, %" PRIu64 " failed%s.",
                    result->done / 2 / options->seeds, result->done, result->failed,
                    is_worse ? ", but watching is worse than probes alone" : "");
@@ -213,9 +219,9 @@ static int conclude(struct br_report *report, const struct br_swarm_result *resu
     int code = br_campaign_end(COMMAND, report, &options->output);
     if (result->failure_count > 0)
         return (int)result->outcome;
-    if (is_worse && !(shelf->without >> br_check_id_watching & 1u))
-        return BR_OUTCOME_WRONG;
-    return br_tool_stopped() ? BR_TOOL_INTERRUPTED : code;
+    if (br_tool_stopped())
+        return BR_TOOL_INTERRUPTED;
+    return is_worse && !(shelf->without >> br_check_id_watching & 1u) ? BR_OUTCOME_WRONG : code;
 }
 
 /* ------------------------------------------------------------------ the command */

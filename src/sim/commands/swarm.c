@@ -209,8 +209,7 @@ static int run_swarm(const struct options *options, uint64_t without)
         result.failure_count == 0 && !br_tool_stopped() && report_idle_checks(report, &wanted, &result.coverage);
     if (result.failure_count > 0)
         list_failures(report, &result, options->into);
-    if (!result.is_whole)
-        br_report_note(report, "Ended early: %" PRIu64 " seeds were not run.", options->seeds - result.done);
+    br_campaign_note_rest(report, &result, options->seeds, "seeds");
     br_report_note(report, "%" PRIu64 " seeds, %" PRIu64 " engine events, %" PRIu64 " failed.", result.done,
                    result.events, result.failed);
     br_report_mark_verdict(report);

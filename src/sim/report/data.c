@@ -2,7 +2,7 @@
  * Prints a report as JSON or CSV.
  *
  * JSON is one object: "report", "title", "configuration" (an object), "tables" (by name; each a list of rows, which
- * are objects by column), "charts" (by name; points are [x, y]), "notes" and "complete" (false after Ctrl-C).
+ * are objects by column), "charts" (by name; points are [x, y]), "notes" and "complete" (false after an early end).
  *
  * The CSV of a whole report begins with the configuration in lines that start with '#'. Then follow the tables, each
  * after a line with its name and before an empty line, and finally all curves as one table (chart, line, x, y).

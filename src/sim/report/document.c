@@ -99,6 +99,11 @@ void br_report_mark_partial(struct br_report *report)
     report->is_partial = true;
 }
 
+bool br_report_is_partial(const struct br_report *report)
+{
+    return report->is_partial;
+}
+
 /* ------------------------------------------------------------------ tables */
 
 struct br_sheet *br_report_sheet(struct br_report *report, const char *name, const char *caption)

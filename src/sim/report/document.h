@@ -56,6 +56,7 @@ void br_report_note(struct br_report *report, const char *format, ...) __attribu
 void br_report_mark_verdict(struct br_report *report);
 /* The run was stopped before its end. */
 void br_report_mark_partial(struct br_report *report);
+bool br_report_is_partial(const struct br_report *report);
 
 /* A table. `name` is for machines (and unique), `caption` for people. */
 struct br_sheet *br_report_sheet(struct br_report *report, const char *name, const char *caption);

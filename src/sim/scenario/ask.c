@@ -111,15 +111,15 @@ static void start_query(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
     bruit_time now = bruit_sim_clock(run->sim, node);
-    uint32_t request;
     struct bruit_query_params params = {.struct_size = sizeof params,
                                         .name = {st->statement->text, st->statement->text_size},
                                         .timeout = st->statement->time,
                                         .until = BRUIT_QUERY_UNTIL_RESPONDED};
     if (run->recorder != NULL)
         br_recorder_query(run->recorder, node, params.name, params.timeout, now);
-    int status = bruit_query_start(bruit_sim_engine(run->sim, node), &params, &request, now);
+    int status = bruit_query_start(bruit_sim_engine(run->sim, node), &params, &run->nodes[node].query, now);
     run->nodes[node].refused += status != 0;
+    run->nodes[node].is_asking = status == 0;
     run->nodes[node].is_answered = false;
     bruit_sim_kick(run->sim, node);
 }
@@ -153,7 +153,8 @@ void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event
     else if (event->type == BRUIT_EVENT_QUERY && bruit_query_read(event, &query) == 0 && !query.is_internal)
         (void)bruit_query_respond(engine, query.handle, (struct bruit_bytes){0},
                                   bruit_sim_clock(run->sim, node));
-    else if (event->type == BRUIT_EVENT_QUERY_DONE && bruit_query_done_read(event, &done) == 0)
+    else if (event->type == BRUIT_EVENT_QUERY_DONE && run->nodes[node].is_asking &&
+             event->request == run->nodes[node].query && bruit_query_done_read(event, &done) == 0)
         run->nodes[node].is_answered = done.responses == done.expected;
 }
 

@@ -201,7 +201,7 @@ const char *br_run_warning(const struct br_run_statement *st)
         return "no node has taken a note: one behind \"by\" must run with TLS, and only a revocation can be undone";
     if (s->verb == BR_ACT_LEAVE || s->verb == BR_ACT_STOP)
         return "none of its nodes runs at that time; one that is paused or stops already does not take it";
-    return s->verb == BR_ACT_START    ? "all of its nodes run already"
+    return s->verb == BR_ACT_START    ? "all of its nodes run already, or were replaced for good"
            : s->verb == BR_ACT_RESUME ? "none of its nodes is paused or suspended; \"heal\" ends a freeze"
                                       : "none of its nodes runs at that time, or it names no other node";
 }

@@ -191,7 +191,7 @@ static bool awaits_counter(const struct br_statement *s)
     return (s->verb == BR_EXPECT_DROP || s->verb == BR_EXPECT_REFUSED) && s->within > 0;
 }
 
-static uint64_t read_counter(const struct br_run_statement *st)
+static uint64_t count_drops(const struct br_run_statement *st)
 {
     const struct br_run *run = st->run;
     struct bruit_stats stats;
@@ -200,16 +200,34 @@ static uint64_t read_counter(const struct br_run_statement *st)
         if (!is_observer(st, o) || bruit_sim_engine(run->sim, o) == NULL)
             continue;
         bruit_stats_get(bruit_sim_engine(run->sim, o), &stats);
-        sum += st->statement->verb == BR_EXPECT_DROP ? stats.drops[st->statement->number] : run->nodes[o].refused;
+        sum += stats.drops[st->statement->number];
     }
     return sum;
 }
 
-/* The sum falls when a process ends. */
+static bool has_each_a_new_refusal(const struct br_run_statement *st)
+{
+    uint32_t observers = 0, fresh = 0;
+    for (uint32_t o = 0; o < st->run->count; o++) {
+        struct br_run_node *node = &st->run->nodes[o];
+        if (node->refused > node->refused_read)
+            node->refused_at = br_run_now(st->run);
+        node->refused_read = node->refused;
+        if (!is_observer(st, o) || !br_run_is_member(st->run, o))
+            continue;
+        observers++;
+        fresh += node->refused > 0 && node->refused_at >= st->statement->at;
+    }
+    return observers > 0 && fresh == observers;
+}
+
+/* Reads the counters. One observer's drop is enough; their sum falls when a process ends. */
 static bool has_counter_risen(struct br_run_statement *st)
 {
+    if (st->statement->verb == BR_EXPECT_REFUSED)
+        return has_each_a_new_refusal(st);
     uint64_t before = st->counter;
-    st->counter = read_counter(st);
+    st->counter = count_drops(st);
     return st->counter > before;
 }
 
@@ -262,7 +280,7 @@ void br_run_judge(struct br_run *run, bool is_end)
         struct br_run_statement *st = &run->statements[i];
         br_run_note_observers(st);
         if (awaits_counter(st->statement) && br_run_now(run) < st->statement->at)
-            st->counter = read_counter(st);
+            (void)has_counter_risen(st); /* what has risen by now is old */
         if (is_expectation(st) && !st->is_over && (is_end || br_run_now(run) >= st->statement->at))
             judge(st, is_end);
     }

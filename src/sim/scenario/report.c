@@ -183,18 +183,27 @@ static void list_warnings(struct br_report *report, const struct br_run *run)
 
 /* ------------------------------------------------------------------ what was not checked */
 
-static void list_idle_checks(struct br_report *report, const struct br_run *run)
+/* A note with the names of these checks, if there are any. */
+static void name_checks(struct br_report *report, const char *before, uint64_t checks)
 {
     char names[BR_CHECK_COUNT * BR_SCENARIO_NAME_MAX];
     size_t used = 0;
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
-        bool is_wanted = !(run->scenario->checks_off >> i & 1u) && (run->scenario->has_tls || !br_checks[i]->needs_tls);
-        if (is_wanted && run->coverage.checks[i].runs == 0 && run->coverage.checks[i].found == 0)
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        if (checks >> i & 1u)
             used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", used > 0 ? ", " : "",
                                      br_checks[i]->name);
-    }
     if (used > 0)
-        br_report_note(report, "Nothing to judge for: %s.", names);
+        br_report_note(report, "%s: %s.", before, names);
+}
+
+static uint64_t idle_checks(const struct br_run *run)
+{
+    uint64_t idle = 0;
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        if ((run->scenario->has_tls || !br_checks[i]->needs_tls) && run->coverage.checks[i].runs == 0 &&
+            run->coverage.checks[i].found == 0)
+            idle |= UINT64_C(1) << i;
+    return idle & ~run->scenario->checks_off;
 }
 
 /* Why the checks that rest on the truth were kept from judging, or NULL. */
@@ -250,14 +259,15 @@ static const char *limit_of_convergence(const struct br_run *run)
 static bool list_limits(struct br_report *report, const struct br_run *run)
 {
     const char *of_truth = limit_of_truth(run), *of_convergence = limit_of_convergence(run);
-    list_idle_checks(report, run);
+    name_checks(report, "Nothing to judge for", idle_checks(run));
+    name_checks(report, "Not checked, because of \"without\"", run->scenario->checks_off);
     if (of_truth != NULL)
         br_report_note(report, "Not checked: accuracy and the other checks of what nodes in touch must know%s.",
                        of_truth);
     bool has_doubt = list_doubt(report, run);
     if (of_convergence != NULL)
         br_report_note(report, "Not checked: convergence. The nodes do not agree at the end, but %s.", of_convergence);
-    return of_truth != NULL || has_doubt || of_convergence != NULL;
+    return of_truth != NULL || has_doubt || of_convergence != NULL || run->scenario->checks_off != 0;
 }
 
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole)
@@ -266,7 +276,7 @@ void br_run_summarize(struct br_report *report, const struct br_run *run, bool i
         list_findings(report, run);
     list_totals(report, run);
     br_report_note(report, "Trace hash %016" PRIx64 ".", bruit_sim_hash(run->sim));
-    bool is_limited = is_whole && list_limits(report, run) && run->finding_count == 0;
+    bool is_limited = (!is_whole || list_limits(report, run)) && run->finding_count == 0;
     if (is_whole)
         list_warnings(report, run);
     else

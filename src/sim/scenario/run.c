@@ -219,10 +219,13 @@ static int check_memory(const struct bruit_sim_config *config, const struct br_r
     uint64_t need = bruit_sim_memory_needed(config) + (uint64_t)capacity * capacity * BYTES_A_PAIR;
     if (have == 0 || need <= have)
         return 0;
-    (void)snprintf(
-        why, why_size,
-        "%u nodes that all know each other need some %.1f GiB, and %.1f GiB are free: take fewer nodes",
-        (unsigned)config->nodes, (double)need / 1073741824.0, (double)have / 1073741824.0);
+    int power = have >> 30 > 0 ? 3 : have >> 20 > 0 ? 2 : 1;
+    char prefix = " KMG"[power];
+    double unit = (double)(UINT64_C(1) << 10 * power);
+    (void)snprintf(why, why_size,
+                   "%u nodes that all know each other need some %.1f %ciB, and %.1f %ciB are %s: take fewer nodes",
+                   (unsigned)config->nodes, (double)need / unit, prefix, (double)have / unit, prefix,
+                   options->memory_max > 0 ? "allowed" : "free");
     return BRUIT_ETOOBIG;
 }
 

@@ -65,8 +65,11 @@ struct br_run_node {
     uint32_t cluster;                 /* an earlier node that it was told to belong with, or itself */
     bool is_contact;                  /* its address was given to somebody, for a join or as a seed */
     bool has_retry;
-    bool is_answered;                                /* its last query: by everybody */
+    bool is_asking, is_answered;                     /* its last query: was taken; by everybody */
+    uint32_t query;                                  /* the request of that query */
     uint64_t refused;                                /* events and queries that its engine did not take */
+    uint64_t refused_read;                           /* the same, when an expectation last read it */
+    bruit_time refused_at;                           /* when it then had risen */
     uint32_t ending_life;                            /* which life ends after its goodbye */
     uint16_t restart_settings[BR_SCENARIO_KEYS_MAX]; /* by key: 1 + the index of a node setting, or 0 */
 };
@@ -91,7 +94,7 @@ struct br_run_statement {
     const char *hindrance; /* why it has had none, if the general reasons do not say; or NULL */
     bool is_seen;    /* expect: something has happened that meets it for good */
     bool was_unobserved; /* expect: for a part of `stays` */
-    uint64_t counter;    /* expect drop, expect refused: the sum of its observers, when it was last read */
+    uint64_t counter;    /* expect drop: the sum of its observers, when it was last read */
 };
 
 /* Follows a run in order to show it. Each function may be NULL, and none may change the world. */

@@ -14,13 +14,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #define JOBS_MAX 64
 #define FAILURES_OF_A_CHECK 3
-/* A run takes milliseconds; one that takes this long will not end. */
+/* A run takes milliseconds; one that takes this much CPU time will not end. */
 #define SECONDS_MAX 120
 
 /* ------------------------------------------------------------------ one text */
@@ -84,11 +85,18 @@ void br_swarm_judge_without(struct bruit_bytes text, uint64_t checks, struct br_
     judge_text(text, (struct br_run_options){.stop_at_first = true, .checks_muted = checks}, verdict);
 }
 
+/* Kills this process after so much CPU time; 0: never. Real time would also pass while Ctrl-Z holds it. */
+static void limit_time(unsigned seconds)
+{
+    (void)signal(SIGVTALRM, SIG_DFL);
+    (void)setitimer(ITIMER_VIRTUAL, &(struct itimerval){.it_value.tv_sec = seconds}, NULL);
+}
+
 /* What a status of waitpid() says in words; the outcome is a crash. */
 static void note_death(struct br_judgement *verdict, int status)
 {
     *verdict = (struct br_judgement){.outcome = BR_OUTCOME_CRASH};
-    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGALRM)
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGVTALRM)
         (void)snprintf(verdict->text, sizeof verdict->text, "it did not come to an end");
     else if (WIFSIGNALED(status))
         (void)snprintf(verdict->text, sizeof verdict->text, "it died of signal %d (%s)", WTERMSIG(status),
@@ -115,8 +123,7 @@ static bool read_all(int fd, void *data, size_t size)
 static void judge_in_child(struct bruit_bytes text, unsigned seconds, int fd)
 {
     struct br_judgement verdict;
-    (void)alarm(seconds);
-    (void)signal(SIGALRM, SIG_DFL);
+    limit_time(seconds);
     judge_text(text, (struct br_run_options){.stop_at_first = true, .outlasts_expectations = true}, &verdict);
     bool is_told = write(fd, &verdict, sizeof verdict) == (ssize_t)sizeof verdict;
     _exit(is_told ? 0 : 1);
@@ -153,6 +160,7 @@ struct board {
     atomic_uint outcomes; /* bits of enum br_outcome */
     atomic_uint failures; /* places taken; those beyond the array are counted only */
     atomic_bool stop;
+    pid_t parent; /* a worker that has lost it has nobody to report to */
     struct {
         atomic_ullong seed; /* and 1; 0: none */
         struct br_coverage coverage; /* read when all workers have ended */
@@ -166,7 +174,7 @@ static const struct board *the_board;
 
 bool br_swarm_is_over(void)
 {
-    return the_board != NULL && atomic_load(&the_board->stop);
+    return the_board != NULL && (atomic_load(&the_board->stop) || getppid() != the_board->parent);
 }
 
 /* One frequent fault must not fill the list and hide the others. */
@@ -229,15 +237,14 @@ static bool take_number(struct board *board, const struct br_swarm_options *opti
 static void work(struct board *board, const struct br_swarm_options *options, uint32_t job)
 {
     struct br_judgement verdict;
-    (void)signal(SIGALRM, SIG_DFL);
     (void)signal(SIGINT, SIG_IGN); /* the parent says when */
     the_board = board;
-    for (uint64_t number; take_number(board, options, &number);) {
+    for (uint64_t number; getppid() == board->parent && take_number(board, options, &number);) {
         uint64_t seed = options->first + number;
         atomic_store(&board->at[job].seed, seed + 1);
-        (void)alarm(options->seconds_max > 0 ? options->seconds_max : SECONDS_MAX);
+        limit_time(options->seconds_max > 0 ? options->seconds_max : SECONDS_MAX);
         judge_seed(options, seed, &verdict);
-        (void)alarm(0);
+        limit_time(0);
         if (verdict.is_cut)
             break;
         if (verdict.outcome != BR_OUTCOME_GOOD) {
@@ -359,6 +366,7 @@ int br_swarm(const struct br_swarm_options *options, struct br_swarm_result *res
         mmap(NULL, sizeof *board, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (board == MAP_FAILED)
         return BRUIT_ENOMEM;
+    board->parent = getpid();
     for (uint32_t i = 0; i < jobs; i++) {
         workers[i] = start_worker(board, options, i);
         started += workers[i] > 0;

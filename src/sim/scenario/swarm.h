@@ -46,7 +46,7 @@ void br_swarm_judge(struct bruit_bytes text, struct br_judgement *verdict);
 void br_swarm_judge_without(struct bruit_bytes text, uint64_t checks, struct br_judgement *verdict);
 /*
  * As br_swarm_judge(), in a process of its own, so that a crash is a verdict, too; so is not coming to an end in
- * `seconds`. It goes on after a failed expectation, which must not hide a finding of correctness.
+ * `seconds` of CPU time. It goes on after a failed expectation, which must not hide a finding of correctness.
  */
 void br_swarm_judge_apart(struct bruit_bytes text, unsigned seconds, struct br_judgement *verdict);
 
@@ -66,7 +66,7 @@ struct br_swarm_options {
     /* Another judge than br_swarm_judge() of br_swarm_text(); NULL: that one. And how long one run may take. */
     void (*judge)(void *context, uint64_t seed, struct br_judgement *verdict);
     void *context;
-    unsigned seconds_max; /* 0: two minutes */
+    unsigned seconds_max; /* of CPU time; 0: two minutes */
     bool (*is_stopped)(void);
     void (*on_progress)(double share, uint64_t done);
 };

@@ -90,7 +90,7 @@ static void list_tables(const struct br_report *report)
 static int print_table(const char *command, const struct br_report *report, const char *name)
 {
     int code = br_report_print_table(report, name, built_from, br_blob_string(&command_line), stdout);
-    if (br_tool_stopped())
+    if (br_report_is_partial(report))
         (void)fprintf(stderr, "%s: stopped early: the table is partial.\n", command);
     if (code != BRUIT_ENOENT)
         return code;

@@ -85,7 +85,8 @@ def a_run_that_does_not_fit_says_so_at_once(lab):
     start = time.monotonic()
     done = lab.run("run", path)
     assert done.returncode == REFUSED
-    assert re.search(r"need some [0-9.]+ GiB, and [0-9.]+ GiB are free", done.stderr), done.stderr
+    assert re.search(r"need some [0-9.]+ [GM]iB, and [0-9.]+ [GM]iB are free", done.stderr), done.stderr
+    assert "1.0 KiB are allowed" in lab.run("run", "--memory", "1024", path).stderr
     assert time.monotonic() - start < 60
 
 
@@ -154,6 +155,29 @@ def ctrl_c_prints_what_was_found_so_far(lab):
     child.send_signal(signal.SIGINT)
     out, _ = child.communicate(timeout=60)
     assert "Ended early" in out and child.returncode == INTERRUPTED, (child.returncode, out)
+    assert "Verdict: nothing wrong, but not all was checked" in out, out
+
+
+def no_output_overwrites_the_scenario(lab):
+    path = lab.write("x.scn", "nodes 2\nfor 1s\n")
+    for words in (["--record", "n0=x.scn"], ["--html", "./x.scn"]):
+        done = lab.run("run", *words, path)
+        assert done.returncode == REFUSED and "would overwrite the scenario" in done.stderr, done
+    done = lab.run("run", "--record", "n0=a.rec", "--record", "n1=b.rec", path)
+    assert done.returncode == GOOD and "only the last --record counts" in done.stdout, done
+
+
+def a_few_stories_do_not_compare_the_detectors(lab):
+    done = lab.run("stories", "--every", "350", "--table", "detection")
+    assert done.returncode == GOOD and "Not checked: whether watching is worse" in done.stderr, done
+
+
+def workers_end_with_their_parent(lab):
+    child = subprocess.Popen([lab.program, "swarm", "--seeds", "1M", "--jobs", "1"], stdout=subprocess.DEVNULL,
+                             stderr=subprocess.PIPE, cwd=lab.folder.name)
+    assert b"this takes" in child.stderr.readline()  # so the worker is at work
+    child.kill()
+    child.communicate(timeout=120)  # the worker holds the pipe too
 
 
 def in_a_terminal_a_bar_shows_how_long_and_ctrl_c_ends_it(lab):
@@ -317,7 +341,8 @@ def main():
                what_does_not_fit_is_told_before_it_starts, flags_may_stand_behind_the_file,
                what_cannot_be_is_refused_before_it_starts, the_advice_of_tune_can_be_followed,
                ctrl_c_prints_what_was_found_so_far, in_a_terminal_a_bar_shows_how_long_and_ctrl_c_ends_it,
-               a_crash_has_a_code_of_its_own,
+               a_crash_has_a_code_of_its_own, no_output_overwrites_the_scenario,
+               a_few_stories_do_not_compare_the_detectors, workers_end_with_their_parent,
                the_trace_is_lines_with_time_and_node, a_recording_is_replayed_with_the_same_hash,
                stories_are_counted_shown_and_replayed, a_swarm_counts_seeds_and_events,
                a_few_seeds_do_not_fail_for_checks_that_had_nothing_to_judge,

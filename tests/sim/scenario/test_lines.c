@@ -255,6 +255,32 @@ static void test_what_harms_no_packet_silences_no_check(void **state)
     TRY_ALL(examples);
 }
 
+static void test_answered_judges_the_query_that_was_asked_last(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 4;like agent;latency 100ms;at 1s query n0 first;at 1150ms kill n3;at 1150ms query n0 last;"
+         "at 1151ms expect answered at n0 within 5s",
+         "not at n0"},
+        {"nodes 4;like agent;at 9s partition n3 for 2s;at 9s query n0 first timeout 10s;at 14s query n0 last;"
+         "at 20s expect answered at n0",
+         PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_each_observer_needs_a_new_refusal(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 2;like agent;at 1s event n0 big 100kB;at 3s event n1 big 100kB;at 2s expect refused at all within 2s",
+         "proves nothing: only what happened before its time"},
+        {"nodes 2;like agent;at 1s event n0 big 100kB;at 3s event all big 100kB;at 2s expect refused at all within 2s",
+         PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 static void test_a_check_that_cannot_judge_says_so(void **state)
 {
     static const struct example examples[] = {
@@ -265,6 +291,7 @@ static void test_a_check_that_cannot_judge_says_so(void **state)
         {"nodes 3;latency 3s;for 40s;at 1s calm;loss 11%", "convergence and reunion, because"},
         {"nodes 3;latency 3s;for 40s;at 1s calm;mtu 1000", "convergence and reunion, because"},
         {"nodes 3;latency 3s;for 40s;at 1s calm;bandwidth 1GiB", "convergence and reunion, because"},
+        {"nodes 3;without accuracy;at 1s calm", "\": accuracy.\nVerdict: nothing wrong, but not all was checked"},
         {"nodes 3;watch on;latency 1s;for 20s;at 1s calm", "because a round trip takes the whole window"},
         {"nodes 1;like agent;for 5s;at 1s calm", " answers,"}, /* its own service does not count */
         {"nodes 3;at 1s network jitter 1ms;at 5s calm", "while \"network\" made the links worse"},
@@ -300,6 +327,8 @@ int main(void)
         cmocka_unit_test(test_a_line_that_can_do_nothing_gets_a_warning),
         cmocka_unit_test(test_a_profile_keeps_the_disk_of_an_agent),
         cmocka_unit_test(test_what_harms_no_packet_silences_no_check),
+        cmocka_unit_test(test_answered_judges_the_query_that_was_asked_last),
+        cmocka_unit_test(test_each_observer_needs_a_new_refusal),
         cmocka_unit_test(test_a_check_that_cannot_judge_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
