@@ -5,6 +5,7 @@ import resource
 import subprocess
 import time
 from base64 import b64decode
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
@@ -436,6 +437,34 @@ def test_a_file_with_several_crls_or_certificates_is_not_taken_in_part(lab: Any)
     assert "several members' certificates" in alpha.revoke(root, "-cert=" + both, "beta").get("error", "")
 
 
+def split_crl(crl: bytes) -> tuple[bytes, bytes]:
+    """The signed part, which must be shorter than 128 bytes, and the two fields of its signature."""
+    start = crl.index(0x30, 1)
+    end = start + 2 + crl[start + 1]
+    return crl[start:end], crl[end:]
+
+
+def mark_of(pair: Pair) -> bytes:
+    return sha256(openssl("pkey", "-in", pair.key, "-pubout", "-outform", "der")[-65:]).digest()
+
+
+@discovery()
+def test_an_intermediate_that_signs_the_crl_of_its_root_does_not_take_its_place(lab: Any) -> None:
+    root = Pair(lab)
+    middle = Pair(lab, root)
+    [alpha] = trusting_cluster(lab, root, 1)
+    real = root.run_ca("-gencrl").decode()
+    text, fields = split_crl(b64decode(real.split("-----")[2]))
+    Path(alpha.files, "text").write_bytes(text)
+    signature = b"\0" + openssl("dgst", "-sha256", "-sign", middle.key, alpha.files + "/text")
+    twin = text + fields[:2 + fields[1]] + bytes([3, len(signature)]) + signature
+    Path(alpha.files, "twin.crl").write_bytes(bytes([0x30, 0x81, len(twin)]) + twin)
+    first = alpha.revoke(middle, f"-crl={alpha.files}/twin.crl")
+    second = alpha.revoke(root, "-crl=" + write_file(lab, "it.crl", real))
+    assert first["id"] != second["id"]
+    same(states(alpha), [("(CRL)", "empty")] * 2)
+
+
 @discovery()
 def test_doctor_warns_before_the_table_is_full(lab: Any) -> None:
     """Bytes after a signer's certificate do not count, but take room. So 49 notes fill three quarters."""
@@ -447,8 +476,8 @@ def test_doctor_warns_before_the_table_is_full(lab: Any) -> None:
         same("tls-full" in alpha.findings(), False)
         issuer = Pair(lab, root)
         crl, signer = (b64decode(pem.split("-----")[2]) for pem in (issuer.run_ca("-gencrl").decode(), issuer.chain))
-        start = crl.index(0x30, 1)      # of the signed part, whose size has one byte
-        text, signature = crl[start:(end := start + 2 + crl[start + 1])], crl[end:]
+        text, signature = split_crl(crl)
+        text = mark_of(issuer) + text
         note = head + len(text).to_bytes(4, "big") + text + len(signature).to_bytes(2, "big") + signature + signer
         rpc.call("tls-note", {"Note": note.ljust(65000)}, has_answer=True)
     same(alpha.findings()["tls-full"], "alpha (75 %)")

@@ -28,23 +28,28 @@ static void test_revokes_at_once_and_undoes_it(void **state)
     expect_one_key(NODES);
 }
 
-/* The text takes `shift` bytes of the signature. */
-static int give_shifted_crl(uint32_t node, const char *issuer, size_t shift)
+/* The note names the key of `named` as the issuer, and its text takes `shift` bytes of the signature. */
+static int give_altered_crl(uint32_t node, const char *issuer, const char *named, size_t shift)
 {
     uint8_t buffer[4096];
+    char command[160];
+    (void)snprintf(command, sizeof command,
+                   "openssl pkey -in %s.key -pubout -outform der | tail -c 65 | "
+                   "openssl dgst -sha256 -binary >named.mark", named);
+    shell(command);
     struct br_writer note;
     struct bruit_bytes text, signature;
     assert_true(br_crl_split(file(issuer, "crl"), &text, &signature));
     br_writer_init(&note, buffer, sizeof buffer);
     br_tls_note_write_crl(&note, providers[node].authorities(providers[node].context).data,
-                          br_bytes(text.data, text.size + shift));
+                          file("named", "mark").data, br_bytes(text.data, text.size + shift));
     br_tls_note_finish(&note, br_bytes(signature.data + shift, signature.size - shift), file(issuer, "der"));
     return add_note(node, br_writer_bytes(&note));
 }
 
 static int give_crl(uint32_t node, const char *issuer)
 {
-    return give_shifted_crl(node, issuer, 0);
+    return give_altered_crl(node, issuer, issuer, 0);
 }
 
 static void test_an_intermediate_revokes_only_its_own_certificates_unless_it_is_listed(void **state)
@@ -56,7 +61,8 @@ static void test_an_intermediate_revokes_only_its_own_certificates_unless_it_is_
     assert_int_equal(revoke_member(0, "mid", "gone"), BRUIT_EKEY);
     assert_int_equal(revoke_member(0, "deep", "gone"), BRUIT_EKEY); /* an administrator of the intermediate */
     assert_int_equal(give_crl(0, "low"), BRUIT_EKEY);               /* an intermediate below it */
-    assert_int_equal(give_shifted_crl(0, "mid", 1), BRUIT_EKEY);    /* it would have another ID */
+    assert_int_equal(give_altered_crl(0, "mid", "mid", 1), BRUIT_EKEY); /* it would have another ID */
+    assert_int_equal(give_altered_crl(0, "mid", "ca", 0), BRUIT_EKEY);  /* it could have the ID of the root's CRL */
     assert_int_equal(give_crl(0, "mid"), 0);
     provide(0, "listed", "n0");
     configure(0, BRUIT_TLS_REQUIRE, PATTERN, true);

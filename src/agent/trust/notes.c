@@ -80,7 +80,7 @@ static const char *execute_tls_notes(struct br_request *request)
     for (size_t i = 0; br_tls_note_at(request->agent->engine, i, &note); i++) {
         br_pack_map(out, NULL, 12);
         br_rpc_write_bytes(out, "Authority", br_bytes(note.parts->proof.authority, BRUIT_TLS_MARK_SIZE));
-        provider->sha256(provider->context, note.parts->proof.text, digest);
+        provider->sha256(provider->context, note.parts->proof.is_crl ? note.parts->crl : note.parts->text, digest);
         br_rpc_write_bytes(out, "Digest", br_bytes(digest, sizeof digest));
         br_rpc_write_bytes(out, "ID", br_bytes(note.id, BRUIT_TLS_MARK_SIZE));
         br_rpc_write_bytes(out, "Keys", note.parts->order.marks);

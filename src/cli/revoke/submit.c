@@ -75,7 +75,7 @@ static const char *write_note(const struct br_revoke *job, const uint8_t *author
     if (job->crl.size > 0) {
         if (!br_crl_split(job->crl, &text, &proof))
             return "the CRL is not encoded by the rules of DER";
-        br_tls_note_write_crl(w, authority, text);
+        br_tls_note_write_crl(w, authority, br_signer_mark(job->signer), text);
     } else if (!choose_nonce(job, nonce)) {
         return "this system gives no random bytes";
     } else {

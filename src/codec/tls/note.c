@@ -43,10 +43,21 @@ static bool read_order(struct br_order *out, struct bruit_bytes body)
     return !r.failed;
 }
 
-void br_tls_note_write_crl(struct br_writer *w, const uint8_t *authority, struct bruit_bytes crl)
+void br_tls_note_write_crl(struct br_writer *w, const uint8_t *authority, const uint8_t *issuer, struct bruit_bytes crl)
 {
-    write_note_head(w, true, authority, crl.size);
+    write_note_head(w, true, authority, BRUIT_TLS_MARK_SIZE + crl.size);
+    br_write_bytes(w, br_bytes(issuer, BRUIT_TLS_MARK_SIZE));
     br_write_bytes(w, crl);
+}
+
+static bool read_crl_body(struct br_tls_note *out, struct bruit_bytes body)
+{
+    struct br_reader r;
+    br_reader_init(&r, body);
+    (void)br_read_bytes(&r, BRUIT_TLS_MARK_SIZE);
+    out->crl = body;
+    out->proof.text = br_reader_rest(&r);
+    return !r.failed;
 }
 
 void br_tls_note_finish(struct br_writer *w, struct bruit_bytes signature, struct bruit_bytes chain)
@@ -71,11 +82,11 @@ int br_tls_note_decode(struct br_tls_note *out, struct bruit_bytes bytes)
     out->proof.signature = br_read_bytes(&r, br_read_u16(&r));
     out->proof.chain = br_reader_rest(&r);
     out->proof.is_crl = is_crl == 1;
-    out->proof.text = is_crl ? body : out->text;
+    out->proof.text = out->text;
     if (r.failed || !br_bytes_equal(magic, br_bytes_string(NOTE_MAGIC)) || is_crl > 1 ||
         bytes.size > (is_crl ? BRUIT_TLS_NOTE_SIZE_MAX : BR_ORDER_NOTE_SIZE_MAX))
         return BRUIT_EFORMAT;
-    return is_crl || read_order(&out->order, body) ? 0 : BRUIT_EFORMAT;
+    return (is_crl ? read_crl_body(out, body) : read_order(&out->order, body)) ? 0 : BRUIT_EFORMAT;
 }
 
 bool br_tls_note_repeats(const struct br_tls_note *one, const struct br_tls_note *other)

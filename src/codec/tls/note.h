@@ -4,9 +4,11 @@
  *     note    "bruit note 1\n"  is_crl:u8  authority[32]  size:u32  body[size]  size:u16  signature[size]  chain
  *     order   nonce[16]  size:u8 pattern  size:u8 name  count:u8 marks[32]...  lift:u8  count:u8 notes[32]...
  *             and if lift is 1: valid_from:u64
+ *     crl     issuer[32]  signed part
  *
- * The body is an order, or the signed part of a CRL. The *text* of a note is all before the size of the signature. Of
- * an order it is what is signed. Its SHA-256 is the ID: a signature has several valid forms, so it must not count.
+ * The body is an order or a CRL. The *text* of a note is all before the size of the signature. Of an order it is what
+ * is signed. Its SHA-256 is the ID: a signature has several valid forms, so it must not count. The issuer of a CRL must
+ * count, because it decides what is banned. Else an intermediate could sign its root's CRL, and take that one's place.
  */
 #ifndef BR_CODEC_TLS_NOTE_H
 #define BR_CODEC_TLS_NOTE_H
@@ -46,7 +48,8 @@ struct br_order {
 struct br_tls_note {
     struct bruit_tls_proof proof;
     struct bruit_bytes text;
-    struct br_order order; /* all zero in a CRL */
+    struct br_order order;  /* all zero in a CRL */
+    struct bruit_bytes crl; /* the body, which begins with the mark of the issuer; empty in an order */
 };
 
 /* Returns 0, or BRUIT_EFORMAT. `out` points into `bytes`. */
@@ -54,7 +57,8 @@ int br_tls_note_decode(struct br_tls_note *out, struct bruit_bytes bytes);
 
 /* These write the text of a note, which br_tls_note_finish() completes. */
 void br_tls_note_write_order(struct br_writer *w, const uint8_t *authority, const struct br_order *order);
-void br_tls_note_write_crl(struct br_writer *w, const uint8_t *authority, struct bruit_bytes crl);
+void br_tls_note_write_crl(struct br_writer *w, const uint8_t *authority, const uint8_t *issuer,
+                           struct bruit_bytes crl);
 void br_tls_note_finish(struct br_writer *w, struct bruit_bytes signature, struct bruit_bytes chain);
 
 /* Is `one` an order that replaces `other`? */

@@ -150,6 +150,8 @@ static int verify_note(struct br_tls *tls, struct br_kept_note *note)
     int status = provider->verify(provider->context, &note->parts.proof, &crl);
     if (status != 0 || !note->parts.proof.is_crl)
         return status;
+    if (memcmp(note->parts.crl.data, crl.issuer, sizeof crl.issuer) != 0)
+        return BRUIT_EKEY;
     memcpy(note->issuer, crl.issuer, sizeof note->issuer);
     memcpy(note->number, crl.number, sizeof note->number);
     note->issued = crl.issued;

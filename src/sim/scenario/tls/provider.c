@@ -127,7 +127,7 @@ void br_sim_write_crl(struct br_writer *w, uint8_t authority, uint64_t issued, c
         br_store_u32(crl + 8 + 4 * i, serials[i]);
     sign(authority, br_bytes(crl, size), crl + size);
     make_mark(OF_AUTHORITY, authority, mark);
-    br_tls_note_write_crl(w, mark, br_bytes(crl, size + SIGNATURE_SIZE));
+    br_tls_note_write_crl(w, mark, mark, br_bytes(crl, size + SIGNATURE_SIZE));
     finish_note(w, authority, br_bytes(NULL, 0), id);
 }
 
