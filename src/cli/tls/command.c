@@ -30,7 +30,8 @@ static const struct br_flag certificate_flags[] = {
     FLAG("ca-key-file", TEXT, ca_key_file, "path", "ca-key.pem", "Its key."),
     FLAG("days", INT, days, "days", BR_ISSUE_DAYS, "How long the certificate is valid."),
     FLAG("domain", TEXT, domain, "domain", "bruit.internal",
-         "The certificate has the DNS name NAME.DOMAIN. Give each cluster of one authority its own."),
+         "The certificate has the DNS name NAME.DOMAIN. Give each cluster of one authority its own, and none below "
+         "another."),
     OUT_FLAG,
 };
 
@@ -101,7 +102,8 @@ static void tell_next_command(struct br_cli *cli, const struct br_issue *last)
 {
     const struct options *options = cli->options;
     if (options->is_admin) {
-        br_cli_line(cli, "Whoever has such a key can revoke any member: keep it off their hosts.\n\n"
+        br_cli_line(cli, "Whoever has such a key can revoke any member that lists its issuer as an authority: "
+                         "keep it off their hosts.\n\n"
                          "\"bruit revoke -help\" says how to use it.");
         return;
     }
