@@ -195,9 +195,17 @@ def test_probes_are_answered_beyond_the_limit_of_connections(lab):
     held += [node.connect() for _ in range(300)]
     probes = [node.send("GET", path) for path in ("/", "bruit/ready")]
     held += [node.connect() for _ in range(300)]
+    for connection in held[666:]:
+        connection.sock.send(b"G")  # the kernel would keep a silent one
     node.resume()
     for probe in probes:
         same((probe.answer().status, probe.connection.sock), (200, None))
+    slow = node.connect()
+    held = held[:666] + [node.connect() for _ in range(100)]
+    for _ in range(10):
+        node.get("status/leader").expect(429)
+    slow.request("GET", "/v1/bruit/ready")
+    same(slow.getresponse().status, 200)
 
 
 @discovery({"512": {"files": 512}, "1024": {"files": 1024}})

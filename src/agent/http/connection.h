@@ -49,6 +49,7 @@ struct br_http {
     struct br_list postponed; /* requests */
     struct br_list surplus;   /* connections beyond the limit, the oldest first */
     size_t connections_max, surplus_count, surplus_max;
+    bool is_deferring; /* the listeners accept a connection only once it speaks */
     size_t held;
     /* Until then, a failed handshake of this kind is a repeat. */
     uint64_t quiet_until_ms[BR_HTTP_HANDSHAKE_FAULTS];

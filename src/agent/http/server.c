@@ -7,6 +7,7 @@
 #include "driver/uv/sock.h"
 
 #include <limits.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -25,8 +26,25 @@
 /* A handshake with an RSA key of 4,096 bits takes 10 ms. Further connections wait in the kernel for the next turn. */
 #define TLS_ACCEPTS_MAX 8
 
+/* Once the limit of connections was reached, a client may take this long from its connect to its request. */
+#define SILENCE_SECONDS 3
+
 static void on_library_turn(uv_idle_t *turn);
 static void on_library_timer(uv_timer_t *timer);
+
+/*
+ * Beyond the limit, new connections push old ones out, also a probe that has not sent its request yet. So the kernel
+ * is to keep each until it speaks, which costs us no file.
+ */
+static void defer_silent_clients(struct br_http *http)
+{
+#ifdef TCP_DEFER_ACCEPT
+    const int seconds = SILENCE_SECONDS;
+    for (size_t i = 0; i < http->listener_count && !http->is_deferring; i++)
+        (void)setsockopt(http->listeners[i].fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &seconds, sizeof seconds);
+#endif
+    http->is_deferring = true;
+}
 
 /* Runs a daemon, and returns the milliseconds until it needs to run again. */
 static unsigned long long run_daemon(struct br_http *http, struct br_http_daemon *daemon)
@@ -47,6 +65,8 @@ static void run_library(struct br_http *http)
     if (http->closing_handles > 0)
         return;
     http->turn_count++;
+    if (http->surplus_count > 0)
+        defer_silent_clients(http);
     if (br_http_shed_surplus(http))
         plain_ms = 0;
     if (secure_ms == 0 && http->greeting_count > 0 && ++http->quiet_turns > QUIET_TURNS_MAX)
