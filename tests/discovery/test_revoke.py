@@ -665,6 +665,25 @@ def test_a_note_that_waits_for_a_disk_is_no_success(lab: Any) -> None:
     same(alpha.revoke(root, "beta")["complete"], True)
 
 
+@discovery(long=True)
+def test_doctor_blames_no_address_for_a_member_that_has_returned_once(lab: Any) -> None:
+    root, other = Pair(lab), Pair(lab)
+    alpha, beta, gamma = trusting_cluster(lab, root, 3)
+    for _ in range(2):
+        await_cluster([alpha, beta, gamma])
+        gamma.kill()
+        alpha.says(0, "", "wait", "-node=gamma", "-status=failed")
+        assert "-advertise" not in alpha.says(2, "has not returned", "doctor")
+        gamma.start()
+    await_cluster([alpha, beta, gamma])
+    gamma.trust(other)
+    gamma.show(other.issue("gamma"))
+    gamma.reload()
+    alpha.says(0, "", "wait", "-node=gamma", "-status=failed")
+    until(lambda: re.search(r"\A(?!.*-advertise).*TLS with this address fails", alpha.run("doctor")[1], re.DOTALL),
+          SECONDS, "doctor names the refusal, and no address")
+
+
 @discovery()
 def test_doctor_tells_members_that_were_revoked_together(lab: Any) -> None:
     root = Pair(lab)

@@ -243,16 +243,16 @@ static void diagnose_mode_gap(struct br_diagnosis *diagnosis)
     diagnosis->has_unreadable_input = false;
 }
 
-/* A connection that TLS has refused has passed the firewall. */
-static void diagnose_refused_link(struct br_diagnosis *diagnosis)
+/* A connection that TLS has refused has found its address, and passed the firewall. */
+static void diagnose_refused_member(struct br_diagnosis *diagnosis, enum br_fault symptom)
 {
-    struct br_doctor_finding *no_link = &diagnosis->findings[BR_FAULT_NO_LINK];
+    struct br_doctor_finding *unreached = &diagnosis->findings[symptom];
     struct br_doctor_finding *refusal = &diagnosis->findings[BR_FAULT_TLS_REFUSAL];
-    for (size_t i = 0; i < diagnosis->peer_count && no_link->count > 0 && refusal->count > 0; i++)
-        if (diagnosis->peers[i].faults & UINT64_C(1) << BR_FAULT_NO_LINK &&
+    for (size_t i = 0; i < diagnosis->peer_count && unreached->count > 0 && refusal->count > 0; i++)
+        if (diagnosis->peers[i].faults & UINT64_C(1) << symptom &&
             names_host_of(br_blob_string(&refusal->subjects), &diagnosis->peers[i])) {
             br_diagnosis_add(diagnosis, BR_FAULT_TLS_SHUT_OUT, "%s", br_blob_string(&refusal->subjects));
-            no_link->count = refusal->count = 0;
+            unreached->count = refusal->count = 0;
         }
 }
 
@@ -269,7 +269,8 @@ void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json)
 {
     diagnose_mode_gap(diagnosis);
     diagnose_exclusion(diagnosis);
-    diagnose_refused_link(diagnosis);
+    diagnose_refused_member(diagnosis, BR_FAULT_ADDRESS);
+    diagnose_refused_member(diagnosis, BR_FAULT_NO_LINK);
     diagnose_flaps(diagnosis);
     if (diagnosis->findings[BR_FAULT_CUT_OFF].count > 0)
         diagnosis->findings[BR_FAULT_MINORITY].count = 0;

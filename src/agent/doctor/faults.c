@@ -63,7 +63,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"tls-outgoing", "it is revoked only by an authority that no member's certificate is from",
          "The revocation ends when you drop that authority. A certificate below one that stays then admits the host.",
          "If it has such a certificate, revoke it again with the authority that stays; for a CRL, each of its hosts. "
-         "If it was readmitted, repeat the -readmit instead."},
+         "If it was readmitted, repeat the -readmit instead. If that authority is the new one, nothing is to do."},
     [BR_FAULT_TLS_RETURNING] =
         {"tls-returning", "its revocation is lifted only by an authority that no member's certificate is from",
          "When you drop that authority, the revocation is in force again, and the member is out.",
@@ -162,9 +162,10 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "failures are known late.",
          LET_UDP_THROUGH},
     [BR_FAULT_ADDRESS] =
-        {"address", "it returns again and again, but nobody answers at this address",
-         "It reaches others, but they do not reach it: NAT, a container, or the address of the wrong interface.",
-         "Start it with -advertise=ADDRESS, the address at which other hosts reach it."},
+        {"address", "it has failed and returned, but nobody answers at this address",
+         "It reaches others, but they do not reach it: NAT, a container, or the address of the wrong interface. Or it "
+         "has been lost once more, or a key or certificate shuts it out.",
+         "If it runs, start it with -advertise=ADDRESS, the address at which other hosts reach it."},
     [BR_FAULT_NO_UDP] =
         {"no-udp", "no answer by UDP, but TCP works",
          "Datagrams are dropped on the way. The member may seem to fail and return; events and writes take TCP.",
@@ -186,8 +187,9 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
                         "The second agent is refused, or one of them has to stop.",
                         "Give each agent its own name with -node. Cloned machines often share one."},
     [BR_FAULT_STARVED] =
-        {"starved", "its process stopped for so long that others suspected it",
-         "It gets too little CPU time or memory, and others may declare it failed although it has not crashed.",
+        {"starved", "its process stopped for a while, and others suspected it soon afterwards",
+         "Unless the network failed just then, it gets too little CPU time or memory. Others may then declare it "
+         "failed although it has not crashed.",
          "Check CPU limits, burst credits, swapping, and what else runs on its host."},
     [BR_FAULT_KEYS] =
         {"keys", "not every member has this key",
@@ -199,7 +201,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Ask that agent too: `bruit doctor -rpc-addr=ADDRESS`."},
     [BR_FAULT_FLAPPING] =
         {"flapping", "it failed, returned and failed again in the last three minutes",
-         "Its process crashes or stalls, or the network loses it for seconds.",
+         "Its process crashes, stalls or is restarted slowly, or the network loses it for seconds.",
          "`bruit why NAME` shows who accused it, and on what evidence. Run `bruit doctor` on its host too."},
     [BR_FAULT_LINK_STALLED] =
         {"link-stalled", "the connection with it delivered nothing for seconds, in the last three minutes",
@@ -259,7 +261,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
                           "If it is gone, run `bruit force-leave NAME`. If it should stay, start it again."},
     [BR_FAULT_FAILED] =
         {"failed", "it failed and has not returned",
-         "The process or host crashed or was stopped. If several failed together, the network to them may be cut.",
+         "The process or host crashed or was stopped, or a key or certificate shuts it out. If several failed "
+         "together, the network to them may be cut.",
          "Start it again. If it runs, run `bruit doctor` there. To remove it, or if a CRL has shut it out, run "
          "`bruit force-leave -prune NAME`."},
 };

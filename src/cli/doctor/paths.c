@@ -192,10 +192,11 @@ static void diagnose_peer(struct br_doctor *doctor, struct br_doctor_peer *peer,
     /* This member probably has the fault of the sample, so "does not answer at all" would mislead. */
     if (!is_failed && peer->paths == 0 && !peer->was_tcp_tried && sample_has_tcp)
         return;
+    bool may_run = peer->has_returned && strstr(peer->cause, "crashed") == NULL;
     enum br_fault fault = peer->paths & TCP        ? BR_FAULT_NO_UDP
                           : peer->paths & INBOUND  ? BR_FAULT_ONE_WAY_OUT
                           : peer->paths & OUTBOUND ? BR_FAULT_ONE_WAY_IN
-                          : peer->has_returned     ? BR_FAULT_ADDRESS
+                          : may_run                ? BR_FAULT_ADDRESS
                           : is_failed              ? BR_FAULT_FAILED
                                                    : BR_FAULT_SILENT;
     br_diagnosis_add_peer(doctor->diagnosis, fault, peer);
