@@ -143,7 +143,7 @@ static const char *check_token(const struct br_blob *tokens, const struct br_htt
 {
     unsigned rights = rights_of_attempt(tokens, attempt);
     if (rights == 0)
-        return "Permission denied: send a token of -http-token-file, as X-Consul-Token or as a bearer token";
+        return "Permission denied: send a token that is in -http-token-file, as X-Consul-Token or as a bearer token";
     if ((attempt->method & WRITES) != 0 && (rights & MAY_WRITE) == 0)
         return "Permission denied: this token may only read: send a write token";
     return NULL;

@@ -389,8 +389,8 @@ static void check_data_dir(struct br_preflight *preflight, const json_t *self, s
         br_preflight_doubt(preflight, "run this on its host and as its user; CONSUL_DATA_DIR names another path");
     }
     br_preflight_report(preflight, "data_dir", "bruit takes over all that clients have registered",
-                        "Do what the line says. Only if it names a service or check: let its client register "
-                        "that in a form that bruit accepts, or deregister it.");
+                        "If the line names a service or check, let its client register that in a form that bruit "
+                        "accepts, or deregister it. Otherwise the line says what to do.");
 }
 
 /* ------------------------------------------------------------------ all checks */
