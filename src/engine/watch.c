@@ -5,6 +5,8 @@
 
 /* A member that others found unreachable asks for a longer window for this long. */
 #define PATIENCE_TIME (3600 * BRUIT_SECOND)
+/* Two names and the fixed fields, rounded up. */
+#define REPORT_SIZE_MAX (2 * BRUIT_NAME_MAX + 32)
 
 /* ---- acts ---- */
 
@@ -84,6 +86,29 @@ void br_engine_watch_settle(struct bruit_engine *engine)
 
 /* ---- inputs ---- */
 
+/* We forget a failed member after a while, and it is as silent to us then. A queued report needs a slot for it. */
+static void report_unknown_subject(struct bruit_engine *engine, const struct br_note *ask)
+{
+    const struct br_core *core = &engine->core;
+    uint32_t asker = br_view_find_text(&core->view, ask->from);
+    uint8_t buffer[REPORT_SIZE_MAX];
+    struct br_writer w;
+    BR_ASSERT(ask->kind == BR_NOTE_ASK);
+    if (!br_watch_is_on(&engine->watch) || !br_watch_takes_part(&engine->watch, asker) ||
+        br_view_find_text(&core->view, ask->subject) != 0)
+        return;
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_note_encode(&w, &(struct br_note){.kind = BR_NOTE_REPORT,
+                                         .number = ask->number,
+                                         .from = br_core_name(core, core->self),
+                                         .flag = BR_FOUND_SILENT,
+                                         .subject = ask->subject,
+                                         .silence_ms = (uint32_t)(engine->watch.window / BRUIT_MILLISECOND)});
+    BR_ASSERT(!w.failed);
+    struct bruit_addr to = br_core_addr(core, asker);
+    br_engine_send_raw(engine, &to, 0, br_writer_bytes(&w));
+}
+
 int br_engine_watch_take(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_note note;
@@ -94,6 +119,8 @@ int br_engine_watch_take(struct bruit_engine *engine, struct bruit_bytes body)
         br_core_drop(&engine->core, BRUIT_DROP_MALFORMED);
         return 0;
     }
+    if (note.kind == BR_NOTE_ASK)
+        report_unknown_subject(engine, &note);
     br_reader_init(&r, br_watch_note(&engine->watch, &note) ? note.verdicts : br_bytes(NULL, 0));
     while (status == 0 && br_verdict_read(&r, &verdict))
         status = br_claim_dead(engine, &verdict);

@@ -110,7 +110,7 @@ static void test_a_witness_speaks_from_its_view_of_members_that_it_does_not_exam
     EXPECT_REPORT(BR_FOUND_HELD);
     peer_dead(peer, subject->name, 2, "somebody");
     ask(false);
-    EXPECT_REPORT(BR_FOUND_NOTHING_YET);
+    EXPECT_REPORT(BR_FOUND_SILENT);
     struct actor *victim = actors;
     while (victim == subject || victim == asker)
         victim++;
@@ -127,12 +127,23 @@ static void test_a_witness_speaks_from_its_view_of_members_that_it_does_not_exam
     assert_int_equal(victim->dials, 0);
 }
 
-static void test_notes_of_strangers_and_about_strangers_are_ignored(void **state)
+static void test_a_witness_reports_silence_of_a_name_that_it_does_not_list(void **state)
+{
+    (void)state;
+    begin(3);
+    say(asker, (struct br_note){.kind = BR_NOTE_ASK, .number = 7, .subject = bruit_text("x")});
+    play(0);
+    const struct br_note *report = &asker->notes[BR_NOTE_REPORT];
+    assert_int_equal(asker->counts[BR_NOTE_REPORT], 1);
+    assert_true(report->number == 7 && report->flag == BR_FOUND_SILENT && report->silence_ms == 2000);
+}
+
+static void test_notes_of_strangers_are_ignored(void **state)
 {
     (void)state;
     begin(3);
     say(&(struct actor){.name = "x"}, (struct br_note){.kind = BR_NOTE_ASK, .subject = bruit_text("a")});
-    say(asker, (struct br_note){.kind = BR_NOTE_ASK, .subject = bruit_text("x")});
+    say(&(struct actor){.name = "x"}, (struct br_note){.kind = BR_NOTE_ASK, .subject = bruit_text("y")});
     peer_raw(peer, br_bytes((const uint8_t[]){BR_WATCH, BR_NOTE_RECEIPT, 0, 0, 0, 0, 0}, 7));
     peer_raw(peer, br_bytes((const uint8_t[]){BR_WATCH, BR_NOTE_VERDICTS, 0, 0, 0, 0, 1, 'a', 0}, 9));
     peer_raw(
@@ -142,7 +153,7 @@ static void test_notes_of_strangers_and_about_strangers_are_ignored(void **state
     uint64_t before = w->datagrams;
     play(S);
     struct bruit_stats stats = world_stats(w, 0);
-    assert_true(stats.drops[BRUIT_DROP_WATCH_STRANGER] == 1 && stats.drops[BRUIT_DROP_MALFORMED] == 3);
+    assert_true(stats.drops[BRUIT_DROP_WATCH_STRANGER] == 2 && stats.drops[BRUIT_DROP_MALFORMED] == 3);
     assert_int_equal(w->datagrams, before);
 }
 
@@ -271,12 +282,20 @@ static void test_one_witness_that_reaches_the_member_ends_the_examination(void *
     }
 }
 
+/* With a whole window of silence they might speak from their views. */
+static void let_witnesses_begin_to_find_silence(void)
+{
+    let_witnesses_find(BR_FOUND_SILENT);
+    for (unsigned i = 0; i < actor_count; i++)
+        actors[i].silence = (uint32_t)(WINDOW / MS) - 1;
+}
+
 /* Gossip is off here, as if it had ended on broken lines. */
 static void test_a_witness_that_reaches_a_suspect_is_told_and_asked_once_more(void **state)
 {
     (void)state;
     begin(4);
-    let_witnesses_find(BR_FOUND_SILENT);
+    let_witnesses_begin_to_find_silence();
     lose_subject(HANGS, BRUIT_ETIMEOUT);
     assert_true(time_until(subject, BRUIT_SUSPECT, S) != BRUIT_NEVER);
     asker->finding = BR_FOUND_ALIVE;
@@ -339,11 +358,22 @@ static void test_members_that_are_no_witnesses_relay_pings_from_the_second_step(
 {
     (void)state;
     begin(MEMBERS);
-    let_witnesses_find(BR_FOUND_SILENT);
+    let_witnesses_begin_to_find_silence();
     lose_subject(HANGS, BRUIT_ETIMEOUT);
     play(3 * STEP);
     for (struct actor *a = actors; a < actors + MEMBERS; a++)
         assert_int_equal(a->relayed, a == subject || a->counts[BR_NOTE_ASK] > 0 ? 0 : 2);
+}
+
+static void test_witnesses_that_may_speak_from_their_views_relay_pings_too(void **state)
+{
+    (void)state;
+    begin(4);
+    let_witnesses_find(BR_FOUND_SILENT);
+    lose_subject(HANGS, BRUIT_ETIMEOUT);
+    play(3 * STEP);
+    for (struct actor *a = actors; a < actors + 4; a++)
+        assert_int_equal(a->relayed, a == subject ? 0 : 2);
 }
 
 static void test_without_witnesses_other_members_relay_pings(void **state)
@@ -406,7 +436,7 @@ static void test_exactly_half_fail_the_other_half_at_once_and_tell_nobody(void *
                     WINDOW + WINDOW / 4 + 3 * STEP);
     assert_int_equal(count_members(BRUIT_DEAD, BRUIT_EVIDENCE_ABSENT), 4);
     ask(false);
-    EXPECT_REPORT(BR_FOUND_NOTHING_YET);
+    EXPECT_REPORT(BR_FOUND_SILENT); /* the asker needs a majority of its own */
     assert_int_equal(notes_of(BR_NOTE_VERDICTS, NULL), 0);
 }
 
@@ -577,7 +607,8 @@ int main(void)
         TEST(test_a_witness_reports_a_refusal_and_never_judges),
         TEST(test_a_witness_takes_neither_an_open_connection_nor_its_own_trouble_for_silence),
         TEST(test_a_witness_speaks_from_its_view_of_members_that_it_does_not_examine),
-        TEST(test_notes_of_strangers_and_about_strangers_are_ignored),
+        TEST(test_a_witness_reports_silence_of_a_name_that_it_does_not_list),
+        TEST(test_notes_of_strangers_are_ignored),
         TEST(test_a_member_that_acks_costs_one_ping),
         TEST(test_a_crash_with_all_signs_needs_one_witness),
         TEST(test_a_crash_with_all_signs_waits_a_quarter_window_for_witnesses),
@@ -592,6 +623,7 @@ int main(void)
         TEST(test_a_name_that_lives_elsewhere_has_moved),
         TEST(test_a_dying_listener_is_dialled_again_four_times),
         TEST(test_members_that_are_no_witnesses_relay_pings_from_the_second_step),
+        TEST(test_witnesses_that_may_speak_from_their_views_relay_pings_too),
         TEST(test_without_witnesses_other_members_relay_pings),
         TEST(test_a_majority_judges_all_of_the_absent_together),
         TEST(test_a_minority_accuses_nobody_and_tells_the_present),

@@ -172,12 +172,17 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
     return true;
 }
 
-static bool is_witness(const struct br_exam *exam, uint32_t slot)
+static const struct br_witness *find_witness(const struct br_exam *exam, uint32_t slot)
 {
     for (unsigned i = 0; i < exam->witness_count; i++)
         if (exam->witnesses[i].slot == slot)
-            return true;
-    return false;
+            return &exam->witnesses[i];
+    return NULL;
+}
+
+static bool is_witness(const struct br_exam *exam, uint32_t slot)
+{
+    return find_witness(exam, slot) != NULL;
 }
 
 struct witness_choice {
@@ -231,6 +236,9 @@ static uint32_t relays_due(const struct br_watch *w, const struct br_exam *exam)
 /*
  * Few members may still reach the subject, and five witnesses easily miss them. So others relay pings in turn, also
  * those that take no part in watching: they cannot testify to silence, but they can show that a member lives.
+ *
+ * A witness pings by itself. But one that reports a whole window of silence may speak from its view, and that may be
+ * from a cut that has healed. So it relays too.
  */
 static void ask_relays(struct br_watch *w, struct br_exam *exam)
 {
@@ -238,8 +246,9 @@ static void ask_relays(struct br_watch *w, struct br_exam *exam)
     uint32_t due = relays_due(w, exam);
     for (uint32_t seen = 0, asked = 0; seen < view->count && asked < due; seen++) {
         uint32_t slot = view->order[exam->relay_place++ % view->count];
+        const struct br_witness *witness = find_witness(exam, slot);
         if (slot == w->core->self || view->state[slot] != BRUIT_ALIVE || slot == exam->slot ||
-            is_witness(exam, slot) || !br_roll_call_admits_witness(w, slot))
+            (witness != NULL && witness->silence < w->window) || !br_roll_call_admits_witness(w, slot))
             continue;
         br_watch_send(
             w, (struct br_send){
@@ -342,14 +351,16 @@ static void add_asker(struct br_exam *exam, struct br_asker asker)
     exam->asker_count = (uint8_t)(exam->asker_count + (i == exam->asker_count));
 }
 
-/* We leave a live member that takes no part to SWIM. The asker may have missed a verdict, and needs our voice. */
+/*
+ * We leave a live member that takes no part to SWIM. One that we have failed is silent to us, whatever the cause: the
+ * asker may have missed the verdict, or have come over from the other side of a cut, and have no other witnesses.
+ */
 static void report_from_view(struct br_watch *w, struct br_asker asker, uint32_t subject)
 {
     const struct br_view *view = &w->core->view;
     if (br_view_is_live(view, subject))
         send_report(w, asker, subject, BR_FOUND_HELD, 0);
-    else if (view->state[subject] == BRUIT_DEAD && br_cause_is_examined(view->cause[subject]) &&
-             !(br_cause_evidence(view->cause[subject]) & BRUIT_EVIDENCE_ABSENT))
+    else if (view->state[subject] == BRUIT_DEAD)
         send_report(w, asker, subject, BR_FOUND_SILENT,
                     br_time_max(w->window, br_time_since(view->since[subject], w->core->now)));
     else

@@ -19,8 +19,6 @@ static inline bruit_time br_watch_dial_time(const struct br_watch *w)
     return br_time_max(3 * w->step, w->window / 4);
 }
 
-/* Is this another live member that takes part in watching? */
-bool br_watch_takes_part(const struct br_watch *w, uint32_t slot);
 /* Is `slot` ahead of us on the ring before `other`, which may be nobody? */
 bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other);
 /* Drops what finds no room: every step repeats it. */
