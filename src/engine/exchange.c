@@ -227,6 +227,8 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         if (known != 0 && entry.state == BR_ENTRY_ALIVE && br_hearsay_is_last_word(engine, known, &entry.alive) &&
             !is_senders_entry(&reader.header, index, &entry, peer))
             continue;
+        if (known != 0 && entry.state == BR_ENTRY_ALIVE && !is_senders_entry(&reader.header, index, &entry, peer))
+            br_hearsay_follow_move(engine, known, &entry.alive);
         int status = is_added ? br_claim_alive_of(engine, 0, &entry.alive) : 0;
         if (status == 0)
             status = merge_entry(engine, known, &entry);

@@ -69,6 +69,21 @@ bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, c
            br_process_repeats_restart(core, slot, br_alive_life(alive));
 }
 
+/*
+ * A member that has announced a restart is not examined, so no witness would tell us of its move, and nobody confirms
+ * our suspicion of the old address. The word of a third member takes the place of both. An alive that announces a
+ * restart itself may be from before the move that we know.
+ */
+void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive)
+{
+    const struct br_core *core = &engine->core;
+    BR_ASSERT(slot != 0);
+    if (slot != core->self && br_view_is_live(&core->view, slot) && br_process_is_restarting(core, slot) &&
+        !br_process_is_last_word(0, br_alive_life(alive)) && br_claim_is_fit(engine, alive) &&
+        !br_fragment_same_address(br_core_fragment(core, slot), alive))
+        br_life_end(engine, slot);
+}
+
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner)
 {
     struct br_former former;

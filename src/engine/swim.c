@@ -157,6 +157,8 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
         return 0;
     if (slot != 0 && br_hearsay_is_last_word(engine, slot, &alive) && !is_about_sender(engine, &alive))
         return 0;
+    if (slot != 0 && !is_about_sender(engine, &alive))
+        br_hearsay_follow_move(engine, slot, &alive);
     return br_claim_alive_of(engine, slot, &alive);
 }
 
