@@ -56,6 +56,7 @@ enum {
     BR_KV_HELD_BACK = 8,    /* or is empty, and has a sign of a cluster that it cannot ask */
     BR_KV_IN_DOUBT = 16,    /* only in the answer to a ping: it knows of a store that it could not compare with */
     BR_KV_LOST_SOURCE = 32, /* and that store belongs to a member that has failed */
+    BR_KV_ACCEPTS = 64,     /* only there too: it is incomplete, but serves, and has no obstacle */
 
     /* In the question BR_KV_DIGEST: the sender stops. If the receiver does too, its answer lacks BR_KV_LAST. */
     BR_KV_STOPPING = 2,
@@ -437,6 +438,7 @@ struct br_kv_catchup {
     struct br_buf *lost_peer; /* held; the name of a peer that failed before we had its keys, or NULL */
     bruit_node held_peer;   /* the last one that said that it is held back, */
     bruit_time held_until;  /* and until when that holds us back too */
+    bruit_node acceptor;    /* a peer that we have compared with, and that says BR_KV_ACCEPTS; or 0 */
     bruit_time warn_at;     /* the earliest time for the next warning of an obstacle */
 };
 
@@ -454,6 +456,8 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
 void br_kv_catchup_on_hidden(struct br_kv *kv);
 /* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
+/* BR_KV_ACCEPTS or 0. */
+uint8_t br_kv_catchup_acceptance(const struct br_kv *kv);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);
 void br_kv_catchup_tick(struct br_kv *kv);
 

@@ -634,6 +634,41 @@ static void test_an_empty_store_waits_while_a_seed_refuses_it(void **state)
     world_free(w);
 }
 
+/* n1 has given up and serves. The lookup of another seed of n2 gets no answer, and n2 joins n1. */
+static struct world *join_an_incomplete_member(void)
+{
+    struct world *w = kv_cluster(11, 1);
+    uint32_t a = start_expecting(w);
+    world_run(w, 31 * S);
+    kv_put(w, a, "db", "up");
+    uint32_t b = start_expecting(w);
+    bruit_seeds_note_lookup(w->nodes[b].engine, world_bytes("seeds"), BRUIT_LOOKUP_UNANSWERED, w->now);
+    assert_int_equal(world_join(w, b, a), 0);
+    return w;
+}
+
+static void test_an_incomplete_member_that_serves_leaves_a_newcomer_only_the_usual_wait(void **state)
+{
+    (void)state;
+    struct world *w = join_an_incomplete_member();
+    assert_all_wait_and_give_up(w, 2, 29 * S, 4 * S);
+    assert_true(kv_has(w, 2, "db", "up"));
+    world_free(w);
+}
+
+static void test_an_incomplete_member_with_an_obstacle_takes_its_acceptance_back(void **state)
+{
+    (void)state;
+    struct world *w = join_an_incomplete_member();
+    world_run(w, 25 * S);
+    assert_false(bruit_kv_is_held_back(w->nodes[2].engine, NULL, 0));
+    bruit_seeds_note_lookup(w->nodes[1].engine, world_bytes("seeds"), BRUIT_LOOKUP_UNANSWERED, w->now);
+    world_run(w, 100 * S);
+    assert_true(bruit_kv_is_held_back(w->nodes[2].engine, NULL, 0));
+    assert_false(is_synced(w, 2));
+    world_free(w);
+}
+
 /* Its only seed is a newcomer that is refused. If it became synced, it would also end the wait of that one. */
 static void test_an_empty_store_waits_while_its_peer_is_refused(void **state)
 {
@@ -854,6 +889,8 @@ int main(void)
         cmocka_unit_test(test_a_seed_may_restart_while_newcomers_fetch),
         cmocka_unit_test(test_a_newcomer_asks_another_peer_if_its_source_falls_silent),
         cmocka_unit_test(test_a_full_store_that_restarts_alone_still_says_that_it_is_full),
+        cmocka_unit_test(test_an_incomplete_member_that_serves_leaves_a_newcomer_only_the_usual_wait),
+        cmocka_unit_test(test_an_incomplete_member_with_an_obstacle_takes_its_acceptance_back),
         cmocka_unit_test(test_an_empty_store_waits_although_the_seed_that_refused_it_is_asked_no_more),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,6 +20,7 @@
  *
  * An empty store is *held back* while it or a peer has an obstacle (module/search.h). Neither time nor other newcomers
  * end its wait then: if it were ready, a rolling update would go on and end the members that have the state.
+ * A peer that has given up and has no obstacle *accepts* it, and then the usual wait applies.
  *
  * *Progress* is keys that arrive, the first answer of a peer, or a peer that is fetching from a synced one.
  *
@@ -64,6 +65,8 @@ struct br_kv_contact {
     bool has_failed;  /* a comparison with it has ended incomplete */
     bool is_outdated; /* it hides its state from us (module/kv/upgrade.c) */
 };
+
+static bool is_held_back(const struct br_kv *kv);
 
 /* NULL without memory: the peer is then ignored. */
 static struct br_kv_contact *contact_of(struct br_kv *kv, bruit_node node)
@@ -265,6 +268,20 @@ void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap)
     kv->catchup.give_up_at = br_time_add(kv->catchup.give_up_at, gap);
 }
 
+/* The acceptor may not have asked its seeds lately. A whole wait lets it do so, and take its word back. */
+static void note_acceptance(struct br_kv *kv, bruit_node from, bool accepts)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    BR_ASSERT(c->is_awaited);
+    if (!accepts && c->acceptor == from)
+        c->acceptor = 0;
+    if (!accepts || c->acceptor != 0)
+        return;
+    if (is_held_back(kv))
+        br_kv_catchup_on_progress(kv);
+    c->acceptor = from;
+}
+
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)
 {
     BR_ASSERT(kv->catchup.is_active);
@@ -283,6 +300,8 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
         kv->catchup.held_peer = is_held ? from : 0;
         kv->catchup.held_until = br_time_add(br_kv_now(kv), is_held ? HELD_PEER_TIME : HELD_ROUND);
     }
+    if (kv->catchup.is_awaited)
+        note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
     if (!contact->is_synced && kv->catchup.source == from) /* it has restarted */
         kv->catchup.source = 0;
     if (!contact->is_synced || !may_interrupt(kv, from))
@@ -344,7 +363,14 @@ static struct br_obstacle own_obstacle(const struct br_kv *kv)
 static bool heeds_obstacles(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    return c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv));
+    return c->acceptor == 0 &&
+           (c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv)));
+}
+
+uint8_t br_kv_catchup_acceptance(const struct br_kv *kv)
+{
+    bool serves = kv->catchup.has_given_up && !kv->catchup.is_awaited;
+    return serves && own_obstacle(kv).until <= br_kv_now(kv) ? BR_KV_ACCEPTS : 0;
 }
 
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
