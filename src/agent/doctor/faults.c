@@ -146,7 +146,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "Start it with -advertise=ADDRESS, the address at which other hosts reach this one."},
     [BR_FAULT_CUT_OFF] = {"cut-off", "no other member answers this agent at all",
                           "The network of this host is down or blocked, or all other agents are stopped.",
-                          "Check the network of this host, and run `bruit doctor` on another one."},
+                          "Check the network of this host, and run `bruit doctor` on another one. If the others are "
+                          "gone for good, run `bruit force-leave NAME`."},
     [BR_FAULT_MINORITY] =
         {"minority", "this agent is cut off from most of the cluster",
          "The other members may be well. This agent answers with the instances that it reaches, or with an error.",

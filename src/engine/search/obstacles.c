@@ -117,7 +117,9 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
         return;
     }
     br_text_init(&why, buffer, sizeof buffer);
-    br_text_string(&why, "the seed ");
+    bool is_former = stream->purpose == BR_STREAM_LOOK &&
+                     (stream->look.reason == BR_LOOK_ATTEMPT || stream->look.reason == BR_LOOK_RECONNECT);
+    br_text_string(&why, is_former ? "the former member at " : "the seed ");
     br_text_addr(&why, &stream->peer);
     br_text_string(&why, " refuses it (");
     if (text.size > 0)
