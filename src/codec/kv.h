@@ -133,7 +133,7 @@ struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uin
 
 /* An *absence* says what the holder of one copy of an owned value knows of the owner's end. 0: nothing. */
 #define BR_KV_HIDDEN (1u << 23)                /* the holder takes the owner for gone */
-#define BR_KV_LEFT (1u << 22)                  /* it had the value when it heard the owner leave */
+#define BR_KV_LEFT (1u << 22)                  /* the life that the value names has said goodbye */
 #define BR_KV_ENDED (1u << 21)                 /* it is the owner, and the value belongs to an earlier life */
 #define BR_KV_ABSENT_SECONDS (BR_KV_ENDED - 1) /* so long it has hidden the value, or else missed the owner */
 struct br_kv_past br_kv_absence_attribute(uint32_t absence, struct br_kv_dot dot);

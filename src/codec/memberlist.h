@@ -105,7 +105,7 @@ struct br_dead {
     struct bruit_bytes node;
     struct bruit_bytes from;
     uint8_t cause;
-    uint32_t life; /* with a cause from an examination: the life that was examined */
+    uint32_t life; /* the life that was examined, or that says goodbye; 0: unknown */
 };
 
 /*

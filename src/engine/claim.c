@@ -571,10 +571,13 @@ static int become_dead(struct bruit_engine *engine, uint32_t slot, const struct 
              .incarnation = dead->incarnation, .from = dead->from);
     br_suspicion_cancel(&engine->suspicion, slot);
     believe(engine, slot, state, dead->incarnation);
-    if (state == BRUIT_DEAD)
+    core->view.is_life_over[slot] = false;
+    if (state == BRUIT_DEAD) {
         set_cause(engine, slot, dead);
-    else
+    } else {
         core->view.cause[slot] = 0;
+        br_process_note_goodbye(core, slot, dead->life);
+    }
     core->counters.dead++;
     br_successors_follow(&engine->gossip.successors, slot, checksum_before);
     br_engine_member_changed(engine, slot);
@@ -584,10 +587,12 @@ static int become_dead(struct bruit_engine *engine, uint32_t slot, const struct 
     return 0;
 }
 
-/* Serf members drop the cause when they pass a verdict on, and their copy may be the first. */
+/* Serf members drop the cause and the life when they pass a verdict or goodbye on, and their copy may be the first. */
 static void learn_cause(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead)
 {
     const struct br_view *view = &engine->core.view;
+    if (view->state[slot] == BRUIT_LEFT && br_bytes_equal(dead->node, dead->from))
+        br_process_note_goodbye(&engine->core, slot, dead->life);
     if (view->state[slot] != BRUIT_DEAD || view->incarnation[slot] != dead->incarnation ||
         !br_cause_is_examined(dead->cause) || br_cause_is_examined(view->cause[slot]))
         return;
@@ -596,7 +601,7 @@ static void learn_cause(struct bruit_engine *engine, uint32_t slot, const struct
     br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
 }
 
-/* The verdict may be about an earlier process, or come from the other side of a partition. */
+/* The verdict or goodbye may be about an earlier process, or come from the other side of a partition. */
 static bool is_doubtful(const struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead)
 {
     if (br_process_step(&engine->core, slot, BR_HEARD_VERDICT, (struct br_life){.word = dead->life}) ==
@@ -614,7 +619,7 @@ int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
         return 0;
     dead.cause = br_cause_on_wire(dead.cause);
     enum bruit_state state = br_bytes_equal(dead.node, dead.from) ? BRUIT_LEFT : BRUIT_DEAD;
-    if (state == BRUIT_DEAD && !is_self(engine, slot) && is_doubtful(engine, slot, &dead))
+    if (!is_self(engine, slot) && is_doubtful(engine, slot, &dead))
         return br_claim_suspect(engine, &(struct br_suspect){dead.incarnation, dead.node, dead.from, 0});
     switch (verdict_of(engine, slot, state, dead.incarnation)) {
     case BR_BECOME: return become_dead(engine, slot, &dead, state, BR_TELL_DEAD);

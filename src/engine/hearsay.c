@@ -53,8 +53,10 @@ void br_hearsay_answer_with_goodbye(struct bruit_engine *engine, const struct br
     if (slot == 0 || view->state[slot] != BRUIT_LEFT || view->incarnation[slot] != suspect->incarnation)
         return;
     br_writer_init(&w, buffer, sizeof buffer);
-    br_dead_encode(
-        &w, &(struct br_dead){.incarnation = suspect->incarnation, .node = suspect->node, .from = suspect->node});
+    br_dead_encode(&w, &(struct br_dead){.incarnation = suspect->incarnation,
+                                         .node = suspect->node,
+                                         .from = suspect->node,
+                                         .life = br_core_goodbye_life(&engine->core, slot)});
     BR_ASSERT(!w.failed);
     /* A suspicion does not name its sender. At an address that nobody advertises, only the accuser can be meant. */
     bool is_home = engine->wire.wrapping == 0 || br_engine_member_at(engine, engine->packet_from) != 0;

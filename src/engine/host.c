@@ -331,6 +331,19 @@ void br_host_set_on_silence(struct bruit_host *host, void (*on_silence)(void *se
     host->on_silence = on_silence;
 }
 
+void br_host_tell_force_leave(struct bruit_host *host, struct bruit_bytes name)
+{
+    struct bruit_engine *engine = host->engine;
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].on_force_leave != NULL)
+            engine->hosts[i].on_force_leave(engine->hosts[i].state, name);
+}
+
+void br_host_set_on_force_leave(struct bruit_host *host, void (*on_force_leave)(void *self, struct bruit_bytes name))
+{
+    host->on_force_leave = on_force_leave;
+}
+
 bruit_node br_host_peer_successor(struct bruit_host *host)
 {
     BR_ASSERT(host->module->capability != 0);

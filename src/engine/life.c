@@ -108,6 +108,12 @@ uint32_t br_host_life(const struct bruit_host *host, bruit_node node)
     return is_self || br_view_is_known(&core->view, node) ? br_process_number(core, node) : 0;
 }
 
+uint32_t br_host_goodbye_life(const struct bruit_host *host, bruit_node node)
+{
+    const struct br_core *core = &host->engine->core;
+    return br_core_goodbye_life(core, node) != 0 ? br_process_number(core, node) : 0;
+}
+
 bool br_host_is_restarting(const struct bruit_host *host, bruit_node node)
 {
     return br_process_is_restarting(&host->engine->core, node);

@@ -338,7 +338,10 @@ static int leave_swim(struct bruit_engine *engine)
 {
     const struct br_core *core = &engine->core;
     struct bruit_bytes name = br_core_name(core, core->self);
-    struct br_dead goodbye = {.incarnation = core->view.incarnation[core->self], .node = name, .from = name};
+    struct br_dead goodbye = {.incarnation = core->view.incarnation[core->self],
+                              .node = name,
+                              .from = name,
+                              .life = br_core_own_life(core).word};
     br_watch_stop(&engine->watch, false);
     return br_claim_dead(engine, &goodbye);
 }

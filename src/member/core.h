@@ -120,6 +120,14 @@ static inline uint32_t br_core_examined_life(const struct br_core *core, uint32_
     return br_cause_is_examined(br_core_cause(core, slot)) ? core->view.life[slot] : 0;
 }
 
+/* The life that has said goodbye, or 0. A relay must not add the one in its view, which may be a later one. */
+static inline uint32_t br_core_goodbye_life(const struct br_core *core, uint32_t slot)
+{
+    if (!br_view_is_known(&core->view, slot) || core->view.state[slot] != BRUIT_LEFT || !core->view.is_life_over[slot])
+        return 0;
+    return slot == core->self ? core->life : core->view.life[slot];
+}
+
 static inline bool br_core_watches(const struct br_core *core)
 {
     return br_life_number(core->life) != 0;

@@ -152,6 +152,13 @@ bool br_process_is_another(uint32_t number, struct br_life heard)
     return number != 0 && br_life_number(heard.word) != 0 && br_life_number(heard.word) != number;
 }
 
+void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard)
+{
+    BR_ASSERT(core->view.state[slot] == BRUIT_LEFT);
+    uint32_t held = br_life_number(slot == core->self ? core->life : core->view.life[slot]);
+    core->view.is_life_over[slot] |= br_core_watches(core) && held != 0 && held == br_life_number(heard);
+}
+
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number)
 {
     BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));

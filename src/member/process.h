@@ -18,7 +18,7 @@ enum br_heard {
     BR_HEARD_COPY,      /* another copy of the alive that the view has */
     BR_HEARD_LATE_COPY, /* the same after a probe round, in which the member itself has told us its life */
     BR_HEARD_MEMBER,  /* the member's own ping, ack or hello, which may be a late one of an earlier process */
-    BR_HEARD_VERDICT, /* a verdict, which names the life that was examined */
+    BR_HEARD_VERDICT, /* a verdict or a goodbye, which names the life that has ended */
 };
 
 /* How the process that we hear of relates to the one that the view has. */
@@ -64,6 +64,8 @@ bool br_process_follow_version(struct br_core *core, uint32_t slot);
 uint32_t br_process_number(const struct br_core *core, uint32_t slot);
 /* Do both have a number, and is that of `heard` not `number`? */
 bool br_process_is_another(uint32_t number, struct br_life heard);
+/* The member has left, and a goodbye names the life `heard`, or 0. Only that life is known to be over. */
+void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard);
 /* bruit_member_succession() for a known member. */
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number);
 

@@ -26,6 +26,7 @@ void br_view_init(struct br_view *view, struct br_alloc *alloc, struct br_roster
     act(life);           \
     act(more);           \
     act(has_answered);   \
+    act(is_life_over);   \
     act(cause);          \
     act(state);          \
     act(news);           \
@@ -170,6 +171,7 @@ static void fill_view_slot(struct br_view *view, uint32_t slot, uint32_t record,
     view->life[slot] = 0;
     view->more[slot] = 0;
     view->has_answered[slot] = false;
+    view->is_life_over[slot] = false;
     view->cause[slot] = 0;
     view->capabilities[slot] = 0;
     view->dirty_next[slot] = NOWHERE;

@@ -28,6 +28,7 @@ struct br_view {
     uint32_t *life;        /* codec/life.h; without BR_TRAIT_LINKS, only what an earlier incarnation said */
     uint16_t *more;        /* codec/life.h */
     bool *has_answered;    /* it has acked a ping of ours since its latest alive */
+    bool *is_life_over;    /* of a member that has left: its goodbye has named the life that we hold */
     uint8_t *cause;        /* codec/life.h; of a live member: what is known against it so far */
     uint8_t *state;        /* enum bruit_state */
     uint8_t *news;         /* enum bruit_change bits that the program has not been told of yet */

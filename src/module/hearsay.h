@@ -4,17 +4,7 @@
 
 #include <bruit/status.h>
 
-/*
- * Is the member listed as left only because a sync said so after it had failed? Serf and releases up to 0.3 raise the
- * time of a leave at each sync, so that of an earlier life can overtake the join of the present one. Only the message
- * of a leave surely has its true time.
- */
-bool br_status_is_left_by_hearsay(const struct bruit_engine *engine, struct bruit_bytes name);
-
-/*
- * When we heard this life of the member say goodbye, or BRUIT_NEVER. Such a life cannot go on, while one that a
- * force-leave has ended may still run.
- */
+/* When a goodbye named this life of a member that the view has forgotten since; or BRUIT_NEVER. */
 bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life);
 
 /* Could a process of our name run beyond a cut, among enough members to keep the name? Costs a pass over the roll. */

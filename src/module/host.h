@@ -62,6 +62,9 @@ void br_host_doubt(struct bruit_host *host);
 
 /* `on_silence` is called when a member has not answered the ping of our probe in time. Relays may still reach it. */
 void br_host_set_on_silence(struct bruit_host *host, void (*on_silence)(void *self, bruit_node node));
+/* The program calls bruit_force_leave() for this name, and `on_force_leave` tells the other modules. */
+void br_host_tell_force_leave(struct bruit_host *host, struct bruit_bytes name);
+void br_host_set_on_force_leave(struct bruit_host *host, void (*on_force_leave)(void *self, struct bruit_bytes name));
 /* For a module with a capability: the next peer on the ring of gossip (spread/successors.h), or 0. */
 bruit_node br_host_peer_successor(struct bruit_host *host);
 
@@ -74,6 +77,8 @@ void br_host_member_returned(struct bruit_host *host);
 
 /* The life of a member or of ourselves, to be noted for bruit_member_succession(); 0 while it is unknown or none. */
 uint32_t br_host_life(const struct bruit_host *host, bruit_node node);
+/* The life of a member that has left, if its goodbye has named that life; otherwise 0. */
+uint32_t br_host_goodbye_life(const struct bruit_host *host, bruit_node node);
 /* Has the member announced a restart, from which it has not returned yet? */
 bool br_host_is_restarting(const struct bruit_host *host, bruit_node node);
 /* Has this live member acked no ping of ours since its latest alive? Always false unless we watch. */

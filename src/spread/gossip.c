@@ -665,7 +665,9 @@ static void write_rumour(struct br_writer *w, const struct br_gossip *g, const s
                                             .node = br_roster_name_text(roster, rumour->name),
                                             .from = from,
                                             .cause = br_core_cause(g->core, slot),
-                                            .life = br_core_examined_life(g->core, slot)});
+                                            .life = rumour->from == rumour->name
+                                                        ? br_core_goodbye_life(g->core, slot)
+                                                        : br_core_examined_life(g->core, slot)});
         break;
     case BR_RUMOUR_FREE: BR_ASSERT(false);
     }

@@ -144,7 +144,7 @@ static void test_a_late_copy_that_brings_another_life_is_a_failure_and_a_join(vo
     assert_int_equal(bruit_member_succession(engine, 99, 2), BRUIT_PROCESS_UNKNOWN);
 }
 
-static void test_a_verdict_about_another_life_is_only_a_suspicion_but_a_goodbye_is_believed(void **state)
+static void test_a_verdict_or_a_goodbye_of_another_life_is_only_a_suspicion(void **state)
 {
     (void)state;
     w->config.watch = BRUIT_WATCH_ON;
@@ -154,8 +154,24 @@ static void test_a_verdict_about_another_life_is_only_a_suspicion_but_a_goodbye_
     accuse(BR_DEAD, 1, "m2", CRASHED, LIFE(2));
     assert_true(state_of(1) == BRUIT_SUSPECT && told().changes == BRUIT_CHANGE_SUSPECTED);
     accuse(BR_SUSPECT, 1, "m3", BRUIT_CAUSE_STALLED, 0);
-    accuse(BR_DEAD, 1, "m1", CRASHED, LIFE(2));
-    assert_true(state_of(1) == BRUIT_LEFT && cause_of(1) == 0);
+    accuse(BR_DEAD, 1, "m1", 0, LIFE(2));
+    assert_int_equal(state_of(1), BRUIT_SUSPECT);
+    accuse(BR_DEAD, 1, "m1", CRASHED, LIFE(1));
+    assert_true(state_of(1) == BRUIT_LEFT && cause_of(1) == 0 && br_host_goodbye_life(host, slot_of(1)) == 1);
+}
+
+/* Serf's copy comes first, and then one of an earlier life. */
+static void test_a_goodbye_ends_only_the_life_that_it_names(void **state)
+{
+    (void)state;
+    w->config.watch = BRUIT_WATCH_ON;
+    begin();
+    announce(1, LIFE(2));
+    accuse(BR_DEAD, 1, "m1", 0, 0);
+    accuse(BR_DEAD, 1, "m1", 0, LIFE(1));
+    assert_true(state_of(1) == BRUIT_LEFT && br_host_goodbye_life(host, slot_of(1)) == 0);
+    accuse(BR_DEAD, 1, "m1", 0, LIFE(2));
+    assert_int_equal(br_host_goodbye_life(host, slot_of(1)), 2);
 }
 
 static void test_an_announced_restart_names_version_8_for_serf_to_pass_on(void **state)
@@ -354,7 +370,8 @@ int main(void)
         TEST(test_a_ping_tells_of_its_sender_only_from_the_address_of_that_member),
         TEST(test_the_ack_of_a_probe_tells_of_its_sender_and_the_first_shows_that_its_process_runs),
         TEST(test_a_late_copy_that_brings_another_life_is_a_failure_and_a_join),
-        TEST(test_a_verdict_about_another_life_is_only_a_suspicion_but_a_goodbye_is_believed),
+        TEST(test_a_verdict_or_a_goodbye_of_another_life_is_only_a_suspicion),
+        TEST(test_a_goodbye_ends_only_the_life_that_it_names),
         TEST(test_an_announced_restart_names_version_8_for_serf_to_pass_on),
         TEST(test_a_member_that_is_alone_or_does_not_watch_spends_no_incarnation),
         TEST(test_a_stall_is_noted_from_any_accuser_and_forgotten_at_the_refutation),

@@ -99,16 +99,14 @@ bool br_kv_is_owner_alive(const struct br_kv *kv, struct bruit_bytes name)
            (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT);
 }
 
-enum bruit_status br_kv_status_of_owner(const struct br_kv *kv, struct bruit_bytes name)
+/* Without the status module, only the view knows of a leave. */
+static bool is_owner_listed(const struct br_kv *kv, struct bruit_bytes name)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     struct bruit_status_member listed;
     struct bruit_member member;
-    if (bruit_status_find(engine, name, &listed) == 0)
-        return br_status_is_left_by_hearsay(engine, name) ? BRUIT_STATUS_FAILED : listed.status;
-    bool has_left = bruit_member_get(engine, bruit_member_find(engine, name), &member) == 0 &&
-                    member.state == BRUIT_LEFT;
-    return has_left ? BRUIT_STATUS_LEFT : BRUIT_STATUS_NONE;
+    return bruit_status_find(engine, name, &listed) == 0 ||
+           (bruit_member_get(engine, bruit_member_find(engine, name), &member) == 0 && member.state == BRUIT_LEFT);
 }
 
 bruit_time br_kv_absent_time(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
@@ -158,46 +156,12 @@ bool br_kv_absent_may_delete(const struct br_kv *kv, const struct br_kv_absent_o
            !br_status_is_name_contested(bruit_host_engine(kv->host), br_buf_bytes(owner->name));
 }
 
-bool br_kv_absent_has_said_goodbye(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
-{
-    struct bruit_status_member listed;
-    if (!owner->has_left || owner->had_left)
-        return owner->has_left;
-    return bruit_status_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name), &listed) != 0 ||
-           listed.cause == BRUIT_CAUSE_NONE;
-}
-
-static bool is_written_off(const struct br_kv_absent_owner *owner, enum bruit_status status)
-{
-    /* The age of a failure from before our start comes from the wall clock, so then we count the time ourselves. */
-    bool is_forgotten = status == BRUIT_STATUS_NONE && owner->was_listed && owner->has_failed;
-    return (status == BRUIT_STATUS_LEFT || is_forgotten) && !owner->has_news;
-}
-
-void br_kv_absent_outdate_verdicts(struct br_kv *kv)
-{
-    for (uint32_t i = 0; i < kv->owners.count; i++) {
-        struct br_kv_absent_owner *owner = &kv->owners.absent[i];
-        enum bruit_status status = br_kv_status_of_owner(kv, br_buf_bytes(owner->name));
-        if (!is_written_off(owner, status))
-            continue;
-        owner->has_left |= status == BRUIT_STATUS_LEFT; /* the next review must not take the leave for new */
-        if (br_kv_absent_has_said_goodbye(kv, owner))
-            continue;
-        owner->has_news = true;
-        if (owner->phase == OWNER_GIVEN_UP)
-            br_kv_absent_enter_phase(kv, owner, OWNER_ENDED);
-    }
-}
-
-static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owner, enum bruit_status status,
-                               bool is_stranger)
+/* We count the time ourselves. The status table may forget early: by a prune, or by a wrong wall clock at a start. */
+static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owner, bool is_forgotten)
 {
     BR_ASSERT(owner->phase == OWNER_ENDED || owner->phase == OWNER_GIVEN_UP);
-    bool is_unlisted = status == BRUIT_STATUS_NONE;
     bool is_overdue = owner->phase == OWNER_GIVEN_UP || has_phase_lasted(kv, owner, forgetting_time(kv));
-    bool may_judge = !is_stranger && br_kv_absent_may_delete(kv, owner);
-    bool is_given_up = may_judge && (is_written_off(owner, status) || (is_unlisted && is_overdue));
+    bool is_given_up = is_forgotten && is_overdue && br_kv_absent_may_delete(kv, owner);
     if (is_given_up != (owner->phase == OWNER_GIVEN_UP))
         br_kv_absent_enter_phase(kv, owner, is_given_up ? OWNER_GIVEN_UP : OWNER_ENDED);
 }
@@ -218,25 +182,19 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     struct bruit_bytes name = br_buf_bytes(owner->name);
-    enum bruit_status status = owner->had_left ? BRUIT_STATUS_LEFT : br_kv_status_of_owner(kv, name);
-    bool is_listed = status != BRUIT_STATUS_NONE;
+    bool is_listed = is_owner_listed(kv, name);
     /* Until we know the cluster, an owner that we have never heard of may well be alive. */
-    bool is_stranger = !is_listed && !owner->was_listed && !owner->has_failed &&
+    bool is_stranger = !is_listed && !owner->was_listed && !owner->has_failed && !owner->had_left &&
                        (kv->catchup.is_active || !br_kv_has_peer(kv));
     bool is_in_doubt = is_stranger || (!owner->had_left && bruit_status_is_in_doubt(engine, name));
     owner->was_listed |= is_listed;
-    if (status == BRUIT_STATUS_LEFT && !owner->has_left) { /* a leave covers the values that we have by then */
-        owner->has_news = false;
-        br_kv_owners_walk_by(kv, 0);
-    }
-    owner->has_left = status == BRUIT_STATUS_LEFT;
     /* In a majority the grace runs on while we wait for the answers that end the doubt. */
     if (is_stranger || (is_in_doubt && may_be_in_minority(kv)))
         br_kv_absent_count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
     if (owner->phase == OWNER_GRACE && !is_in_doubt && has_phase_lasted(kv, owner, kv->options.owner_grace))
         br_kv_absent_enter_phase(kv, owner, OWNER_ENDED);
     if (owner->phase != OWNER_GRACE)
-        review_ended_owner(kv, owner, status, is_stranger);
+        review_ended_owner(kv, owner, !is_listed && !is_stranger);
     note_time_in_phase(kv, owner);
 }
 
@@ -244,7 +202,7 @@ void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
 {
     bool is_alive = br_kv_is_owner_alive(kv, br_buf_bytes(owner->name));
     if (is_alive != (owner->phase >= OWNER_RETURNED)) {
-        owner->was_listed = owner->has_news = owner->had_left = false;
+        owner->was_listed = owner->had_left = false;
         br_kv_absent_enter_phase(kv, owner, is_alive ? OWNER_RETURNED : OWNER_GRACE);
     }
     if (!is_alive)
@@ -261,10 +219,6 @@ void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
 void br_kv_absent_review_all(struct br_kv *kv)
 {
     bruit_time now = br_kv_now(kv), next = BRUIT_NEVER;
-    bool was_in_minority = kv->owners.is_in_minority;
-    kv->owners.is_in_minority = br_kv_is_in_minority(kv);
-    if (kv->owners.is_in_minority && !was_in_minority)
-        br_kv_absent_outdate_verdicts(kv);
     for (uint32_t i = 0; i < kv->owners.count; i++) {
         struct br_kv_absent_owner *owner = &kv->owners.absent[i];
         br_kv_absent_review(kv, owner);

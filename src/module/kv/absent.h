@@ -4,8 +4,6 @@
 
 #include "module/kv/owners.h"
 
-#include <bruit/status.h>
-
 /* No hook tells us when a failure is no longer in doubt, so we ask this often during a grace. */
 #define REVIEW_EVERY BRUIT_SECOND
 /* Afterwards nothing is urgent. A walk this often also drops the owners whose values are gone. */
@@ -24,9 +22,7 @@ struct br_kv_absent_owner {
     uint32_t life;   /* the last that we have known, or 0; a value that names none belongs to it */
     bool has_failed; /* or left, before our eyes */
     bool was_listed; /* it has had a status during this absence */
-    bool has_left;   /* that was its status at the last look */
-    bool had_left;   /* the disk says of all its values that it has said goodbye */
-    bool has_news;   /* our knowledge of its end may be outdated: a value has come since, or we have been away */
+    bool had_left;   /* the disk says of all its values that their life has said goodbye */
     bool is_synced;  /* it has told us so since its return */
     bool is_awaited; /* a value is in question until then, or until it answers without a store */
     bool has_values; /* the present walk has met one */
@@ -40,18 +36,12 @@ struct br_kv_absent_owner *br_kv_absent_add(struct br_kv *kv, struct bruit_bytes
 void br_kv_owners_walk_by(struct br_kv *kv, bruit_time delay);
 void br_kv_absent_enter_phase(struct br_kv *kv, struct br_kv_absent_owner *owner, enum owner_phase phase);
 bool br_kv_is_owner_alive(const struct br_kv *kv, struct bruit_bytes name);
-/* Without the status module, only the view knows of a leave. */
-enum bruit_status br_kv_status_of_owner(const struct br_kv *kv, struct bruit_bytes name);
 bruit_time br_kv_absent_time(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
 uint32_t br_kv_absent_seconds(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
 /* Counts on from `seconds`, which the values then carry. */
 void br_kv_absent_count_from(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds);
 /* The leave of a replacement says nothing of the member that it has displaced. */
 bool br_kv_absent_may_delete(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
-/* Has it left by itself? A force-leave is only a verdict, which the owner can refute. */
-bool br_kv_absent_has_said_goodbye(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
-/* We may miss a refutation now, so the verdicts that we have heard so far no longer give an owner up. */
-void br_kv_absent_outdate_verdicts(struct br_kv *kv);
 void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner);
 void br_kv_absent_review_all(struct br_kv *kv);
 

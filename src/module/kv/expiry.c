@@ -48,7 +48,7 @@ static void set_alarm(struct br_kv *kv, uint32_t sibling, bruit_time time)
     (void)br_kv_store_set_alarm(&kv->store, sibling, time);
 }
 
-static void remove_sibling(struct br_kv *kv, uint32_t sibling)
+void br_kv_expiry_remove(struct br_kv *kv, uint32_t sibling)
 {
     BR_ASSERT(!br_kv_store_sibling(&kv->store, sibling)->is_delete);
     uint8_t name[BR_KV_KEY_MAX]; /* the store may free its copy */
@@ -80,7 +80,7 @@ static void remove_in_turn(struct br_kv *kv, uint32_t sibling, bruit_time since,
     bruit_time late = br_time_since(since, br_kv_now(kv));
     uint64_t hash = br_kv_store_key(&kv->store, s->key)->hash;
     if (is_ours || late >= 2 * grace || (late >= grace && is_first_in_turn(kv, hash)))
-        remove_sibling(kv, sibling);
+        br_kv_expiry_remove(kv, sibling);
     else
         set_alarm(kv, sibling, br_time_add(since, late >= grace ? last_resort_delay(kv, grace) : grace));
 }
@@ -91,7 +91,7 @@ static void remove_leftover(struct br_kv *kv, uint32_t sibling)
     if (wait != 0)
         set_alarm(kv, sibling, br_time_add(br_kv_now(kv), wait));
     else
-        remove_sibling(kv, sibling);
+        br_kv_expiry_remove(kv, sibling);
 }
 
 /* The owner may have come back since the alarm was set. */

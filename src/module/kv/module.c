@@ -324,6 +324,7 @@ static int kv_init(void *self, struct bruit_host *host)
     br_kv_sync_init(kv);
     br_kv_silence_init(kv);
     br_host_set_on_silence(host, br_kv_on_silence);
+    br_host_set_on_force_leave(host, br_kv_owners_on_force_leave);
     br_kv_catchup_init(kv);
     br_kv_log_init(kv);
     open_store(kv);

@@ -7,7 +7,7 @@
  *     phase       begins when the owner                             its values
  *     GRACE       fails or leaves, or a value finds it unlisted     stay as they are
  *     ENDED       has been in GRACE for owner_grace                 are hidden
- *     GIVEN_UP    has ENDED, and has left or has been forgotten     are deleted in turn (expiry.c)
+ *     GIVEN_UP    has ENDED for reconnect_timeout, and is unlisted  are deleted in turn (expiry.c)
  *     RETURNED    is alive again                                    show if they belong to its life
  *     BACK        has RETURNED for owner_grace                      show if it is synced, having deleted old ones
  *
@@ -16,14 +16,16 @@
  * A new process deletes the values of its predecessor, unless it has no store, like a Serf agent. Each member then
  * hides them, whether or not it has missed the owner in between. The name may be only borrowed, so nobody deletes them.
  *
- * A value that comes after its owner's end is *news*: it may be of a life that we have missed, so it begins another
- * grace, and the end that we know of does not delete it. Only a value that names a life which has said goodbye is not.
+ * That a member is listed as left is a belief too: the leave may be forced, inferred, or that of another life. So it
+ * only hides, like a verdict. Besides GIVEN_UP, which bounds the memory, two facts delete a hidden value:
  *
- * Only a goodbye is a fact. An owner can refute a force-leave, so that gives it up only at a member that has been with
- * the cluster ever since. A stall or the beginning of a cut counts as news, and the disk does not keep such a leave.
+ *   - A goodbye has named the life that the value names. Such a life cannot go on.
+ *   - Our own program forces the owner to leave. That is a write, made at once, and no other member repeats it.
+ *
+ * Any other value that comes after its owner's end may be of a life that we have missed, so it begins another grace.
  *
  * Each copy of a value carries its *absence* (codec/kv.h): whether it is hidden, how long its phase has lasted, and
- * whether its owner has said goodbye. So the next process goes on from the disk, and a peer from a hidden value that it
+ * whether its life has said goodbye. So the next process goes on from the disk, and a peer from a hidden value that it
  * gets from us. Only time in which a process has missed the owner counts, so no wall clock is needed.
  *
  * absent.c moves the owners through their phases. lives.c decides about the values that we own.
@@ -47,12 +49,11 @@ static uint32_t held_absence(const struct br_kv *kv, uint32_t sibling)
     return br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
 }
 
-/* News keeps its owner from being given up, but not the values that a goodbye has covered before. */
 static bool is_value_given_up(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
 {
-    bool is_covered = owner->has_left && held_absence(kv, sibling) & BR_KV_LEFT;
+    bool has_said_goodbye = held_absence(kv, sibling) & BR_KV_LEFT;
     return owner->phase == OWNER_GIVEN_UP ||
-           (owner->phase == OWNER_ENDED && is_covered && br_kv_absent_may_delete(kv, owner));
+           (owner->phase == OWNER_ENDED && has_said_goodbye && br_kv_absent_may_delete(kv, owner));
 }
 
 bruit_time br_kv_owners_given_up_since(struct br_kv *kv, uint32_t sibling)
@@ -93,6 +94,17 @@ static bruit_node owner_node(const struct br_kv *kv, uint32_t sibling)
     return bruit_member_find(bruit_host_engine(kv->host), br_kv_store_owner(&kv->store, sibling));
 }
 
+/* When we heard the life that the value names say goodbye, or BRUIT_NEVER. */
+static bruit_time goodbye_time_of(const struct br_kv *kv, uint32_t sibling)
+{
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
+    uint32_t life = br_kv_named_life(kv, sibling).number;
+    struct bruit_member member;
+    if (bruit_member_get(engine, owner_node(kv, sibling), &member) != 0)
+        return br_status_goodbye_time(engine, br_kv_store_owner(&kv->store, sibling), life);
+    return life != 0 && br_host_goodbye_life(kv->host, member.node) == life ? member.since : BRUIT_NEVER;
+}
+
 /* Does the live owner seem to have no store, while the value was meant for another process? */
 static bool seems_orphaned(const struct br_kv *kv, uint32_t sibling)
 {
@@ -124,7 +136,7 @@ static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner
 static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling,
                                  uint32_t held)
 {
-    uint32_t left = !br_kv_absent_has_said_goodbye(kv, owner) ? 0 : owner->has_news ? held & BR_KV_LEFT : BR_KV_LEFT;
+    uint32_t left = goodbye_time_of(kv, sibling) != BRUIT_NEVER ? BR_KV_LEFT : held & BR_KV_LEFT;
     uint32_t hidden = held & BR_KV_HIDDEN ? held & (BR_KV_HIDDEN | BR_KV_ABSENT_SECONDS) : 0;
     switch (owner->phase) {
     case OWNER_GRACE: return left | (hidden != 0 ? hidden : owner->noted);
@@ -153,7 +165,7 @@ static struct br_kv_absent_owner *follow_owner_of(struct br_kv *kv, uint32_t sib
                              is_alive ? OWNER_RETURNED : absence & BR_KV_HIDDEN ? OWNER_ENDED : OWNER_GRACE);
     if (owner != NULL && !is_alive) {
         owner->carried = owner->noted = absence & BR_KV_ABSENT_SECONDS;
-        owner->has_left = owner->had_left = (absence & BR_KV_LEFT) != 0;
+        owner->had_left = (absence & BR_KV_LEFT) != 0;
     }
     if (owner != NULL && kv->sync.equal_at != 0) /* before that, we may have met only its successor */
         owner->life = br_kv_life_of_owner(kv, name).number;
@@ -236,11 +248,11 @@ static void continue_walk(struct br_kv *kv)
 
 /* ------------------------------------------------------------------ inputs */
 
-/* The entry may be new, but the grace has begun with the goodbye. */
+/* The entry is new, but the grace has begun with the goodbye. */
 static void count_from_goodbye(struct br_kv *kv, struct br_kv_absent_owner *owner, bruit_time goodbye)
 {
     bruit_time age = br_time_min(br_time_since(goodbye, br_kv_now(kv)), kv->options.owner_grace);
-    if (owner->phase == OWNER_GRACE && !owner->has_news && age > br_kv_absent_time(kv, owner))
+    if (owner->phase == OWNER_GRACE && age > br_kv_absent_time(kv, owner))
         br_kv_absent_count_from(kv, owner, (uint32_t)br_time_min(age / BRUIT_SECOND, BR_KV_ABSENT_SECONDS));
     br_kv_absent_review(kv, owner);
 }
@@ -248,20 +260,16 @@ static void count_from_goodbye(struct br_kv *kv, struct br_kv_absent_owner *owne
 /* Of a peer's absence we take only that the value is hidden, and for how long. */
 void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
 {
+    uint32_t known_count = kv->owners.count;
     struct br_kv_absent_owner *owner = follow_owner_of(kv, sibling);
     uint32_t absence = held_absence(kv, sibling) & ~BR_KV_LEFT;
     if (owner == NULL)
         return;
-    bruit_time goodbye = br_status_goodbye_time(bruit_host_engine(kv->host), br_buf_bytes(owner->name),
-                                                br_kv_named_life(kv, sibling).number);
-    if (goodbye != BRUIT_NEVER) {
+    bruit_time goodbye = goodbye_time_of(kv, sibling);
+    if (goodbye != BRUIT_NEVER && kv->owners.count > known_count)
         count_from_goodbye(kv, owner, goodbye);
-        absence |= BR_KV_LEFT;
-    } else if (owner->phase < OWNER_RETURNED) {
-        owner->has_news = true;
-        owner->has_left = br_kv_status_of_owner(kv, br_buf_bytes(owner->name)) == BRUIT_STATUS_LEFT;
+    if (goodbye == BRUIT_NEVER && owner->phase < OWNER_RETURNED)
         limit_to_absence(kv, owner, absence & BR_KV_HIDDEN ? absence : 0);
-    }
     (void)apply_owner_phase(kv, owner, sibling, absence);
 }
 
@@ -281,8 +289,6 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     bool is_self = node == bruit_member_self(engine); /* then a cut may have begun or ended */
     if (is_self ? kv->owners.count > 0 : owner != NULL && changes & BRUIT_CHANGE_JOINED)
         kv->owners.review_at = 0;
-    if (is_self && kv->owners.count == 0) /* then no review notes it */
-        kv->owners.is_in_minority = br_kv_is_in_minority(kv);
     if (!is_self && changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_PEER))
         look_for_orphans(kv, node);
     if (is_self || kv->store.owned_count == 0 || !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
@@ -292,10 +298,24 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     if (owner == NULL)
         return;
     owner->life = br_host_life(kv->host, node);
-    owner->has_news = owner->had_left = false;
+    owner->had_left = false;
     owner->has_failed = owner->has_values = true;
     if (owner->phase != OWNER_ENDED)
         br_kv_absent_enter_phase(kv, owner, OWNER_GRACE);
+    if (changes & BRUIT_CHANGE_LEFT) /* the disk is to keep the goodbye */
+        br_kv_owners_walk_by(kv, 0);
+}
+
+void br_kv_owners_on_force_leave(void *self, struct bruit_bytes name)
+{
+    struct br_kv *kv = self;
+    uint32_t index, cursor = 0;
+    const struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
+    if (owner == NULL || br_kv_is_owner_alive(kv, name) || !br_kv_absent_may_delete(kv, owner))
+        return;
+    for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, name, UINT32_MAX)) != BR_KV_NONE;)
+        if (held_absence(kv, at) & BR_KV_HIDDEN)
+            br_kv_expiry_remove(kv, at);
 }
 
 void br_kv_owners_on_process(void *self, bruit_node node)
@@ -324,7 +344,6 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags)
 /* A host that stalls often must still forget, so the long phase goes on. */
 void br_kv_owners_on_stall(struct br_kv *kv)
 {
-    br_kv_absent_outdate_verdicts(kv);
     for (uint32_t i = 0; i < kv->owners.count; i++)
         if (kv->owners.absent[i].phase != OWNER_ENDED)
             br_kv_absent_count_from(kv, &kv->owners.absent[i], 0);

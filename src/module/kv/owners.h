@@ -12,7 +12,6 @@ struct br_kv_owners {
     uint32_t capacity;
     bruit_time review_at; /* of the absent owners */
     bruit_time walk_at;   /* the next walk over all owned values, which applies the phases of their owners */
-    bool is_in_minority;  /* at the last review */
     uint32_t cursor;      /* the next sibling slot of the present walk; BR_KV_NONE: there is none */
 };
 
@@ -26,7 +25,8 @@ bool br_kv_set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence);
 bruit_time br_kv_owners_given_up_since(struct br_kv *kv, uint32_t sibling);
 
 void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
-/* A hook of the module. */
+/* Two hooks of the module. */
+void br_kv_owners_on_force_leave(void *self, struct bruit_bytes name);
 void br_kv_owners_on_process(void *self, bruit_node node);
 void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags);
 void br_kv_owners_on_stall(struct br_kv *kv);

@@ -1,4 +1,4 @@
-/* A verdict only hides the values of an owner. A write ends them for good, or its leave, or its being forgotten. */
+/* A verdict only hides the values of an owner. A write ends them for good, or its goodbye, or its being forgotten. */
 #include "module/remembered.h"
 #include "support/kv.h"
 
@@ -251,10 +251,16 @@ static void test_a_value_written_during_a_failure_shows_at_once_if_the_process_i
     world_free(w);
 }
 
-static struct world *start_with_stored_value(void)
+static struct world *start_with_stored_value(bool watches)
 {
     struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
-    struct world *w = kv_cluster_with(1, 3, NULL, true);
+    struct world *w = kv_world(1);
+    w->has_disks = w->config.has_store = true;
+    w->config.watch = watches ? BRUIT_WATCH_ON : BRUIT_WATCH_OFF;
+    for (uint32_t i = 0; i <= OWNER; i++)
+        kv_start(w, world_add(w));
+    assert_true(world_wait_all_alive(w, 60 * S));
+    world_run(w, 5 * S);
     assert_int_equal(kv_put_how(w, OWNER, "job", "x", &how, NULL), 0);
     world_run(w, 100 * S);
     return w;
@@ -262,7 +268,7 @@ static struct world *start_with_stored_value(void)
 
 static struct world *start_with_failed_owner(void)
 {
-    struct world *w = start_with_stored_value();
+    struct world *w = start_with_stored_value(false);
     world_kill(w, OWNER);
     assert_true(world_wait_state(w, 1, OWNER, BRUIT_DEAD, 60 * S));
     return w;
@@ -314,7 +320,7 @@ static void test_a_restart_does_not_forget_the_leave_of_an_owner(void **state)
 {
     (void)state;
     for (bruit_time before = 5 * S; before <= 40 * S; before += 35 * S) {
-        struct world *w = start_with_stored_value();
+        struct world *w = start_with_stored_value(true);
         world_leave(w, OWNER, 5 * S);
         world_run(w, before);
         world_kill(w, OWNER);
@@ -467,17 +473,42 @@ static void test_a_value_that_arrives_long_after_a_leave_never_shows(void **stat
     world_free(w);
 }
 
-/* Without lives, the late value may be that of a process that nobody here has met. */
-static void test_a_late_value_keeps_no_other_value_of_a_leaver(void **state)
+/* Without lives, the goodbye may be that of an earlier process. So the value waits like that of a failed owner. */
+static void test_a_goodbye_without_a_life_only_hides(void **state)
 {
     (void)state;
+    struct bruit_status_options options;
     struct world *w = start_with_value(false);
+    bruit_status_options_default(&options);
+    options.reconnect_timeout = options.tombstone_timeout = 300 * S;
+    assert_int_equal(bruit_status_configure(w->nodes[0].engine, &options), 0);
     leave_owner(w);
-    put_for_owner(w, 0, "late");
-    world_run(w, 120 * S);
-    assert_null(kv_get(w, 1, "late"));
+    world_run(w, 30 * S);
+    assert_true(kv_get(w, 0, "job") == NULL && kv_get(w, 1, "job") == NULL);
+    world_run(w, 250 * S);
     assert_int_equal(kv_stat(w, 0).keys + kv_stat(w, 1).keys, 2);
+    world_run(w, 200 * S);
+    assert_int_equal(kv_stat(w, 0).keys + kv_stat(w, 1).keys, 0);
     world_free(w);
+}
+
+/* The value still shows when n0 forces the leave, so the owner may yet refute it. */
+static void test_an_early_force_leave_only_hides(void **state)
+{
+    (void)state;
+    for (int prunes = 0; prunes <= 1; prunes++) {
+        struct world *w = start_with_value(true);
+        uint32_t request;
+        isolate_owner(w, true);
+        world_run(w, 15 * S);
+        assert_int_equal(
+            bruit_force_leave(w->nodes[0].engine, bruit_text(w->nodes[OWNER].name), prunes, &request, w->now), 0);
+        world_settle(w, 0);
+        world_run(w, 200 * S);
+        assert_true(kv_get(w, 0, "job") == NULL && kv_get(w, 1, "job") == NULL);
+        assert_int_equal(kv_stat(w, 0).keys + kv_stat(w, 1).keys, 2);
+        world_free(w);
+    }
 }
 
 static void start_owner_as_serf(struct world *w)
@@ -536,7 +567,8 @@ int main(void)
         cmocka_unit_test(test_a_value_that_is_written_after_a_leave_ends_with_the_others),
         cmocka_unit_test(test_a_value_that_is_written_after_a_leave_does_not_pass_to_the_next_life),
         cmocka_unit_test(test_a_value_that_arrives_long_after_a_leave_never_shows),
-        cmocka_unit_test(test_a_late_value_keeps_no_other_value_of_a_leaver),
+        cmocka_unit_test(test_a_goodbye_without_a_life_only_hides),
+        cmocka_unit_test(test_an_early_force_leave_only_hides),
         cmocka_unit_test(test_a_quick_successor_without_a_store_ends_the_values),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

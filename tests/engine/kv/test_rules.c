@@ -1063,6 +1063,12 @@ static void push_mortals(const char *owner)
                                     .life = owner == NULL ? BR_KV_EXPIRES : BR_KV_OWNED,
                                     .ttl_ms = owner == NULL ? 5000 : 0,
                                     .owner = bruit_text(owner == NULL ? "" : owner)};
+        struct bruit_member member = {0};
+        (void)bruit_member_get(engine, bruit_member_find(engine, write.owner), &member); /* else it has no life */
+        struct br_kv_owner_life named = {.number = member.life};
+        struct br_kv_past life = br_kv_owner_life_attribute(named, write.dot);
+        write.past = &life;
+        write.past_count = member.life != 0;
         br_kv_write_key_head(&out, &(struct br_kv_key_head){.key = write.key, .sibling_count = 1});
         br_kv_write_item(&out, &write, false);
     }
@@ -1096,6 +1102,7 @@ static void test_the_values_of_an_owner_that_is_gone_are_hidden_and_then_removed
 {
     (void)state;
     options.owner_grace = 10 * S;
+    w->config.watch = BRUIT_WATCH_ON;
     begin(4);
     push_mortals("n4");
     assert_int_equal(removed_by(w->now + 60 * S), 0);

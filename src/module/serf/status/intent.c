@@ -117,7 +117,7 @@ void br_status_set_leaving(struct br_status *s, uint32_t entry)
 }
 
 /* Section 5.7, step 6. */
-static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too, enum route route)
+static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
 {
     enum bruit_status status = (enum bruit_status)s->roll.entries[entry].status;
     if (status == BRUIT_STATUS_NONE)
@@ -126,11 +126,8 @@ static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too, enu
         br_status_set_leaving(s, entry);
     if (status == BRUIT_STATUS_FAILED) {
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEFT);
-        s->roll.entries[entry].is_hearsay = true;
         br_status_report_leave(s, entry, true);
     }
-    if (route == BY_MESSAGE)
-        s->roll.entries[entry].is_hearsay = false;
     if (prune_too)
         br_status_prune(s, entry);
     return true;
@@ -142,29 +139,17 @@ void br_status_dismiss_revoked(void *self)
     for (uint32_t i = 0; i < s->roll.used && s->roll.count[BRUIT_STATUS_FAILED] > 0; i++)
         if (s->roll.entries[i].used && s->roll.entries[i].status == BRUIT_STATUS_FAILED &&
             br_host_is_revoked(s->host, br_roll_name(&s->roll, i)))
-            (void)apply_leave(s, i, false, BY_MESSAGE);
-}
-
-bool br_status_is_left_by_hearsay(const struct bruit_engine *engine, struct bruit_bytes name)
-{
-    const struct br_status *s = br_status_of(engine);
-    uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
-    return entry != BR_ROLL_NONE && s->roll.entries[entry].is_hearsay;
+            (void)apply_leave(s, i, false);
 }
 
 bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life)
 {
     const struct br_status *s = br_status_of(engine);
     uint32_t entry = s == NULL || life == 0 ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
-    struct bruit_status_member member;
     if (entry == BR_ROLL_NONE)
         return BRUIT_NEVER;
     const struct br_roll_entry *e = &s->roll.entries[entry];
-    br_roll_describe(&s->roll, entry, &member);
-    bool is_same = e->copy != NULL ? e->copy->life == life
-                                   : bruit_member_succession(engine, e->node, life) == BRUIT_PROCESS_SAME;
-    bool has_left = member.status == BRUIT_STATUS_LEFT && member.cause == BRUIT_CAUSE_NONE && !e->is_hearsay;
-    return is_same && has_left ? member.leave_time : BRUIT_NEVER;
+    return e->copy != NULL && e->copy->is_life_over && e->copy->life == life ? e->leave_time : BRUIT_NEVER;
 }
 
 static bool is_new_leave(const struct br_roll_entry *e, uint64_t time, bool prune_too, enum route route)
@@ -215,7 +200,7 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
         e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
     e->is_superseded = false;
-    return apply_leave(s, entry, prune_too, route);
+    return apply_leave(s, entry, prune_too);
 }
 
 /* Then a join intent revokes no leave, and little is lost if it misses somebody until the next sync. */

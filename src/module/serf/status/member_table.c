@@ -174,6 +174,7 @@ static struct br_roll_copy *copy_member(struct br_roll *roll, const struct bruit
     copy->addr = member->addr;
     copy->incarnation = member->incarnation;
     copy->life = member->life;
+    copy->is_life_over = false;
     copy->cause = (uint8_t)member->cause;
     copy->evidence = (uint8_t)member->evidence;
     memcpy(copy->versions, member->versions, sizeof copy->versions);
@@ -230,7 +231,7 @@ void br_roll_set_status(struct br_roll *roll, uint32_t entry, enum bruit_status 
     roll->count[e->status]--;
     roll->count[status]++;
     e->status = (uint8_t)status;
-    e->is_hearsay = e->is_superseded = false;
+    e->is_superseded = false;
 }
 
 static void describe_known(const struct br_roll *roll, const struct br_roll_entry *e,

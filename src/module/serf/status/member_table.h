@@ -23,6 +23,7 @@ struct br_roll_copy {
     uint8_t versions[6];
     uint8_t cause; /* enum bruit_cause */
     uint8_t evidence;
+    bool is_life_over; /* a goodbye has named `life` */
     uint8_t bytes[]; /* name, then metadata */
 };
 
@@ -43,7 +44,6 @@ struct br_roll_entry {
     bool is_saved_discounted : 1;
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */
     uint8_t last_cause : 3;    /* enum bruit_cause of its last failure, which may be told after its return */
-    bool is_hearsay : 1;       /* only a sync has turned its failure into a leave (module/hearsay.h) */
     bool is_superseded : 1;    /* it is listed as left, but status_time is that of a later join */
     bool has_rival : 1;        /* the name has moved here from a member that was out of reach (contested.c) */
     bool used : 1;

@@ -216,6 +216,14 @@ static void apply_recent_intent(struct br_status *s, uint32_t entry)
         br_status_set_leaving(s, entry);
 }
 
+/* Stale gossip revives the life that has left. Another life is a new process, which has not left. */
+static void confirm_other_life(struct br_status *s, uint32_t entry, bruit_node node)
+{
+    struct br_roll_entry *e = &s->roll.entries[entry];
+    if (e->copy != NULL && bruit_member_succession(s->roll.engine, node, e->copy->life) == BRUIT_PROCESS_REPLACED)
+        e->is_unconfirmed = false;
+}
+
 /* Section 5.3. The status time of a returning member is kept. */
 void br_status_add_member(struct br_status *s, bruit_node node)
 {
@@ -224,10 +232,12 @@ void br_status_add_member(struct br_status *s, bruit_node node)
         return;
     uint32_t entry = br_roll_find(&s->roll, member.name);
     bool is_new = entry == BR_ROLL_NONE;
-    if (is_new)
+    if (is_new) {
         entry = br_roll_add(&s->roll, node);
-    else
+    } else {
         br_contested_member_returns(s, entry, &member.addr);
+        confirm_other_life(s, entry, node);
+    }
     if (entry == BR_ROLL_NONE || br_roll_bind(&s->roll, entry, node) != 0) {
         BR_TRACE(s->tracer, event_lost, .name = member.name);
         s->is_behind = true;
@@ -301,8 +311,11 @@ static void keep_on_roll(struct br_status *s, uint32_t entry)
             other = (uint32_t)bruit_host_random_below(s->host, s->roll.used);
         erase(s, other, false);
     }
+    bool is_life_over = br_host_goodbye_life(s->host, s->roll.entries[entry].node) != 0;
     if (br_roll_unbind(&s->roll, entry) != 0)
         erase(s, entry, false);
+    else
+        s->roll.entries[entry].copy->is_life_over = is_life_over;
 }
 
 /* Is no other member alive or leaving? */
@@ -442,6 +455,9 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
     if (removal == NULL)
         return BRUIT_EBUSY;
     uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
+    uint8_t copy[BRUIT_NAME_MAX]; /* the program may have the name from an owned value, which is deleted now */
+    name.data = memcpy(copy, name.data, name.size);
+    br_host_tell_force_leave(s->host, name);
     struct bruit_bytes message = br_status_make_leave(s, buffer, name, prune_too);
     *request = ++s->request_last == 0 ? ++s->request_last : s->request_last;
     bruit_handle handle = is_anybody_else_alive(s) ? bruit_host_broadcast(s->host, message, 0) : 0;
