@@ -152,7 +152,7 @@ int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t requ
     BR_ASSERT(!kv->is_leaving || br_kv_is_reserved(put->key)); /* a member that leaves removes its services */
     br_kv_start(kv);
     if (put->owner_life.is_writer)
-        br_kv_lives_on_own_write(kv);
+        br_kv_lives_on_serving(kv);
     if (!br_kv_actor_prepare_write(kv))
         return BRUIT_EFULL;
     return br_kv_has_forked_value(kv, put->key) ? commit_put_over_fork(kv, put, request)

@@ -16,9 +16,8 @@
  * its writer is of an older release or knew none, or if it has come through the store of an older member.
  *
  * A failed disk must not turn an announced restart into a crash. So "r" is written during an outage too, with a mark,
- * because a full disk mostly takes so small a record. If it did not, the cluster's word that we continue a life does.
- * That word is about the last process that the cluster has heard. So one that serves before a majority can have heard
- * of it is *unheard*, and notes that on the disk until it is heard. Its successor does not take the cluster's word.
+ * because a full disk mostly takes so small a record. Only "r" keeps values. The cluster's word that we continue a life
+ * does not, because a member that has slept may repeat the announcement of a process long before the last.
  *
  * The cluster passes a life on only while it remembers the predecessor. A process that comes later, or meets nobody,
  * keeps the number that it has drawn. So a row of announced restarts can have many lives, and a value that names any of
@@ -37,8 +36,6 @@
 #define NAME_REVIEW_EVERY BRUIT_SECOND
 /* In the record "r", above the 24 bits of a life. */
 #define WRITTEN_IN_OUTAGE (UINT32_C(1) << 31)
-/* Stands alone in the record of the earlier lives, and is no life either. */
-#define UNHEARD_PROCESS (UINT32_C(1) << 30)
 
 static bruit_node own_node(const struct br_kv *kv)
 {
@@ -97,10 +94,6 @@ int br_kv_lives_load_earlier(struct br_kv *kv, const struct br_kv_dot *dots, uin
 {
     if (count > BR_KV_LIVES_MAX)
         return BRUIT_EFORMAT;
-    if (count == 1 && dots[0].counter == UNHEARD_PROCESS) {
-        kv->lives.follows_unheard = kv->lives.is_unheard = true;
-        return 0;
-    }
     for (uint32_t i = 0; i < count; i++)
         kv->lives.earlier[i] = (uint32_t)dots[i].counter;
     kv->lives.earlier_count = count;
@@ -156,32 +149,15 @@ void br_kv_lives_save(struct br_kv *kv)
     if (lives->is_restarting)
         br_kv_disk_save_lives(&kv->disk, kept, is_known ? count : 0, br_bytes(bytes, sizeof bytes));
     else
-        br_kv_disk_save_lives(&kv->disk, &(const uint32_t){UNHEARD_PROCESS}, lives->is_unheard, br_bytes(NULL, 0));
-}
-
-/* `leaves_values`: the disk has, or will have, values that end with this process. */
-static void review_serving(struct br_kv *kv, bool leaves_values)
-{
-    struct br_kv_lives *lives = &kv->lives;
-    lives->is_heard = lives->is_heard ||
-                      (!kv->catchup.is_awaited && bruit_member_alive_count(bruit_host_engine(kv->host)) > 1 &&
-                       !br_kv_is_in_minority(kv));
-    bool is_unheard = !lives->is_heard && (lives->is_unheard || leaves_values);
-    if (!lives->is_unused && is_unheard == lives->is_unheard)
-        return;
-    lives->is_unused = false;
-    lives->is_unheard = is_unheard;
-    br_kv_lives_save(kv);
+        br_kv_disk_save_lives(&kv->disk, kept, 0, br_bytes(NULL, 0));
 }
 
 void br_kv_lives_on_serving(struct br_kv *kv)
 {
-    review_serving(kv, kv->lives.is_unused);
-}
-
-void br_kv_lives_on_own_write(struct br_kv *kv)
-{
-    review_serving(kv, true);
+    if (!kv->lives.is_unused)
+        return;
+    kv->lives.is_unused = false;
+    br_kv_lives_save(kv);
 }
 
 /* Before its first sync, a new life does not know all that has ended. It writes "r" only if a value may be its own. */
@@ -237,26 +213,6 @@ void br_kv_lives_start(struct br_kv *kv)
             br_kv_expiry_end_own(kv, at);
         else
             reveal_own(kv, at);
-}
-
-/* Our life changes only if the cluster says that our predecessor has announced its restart. */
-void br_kv_lives_on_life(struct br_kv *kv)
-{
-    struct br_kv_lives *lives = &kv->lives;
-    const struct br_kv_store *s = &kv->store;
-    uint32_t present = br_host_life(kv->host, own_node(kv)), cursor = 0;
-    if (!kv->is_loaded || present == lives->first || lives->has_compared)
-        return;
-    br_kv_start(kv);
-    if (lives->is_continued || lives->follows_unheard)
-        return;
-    lives->is_continued = lives->lacks_own_writes = true;
-    lives->predecessor = present;
-    for (uint32_t at; (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
-        if (!(absence_of_own(kv, at) & BR_KV_ENDED)) {
-            (void)br_kv_store_set_alarm(&kv->store, at, BRUIT_NEVER); /* needs no memory */
-            reveal_own(kv, at);
-        }
 }
 
 /* ------------------------------------------------------------------ writes */

@@ -21,9 +21,6 @@ struct br_kv_lives {
     bool is_unused;       /* the disk still has the record "r" of that one */
     bool is_restarting;   /* the next one is to keep ours */
     bool lacks_own_writes; /* the predecessor's disk had failed, so only peers have its last writes */
-    bool follows_unheard; /* the disk says that a process has served of which the cluster has not heard */
-    bool is_unheard;      /* the disk is to say so */
-    bool is_heard;        /* this process has been synced in a majority */
     bool has_compared;    /* a comparison has gone through all keys */
     bool has_first_sync_ended;
 };
@@ -35,12 +32,8 @@ int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value);
 int br_kv_lives_load_earlier(struct br_kv *kv, const struct br_kv_dot *dots, uint32_t count);
 /* All records are loaded. */
 void br_kv_lives_start(struct br_kv *kv);
-/* The engine has news of our own life. */
-void br_kv_lives_on_life(struct br_kv *kv);
-/* This process serves, so its crash ends the values that it has continued. */
+/* This process is synced, or is about to write a value that it owns. So its crash ends those that it has continued. */
 void br_kv_lives_on_serving(struct br_kv *kv);
-/* The same, because it is about to write a value that it owns. */
-void br_kv_lives_on_own_write(struct br_kv *kv);
 /* Call this at each tick, and after each comparison; `has_compared`: that has gone through all keys. */
 void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared);
 /* We announce a restart. */

@@ -84,9 +84,6 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
 
 static void kv_on_process(void *self, bruit_node node)
 {
-    struct br_kv *kv = self;
-    if (node == bruit_member_self(bruit_host_engine(kv->host)))
-        br_kv_lives_on_life(kv);
     br_kv_owners_on_process(self, node);
     br_kv_handover_on_process(self, node);
 }

@@ -358,8 +358,8 @@ static void test_a_process_that_never_synced_passes_the_life_of_its_predecessor_
     world_free(w);
 }
 
-/* The disk of n1 fails before SIGTERM. Either it still takes the announcement, or the cluster remembers that. */
-static void test_a_failed_disk_turns_no_announced_restart_into_a_crash(void **state)
+/* The disk of n1 fails before SIGTERM. The values stay only if it still takes the announcement. */
+static void test_a_failed_disk_keeps_the_values_if_it_takes_the_announcement(void **state)
 {
     (void)state;
     static const char *const keys[] = {"own", "given", "unsaved"};
@@ -380,7 +380,7 @@ static void test_a_failed_disk_turns_no_announced_restart_into_a_crash(void **st
         assert_int_equal(world_join(w, 1, 0), 0);
         world_run(w, 60 * S);
         for (uint32_t i = 0; i < 3 * NODES; i++)
-            assert_true(kv_has(w, i / 3, keys[i % 3], "x"));
+            assert_int_equal(kv_has(w, i / 3, keys[i % 3], "x"), takes_announcement);
         world_free(w);
     }
 }
@@ -432,7 +432,7 @@ int main(void)
         cmocka_unit_test(test_an_unsynced_process_passes_on_what_it_has_written),
         cmocka_unit_test(test_a_late_value_outlasts_any_number_of_announced_restarts),
         cmocka_unit_test(test_a_process_that_never_synced_passes_the_life_of_its_predecessor_on),
-        cmocka_unit_test(test_a_failed_disk_turns_no_announced_restart_into_a_crash),
+        cmocka_unit_test(test_a_failed_disk_keeps_the_values_if_it_takes_the_announcement),
         cmocka_unit_test(test_a_crash_that_the_cluster_has_missed_uses_an_announcement_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
