@@ -35,21 +35,29 @@ enum fact {
 
 /* ------------------------------------------------------------------ what has happened */
 
-/* By observer and subject: bits of enum fact. */
+/* The state has the life of the last process of each node, and then by observer and subject bits of enum fact. */
 static int begin(struct br_run *run, void **state)
 {
     if (run->truth == NULL)
         return 0;
-    *state = malloc((size_t)run->capacity * run->capacity);
-    if (*state == NULL)
+    uint32_t *lives = *state = calloc(run->capacity, sizeof *lives + run->capacity);
+    if (lives == NULL)
         return BRUIT_ENOMEM;
-    memset(*state, ANYTHING, (size_t)run->capacity * run->capacity);
+    memset(lives + run->capacity, ANYTHING, (size_t)run->capacity * run->capacity);
     return 0;
 }
 
 static uint8_t *facts_of(const struct br_run *run, void *state, uint32_t observer, uint32_t subject)
 {
-    return (uint8_t *)state + (size_t)observer * run->capacity + subject;
+    return (uint8_t *)((uint32_t *)state + run->capacity) + (size_t)observer * run->capacity + subject;
+}
+
+static uint32_t life_in_view(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    struct bruit_member member;
+    bruit_node node = bruit_member_find(engine, bruit_sim_name(run->sim, subject));
+    return bruit_member_get(engine, node, &member) == 0 ? member.life : 0;
 }
 
 /* Any node may be the one that gives the verdict, so the paths and faults of all count. */
@@ -76,6 +84,8 @@ static void follow_facts(struct br_run *run, void *state)
 {
     for (uint32_t subject = 0; state != NULL && subject < run->count; subject++) {
         uint8_t present = present_facts(run, subject);
+        if (br_truth_runs(run, subject))
+            ((uint32_t *)state)[subject] = life_in_view(run, subject, subject);
         for (uint32_t observer = 0; observer < run->count; observer++) {
             uint8_t *facts = facts_of(run, state, observer, subject);
             bool is_well = br_run_is_member(run, subject) && br_truth_pair(run, observer, subject)->is_witness;
@@ -170,14 +180,20 @@ static bool must_hear_goodbye_at_once(const struct br_run *run, uint32_t observe
     return does_gossip_reach_all(run) && run->scenario->config.engine.gossip_nodes >= 2 && out_of_reach < 2;
 }
 
+/* The leave of an earlier life is no excuse at a node that knows the present one, if all tell lives apart. */
+static bool knows_life_that_stays(const struct br_run *run, const uint32_t *lives, uint32_t node, uint32_t about)
+{
+    return !run->nodes[about].has_left && lives[about] != 0 && life_in_view(run, node, about) == lives[about] &&
+           !(present_facts(run, about) & UNWATCHED);
+}
+
 static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
 {
-    (void)state;
     if (!is_judged(run, node, about))
         return;
-    bool may_have_left = run->truth->nodes[about].has_ever_left || run->nodes[about].forced_out != 0;
-    if (change == BRUIT_MEMBER_LEAVE && !may_have_left)
-        br_run_find(run, &br_check_causes, "n%u reports that n%u left, which it never did", (unsigned)node,
+    if (change == BRUIT_MEMBER_LEAVE && run->nodes[about].forced_out == 0 &&
+        (!run->truth->nodes[about].has_ever_left || knows_life_that_stays(run, state, node, about)))
+        br_run_find(run, &br_check_causes, "n%u reports that n%u left, which that process never did", (unsigned)node,
                     (unsigned)about);
     if (change == BRUIT_MEMBER_FAILED && run->nodes[about].has_left && !br_truth_runs(run, about) &&
         br_truth_saw_end(run, node, about))
