@@ -69,7 +69,6 @@ enum bug {
 };
 
 static bool has_had_absence, has_had_failure; /* in this run */
-static bool is_judging_owners;
 
 /* ------------------------------------------------------------------ the bugs */
 
@@ -225,27 +224,13 @@ PLANT(bruit_time, br_kv_owners_deadline, const struct br_kv *kv)
 
 PLANT(void, br_kv_owners_tick, struct br_kv *kv)
 {
-    is_judging_owners = true;
     if (planted_bug != NEVER_EXPIRES)
         __real_br_kv_owners_tick(kv);
-    is_judging_owners = false;
 }
 
-PLANT(bruit_time, br_kv_owners_given_up_since, struct br_kv *kv, struct bruit_bytes name)
+PLANT(uint32_t, br_host_goodbye_life, const struct bruit_host *host, bruit_node node)
 {
-    is_judging_owners = true;
-    bruit_time since = __real_br_kv_owners_given_up_since(kv, name);
-    is_judging_owners = false;
-    return since;
-}
-
-PLANT(int, br_native_status_find, const struct bruit_engine *engine, struct bruit_bytes name,
-      struct bruit_status_member *out)
-{
-    int status = __real_br_native_status_find(engine, name, out);
-    if (planted_bug == VERDICT_DELETES && is_judging_owners && status == 0 && out->status == BRUIT_STATUS_FAILED)
-        out->status = BRUIT_STATUS_LEFT;
-    return status;
+    return planted_bug == VERDICT_DELETES ? br_host_life(host, node) : __real_br_host_goodbye_life(host, node);
 }
 
 PLANT(void, br_kv_owners_start, struct br_kv *kv)
@@ -260,10 +245,10 @@ PLANT(void, br_kv_owners_start, struct br_kv *kv)
     __real_br_kv_owners_start(kv);
 }
 
-PLANT(void, br_kv_lives_on_own_write, struct br_kv *kv)
+PLANT(void, br_kv_lives_on_serving, struct br_kv *kv)
 {
     if (planted_bug != ONLY_SYNC_USES_UP || !kv->catchup.is_awaited)
-        __real_br_kv_lives_on_own_write(kv);
+        __real_br_kv_lives_on_serving(kv);
 }
 
 PLANT(void, br_kv_lives_start, struct br_kv *kv)
