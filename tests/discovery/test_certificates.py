@@ -38,7 +38,7 @@ a$ for name in x,URI:urn:bruit:admin ../x '*.x' 'x -days=0'; do bruit tls cert -
 4
 a$ ls o; bruit tls ca -days=2 -out=two >log && cat two/ca.pem >>ca.pem
 a$ bruit tls cert -ca-key-file=two/ca-key.pem -out=two web | head -1 && openssl verify -CAfile two/ca.pem two/web.pem
-Wrote two/web.pem and two/web-key.pem, valid for 2 days.
+Wrote two/web.pem and two/web-key.pem, valid for 2 days at most, because an authority of its chain expires then.
 two/web.pem: OK
 a$ bruit tls cert -ca-file=web.pem -ca-key-file=web-key.pem x 2>&1 || true
 Error: web.pem has no authority with the key in web-key.pem

@@ -90,6 +90,15 @@ def test_tls_cert_appends_the_intermediates_and_asks_for_a_missing_root(lab: Any
 
 
 @discovery()
+def test_tls_cert_ends_a_certificate_with_the_first_authority_of_its_chain(lab: Any) -> None:
+    root = Pair(lab, days=2)
+    middle = Pair(lab, root, days=900)
+    path = write_file(lab, "ca.pem", text_of(root.certificate) + middle.chain)
+    words = ("-ca-file=" + path, "-ca-key-file=" + middle.key, "-out=" + folder(lab), "a")
+    assert "valid for 2 days at most" in lab.command("ours", "tls", "cert", *words)[1]
+
+
+@discovery()
 def test_a_client_without_a_members_certificate_gets_nothing(lab: Any) -> None:
     root = Pair(lab)
     [alpha] = trusting_cluster(lab, root, 1)

@@ -55,7 +55,8 @@ static int write_files(struct br_cli *cli, struct br_issue *issue)
         return br_cli_error(cli, "Error: %s%s", issue->why,
                             lacks_authority ? ": run \"bruit tls ca\" first, or give -ca-file and -ca-key-file" : "");
     }
-    br_cli_line(cli, "Wrote %s and %s, valid for %" PRId64 " days.", issue->file, issue->key_file, issue->days);
+    br_cli_line(cli, "Wrote %s and %s, valid for %" PRId64 " days%s.", issue->file, issue->key_file, issue->days,
+                issue->is_shortened ? " at most, because an authority of its chain expires then" : "");
     br_cli_print_progress(cli);
     br_json_string(&cli->json, "cert_file", issue->file);
     br_json_string(&cli->json, "key_file", issue->key_file);

@@ -158,6 +158,17 @@ static void *find_authority(FILE *file, void *issued, void *key)
     return best;
 }
 
+/* A certificate is good only while its whole chain is. The days become 0 if this authority has expired. */
+static void end_with_authority(struct br_issue *issue, void *authority)
+{
+    int days = 0, seconds = 0;
+    (void)crypto.ASN1_TIME_diff(&days, &seconds, NULL, crypto.X509_getm_notAfter(authority));
+    if (days >= issue->days)
+        return;
+    issue->days = days < 0 ? 0 : days + (seconds > 0);
+    issue->is_shortened = true;
+}
+
 /* A peer may trust only the root, so a member must show the certificates between. */
 static void find_intermediates(struct br_issue *issue, FILE *file, void *key, struct key_pair *own)
 {
@@ -165,6 +176,8 @@ static void find_intermediates(struct br_issue *issue, FILE *file, void *key, st
     for (size_t count = 0; fseek(file, 0, SEEK_SET) == 0; own->above[count++] = last) {
         last = find_authority(file, last, key);
         issue->lacks_root = last == NULL;
+        if (last != NULL)
+            end_with_authority(issue, last);
         if (last == NULL || count == INTERMEDIATES_MAX || crypto.X509_check_issued(last, last) == 0) {
             crypto.X509_free(last);
             return;
@@ -175,7 +188,6 @@ static void find_intermediates(struct br_issue *issue, FILE *file, void *key, st
 /* While an authority is replaced or extended, the file has both. OpenSSL asks for a key's password, if it has one. */
 static bool read_authority(struct br_issue *issue, struct key_pair *out, struct key_pair *own)
 {
-    int days = 0, seconds = 0;
     FILE *file = open_input(issue, issue->authority_key_file);
     if (file == NULL)
         return false;
@@ -191,12 +203,7 @@ static bool read_authority(struct br_issue *issue, struct key_pair *out, struct 
     if (out->certificate == NULL)
         return refuse(issue, "%s has no authority with the key in %s", issue->authority_file,
                       issue->authority_key_file);
-    if (crypto.ASN1_TIME_diff(&days, &seconds, NULL, crypto.X509_getm_notAfter(out->certificate)) != 1 ||
-        (days <= 0 && seconds <= 0))
-        return refuse(issue, "the authority in %s has expired: make a new one", issue->authority_file);
-    days += seconds > 0;
-    issue->days = issue->days < days ? issue->days : days;
-    return true;
+    return issue->days > 0 || refuse(issue, "the authority in %s has expired: make a new one", issue->authority_file);
 }
 
 /* ---- the certificate ---- */

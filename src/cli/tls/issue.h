@@ -18,6 +18,7 @@ struct br_issue {
     int64_t days;         /* afterwards fewer, if the authority expires earlier */
     bool is_client_only;  /* it cannot be a member's */
     bool lacks_root;      /* afterwards: `authority_file` has an intermediate without its root */
+    bool is_shortened; /* an authority of the chain expires first; `days` has its time, rounded up */
     char why[BR_WHY_MAX]; /* after a result of false */
 };
 
