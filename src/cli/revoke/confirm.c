@@ -317,7 +317,8 @@ static bool is_empty_crl(const struct br_revoke *job)
 static bool tell_about_ban(const struct outcome *outcome)
 {
     struct br_cli *cli = outcome->job->cli;
-    (void)list_members(outcome, is_also_out, "also_out", "Also out of the cluster: ", "");
+    (void)list_members(outcome, is_also_out, "also_out", "Out of the cluster too, by this or an earlier revocation: ",
+                       "");
     bool is_open = list_members(outcome, lacks_require, "not_requiring", "Without -tls-mode=require: ",
                                 "\n  They still admit whoever has the gossip key, or everybody if there is none.") > 0;
     if (count_members(outcome, is_down) + count_members(outcome, has_left) > 0)

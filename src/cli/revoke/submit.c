@@ -163,8 +163,9 @@ static bool submit_note(struct br_revoke *job, struct bruit_bytes lifted)
     }
     return !br_cli_error(cli,
                          "Error: %s is neither an authority that this agent trusts, nor an administrator of one. "
-                         "\"bruit tls cert -admin NAME\" makes an administrator's certificate. One that can "
-                         "issue others (CA:TRUE) is an intermediate, and counts only where -tls-ca-file lists it",
+                         "\"bruit tls cert -admin NAME\" makes an administrator's certificate, which counts where "
+                         "-tls-ca-file lists its issuer. One that can issue others (CA:TRUE) is an intermediate, and "
+                         "counts only where -tls-ca-file lists it",
                          job->options->signer_file);
 }
 
