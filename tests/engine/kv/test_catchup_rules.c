@@ -130,7 +130,7 @@ static void test_a_peer_that_is_held_back_holds_us_back_until_it_says_otherwise(
     memset(why, 'x', sizeof why);
     assert_true(bruit_kv_is_held_back(engine, why, sizeof why));
     assert_non_null(memchr(why, 0, sizeof why));
-    assert_true(strstr(why, "empty store, and a member that it has joined cannot ask its own seeds") != NULL);
+    assert_true(strstr(why, "incomplete store, and a member that it has joined cannot ask its own seeds") != NULL);
     assert_int_equal(own_flags(), BR_KV_UNSYNCED); /* or each would wait for the other */
     pong(1, BR_KV_UNSYNCED, 9);
     world_run(w, 2 * S);

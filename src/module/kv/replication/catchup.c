@@ -419,7 +419,7 @@ bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t 
         return false;
     struct bruit_bytes clause = obstacle_of(kv).why;
     br_text_init(&text, why, why_size);
-    br_text_string(&text, "this member began with an empty store, and ");
+    br_text_string(&text, "this member has an empty or incomplete store, and ");
     for (size_t i = 0; i < clause.size; i++)
         br_text_char(&text, (char)clause.data[i]);
     br_text_string(&text, ". A cluster may exist, so it waits until that is mended. -start-empty (start_empty in a "
