@@ -18,6 +18,7 @@ enum { CTRL_GROUPS = 92, CTRL_OLDEST = 123 };
 #define REASON_NO_START_LINE 108
 #define ERROR_ISSUER_SERIAL 31
 #define ERROR_CAN_ISSUE 37
+enum { ERROR_NAME_NOT_PERMITTED = 47, ERROR_NAME_EXCLUDED = 48 };
 
 /* OpenSSL's memory escapes the engine's accounting, so what a stranger can make it hold is bounded here. */
 #define CHAIN_SIZE_MAX 32768
@@ -50,6 +51,9 @@ const char *br_ssl_verify_text(long error, bool is_ours)
                          "certificate in tls_ca_file, on all members"
                        : "its chain names another serial number of its authority: list the authority's old and new "
                          "certificate in tls_ca_file, on all members";
+    if (error == ERROR_NAME_NOT_PERMITTED || error == ERROR_NAME_EXCLUDED)
+        return is_ours ? "our certificate has a name that the name constraints of its authority forbid"
+                       : "its certificate has a name that the name constraints of its authority forbid";
     bool is_weak = error >= 66 && error <= 68, is_unknown = is_unknown_authority(error);
     return texts[error == 9 ? 1 : error == 10 ? 2 : is_unknown ? 3 : error == 26 ? 4 : is_weak ? 5 : 0][is_ours];
 }

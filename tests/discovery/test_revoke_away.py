@@ -1,4 +1,5 @@
 """`bruit revoke` with members that it cannot ask, and keys that nobody remembers."""
+import signal
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -113,10 +114,29 @@ def test_a_readmitted_name_admits_later_certificates_but_no_older_one(lab: Any) 
     beta.show(forgotten)
     beta.says(1, "older than the one with which our name was readmitted", "reload")
     beta.kill()
-    code, out, error = lab.command("ours", "agent", "-node=beta", "-bind=" + beta.gossip_address,
-                                 "-rpc-addr=" + beta.rpc_text, "-config-file=" + beta.files + "/settings.json")
-    assert code == 1 and "older than the one with which our name was readmitted" in out + error, out + error
+    beta.start()
+    beta.logs("older than the one with which our name was readmitted")
+    beta.says(1, "this member has been revoked", "join", alpha.gossip_address)
     Peer(lab, "gamma", [root], dated(root, "gamma", "20190101000000Z")).says(0, "", "join", alpha.gossip_address)
+
+
+@discovery({"reload": {"restarts": False}, "start": {"restarts": True}})
+def test_a_member_that_knows_its_ban_but_not_the_undo_takes_new_files(lab: Any, restarts: bool) -> None:
+    old, new = Pair(lab), Pair(lab)
+    alpha, beta = trusting_cluster(lab, old, 2)
+    alpha.revoke(old, "beta")
+    beta.kill()
+    alpha.trust(old, new)
+    alpha.reload()
+    alpha.revoke(new, "-undo", "beta")
+    beta.start()
+    becomes(lambda: beta.tls()["notes"], "1")
+    if restarts:
+        beta.stop(signal.SIGTERM)
+    beta.trust(old, new)
+    (beta.start if restarts else beta.reload)()
+    becomes(lambda: beta.tls()["notes"], "2")
+    await_cluster([alpha, beta])
 
 
 @discovery()

@@ -63,7 +63,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"tls-outgoing", "it is revoked only by an authority that no member's certificate is from",
          "The revocation ends when you drop that authority. A certificate below one that stays then admits the host.",
          "If it has such a certificate, revoke it again with the authority that stays; for a CRL, each of its hosts. "
-         "If it was readmitted, repeat the -readmit instead. If that authority is the new one, nothing is to do."},
+         "If it was readmitted, repeat the -readmit instead; if it was also revoked again, revoke each of its "
+         "certificates with -cert. If that authority is the new one, nothing is to do."},
     [BR_FAULT_TLS_RETURNING] =
         {"tls-returning", "its revocation is lifted only by an authority that no member's certificate is from",
          "When you drop that authority, the revocation is in force again, and the member is out.",

@@ -571,6 +571,19 @@ static const char *check_own_marks(const struct br_tls *tls, const struct bruit_
                        : NULL;
 }
 
+/*
+ * Only such a member has something to lose by new files. Any other may have missed the undo of a ban, and must run to
+ * learn of it. If there is none, the others refuse it.
+ */
+static bool is_in_good_standing(const struct br_tls *tls)
+{
+    struct bruit_tls_identity self;
+    if (tls->mode == BRUIT_TLS_OFF)
+        return false;
+    tls->provider->self(tls->provider->context, &self);
+    return !br_notes_ban_marks(tls, self.marks) && !is_shut_out_by_readmission(tls, tls->core->config.name, &self);
+}
+
 const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struct bruit_tls_provider *provider,
                                   const char *pattern)
 {
@@ -586,5 +599,9 @@ const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struc
             return "the file of authorities lacks the intermediate of our certificate, whose revocations would end: "
                    "list it for as long as members have its certificates";
     }
-    return check_own_marks(engine->tls, provider, pattern);
+    const char *wrong = check_own_marks(engine->tls, provider, pattern);
+    if (wrong == NULL || is_in_good_standing(engine->tls))
+        return wrong;
+    BR_TRACE(&engine->tls->core->tracer, module_warning, .name = "tls", .text = br_bytes_string(wrong));
+    return NULL;
 }
