@@ -150,7 +150,7 @@ static void set_cut_off(struct br_status *s, bool is_cut_off, const struct bruit
         BR_TRACE(s->tracer, cut_off, .reached = count->reached, .total = count->total);
     else
         BR_TRACE(s->tracer, cut_ended,
-                 .why = s->reach.is_minority ? "it has lasted too long" : "it reaches half of the members");
+                 .why = s->reach.is_minority ? "it has lasted too long" : "it reaches a majority");
     struct bruit_event event = {.type = BRUIT_EVENT_CUT_OFF, .changes = is_cut_off};
     if (br_host_conclude(s->host, &event) != 0)
         BR_TRACE(s->tracer, event_lost, .name = br_host_self(s->host).name);
