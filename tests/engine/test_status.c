@@ -1144,12 +1144,39 @@ static void test_a_pruned_member_that_lives_returns(void **state)
     struct peer *p = peer_new(w, 0, "peer", 1);
     peer_alive(p, 1);
     say_leave(p, 7, "peer", true);
-    peer_live(p, 7 * S);
-    assert_int_equal(status_of(w, 0, "peer"), BRUIT_STATUS_NONE);
+    peer_live(p, 5900 * MS);
+    assert_true(wait_status(w, 0, "peer", BRUIT_STATUS_NONE, 200 * MS));
     say_join(p, 8, "peer");
     assert_int_equal(status_of(w, 0, "peer"), BRUIT_STATUS_ALIVE);
     assert_int_equal(events(w, 0, "peer", BRUIT_MEMBER_JOIN), 2);
     peer_free(p);
+    world_free(w);
+}
+
+/* A pruned member answers probes and never refutes, as one without the status module. */
+static void test_a_pruned_member_that_answers_returns(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(75, 1);
+    struct peer *p = peer_new(w, 0, "peer", 1);
+    peer_alive(p, 1);
+    say_leave(p, 7, "peer", true);
+    peer_live(p, 9 * S);
+    assert_int_equal(events(w, 0, "peer", BRUIT_MEMBER_REAP), 1);
+    assert_int_equal(status_of(w, 0, "peer"), BRUIT_STATUS_ALIVE);
+    peer_free(p);
+    world_free(w);
+}
+
+/* The only other member is forced out while it lives. */
+static void test_a_force_leave_is_told_to_the_only_other_member(void **state)
+{
+    (void)state;
+    struct world *w = serf_world(75, 2);
+    world_run(w, 5 * S);
+    assert_int_equal(bruit_force_leave(w->nodes[0].engine, world_bytes("n1"), true, &(uint32_t){0}, w->now), 0);
+    assert_true(wait_status(w, 0, "n1", BRUIT_STATUS_ALIVE, S));
+    assert_int_equal(events(w, 0, "n1", BRUIT_MEMBER_REAP), 0);
     world_free(w);
 }
 
@@ -1323,6 +1350,8 @@ int main(void)
         cmocka_unit_test(test_a_force_leave_is_passed_on_once_after_a_sync),
         cmocka_unit_test(test_syncs_do_not_outrun_a_prune),
         cmocka_unit_test(test_a_pruned_member_that_lives_returns),
+        cmocka_unit_test(test_a_pruned_member_that_answers_returns),
+        cmocka_unit_test(test_a_force_leave_is_told_to_the_only_other_member),
         cmocka_unit_test(test_a_leave_is_repeated_above_a_former_life),
         cmocka_unit_test(test_a_join_that_ends_during_a_leave_does_not_revoke_it),
         cmocka_unit_test(test_a_join_without_memory_is_told_later),

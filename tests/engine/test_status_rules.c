@@ -220,6 +220,38 @@ static void test_a_leaving_member_is_pruned_after_six_seconds_unless_it_refutes(
     assert_int_equal(find("c").status, BRUIT_STATUS_ALIVE);
 }
 
+/* Lets time pass, and returns the time of the last leave intent that the peer got about itself; 0: none. */
+static uint64_t hear_reminder(bruit_time duration)
+{
+    struct br_serf_leave leave = {0};
+    const struct peer_leaf *leaf;
+    world_run(w, duration);
+    peer_hear(peer);
+    for (size_t from = 0; (leaf = peer_next(peer, BR_USER, &from)) != NULL;)
+        if (leaf->body.data[0] == BR_SERF_LEAVE)
+            assert_int_equal(br_serf_leave_decode(&leave, br_bytes(leaf->body.data + 1, leaf->body.size - 1)), 0);
+    return leave.ltime;
+}
+
+/* The member misses the gossip of its force-leave. There are no probes and no syncs that could help. */
+static void test_a_live_member_is_told_of_its_leave_every_ten_seconds_until_it_refutes(void **state)
+{
+    (void)state;
+    begin("");
+    peer_alive(peer, 1);
+    for (uint64_t time = 10; time <= 20; time += 10) {
+        assert_true(say_intent(time == 10 ? LEAVE : PRUNE, "p", time));
+        (void)hear_reminder(5 * S);
+        assert_int_equal(hear_reminder(5 * S - 1), 0);
+        assert_int_equal(hear_reminder(1), time + 1);
+        assert_int_equal(hear_reminder(10 * S), time + 1);
+        assert_int_equal(find("p").status, time == 10 ? BRUIT_STATUS_LEAVING : BRUIT_STATUS_NONE);
+        assert_true(say_intent(JOIN, "p", time + 2));
+        assert_int_equal(find("p").status, BRUIT_STATUS_ALIVE);
+        assert_int_equal(hear_reminder(30 * S), 0);
+    }
+}
+
 /* ---- intents ---- */
 
 static void test_only_a_newer_intent_is_passed_on(void **state)
@@ -680,6 +712,7 @@ int main(void)
         TEST(test_a_member_that_left_is_reaped_by_the_first_round_after_its_timeout),
         TEST(test_a_failed_member_is_called_every_30_seconds_if_we_are_alone),
         TEST(test_a_leaving_member_is_pruned_after_six_seconds_unless_it_refutes),
+        TEST(test_a_live_member_is_told_of_its_leave_every_ten_seconds_until_it_refutes),
         TEST(test_only_a_newer_intent_is_passed_on),
         TEST(test_a_leave_of_ours_is_refuted_unless_it_is_old),
         TEST(test_a_kept_intent_lasts_five_minutes_from_its_renewal_and_its_place_is_used_again),

@@ -53,6 +53,7 @@ package engine
 // #include "module/serf/status/stop.c"
 // #include "module/serf/status/stored.c"
 // #include "module/serf/status/unreached.c"
+// #include "module/serf/status/unrefuted.c"
 // #include "module/serf/status/verify.c"
 // #include "module/serf/vivaldi.c"
 // #include "module/service/grace.c"

@@ -6,6 +6,7 @@
  *     api.c     the functions of <bruit/status.h> that only read
  *     reach.c   whether we are cut off
  *     unreached.c  tells newcomers whom a minority has lost
+ *     unrefuted.c  brings back live members that are said to have left
  *     remember.c, rejoin.c, stored.c   what is remembered across a restart: module/remembered.h
  *     stop.c    who may still run when we stop
  *     verify.c  the whole-structure check
@@ -13,6 +14,7 @@
 #ifndef BR_MODULE_SERF_STATUS_CORE_H
 #define BR_MODULE_SERF_STATUS_CORE_H
 
+#include "base/time.h"
 #include "codec/msgpack.h"
 #include "module/host.h"
 #include "module/remembered.h"
@@ -82,6 +84,7 @@ struct br_status {
     bruit_time goodbye_deadline;
     bruit_time reap_at;
     bruit_time reconnect_at;
+    bruit_time remind_at; /* unrefuted.c */
     bruit_time away_since; /* no member that is away for a restart has announced it earlier */
     bool leaving;    /* the instance's state, not our member status (section 5.10) */
     bool is_behind;  /* somebody whom the engine knows found no room on the roll */
@@ -99,6 +102,12 @@ static inline bool br_status_is_self(const struct br_status *s, uint32_t entry)
 {
     bruit_node node = s->roll.entries[entry].node;
     return node != 0 && node == bruit_member_self(s->roll.engine);
+}
+
+/* The longest that a leave takes: one broadcast for the intent, and one for the goodbye. */
+static inline bruit_time br_status_leave_duration(const struct br_status *s)
+{
+    return br_time_mul(s->options.broadcast_timeout, 2);
 }
 
 /* ---- module.c ---- */
@@ -157,6 +166,15 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
 int br_status_write_unreached(const struct br_status *s, struct bruit_document *document);
 void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, bool is_our_join);
 
+/* ---- unrefuted.c ---- */
+
+/* A member has begun to leave. */
+void br_unrefuted_review_later(struct br_status *s);
+/* At `remind_at`. */
+void br_unrefuted_review(struct br_status *s);
+/* A member that is not on the roll has acked a probe. */
+void br_unrefuted_member_answered(struct br_status *s, bruit_node node);
+
 /* ---- rejoin.c ---- */
 
 /* The state of another member has been merged. */
@@ -193,6 +211,8 @@ size_t br_status_verify(const struct br_status *s);
 
 /* ---- intent.c ---- */
 
+/* Writes a leave intent into `buffer` of BR_STATUS_INTENT_SIZE_MAX bytes. */
+struct bruit_bytes br_status_encode_leave(uint8_t *buffer, uint64_t time, struct bruit_bytes name, bool prune);
 /* Broadcasts our own intent with a new time: a join, or a leave after bruit_leave(). */
 void br_status_announce(struct br_status *s);
 void br_status_set_leaving(struct br_status *s, uint32_t entry);

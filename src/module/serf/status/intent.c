@@ -31,8 +31,7 @@ static struct bruit_bytes encode_join(uint8_t *buffer, uint64_t time, struct bru
     return br_writer_bytes(&w);
 }
 
-static struct bruit_bytes encode_leave(uint8_t *buffer, uint64_t time, struct bruit_bytes name,
-                                       bool prune_too)
+struct bruit_bytes br_status_encode_leave(uint8_t *buffer, uint64_t time, struct bruit_bytes name, bool prune_too)
 {
     struct br_writer w;
     br_writer_init(&w, buffer, BR_STATUS_INTENT_SIZE_MAX);
@@ -102,7 +101,7 @@ void br_status_announce(struct br_status *s)
     if (entry != BR_ROLL_NONE)
         s->roll.entries[entry].status_time = time;
     struct bruit_bytes message =
-        s->leaving ? encode_leave(buffer, time, name, false) : encode_join(buffer, time, name);
+        s->leaving ? br_status_encode_leave(buffer, time, name, false) : encode_join(buffer, time, name);
     bruit_handle handle = bruit_host_broadcast(s->host, message, 0); /* best effort, as all gossip */
     if (s->goodbye != 0 && handle != 0)
         s->goodbye = handle;
@@ -114,6 +113,7 @@ void br_status_set_leaving(struct br_status *s, uint32_t entry)
     br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEAVING);
     br_reach_review_soon(s);
     s->roll.entries[entry].leave_time = bruit_host_now(s->host);
+    br_unrefuted_review_later(s);
 }
 
 /* Section 5.7, step 6. */
@@ -240,7 +240,7 @@ struct bruit_bytes br_status_make_leave(struct br_status *s, uint8_t *buffer, st
 {
     uint64_t time = s->clock.time;
     br_lamport_increment(&s->clock);
-    struct bruit_bytes message = encode_leave(buffer, time, name, prune_too);
+    struct bruit_bytes message = br_status_encode_leave(buffer, time, name, prune_too);
     handle_leave(s, time, name, prune_too, BY_MESSAGE);
     return message;
 }
@@ -320,7 +320,7 @@ static uint64_t exported_time(const struct br_status *s, const struct br_roll_en
     if (e->status != BRUIT_STATUS_LEAVING)
         return e->status_time;
     bruit_time age = br_time_since(e->leave_time, bruit_host_now(s->host));
-    return age <= br_time_mul(s->options.broadcast_timeout, 2) ? 0 : e->status_time;
+    return age <= br_status_leave_duration(s) ? 0 : e->status_time;
 }
 
 static int write_status_times(const struct br_status *s, struct bruit_document *document, bool join)

@@ -11,6 +11,7 @@
  *               which there was no memory when they joined, and events for which there was no room
  *   reconnect   every reconnect_interval: with some probability, one state exchange with a failed member
  *   prune       erases a leaving member, broadcast_timeout + leave_propagate_delay after that was asked for
+ *   remind      tells a live member that it is said to have left (unrefuted.c)
  *   goodbye     ends the wait for our own leave intent to be told: shortly after it was, or after broadcast_timeout
  *   removals    the same for the intent of each force-leave
  *
@@ -371,8 +372,10 @@ static void status_on_ack(void *self, bruit_node node, bruit_time rtt, struct br
     uint32_t entry = br_roll_of_node(&s->roll, node);
     (void)rtt;
     (void)payload;
-    if (entry == BR_ROLL_NONE)
+    if (entry == BR_ROLL_NONE) {
+        br_unrefuted_member_answered(s, node);
         return;
+    }
     s->roll.entries[entry].is_unconfirmed = false;
     br_reach_member_answered(s, entry);
 }
@@ -460,9 +463,10 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
     br_host_tell_force_leave(s->host, name);
     struct bruit_bytes message = br_status_make_leave(s, buffer, name, prune_too);
     *request = ++s->request_last == 0 ? ++s->request_last : s->request_last;
-    bruit_handle handle = is_anybody_else_alive(s) ? bruit_host_broadcast(s->host, message, 0) : 0;
+    /* The view decides, not the roll: the member that is leaving now may be the only one to tell. */
+    bruit_handle handle = knows_nobody(s) ? 0 : bruit_host_broadcast(s->host, message, 0);
     if (handle == 0) {
-        emit_removal(s, *request, is_anybody_else_alive(s) ? BRUIT_ENOMEM : 0);
+        emit_removal(s, *request, knows_nobody(s) ? 0 : BRUIT_ENOMEM);
         return 0;
     }
     *removal = (struct br_status_removal){
@@ -497,7 +501,7 @@ static bruit_time status_deadline(const void *self)
 {
     const struct br_status *s = self;
     bruit_time next = br_time_min(s->goodbye_deadline, br_time_min(s->reap_at, s->reconnect_at));
-    next = br_time_min(next, s->reach.review_at);
+    next = br_time_min(next, br_time_min(s->reach.review_at, s->remind_at));
     next = br_time_min(next, br_time_min(br_rejoin_deadline(s), s->stored.save_at));
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
         next = br_time_min(next, s->removals[i].deadline);
@@ -600,6 +604,8 @@ static void status_on_time(void *self)
         if (s->removals[i].request != 0 && s->removals[i].deadline <= now)
             end_removal(s, &s->removals[i], knows_nobody(s) ? 0 : BRUIT_ETIMEOUT);
     prune_due(s, now);
+    if (is_due(&s->remind_at, now))
+        br_unrefuted_review(s);
     if (is_due(&s->reap_at, now))
         reap(s);
     if (is_due(&s->reconnect_at, now))
@@ -649,7 +655,7 @@ static int status_init(void *self, struct bruit_host *host)
     br_intents_init(&s->pruned, alloc, key);
     br_namelist_init(&s->left, alloc, key);
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
-    s->stored.save_at = s->reach.company_since = BRUIT_NEVER;
+    s->remind_at = s->stored.save_at = s->reach.company_since = BRUIT_NEVER;
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
         s->removals[i].deadline = BRUIT_NEVER;
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),

@@ -1,0 +1,53 @@
+/*
+ * Members that are said to have left, but that the view still holds as alive.
+ *
+ * A live member refutes a leave intent with a join intent. Gossip may lose either, and a sync does not make up for it:
+ * it does not name a pruned member, and Serf takes the time of the leave for that of its own join. So we tell the
+ * member directly, until it refutes or ends. Its refutation also reaches Serf agents and older releases.
+ *
+ * Timer: every two broadcast timeouts, which is longer than a real leave takes, as long as there is such a member.
+ */
+#include "base/check.h"
+#include "base/time.h"
+#include "module/serf/status/core.h"
+
+static void tell_of_its_leave(struct br_status *s, const struct bruit_member *member)
+{
+    uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
+    BR_ASSERT(!member->is_self);
+    /* Only a time above that of its last join is refuted. This is no new intent, so the clock stays. */
+    struct bruit_bytes message = br_status_encode_leave(buffer, s->clock.time, member->name, false);
+    (void)bruit_host_send(s->host, &member->addr, message); /* there is a next time */
+}
+
+void br_unrefuted_review_later(struct br_status *s)
+{
+    if (s->remind_at == BRUIT_NEVER && br_status_leave_duration(s) != 0)
+        s->remind_at = br_time_add(bruit_host_now(s->host), br_status_leave_duration(s));
+}
+
+void br_unrefuted_review(struct br_status *s)
+{
+    struct bruit_member member;
+    for (bruit_node node = 0; (node = br_host_next_live(s->host, node, &member)) != 0;) {
+        uint32_t entry = br_roll_of_node(&s->roll, node);
+        const struct br_roll_entry *e = entry == BR_ROLL_NONE ? NULL : &s->roll.entries[entry];
+        /* While we are behind, the missing wait for memory, and the reap timer adds them all. */
+        if (member.is_self || (e == NULL ? s->is_behind : e->status != BRUIT_STATUS_LEAVING))
+            continue;
+        if (e == NULL || br_time_since(e->leave_time, bruit_host_now(s->host)) >= br_status_leave_duration(s))
+            tell_of_its_leave(s, &member);
+        br_unrefuted_review_later(s);
+    }
+}
+
+/* The answer must be enough, since a member without the status module refutes nothing. */
+void br_unrefuted_member_answered(struct br_status *s, bruit_node node)
+{
+    struct bruit_member member;
+    BR_ASSERT(br_roll_of_node(&s->roll, node) == BR_ROLL_NONE);
+    if (s->is_behind || bruit_member_get(s->roll.engine, node, &member) != 0 || member.state > BRUIT_SUSPECT)
+        return;
+    tell_of_its_leave(s, &member);
+    br_status_add_member(s, node);
+}
