@@ -537,10 +537,10 @@ static void test_a_cut_and_its_end_are_logged(void **state)
     say_dead("a", 1, "x");
     say_dead("b", 1, "x");
     world_run(w, MS);
-    assert_true(bruit_is_cut_off(engine) && world_traced(w, 0, "half of the members") == 0);
+    assert_true(bruit_is_cut_off(engine) && world_traced(w, 0, "it reaches a majority") == 0);
     say_alive("a", 2, "");
     world_run(w, MS);
-    assert_true(!bruit_is_cut_off(engine) && world_traced(w, 0, "half of the members") == 1);
+    assert_true(!bruit_is_cut_off(engine) && world_traced(w, 0, "it reaches a majority") == 1);
     assert_true(world_traced(w, 0, "attempting reconnect") == 1 && world_traced(w, 0, "was lost") == 0);
 }
 
