@@ -139,3 +139,5 @@ FAULTS: dict[str, Fault] = {
     "behind": partial(clock_jump, seconds=-30 * DAY),
     "resolver": silent_resolver,
 }
+ONE_VICTIM = {"key", "disk", "slow-restart", "slow-leave"}
+SPARING = {"key", "resolver"}  # They do nothing to their victims, so these may have another fault.

@@ -16,7 +16,7 @@ sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "release")]
 
 from cluster import Cluster  # noqa: E402
-from faults import FAULTS  # noqa: E402
+from faults import FAULTS, ONE_VICTIM, SPARING  # noqa: E402
 from keys import Keys  # noqa: E402
 from messages import Requests, Topics  # noqa: E402
 from rig.rpc import RpcError  # noqa: E402
@@ -40,7 +40,8 @@ def draw_round(draw: random.Random, member_count: int) -> str:
     """Up to three faults, each with victims of its own, who together stay fewer than half of the members."""
     victims = draw.sample(range(1, member_count + 1), (member_count - 1) // 2)
     names = sorted(draw.sample(list(FAULTS), draw.randint(1, min(3, len(victims)))), key=list(FAULTS).index)
-    faults = [f"{name}:{','.join(map(str, victims[place::len(names)]))}" for place, name in enumerate(names)]
+    shares = {name: victims[place::len(names)][:1 if name in ONE_VICTIM else None] for place, name in enumerate(names)}
+    faults = [f"{name}:{','.join(map(str, share))}" for name, share in shares.items()]
     return f"{' '.join(faults)} {draw.choice([0, 2, 8, 20, 75])}"
 
 
@@ -97,12 +98,25 @@ def mistake_in(plan: str, member_count: int) -> str | None:
     *faults, seconds = plan.split() or [""]
     if not re.fullmatch(r"[0-9]+(\.[0-9]+)?", seconds):
         return "it must end with the seconds for which its faults last, as in 'crash:1 5'"
+    hit: set[str] = set()
+    names = [fault.partition(":")[0] for fault in faults]
     for name, _, numbers in (fault.partition(":") for fault in faults):
         victims = numbers.split(",")
         if name not in FAULTS:
             return f"there is no fault '{name}'; the faults are {', '.join(FAULTS)}"
         if len(set(victims) & {str(number + 1) for number in range(member_count)}) < len(victims):
-            return f"'{name}' needs its victims, each once, from 1 to {member_count}, as in '{name}:1,2'"
+            return f"'{name}' needs its victims, each once, from 1 to {member_count}, as in '{name}:1'"
+        if name in ONE_VICTIM and len(victims) > 1:
+            return f"'{name}' takes one victim"
+        if name in SPARING:
+            continue
+        if twice := hit & set(victims):
+            return f"{min(twice)} is the victim of two faults; give each fault victims of its own"
+        hit.update(victims)
+    if names.count("disk") > 1:
+        return "only one disk may be lost in a round, because writes wait for two copies"
+    if "key" in names[names.count("key"):]:
+        return "'key' must come first, because it waits until all members confirm the key"
     return None
 
 

@@ -2,6 +2,7 @@
 """run.py takes the commands of its README, and refuses a wrong round before it starts an agent."""
 import contextlib
 import io
+import random
 import shlex
 import sys
 import unittest
@@ -10,7 +11,7 @@ from unittest import mock
 
 sys.dont_write_bytecode = True
 
-from run import SHORT, parse_options  # noqa: E402
+from run import SHORT, draw_round, parse_options  # noqa: E402
 
 
 def plans_of(*words: str) -> list[str]:
@@ -26,11 +27,14 @@ class Options(unittest.TestCase):
                          [[], [], ["cut:1,2 crash:3 20"]])
 
     def test_good_rounds_are_taken(self) -> None:
-        plans = [*SHORT, "0.5", "crash:6 1"]
+        plans = [*SHORT, "0.5", "crash:6 1", "key:1 key:2 crash:1 1"]
+        plans += [draw_round(random.Random(seed), 6) for seed in range(300)]
         self.assertEqual(plans_of("bruit", "--serf", *plans), plans)
 
     def test_wrong_rounds_are_refused(self) -> None:
-        for plan in ("crsh:1 1", "crash:1", "crash:0 1", "crash:6 1", "crash 1", "crash:1,1 1", "crash:1 -1", ""):
+        for plan in ("crsh:1 1", "crash:1", "crash:0 1", "crash:6 1", "crash 1", "crash:1,1 1", "crash:1 -1", "",
+                     "crash:1 crash:1 1", "crash:1 pause:2,1 1", "ahead:1 behind:1 1", "disk:1,2 1", "disk:1 disk:2 1",
+                     "slow-leave:1,2 1", "crash:1 key:2 1"):
             with self.subTest(plan), contextlib.redirect_stderr(io.StringIO()) as said:
                 self.assertRaises(SystemExit, plans_of, "bruit", plan)
                 self.assertIn(f"the round '{plan}'", said.getvalue())
