@@ -24,6 +24,7 @@ static const char *const wanted[BR_FLAG_HEADING] = {
     [BR_FLAG_FOLDER] = "a folder that is there and can be written to",
     [BR_FLAG_COUNT] = "a whole number, such as 20000, 20k or 1M",
     [BR_FLAG_POSITIVE] = "a whole number from 1 on, such as 20, 20k or 1M",
+    [BR_FLAG_MINUTES] = "a number of minutes above 0, such as 5 or 0.5",
     [BR_FLAG_PART] = "a part, such as 0.02 or 2%",
     [BR_FLAG_TIME] = "a time with its unit, such as 200ms, 1.5s or 2m",
     [BR_FLAG_COUNTS] = "whole numbers with commas between, such as 1000,10k,1M",
@@ -70,6 +71,17 @@ static bool parse_unsigned(const char *text, const struct scale *scale, uint64_t
         return false;
     *out = (uint64_t)number;
     return true;
+}
+
+static bool parse_minutes(const char *text, bruit_time *out)
+{
+    struct scale fractions = counts;
+    double minutes;
+    fractions.is_whole = false;
+    if (!parse_scaled(text, strlen(text), &fractions, &minutes))
+        return false;
+    *out = (bruit_time)((minutes < 1e8 ? minutes : 1e8) * 60e9); /* 190 years, which still fit */
+    return *out > 0;
 }
 
 /* Appends numbers that are separated by commas. */
@@ -156,6 +168,7 @@ static bool store_value(const struct br_flag *flag, void *target, const char *te
     case BR_FLAG_FOLDER: *(const char **)member = text; return is_writable_folder(text);
     case BR_FLAG_COUNT: return parse_unsigned(text, &counts, member);
     case BR_FLAG_POSITIVE: return parse_unsigned(text, &counts, member) && *(uint64_t *)member > 0;
+    case BR_FLAG_MINUTES: return parse_minutes(text, member);
     case BR_FLAG_PART: return parse_scaled(text, strlen(text), &parts, member);
     case BR_FLAG_TIME:
         return parse_unsigned(text, &times, member) ||

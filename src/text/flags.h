@@ -28,6 +28,7 @@ enum br_flag_kind {
     BR_FLAG_FOLDER,          /* const char *: an existing folder in which files can be made */
     BR_FLAG_COUNT,           /* uint64_t: 20000, 20k, 1M, 1e6 */
     BR_FLAG_POSITIVE,        /* the same, at least 1 */
+    BR_FLAG_MINUTES,         /* bruit_time: a number of minutes above 0, such as 5 or 0.5 */
     BR_FLAG_PART,            /* double: 0.02 or 2% */
     BR_FLAG_TIME,            /* bruit_time: one number with its unit, such as 200ms or 1e3s */
     BR_FLAG_COUNTS,          /* struct br_numbers: 10,1k,1M; may be repeated */

@@ -27,7 +27,7 @@ struct options {
     uint64_t writes;
     double loss;
     uint64_t jobs;
-    uint64_t minutes;
+    bruit_time time_max;
     uint64_t show;
     uint64_t trials;
     uint64_t changes;
@@ -49,7 +49,7 @@ static const struct br_flag flags[] = {
      "The part of the datagrams that is lost. Default: 1%."},
     {"seeds", BR_FLAG_POSITIVE, offsetof(struct options, seeds), "N", NULL, "How many runs. Default: 10."},
     {"from", BR_FLAG_COUNT, offsetof(struct options, from), "SEED", NULL, "The first of them. Default: 1."},
-    {"minutes", BR_FLAG_POSITIVE, offsetof(struct options, minutes), "M", NULL,
+    {"minutes", BR_FLAG_MINUTES, offsetof(struct options, time_max), "M", NULL,
      "End after this long, whatever is left."},
     {"jobs", BR_FLAG_POSITIVE, offsetof(struct options, jobs), "J", NULL,
      "Processes at once. Default: one for each core, as far as memory goes."},
@@ -212,7 +212,7 @@ static double expected_seconds(const struct options *options)
     uint64_t turns = (options->seeds - 1) / options->jobs + 1;
     double seconds =
         (double)turns * (double)options->nodes * (double)(options->keys + options->writes) * SECONDS_A_WRITE;
-    double most = (double)options->minutes * 60;
+    double most = (double)options->time_max / 1e9;
     return most > 0 && most < seconds ? most : seconds;
 }
 
@@ -221,7 +221,7 @@ static int run_seeds(struct options *options)
     struct br_swarm_options wanted = {.first = options->from,
                                       .count = options->seeds,
                                       .jobs = (uint32_t)options->jobs,
-                                      .most = options->minutes * 60 * BRUIT_SECOND,
+                                      .most = options->time_max,
                                       .keep_going = options->keep_going,
                                       .judge = judge,
                                       .context = options,

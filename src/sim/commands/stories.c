@@ -20,7 +20,8 @@
 #define SAMPLE_RUNS_MIN 200
 
 struct options {
-    uint64_t nodes, steps, seeds, every, jobs, minutes, show;
+    uint64_t nodes, steps, seeds, every, jobs, show;
+    bruit_time time_max;
     const char *without, *into;
     bool tls, keep_going;
     struct br_tool_output output;
@@ -39,7 +40,7 @@ static const struct br_flag flags[] = {
      "With TLS, a renewal, and one member more, which is revoked."},
     {"without", BR_FLAG_TEXT, offsetof(struct options, without), "CHECK,...", NULL,
      "Count the findings of these checks, but let no story fail by them."},
-    {"minutes", BR_FLAG_POSITIVE, offsetof(struct options, minutes), "M", NULL,
+    {"minutes", BR_FLAG_MINUTES, offsetof(struct options, time_max), "M", NULL,
      "End after this long, whatever is left."},
     {"jobs", BR_FLAG_POSITIVE, offsetof(struct options, jobs), "J", NULL,
      "Processes at once. Default: one for each core."},
@@ -238,7 +239,7 @@ static int run_stories(struct shelf *shelf, uint64_t stories)
     const struct options *options = shelf->options;
     struct br_swarm_options wanted = {.count = stories / options->every * options->seeds * 2,
                                       .jobs = (uint32_t)options->jobs,
-                                      .most = options->minutes * 60 * BRUIT_SECOND,
+                                      .most = options->time_max,
                                       .in_pairs = true,
                                       .keep_going = options->keep_going,
                                       .judge = judge_run,

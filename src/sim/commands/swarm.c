@@ -21,7 +21,7 @@ struct options {
     uint64_t seeds;
     uint64_t from;
     uint64_t jobs;
-    uint64_t minutes;
+    bruit_time time_max;
     uint64_t show;
     const char *without;
     const char *into;
@@ -37,7 +37,7 @@ static const struct br_flag flags[] = {
     {"from", BR_FLAG_COUNT, offsetof(struct options, from), "SEED", NULL, "The first of them. Default: 1."},
     {"without", BR_FLAG_TEXT, offsetof(struct options, without), "CHECK,...", NULL,
      "Count the findings of these checks, but let no seed fail by them."},
-    {"minutes", BR_FLAG_POSITIVE, offsetof(struct options, minutes), "M", NULL,
+    {"minutes", BR_FLAG_MINUTES, offsetof(struct options, time_max), "M", NULL,
      "End after this long, whatever is left."},
     {"jobs", BR_FLAG_POSITIVE, offsetof(struct options, jobs), "J", NULL,
      "Processes at once. Default: one for each core."},
@@ -185,7 +185,7 @@ static int run_swarm(const struct options *options, uint64_t without)
     struct br_swarm_options wanted = {.first = options->from,
                                       .count = options->seeds,
                                       .jobs = (uint32_t)options->jobs,
-                                      .most = options->minutes * 60 * BRUIT_SECOND,
+                                      .most = options->time_max,
                                       .keep_going = options->keep_going,
                                       .without = without,
                                       .is_stopped = br_tool_stopped,

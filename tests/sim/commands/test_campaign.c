@@ -95,7 +95,7 @@ static void test_stories_that_end_early_still_compare_whole_pairs_of_runs(void *
     (void)state;
     ends_early = true;
     last_run = 198;
-    assert_int_equal(RUN(br_tool_stories, "--jobs", "1", "--minutes", "1"), BR_OUTCOME_GOOD);
+    assert_int_equal(RUN(br_tool_stories, "--jobs", "1", "--minutes", "1.5"), BR_OUTCOME_GOOD);
     assert_int_equal(runs_done, 200);
     is_watching_worse = true;
     assert_int_equal(RUN(br_tool_stories, "--jobs", "1", "--minutes", "1"), BR_OUTCOME_WRONG);

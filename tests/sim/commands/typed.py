@@ -113,7 +113,7 @@ def flags_may_stand_behind_the_file(lab):
 
 def what_cannot_be_is_refused_before_it_starts(lab):
     for words, why in ((["detect", "--trials", "0"], "from 1 on"), (["spread", "--trials", "0"], "from 1 on"),
-                       (["swarm", "--seeds", "0"], "from 1 on"), (["swarm", "--minutes", "0"], "from 1 on"),
+                       (["swarm", "--seeds", "0"], "from 1 on"), (["swarm", "--minutes", "0"], "or 0.5"),
                        (["swarm", "--seeds", "5", "--into", lab.path("nowhere")], "a folder that is there and"),
                        (["detect", "--html", lab.path("nowhere/page.html")], "a file that can be written")):
         done = lab.run(*words)
