@@ -295,6 +295,8 @@ static void do_to(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
     if (node >= run->count || run->nodes[node].is_retired) { /* not made yet, or gone */
+        if (node < run->count)
+            st->hindrance = "its nodes were replaced for good; a new host has a number of its own";
         br_faults_spare(st, node);
         return;
     }

@@ -90,8 +90,13 @@ void br_run_note_act(struct br_run_statement *st, uint32_t node)
 {
     BR_ASSERT(node < st->run->count);
     const struct bruit_module *module = module_of(st->statement->verb);
-    if (st->has_effect || !act_has_effect(st, node))
+    if (st->has_effect)
         return;
+    if (!act_has_effect(st, node)) {
+        if (module != NULL && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED)
+            st->hindrance = "its node is paused at that time, and takes no request";
+        return;
+    }
     st->has_effect = module == NULL || br_run_has_module(st->run, node, module);
     st->hindrance = "its nodes lack the module for it; name that in \"modules\", or write \"like agent\"";
 }
@@ -143,7 +148,10 @@ static bool has_subject(const struct br_run_statement *st, uint32_t observer)
 static bool is_witness(const struct br_run_statement *st, uint32_t node)
 {
     const struct bruit_module *module = module_of(st->statement->verb);
-    return (st->observers == NULL || st->observers[node]) && br_run_is_member(st->run, node) &&
+    /* `one view` is about all processes, and `memory` asks nothing of a process but its size. */
+    bool is_asleep = bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED &&
+                     st->statement->verb != BR_EXPECT_ONE_VIEW && st->statement->verb != BR_EXPECT_MEMORY;
+    return (st->observers == NULL || st->observers[node]) && br_run_is_member(st->run, node) && !is_asleep &&
            (module == NULL || br_run_has_module(st->run, node, module)) && has_subject(st, node);
 }
 
@@ -186,9 +194,9 @@ const char *br_run_warning(const struct br_run_statement *st)
     if (st->hindrance != NULL)
         return st->hindrance;
     if (is_expectation && module_of(s->verb) != NULL)
-        return "none of its observers runs and has the module for it";
+        return "none of its observers runs and has the module for it; a paused one does not count";
     if (is_expectation || is_prohibition)
-        return "it is about no other node, or none of its observers runs";
+        return "it is about no other node, or none of its observers runs; a paused one does not count";
     if (s->verb == BR_ACT_RULE)
         return "it hits no link; each side needs a node that the other lacks";
     if (s->verb > BR_ACT_RULE)
@@ -223,6 +231,11 @@ const char *br_run_shortfall(const struct br_run_statement *st)
     const struct br_statement *s = st->statement;
     if (st->was_unobserved)
         return "for some of \"stays\", none of its observers runs";
+    if (st->has_spared_paused)
+        return "an observer that does not meet it is paused, and does not count";
+    if (s->verb >= BR_NEVER_CHANGE && s->until == BRUIT_NEVER && st->run->was_decided_early &&
+        st->run->scenario->settle == 0)
+        return "\"until decided\" ends the run without waiting for it; give it an \"until\"";
     if (s->verb >= BR_NEVER_CHANGE && s->until != BRUIT_NEVER && s->until > br_run_now(st->run))
         return "the run ends before \"until\"; make \"for\" longer";
     if (has_turns_left(st))

@@ -31,6 +31,11 @@ static bool is_observer(const struct br_run_statement *st, uint32_t node)
     return st->observers == NULL || st->observers[node] != 0;
 }
 
+bool br_run_must_meet(const struct br_run_statement *st, uint32_t node)
+{
+    return is_observer(st, node) && !(st->spares_paused && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED);
+}
+
 static bool fits(uint32_t wanted, int state)
 {
     switch (wanted) {
@@ -55,7 +60,7 @@ static bool holds_state(const struct br_run_statement *st, char why[WHY_MAX])
     BR_ASSERT(st->subjects != NULL);
     const struct br_run *run = st->run;
     for (uint32_t o = 0; o < run->count; o++) {
-        if (!is_observer(st, o) || !br_run_is_member(run, o))
+        if (!br_run_must_meet(st, o) || !br_run_is_member(run, o))
             continue;
         for (uint32_t x = 0; x < run->count; x++) {
             int state = x == o || !st->subjects[x] ? -2 : bruit_sim_belief(run->sim, o, x);
@@ -101,7 +106,7 @@ static bool holds_of_stats(const struct br_run_statement *st, char why[WHY_MAX])
     const struct br_statement *s = st->statement;
     struct bruit_stats stats;
     for (uint32_t o = 0; o < run->count; o++) {
-        if (!is_observer(st, o) || bruit_sim_engine(run->sim, o) == NULL)
+        if (!br_run_must_meet(st, o) || bruit_sim_engine(run->sim, o) == NULL)
             continue;
         bruit_stats_get(bruit_sim_engine(run->sim, o), &stats);
         if (s->verb == BR_EXPECT_DROP && stats.drops[s->number] > 0)
@@ -129,7 +134,7 @@ static bool holds_of_requests(const struct br_run_statement *st, char why[WHY_MA
     const struct br_run *run = st->run;
     for (uint32_t o = 0; o < run->count; o++) {
         const struct br_run_node *node = &run->nodes[o];
-        if (!is_observer(st, o) || !br_run_is_member(run, o))
+        if (!br_run_must_meet(st, o) || !br_run_is_member(run, o))
             continue;
         bool is_so = st->statement->verb == BR_EXPECT_HEARD      ? st->subjects[o] != 0
                      : st->statement->verb == BR_EXPECT_ANSWERED ? node->is_answered
@@ -150,7 +155,7 @@ static bool holds_values(const struct br_run_statement *st, char why[WHY_MAX])
         struct bruit_kv_entry entry;
         bool is_older = br_scenario_carries(run->scenario, &bruit_kv_module) &&
                         !br_run_has_module(run, o, &bruit_kv_module);
-        if (!is_observer(st, o) || !br_run_is_member(run, o) || is_older)
+        if (!br_run_must_meet(st, o) || !br_run_is_member(run, o) || is_older)
             continue;
         uint32_t count =
             bruit_kv_get(bruit_sim_engine(run->sim, o), key, 0, &entry) == 0 ? entry.sibling_count : 0;
@@ -251,6 +256,13 @@ static void judge(struct br_run_statement *st, bool is_end)
     }
     st->has_begun = true;
     bool is_held = st->is_seen || holds(st, why), is_due = is_end || now >= s->at + s->within;
+    /* An expectation waits for a paused observer as long as it may, but does not fail for it. */
+    if (!is_held && (held_before || is_due)) {
+        st->spares_paused = true;
+        is_held = holds(st, why);
+        st->spares_paused = false;
+        st->has_spared_paused |= is_held;
+    }
     if (!is_held && (held_before || is_due)) {
         if (s->verb == BR_EXPECT_ONE_VIEW)
             explain_dissent(st->run, why);

@@ -176,6 +176,59 @@ struct bruit_config br_scenario_limits(const struct br_scenario *scenario)
     return limits;
 }
 
+static bool is_weaker(const struct bruit_config *a, const struct bruit_config *b, const struct key *key)
+{
+    if (key->kind == FLAG)
+        return !*(const bool *)((const char *)a + key->offset);
+    if (key->offset == offsetof(struct bruit_config, gossip_interval)) /* 0 is no gossip at all */
+        return b->gossip_interval != 0 && (a->gossip_interval == 0 || a->gossip_interval > b->gossip_interval);
+    return magnitude_of(a, key) < magnitude_of(b, key);
+}
+
+struct bruit_config br_scenario_weakest(const struct br_scenario *scenario)
+{
+    struct bruit_config weakest = scenario->config.engine;
+    for (int pass = 0; pass < 2; pass++) /* a restart overrides the lines with "node", wherever they stand */
+        for (uint32_t i = 0; i < scenario->node_setting_count; i++) {
+            const struct br_node_setting *setting = &scenario->node_settings[i];
+            bool replaces = pass == 0 && setting->who.count == 1 && setting->who.items[0].kind == BR_SET_ALL;
+            if (setting->is_of_restart == (pass == 1) &&
+                (replaces || is_weaker(&setting->value, &weakest, &keys[setting->key])))
+                br_scenario_key_copy(&weakest, &setting->value, setting->key);
+        }
+    return weakest;
+}
+
+static bool is_for(const struct br_scenario *scenario, const struct br_node_setting *setting, uint32_t node)
+{
+    const struct br_node_set *who = &setting->who;
+    for (uint32_t i = 0; i < scenario->statement_count && setting->is_of_restart; i++)
+        if (scenario->statements[i].line == setting->line)
+            who = &scenario->statements[i].who;
+    return br_scenario_has(scenario, who, scenario->config.seed, node);
+}
+
+bool br_scenario_fits_merged(const struct br_scenario *scenario, const struct br_node_setting *last)
+{
+    bool has_node = false;
+    for (uint32_t node = 0; node < scenario->config.nodes; node++) {
+        struct bruit_sim_config config = scenario->config;
+        if (!is_for(scenario, last, node))
+            continue;
+        for (int pass = 0; pass <= last->is_of_restart; pass++)
+            for (uint32_t i = 0; i < scenario->node_setting_count; i++) {
+                const struct br_node_setting *setting = &scenario->node_settings[i];
+                if (setting->is_of_restart == (pass == 1) && (pass == 0 || setting <= last) &&
+                    is_for(scenario, setting, node))
+                    br_scenario_key_copy(&config.engine, &setting->value, setting->key);
+            }
+        if (bruit_sim_config_check(&config) != NULL)
+            return false;
+        has_node = true;
+    }
+    return has_node;
+}
+
 static void print_time(char *out, size_t size, bruit_time time)
 {
     static const struct {

@@ -519,6 +519,8 @@ static bool check_config(struct br_scenario *scenario, struct br_scenario_error 
         if (i + 1 < scenario->node_setting_count && setting[1].line == setting->line)
             continue; /* the keys of one restart change together */
         why = bruit_sim_config_check(&config);
+        if (why != NULL && br_scenario_fits_merged(scenario, setting))
+            why = NULL;
         error->line = setting->line;
         config.engine = scenario->config.engine;
     }

@@ -255,6 +255,18 @@ static const char *limit_of_convergence(const struct br_run *run)
            "each other";
 }
 
+/* Returns whether a message is missing at the end without a finding. */
+static bool list_unserved(struct br_report *report, const struct br_run *run)
+{
+    uint32_t node = run->coverage.checks[br_check_id_topics].found ? BRUIT_SIM_NOBODY : br_run_unserved_reader(run);
+    if (node != BRUIT_SIM_NOBODY)
+        br_report_note(report,
+                       "Not checked: the delivery of topics. n%u lacks a message at the end, but that is due only "
+                       "after 50 s in which the running nodes agree and have no fault; add \"calm\" and \"settle 1m\".",
+                       (unsigned)node);
+    return node != BRUIT_SIM_NOBODY;
+}
+
 /* Returns whether the scenario itself has kept a check from judging. */
 static bool list_limits(struct br_report *report, const struct br_run *run)
 {
@@ -267,7 +279,8 @@ static bool list_limits(struct br_report *report, const struct br_run *run)
     bool has_doubt = list_doubt(report, run);
     if (of_convergence != NULL)
         br_report_note(report, "Not checked: convergence. The nodes do not agree at the end, but %s.", of_convergence);
-    return of_truth != NULL || has_doubt || of_convergence != NULL || run->scenario->checks_off != 0;
+    bool is_unserved = list_unserved(report, run);
+    return of_truth != NULL || has_doubt || is_unserved || of_convergence != NULL || run->scenario->checks_off != 0;
 }
 
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole)

@@ -30,16 +30,28 @@ const struct br_check *const br_checks[BR_CHECK_COUNT] = {
 
 /* ------------------------------------------------------------------ findings */
 
+/* A check may see one fault by two ways, such as a change of a member and its event. */
+static bool is_listed(const struct br_run *run, const struct br_finding *finding)
+{
+    for (uint32_t i = 0; i < run->finding_count; i++)
+        if (run->findings[i].time == finding->time && run->findings[i].line == finding->line &&
+            strcmp(run->findings[i].text, finding->text) == 0)
+            return true;
+    return false;
+}
+
 static void add_finding(struct br_run *run, struct br_finding finding, const char *format, va_list arguments)
 {
     bool is_expectation = finding.kind == BR_OUTCOME_STUCK && finding.check == NULL;
+    finding.time = br_run_now(run);
+    (void)vsnprintf(finding.text, sizeof finding.text, format, arguments);
+    if (is_listed(run, &finding))
+        return;
     run->finding_total++;
     run->has_wrong |= finding.kind == BR_OUTCOME_WRONG;
     run->is_stopping = run->is_stopping || (run->wants_stop && !(is_expectation && run->outlasts_expectations));
     if (run->finding_count == BR_FINDINGS_MAX)
         return;
-    finding.time = br_run_now(run);
-    (void)vsnprintf(finding.text, sizeof finding.text, format, arguments);
     run->findings[run->finding_count++] = finding;
     if (run->is_stopping)
         bruit_sim_interrupt(run->sim);
@@ -382,6 +394,7 @@ int br_run_new(struct br_run **out, const struct br_scenario *scenario, const st
         return fail(why, why_size, BRUIT_ENOMEM, "there is not enough memory for this run");
     run->scenario = scenario;
     run->limits = br_scenario_limits(scenario);
+    run->weakest = br_scenario_weakest(scenario);
     run->wants_stop = options->stop_at_first;
     run->outlasts_expectations = options->outlasts_expectations;
     run->checks_muted = options->checks_muted;
@@ -526,6 +539,8 @@ bool br_run_all(struct br_run *run)
         end += AFTERWARDS;
     run->end = end + scenario->settle;
     bool is_whole = scenario->ends_when_decided ? run_until_decided(run, end) : run_until(run, end);
+    run->was_decided_early = br_run_now(run) < end;
+    run->end = br_run_now(run) + scenario->settle;
     is_whole = is_whole && (scenario->settle == 0 || settle(run));
     if (is_whole)
         br_run_judge(run, true);

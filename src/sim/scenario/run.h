@@ -94,6 +94,8 @@ struct br_run_statement {
     const char *hindrance; /* why it has had none, if the general reasons do not say; or NULL */
     bool is_seen;    /* expect: something has happened that meets it for good */
     bool was_unobserved; /* expect: for a part of `stays` */
+    bool spares_paused;  /* expect: while it is asked whether only paused observers disappoint it */
+    bool has_spared_paused;
     uint64_t counter;    /* expect drop: the sum of its observers, when it was last read */
 };
 
@@ -133,6 +135,7 @@ struct br_run {
     bool has_fair_network; /* the links of the settings lose so little that false verdicts are mistakes */
     uint32_t addresses;    /* new ones given so far */
     struct bruit_config limits; /* for checks: of times and budgets, the largest that any node has */
+    struct bruit_config weakest; /* and of what lets the checks demand something, the least that any node has */
     void *check_state[BR_CHECK_COUNT];
     uint64_t checks_on;       /* bits of enum br_check_id */
     uint64_t checks_muted;    /* they run, but what they find is dropped */
@@ -150,6 +153,7 @@ struct br_run {
     const struct bruit_module **modules; /* what the world's configuration points to */
     const struct bruit_module *older_modules[16]; /* of the older member that is being started */
     bruit_time end;                      /* when it is over, as far as that is known */
+    bool was_decided_early;              /* `until decided` has ended it before its time */
     bool wants_stop;                     /* at the first finding */
     bool outlasts_expectations;          /* but not at one that is only an expectation */
     bool is_stopping;
@@ -212,6 +216,9 @@ bruit_time br_run_still_since(const struct br_run *run);
 
 /* Whether all who run believe exactly those here who run (sim/scenario/checks/convergence.c). */
 bool br_run_agrees(const struct br_run *run);
+
+/* A member that lacks a message of a topic which it is to get, or BRUIT_SIM_NOBODY (checks/topics.c). */
+uint32_t br_run_unserved_reader(const struct br_run *run);
 
 /* Whether this is the first look of `settle`, which lasts until all agree or a check finds. That is one test. */
 bool br_run_begins_to_settle(const struct br_run *run);
@@ -337,6 +344,8 @@ const char *br_run_shortfall(const struct br_run_statement *st);
 /* judge.c */
 void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_change *told);
 void br_run_judge_trace(struct br_run *run, uint32_t node, const struct bruit_trace_record *record);
+/* Whether the node is one of the observers that the expectation asks now. */
+bool br_run_must_meet(const struct br_run_statement *st, uint32_t node);
 /* Looks at what is expected now; at the end of the run, nothing is left to hope for. */
 void br_run_judge(struct br_run *run, bool is_end);
 /* The same after one moment of the world, for what may have changed in it. */

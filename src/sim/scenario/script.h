@@ -270,6 +270,10 @@ void br_link_copy(struct bruit_sim_link *to, const struct bruit_sim_link *from, 
 
 /* The engine's configuration, with the largest value of any node for each time and number. */
 struct bruit_config br_scenario_limits(const struct br_scenario *scenario);
+/* Whether the nodes of a setting are valid with all that they have: their own lines, and the restarts up to it. */
+bool br_scenario_fits_merged(const struct br_scenario *scenario, const struct br_node_setting *last);
+/* The least times and numbers that any node has, with a flag off if any has it off, and with the slowest gossip. */
+struct bruit_config br_scenario_weakest(const struct br_scenario *scenario);
 
 /* One line for each statement of the language: `usage` NULL past the last. */
 const char *br_scenario_usage(size_t index, const char **meaning);

@@ -254,7 +254,8 @@ static void update_standing(const struct br_run *run, uint32_t node)
             surely_in++;
         else
             maybe_out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
-        if (pair->lists && run->truth->nodes[i].side == truth->side) {
+        bool hangs = pair->must_count && run->truth->nodes[i].paused_since != BRUIT_NEVER;
+        if (pair->lists && run->truth->nodes[i].side == truth->side && !hangs) {
             maybe_in++;
         } else if (pair->must_count) {
             surely_out++;
@@ -333,7 +334,7 @@ void br_truth_told(struct br_run *run, uint32_t node, uint32_t about)
 static bool may_have_forgotten(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     return br_truth_pair(run, observer, subject)->is_erased &&
-           br_truth_has_lasted(run, run->nodes[subject].stopped, run->scenario->config.engine.gossip_to_the_dead);
+           br_truth_has_lasted(run, run->nodes[subject].stopped, run->weakest.gossip_to_the_dead);
 }
 
 void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t change)

@@ -83,7 +83,9 @@ void br_words_expected(struct br_words *w, const char *what, const char *const *
     char typed[64];
     (void)snprintf(typed, sizeof typed, "%.*s", SHOWN(word));
     const char *near = br_word_nearest(typed, names, count);
-    if (near != NULL)
+    if (near != NULL && strcmp(near, typed) == 0)
+        br_words_fail(w, "expected %s, but found \"%s\" a second time or out of its order", what, near);
+    else if (near != NULL)
         br_words_fail(w, "expected %s, but found \"%.*s\"; the nearest word is \"%s\"", what, SHOWN(word),
                       near);
     else

@@ -1,10 +1,12 @@
 /*
  * An exception of a check covers only the nodes and the time that it is about.
  */
+#include "sim/scenario/checks/topic_truth.h"
 #include "sim/scenario/swarm.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -68,8 +70,7 @@ static void test_a_crash_is_known_after_round_trips_and_no_fixed_time(void **sta
                        "for 90s\nat 60s kill n1\n");
 }
 
-/* Whether the check had something to judge. */
-static bool does_apply(enum br_check_id check, const char *text)
+static struct br_run *play(const char *text)
 {
     struct br_scenario *scenario;
     struct br_scenario_error error;
@@ -79,9 +80,22 @@ static bool does_apply(enum br_check_id check, const char *text)
     assert_int_equal(br_scenario_parse(&scenario, bytes, &error), 0);
     assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, why, sizeof why), 0);
     assert_true(br_run_all(run));
-    uint64_t seconds = run->coverage.checks[check].seconds;
+    return run;
+}
+
+static void end_play(struct br_run *run)
+{
+    struct br_scenario *scenario = (struct br_scenario *)(uintptr_t)run->scenario;
     br_run_free(run);
     br_scenario_free(scenario);
+}
+
+/* Whether the check had something to judge. */
+static bool does_apply(enum br_check_id check, const char *text)
+{
+    struct br_run *run = play(text);
+    uint64_t seconds = run->coverage.checks[check].seconds;
+    end_play(run);
     return seconds > 0;
 }
 
@@ -131,6 +145,95 @@ static void test_a_clock_that_gains_may_end_a_value_early(void **state)
     expect_finding("", AGENTS "at 1s put n0 k v owned\nat 10200ms kill n0\nat 10500ms clock n1 forward 28s\n");
 }
 
+/* n2 can open no stream, so it gets no message. */
+static void test_a_host_without_power_excuses_no_lost_message(void **state)
+{
+    (void)state;
+    expect_finding("topics", "nodes 5\nlike agent\nnode n2 stream_timeout 1ms\nfor 3m\nat 5s partition n4\n"
+                             "at 5s kill n4\nat 100s publish n0 news 200\n");
+}
+
+/* Whether n1 might rightly have missed the message of n0. */
+static bool excuses_expiry(const char *faults)
+{
+    char text[200];
+    (void)snprintf(text, sizeof text, "nodes 5\nlike agent\nfor 62s\nat 60s publish n0 news 9\n%s\n", faults);
+    struct br_run *run = play(text);
+    const struct br_topic_truth *truth = run->check_state[br_check_id_topics];
+    struct bruit_topic_message gap = {.gap = BRUIT_GAP_EXPIRED, .number = 1, .lost = 1, .age = 1};
+    bool is_excused = br_truth_judge_gap(run, truth, 1, &truth->feeds[0], &gap) == NULL;
+    end_play(run);
+    return is_excused;
+}
+
+static void test_the_cut_of_a_bystander_excuses_no_gap(void **state)
+{
+    (void)state;
+    assert_false(excuses_expiry("at 5s partition n4\nat 5s kill n4"));
+    assert_false(excuses_expiry("at 50s partition n4 for 1s"));
+    assert_true(excuses_expiry("at 50s partition n1 for 1s"));
+    assert_true(excuses_expiry("at 50s cut between n0 and n1 for 1s"));
+}
+
+static void test_a_stop_may_leave_hundreds_of_feeds_unknown(void **state)
+{
+    static char text[32768] = "nodes 3\nlike agent\nfor 60s\nat 10s bandwidth n0 50KiB\nat 11100ms stop n0\n";
+    (void)state;
+    for (size_t i = 0, used = strlen(text); i < 900; i++)
+        used += (size_t)snprintf(text + used, sizeof text - used, "at 11s publish n0 t%zu 2000\n", i);
+    expect_finding("", text);
+}
+
+static void test_the_checks_know_the_settings_of_single_nodes(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nfor 40s\nnode all watch on\nat 20s kill n2\n");
+    expect_finding("", AGENTS "node all stream_pings no\nat 10s pause n2\n");
+    expect_finding("", AGENTS "node all probe_interval 200ms\nnode all probe_timeout 100ms\n"
+                              "node all gossip_interval 50ms\nat 20s pause n2 for 2500ms\n");
+    expect_finding("", "nodes 5\nlike agent\nfor 90s\nat 80s pause n4 for 2500ms\nat 1s restart all with "
+                       "probe_interval 200ms with probe_timeout 100ms with gossip_interval 50ms over 10s\n");
+    expect_finding("", "nodes 4\nlike agent\nfor 20s\nnode n3 memory_max 1MiB\n"
+                       "at 10s publish n0 news 20000 every 20ms for 2s\n");
+    expect_finding("", "nodes 5\nlike agent\nfor 80s\nnode n1 stall_guard no\nat 1s put n0 k x owned\n"
+                       "at 20s partition n0\nat 30s pause n1 for 40s\n");
+}
+
+static void test_a_process_may_give_up_on_seeds_that_have_ended(void **state)
+{
+    (void)state;
+    expect_finding("", AGENTS "at 1s put n0 p x\nat 12s restart n1 without state\nat 12s kill n0,n2\n");
+}
+
+static void test_settling_counts_after_an_early_end(void **state)
+{
+    (void)state;
+    assert_true(does_apply(br_check_id_convergence,
+                           "nodes 3\nlike agent\nat 1s expect one view within 10m\nuntil decided\nsettle 5s\n"));
+}
+
+/* n2 has no memory for the event of the leave, and tells it when the successor joins. */
+static void test_the_leave_of_a_predecessor_may_be_told_just_before_the_join(void **state)
+{
+    (void)state;
+    expect_finding("", "seed 1000000048\nnodes 5\nmodules status topic\nwatch on\nlatency 100us\njitter 697us\n"
+                       "loss 2.5%\nat 0s keep all 1s 256KiB\nat 0s keep 48% 120s 256KiB feeds 4\n"
+                       "at 1000ms publish n4 t0 56 every 1460ms for 21900ms\nat 2419ms memory n2 36% for 18053ms\n"
+                       "at 4159ms publish n0 t0 34370 every 230ms for 460ms\nat 7455ms pause n1\n"
+                       "at 8718ms publish n1 t2 883 every 944ms for 15104ms\nat 13636ms leave n3\nat 16191ms calm\n"
+                       "at 17191ms start all\nfor 20s\n");
+}
+
+static void test_one_fault_is_listed_once(void **state)
+{
+    (void)state;
+    struct br_run *run = play("nodes 2\nfor 1s\n");
+    br_run_find(run, &br_check_causes, "the same");
+    br_run_find(run, &br_check_causes, "the same");
+    assert_int_equal(run->finding_total, 1);
+    end_play(run);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,6 +248,14 @@ int main(void)
         cmocka_unit_test(test_a_lost_node_excuses_no_dissent_of_others),
         cmocka_unit_test(test_members_that_were_forced_out_make_no_minority),
         cmocka_unit_test(test_a_clock_that_gains_may_end_a_value_early),
+        cmocka_unit_test(test_a_host_without_power_excuses_no_lost_message),
+        cmocka_unit_test(test_the_cut_of_a_bystander_excuses_no_gap),
+        cmocka_unit_test(test_a_stop_may_leave_hundreds_of_feeds_unknown),
+        cmocka_unit_test(test_the_checks_know_the_settings_of_single_nodes),
+        cmocka_unit_test(test_a_process_may_give_up_on_seeds_that_have_ended),
+        cmocka_unit_test(test_settling_counts_after_an_early_end),
+        cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_just_before_the_join),
+        cmocka_unit_test(test_one_fault_is_listed_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -92,7 +92,7 @@ static void test_a_pause_ends_with_its_process(void **state)
 static void test_a_new_host_is_a_host_like_the_others(void **state)
 {
     static const struct example examples[] = {
-        {"nodes 3;at 1s replace n2;at 20s freeze n3;never trace suspected at n3 from 21s;for 40s", PASSES},
+        {"nodes 3;at 1s replace n2;at 20s freeze n3;never trace suspected at n3 from 19s;for 40s", PASSES},
         {"nodes 4;zones 2;at 1s replace n3;at 20s kill zone1;at 20s expect n4 gone within 30s", PASSES},
         {"nodes 4;zones 2;at 2s replace n4;at 1s replace n0;at 20s kill zone0;at 20s expect n5 gone within 30s",
          PASSES},
@@ -312,6 +312,43 @@ static void test_a_check_that_cannot_judge_says_so(void **state)
     TRY_ALL(examples);
 }
 
+static void test_a_paused_node_observes_nothing(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 5;like agent;at 5s pause n0;at 6s kill n1;at 6s expect n1 dead within 20s",
+         "part: an observer that does not meet it is paused"},
+        {"nodes 3;at 5s pause n0;at 6s kill n1;at 7s expect n1 alive at n0", "nothing: it is about no other node"},
+        {"nodes 3;at 5s pause n0;never failed n1 at n0 from 6s until 9s", "nothing: it is about no other node"},
+        {"nodes 3;at 1s expect n1 alive at n0 stays 5s;at 2s pause n0", "part: for some of"},
+        {"nodes 3;like agent;at 1s pause n0 for 1s;at 1s put n1 k v;at 1s expect values k 1 within 9s stays 2s",
+         PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_warning_names_the_real_reason(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;until decided;at 1s pause n1;never failed n1", "part: \"until decided\" ends the run"},
+        {"nodes 3;like agent;at 1s pause n1;at 2s put n1 k v", "nothing: its node is paused"},
+        {"nodes 3;like agent;at 1s replace n1;at 2s restart n1", "nothing: its nodes were replaced"},
+        {"nodes 3;like agent;for 9s;at 1s partition n2;at 2s publish n0 news 9", "the delivery of topics. n2 lacks"},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_word_out_of_its_place_is_not_its_own_correction(void **state)
+{
+    struct br_scenario *scenario;
+    struct br_scenario_error error;
+    (void)state;
+    assert_int_not_equal(
+        br_scenario_parse(&scenario, br_bytes_text("at 1s expect n1 dead within 1s within 0s"), &error), 0);
+    assert_non_null(strstr(error.text, "a second time"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -330,6 +367,9 @@ int main(void)
         cmocka_unit_test(test_answered_judges_the_query_that_was_asked_last),
         cmocka_unit_test(test_each_observer_needs_a_new_refusal),
         cmocka_unit_test(test_a_check_that_cannot_judge_says_so),
+        cmocka_unit_test(test_a_paused_node_observes_nothing),
+        cmocka_unit_test(test_a_warning_names_the_real_reason),
+        cmocka_unit_test(test_a_word_out_of_its_place_is_not_its_own_correction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,6 +23,7 @@
 enum bug {
     NO_BUG,
     CRASHES_LEAVE,       /* a member that fails is shown as left */
+    LEAVE_STICKS,        /* so is one that has left in an earlier life, and only that one */
     SILENCE_IS_CRASH,    /* an examination that finds only silence gives the cause "crashed" */
     SILENCE_IS_STALL,    /* or "stalled" */
     SILENCE_IS_RESTART,  /* or "restarted" */
@@ -68,13 +69,15 @@ enum bug {
     FORGETS_REFUSALS,    /* any comparison makes a store complete that has refused keys */
 };
 
-static bool has_had_absence, has_had_failure; /* in this run */
+static bool has_had_absence, has_had_failure, has_had_leave; /* in this run */
 
 /* ------------------------------------------------------------------ the bugs */
 
 PLANT(void, br_hosts_changed, struct bruit_engine *engine, uint32_t slot, uint32_t changes)
 {
-    bool is_wrong = planted_bug == CRASHES_LEAVE && changes == BRUIT_CHANGE_FAILED;
+    has_had_leave |= (changes & BRUIT_CHANGE_LEFT) != 0;
+    bool is_wrong = (planted_bug == CRASHES_LEAVE || (planted_bug == LEAVE_STICKS && has_had_leave)) &&
+                    changes == BRUIT_CHANGE_FAILED;
     if (planted_bug != HIDES_FAILURES || changes != BRUIT_CHANGE_FAILED)
         __real_br_hosts_changed(engine, slot, is_wrong ? BRUIT_CHANGE_LEFT : changes);
 }
@@ -342,6 +345,7 @@ struct proof {
 
 static const struct proof proofs[] = {
     {CRASHES_LEAVE, "causes", "at 12s kill n0"},
+    {LEAVE_STICKS, "causes", "at 12s leave n0\nat 20s restart n0\nat 40s pause n0 for 30s"},
     {SILENCE_IS_CRASH, "causes", "at 12s partition n0 for 30s"},
     {SILENCE_IS_STALL, "causes", "at 12s partition n0 for 30s"},
     {SILENCE_IS_RESTART, "causes", "at 12s partition n0 for 30s"},
@@ -350,6 +354,8 @@ static const struct proof proofs[] = {
     {CRASH_IS_SILENCE, "causes", "at 12s kill n0"},
     {FORGETS_RESTARTS, "accuracy", "at 12s stop n0\nat 14s restart n0"},
     {ALWAYS_IN_MAJORITY, "answers", "at 12s partition n0 for 30s"},
+    {ALWAYS_IN_MAJORITY, "minority", "for 300s\nat 12s pause n1,n2"},
+    {HAS_SHORT_WINDOW, "answers", "for 30s\nat 20s partition n0 for 2800ms"},
     {BELIEVES_HEARSAY, "revival", "at 12s pause n0 for 140s\nat 82s kill n1"},
     {HIDES_FAILURES, "restarts", "at 12s restart n0"},
     {HIDES_FAILURES, "restarts", "at 12s restart n0\nat 20s cpu n2 1us"},
@@ -428,7 +434,7 @@ static bool is_found(const struct proof *proof, enum bug bug)
         others |= (uint64_t)(strcmp(br_checks[i]->name, proof->check) != 0) << i;
     (void)snprintf(text, sizeof text, "nodes 3\nlike agent\nat 0s seed all with all\nfor 200s\n%s\n", proof->story);
     planted_bug = (int)bug;
-    has_had_absence = has_had_failure = false;
+    has_had_absence = has_had_failure = has_had_leave = false;
     br_swarm_judge_without(br_bytes(text, strlen(text)), others, &verdict);
     if (verdict.outcome == BR_OUTCOME_GOOD)
         return false;

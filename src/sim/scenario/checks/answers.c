@@ -99,7 +99,8 @@ static bool does_debt_last(const struct br_run *run, const struct debts *debts, 
         return false;
     return is_behind_cut(run, observer, subject) ||
            (!br_truth_is_exposed(run, subject) &&
-            (observer == subject || br_truth_pair(run, observer, subject)->path == BRUIT_SIM_PATH_CLEAR));
+            (observer == subject || br_truth_pair(run, observer, subject)->path == BRUIT_SIM_PATH_CLEAR ||
+             !br_truth_was_silent(run, observer, subject, 1)));
 }
 
 static void follow_faults(struct br_run *run, void *state)

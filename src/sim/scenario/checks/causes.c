@@ -35,21 +35,30 @@ enum fact {
 
 /* ------------------------------------------------------------------ what has happened */
 
-/* The state has the life of the last process of each node, and then by observer and subject bits of enum fact. */
+/*
+ * The state has two tables by observer and subject: the life that the observer knew at the last look or action, and
+ * bits of enum fact. A node's entry for itself is the life of its last process.
+ */
 static int begin(struct br_run *run, void **state)
 {
     if (run->truth == NULL)
         return 0;
-    uint32_t *lives = *state = calloc(run->capacity, sizeof *lives + run->capacity);
+    size_t pairs = (size_t)run->capacity * run->capacity;
+    uint32_t *lives = *state = calloc(pairs, sizeof *lives + 1);
     if (lives == NULL)
         return BRUIT_ENOMEM;
-    memset(lives + run->capacity, ANYTHING, (size_t)run->capacity * run->capacity);
+    memset(lives + pairs, ANYTHING, pairs);
     return 0;
+}
+
+static uint32_t *life_of(const struct br_run *run, void *state, uint32_t observer, uint32_t subject)
+{
+    return (uint32_t *)state + (size_t)observer * run->capacity + subject;
 }
 
 static uint8_t *facts_of(const struct br_run *run, void *state, uint32_t observer, uint32_t subject)
 {
-    return (uint8_t *)((uint32_t *)state + run->capacity) + (size_t)observer * run->capacity + subject;
+    return (uint8_t *)life_of(run, state, run->capacity, 0) + (size_t)observer * run->capacity + subject;
 }
 
 static uint32_t life_in_view(const struct br_run *run, uint32_t observer, uint32_t subject)
@@ -84,9 +93,9 @@ static void follow_facts(struct br_run *run, void *state)
 {
     for (uint32_t subject = 0; state != NULL && subject < run->count; subject++) {
         uint8_t present = present_facts(run, subject);
-        if (br_truth_runs(run, subject))
-            ((uint32_t *)state)[subject] = life_in_view(run, subject, subject);
         for (uint32_t observer = 0; observer < run->count; observer++) {
+            if (br_truth_runs(run, observer))
+                *life_of(run, state, observer, subject) = life_in_view(run, observer, subject);
             uint8_t *facts = facts_of(run, state, observer, subject);
             bool is_well = br_run_is_member(run, subject) && br_truth_pair(run, observer, subject)->is_witness;
             *facts = (uint8_t)((is_well ? 0 : *facts) | present);
@@ -113,7 +122,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 /* NULL if these facts can give that cause, otherwise why not. */
 static const char *refute(const struct br_run *run, enum bruit_cause cause, uint8_t facts)
 {
-    if (cause != BRUIT_CAUSE_SILENT && run->limits.watch == BRUIT_WATCH_OFF)
+    if (cause != BRUIT_CAUSE_SILENT && run->truth->window == BRUIT_NEVER)
         return "nobody watches";
     switch (cause) {
     case BRUIT_CAUSE_CRASHED: return facts & (ENDED | PROXY_DEAD) ? NULL : "its process has not ended";
@@ -123,7 +132,7 @@ static const char *refute(const struct br_run *run, enum bruit_cause cause, uint
         return facts & (CUT_OFF | ENDED | HALF_HEARD) ? NULL : "its host has accepted connections all the time";
     case BRUIT_CAUSE_SILENT:
         /* "In a program that turns stream_pings off, a process that hangs is silent too." */
-        return facts == HUNG && run->scenario->config.engine.stream_pings ? "it hangs, and all watch" : NULL;
+        return facts == HUNG && run->weakest.stream_pings ? "it hangs, and all watch" : NULL;
     case BRUIT_CAUSE_NONE: break;
     }
     return "each failure has a cause";
@@ -161,7 +170,7 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
 /* Without rounds of gossip, news travels only with probes. */
 static bool does_gossip_reach_all(const struct br_run *run)
 {
-    return run->truth->is_lossless && run->scenario->config.engine.gossip_interval > 0;
+    return run->truth->is_lossless && run->weakest.gossip_interval > 0;
 }
 
 /*
@@ -177,14 +186,18 @@ static bool must_hear_goodbye_at_once(const struct br_run *run, uint32_t observe
         if (i != observer && i != subject)
             out_of_reach += (pair->lists ? br_truth_known_since(run, observer, i) : pair->lists_since) > ended;
     }
-    return does_gossip_reach_all(run) && run->scenario->config.engine.gossip_nodes >= 2 && out_of_reach < 2;
+    return does_gossip_reach_all(run) && run->weakest.gossip_nodes >= 2 && out_of_reach < 2;
 }
 
-/* The leave of an earlier life is no excuse at a node that knows the present one, if all tell lives apart. */
-static bool knows_life_that_stays(const struct br_run *run, const uint32_t *lives, uint32_t node, uint32_t about)
+/*
+ * The leave of an earlier life is no excuse at a node that knows the present one, if all tell lives apart. It must have
+ * known it before: the news of a successor may bring the event of that leave, just ahead of the join.
+ */
+static bool knows_life_that_stays(const struct br_run *run, void *state, uint32_t node, uint32_t about)
 {
-    return !run->nodes[about].has_left && lives[about] != 0 && life_in_view(run, node, about) == lives[about] &&
-           !(present_facts(run, about) & UNWATCHED);
+    uint32_t life = *life_of(run, state, about, about);
+    return !run->nodes[about].has_left && life != 0 && *life_of(run, state, node, about) == life &&
+           life_in_view(run, node, about) == life && !(present_facts(run, about) & UNWATCHED);
 }
 
 static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)

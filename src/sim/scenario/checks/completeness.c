@@ -52,7 +52,7 @@ static void look_from_majority(struct br_run *run, uint32_t node)
 static void look(struct br_run *run, void *state)
 {
     bruit_time now = br_run_now(run), limit = br_run_detection_max(run), calm = br_run_calm_since(run);
-    const struct bruit_config *config = &run->scenario->config.engine;
+    const struct bruit_config *config = &run->weakest;
     bool detects = config->probe_interval > 0 || config->detector == BRUIT_DETECTOR_HEARTBEAT;
     (void)state;
     for (uint32_t i = 0; i < run->count && run->truth != NULL && detects; i++)

@@ -6,7 +6,7 @@
 /* "Timers that leave gossip no time for that fail healthy members." */
 static bool has_time_to_refute(const struct br_run *run)
 {
-    const struct bruit_config *config = &run->scenario->config.engine;
+    const struct bruit_config *config = &run->weakest;
     return config->detector != BRUIT_DETECTOR_SWIM ||
            (config->gossip_interval > 0 &&
             br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval) >=
@@ -16,7 +16,7 @@ static bool has_time_to_refute(const struct br_run *run)
 /* "So may a retransmit_mult of 1, with which a refutation can be sent only once." */
 bool br_truth_do_refutations_arrive(const struct br_run *run)
 {
-    return run->scenario->config.engine.retransmit_mult > 1 && has_time_to_refute(run);
+    return run->weakest.retransmit_mult > 1 && has_time_to_refute(run);
 }
 
 /*
@@ -106,7 +106,7 @@ static bool does_accusation_arrive(const struct br_run *run, uint32_t accuser, u
 /* "If the new process comes within the suspicion, the others notice no change." */
 static bruit_time quiet_restart_max(const struct br_run *run)
 {
-    const struct bruit_config *config = &run->scenario->config.engine;
+    const struct bruit_config *config = &run->weakest;
     return br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval);
 }
 

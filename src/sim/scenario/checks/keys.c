@@ -21,6 +21,9 @@
 
 #include <stdlib.h>
 
+/* The 30 s for which a new process waits for its seeds, less what a clock may gain. */
+#define SYNC_WAIT_MIN (29 * BRUIT_SECOND)
+
 /* ------------------------------------------------------------------ the ledger */
 
 static int begin(struct br_run *run, void **state)
@@ -211,6 +214,22 @@ static bool is_shown_by_neighbour(const struct br_run *run, const struct value *
 
 /* ------------------------------------------------------------------ looking */
 
+/* An agent is synced "after 30 s, with a warning, if its seeds stay silent". It may then be the source of others. */
+static bool has_any_given_up(const struct br_run *run, const struct value *value)
+{
+    for (uint32_t node = 0; node < run->count; node++) {
+        bruit_time started = run->nodes[node].started;
+        bool has_given_up = value->copies[node].is_owed_when_synced && !value->copies[node].is_owed &&
+                            has_store(run, node) && br_truth_has_lasted(run, started, SYNC_WAIT_MIN);
+        for (uint32_t other = 0; other < run->count && has_given_up; other++)
+            has_given_up = other == node || !value->copies[other].is_owed || !has_store(run, other) ||
+                           br_truth_touch_since(run, node, other) > started + BRUIT_SECOND;
+        if (has_given_up)
+            return true;
+    }
+    return false;
+}
+
 static void judge_missing(struct br_run *run, struct value *value, uint32_t node)
 {
     struct copy *copy = &value->copies[node];
@@ -218,6 +237,9 @@ static void judge_missing(struct br_run *run, struct value *value, uint32_t node
     copy->shown_since = BRUIT_NEVER;
     if (value->may_end || copy->may_hide)
         return;
+    if (copy->is_owed_when_synced && is_synced && has_any_given_up(run, value))
+        for (uint32_t other = 0; other < run->count; other++)
+            value->copies[other].is_owed_when_synced = false;
     if (copy->is_owed)
         find(run, &br_check_keys, value, node, "has lost a value");
     else if (copy->is_owed_when_synced && is_synced)

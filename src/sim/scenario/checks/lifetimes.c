@@ -7,6 +7,7 @@
  * A verdict of a minority is no failure, and a force-leave that the owner has refuted is no leave.
  */
 #include "base/time.h"
+#include "engine/engine.h"
 #include "sim/scenario/checks/values.h"
 
 #include <bruit/status.h>
@@ -220,8 +221,8 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
                 continue;
             }
             bool is_minority = run->truth->nodes[observer].standing == BR_STANDING_MINORITY;
-            bool is_asleep = run->limits.stall_guard &&
-                             br_truth_has_lasted(run, run->truth->nodes[observer].paused_since, SLEEP_MIN);
+            bool is_asleep = br_truth_has_lasted(run, run->truth->nodes[observer].paused_since, SLEEP_MIN) &&
+                             bruit_sim_engine(run->sim, observer)->core.config.stall_guard;
             bool is_gone = observer != subject && has_store(run, observer) && !pair->lists && !is_asleep &&
                            !(is_minority && pair->must_count);
             *since = is_gone ? br_time_min(*since == 0 ? BRUIT_NEVER : *since, br_run_now(run)) : BRUIT_NEVER;

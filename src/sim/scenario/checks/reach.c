@@ -110,6 +110,13 @@ static bool has_slow_neighbour(const struct br_run *run, uint32_t node)
     return false;
 }
 
+/* A proxy does that for a member that is lost, and so does the kernel of a process that hangs. */
+static bool accepts_connections(const struct br_run *run, uint32_t node, uint32_t other)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[other];
+    return truth->has_proxy || (truth->paused_since != BRUIT_NEVER && truth->side == run->truth->nodes[node].side);
+}
+
 /*
  * "A minority knows within 5 s that it is cut off, or within 6 s if there was another cut in the last 30 s." That is
  * for the default window. Probes have to fail one member after the other, also "if the others stand behind TCP proxies
@@ -122,7 +129,7 @@ static bruit_time time_to_notice(const struct br_run *run, uint32_t node, bruit_
                       br_time_since(run->nodes[node].started, truth->cut_since) >= BR_TRUTH_STEADY;
     for (uint32_t i = 0; i < run->count; i++)
         if (i == node || br_truth_pair(run, node, i)->must_count)
-            is_watched = is_watched && run->truth->nodes[i].watches && !run->truth->nodes[i].has_proxy;
+            is_watched = is_watched && run->truth->nodes[i].watches && !accepts_connections(run, node, i);
     bool is_repeated = healed_at != 0 && br_time_since(healed_at, truth->standing_since) < SOON_AFTER;
     bruit_time window = br_time_max(bruit_sim_engine(run->sim, node)->watch.window, DEFAULT_WINDOW);
     if (is_watched)
@@ -151,7 +158,7 @@ static bruit_time last_return(const struct br_run *run, uint32_t node)
 
 static void look_at_minority(struct br_run *run, void *state)
 {
-    const struct bruit_config *config = &run->scenario->config.engine;
+    const struct bruit_config *config = &run->weakest;
     bruit_time *healed_at = state;
     if (run->truth == NULL || (config->probe_interval == 0 && config->detector == BRUIT_DETECTOR_SWIM))
         return;

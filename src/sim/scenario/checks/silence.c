@@ -53,7 +53,7 @@ static bool may_be_examined(const struct br_run *run, uint32_t node)
 
 static bruit_time silence_max(const struct br_run *run, uint32_t node)
 {
-    const struct bruit_config *config = &run->scenario->config.engine;
+    const struct bruit_config *config = &run->weakest;
     if (config->detector == BRUIT_DETECTOR_HEARTBEAT)
         return config->heartbeat.interval;
     /* The suspicion of its predecessor may be about to end. */
@@ -77,7 +77,7 @@ static bruit_time silence_max(const struct br_run *run, uint32_t node)
  */
 static bruit_time cut_max(const struct br_run *run)
 {
-    const struct bruit_config *config = &run->scenario->config.engine;
+    const struct bruit_config *config = &run->weakest;
     if (run->truth->do_all_watch || config->detector == BRUIT_DETECTOR_HEARTBEAT)
         return BRUIT_NEVER;
     return run->truth->is_lossless ? config->probe_timeout / 2 : 0;

@@ -12,6 +12,8 @@
 /* The module keeps a message that came late at least this long, and a feed an hour after its last message. */
 #define STAY_MIN (10 * BRUIT_SECOND)
 #define FEED_LIFE (3600 * BRUIT_SECOND)
+/* "The numbers of more than some 500 feeds may not all arrive" */
+#define FEEDS_TOLD_MIN 450
 
 /* The clocks of members drift, and ages lack the time on the wire. */
 static bool has_lasted(const struct br_run *run, bruit_time since, bruit_time length)
@@ -19,18 +21,29 @@ static bool has_lasted(const struct br_run *run, bruit_time since, bruit_time le
     return br_run_now(run) - since + length / 8 >= length;
 }
 
-static bool were_paths_clear_since(const struct br_run *run, uint32_t node, bruit_time time)
+static bool was_path_clear_since(const struct br_run *run, uint32_t a, uint32_t b, bruit_time time)
 {
-    bool were_clear = run->truth != NULL;
-    for (uint32_t i = 0; i < run->count && were_clear; i++)
-        were_clear = i == node || br_truth_pair(run, node, i)->clear_since <= time;
-    return were_clear || run->network_well_since <= time;
+    return a == b || run->network_well_since <= time ||
+           (run->truth != NULL && br_truth_pair(run, a, b)->clear_since <= time);
+}
+
+/* Of the nodes that have had a process since then. */
+static bool has_reached_most_since(const struct br_run *run, uint32_t node, bruit_time time)
+{
+    uint32_t reached = 0, all = 0;
+    for (uint32_t i = 0; i < run->count; i++) {
+        if (run->nodes[i].stopped < time)
+            continue;
+        all++;
+        reached += was_path_clear_since(run, node, i, time);
+    }
+    return 2 * reached > all;
 }
 
 static bool was_well_since(const struct br_run *run, uint32_t node, bruit_time time)
 {
     const struct br_run_node *entry = &run->nodes[node];
-    return were_paths_clear_since(run, node, time) && entry->well_since <= time &&
+    return has_reached_most_since(run, node, time) && entry->well_since <= time &&
            entry->proxy_dead_until <= time && !entry->is_odd;
 }
 
@@ -64,8 +77,8 @@ static bool is_kept_by_neighbour(const struct br_run *run, uint32_t node, const 
         uint32_t other = bruit_sim_named(run->sim, bruit_member_name(engine, link.node));
         if (link.is_up && !link.is_watch && other != BRUIT_SIM_NOBODY && br_run_is_member(run, other) &&
             link.since + BR_TRUTH_TRAVEL_TIME <= bruit_sim_clock(run->sim, node) &&
-            was_well_since(run, other, since) && feed->at[other].passed_at[1] >= number &&
-            keeps(run, other, feed->id, number))
+            was_well_since(run, other, since) && was_path_clear_since(run, node, other, since) &&
+            feed->at[other].passed_at[1] >= number && keeps(run, other, feed->id, number))
             return true;
     }
     return false;
@@ -89,7 +102,8 @@ static const char *judge_expired(const struct br_run *run, const struct br_topic
         return "as expired, but a neighbour keeps it";
     if (feed->at[node].is_heir && last > feed->expired && last > feed->vanished && !message->is_spread)
         return "as expired: its publisher stopped in good order, and handed it to nobody";
-    bool was_cut_off = !was_well_since(run, node, since) || !was_well_since(run, feed->publisher, since);
+    bool was_cut_off = !was_well_since(run, node, since) || !was_well_since(run, feed->publisher, since) ||
+                       !was_path_clear_since(run, node, feed->publisher, since);
     bool was_stopped = run->nodes[node].started > since || !br_run_is_member(run, node);
     bool was_too_slow = keeps_too_little(run, truth, &truth->readers[node].least, message) ||
                         keeps_too_little(run, truth, &truth->readers[feed->publisher].least, message);
@@ -160,11 +174,24 @@ bool br_truth_has_lacked_memory(const struct br_run *run, uint32_t node)
     return engine != NULL && engine->core.alloc.refused > 0;
 }
 
+/* Or a stop "has left hundreds of feeds behind". The gap may come before the process has ended. */
+bool br_truth_stops_with_many_feeds(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node)
+{
+    uint32_t feeds = 0;
+    if (!run->nodes[node].has_left && !run->nodes[node].has_announced)
+        return false;
+    for (uint32_t i = 0; i < truth->count; i++)
+        feeds += truth->feeds[i].publisher == node && !truth->feeds[i].is_ended;
+    return feeds > FEEDS_TOLD_MIN;
+}
+
 const char *br_truth_judge_unknown(const struct br_run *run, const struct br_topic_truth *truth)
 {
+    if (truth->has_left_feeds_behind)
+        return NULL;
     for (uint32_t node = 0; node < run->count; node++)
         if (2 * (uint64_t)truth->readers[node].least.feeds_max + 1024 < truth->count ||
-            br_truth_has_lacked_memory(run, node))
+            br_truth_has_lacked_memory(run, node) || br_truth_stops_with_many_feeds(run, truth, node))
             return NULL;
     for (uint32_t i = 0; i < truth->count; i++) {
         bruit_time began = truth->feeds[i].messages[0].time;

@@ -59,6 +59,7 @@ struct br_topic_truth {
     uint64_t bytes;           /* of all messages */
     bruit_time healthy_since; /* all is calm, and all agree; BRUIT_NEVER: not so */
     bool has_lacked_memory;   /* a process that has ended */
+    bool has_left_feeds_behind; /* a stop, and more of them than it can tell the numbers of */
     uint32_t node_count;
     struct br_true_reader readers[];
 };
@@ -68,6 +69,9 @@ struct br_topic_truth {
 
 /* Whether the process of `node` has been refused any memory. */
 bool br_truth_has_lacked_memory(const struct br_run *run, uint32_t node);
+
+/* Whether the process of `node` has begun a stop, with more feeds than it can tell the numbers of. */
+bool br_truth_stops_with_many_feeds(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node);
 
 /* What `node` lists of a feed; all zero if it does not. */
 struct bruit_topic_feed br_truth_listed(const struct br_run *run, uint32_t node, uint64_t id);

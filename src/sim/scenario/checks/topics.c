@@ -13,6 +13,8 @@
 #include "base/bytes.h"
 #include "base/siphash.h"
 #include "base/time.h"
+#include "engine/engine.h"
+#include "sim/scenario/truth.h"
 
 #include <bruit/status.h>
 
@@ -30,12 +32,8 @@ static int begin(struct br_run *run, void **state)
     br_alloc_init(&topics->alloc, NULL, 0);
     topics->healthy_since = BRUIT_NEVER;
     topics->node_count = run->capacity;
-    for (uint32_t node = 0; node < run->capacity; node++) {
-        struct bruit_topic_options *least = &topics->readers[node].least;
-        bruit_topic_options_default(least);
-        if (run->limits.memory_max != 0 && run->limits.memory_max / 4 < least->keep_bytes)
-            least->keep_bytes = run->limits.memory_max / 4;
-    }
+    for (uint32_t node = 0; node < run->capacity; node++)
+        bruit_topic_options_default(&topics->readers[node].least);
     return 0;
 }
 
@@ -68,6 +66,9 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
                                                     .least = topics->readers[node].least};
     for (uint32_t i = 0; i < topics->count; i++)
         topics->feeds[i].at[node] = (struct br_true_progress){0};
+    size_t memory_max = bruit_sim_engine(run->sim, node)->core.config.memory_max;
+    if (memory_max != 0 && memory_max / 4 < topics->readers[node].least.keep_bytes)
+        topics->readers[node].least.keep_bytes = memory_max / 4;
 }
 
 void br_run_note_limits(struct br_run *run, uint32_t node)
@@ -220,6 +221,7 @@ static void read_all(struct br_run *run, struct br_topic_truth *topics, uint32_t
     while (bruit_topic_next(bruit_sim_engine(run->sim, node), &reader->cursor, br_bytes(NULL, 0), &m)) {
         const char *wrong = NULL;
         reader->read_at = br_run_now(run);
+        br_run_applies(run, &br_check_topics);
         if (m.gap == BRUIT_GAP_EXPIRED)
             reader->gap_at = reader->read_at;
         if (m.gap == BRUIT_GAP_OVERRUN) {
@@ -276,6 +278,7 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     read_all(run, topics, node);
     topics->has_lacked_memory |= br_truth_has_lacked_memory(run, node);
     bool is_orderly = run->nodes[node].has_ended_in_order && !topics->readers[node].has_owned_up;
+    topics->has_left_feeds_behind |= !is_orderly && br_truth_stops_with_many_feeds(run, topics, node);
     for (uint32_t i = 0; i < topics->count; i++) {
         struct br_true_feed *feed = &topics->feeds[i];
         if (feed->publisher != node || feed->is_ended) {
@@ -349,6 +352,46 @@ static void note_progress(struct br_run *run, struct br_topic_truth *topics)
     }
 }
 
+/* A host without a process takes no part in the delivery, so a fault of it or of its paths excuses nothing. */
+static bruit_time calm_since(const struct br_run *run)
+{
+    bruit_time since = run->truth == NULL ? BRUIT_NEVER : 0;
+    for (uint32_t a = 0; a < run->count && since != BRUIT_NEVER; a++) {
+        if (!br_truth_runs(run, a))
+            continue;
+        since = br_time_max(since, br_time_max(run->nodes[a].well_since, run->nodes[a].proxy_dead_until));
+        for (uint32_t b = 0; b < a; b++)
+            if (br_truth_runs(run, b))
+                since = br_time_max(since, br_truth_pair(run, a, b)->clear_since);
+    }
+    return br_time_min(since, br_run_calm_since(run));
+}
+
+static bool is_owed_messages(const struct br_run *run, uint32_t node)
+{
+    return br_run_is_member(run, node) && !run->nodes[node].is_odd &&
+           br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
+}
+
+uint32_t br_run_unserved_reader(const struct br_run *run)
+{
+    const struct br_topic_truth *topics = run->check_state[br_check_id_topics];
+    for (uint32_t i = 0; topics != NULL && i < topics->count; i++) {
+        const struct br_true_feed *feed = &topics->feeds[i];
+        uint32_t held = 0;
+        for (uint32_t node = 0; node < run->count; node++)
+            if (br_run_is_member(run, node) && feed->at[node].passed > held)
+                held = feed->at[node].passed;
+        for (uint32_t node = 0; node < run->count; node++) {
+            uint32_t owed = feed->at[node].is_heir && feed->count > feed->vanished ? feed->count : held;
+            if (is_owed_messages(run, node) && owed > feed->at[node].passed &&
+                owed > br_truth_listed(run, node, feed->id).head && !is_excused(&topics->readers[node], feed, owed))
+                return node;
+        }
+    }
+    return BRUIT_SIM_NOBODY;
+}
+
 static void look(struct br_run *run, void *state)
 {
     struct br_topic_truth *topics = state;
@@ -356,21 +399,23 @@ static void look(struct br_run *run, void *state)
     if (topics == NULL)
         return;
     note_progress(run, topics);
-    if (topics->count > 0)
-        br_run_applies(run, &br_check_topics);
-    if (br_run_calm_since(run) == BRUIT_NEVER || !br_run_agrees(run))
+    bruit_time calm = calm_since(run);
+    if (calm == BRUIT_NEVER || !br_run_agrees(run))
         topics->healthy_since = BRUIT_NEVER;
     else if (topics->healthy_since == BRUIT_NEVER)
         topics->healthy_since = now;
-    bruit_time since = br_time_max(topics->healthy_since, br_run_still_since(run));
-    if (now / BRUIT_SECOND % 5 != 0 || since == BRUIT_NEVER || since + BR_TRUTH_REPAIR_TIME > now)
+    bruit_time since = br_time_max(topics->healthy_since, br_time_max(calm, run->changed));
+    if (topics->count == 0 || run->is_forgeable || !br_truth_has_lasted(run, since, BR_TRUTH_REPAIR_TIME))
+        return;
+    if (br_truth_has_lasted(run, topics->feeds[0].messages[0].time, BR_TRUTH_REPAIR_TIME))
+        br_run_applies(run, &br_check_topics);
+    if (now / BRUIT_SECOND % 5 != 0)
         return;
     for (uint32_t node = 0; node < run->count; node++) {
         /* A slow program may still be working through its verdicts. */
         bool is_busy =
             run->nodes[node].judge != NULL && topics->readers[node].read_at + BR_TRUTH_REPAIR_TIME > now;
-        if (!br_run_is_member(run, node) || run->nodes[node].is_odd || is_busy || run->is_forgeable ||
-            br_scenario_release(run->scenario, node) != BR_RELEASE_CURRENT)
+        if (!is_owed_messages(run, node) || is_busy)
             continue;
         for (uint32_t i = 0; i < topics->count; i++) {
             expect_held(run, topics, &topics->feeds[i], node);
