@@ -341,12 +341,16 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags)
     br_kv_absent_enter_phase(kv, owner, OWNER_RETURNED);
 }
 
-/* A host that stalls often must still forget, so the long phase goes on. */
-void br_kv_owners_on_stall(struct br_kv *kv)
+/* A stall counts in no phase. The long one goes on where it was, because a host that stalls often must still forget. */
+void br_kv_owners_on_stall(struct br_kv *kv, bruit_time gap)
 {
-    for (uint32_t i = 0; i < kv->owners.count; i++)
-        if (kv->owners.absent[i].phase != OWNER_ENDED)
-            br_kv_absent_count_from(kv, &kv->owners.absent[i], 0);
+    for (uint32_t i = 0; i < kv->owners.count; i++) {
+        struct br_kv_absent_owner *owner = &kv->owners.absent[i];
+        if (owner->phase == OWNER_ENDED)
+            owner->since = br_time_min(br_time_add(owner->since, gap), br_kv_now(kv));
+        else
+            br_kv_absent_count_from(kv, owner, 0);
+    }
 }
 
 void br_kv_owners_start(struct br_kv *kv)
