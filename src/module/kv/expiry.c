@@ -88,10 +88,12 @@ static void remove_in_turn(struct br_kv *kv, uint32_t sibling, bruit_time since,
 static void remove_leftover(struct br_kv *kv, uint32_t sibling)
 {
     bruit_time wait = br_kv_lives_wait_to_delete(kv);
-    if (wait != 0)
-        set_alarm(kv, sibling, br_time_add(br_kv_now(kv), wait));
-    else
+    if (wait == 0) {
         br_kv_expiry_remove(kv, sibling);
+        return;
+    }
+    set_alarm(kv, sibling, br_time_add(br_kv_now(kv), wait));
+    kv->lives.hides_until = br_time_add(br_kv_now(kv), wait + BRUIT_SECOND); /* the alarm may ring late */
 }
 
 /* The owner may have come back since the alarm was set. */

@@ -17,6 +17,7 @@ struct br_kv_lives {
     bruit_time doubted_since; /* a rival could have won our name since then; or BRUIT_NEVER */
     bruit_time sure_at;       /* the name is known to be ours from then on */
     bruit_time reviewed_at;   /* when these two were last brought up to date */
+    bruit_time hides_until;   /* an ended value of ours waits for its removal, unless this has passed */
     bool is_continued;    /* this process keeps all values of the one that wrote the disk */
     bool is_unused;       /* the disk still has the record "r" of that one */
     bool is_restarting;   /* the next one is to keep ours */

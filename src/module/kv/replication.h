@@ -57,6 +57,7 @@ enum {
     BR_KV_IN_DOUBT = 16,    /* only in the answer to a ping: it knows of a store that it could not compare with */
     BR_KV_LOST_SOURCE = 32, /* and that store belongs to a member that has failed */
     BR_KV_ACCEPTS = 64,     /* only there too: it is incomplete, but serves, and has no obstacle */
+    /* The answer to a ping lacks BR_KV_LAST while the sender has yet to remove values of its earlier lives. */
 
     /* In the question BR_KV_DIGEST: the sender stops. If the receiver does too, its answer lacks BR_KV_LAST. */
     BR_KV_STOPPING = 2,
