@@ -198,7 +198,7 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
  * had announced a restart, and after a while if it failed otherwise. That holds in a minority too, or the last of two
  * could never take its partner back. A readmitted name need not wait either: we may still list its old host.
  */
-static bool may_move(const struct bruit_engine *engine, uint32_t slot)
+bool br_claim_may_move(const struct bruit_engine *engine, uint32_t slot)
 {
     const struct br_core *core = &engine->core;
     if (core->view.state[slot] != BRUIT_DEAD)
@@ -344,7 +344,7 @@ static int alive_about_known(struct bruit_engine *engine, uint32_t slot, const s
 {
     const struct br_core *core = &engine->core;
     bool moves = !br_fragment_same_address(br_core_fragment(core, slot), alive);
-    if (BR_UNLIKELY(moves) && (is_self(engine, slot) || !may_move(engine, slot))) {
+    if (BR_UNLIKELY(moves) && (is_self(engine, slot) || !br_claim_may_move(engine, slot))) {
         if (is_welcome(engine, alive) && !(is_self(engine, slot) && core->leaving) &&
             !is_vetoed(engine, alive))
             br_claim_conflict(engine, slot, alive);

@@ -355,6 +355,8 @@ void br_claim_own_capabilities(struct bruit_engine *engine, uint32_t slot, uint8
 
 /* The checks of an alive, for heartbeats: form, versions and address. False: it was counted and must not be used. */
 bool br_claim_is_fit(struct bruit_engine *engine, struct br_alive *alive);
+/* May the name of this member pass to another address? */
+bool br_claim_may_move(const struct bruit_engine *engine, uint32_t slot);
 /* Somebody at another address claims the name of this member: tells modules and program. */
 void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
 /*
@@ -366,7 +368,7 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 /* ---- hearsay.c ---- */
 
 /*
- * Another member tells of one that is not in the view. Returns true if we know of its end, so that the alive must be
+ * Another member tells of one that is not live in the view. Returns true if we know of its end, so the alive must be
  * ignored. It may correct the alive as br_claim_alive() does. `partner` is the teller's address if we have begun a
  * sync with it, and otherwise NULL.
  */

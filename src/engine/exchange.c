@@ -224,7 +224,8 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         entry.alive.more = life.more;
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
         bool is_added = known == 0 && is_worth_adding(engine, &reader.header, &entry);
-        if (known == 0 && (is_added || entry.state == BR_ENTRY_ALIVE) &&
+        bool is_live = known != 0 && br_view_is_live(&engine->core.view, known);
+        if (!is_live && (is_added || entry.state == BR_ENTRY_ALIVE) &&
             !is_senders_entry(&reader.header, index, &entry, peer) &&
             br_hearsay_is_stale(engine, &entry.alive, is_our_sync ? peer : NULL))
             continue;

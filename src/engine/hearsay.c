@@ -7,6 +7,9 @@
  * suspicion that it has to refute: its next incarnation is news to everybody. If a sync still brings the old alive, our
  * line to the member may be broken. The partner of the sync then gets the suspicion too, and passes it on.
  *
+ * The same holds while the view still has the member, if the alive names another address. A name may move with any
+ * incarnation, so the view alone would take the address before the last move for a new one.
+ *
  * The announcement of a restart is an alive with a new incarnation too. If only a paused member got it, it arrives
  * after the verdict. It is the last word of a process, and no sign that one runs.
  */
@@ -27,6 +30,15 @@ static bool recall_former(const struct bruit_engine *engine, struct bruit_bytes 
 {
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].recall != NULL && engine->hosts[i].recall(engine->hosts[i].state, name, out))
+            return true;
+    return false;
+}
+
+/* An engine without such a module does as memberlist does. */
+static bool has_memory(const struct bruit_engine *engine)
+{
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].recall != NULL)
             return true;
     return false;
 }
@@ -86,12 +98,24 @@ void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct b
         br_life_end(engine, slot);
 }
 
+/* At the address that the view has, the table of transitions decides. A name that may not move is a conflict. */
+static bool find_former(const struct bruit_engine *engine, const struct br_alive *alive, struct br_former *out)
+{
+    const struct br_core *core = &engine->core;
+    uint32_t slot = br_view_find_text(&core->view, alive->node);
+    if (slot == 0)
+        return recall_former(engine, alive->node, out);
+    BR_ASSERT(!br_view_is_live(&core->view, slot));
+    *out = (struct br_former){core->view.incarnation[slot], br_process_number(core, slot)};
+    return slot != core->self && !br_fragment_same_address(br_core_fragment(core, slot), alive) &&
+           has_memory(engine) && br_claim_may_move(engine, slot);
+}
+
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner)
 {
     struct br_former former;
     struct bruit_addr addr;
-    BR_ASSERT_SLOW(br_view_find_text(&engine->core.view, alive->node) == 0);
-    if (!recall_former(engine, alive->node, &former))
+    if (!find_former(engine, alive, &former))
         return false;
     if (alive->incarnation > former.incarnation && br_process_is_last_word(former.life, br_alive_life(alive)))
         former.incarnation = alive->incarnation;
