@@ -265,6 +265,34 @@ static void test_members_that_start_during_a_restart_share_its_grace(void **stat
 }
 
 /* A service of n0 may have a check that is an alias of n1. */
+/* The hold keeps the old record in the store, where it would otherwise be for a moment only. */
+static void test_an_ended_instance_does_not_pass_at_a_member_that_has_missed_its_end(void **state)
+{
+    (void)state;
+    put(1, "a", PASSING);
+    world_run(w, S);
+    crash(1);
+    world_run(w, 60 * S);
+    uint32_t newcomer = world_add(w);
+    start_through(newcomer, 0);
+    assert_false(passes_at(newcomer));
+    restart(1);
+    assert_false(passes_at(newcomer));
+    put(1, "a", PASSING);
+    world_run(w, S);
+    assert_true(passes_at(newcomer));
+}
+
+static void test_a_restart_that_is_quicker_than_a_verdict_takes_no_service_out(void **state)
+{
+    (void)state;
+    put(1, "a", PASSING);
+    world_run(w, S);
+    world_kill(w, 1);
+    restart(1);
+    assert_true(passes_at(0) && passes_at(2) && passes_at(3));
+}
+
 static void test_a_member_without_services_has_a_grace_too(void **state)
 {
     (void)state;
@@ -557,6 +585,8 @@ int main(void)
         TEST(test_the_checks_of_a_member_count_for_its_services_alone),
         TEST(test_services_of_a_crashed_member_keep_their_state_for_the_grace),
         TEST(test_members_that_start_during_a_restart_share_its_grace),
+        TEST(test_an_ended_instance_does_not_pass_at_a_member_that_has_missed_its_end),
+        TEST(test_a_restart_that_is_quicker_than_a_verdict_takes_no_service_out),
         TEST(test_a_member_without_services_has_a_grace_too),
         TEST(test_a_hold_keeps_the_records_of_the_earlier_life_until_it_ends),
         TEST(test_a_tied_service_says_why_it_is_critical),

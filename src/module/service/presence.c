@@ -7,6 +7,7 @@
  *     (none)      GRACE       it has crashed or announced a restart, so its host runs: the services keep their state
  *     (none)      GRACE       a sync says so of a member whose failure we have not seen (grace.c); also from UNKNOWN
  *     (none)      DOWN        any other failure, or a leave
+ *     (none)      RENEWING    it joins a synced store that has records of an earlier life; also from UNKNOWN
  *     (none)      UNKNOWN     a sweep finds records of a member that we have never known
  *     GRACE       DOWN        the grace is over; to (none) if it has no records
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
@@ -197,9 +198,13 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     bool was_critical = absence != NULL && absence->phase != BR_ABSENCE_RETURNED;
     bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED ||
                       (member->state == BRUIT_DEAD && br_host_is_restarting(services->host, member->node));
-    /* The records of its successor may be here already, and would pass for old ones. */
-    if (member->cause == BRUIT_CAUSE_RESTARTED && !was_critical)
+    /* Its successor joins in this same input. The records of that may be here already, so no stamp marks old ones. */
+    if (member->cause == BRUIT_CAUSE_RESTARTED && !was_critical) {
+        if (absence == NULL && has_records(services, member->name) &&
+            (absence = add_absence(services, member->name, index)) != NULL)
+            enter_phase(services, absence, BR_ABSENCE_GRACE, grace_of(services));
         return;
+    }
     /* The check of any service may be an alias of this member. A cluster without services needs no grace. */
     bool needs_grace = is_host_up && may_have_records(services, br_bytes(NULL, 0));
     if (absence == NULL && (needs_grace || has_records(services, member->name)))
@@ -255,9 +260,42 @@ static void await_fresh_records(struct br_services *services, struct br_absence 
     services->stale_since = br_time_min(services->stale_since, bruit_host_now(services->host));
 }
 
+/* The life that one of the member's records names, if another is known to have replaced it; or 0. */
+static uint32_t replaced_life(const struct br_services *services, const struct bruit_member *member)
+{
+    struct br_service_key key;
+    key.size = 0;
+    while (br_service_key_next(services, member->name, &key)) {
+        uint32_t named = br_service_decode_life(br_service_record(services, br_service_key_bytes(&key)));
+        if (bruit_member_succession(bruit_host_engine(services->host), member->node, named) == BRUIT_PROCESS_REPLACED)
+            return named;
+    }
+    return 0;
+}
+
+/*
+ * The absence of a member that joins, or NULL. If we have not seen it go, its records tell which life has ended. They
+ * have not passed until now, so nothing drops out. A store that is not synced may only lack the newer records.
+ */
+static struct br_absence *absence_at_return(struct br_services *services, const struct bruit_member *member)
+{
+    uint32_t index;
+    struct br_absence *absence = find_absence(services, member->name, &index);
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    if (absence != NULL && (absence->phase < BR_ABSENCE_DOWN ||
+                            bruit_member_succession(engine, member->node, absence->life) != BRUIT_PROCESS_UNNUMBERED))
+        return absence;
+    uint32_t life = bruit_kv_is_synced(engine) ? replaced_life(services, member) : 0;
+    if (life == 0 || (absence == NULL && (absence = add_absence(services, member->name, index)) == NULL))
+        return absence;
+    absence->phase = BR_ABSENCE_DOWN;
+    absence->life = life;
+    return absence;
+}
+
 static void on_member_back(struct br_services *services, const struct bruit_member *member)
 {
-    struct br_absence *absence = find_absence(services, member->name, NULL);
+    struct br_absence *absence = absence_at_return(services, member);
     if (absence == NULL)
         return;
     if (is_life_unknown(services, absence, member->node))
