@@ -143,6 +143,26 @@ const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes te
     return is_signed ? NULL : "OpenSSL cannot sign with this key";
 }
 
+/* Do signatures lead from the first certificate up to `key`? The list may have any order, and foreign certificates. */
+static bool is_below_key(const struct br_ssl *ssl, const void *list, void *key)
+{
+    int count = ssl->OPENSSL_sk_num(list);
+    unsigned reached = 1;
+    BR_ASSERT(count >= 1 && count <= BR_SSL_CHAIN_MAX);
+    for (int round = 0; round < count; round++)
+        for (int i = 0; i < count; i++) {
+            void *certificate = ssl->OPENSSL_sk_value(list, i);
+            if (!(reached >> i & 1))
+                continue;
+            if (ssl->X509_verify(certificate, key) == 1)
+                return true;
+            for (int k = 1; k < count; k++)
+                if (ssl->X509_verify(certificate, ssl->X509_get0_pubkey(ssl->OPENSSL_sk_value(list, k))) == 1)
+                    reached |= 1u << k;
+        }
+    return false;
+}
+
 const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem, struct bruit_tls_identity *out)
 {
     const struct br_ssl *ssl = &signer->ssl;
@@ -157,8 +177,7 @@ const char *br_signer_identify(struct br_signer *signer, struct bruit_bytes pem,
     else if (br_ssl_has_second_leaf(ssl, list))
         wrong = "it has several members' certificates: repeat the command for each, in a file of its own";
     *out = br_ssl_describe(ssl, &signer->member);
-    for (int i = 0; wrong == NULL && signer->key != NULL && i < ssl->OPENSSL_sk_num(list); i++)
-        signer->has_issued_member |= ssl->X509_verify(ssl->OPENSSL_sk_value(list, i), signer->key) == 1;
+    signer->has_issued_member = wrong == NULL && signer->key != NULL && is_below_key(ssl, list, signer->key);
     ssl->OPENSSL_sk_pop_free(list, ssl->X509_free);
     ssl->ERR_clear_error();
     return wrong;

@@ -21,7 +21,7 @@ def test_the_keys_of_a_name_are_found_in_any_capitals(lab: Any) -> None:
 def test_a_revocation_tells_of_earlier_certificates_and_of_seeds(lab: Any) -> None:
     root = Pair(lab)
     alpha, _, _ = trusting_cluster(lab, root, 3)
-    text = alpha.says(0, "that has a second name admits it", "revoke", "-signer=" + root.certificate, "gamma")
+    text = alpha.says(0, "with two names, it can return", "revoke", "-signer=" + root.certificate, "gamma")
     assert "Take the host out of all members' seeds" in text, text
 
 
@@ -34,7 +34,7 @@ def test_the_file_of_another_member_is_not_taken_for_a_shared_key(lab: Any) -> N
     await_cluster([alpha, *peers])
     words = ("revoke", "-signer=" + root.certificate, "-cert=" + shared.certificate)
     text = alpha.says(2, "repeat this with the right one", *words, "gamma")
-    assert "repeat this with -shared" not in text and "admits it under any other name" in text, text
+    assert "repeat this with -shared" not in text and "another certificate, it can return" in text, text
     alpha.says(2, "repeat this with -shared", *words, "delta")
     alpha.revoke(root, "-shared", "delta")
     becomes(lambda: alpha.members()["beta"].status, "left")

@@ -5,7 +5,7 @@ from typing import Any
 
 from certificates import openssl
 from harness import becomes, discovery, same, write_file
-from trust import Pair, Peer, await_cluster, replace, trusting_cluster
+from trust import Pair, Peer, await_cluster, replace, text_of, trusting_cluster
 
 
 def states(peer: Peer) -> list[str]:
@@ -197,6 +197,8 @@ def test_a_name_is_not_called_free_for_a_certificate_that_stays_out(lab: Any) ->
     for wrong, why in ((older, "valid from 2020-01-02 00:00:00 UTC or later"), (expired, "has expired"),
                        (foreign.issue("beta"), "not from the authority")):
         assert why in alpha.revoke(root, "-readmit", "-cert=" + wrong.certificate, "beta").get("error", ""), why
+    mixed = write_file(lab, "mixed.pem", text_of(foreign.issue("beta").certificate) + text_of(root.certificate))
+    assert "not from the authority" in alpha.revoke(root, "-readmit", "-cert=" + mixed, "beta").get("error", "")
     admin = Pair(lab, root, "URI:urn:bruit:admin")
     alpha.says(2, "cannot tell whether", "revoke", "-signer=" + admin.certificate, "-readmit",
                "-cert=" + foreign.issue("beta").certificate, "beta")

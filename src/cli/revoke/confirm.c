@@ -284,9 +284,9 @@ static bool tell_about_keys(const struct outcome *outcome)
                               "  Repeat this to ban those too.");
     /* No member can know what it has forgotten, and no repeat would end this warning. So it changes no exit code. */
     if (job->crl.size == 0 && job->keys.size + job->spared.size > 0)
-        br_cli_line(job->cli, "An earlier certificate of the host %s.\n"
+        br_cli_line(job->cli, "If the host has had another certificate%s, it can return under another name.\n"
                               "  Members forget keys, so revoke each such one that has not expired with -cert too.",
-                    is_open ? "admits it under any other name" : "that has a second name admits it under that");
+                    is_open ? "" : " with two names");
     if (job->crl.size > 0 || job->keys.size + job->spared.size > 0)
         return spared != NULL || unbanned != NULL || has_more;
     if (br_members_find(&outcome->after.members, br_bytes_string(job->name), NULL) == NULL) {

@@ -438,7 +438,8 @@ void br_revoke_tell_freed_keys(const struct br_revoke *job)
             is_banned |= !is_being_lifted(job, notes.items[i]) && bans_key(notes.items[i], keys.data + at);
         if (is_banned)
             continue;
-        br_cli_line(job->cli, "This frees the key %s. If it was stolen, revoke its certificate with -cert now.",
+        br_cli_line(job->cli, "This frees the key %s, unless a CRL lists its certificate. If it was stolen, revoke "
+                              "that with -cert now.",
                     BR_MARK_TEXT(keys.data + at));
         br_json_string(&job->cli->json, NULL, BR_MARK_TEXT(keys.data + at));
     }
