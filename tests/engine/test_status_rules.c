@@ -252,6 +252,19 @@ static void test_a_live_member_is_told_of_its_leave_every_ten_seconds_until_it_r
     }
 }
 
+/* The intent may be of an earlier life, and its gossip is over. */
+static void test_a_member_that_joins_after_a_leave_of_its_name_is_told_at_once(void **state)
+{
+    (void)state;
+    begin("");
+    assert_true(say_intent(LEAVE, "p", 10));
+    (void)hear_reminder(20 * S);
+    peer_alive(peer, 1);
+    assert_int_equal(peer_send(peer), 0);
+    assert_int_equal(find("p").status, BRUIT_STATUS_LEAVING);
+    assert_int_equal(hear_reminder(1), 10);
+}
+
 /* ---- intents ---- */
 
 static void test_only_a_newer_intent_is_passed_on(void **state)
@@ -713,6 +726,7 @@ int main(void)
         TEST(test_a_failed_member_is_called_every_30_seconds_if_we_are_alone),
         TEST(test_a_leaving_member_is_pruned_after_six_seconds_unless_it_refutes),
         TEST(test_a_live_member_is_told_of_its_leave_every_ten_seconds_until_it_refutes),
+        TEST(test_a_member_that_joins_after_a_leave_of_its_name_is_told_at_once),
         TEST(test_only_a_newer_intent_is_passed_on),
         TEST(test_a_leave_of_ours_is_refuted_unless_it_is_old),
         TEST(test_a_kept_intent_lasts_five_minutes_from_its_renewal_and_its_place_is_used_again),

@@ -383,7 +383,8 @@ static int tell_outcome(const struct outcome *outcome)
                 confirmed + count_members(outcome, is_unconfirmed) + count_members(outcome, has_void_note));
     br_json_uint(&cli->json, "confirmed", confirmed);
     bool is_incomplete = list_members(outcome, is_unconfirmed, "unconfirmed", "Not confirmed: ",
-                                      "\n  They learn it from any member that knows, if they trust its signer.\n"
+                                      "\n  They learn it from any member that knows, if they trust its signer and their\n"
+                                      "  certificate is valid.\n"
                                       "  \"bruit doctor\" says why they have not.") > 0;
     is_incomplete |= list_members(outcome, has_void_note, "not_in_force", "Not in force on: ",
                                   "\n  They have the note, but another tls_name, or a note that overrules it.\n"

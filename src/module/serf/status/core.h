@@ -168,6 +168,8 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
 
 /* ---- unrefuted.c ---- */
 
+/* A member has joined after a leave intent of its name, which may be that of an earlier life. */
+void br_unrefuted_member_joined(struct br_status *s, uint32_t entry);
 /* A member has begun to leave. */
 void br_unrefuted_review_later(struct br_status *s);
 /* At `remind_at`. */

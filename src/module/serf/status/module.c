@@ -213,8 +213,10 @@ static void apply_recent_intent(struct br_status *s, uint32_t entry)
         return;
     s->roll.entries[entry].status_time = intent->time;
     s->roll.entries[entry].is_time_synced = !intent->is_leave; /* a kept join may come from a sync */
-    if (intent->is_leave)
+    if (intent->is_leave) {
         br_status_set_leaving(s, entry);
+        br_unrefuted_member_joined(s, entry);
+    }
 }
 
 /* Stale gossip revives the life that has left. Another life is a new process, which has not left. */

@@ -11,13 +11,23 @@
 #include "base/time.h"
 #include "module/serf/status/core.h"
 
-static void tell_of_its_leave(struct br_status *s, const struct bruit_member *member)
+/* Only a time above that of its last join is refuted. This is no new intent, so the clock stays. */
+static void tell_of_its_leave(struct br_status *s, const struct bruit_member *member, uint64_t time)
 {
     uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
     BR_ASSERT(!member->is_self);
-    /* Only a time above that of its last join is refuted. This is no new intent, so the clock stays. */
-    struct bruit_bytes message = br_status_encode_leave(buffer, s->clock.time, member->name, false);
+    struct bruit_bytes message = br_status_encode_leave(buffer, time, member->name, false);
     (void)bruit_host_send(s->host, &member->addr, message); /* there is a next time */
+}
+
+/* It may really be leaving, so the intent keeps its time. */
+void br_unrefuted_member_joined(struct br_status *s, uint32_t entry)
+{
+    const struct br_roll_entry *e = &s->roll.entries[entry];
+    struct bruit_member member;
+    BR_ASSERT(e->status == BRUIT_STATUS_LEAVING);
+    if (bruit_member_get(s->roll.engine, e->node, &member) == 0 && !member.is_self)
+        tell_of_its_leave(s, &member, e->status_time);
 }
 
 void br_unrefuted_review_later(struct br_status *s)
@@ -36,7 +46,7 @@ void br_unrefuted_review(struct br_status *s)
         if (member.is_self || (e == NULL ? s->is_behind : e->status != BRUIT_STATUS_LEAVING))
             continue;
         if (e == NULL || br_time_since(e->leave_time, bruit_host_now(s->host)) >= br_status_leave_duration(s))
-            tell_of_its_leave(s, &member);
+            tell_of_its_leave(s, &member, s->clock.time);
         br_unrefuted_review_later(s);
     }
 }
@@ -48,6 +58,6 @@ void br_unrefuted_member_answered(struct br_status *s, bruit_node node)
     BR_ASSERT(br_roll_of_node(&s->roll, node) == BR_ROLL_NONE);
     if (s->is_behind || bruit_member_get(s->roll.engine, node, &member) != 0 || member.state > BRUIT_SUSPECT)
         return;
-    tell_of_its_leave(s, &member);
+    tell_of_its_leave(s, &member, s->clock.time);
     br_status_add_member(s, node);
 }
