@@ -169,13 +169,18 @@ bool br_ssl_load(struct br_ssl *ssl);
     "TLS needs OpenSSL's libssl, version 3 or 4, which was not found (on Debian: apt-get install libssl3)"
 #endif
 
+/* ---- pem.c ---- */
+
+size_t br_ssl_count_in_pem(struct bruit_bytes pem, const char *text);
+bool br_ssl_has_whole_blocks(struct bruit_bytes pem);
+/* Returns NULL, or a sentence about a block that OpenSSL skips in silence, so that an operator would rely on it. */
+const char *br_ssl_find_skipped_blocks(struct bruit_bytes pem);
+
 /* ---- x509.c ---- */
 
 /* A BIO that borrows `pem`, or NULL; and a stack of its certificates, or NULL if damaged. The caller frees them. */
 void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem);
 void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem);
-size_t br_ssl_count_in_pem(struct bruit_bytes pem, const char *text);
-bool br_ssl_has_whole_blocks(struct bruit_bytes pem);
 /* Does a stack have two certificates that are no authority's? Only the first would count. */
 bool br_ssl_has_second_leaf(const struct br_ssl *ssl, const void *chain);
 bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out);

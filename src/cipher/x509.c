@@ -296,20 +296,6 @@ void *br_ssl_open_pem(const struct br_ssl *ssl, struct bruit_bytes pem)
     return pem.size == 0 || pem.size > INT_MAX ? NULL : ssl->BIO_new_mem_buf(pem.data, (int)pem.size);
 }
 
-size_t br_ssl_count_in_pem(struct bruit_bytes pem, const char *text)
-{
-    size_t count = 0, size = strlen(text);
-    for (size_t at = 0; at + size <= pem.size; at++)
-        count += memcmp(pem.data + at, text, size) == 0;
-    return count;
-}
-
-/* OpenSSL takes a block whose first line is damaged for a comment. */
-bool br_ssl_has_whole_blocks(struct bruit_bytes pem)
-{
-    return br_ssl_count_in_pem(pem, "-----B") == br_ssl_count_in_pem(pem, "-----E");
-}
-
 bool br_ssl_has_second_leaf(const struct br_ssl *ssl, const void *chain)
 {
     int leaves = 0;
@@ -350,35 +336,6 @@ static bool set_up_context(struct br_ssl *ssl, void *context)
     return ssl->SSL_CTX_ctrl(context, CTRL_OLDEST, TLS_1_3, NULL) == 1 &&
            ssl->SSL_CTX_ctrl(context, CTRL_GROUPS, 0, groups) == 1 && ssl->SSL_CTX_set_num_tickets(context, 0) == 1 &&
            ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
-}
-
-/* A block that is commented out does not count: its writer knows that it is not in force. */
-static bool has_indented_block(struct bruit_bytes pem)
-{
-    static const char begin[] = "-----BEGIN CERTIFICATE";
-    for (size_t at = 0, line = 0; at + strlen(begin) <= pem.size; at++) {
-        if (pem.data[at] == '\n')
-            line = at + 1;
-        else if (at > line && (pem.data[line] == ' ' || pem.data[line] == '\t') &&
-                 memcmp(pem.data + at, begin, strlen(begin)) == 0)
-            return true;
-    }
-    return false;
-}
-
-/* OpenSSL skips these PEM blocks without an error, so an operator would think that they are in force. */
-static const char *find_skipped_blocks(struct bruit_bytes pem)
-{
-    if (br_ssl_count_in_pem(pem, " CRL-----") > 0)
-        return "a file of certificates has a CRL, which bans nobody there: take it out, and use \"bruit revoke -crl\"";
-    if (br_ssl_count_in_pem(pem, "TRUSTED CERTIFICATE-----") + br_ssl_count_in_pem(pem, "PKCS7-----") > 0)
-        return "a file of certificates has a TRUSTED CERTIFICATE or PKCS7: convert that to plain certificates";
-    if (has_indented_block(pem))
-        return "a file of certificates has an indented one, which would be skipped: take the blanks out";
-    /* A long sequence of DER begins so, and no text in UTF-8 has these bytes. */
-    if (br_ssl_count_in_pem(pem, "\x30\x82") + br_ssl_count_in_pem(pem, "\x30\x81") > 0)
-        return "a file of certificates has one in DER: convert that to PEM";
-    return NULL;
 }
 
 /* An authority is its key. While its certificate is being extended, the file may have both. */
@@ -436,10 +393,10 @@ int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struc
     void *key = bio == NULL ? NULL : ssl->PEM_read_bio_PrivateKey(bio, NULL, refuse_password, NULL);
     *out = (struct br_ssl_files){.context = ssl->SSL_CTX_new(ssl->TLS_method()),
                                  .roots = br_ssl_read_certificates(ssl, pem->authorities)};
-    *why = out->context != NULL && set_up_context(ssl, out->context) ? find_skipped_blocks(pem->authorities)
+    *why = out->context != NULL && set_up_context(ssl, out->context) ? br_ssl_find_skipped_blocks(pem->authorities)
                                                                      : "this OpenSSL cannot set up TLS 1.3";
     if (*why == NULL)
-        *why = find_skipped_blocks(pem->certificate);
+        *why = br_ssl_find_skipped_blocks(pem->certificate);
     if (*why == NULL)
         *why = trust_authorities(ssl, out);
     if (*why == NULL)
