@@ -55,6 +55,8 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(int, X509_verify, (void *, void *))                                                          \
     X(int, X509_pubkey_digest, (const void *, const void *, uint8_t *, unsigned *))                \
     X(void *, X509_get0_pubkey, (const void *))                                                    \
+    X(void *, X509_get0_pubkey_bitstr, (const void *))                                             \
+    X(size_t, EVP_PKEY_get1_encoded_public_key, (void *, uint8_t **))                              \
     X(const void *, X509_get0_serialNumber, (const void *))                                        \
     X(const void *, X509_get0_notAfter, (const void *))                                            \
     X(const void *, X509_get0_notBefore, (const void *))                                           \

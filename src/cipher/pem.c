@@ -38,6 +38,8 @@ const char *br_ssl_find_skipped_blocks(struct bruit_bytes pem)
         return "a file of certificates has a TRUSTED CERTIFICATE or PKCS7: convert that to plain certificates";
     if (has_indented_block(pem))
         return "a file of certificates has an indented one, which would be skipped: take the blanks out";
+    if (br_ssl_count_in_pem(pem, "\n\xef\xbb\xbf") > 0)
+        return "a file of certificates has a byte order mark in its middle, which can hide one: take that out";
     /* A long sequence of DER begins so, and no text in UTF-8 has these bytes. */
     if (br_ssl_count_in_pem(pem, "\x30\x82") + br_ssl_count_in_pem(pem, "\x30\x81") > 0)
         return "a file of certificates has one in DER: convert that to PEM";

@@ -14,6 +14,7 @@ enum { CTRL_GROUPS = 92, CTRL_OLDEST = 123 };
 #define MODE_RELEASE_BUFFERS 0x10
 #define VERIFY_BOTH_SIDES 3
 #define SECURITY_LEVEL 2
+#define POINT_UNCOMPRESSED 4
 #define TLS_1_3 0x304
 #define REASON_NO_START_LINE 108
 #define ERROR_ISSUER_SERIAL 31
@@ -71,9 +72,19 @@ static struct bruit_bytes bytes_of_string(const struct br_ssl *ssl, const void *
     return br_bytes(ssl->ASN1_STRING_get0_data(string), (size_t)ssl->ASN1_STRING_length(string));
 }
 
+/* A point has several encodings, but a key must have one mark: its bans depend on it. So the usual one counts. */
 bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t *out)
 {
-    return ssl->X509_pubkey_digest(certificate, ssl->EVP_sha256(), out, NULL) == 1;
+    struct bruit_bytes shown = bytes_of_string(ssl, ssl->X509_get0_pubkey_bitstr(certificate));
+    void *key = ssl->X509_get0_pubkey(certificate);
+    uint8_t *point = NULL;
+    if (key == NULL || shown.size == 0 || shown.data[0] == POINT_UNCOMPRESSED || !ssl->EVP_PKEY_is_a(key, "EC"))
+        return ssl->X509_pubkey_digest(certificate, ssl->EVP_sha256(), out, NULL) == 1;
+    size_t size = ssl->EVP_PKEY_get1_encoded_public_key(key, &point);
+    bool is_good = size > 0 && point[0] == POINT_UNCOMPRESSED &&
+                   ssl->EVP_Digest(point, size, out, NULL, ssl->EVP_sha256(), NULL) == 1;
+    ssl->CRYPTO_free(point, "", 0);
+    return is_good;
 }
 
 static bool mark_serial(const struct br_ssl *ssl, const uint8_t *issuer, const void *serial, uint8_t *out)

@@ -301,11 +301,11 @@ def test_of_crls_from_one_second_the_greater_number_wins(lab: Any) -> None:
     same([alpha.revoke(root, "-crl=" + crl).get("complete") for crl in [*crls, crls[4]]], [True] * 6 + [None])
 
 
-@discovery()
-def test_a_root_that_is_issued_again_keeps_its_revocations(lab: Any) -> None:
+@discovery({form: {"form": form} for form in ("uncompressed", "compressed")})
+def test_a_root_that_is_issued_again_keeps_its_revocations(lab: Any, form: str) -> None:
     root, extended = Pair(lab), Pair(lab)
-    replace(extended.key, text_of(root.key))
-    openssl("x509", "-in", root.certificate, "-signkey", root.key, "-days", "7300", "-out", extended.certificate)
+    openssl("ec", "-in", root.key, "-conv_form", form, "-out", extended.key)
+    openssl("x509", "-in", root.certificate, "-signkey", extended.key, "-days", "7300", "-out", extended.certificate)
     alpha, beta, gamma, delta = trusting_cluster(lab, root, 4)
     same(alpha.revoke(root, "delta")["complete"], True)
     alpha.trust(extended)

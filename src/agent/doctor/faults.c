@@ -26,7 +26,7 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "that address, `bruit join` this agent to another member."},
     [BR_FAULT_TLS_FILES] =
         {"tls-files", "the new files of TLS are not in force",
-         "The agent goes on with the old ones until they expire. It would not start with these.",
+         "The agent goes on with the old ones until they expire. With these it would not start, or be refused.",
          "Mend the files. The agent takes them within seconds."},
     [BR_FAULT_TLS_EXPIRING] =
         {"tls-expiring", "its certificate, or one of its chain, expires within 30 days",
