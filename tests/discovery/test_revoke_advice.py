@@ -38,7 +38,7 @@ def test_the_file_of_another_member_is_not_taken_for_a_shared_key(lab: Any) -> N
     alpha.says(2, "repeat this with -shared", *words, "delta")
     alpha.revoke(root, "-shared", "delta")
     becomes(lambda: alpha.members()["beta"].status, "left")
-    assert "a banned key has shut out stays out" in alpha.run(*words, "delta")[1]
+    assert "is still banned stays out" in alpha.run(*words, "delta")[1]
 
 
 @discovery()

@@ -123,6 +123,7 @@ def test_an_expired_certificate_does_not_bar_the_way_back(lab: Any) -> None:
     replace(alpha.files + "/own.pem", brief.decode())
     alpha.reload()
     until(lambda: "has expired" in alpha.run("reload")[1], SECONDS, "the expiry")
+    until(lambda: "WRONG    tls " in alpha.run("doctor")[1], SECONDS, "doctor sees the expiry")
     for mode in ("send", "accept"):
         alpha.write_settings(tls_mode=mode)
         alpha.says(0, "", "reload")

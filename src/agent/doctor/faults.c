@@ -167,7 +167,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
         {"address", "it has failed and returned, but nobody answers at this address",
          "It reaches others, but they do not reach it: NAT, a container, or the address of the wrong interface. Or it "
          "has been lost once more, or a key or certificate shuts it out.",
-         "If it runs, start it with -advertise=ADDRESS, the address at which other hosts reach it."},
+         "If it runs and the network is not cut, start it with -advertise=ADDRESS, the address at which other hosts "
+         "reach it."},
     [BR_FAULT_NO_UDP] =
         {"no-udp", "no answer by UDP, but TCP works",
          "Datagrams are dropped on the way. The member may seem to fail and return; events and writes take TCP.",

@@ -227,6 +227,9 @@ static void report_steps(struct br_doctor *doctor, const struct tally *tally, co
                                      tally->modes[BRUIT_TLS_OFF], tally->modes[BRUIT_TLS_ACCEPT],
                                      tally->modes[BRUIT_TLS_SEND], tally->modes[BRUIT_TLS_REQUIRE], tally->silent,
                                      tally->lowest_mode == BRUIT_TLS_REQUIRE ? "" : ": do not go on yet");
+    else if (tally->lowest_mode == BRUIT_TLS_REQUIRE && doctor->diagnosis->findings[BR_FAULT_TLS_EXPIRED].count > 0)
+        (void)br_doctor_report_check(doctor, "tls", BR_CHECK_WRONG,
+                                     "all %zu live members require it, but a certificate has expired", tally->alive);
     else if (tally->lowest_mode == BRUIT_TLS_REQUIRE && tally->away > 0 && !tally->may_lack_members)
         report_absent_modes(doctor, tally);
     else if (tally->lowest_mode == BRUIT_TLS_REQUIRE)

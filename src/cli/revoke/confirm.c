@@ -192,6 +192,8 @@ static void tell_note(const struct br_revoke *job)
     br_json_string(&cli->json, "id", BR_MARK_TEXT(job->id));
     if (job->crl.size > 0)
         br_blob_text(&cli->text, "The CRL is in force");
+    else if (job->options->undo && strspn(job->name, "0123456789abcdefABCDEF") == BR_MARK_SHOWN)
+        br_blob_printf(&cli->text, "The note %s is undone", job->name);
     else if (job->options->undo)
         br_blob_printf(&cli->text, "The revocation of %s is undone", job->name);
     else if (job->options->readmit)
@@ -383,8 +385,8 @@ static int tell_outcome(const struct outcome *outcome)
                 confirmed + count_members(outcome, is_unconfirmed) + count_members(outcome, has_void_note));
     br_json_uint(&cli->json, "confirmed", confirmed);
     bool is_incomplete = list_members(outcome, is_unconfirmed, "unconfirmed", "Not confirmed: ",
-                                      "\n  They learn it from any member that knows, if they trust its signer and their\n"
-                                      "  certificate is valid.\n"
+                                      "\n  They learn it from any member that knows, if they trust its signer\n"
+                                      "  and their certificate is valid.\n"
                                       "  \"bruit doctor\" says why they have not.") > 0;
     is_incomplete |= list_members(outcome, has_void_note, "not_in_force", "Not in force on: ",
                                   "\n  They have the note, but another tls_name, or a note that overrules it.\n"
@@ -398,7 +400,7 @@ static int tell_outcome(const struct outcome *outcome)
     if (down > 0 && outcome->job->crl.size > 0)
         br_cli_line(cli, "  The members cannot tell that the CRL lists them. If it does, revoke their names too.");
     (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left or are leaving: ",
-                       "\n  One that a CRL or a banned key has shut out stays out. Any other that returns acts as\n"
+                       "\n  One whose certificate or key is still banned stays out. Any other that returns acts as\n"
                        "  before, until it meets a member that knows.");
     if (outcome->job->is_part_unconfirmed)
         br_cli_line(cli, "This took several notes, and not all live members have confirmed and saved each.\n"

@@ -161,6 +161,9 @@ static bool submit_note(struct br_revoke *job, struct bruit_bytes lifted)
         if (error != BRUIT_EREMOTE || strcmp(cli->session.why, BR_NOTE_UNTRUSTED) != 0)
             return !br_cli_session_error(cli);
     }
+    if (job->crl.size > 0)
+        return !br_cli_error(cli, "Error: this agent trusts neither %s nor its issuer, or the CRL is not by it. "
+                                  "List that authority in -tls-ca-file on all members", job->options->signer_file);
     return !br_cli_error(cli,
                          "Error: %s is neither an authority that this agent trusts, nor an administrator of one. "
                          "\"bruit tls cert -admin NAME\" makes an administrator's certificate, which counts where "
