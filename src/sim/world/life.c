@@ -65,10 +65,10 @@ const char *bruit_sim_config_check(const struct bruit_sim_config *config)
 }
 
 /*
- * Of each pair: 44 bytes of the view, 4 of its order, 4 of its name index. Of each node: an engine with its
+ * Of each pair: 45 bytes of the view, 4 of its order, 4 of its name index. Of each node: an engine with its
  * tables, the node itself, and its identity in each roster. Of the world: what is on its way, at rest.
  */
-#define PAIR_COST 52
+#define PAIR_COST 53
 #define BEAT_COST 28   /* and of each pair with heartbeats: numbers, moments, order */
 #define STATUS_COST 60 /* and with the status module: 44 bytes in arrays that grow by half */
 #define NODE_COST 12000

@@ -212,7 +212,7 @@ static void test_recent_faults_are_findings(void **state)
     assert_contains(
         output,
         "\n3 findings, the most serious first:\n\nb (10.0.0.2:7946): two agents have this name\n  means  ");
-    assert_contains(output, "\n\na (10.0.0.1:7946): its process stopped for so long");
+    assert_contains(output, "\n\na (10.0.0.1:7946): its process stopped for a while");
     assert_contains(output, "\n\nClosed a stream with 10.0.0.9:7946: no key: this agent refuses");
 }
 
