@@ -140,7 +140,7 @@ const char *br_signer_sign(const struct br_signer *signer, struct bruit_bytes te
         ssl->EVP_DigestSignInit(context, NULL, br_ssl_digest_for(ssl, signer->key), NULL, signer->key) == 1 &&
         ssl->EVP_DigestSign(context, signature, size, text.data, text.size) == 1;
     ssl->EVP_MD_CTX_free(context);
-    return is_signed ? NULL : "OpenSSL cannot sign with this key";
+    return is_signed ? NULL : "OpenSSL cannot sign with this key and SHA-256: use an administrator's certificate";
 }
 
 /* Do signatures lead from the first certificate up to `key`? The list may have any order, and foreign certificates. */

@@ -420,6 +420,25 @@ def test_a_member_that_needs_our_copy_of_its_intermediate_goes_with_that(lab: An
 
 
 @discovery()
+def test_a_member_that_new_files_bring_under_a_crl_loses_the_key(lab: Any) -> None:
+    root = Pair(lab)
+    listed = Pair(lab, root)
+    middle = listed.again(root)
+    bare = middle.issue("beta")
+    replace(bare.certificate, bare.chain.removesuffix(middle.chain))
+    alpha = Peer(lab, "alpha", [root, middle], root.issue("alpha"))
+    root.run_ca("-revoke", listed.certificate)
+    alpha.revoke(root, "-crl=" + write_file(lab, "it.crl", root.run_ca("-gencrl").decode()))
+    beta = Peer(lab, "beta", [root, middle], bare, alpha)
+    await_cluster([alpha, beta])
+    until(lambda: alpha.tls()["key_id"] == beta.tls()["key_id"], SECONDS, "both have one key")
+    alpha.trust(root, listed)
+    alpha.reload()
+    alpha.logs("it has been revoked")
+    until(lambda: alpha.tls()["key_id"] != beta.tls()["key_id"], SECONDS, "alpha has a key of its own")
+
+
+@discovery()
 def test_a_flood_of_handshakes_fails_no_member(lab: Any) -> None:
     """The client only repeats one hello, so it can ask for more than the agent can answer."""
     root = Pair(lab)
