@@ -125,6 +125,19 @@ static void test_the_ack_of_a_probe_tells_of_its_sender_and_the_first_shows_that
     }
 }
 
+static void test_an_ack_tells_the_life_and_the_traits_only_from_the_address_of_that_member(void **state)
+{
+    (void)state;
+    w->config.probe_interval = S;
+    begin();
+    announce(1, 0);
+    for (unsigned at = 2; at >= 1; at--) {
+        ack_as(at, (struct br_ack){.seq = next_probe(), .life = LIFE(5), .more = BR_MORE_KNOWN});
+        assert_int_equal(br_host_life(host, slot_of(1)), at == 1 ? 5 : 0);
+        assert_int_equal(bruit_member_has_trait(engine, slot_of(1), BRUIT_TRAIT_DISK), at == 1);
+    }
+}
+
 /* ---- lives ---- */
 
 static void test_a_late_copy_that_brings_another_life_is_a_failure_and_a_join(void **state)
@@ -369,6 +382,7 @@ int main(void)
         TEST(test_a_new_incarnation_replaces_the_capabilities_and_a_copy_adds_to_them),
         TEST(test_a_ping_tells_of_its_sender_only_from_the_address_of_that_member),
         TEST(test_the_ack_of_a_probe_tells_of_its_sender_and_the_first_shows_that_its_process_runs),
+        TEST(test_an_ack_tells_the_life_and_the_traits_only_from_the_address_of_that_member),
         TEST(test_a_late_copy_that_brings_another_life_is_a_failure_and_a_join),
         TEST(test_a_verdict_or_a_goodbye_of_another_life_is_only_a_suspicion),
         TEST(test_a_goodbye_ends_only_the_life_that_it_names),

@@ -141,6 +141,22 @@ static void test_a_dial_is_repeated_whichever_allocation_fails(void **state)
     }
 }
 
+/* A driver may bring the answer before the tick that is due. The older link has then had its time all the same. */
+static void test_a_replacement_that_is_answered_after_ten_seconds_of_stall_resumes_nothing(void **state)
+{
+    (void)state;
+    struct end e = linked();
+    assert_int_equal(send_message(1), 0);
+    assert_true(time_until_dial(5 * S) != BRUIT_NEVER);
+    struct end replacement = accepted();
+    w->now += 10 * S;
+    say_hello(&replacement);
+    expect_down(&e, BRUIT_ETIMEOUT);
+    EXPECT(&replacement, BR_LINK_RESUME, 0);
+    say_flag(&replacement, BR_LINK_WANT, 1);
+    assert_true(told.ups == 2 && count_of(&replacement, BR_LINK_LAST) == 0);
+}
+
 static void test_each_hello_has_a_nonce_of_its_own(void **state)
 {
     (void)state;
@@ -224,6 +240,7 @@ int main(void)
         TEST(test_a_message_arrives_whole_or_its_link_ends_whichever_allocation_fails),
         TEST(test_a_message_leaves_whole_or_fails_or_its_link_ends_whichever_allocation_fails),
         TEST(test_a_dial_is_repeated_whichever_allocation_fails),
+        TEST(test_a_replacement_that_is_answered_after_ten_seconds_of_stall_resumes_nothing),
         TEST(test_each_hello_has_a_nonce_of_its_own),
         TEST(test_with_keys_both_ends_seal_with_both_nonces),
         TEST(test_a_member_that_leaves_takes_no_link),

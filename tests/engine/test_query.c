@@ -1308,6 +1308,7 @@ static void test_modules_ask_each_other(void **state)
     assert_true(c->is_early);
     assert_in_range(c->room, 900, 1000);
     assert_int_equal(times_asked(1, "_serf_count"), 1);
+    assert_int_equal(world_traced(w, 1, "Unhandled"), 0);
     world_free(w);
 }
 

@@ -6,6 +6,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -256,6 +257,33 @@ static void test_a_suspect_that_refutes_during_a_cut_is_a_change(void **state)
     peer_free(peer);
 }
 
+/* ---- returns ---- */
+
+static bool keeps_claims_from_n0(const struct world *world, uint32_t from, uint32_t to, struct bruit_bytes packet)
+{
+    (void)world, (void)from;
+    return to != 0 || memmem(packet.data, packet.size, "Incarnation", strlen("Incarnation")) == NULL;
+}
+
+/* n0 misses the join of n2, so the records of the new life are there first. No comparison need confirm them. */
+static void test_records_of_the_new_life_count_in_the_moment_of_the_return(void **state)
+{
+    (void)state;
+    begin(3, BRUIT_WATCH_ON);
+    put_everywhere();
+    world_kill(w, 2);
+    world_run(w, 15 * S);
+    world_cut(w, 0, 2, true);
+    w->passes = keeps_claims_from_n0;
+    assert_int_equal(world_start(w, 2), 0);
+    assert_int_equal(world_join(w, 2, 1), 0);
+    put(2, "a");
+    world_run(w, 100 * MS);
+    assert_true(world_state(w, 0, 2) == BRUIT_DEAD && count_passing() == 2);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_ALIVE, 60 * S));
+    assert_int_equal(count_passing(), 3);
+}
+
 /* ---- sweeps ---- */
 
 /* n2 returns just before n0's sweep. n0 cannot reach it, so its records are there before it counts as a member. */
@@ -317,6 +345,7 @@ int main(void)
         TEST(test_a_minority_that_fails_is_absent_and_no_cut_is_assumed),
         TEST(test_a_member_that_had_failed_before_a_cut_stays_absent),
         TEST(test_a_suspect_that_refutes_during_a_cut_is_a_change),
+        TEST(test_records_of_the_new_life_count_in_the_moment_of_the_return),
         TEST(test_each_absence_is_found_among_many_and_goes_with_the_records),
         TEST(test_a_sweep_spares_the_new_records_of_a_member_that_had_left),
     };

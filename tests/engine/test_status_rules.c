@@ -557,6 +557,19 @@ static void test_a_cut_and_its_end_are_logged(void **state)
     assert_true(world_traced(w, 0, "attempting reconnect") == 1 && world_traced(w, 0, "was lost") == 0);
 }
 
+/* An intent is no event, and yet it changes who counts. */
+static void test_a_cut_begins_and_ends_with_an_intent_of_the_member_that_makes_the_majority(void **state)
+{
+    (void)state;
+    begin("ab");
+    say_dead("b", 1, "x");
+    for (uint64_t time = 10; time <= 12; time++) {
+        (void)say_intent(time == 11 ? LEAVE : JOIN, "a", time);
+        world_run(w, MS);
+        assert_int_equal(bruit_is_cut_off(engine), time == 11);
+    }
+}
+
 static void say_verdict(const char *name, enum bruit_cause cause, uint32_t evidence)
 {
     uint8_t bytes[64];
@@ -744,6 +757,7 @@ int main(void)
         TEST(test_a_member_that_leaves_repeats_its_intent_above_a_left_list),
         TEST(test_above_256_left_members_a_sync_has_a_share_of_the_old_ones_and_a_join_all),
         TEST(test_a_cut_and_its_end_are_logged),
+        TEST(test_a_cut_begins_and_ends_with_an_intent_of_the_member_that_makes_the_majority),
         TEST(test_a_witnessed_failure_is_in_doubt_only_in_a_minority),
         TEST(test_a_remembered_failure_is_settled_by_answers_after_the_next_reap),
         TEST(test_remembered_members_that_stay_away_are_listed_with_their_fate),

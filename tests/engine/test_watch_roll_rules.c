@@ -257,6 +257,41 @@ static void test_a_late_refutation_makes_no_majority(void **state)
     assert_int_equal(count_members(BRUIT_ALIVE, BRUIT_EVIDENCE_ABSENT), 4);
 }
 
+/* Of eight members two have failed `age` ago, and two more fall silent. The other four are a majority only of six. */
+static bool is_cut_off_after_failures(bruit_time age)
+{
+    w->config.probe_interval = RARELY;
+    begin(7);
+    struct actor *failed[2];
+    unsigned count = 0;
+    for (struct actor *a = actors; count < 2; a++)
+        if (!is_watched(a) && a != asker)
+            failed[count++] = a;
+    while (count-- > 0) {
+        tell_verdict(failed[count], BRUIT_CAUSE_UNREACHABLE);
+        silence(failed[count], HANGS);
+    }
+    play(age);
+    for (struct actor *a = actors; a < actors + actor_count; a++)
+        if (is_watched(a))
+            silence(a, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    play(WINDOW);
+    return count_absent() > 0;
+}
+
+static void test_members_that_have_failed_within_three_windows_count_in_a_call(void **state)
+{
+    (void)state;
+    assert_true(is_cut_off_after_failures(WINDOW));
+}
+
+static void test_members_that_have_failed_three_windows_ago_do_not_count_in_a_call(void **state)
+{
+    (void)state;
+    assert_false(is_cut_off_after_failures(3 * WINDOW));
+}
+
 static void test_a_member_that_changes_during_a_call_is_told_of_the_minority(void **state)
 {
     (void)state;
@@ -497,6 +532,8 @@ int main(void)
         TEST(test_during_a_call_and_a_cut_we_vouch_for_the_present_and_probes_wait_for_the_call),
         TEST(test_refutations_alone_end_a_cut),
         TEST(test_a_late_refutation_makes_no_majority),
+        TEST(test_members_that_have_failed_within_three_windows_count_in_a_call),
+        TEST(test_members_that_have_failed_three_windows_ago_do_not_count_in_a_call),
         TEST(test_a_member_that_changes_during_a_call_is_told_of_the_minority),
         TEST(test_the_absent_fail_when_probes_alone_would_have_failed_the_last_of_them),
         TEST(test_of_two_callers_the_smaller_name_goes_on),

@@ -126,6 +126,21 @@ static void test_members_are_found_and_counted_by_their_ids_whatever_the_order_o
     assert_int_equal(br_digest_reserve(&digest, 41), BRUIT_ENOMEM);
 }
 
+/* Ids are hashes with a known key, so two names may have the same one. The test gives it to all of three. */
+static void test_of_members_with_the_same_id_only_the_right_one_is_removed(void **state)
+{
+    (void)state;
+    begin(3);
+    for (uint32_t slot = 1; slot <= 3; slot++)
+        t.roster.names[br_roster_name_of(&t.roster, core->view.record[slot])].id = 7;
+    for (uint32_t place = 0; place < 3; place++) {
+        uint32_t slot = digest.order[place];
+        br_digest_remove(&digest, slot);
+        assert_true(digest.count == 2 && digest.order[0] != slot && digest.order[1] != slot);
+        br_digest_insert(&digest, slot);
+    }
+}
+
 static void test_a_bucket_has_at_most_255_members_and_those_that_left_do_not_count(void **state)
 {
     (void)state;
@@ -418,6 +433,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_members_are_found_and_counted_by_their_ids_whatever_the_order_of_arrival),
+        TEST(test_of_members_with_the_same_id_only_the_right_one_is_removed),
         TEST(test_a_bucket_has_at_most_255_members_and_those_that_left_do_not_count),
         TEST(test_a_bucket_gives_the_heartbeats_of_the_live_to_whoever_knows_the_same_members),
         TEST(test_the_checksum_of_a_bucket_is_part_of_the_wire),

@@ -6,6 +6,7 @@
  */
 #include "base/bytes.h"
 #include "codec/kv.h"
+#include "module/kv/core.h"
 #include "support/kv.h"
 
 #include <setjmp.h>
@@ -1196,6 +1197,7 @@ static void test_the_disk_of_a_failed_member_counts_until_it_is_removed(void **s
         world_kill(w, 1);
         world_run(w, 300 * S);
         assert_int_equal(world_state(w, 0, 1), WORLD_UNKNOWN);
+        assert_int_equal(br_kv_disks_count(br_kv_of(w->nodes[0].engine), BRUIT_KV_ACK_MAX), 2); /* each once */
         assert_int_equal(write_to_two(w, 0), BRUIT_ETIMEOUT);
         assert_int_equal(write_to_two(w, 2), BRUIT_ETIMEOUT);
     }

@@ -212,6 +212,21 @@ static void test_an_heir_that_stops_too_gives_way_at_once_and_is_asked_no_more(v
     EXPECT_NONE(1, BR_KV_DIGEST);
 }
 
+static void test_each_peer_that_is_ruled_out_gives_the_search_eight_more_seconds_once(void **state)
+{
+    (void)state;
+    stop_with_writes(3, 10);
+    for (uint32_t node = 1; node <= 2; node++) {
+        world_run(w, 7 * S);
+        answer(node, STOPS_TOO, 0);
+    }
+    world_run(w, 7900 * MS);
+    answer(2, STOPS_TOO, 0);
+    assert_null(stop_done());
+    world_run(w, 200 * MS);
+    assert_true(stop_done() != NULL && stop_done()->error == BRUIT_EUNSENT);
+}
+
 static void test_if_all_stop_a_member_without_a_disk_reports_what_none_of_them_has(void **state)
 {
     (void)state;
@@ -355,6 +370,7 @@ int main(void)
         TEST(test_the_heir_alone_may_fetch_until_it_has_taken_nothing_for_three_seconds),
         TEST(test_four_fetches_count_as_work_before_one_must_show_an_effect),
         TEST(test_an_heir_that_stops_too_gives_way_at_once_and_is_asked_no_more),
+        TEST(test_each_peer_that_is_ruled_out_gives_the_search_eight_more_seconds_once),
         TEST(test_if_all_stop_a_member_without_a_disk_reports_what_none_of_them_has),
         TEST(test_writes_that_a_comparison_has_confirmed_are_not_reported),
         TEST(test_a_member_that_stops_says_so_in_its_answer_and_another_passes_the_writes_on),

@@ -165,6 +165,23 @@ static void test_the_disk_learns_of_an_absence_whenever_it_has_doubled(void **st
     }
 }
 
+static void test_the_program_hears_of_an_absence_only_when_it_hides_a_value(void **state)
+{
+    struct bruit_kv_change change = {0};
+    (void)state;
+    begin_without_lives(2);
+    put_for("n2", "job");
+    bruit_time lost = lose(2);
+    while (bruit_kv_next_change(engine, change.cursor, bruit_text(""), &change))
+        continue;
+    size_t events = world_events(w, 0, BRUIT_EVENT_KV_CHANGED, NULL, 0);
+    for (size_t is_hidden = 0; is_hidden <= 1; is_hidden++) {
+        world_run_until(w, lost + GRACE - S + is_hidden * 2 * S);
+        assert_int_equal(shows("job"), !is_hidden);
+        assert_int_equal(world_events(w, 0, BRUIT_EVENT_KV_CHANGED, NULL, 0), events + is_hidden);
+    }
+}
+
 static void test_one_tick_hides_256_values(void **state)
 {
     (void)state;
@@ -231,6 +248,7 @@ int main(void)
         TEST(test_a_value_that_comes_after_the_end_begins_another_grace),
         TEST(test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets_a_grace_to_delete),
         TEST(test_the_disk_learns_of_an_absence_whenever_it_has_doubled),
+        TEST(test_the_program_hears_of_an_absence_only_when_it_hides_a_value),
         TEST(test_one_tick_hides_256_values),
         TEST(test_a_value_is_hidden_soon_after_a_shortage_of_memory),
         TEST(test_an_owner_without_values_costs_neither_memory_nor_time),

@@ -1,6 +1,8 @@
 /* Topics when a member stops, memory is short, or a neighbour cannot be reached (docs/internals/wire/topics.md). */
 #include "engine/topic/neighbours.h"
 
+#include <stdio.h>
+
 static void stop(void)
 {
     assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
@@ -27,6 +29,32 @@ static void test_a_stop_tells_the_parent_and_does_not_pose_as_an_heir(void **sta
     HAVE(1, .offer = AT(5), .kept = 1, .lost_age = 8 * S);
     world_run(w, 2 * S);
     assert_true(parent() == 0 && stats().gaps == 0);
+}
+
+/* With names of this size, five counts fill a datagram. */
+static bool warns_at_a_stop_with(unsigned feeds)
+{
+    char name[221];
+    struct br_topic_frame frame;
+    bool warns = false;
+    begin(1);
+    for (unsigned i = 0; i < feeds; i++) {
+        (void)snprintf(name, sizeof name, "%0220u", i);
+        assert_int_equal(bruit_topic_publish(engine, bruit_text(name), bruit_text("x"), w->now), 0);
+    }
+    stop();
+    world_run(w, 50 * MS);
+    for (struct bruit_bytes message; puppet_hear(w, 1, &message);)
+        warns |= br_topic_frame_decode(&frame, message) && frame.type == BR_TOPIC_HAVE && frame.feed == 0 &&
+                 frame.have.is_last;
+    return warns;
+}
+
+static void test_a_stop_warns_only_if_its_counts_fill_more_than_16_datagrams(void **state)
+{
+    assert_false(warns_at_a_stop_with(16 * 5));
+    end(state);
+    assert_true(warns_at_a_stop_with(16 * 5 + 1));
 }
 
 static void test_a_neighbour_with_a_gap_in_the_place_of_a_message_does_not_have_it(void **state)
@@ -234,6 +262,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_stop_tells_the_parent_and_does_not_pose_as_an_heir),
+        TEST(test_a_stop_warns_only_if_its_counts_fill_more_than_16_datagrams),
         TEST(test_a_neighbour_with_a_gap_in_the_place_of_a_message_does_not_have_it),
         TEST(test_what_a_neighbour_had_before_its_session_ended_is_not_counted_as_lost),
         TEST(test_a_child_is_taken_to_have_what_was_sent_30_seconds_ago),
