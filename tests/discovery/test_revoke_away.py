@@ -139,6 +139,22 @@ def test_a_member_that_knows_its_ban_but_not_the_undo_takes_new_files(lab: Any, 
     await_cluster([alpha, beta])
 
 
+@discovery({case: {"case": case} for case in ("undo", "readmit", "later")})
+def test_a_lift_is_not_confirmed_where_a_note_of_a_dropped_authority_overrules_it(lab: Any, case: str) -> None:
+    old, new = Pair(lab), Pair(lab)
+    alpha = Peer(lab, "alpha", [old, new], new.issue("alpha"))
+    await_cluster([alpha, Peer(lab, "beta", [old, new], new.issue("beta"), alpha)])
+    stolen, first = new.issue("gamma"), dated(new, "gamma", "20200101000000Z")
+    alpha.revoke(old, "-cert=" + stolen.certificate, "gamma")
+    if case == "later":
+        alpha.revoke(old, "-readmit", "-cert=" + new.issue("gamma").certificate, "gamma")
+    alpha.trust(new)
+    alpha.reload()
+    alpha.revoke(new, "-cert=" + stolen.certificate, "gamma")
+    words = ["-undo"] if case == "undo" else ["-readmit", "-cert=" + first.certificate]
+    alpha.says(2, "Not in force on: beta", "revoke", "-signer=" + new.certificate, *words, "gamma")
+
+
 @discovery()
 def test_a_readmission_outlasts_a_repeat_that_has_missed_it_and_the_undo_of_that(lab: Any) -> None:
     root = Pair(lab)

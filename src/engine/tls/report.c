@@ -217,17 +217,41 @@ static void describe_own_tls(const struct br_tls *tls, struct br_tls_report *out
         out->flags |= br_notes_are_unsaved(tls) ? BR_REPORT_UNSAVED : BR_REPORT_STORES;
 }
 
-static bool has_readmission_like(const struct br_tls *tls, const struct br_order *asked)
+static const struct br_kept_note *find_verified_note(const struct br_tls *tls, const uint8_t *id)
 {
+    for (uint32_t i = 0; tls != NULL && i < tls->note_count; i++)
+        if (tls->notes[i].arrival != 0 && memcmp(tls->notes[i].id, id, BRUIT_TLS_MARK_SIZE) == 0)
+            return &tls->notes[i];
+    return NULL;
+}
+
+/* Of several readmissions the latest date counts, so a later one shuts out the certificate that was asked for. */
+static bool is_readmitted_as(const struct br_tls *tls, const struct br_order *asked)
+{
+    bool has_same_date = false;
     for (uint32_t i = 0; i < tls->note_count; i++) {
         const struct br_kept_note *note = &tls->notes[i];
         const struct br_order *order = &note->parts.order;
-        if (note->arrival != 0 && note->lift == 0 && order->lift == BR_LIFT_NAME &&
-            br_tls_names_equal(order->name, asked->name) && order->valid_from >= asked->valid_from &&
-            br_tls_patterns_meet(tls->pattern, order->pattern))
-            return true;
+        if (note->arrival == 0 || note->lift != 0 || order->lift != BR_LIFT_NAME ||
+            !br_tls_names_equal(order->name, asked->name) || !br_tls_patterns_meet(tls->pattern, order->pattern))
+            continue;
+        if (order->valid_from > asked->valid_from)
+            return false;
+        has_same_date |= order->valid_from == asked->valid_from;
     }
-    return false;
+    return has_same_date && !br_tls_bans_name(tls, asked->name);
+}
+
+/* We may have another ban of such a name, under an authority that the asker has dropped. */
+static bool are_names_freed_by(const struct br_tls *tls, const struct br_order *undo)
+{
+    for (size_t at = 0; at < undo->lifted.size; at += BRUIT_TLS_MARK_SIZE) {
+        const struct br_kept_note *ended = find_verified_note(tls, undo->lifted.data + at);
+        if (ended != NULL && ended->parts.order.lift == 0 && ended->parts.order.name.size > 0 &&
+            br_tls_bans_name(tls, ended->parts.order.name))
+            return false;
+    }
+    return true;
 }
 
 /* Our pattern and our authorities may differ from the asker's. Another note that does the same counts too. */
@@ -240,16 +264,8 @@ static bool does_note_hold(const struct br_tls *tls, const struct br_kept_note *
         if (!br_notes_ban_marks(tls, br_bytes(order->marks.data + at, BRUIT_TLS_MARK_SIZE)))
             return false;
     if (order->name.size == 0)
-        return true;
-    return order->lift == BR_LIFT_NAME ? has_readmission_like(tls, order) : br_tls_bans_name(tls, order->name);
-}
-
-static const struct br_kept_note *find_verified_note(const struct br_tls *tls, const uint8_t *id)
-{
-    for (uint32_t i = 0; tls != NULL && i < tls->note_count; i++)
-        if (tls->notes[i].arrival != 0 && memcmp(tls->notes[i].id, id, BRUIT_TLS_MARK_SIZE) == 0)
-            return &tls->notes[i];
-    return NULL;
+        return are_names_freed_by(tls, order);
+    return order->lift == BR_LIFT_NAME ? is_readmitted_as(tls, order) : br_tls_bans_name(tls, order->name);
 }
 
 bool br_tls_answer(struct bruit_host *host, const struct bruit_question *question)
