@@ -156,6 +156,19 @@ def test_a_lift_is_not_confirmed_where_a_note_of_a_dropped_authority_overrules_i
 
 
 @discovery()
+def test_an_undo_that_was_not_confirmed_can_be_repeated(lab: Any) -> None:
+    root = Pair(lab)
+    alpha, beta = trusting_cluster(lab, root, 2)
+    ban = alpha.revoke(root, "-cert=" + root.issue("gamma").certificate, "gamma")["id"]
+    beta.pause()
+    alpha.says(2, "Not confirmed", "revoke", "-signer=" + root.certificate, "-timeout=500ms", "-undo", "gamma")
+    beta.resume()
+    await_cluster([alpha, beta])
+    for name in ("gamma", ban):
+        alpha.says(0, "2 of 2", "revoke", "-signer=" + root.certificate, "-undo", name)
+
+
+@discovery()
 def test_a_readmission_outlasts_a_repeat_that_has_missed_it_and_the_undo_of_that(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta = trusting_cluster(lab, root, 2)

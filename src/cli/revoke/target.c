@@ -341,6 +341,21 @@ static bool is_to_be_lifted(const struct br_revoke *job, struct br_reply note)
             (may_return && br_reply_is(note, "State", job->options->undo ? "undone" : "replaced")));
 }
 
+/* An -undo that was not confirmed is repeated like any other order, so it ends the same notes once more. */
+static void repeat_undo(struct br_revoke *job)
+{
+    struct br_replies notes = br_reply_list(job->state, "Notes");
+    for (size_t i = 0; i < notes.count; i++) {
+        struct br_reply note = notes.items[i];
+        struct bruit_bytes id = br_reply_text(note, "ID");
+        bool is_meant = is_ban_of_name(job, note) || strcasecmp(BR_MARK_TEXT(id.data), job->name) == 0;
+        if (is_meant && br_reply_is(note, "State", "undone") && !br_reply_is(note, "Kind", "lift")) {
+            br_blob_add(&job->lifted, id);
+            job->freed = br_reply_text(note, "Name");
+        }
+    }
+}
+
 bool br_revoke_find_lifted(struct br_revoke *job)
 {
     struct br_replies notes = br_reply_list(job->state, "Notes");
@@ -362,6 +377,8 @@ bool br_revoke_find_lifted(struct br_revoke *job)
         ban_has_keys |= is_ban_in_force(note) && br_reply_text(note, "Keys").size > 0;
         job->lifts_crl |= br_reply_is(note, "Kind", "crl") && !br_reply_is(note, "State", "replaced");
     }
+    if (job->lifted.size == 0 && job->options->undo && readmitted == NULL)
+        repeat_undo(job);
     if (job->lifted.failed || job->keys.failed)
         return !br_cli_error(job->cli, "out of memory");
     if (!has_ban && readmitted != NULL && job->options->readmit)
