@@ -159,13 +159,26 @@ def test_a_lift_is_not_confirmed_where_a_note_of_a_dropped_authority_overrules_i
 def test_an_undo_that_was_not_confirmed_can_be_repeated(lab: Any) -> None:
     root = Pair(lab)
     alpha, beta = trusting_cluster(lab, root, 2)
-    ban = alpha.revoke(root, "-cert=" + root.issue("gamma").certificate, "gamma")["id"]
+    first, second = ("-cert=" + root.issue("gamma").certificate for _ in range(2))
+    alpha.revoke(root, first, "gamma")
+    alpha.revoke(root, "-readmit", second, "gamma")
+    ban = alpha.revoke(root, second, "gamma")["id"]
     beta.pause()
     alpha.says(2, "Not confirmed", "revoke", "-signer=" + root.certificate, "-timeout=500ms", "-undo", "gamma")
     beta.resume()
     await_cluster([alpha, beta])
     for name in ("gamma", ban):
         alpha.says(0, "2 of 2", "revoke", "-signer=" + root.certificate, "-undo", name)
+
+
+@discovery()
+def test_a_repeat_goes_beyond_an_undone_one_of_another_authority(lab: Any) -> None:
+    old, new = Pair(lab), Pair(lab)
+    alpha = Peer(lab, "alpha", [old, new], new.issue("alpha"))
+    stolen = "-cert=" + new.issue("gamma").certificate
+    alpha.revoke(old, stolen, "gamma")
+    for _ in range(8):  # a count is raised by a random step, which may pass the undone one by chance
+        alpha.revoke(new, "-undo", alpha.revoke(new, stolen, "gamma")["id"])
 
 
 @discovery()

@@ -216,9 +216,9 @@ static void tell_note(const struct br_revoke *job)
 /* Does an alternative of the pattern lack {name}, so that a certificate admits a member under any name? */
 static bool admits_any_name(struct bruit_bytes pattern)
 {
-    size_t alternatives = 1, places = 0;
+    size_t alternatives = 0, places = 0;
     for (size_t i = 0; i < pattern.size; i++) {
-        alternatives += pattern.data[i] == ',';
+        alternatives += pattern.data[i] != ',' && (i == 0 || pattern.data[i - 1] == ',');
         places += pattern.data[i] == '{';
     }
     return places < alternatives;

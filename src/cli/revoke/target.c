@@ -316,6 +316,13 @@ void br_revoke_find_series(struct br_revoke *job)
             job->is_repeat = true;
         }
     }
+    /* Under another authority the series may have gone further, and been undone there. */
+    for (size_t i = 0; i < notes.count && job->is_repeat; i++) {
+        struct bruit_bytes nonce = br_reply_text(notes.items[i], "Nonce");
+        if (nonce.size == sizeof job->last_nonce && memcmp(nonce.data, job->last_nonce, BR_ORDER_SERIES_SIZE) == 0 &&
+            memcmp(nonce.data, job->last_nonce, nonce.size) > 0)
+            memcpy(job->last_nonce, nonce.data, nonce.size);
+    }
 }
 
 /* Unlike add_mark(), this has no limit: a key that a readmission left out would be free. */
@@ -377,7 +384,7 @@ bool br_revoke_find_lifted(struct br_revoke *job)
         ban_has_keys |= is_ban_in_force(note) && br_reply_text(note, "Keys").size > 0;
         job->lifts_crl |= br_reply_is(note, "Kind", "crl") && !br_reply_is(note, "State", "replaced");
     }
-    if (job->lifted.size == 0 && job->options->undo && readmitted == NULL)
+    if (job->lifted.size == 0 && job->options->undo)
         repeat_undo(job);
     if (job->lifted.failed || job->keys.failed)
         return !br_cli_error(job->cli, "out of memory");
