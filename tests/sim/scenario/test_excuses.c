@@ -85,9 +85,12 @@ static struct br_run *play(const char *text)
 
 static void end_play(struct br_run *run)
 {
-    struct br_scenario *scenario = (struct br_scenario *)(uintptr_t)run->scenario;
+    union {
+        const struct br_scenario *borrowed;
+        struct br_scenario *owned;
+    } scenario = {run->scenario};
     br_run_free(run);
-    br_scenario_free(scenario);
+    br_scenario_free(scenario.owned);
 }
 
 /* Whether the check had something to judge. */
