@@ -58,7 +58,7 @@ static bool is_process_news(const struct br_core *core, uint32_t slot, enum br_h
     if (heard == BR_HEARD_MEMBER)
         return br_view_is_live(&core->view, slot) &&
                ((known.word ^ life.word) & (BR_TRAIT_LINKS | BR_TRAIT_LARGE_VALUES) ||
-                known.more != (life.more & BR_MORE_KNOWN));
+                known.more != (life.more & BR_MORE_KNOWN) || (life.word == 0 && core->view.life[slot] != 0));
     return true;
 }
 
@@ -82,6 +82,16 @@ static void hold_life(struct br_core *core, uint32_t slot, uint32_t word, uint32
     core->view.more[slot] = (uint16_t)(more & BR_MORE_KNOWN);
 }
 
+/*
+ * One message without a life may be relayed, or a late one of an earlier process, so it only puts the life in doubt.
+ * If the member itself then names none, it runs Serf or release 0.2, and the restart that it announced is over.
+ */
+static uint32_t life_after_none(uint32_t known, enum br_heard heard)
+{
+    bool is_in_doubt = !(known & BR_TRAIT_LINKS);
+    return is_in_doubt && heard == BR_HEARD_MEMBER ? 0 : known & (~BR_TRAITS | BR_TRAIT_RESTARTING);
+}
+
 void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, struct br_life life,
                       bool has_link)
 {
@@ -95,7 +105,7 @@ void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, 
     else if (life.word & BR_TRAIT_RESTARTING)
         br_process_expect_restart(core, slot);
     else if (!has_link)
-        hold_life(core, slot, core->view.life[slot] & (~BR_TRAITS | BR_TRAIT_RESTARTING), 0);
+        hold_life(core, slot, life_after_none(core->view.life[slot], heard), 0);
 }
 
 void br_process_forget(struct br_core *core, uint32_t slot)

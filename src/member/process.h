@@ -5,7 +5,8 @@
  * shows a restart, however quick it was. After an announced restart the successor continues the old number.
  *
  * Serf agents and older releases drop the life when they pass an alive on. The view then keeps the number without the
- * traits, until a complete copy or the member itself tells them again.
+ * traits, until a complete copy or the member itself tells them again. If the member itself names no life either, the
+ * view forgets the number too.
  */
 #ifndef BR_MEMBER_PROCESS_H
 #define BR_MEMBER_PROCESS_H

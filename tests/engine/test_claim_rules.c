@@ -149,7 +149,7 @@ static void test_a_late_copy_that_brings_another_life_is_a_failure_and_a_join(vo
     announce(1, LIFE(1));
     announce_as(1, 2, 0, 0); /* through Serf, which drops the life */
     for (int probes = 0; probes < 4; probes++)
-        ack_as(1, (struct br_ack){.seq = next_probe()});
+        ack_as(1, (struct br_ack){.seq = next_probe(), .life = LIFE(2)});
     (void)told();
     announce_as(1, 2, LIFE(2), 0);
     assert_int_equal(told().changes, BRUIT_CHANGE_FAILED | BRUIT_CHANGE_JOINED | BRUIT_CHANGE_PEER);

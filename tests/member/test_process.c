@@ -128,6 +128,36 @@ static void test_an_unknown_process_becomes_known(void **state)
     assert_int_equal(br_process_succession(&t.core, peer, 7), BRUIT_PROCESS_REPLACED);
 }
 
+static void hear_member(uint32_t word)
+{
+    if (step(BR_HEARD_MEMBER, word) == BR_PROCESS_STORE)
+        br_process_store(&t.core, peer, BR_HEARD_MEMBER, (struct br_life){.word = word}, false);
+}
+
+/* A member announces a restart, and comes back as a Serf agent. While it seems to restart, no majority counts it. */
+static void test_a_successor_without_a_life_ends_the_restart(void **state)
+{
+    (void)state;
+    store(OLD | BR_TRAIT_LINKS | BR_TRAIT_RESTARTING);
+    store(0);
+    assert_true(br_process_is_restarting(&t.core, peer));
+    hear_member(0);
+    assert_false(br_process_is_restarting(&t.core, peer));
+    assert_int_equal(step(BR_HEARD_MEMBER, 0), BR_PROCESS_KEEP);
+    assert_int_equal(step(BR_HEARD_ALIVE, NEW | WATCHES), BR_PROCESS_STORE);
+}
+
+/* A Serf agent was upgraded, and its last ack comes late. A crash of the successor must still show. */
+static void test_a_late_ack_without_a_life_keeps_the_number(void **state)
+{
+    (void)state;
+    store(OLD | WATCHES);
+    hear_member(0);
+    assert_int_equal(step(BR_HEARD_ALIVE, NEW | WATCHES), BR_PROCESS_END);
+    hear_member(OLD | WATCHES);
+    assert_int_equal(br_process_succession(&t.core, peer, 7), BRUIT_PROCESS_SAME);
+}
+
 static void test_we_continue_only_an_announced_life(void **state)
 {
     (void)state;
@@ -186,6 +216,8 @@ int main(void)
         TEST(test_a_failed_member_does_not_fail_again),
         TEST(test_a_link_keeps_the_traits_that_a_relay_dropped),
         TEST(test_an_unknown_process_becomes_known),
+        TEST(test_a_successor_without_a_life_ends_the_restart),
+        TEST(test_a_late_ack_without_a_life_keeps_the_number),
         TEST(test_we_continue_only_an_announced_life),
         TEST(test_traits_are_counted_among_the_living),
         TEST(test_further_traits_survive_a_relay_by_release_0_3),
