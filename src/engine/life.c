@@ -25,10 +25,25 @@ void br_life_store(struct bruit_engine *engine, uint32_t slot, enum br_heard hea
     br_process_store(&engine->core, slot, heard, life, has_link);
 }
 
+/*
+ * Only an alive proves a restart, so a member that names another life than we know is asked for a new one. Either
+ * datagram may be lost, so we ask each time. A late word of an earlier process costs its successor only a refutation.
+ */
+static void ask_for_proof_of_life(struct bruit_engine *engine, uint32_t slot, struct br_life life)
+{
+    const struct br_core *core = &engine->core;
+    if (!br_view_is_live(&core->view, slot) || br_kinship_of(core->view.life[slot], life.word) != BR_KIN_REPLACED)
+        return;
+    struct bruit_addr addr = br_core_addr(core, slot);
+    br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
+}
+
 void br_life_heard(struct bruit_engine *engine, uint32_t slot, enum br_heard heard, struct br_life life)
 {
     BR_ASSERT(heard != BR_HEARD_ALIVE);
     BR_ASSERT(heard != BR_HEARD_VERDICT);
+    if (heard == BR_HEARD_MEMBER)
+        ask_for_proof_of_life(engine, slot, life);
     enum br_process_step step = br_process_step(&engine->core, slot, heard, life);
     if (step == BR_PROCESS_KEEP)
         return;

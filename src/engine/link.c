@@ -91,17 +91,6 @@ const struct br_link_listener br_engine_link_listener = {
 
 /* ---- hellos ---- */
 
-/* Only an alive proves a restart. So a dialler with another life than we know is asked for a new one. */
-static void learn_life_of_dialler(struct bruit_engine *engine, uint32_t slot, struct br_life life)
-{
-    const struct br_core *core = &engine->core;
-    br_life_heard(engine, slot, BR_HEARD_MEMBER, life);
-    if (!br_view_is_live(&core->view, slot) || br_kinship_of(core->view.life[slot], life.word) != BR_KIN_REPLACED)
-        return;
-    struct bruit_addr addr = br_core_addr(core, slot);
-    br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
-}
-
 /*
  * A hello says which life of ours the dialler knows. A restart without a join, or a join through a Serf member, is
  * noticed only here.
@@ -114,7 +103,7 @@ static void learn_from_hello(struct bruit_engine *engine, const struct br_link_h
     if (!br_bytes_equal(hello->to, known.node))
         return;
     if (slot != 0 && slot != core->self)
-        learn_life_of_dialler(engine, slot, (struct br_life){hello->life, hello->more});
+        br_life_heard(engine, slot, BR_HEARD_MEMBER, (struct br_life){hello->life, hello->more});
     known.life = hello->known_life;
     if (br_process_is_mistaken(core, known.life))
         (void)br_claim_alive_of(engine, core->self, &known); /* without memory, the next hello repeats it */
