@@ -19,7 +19,7 @@ struct br_kv_absent_owner {
     uint32_t carried;    /* seconds of the phase before that */
     uint32_t noted;      /* the seconds that the values are to carry */
     enum owner_phase phase;
-    uint32_t life;   /* the last that we have known, or 0; a value that names none belongs to it */
+    uint32_t life;   /* the last that has failed while no value was hidden, or 0; a value that names none is its own */
     bool has_failed; /* or left, before our eyes */
     bool was_listed; /* it has had a status during this absence */
     bool had_left;   /* the disk says of all its values that their life has said goodbye */

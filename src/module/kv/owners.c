@@ -280,6 +280,15 @@ static void look_for_orphans(struct br_kv *kv, bruit_node node)
         br_kv_owners_walk_by(kv, REVIEW_EVERY);
 }
 
+static bool has_hidden_value(struct br_kv *kv, struct bruit_bytes name)
+{
+    uint32_t cursor = 0;
+    for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, name, UINT32_MAX)) != BR_KV_NONE;)
+        if (held_absence(kv, at) & BR_KV_HIDDEN)
+            return true;
+    return false;
+}
+
 void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
@@ -293,11 +302,15 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
         look_for_orphans(kv, node);
     if (is_self || kv->store.owned_count == 0 || !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
+    /* A hidden value stays with the life in whose absence it was hidden, whatever happens to a successor. */
+    uint32_t life = br_host_life(kv->host, node);
+    if (owner != NULL && owner->life != life && has_hidden_value(kv, name))
+        life = owner->life;
     if (owner == NULL)
         owner = br_kv_absent_add(kv, name, index, OWNER_GRACE);
     if (owner == NULL)
         return;
-    owner->life = br_host_life(kv->host, node);
+    owner->life = life;
     owner->had_left = false;
     owner->has_failed = owner->has_values = true;
     if (owner->phase != OWNER_ENDED)
