@@ -156,6 +156,16 @@ static bruit_time last_return(const struct br_run *run, uint32_t node)
     return last;
 }
 
+/* A force-leave that the node has heard of shrinks its total. That can end a cut, so a further loss is noticed anew. */
+static bruit_time last_removal(const struct br_run *run, uint32_t node)
+{
+    bruit_time last = 0;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (i != node && !br_truth_pair(run, node, i)->must_count)
+            last = br_time_max(last, run->nodes[i].forced_out);
+    return last;
+}
+
 static void look_at_minority(struct br_run *run, void *state)
 {
     const struct bruit_config *config = &run->weakest;
@@ -166,6 +176,7 @@ static void look_at_minority(struct br_run *run, void *state)
         const struct br_truth_node *truth = &run->truth->nodes[node];
         const struct bruit_engine *engine = judged_engine(run, node);
         bruit_time since = br_time_max(br_time_max(truth->standing_since, truth->sound_since), last_return(run, node));
+        since = br_time_max(since, last_removal(run, node));
         note_healing(run, node, &healed_at[node]);
         if (engine == NULL || !br_truth_is_cut_off(run, node) ||
             !br_truth_has_lasted(run, since, time_to_notice(run, node, healed_at[node])))
