@@ -397,7 +397,7 @@ static int tell_outcome(const struct outcome *outcome)
                                   "\n  They would forget it at a crash. Check their disks, and repeat this.") > 0;
     size_t down = list_members(outcome, is_down, "down", "Not confirmed, because they have failed: ",
                                "\n  Each learns it when it meets a member that knows. Until then it acts as before.");
-    if (down > 0 && outcome->job->crl.size > 0)
+    if (down > 0 && outcome->job->crl.size > 0 && !is_empty_crl(outcome->job))
         br_cli_line(cli, "  The members cannot tell that the CRL lists them. If it does, revoke their names too.");
     (void)list_members(outcome, has_left, "left", "Not confirmed, because they have left or are leaving: ",
                        "\n  One whose certificate or key is still banned stays out. Any other that returns acts as\n"
