@@ -244,7 +244,7 @@ static void update_wholeness(const struct br_run *run, uint32_t node)
 static void update_standing(const struct br_run *run, uint32_t node)
 {
     struct br_truth_node *truth = &run->truth->nodes[node];
-    uint32_t surely_in = 1, maybe_out = 0, maybe_in = 1, surely_out = 0;
+    uint32_t surely_in = 1, maybe_out = 0, maybe_in = 1, surely_out = 0, hanging = 0;
     truth->cut_since = BRUIT_NEVER;
     for (uint32_t i = 0; i < run->count; i++) {
         const struct br_truth_pair *pair = br_truth_pair(run, node, i);
@@ -255,6 +255,7 @@ static void update_standing(const struct br_run *run, uint32_t node)
         else
             maybe_out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
         bool hangs = pair->must_count && run->truth->nodes[i].paused_since != BRUIT_NEVER;
+        hanging += hangs && run->truth->nodes[i].side == truth->side;
         if (pair->lists && run->truth->nodes[i].side == truth->side && !hangs) {
             maybe_in++;
         } else if (pair->must_count) {
@@ -268,6 +269,9 @@ static void update_standing(const struct br_run *run, uint32_t node)
     if (standing != truth->standing)
         truth->standing_since = br_run_now(run);
     truth->standing = standing;
+    truth->parted_since = surely_out - hanging >= maybe_in + hanging
+                              ? br_time_max(br_time_min(truth->parted_since, br_run_now(run)), truth->standing_since)
+                              : BRUIT_NEVER;
     update_wholeness(run, node);
     /* A node that may be in the majority may write off every member that it does not reach. */
     for (uint32_t i = 0; i < run->count && !br_truth_is_cut_off(run, node); i++)

@@ -355,6 +355,7 @@ static const struct proof proofs[] = {
     {FORGETS_RESTARTS, "accuracy", "at 12s stop n0\nat 14s restart n0"},
     {ALWAYS_IN_MAJORITY, "answers", "at 12s partition n0 for 30s"},
     {ALWAYS_IN_MAJORITY, "minority", "for 300s\nat 12s pause n1,n2"},
+    {ALWAYS_IN_MAJORITY, "minority", "for 22s\nat 12s pause n1,n2\nat 15s partition n0"},
     {HAS_SHORT_WINDOW, "answers", "for 30s\nat 20s partition n0 for 2800ms"},
     {BELIEVES_HEARSAY, "revival", "at 12s pause n0 for 140s\nat 82s kill n1"},
     {HIDES_FAILURES, "restarts", "at 12s restart n0"},

@@ -85,7 +85,7 @@ const struct br_check br_check_majority = {
     .look = look_at_majority,
 };
 
-/* By node: when the last of its lines had healed, before it lost the majority; 0: none was ever broken. */
+/* By node: when the last of its lines had healed, before a cut took its majority; 0: none was ever broken. */
 static int begin_minority(struct br_run *run, void **state)
 {
     *state = calloc(run->capacity, sizeof(bruit_time));
@@ -94,7 +94,7 @@ static int begin_minority(struct br_run *run, void **state)
 
 static void note_healing(const struct br_run *run, uint32_t node, bruit_time *healed_at)
 {
-    for (uint32_t i = 0; i < run->count && run->truth->nodes[node].standing != BR_STANDING_MINORITY; i++) {
+    for (uint32_t i = 0; i < run->count && run->truth->nodes[node].parted_since == BRUIT_NEVER; i++) {
         bruit_time clear_since = i == node ? 0 : br_truth_pair(run, node, i)->clear_since;
         *healed_at = br_time_max(*healed_at, br_time_min(clear_since, br_run_now(run)));
     }
@@ -121,8 +121,9 @@ static bool accepts_connections(const struct br_run *run, uint32_t node, uint32_
  * "A minority knows within 5 s that it is cut off, or within 6 s if there was another cut in the last 30 s." That is
  * for the default window. Probes have to fail one member after the other, also "if the others stand behind TCP proxies
  * that go on accepting connections, or do not watch, if the network loses packets, or in the first 5 s of a process".
+ * "It holds too if the processes of the others hang." If a cut follows the hang, the 5 s begin with the cut.
  */
-static bruit_time time_to_notice(const struct br_run *run, uint32_t node, bruit_time healed_at)
+static bool must_have_noticed(const struct br_run *run, uint32_t node, bruit_time since, bruit_time healed_at)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
     bool is_watched = run->truth->is_lossless && !has_slow_neighbour(run, node) &&
@@ -130,12 +131,15 @@ static bruit_time time_to_notice(const struct br_run *run, uint32_t node, bruit_
     for (uint32_t i = 0; i < run->count; i++)
         if (i == node || br_truth_pair(run, node, i)->must_count)
             is_watched = is_watched && run->truth->nodes[i].watches && !accepts_connections(run, node, i);
-    bool is_repeated = healed_at != 0 && br_time_since(healed_at, truth->standing_since) < SOON_AFTER;
+    bool is_repeated = healed_at != 0 && br_time_since(healed_at, truth->parted_since) < SOON_AFTER;
     bruit_time window = br_time_max(bruit_sim_engine(run->sim, node)->watch.window, DEFAULT_WINDOW);
-    if (is_watched)
-        return 2 * window + (is_repeated ? 2 : 1) * br_time_max(run->limits.probe_interval, BRUIT_SECOND);
-    return br_run_detection_max(run) +
-           3 * (bruit_time)run->count * (run->limits.awareness_max + 1) * run->limits.probe_interval;
+    bruit_time soon = 2 * window + (is_repeated ? 2 : 1) * br_time_max(run->limits.probe_interval, BRUIT_SECOND);
+    bruit_time late = br_run_detection_max(run) +
+                      3 * (bruit_time)run->count * (run->limits.awareness_max + 1) * run->limits.probe_interval;
+    if (!is_watched)
+        return br_truth_has_lasted(run, since, late);
+    return br_truth_has_lasted(run, br_time_max(since, truth->parted_since), soon) ||
+           br_truth_has_lasted(run, since, br_time_max(soon, late));
 }
 
 /*
@@ -178,8 +182,7 @@ static void look_at_minority(struct br_run *run, void *state)
         bruit_time since = br_time_max(br_time_max(truth->standing_since, truth->sound_since), last_return(run, node));
         since = br_time_max(since, last_removal(run, node));
         note_healing(run, node, &healed_at[node]);
-        if (engine == NULL || !br_truth_is_cut_off(run, node) ||
-            !br_truth_has_lasted(run, since, time_to_notice(run, node, healed_at[node])))
+        if (engine == NULL || !br_truth_is_cut_off(run, node) || !must_have_noticed(run, node, since, healed_at[node]))
             continue;
         br_run_applies(run, &br_check_minority);
         if (!bruit_is_cut_off(engine))
