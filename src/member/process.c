@@ -110,8 +110,13 @@ void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, 
 
 void br_process_forget(struct br_core *core, uint32_t slot)
 {
-    if (slot != core->self && br_life_number(core->view.life[slot]) != 0)
+    uint32_t held = core->view.life[slot];
+    if (slot == core->self)
+        return;
+    if (br_life_number(held) != 0)
         hold_life(core, slot, 0, 0);
+    else if (held & BR_TRAIT_RESTARTING) /* Serf relays the announcement without the number. */
+        hold_life(core, slot, held & ~(uint32_t)BR_TRAIT_RESTARTING, core->view.more[slot]);
 }
 
 void br_process_expect_restart(struct br_core *core, uint32_t slot)

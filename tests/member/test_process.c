@@ -128,6 +128,17 @@ static void test_an_unknown_process_becomes_known(void **state)
     assert_int_equal(br_process_succession(&t.core, peer, 7), BRUIT_PROCESS_REPLACED);
 }
 
+/* Serf relays the announcement of a restart, and later the return of the member that has failed meanwhile. */
+static void test_a_return_ends_a_restart_without_a_number(void **state)
+{
+    (void)state;
+    store(BR_TRAIT_RESTARTING);
+    assert_true(br_process_is_restarting(&t.core, peer));
+    br_process_forget(&t.core, peer);
+    store(0);
+    assert_false(br_process_is_restarting(&t.core, peer));
+}
+
 static void hear_member(uint32_t word)
 {
     if (step(BR_HEARD_MEMBER, word) == BR_PROCESS_STORE)
@@ -216,6 +227,7 @@ int main(void)
         TEST(test_a_failed_member_does_not_fail_again),
         TEST(test_a_link_keeps_the_traits_that_a_relay_dropped),
         TEST(test_an_unknown_process_becomes_known),
+        TEST(test_a_return_ends_a_restart_without_a_number),
         TEST(test_a_successor_without_a_life_ends_the_restart),
         TEST(test_a_late_ack_without_a_life_keeps_the_number),
         TEST(test_we_continue_only_an_announced_life),
