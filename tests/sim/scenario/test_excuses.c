@@ -227,6 +227,32 @@ static void test_the_leave_of_a_predecessor_may_be_told_just_before_the_join(voi
                        "at 17191ms start all\nfor 20s\n");
 }
 
+/* n0 has no memory for the events of a leave and of the next join, and tells both 7 s after that join. */
+static void test_the_leave_of_a_predecessor_may_be_told_long_after_the_join(void **state)
+{
+    (void)state;
+    expect_finding("", "seed 13197\nnodes 6\nprofile local\nsuspicion_mult 5\nawareness_max 2\nwatch on\n"
+                       "watch_window 3s\nstream_pings yes\nmodules status event query coord\nlatency 500us\n"
+                       "jitter 4395us\nloss 6.5%\nreorder 9% by 32ms\nbegin stopped\nat 100ms start all over 4079ms\n"
+                       "at 11468ms pause n2 for 27074ms\nat 22391ms starve n0 run 82ms stall 1169ms for 19684ms\n"
+                       "at 48291ms restart 32% without state after 8221ms\nat 52383ms memory n0 37% for 8852ms\n"
+                       "at 59260ms calm\nat 52435ms restart n2 without state\nat 52442ms leave n2\nfor 70s\n");
+}
+
+/* Probes fail the first of them before the last is suspected. */
+static void test_members_that_hang_may_be_critical_until_the_cut_is_known(void **state)
+{
+    (void)state;
+    expect_finding("", "seed 2702\nnodes 8\nlike agent\nlatency 3ms\nbegin stopped\nat 100ms start all over 2391ms\n"
+                       "at 6s put n2 k0 v0\nat 6s put n7 k0 v1 owned\nat 24870ms pause 45% for 16435ms\n"
+                       "at 24948ms stop n7\nfor 45s\n");
+    expect_finding("", "seed 4626\nnodes 16\nlike agent\nkeys 000102030405060708090a0b0c0d0e0f\n"
+                       "begin stopped\nat 100ms start all over 768ms\n"
+                       "at 6s put n14 k0 v0 owned\nat 6s put n2 k1 v1 ttl 29s\nat 6s put n0 k2 v2\n"
+                       "at 6s put n5 k3 v3 ttl 18s\nat 6s put n4 k4 v4 owned by n1\n"
+                       "at 9859ms pause 57%\nat 20557ms kill n3\nfor 35s\n");
+}
+
 static void test_one_fault_is_listed_once(void **state)
 {
     (void)state;
@@ -258,6 +284,8 @@ int main(void)
         cmocka_unit_test(test_a_process_may_give_up_on_seeds_that_have_ended),
         cmocka_unit_test(test_settling_counts_after_an_early_end),
         cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_just_before_the_join),
+        cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_long_after_the_join),
+        cmocka_unit_test(test_members_that_hang_may_be_critical_until_the_cut_is_known),
         cmocka_unit_test(test_one_fault_is_listed_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

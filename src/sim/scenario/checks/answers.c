@@ -5,7 +5,8 @@
  * (truth.h), so also through an announced restart and through the faults of others. And it lasts while the node is in a
  * minority: it must then refuse the read, and a stale read must still show the instance. That needs both to watch,
  * because otherwise "probes find the lost members one after the other, so a member learns later that it is cut off".
- * A suspicion from before the cut may end before the node knows of the cut. The debt rests for that time.
+ * A verdict can still come before the node knows of the cut, if the suspicion is older than the cut or if the lost
+ * members hang. The debt rests for that time.
  * The debt for a tied service ends with its process, however that ends, but never earlier.
  *
  * A new process owes from its first instant what all nodes of the clusters that it may join owe: any synced member may
@@ -187,14 +188,30 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 
 /* ------------------------------------------------------------------ asking */
 
-/* "A suspicion from before the cut may end first. The suspect's services are then critical until the cut is known." */
-static bool has_suspicion_outrun_cut(const struct br_run *run, const struct debts *debts, uint32_t observer,
-                                     uint32_t subject)
+/* Only the probes find a cut "if the processes of the others hang, since their hosts accept connections". */
+static bool counts_member_that_hangs(const struct br_run *run, uint32_t observer)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (br_truth_pair(run, observer, i)->must_count && nodes[i].paused_since != BRUIT_NEVER &&
+            nodes[i].side == nodes[observer].side)
+            return true;
+    return false;
+}
+
+/*
+ * "A suspicion from before the cut may end first. The suspect's services are then critical until the cut is known."
+ * And with probes alone: "Until a member knows of the cut, or suspects enough members for one, it may report the
+ * services of those that it has failed as critical."
+ */
+static bool may_verdict_outrun_cut(const struct br_run *run, const struct debts *debts, uint32_t observer,
+                                   uint32_t subject)
 {
     if (!is_behind_cut(run, observer, subject) || bruit_is_cut_off(bruit_sim_engine(run->sim, observer)))
         return false;
     bruit_time suspected_at = *suspicion_of(run, debts, observer, subject);
-    return suspected_at != 0 && suspected_at <= run->truth->nodes[observer].standing_since;
+    return (suspected_at != 0 && suspected_at <= run->truth->nodes[observer].standing_since) ||
+           counts_member_that_hangs(run, observer);
 }
 
 /* NULL if the answers are right, otherwise a sentence with the observer and the subject. */
@@ -228,7 +245,7 @@ static void ask(struct br_run *run, void *state, uint32_t observer, uint32_t sub
         return;
     }
     const char *fault =
-        *owes && !has_suspicion_outrun_cut(run, state, observer, subject) ? find_fault(run, observer, subject) : NULL;
+        *owes && !may_verdict_outrun_cut(run, state, observer, subject) ? find_fault(run, observer, subject) : NULL;
     if (fault == NULL)
         return;
     br_run_find(run, &br_check_answers, "n%u answers that the service of n%u %s", (unsigned)observer,

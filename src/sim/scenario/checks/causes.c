@@ -200,12 +200,21 @@ static bool knows_life_that_stays(const struct br_run *run, void *state, uint32_
            life_in_view(run, node, about) == life && !(present_facts(run, about) & UNWATCHED);
 }
 
+/* An event that found no memory is told later. If the member is back by then, its join follows. */
+static bool lists_as_left(const struct br_run *run, uint32_t node, uint32_t about)
+{
+    struct bruit_status_member member;
+    return bruit_status_find(bruit_sim_engine(run->sim, node), bruit_sim_name(run->sim, about), &member) != 0 ||
+           member.status >= BRUIT_STATUS_LEFT;
+}
+
 static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_t about, uint32_t change)
 {
     if (!is_judged(run, node, about))
         return;
     if (change == BRUIT_MEMBER_LEAVE && run->nodes[about].forced_out == 0 &&
-        (!run->truth->nodes[about].has_ever_left || knows_life_that_stays(run, state, node, about)))
+        (!run->truth->nodes[about].has_ever_left ||
+         (knows_life_that_stays(run, state, node, about) && lists_as_left(run, node, about))))
         br_run_find(run, &br_check_causes, "n%u reports that n%u left, which that process never did", (unsigned)node,
                     (unsigned)about);
     if (change == BRUIT_MEMBER_FAILED && run->nodes[about].has_left && !br_truth_runs(run, about) &&
