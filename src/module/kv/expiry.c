@@ -93,7 +93,9 @@ static void remove_leftover(struct br_kv *kv, uint32_t sibling)
         return;
     }
     set_alarm(kv, sibling, br_time_add(br_kv_now(kv), wait));
-    kv->lives.hides_until = br_time_add(br_kv_now(kv), wait + BRUIT_SECOND); /* the alarm may ring late */
+    /* Without a life, readers cannot tell our new values from the ended ones, and would hide them all. */
+    if (br_host_life(kv->host, bruit_member_self(bruit_host_engine(kv->host))) != 0)
+        kv->lives.hides_until = br_time_add(br_kv_now(kv), wait + BRUIT_SECOND); /* the alarm may ring late */
 }
 
 /* The owner may have come back since the alarm was set. */
