@@ -302,6 +302,22 @@ static struct write_pair take_pair(struct kv *kv, uint32_t id)
     return (struct write_pair){id, 0};
 }
 
+/* `awaited` is the engine's ID of a write that needs confirmation, or NULL. */
+static void answer_or_await_write(struct br_request *request, const uint32_t *awaited)
+{
+    const struct write_args *args = request->args;
+    struct bruit_engine *engine = request->agent->engine;
+    struct kv *kv = request->state;
+    if (awaited == NULL) {
+        struct bruit_kv_done done = {.wanted = 1, .held = 1, .full_member = kv->full_member};
+        write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key));
+        return;
+    }
+    struct br_call *call = br_call_open(request, &kv->writes, BR_CALL_CONCURRENT, *awaited);
+    if (call != NULL)
+        call->value = br_kv_shown_version(engine, args->key);
+}
+
 /* `kv-put` and `kv-delete`: write. If a disk or other members must confirm it, finish_write() answers later. */
 static const char *execute_kv_write(struct br_request *request)
 {
@@ -358,14 +374,7 @@ static const char *execute_kv_write(struct br_request *request)
     }
     if (flags_id != 0)
         kv->pairs[kv->pair_count++] = (struct write_pair){id, flags_id};
-    if (awaited == NULL) {
-        struct bruit_kv_done done = {.wanted = 1, .held = 1, .full_member = kv->full_member};
-        write_result(request->out, engine, &done, br_kv_shown_version(engine, args->key));
-        return NULL;
-    }
-    struct br_call *call = br_call_open(request, &kv->writes, BR_CALL_CONCURRENT, id);
-    if (call != NULL)
-        call->value = br_kv_shown_version(engine, args->key);
+    answer_or_await_write(request, awaited);
     return NULL;
 }
 
