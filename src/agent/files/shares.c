@@ -20,7 +20,7 @@ size_t br_files_share(enum br_files_share share, size_t max)
     return count == 0 ? 1 : count < max ? (size_t)count : max;
 }
 
-/* The system gives out the lowest free number, so all below `fd` are in use, whoever has opened them. */
+/* The kernel gives out the lowest free descriptor, so `fd` shows that all lower ones are in use. */
 bool br_files_is_reserved(int fd)
 {
     rlim_t limit = limit_of_files(), reserve = limit / 4 < RESERVE_MAX ? limit / 4 : RESERVE_MAX;

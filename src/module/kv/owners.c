@@ -302,7 +302,7 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
         look_for_orphans(kv, node);
     if (is_self || kv->store.owned_count == 0 || !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
-    /* A hidden value stays with the life in whose absence it was hidden, whatever happens to a successor. */
+    /* Hidden values belong to the life that failed first. A successor's failure must not replace that life. */
     uint32_t life = br_host_life(kv->host, node);
     if (owner != NULL && owner->life != life && has_hidden_value(kv, name))
         life = owner->life;
