@@ -99,8 +99,8 @@ static const struct br_option table[] = {
           "in each round; mode=push-pull, push or pull; rate=2000, in bytes a second; rule=phi with "
           "threshold=8000, which is phi 8, or rule=rounds with rounds=20."),
     FLAG("http-addr", BR_FLAG_TEXT, http_addr, "[addr]:port", NULL, "http_addr",
-         "Serve Consul's discovery API, /metrics and the page here. \":8500\" listens on loopback. Other "
-         "hosts need -http-token-file or -http-open. May be repeated. Default: off."),
+         "Serve Consul's discovery API, /metrics and the agent's web page here. \":8500\" listens on "
+         "loopback. Other hosts need -http-token-file or -http-open. May be repeated. Default: off."),
     FLAG("http-allow-host", BR_FLAG_LIST, http_allow_hosts, "name", NULL, "http_allow_hosts",
          "With -http-addr: a host name by which clients reach this agent, besides localhost and IP "
          "addresses; may be repeated."),
