@@ -9,6 +9,7 @@ starts. A section whose first command starts an agent gets no others.
     <!-- numbers vary -->    in the next block, any number may stand for any other
     ...                      further lines of output
     (exit code N)            the command fails with this code
+    ^C                       the command does not end by itself, and may print further lines
 
 The order of lines, the widths of columns and whatever VARYING lists may differ from the page.
 """
@@ -31,6 +32,7 @@ from manual import DOCS  # noqa: E402
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 SECTIONS_AT_ONCE = 32   # they mostly wait
 PATIENCE_SECONDS = 20   # News needs a moment, so a command is repeated until it prints what the page says.
+LISTEN_SECONDS = 1      # of each try of a command that does not end
 SECTION_SECONDS_MAX = 120
 END = "-- the command has ended with "
 KILLED_JOB = re.compile(r"bash: line \d+: +\d+ Killed")     # The shell says this during some later command.
@@ -76,6 +78,8 @@ def steps_of(block: str, do_numbers_vary: bool) -> list[Step]:
     steps = []
     for example in re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]:
         command, output = re.split(r"(?<!\\)\n", example, maxsplit=1)   # only a command goes on after a backslash
+        if output.endswith("^C\n"):
+            command, output = f"timeout -s INT {LISTEN_SECONDS} {command} || true", output.replace("^C\n", "...\n")
         steps.append(Step(command.replace("\\\n", ""), output.splitlines(), do_numbers_vary))
     return steps
 
