@@ -1,15 +1,20 @@
 """Hosts on one bridge. Each has a network namespace, a host name, and a folder that stands for its `OWN_PATHS`."""
+import itertools
 import os
 import re
 import signal
 import subprocess
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
-from manual import DOCS, script_of
+from manual import DOCS, place_of, script_of
 
 PACKAGED_SETTINGS = DOCS.parent / "packaging/systemd/agent.json"
 OWN_PATHS = r"/etc/(bruit|serf|consul\.d)|/var/lib/bruit|/usr/bin/consul|/usr/local/bin"
 SUDO = 'sudo() { "$@"; }'
+SWITCH_NUMBERS = itertools.count()
 
 
 def run_shell(script: str) -> None:
@@ -20,26 +25,45 @@ class Network:
     def __init__(self, top: Path) -> None:
         self.top = top
         self.hosts: list[Host] = []
-        run_shell("ip link add switch type bridge; ip link set switch up")
+        self.switch = f"switch{next(SWITCH_NUMBERS)}"
+        run_shell(f"ip link add {self.switch} type bridge; ip link set {self.switch} up")
 
     def new_host(self) -> "Host":
         """Host N is webN at 10.0.0.N."""
-        self.hosts.append(Host(len(self.hosts) + 1, self.top))
+        self.hosts.append(Host(len(self.hosts) + 1, self.top, self.switch))
         return self.hosts[-1]
+
+    def follow(self, *blocks: str) -> None:
+        """Runs blocks of the manual where they say, or else on web1."""
+        for block in blocks:
+            where = place_of(block) or self.hosts[0].name
+            chosen = [host for host in self.hosts if where in (host.name, "each host")]
+            assert chosen, f"there is no host {where} for {block}"
+            for host in chosen:
+                print(f"--- on {host.name}:\n{block}", flush=True)
+                host.run(block)
+
+    @contextmanager
+    def another(self) -> Iterator["Network"]:
+        """A network with a folder of its own, for a section that would spoil web1 to web3 for the next."""
+        network = Network(Path(tempfile.mkdtemp(dir=self.top)))
+        yield network
+        for host in network.hosts:
+            host.close()
 
 
 class Host:
-    def __init__(self, number: int, top: Path) -> None:
+    def __init__(self, number: int, top: Path, switch: str) -> None:
         self.name, self.address = f"web{number}", f"10.0.0.{number}"
         self.folder = top / self.name
         self.terminals: list[subprocess.Popen[bytes]] = []
         self.write("/etc/bruit/agent.json", PACKAGED_SETTINGS.read_text())
-        self.holder = subprocess.Popen(["unshare", "--net", "--uts", "sh", "-c", "echo; exec sleep 600"],
+        self.holder = subprocess.Popen(["unshare", "--net", "--uts", "sh", "-c", "echo; exec sleep 1200"],
                                        stdout=subprocess.PIPE)
         assert self.holder.stdout is not None
         self.holder.stdout.readline()
-        run_shell(f"ip link add {self.name} type veth peer name eth0 netns {self.holder.pid}; "
-                  f"ip link set {self.name} master switch up")
+        run_shell(f"ip link add {switch}-{number} type veth peer name eth0 netns {self.holder.pid}; "
+                  f"ip link set {switch}-{number} master {switch} up")
         self.run(f"hostname {self.name}; ip link set lo up; ip addr add {self.address}/24 dev eth0; "
                  "ip link set eth0 up")
 
@@ -73,8 +97,19 @@ class Host:
                                                    stderr=output, start_new_session=True))
         return log
 
+    def kill_agent(self) -> None:
+        """Ends the agent of the unit as a crash would."""
+        self.run("systemctl kill -s KILL bruit")
+
     def close_terminals(self) -> None:
         for terminal in self.terminals:
             if terminal.poll() is None:
                 os.killpg(terminal.pid, signal.SIGKILL)
                 terminal.wait()
+
+    def close(self) -> None:
+        self.close_terminals()
+        if (self.folder / "pid").exists():
+            self.kill_agent()
+        self.holder.kill()
+        self.holder.wait()

@@ -29,7 +29,7 @@ sections_read: set[tuple[str, str]] = set()
 # News needs a moment to reach another host, so a command that is to print something gets several tries.
 PRINTS = """
 prints() {
-    for _ in $(seq 100); do
+    for _ in $(seq 300); do
         output=$(eval "$2") && case $output in *"$1"*) return ;; esac
         sleep 0.1
     done

@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
-"""Runs the `sh` blocks of the manual's start and operating pages on three hosts: run_pages.py BRUIT [--long].
+"""Runs the `sh` blocks of the manual's start and operating pages on three hosts: run_pages.py BRUIT [OPTION].
 
 A block runs on web1, unless its first line is `# on HOST` or `# on each host`. Each command must succeed, and one that
 ends in `# prints TEXT` must print that text. The script `systemctl` beside this file sends the signals of the unit.
-With --long, sections.py follows further sections. The test fails if an operating page has a block that no test runs.
+The test fails if an operating page has a block that no test runs.
+
+    --long          also follows the sections of sections.py, recovery.py and revocations.py
+    --only=WORDS    runs start.md, and then only those sections that have these words in their page or heading
 """
 import os
 import shlex
@@ -16,12 +19,15 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-from hosts import Host, Network  # noqa: E402
-from manual import DOCS, TRIAL_SECTIONS, blocks_of, place_of, section_blocks, shell_blocks  # noqa: E402
+import recovery  # noqa: E402, F401  (adds to FOLLOWERS)
+import revocations  # noqa: E402, F401
+from hosts import Network  # noqa: E402
+from manual import DOCS, TRIAL_SECTIONS, blocks_of, shell_blocks  # noqa: E402
 from rig.waiting import Skip  # noqa: E402
 from sections import FOLLOWERS  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
+CLIENTS = DOCS.parent / "build/clients/bin"    # tools/clients puts Prometheus and Consul there
 # Each page works on the cluster that the pages before it have left.
 PAGES = ["start.md", "operating/configure.md", "concepts/events-and-queries.md", "operating/troubleshooting.md",
          "operating/security.md", "operating/upgrade.md", "operating/certificates.md"]
@@ -32,23 +38,21 @@ PREFLIGHT = ("operating/from-consul.md", "Is it for your cluster?")
 ISOLATED = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 
 
-def run_page(page: str, hosts: list[Host]) -> None:
+def run_page(page: str, network: Network) -> None:
     blocks = shell_blocks(page)
     assert blocks, f"{page} has no commands"
-    for block in blocks:
-        where = place_of(block) or hosts[0].name
-        chosen = [host for host in hosts if where in (host.name, "each host")]
-        assert chosen, f"{page}: there is no host {where}"
-        for host in chosen:
-            print(f"--- {page}, on {host.name}:\n{block}", flush=True)
-            host.run(block)
+    print(f"--- {page}", flush=True)
+    network.follow(*blocks)
 
 
-def run_sections(network: Network) -> None:
-    for (page, heading), follow in FOLLOWERS.items():
+def run_sections(network: Network, words: str) -> None:
+    chosen = [(page, heading) for page, heading in FOLLOWERS if words in f"{page}, {heading}"]
+    assert chosen, f"no section has '{words}' in its page or heading"
+    for page, heading in chosen:
         print(f"--- {page}, {heading}", flush=True)
+        blocks = [block.text for block in blocks_of(page) if block.heading == heading]
         try:
-            follow(network, *section_blocks(page, heading))
+            FOLLOWERS[page, heading](network, *blocks)
         except Skip as reason:
             print(f"[  SKIPPED ] {heading}: {reason}")
         for host in network.hosts:
@@ -66,17 +70,19 @@ def find_untested_sections() -> list[str]:
 def run_pages(bruit: Path, top: Path) -> int:
     (top / "bin").mkdir()
     (top / "bin/bruit").symlink_to(bruit)
-    os.environ["PATH"] = f"{top}/bin:{HERE}:{os.environ['PATH']}"
+    os.environ["PATH"] = f"{top}/bin:{HERE}:{CLIENTS}:{os.environ['PATH']}"
     network = Network(top)
-    hosts = [network.new_host() for _ in range(3)]
+    for _ in range(3):
+        network.new_host()
+    option, _, words = "".join(sys.argv[2:]).partition("=")
     try:
-        for page in PAGES + (LONG_PAGES if "--long" in sys.argv else []):
-            run_page(page, hosts)
-        if "--long" in sys.argv:
-            run_sections(network)
+        for page in {"": PAGES, "--long": PAGES + LONG_PAGES, "--only": PAGES[:1]}[option]:
+            run_page(page, network)
+        if option:
+            run_sections(network, words)
     except (subprocess.SubprocessError, AssertionError):
-        for log in sorted(top.glob("*/log*")):
-            print(f"--- log of {log.parent.name}:\n{log.read_text()}")
+        for log in sorted(top.rglob("web*/log*")):
+            print(f"--- log of {log.parent.relative_to(top)}:\n{log.read_text()}")
         traceback.print_exc()
         return 1
     return 0

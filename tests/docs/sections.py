@@ -6,10 +6,11 @@ import json
 import re
 import shutil
 from collections.abc import Callable
+from functools import wraps
 from pathlib import Path
 
 from hosts import Host, Network, run_shell
-from manual import only_block
+from manual import inline_code, script_of, shell_blocks
 from rig.waiting import Skip, until
 
 SECONDS = 60
@@ -17,7 +18,25 @@ FOLLOWERS: dict[tuple[str, str], Callable[..., None]] = {}
 
 
 def follows(page: str, heading: str) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    return lambda function: FOLLOWERS.setdefault(("operating/" + page, heading), function)
+    """A page without a folder is in operating/."""
+    return lambda function: FOLLOWERS.setdefault((page if "/" in page else "operating/" + page, heading), function)
+
+
+def on_new_cluster(follow: Callable[..., None]) -> Callable[..., None]:
+    """Gives the function a network of its own, with the cluster as start.md leaves it."""
+    @wraps(follow)
+    def follow_apart(shared: Network, *blocks: str) -> None:
+        with shared.another() as network:
+            for _ in range(3):
+                network.new_host()
+            network.follow(*shell_blocks("start.md"))
+            follow(network, *blocks)
+    return follow_apart
+
+
+def need(*programs: str) -> None:
+    if missing := [program for program in programs if shutil.which(program) is None]:
+        raise Skip("needs " + " and ".join(missing))
 
 
 def start_agent(host: Host, script: str) -> Path:
@@ -60,38 +79,6 @@ def encrypt(network: Network, agent: str) -> None:
     host.run("""bruit keys -list | grep -F "$(cut -d '"' -f 2 keyring)" """)
 
 
-def install_agent(host: Host, seeds: list[str]) -> None:
-    host.write("/etc/bruit/cluster.json", json.dumps({"retry_join": seeds}))
-    host.run("mkdir -p /var/lib/bruit; systemctl start bruit")
-
-
-@follows("security.md", "Begin the state anew")
-def begin_state_anew(network: Network, back_up: str, delete: str, start: str, restore: str) -> None:
-    hosts = [network.new_host() for _ in range(2)]
-    for host in hosts:
-        install_agent(host, [each.address for each in hosts])
-    hosts[0].run("bruit wait -members=2 -synced; bruit kv put -ack=2 kept yes\n" + back_up)
-    hosts[0].run("bruit kv put -ack=2 forged yes")
-    for step in delete, start:
-        for host in hosts:
-            host.run(step)
-    hosts[0].run(restore)
-    hosts[1].run("bruit kv get kept      # prints yes")
-    assert "forged" not in hosts[1].output_of("bruit kv list")
-
-
-@follows("backup.md", "Restore a data directory")
-def restore_lone_host(network: Network, restore: str) -> None:
-    """All disks are lost, and this host is the first to come back. It waits 30 s for its seed."""
-    host, seed = network.new_host(), network.new_host()
-    for each in seed, host:
-        install_agent(each, [seed.address])
-    host.run("bruit wait -members=2 -synced; bruit kv put colour green\n" +
-             only_block("operating/backup.md", "Copy a data directory"))
-    seed.run('kill -9 "$(cat "$HOST_ROOT/pid")"')
-    host.run(restore)
-
-
 @follows("certificates.md", "A new cluster")
 def start_with_certificate(network: Network, script: str) -> None:
     host = network.new_host()
@@ -110,9 +97,8 @@ def wrap_command(network: Network, script: str) -> None:
 
 
 @follows("from-serf.md", "Replace the agents")
-def replace_serf(network: Network, validate: str, agent: str, gate: str) -> None:
-    if shutil.which("serf") is None:
-        raise Skip("needs serf")
+def replace_serf(network: Network, validate: str, agent: str, gate: str, way_back: str) -> None:
+    need("serf")
     hosts = [network.new_host() for _ in range(5)]
     for host in hosts:
         settings = {"bind": host.address, "snapshot_path": str(host.folder / "snapshot")}
@@ -123,8 +109,13 @@ def replace_serf(network: Network, validate: str, agent: str, gate: str) -> None
         host.run("serf members | grep -c alive      # prints 5\n" + validate)
         host.terminals[0].terminate()
         host.terminals[0].wait()
-        host.start(agent)
+        host.start("exec " + agent)
         host.run(gate)
+    hosts[0].terminals[1].terminate()
+    hosts[0].terminals[1].wait()
+    start_agent(hosts[0], way_back)
+    hosts[0].run("serf members | grep -c alive      # prints 5")
+    hosts[1].run(gate)
 
 
 def start_as_consul(host: Host, settings: str, command: str = "bruit consul agent -config-dir=/etc/consul.d") -> None:
@@ -142,9 +133,15 @@ def link_program(network: Network, script: str) -> None:
 
 @follows("from-consul.md", "Move side by side")
 def run_beside_consul(network: Network, agent: str) -> None:
+    need("consul")
     host = network.new_host()
-    start_as_consul(host, "server = true", agent)
+    host.write("/etc/consul.d/consul.hcl", f'data_dir = "{host.folder}/data"\nserver = true\nbootstrap = true')
+    host.start("consul agent -config-dir=/etc/consul.d")
+    host.run("consul kv put colour green      # prints Success")
+    start_agent(host, agent)
     host.run("curl -fsS localhost:9500/v1/agent/members      # prints 9301")
+    host.run(inline_code("operating/from-consul.md", "consul kv export |"))
+    host.run("bruit kv get colour      # prints green")
 
 
 @follows("from-consul.md", "Addresses")
@@ -180,6 +177,15 @@ def expect_stream(log: Path, wanted: str, publish: Callable[[], object]) -> None
         publish()
         return re.match(pattern, log.read_text().removeprefix(":\n\n")) is not None
     until(has_printed, SECONDS, lambda: f"{wanted!r} in {log.read_text()!r}")
+
+
+@follows("concepts/services.md", "Five minutes")
+def take_tour(network: Network, *blocks: str) -> None:
+    """The steps share one shell, because the last one ends its jobs."""
+    need("curl", "dig", "haproxy", "prometheus")
+    host = network.new_host()
+    (host.folder / "tour").write_text(script_of("".join(blocks)) + "wait\n")
+    host.run(f"cd {host.folder}; bash -e tour")
 
 
 @follows("topics.md", "Publish and subscribe")

@@ -1,0 +1,100 @@
+"""Follows the sections of security.md and backup.md that mend a cluster after a loss or a theft; see sections.py."""
+import re
+
+from hosts import Host, Network
+from manual import DOCS, inline_code, only_block, section_blocks
+from revocations import move_to_certificates
+from sections import follows, on_new_cluster
+
+SECURITY, BACKUP = "operating/security.md", "operating/backup.md"
+HAS_KEY = "bruit wait -synced -timeout=1m\nbruit kv get colour      # prints green\n"
+
+
+def change_key_in_files(network: Network, column: int, path: str) -> None:
+    """Takes the files from a column of the table. All members must answer after each single reload."""
+    rows = re.findall(r'^\| [^|]+ \| `(\{"encrypt_key.*)` \| `(.*)` \|$', (DOCS / SECURITY).read_text(), re.MULTILINE)
+    assert len(rows) == 3
+    first = network.hosts[0]
+    old, new = first.output_of("bruit keys -list | awk '/\\[/ {print $1}'; bruit keygen").split()
+    for row in rows:
+        for host in network.hosts:
+            host.write(path, re.sub("OLD|NEW", lambda word: old if word[0] == "OLD" else new, row[column]))
+            host.run("systemctl reload bruit; bruit reachability")
+    assert re.findall(r"(\S+) +\[3/3\]", first.output_of("bruit keys -list")) == [new]
+
+
+@follows("security.md", "Change the key in files")
+@on_new_cluster
+def change_key(network: Network) -> None:
+    change_key_in_files(network, 1, "/var/lib/bruit/keyring")
+    network.follow("""# on each host
+        sed -i /keyring_file/d /etc/bruit/cluster.json
+        echo "{\\"encrypt_key\\": $(tr -d '[]' </var/lib/bruit/keyring)}" >/etc/bruit/key.json
+        systemctl restart bruit
+        bruit wait -members=3""")
+    change_key_in_files(network, 0, "/etc/bruit/key.json")
+
+
+@follows("security.md", "Begin the state anew")
+@on_new_cluster
+def begin_state_anew(network: Network, back_up: str, delete: str, start: str, restore: str, revoke: str) -> None:
+    """web3 is stolen, and writes a key after the backup."""
+    *kept, stolen = network.hosts
+    move_to_certificates(network)
+    network.follow(back_up, "# on web3\nbruit kv put -ack=3 forged yes", "bruit revoke web3")
+    stolen.kill_agent()
+    network.follow(inline_code(SECURITY, "bruit restore -dry-run") + "      # prints forged",
+                   inline_code(SECURITY, "bruit revoke -list") + "      # prints web3")
+    for step in """sed -i 's/, "10.0.0.3"//' /etc/bruit/cluster.json""", delete, start:
+        for host in kept:
+            host.run(step)
+    network.follow(restore, revoke, "# on web2\n" + HAS_KEY)
+    stolen.run("systemctl start bruit; if bruit join 10.0.0.2; then exit 1; fi")
+    assert "forged" not in kept[1].output_of("bruit kv list")
+
+
+def lose_all_disks(network: Network) -> None:
+    """Leaves each host with only a new keyring."""
+    for host in network.hosts:
+        host.kill_agent()
+    network.follow(section_blocks("start.md", "3. Configure and start")[0],
+                   "# on each host\nrm -r /var/lib/bruit/*; install -m 600 keyring /var/lib/bruit/")
+
+
+@follows("backup.md", "Restore keys")
+@on_new_cluster
+def restore_into_empty_cluster(network: Network, restore: str) -> None:
+    network.follow(only_block(BACKUP, "Take a backup"))
+    lose_all_disks(network)
+    network.follow("# on each host\nsystemctl start bruit", "# on web2\nbruit wait -synced")
+    network.follow(re.sub(".*# the mistake", "", restore), HAS_KEY)
+
+
+@follows("backup.md", "Restore a data directory")
+@on_new_cluster
+def restore_lone_host(network: Network, restore: str) -> None:
+    """web3 is the first to come back, and waits 30 s for its seeds. The others then start empty."""
+    network.follow(only_block(BACKUP, "Copy a data directory"))
+    lose_all_disks(network)
+    network.follow(restore)
+    for host in network.hosts[:2]:
+        host.run("systemctl start bruit\n" + HAS_KEY)
+
+
+def expect_refusal(host: Host) -> None:
+    host.run("cd /var/lib/bruit; timeout 30 bruit agent -config-dir=/etc/bruit 2>&1 | grep '^==>.*state.db'")
+
+
+@follows("backup.md", "When a disk fails")
+@on_new_cluster
+def mend_disk(network: Network, move_away: str) -> None:
+    """The two faults with which the agent refuses to start."""
+    host = network.hosts[0]
+    host.run("cp /var/lib/bruit/state.db-wal earlier-wal; bruit kv put later yes; systemctl stop bruit\n"
+             "cp earlier-wal /var/lib/bruit/state.db-wal")
+    expect_refusal(host)
+    host.run(inline_code(BACKUP, "sudo rm") + "\nsystemctl start bruit\n" + HAS_KEY)
+    host.kill_agent()
+    host.run("yes | head -c 8192 >/var/lib/bruit/state.db")
+    expect_refusal(host)
+    host.run(move_away + HAS_KEY)

@@ -1,0 +1,89 @@
+"""Follows the sections of certificates.md that revoke web3 or free it again; see sections.py."""
+from hosts import Network
+from manual import inline_code, section_blocks
+from sections import follows, on_new_cluster
+
+PAGE = "operating/certificates.md"
+IS_OUT = "bruit wait -node=web3 -status=left"
+WARNINGS = "bruit doctor -format=json | grep -A 1 tls-outgoing"
+IS_BACK = "bruit wait -node=web3 -timeout=2m"
+READMISSION = "$(bruit revoke -list | grep -w readmitted | grep -Eo '[0-9a-f]{16}' | head -n 1)"
+
+# What a company's authority would do. `intermediate NAME` makes NAME.pem, and certificates of it in the folder NAME.
+AUTHORITY = r"""
+intermediate() {
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj "/CN=$1" \
+        -CA ca.pem -CAkey ca-key.pem -out "$1.pem" -keyout "$1-key.pem" \
+        -addext basicConstraints=critical,CA:TRUE -addext keyUsage=keyCertSign,cRLSign
+    bruit tls cert -out="$1" -ca-file="$1.pem" -ca-key-file="$1-key.pem" web1 web2 web3
+}
+crl() {      # crl [CERTIFICATE]: the intermediate's next CRL, which lists only that
+    printf '[ca]\ndefault_ca=it\n[it]\ndatabase=index\ncrlnumber=number\ndefault_md=sha256\n' >ca.conf
+    : >index
+    [ -e number ] || echo 01 >number
+    ca='openssl ca -config ca.conf -cert intermediate.pem -keyfile intermediate-key.pem'
+    [ $# = 0 ] || $ca -revoke "$1"
+    $ca -gencrl -crldays 7 -out revoked.crl
+}
+"""
+INSTALL = """# on each host
+install -m 600 "{0}/$(hostname).pem" /etc/bruit/member.pem
+install -m 600 "{0}/$(hostname)-key.pem" /etc/bruit/member-key.pem
+systemctl reload bruit
+"""
+
+
+def move_to_certificates(network: Network) -> None:
+    network.follow(*section_blocks(PAGE, "Move a running cluster"))
+
+
+def move_to_intermediate(network: Network) -> None:
+    move_to_certificates(network)
+    network.follow(AUTHORITY + "intermediate intermediate", INSTALL.format("intermediate"))
+
+
+@follows("certificates.md", "Take it back")
+@on_new_cluster
+def take_back(network: Network, undo: str) -> None:
+    """The block, and then the other lines of the table."""
+    move_to_certificates(network)
+    network.follow(*section_blocks(PAGE, "Revoke a member"), "# on web3\nbruit kv put written meanwhile",
+                   undo, "bruit kv get written      # prints meanwhile")
+    revoke = inline_code(PAGE, "bruit revoke web3")
+    readmit = inline_code(PAGE, "bruit revoke -readmit").replace("NEW", "new/web3")
+    free_keys = inline_code(PAGE, "bruit revoke -undo ID").replace("ID", READMISSION)
+    network.follow(revoke, "bruit tls cert -out=new web3", readmit, free_keys, IS_BACK)
+    network.follow(revoke, readmit, revoke, "bruit revoke -list      # prints web3  revoked")
+
+
+@follows("certificates.md", "Without the authority's key")
+@on_new_cluster
+def revoke_as_administrator(network: Network, make: str, revoke: str) -> None:
+    move_to_certificates(network)
+    network.follow(inline_code(PAGE, "openssl x509") + "      # prints Authority Key Identifier")
+    network.follow(make, "mkdir alice; mv alice*.pem alice", "cd alice\n" + revoke, IS_OUT)
+
+
+@follows("certificates.md", "With an intermediate authority")
+@on_new_cluster
+def revoke_as_intermediate(network: Network, trust: str, revoke: str) -> None:
+    """Then the three steps that retire the intermediate."""
+    move_to_intermediate(network)
+    network.follow(trust, revoke, IS_OUT, AUTHORITY + "intermediate successor")
+    network.hosts[2].kill_agent()
+    for host in network.hosts[:2]:
+        host.run(trust.replace("intermediate.pem", "intermediate.pem successor.pem") + INSTALL.format("successor"))
+    network.follow("bruit doctor      # prints 0 from no. 2, 2 from no. 3: go on", f"{WARNINGS}      # prints web3",
+                   revoke.replace("intermediate", "successor"), f"{WARNINGS} | wc -l      # prints 0")
+    for host in network.hosts[:2]:
+        host.run(trust.replace("intermediate", "successor"))
+    network.follow("bruit revoke -list      # prints web3  revoked", "bruit wait -members=2")
+
+
+@follows("certificates.md", "With a CRL")
+@on_new_cluster
+def give_crl(network: Network, give: str) -> None:
+    """Then a newer CRL mends it."""
+    move_to_intermediate(network)
+    network.follow(AUTHORITY + "crl intermediate/web3.pem", give, IS_OUT)
+    network.follow(AUTHORITY + "crl", give, "bruit revoke -list      # prints empty", IS_BACK)
