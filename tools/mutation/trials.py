@@ -18,6 +18,8 @@ from pathlib import Path
 from bugs import Bug, with_bugs
 
 SECONDS_MAX = 60
+SECONDS_MIN = 0.2  # that each trial gets
+OUT_OF_TIME = (-signal.SIGPROF, -signal.SIGKILL)
 WALL_SECONDS_MAX = 600
 MEMORY_MAX = 4 << 30
 # As in CI, unit tests run with the slow assertions, and campaigns are optimised.
@@ -110,8 +112,8 @@ class Workshop:
     def run_without_bug(self, trial: Trial) -> None:
         record = self.folder / "build" / "bugs-met"
         record.write_text("")
-        has_passed, trial.seconds = self.run(trial, SECONDS_MAX, {"BRUIT_BUGS_MET": str(record)})
-        if has_passed:
+        status, trial.seconds = self.run(trial, SECONDS_MAX, {"BRUIT_BUGS_MET": str(record)})
+        if status == 0:
             trial.bugs_met = {int(number) for number in record.read_text().split()}
         else:
             print(f"Left out, because it fails or is too slow without a bug: {' '.join(trial.command)}", flush=True)
@@ -130,20 +132,30 @@ class Workshop:
     def find_catcher(self, trials: list[Trial], number: int) -> Trial | None:
         """The first trial that fails twice with the bug, within the bug's time.
 
-        The second run gets more time, so that a trial that hangs catches the bug, and one that is only slow does not.
+        A trial that the bug slows down tenfold is stopped, so that it cannot use up the time of the others. If none of
+        them fails, the last one that was stopped runs again.
         """
         variables, seconds_left = {"BRUIT_BUG": str(number)}, float(SECONDS_MAX)
+        stopped = None
         for trial in trials:
             if seconds_left < trial.seconds:
                 break
-            has_passed, seconds = self.run(trial, seconds_left, variables)
-            if not has_passed and not self.run(trial, max(SECONDS_MAX, 10 * trial.seconds), variables)[0]:
-                return trial
+            status, seconds = self.run(trial, min(seconds_left, SECONDS_MIN + 10 * trial.seconds), variables)
             seconds_left -= seconds
-        return None
+            if status in OUT_OF_TIME:
+                stopped = trial
+            elif status != 0 and self.fails_again(trial, variables):
+                return trial
+        return stopped if stopped and self.fails_again(stopped, variables) else None
 
-    def run(self, trial: Trial, seconds_max: float, variables: dict[str, str]) -> tuple[bool, float]:
+    def fails_again(self, trial: Trial, variables: dict[str, str]) -> bool:
+        """It gets more time, so that a trial that hangs catches the bug, and one that is only slow does not."""
+        return self.run(trial, max(SECONDS_MAX, 10 * trial.seconds), variables)[0] != 0
+
+    def run(self, trial: Trial, seconds_max: float, variables: dict[str, str]) -> tuple[int, float]:
+        """Returns the exit status, or the negated signal, and the seconds of CPU."""
         def limit() -> None:
+            signal.setitimer(signal.ITIMER_PROF, seconds_max)  # is finer than RLIMIT_CPU, but binds no child
             resource.setrlimit(resource.RLIMIT_CPU, (math.ceil(seconds_max),) * 2)
             resource.setrlimit(resource.RLIMIT_AS, (MEMORY_MAX,) * 2)
             resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
@@ -154,7 +166,8 @@ class Workshop:
                                        env=os.environ | {"BRUIT_TEST_RUNS": "10"} | variables, stdin=subprocess.DEVNULL,
                                        stdout=output if "swarm" in trial.command else subprocess.DEVNULL,
                                        stderr=subprocess.DEVNULL)
-            _, process.returncode, usage = os.wait4(process.pid, 0)
+            _, status, usage = os.wait4(process.pid, 0)
+            process.returncode = os.waitstatus_to_exitcode(status)
             output.seek(0)
             is_only_idle = b"has fallen idle" in output.read()  # which the swarm says only if no seed has failed
-        return process.returncode == 0 or is_only_idle, max(usage.ru_utime + usage.ru_stime, 0.001)
+        return 0 if is_only_idle else process.returncode, max(usage.ru_utime + usage.ru_stime, 0.001)
