@@ -8,6 +8,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -213,6 +214,54 @@ static void test_a_peer_is_told_the_rest_of_each_lifetime(void **state)
     end(&lab);
 }
 
+static void test_a_replaced_value_gives_its_bytes_back_and_a_deleted_one_does_so_once(void **state)
+{
+    static char value[BR_ITEMS_BYTES_MAX / 8];
+    struct lab lab;
+    (void)state;
+    begin(&lab);
+    memset(value, 'v', sizeof value - 1);
+    for (char key[] = "a"; key[0] <= 'h'; key[0]++)
+        assert_int_equal(put(&lab, 3, key, value, 0, S), 0);
+    assert_int_equal(put(&lab, 3, "a", value, 0, S), 0);
+    assert_int_equal(put(&lab, 3, "i", "", 0, S), BRUIT_EFULL);
+    assert_int_equal(put(&lab, 3, "i", NULL, 0, S), 0);
+    assert_int_equal(put(&lab, 3, "i", "", 0, S), BRUIT_EFULL);
+    end(&lab);
+}
+
+static void test_others_hold_twice_as_many_keys_and_a_floor_drops_no_live_one(void **state)
+{
+    struct lab lab;
+    char key[8];
+    (void)state;
+    begin(&lab);
+    for (unsigned i = 0; i <= 2 * BR_ITEMS_MAX; i++) {
+        (void)snprintf(key, sizeof key, "k%u", i);
+        assert_int_equal(take(&lab, 3, key, "v", 0, S, false), i < 2 * BR_ITEMS_MAX ? 0 : BRUIT_EFULL);
+    }
+    assert_int_equal(take(&lab, 3, "new", NULL, 0, S, false), BRUIT_EFULL); /* there is no place for a tombstone */
+    assert_int_equal(take(&lab, 3, "k0", NULL, 0, S, false), 0);
+    struct br_items_owner *owner = br_items_find(&lab.items, 3);
+    br_items_raise_floor(&lab.items, owner, lab.version - 1);
+    assert_int_equal(owner->count, 2 * BR_ITEMS_MAX);
+    br_items_raise_floor(&lab.items, owner, lab.version);
+    assert_int_equal(owner->count, 2 * BR_ITEMS_MAX - 1);
+    end(&lab);
+}
+
+static void test_others_hold_twice_as_many_bytes(void **state)
+{
+    static char value[BR_ITEMS_BYTES_MAX / 8];
+    struct lab lab;
+    (void)state;
+    begin(&lab);
+    memset(value, 'v', sizeof value - 1);
+    for (char key[] = "a"; key[0] <= 'q'; key[0]++)
+        assert_int_equal(take(&lab, 3, key, value, 0, S, false), key[0] < 'q' ? 0 : BRUIT_EFULL);
+    end(&lab);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -223,6 +272,9 @@ int main(void)
         cmocka_unit_test(test_tombstones_are_bounded),
         cmocka_unit_test(test_lives_end),
         cmocka_unit_test(test_what_a_peer_lacks_comes_oldest_first),
+        cmocka_unit_test(test_a_replaced_value_gives_its_bytes_back_and_a_deleted_one_does_so_once),
+        cmocka_unit_test(test_others_hold_twice_as_many_keys_and_a_floor_drops_no_live_one),
+        cmocka_unit_test(test_others_hold_twice_as_many_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -340,6 +340,51 @@ static void test_survives_failing_memory(void **state)
     }
 }
 
+static void test_a_cancel_ends_the_earlier_messages_of_one_order(void **state)
+{
+    (void)state;
+    struct fixture f;
+    start(&f, 5);
+    add(&f, 'i', 5, 0);
+    uint64_t first = add(&f, 'a', 5, 1), last = add(&f, 'b', 5, 1);
+    add(&f, 'c', 5, 1);
+    br_broadcast_cancel(&f.b, 1, last);
+    assert_true(br_broadcast_next_done(&f.b) + br_broadcast_next_done(&f.b) == first + last);
+    assert_true(br_broadcast_next_done(&f.b) == 0);
+    struct packet packet = fill(&f, BUDGET);
+    assert_int_equal(packet.count, 2);
+    assert_memory_equal(packet.firsts, "ic", 2);
+    assert_int_equal(br_broadcast_count(&f.b, BR_BROADCAST_QUEUES), 0);
+    finish(&f);
+}
+
+static void count_complaints(void *context, const struct bruit_trace_record *record)
+{
+    char line[256];
+    bruit_trace_text(record, line, sizeof line);
+    *(unsigned *)context += strstr(line, "Query queue") != NULL;
+}
+
+static void test_a_full_order_is_named_in_the_log_every_30_seconds(void **state)
+{
+    (void)state;
+    struct fixture f;
+    unsigned complaints = 0;
+    start(&f, 5);
+    br_tracer_init(&f.t.core.tracer, count_complaints, &complaints, BRUIT_TRACE_INFO);
+    for (unsigned i = 0; i < BR_BROADCAST_MAX; i++)
+        add(&f, 'q', 1, 1);
+    assert_int_equal(complaints, 0);
+    add(&f, 'q', 1, 1);
+    f.t.core.now += 30 * BRUIT_SECOND - 1;
+    add(&f, 'q', 1, 1);
+    assert_int_equal(complaints, 1);
+    f.t.core.now++;
+    add(&f, 'q', 1, 1);
+    assert_int_equal(complaints, 2);
+    finish(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -355,6 +400,8 @@ int main(void)
         cmocka_unit_test(test_a_message_that_never_fits_holds_nothing_up),
         cmocka_unit_test(test_refuses_beyond_its_bounds),
         cmocka_unit_test(test_survives_failing_memory),
+        cmocka_unit_test(test_a_cancel_ends_the_earlier_messages_of_one_order),
+        cmocka_unit_test(test_a_full_order_is_named_in_the_log_every_30_seconds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,367 @@
+/* When a cut ends and a failure stops counting, and what outlasts the end of a member or our own restart. */
+#include "engine/status/others.h"
+#include "module/hearsay.h"
+
+#include <stdio.h>
+
+#define LIFE (7u << 8 | BR_TRAIT_LINKS)
+
+static void say_life(const char *name, uint32_t incarnation, uint32_t life)
+{
+    struct br_alive alive = peer_other(peer, name, (uint8_t)(name[0] - 'a' + 1), incarnation);
+    alive.life = life;
+    peer_add_alive(peer, &alive);
+    deliver();
+}
+
+static void say_goodbye(const char *name, uint32_t life)
+{
+    uint8_t bytes[64];
+    struct br_writer out;
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_dead_encode(&out, &(struct br_dead){1, bruit_text(name), bruit_text(name), 0, life});
+    peer_raw(peer, br_writer_bytes(&out));
+    deliver();
+}
+
+/* ---- the end of a cut ---- */
+
+/* We watch, and hear that a and b are back, who make a majority of five. No probe fails anybody meanwhile. */
+static void hear_of_a_majority(void)
+{
+    w->config.watch = BRUIT_WATCH_ON;
+    w->config.probe_interval = S;
+    w->config.suspicion_mult = 30;
+    begin("abcd");
+    say_failed("abcd", 1);
+    say_alive("ab", 2);
+}
+
+static void test_a_member_that_watches_ends_a_cut_only_when_a_majority_has_answered(void **state)
+{
+    struct br_ping ping;
+    (void)state;
+    hear_of_a_majority();
+    for (unsigned round = 0; round < 5; round++) {
+        peer_hear_at(peer, NULL);
+        world_run(w, 100 * MS);
+        peer_hear_at(peer, NULL);
+        assert_true(peer_heard_ping(peer, "a", &ping) && peer_heard_ping(peer, "b", &ping));
+    }
+    run_with("a", S);
+    assert_true(bruit_is_cut_off(engine));
+    run_with("ab", 500 * MS);
+    assert_false(bruit_is_cut_off(engine));
+}
+
+static void test_a_cut_ends_without_answers_after_a_round_of_probes(void **state)
+{
+    (void)state;
+    hear_of_a_majority();
+    world_run(w, (5 + w->config.awareness_max) * S - 100 * MS);
+    assert_true(bruit_is_cut_off(engine));
+    world_run(w, 200 * MS);
+    assert_false(bruit_is_cut_off(engine));
+}
+
+static void test_those_still_away_at_the_end_of_a_cut_count_for_two_more_seconds_and_a_tally(void **state)
+{
+    (void)state;
+    w->config.probe_interval = 600 * MS;
+    begin("abcx");
+    say_crashed("c");
+    say_failed("ab", 1);
+    run_with("x", 5 * S);
+    uint64_t connections = w->connections;
+    say_alive("a", 2);
+    assert_true(!bruit_is_cut_off(engine) && w->connections == connections + 1);
+    run_with("ax", 2 * S);
+    assert_true(is_in_doubt("b"));
+    run_with("ax", 4 * S);
+    assert_false(is_in_doubt("b"));
+}
+
+static void test_the_members_of_a_large_minority_share_the_calls_at_the_end_of_its_cut(void **state)
+{
+    char name[8];
+    (void)state;
+    begin("");
+    for (uint8_t i = 1; i <= 80; i++) {
+        (void)snprintf(name, sizeof name, "m%u", i);
+        say_alive_at(name, i, 1);
+    }
+    for (uint8_t i = 1; i <= 41; i++) {
+        (void)snprintf(name, sizeof name, "m%u", i);
+        peer_dead(peer, name, 1, "accuser");
+        deliver();
+    }
+    uint64_t connections = w->connections;
+    assert_true(bruit_is_cut_off(engine));
+    say_alive_at("m1", 1, 2);
+    assert_in_range(w->connections - connections, 3, 14); /* about 8 */
+}
+
+static void test_a_member_that_leaves_keeps_its_last_judgement(void **state)
+{
+    (void)state;
+    begin("ab");
+    world_leave(w, 0, 20 * S);
+    say_failed("ab", 1);
+    assert_false(bruit_is_cut_off(engine));
+}
+
+/* ---- who counts ---- */
+
+static void test_answers_that_were_too_few_settle_a_failure_when_the_silent_have_left(void **state)
+{
+    (void)state;
+    w->config.probe_interval = S;
+    w->config.suspicion_mult = 30;
+    begin("axyz");
+    say_failed("a", 1);
+    run_with("x", 31 * S);
+    assert_true(is_in_doubt("a"));
+    say_goodbye("y", 0);
+    say_goodbye("z", 0);
+    run_with("x", 15 * S);
+    assert_true(!is_in_doubt("a") && total() == 2);
+}
+
+static void test_with_heartbeats_a_majority_settles_a_failure_by_outlasting_it(void **state)
+{
+    (void)state;
+    w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
+    begin("");
+    for (uint32_t node = 1; node <= 2; node++)
+        assert_true(world_start(w, world_add(w)) == 0 && world_join(w, node, 0) == 0);
+    world_run(w, 10 * S);
+    world_kill(w, 2);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 60 * S));
+    world_run(w, 14 * S);
+    assert_true(total() == 3 && !is_in_doubt("n2"));
+    world_run(w, 17 * S);
+    assert_int_equal(total(), 2);
+    world_kill(w, 1);
+    world_run(w, 80 * S);
+    assert_true(total() == 2 && is_in_doubt("n1"));
+}
+
+static void test_a_member_that_announces_a_restart_counts_neither_now_nor_on_the_disk(void **state)
+{
+    struct br_remembered member = {0};
+    (void)state;
+    w->config.watch = BRUIT_WATCH_ON;
+    w->config.probe_interval = 10 * S;
+    begin("b");
+    say_life("a", 1, LIFE);
+    say_failed("b", 1);
+    assert_false(bruit_is_cut_off(engine));
+    say_life("a", 2, LIFE | BR_TRAIT_RESTARTING);
+    assert_true(total() == 2 && bruit_is_cut_off(engine));
+    world_run(w, S);
+    for (size_t i = 0; !br_bytes_equal(member.name, bruit_text("a")); i++) {
+        assert_true(i < w->nodes[0].record_count);
+        const struct world_record *r = &w->nodes[0].records[i];
+        (void)br_remembered_read(&member, br_bytes(r->bytes, r->key_size),
+                                 br_bytes(r->bytes + r->key_size, r->value_size), (WALL + w->now) / MS);
+    }
+    assert_true(!member.has_failed && member.fate.is_discounted);
+}
+
+/* ---- members that have ended ---- */
+
+static void test_a_minority_doubts_neither_a_crash_nor_a_prune_until_it_has_forgotten_that(void **state)
+{
+    (void)state;
+    options.tombstone_timeout = 100 * S;
+    begin("abcd");
+    say_crashed("c");
+    say_failed("abd", 1);
+    force_leave("d", true);
+    world_run(w, 100 * S - 10 * MS);
+    assert_true(is_in_doubt("a") && is_in_doubt("nobody") && !is_in_doubt("c") && !is_in_doubt("d"));
+    world_run(w, 16 * S);
+    assert_true(is_in_doubt("d"));
+}
+
+static void test_old_news_bring_back_no_member_that_was_pruned_or_has_crashed(void **state)
+{
+    (void)state;
+    w->config.probe_interval = S;
+    begin("abc");
+    say_failed("ab", 1);
+    say_crashed("c");
+    force_leave("a", true);
+    world_run(w, 60 * S);
+    force_leave("b", true);
+    assert_int_equal(bruit_member_count(engine), 1);
+    say_alive("abc", 1);
+    assert_int_equal(bruit_member_alive_count(engine), 1);
+    say_alive("abc", 2);
+    assert_true(status_of("a") == BRUIT_STATUS_ALIVE && total() == 4);
+}
+
+static void test_a_failure_that_began_during_a_tally_needs_answers_of_its_own(void **state)
+{
+    (void)state;
+    w->config.probe_interval = S;
+    begin("abxyz");
+    say_failed("a", 1);
+    say_failed("b", 1);
+    while (total() == 6)
+        run_with("xyz", 1);
+    assert_true(!is_in_doubt("a") && is_in_doubt("b"));
+    run_with("xyz", 6 * S);
+    assert_false(is_in_doubt("b"));
+}
+
+static void test_a_goodbye_is_remembered_for_its_life_after_the_view_has_forgotten_the_member(void **state)
+{
+    struct bruit_member member;
+    (void)state;
+    w->config.watch = BRUIT_WATCH_ON;
+    w->config.probe_interval = S;
+    begin("");
+    say_life("a", 1, LIFE);
+    say_life("b", 1, LIFE);
+    assert_int_equal(bruit_member_get(engine, bruit_member_find(engine, bruit_text("a")), &member), 0);
+    bruit_time left_at = w->now;
+    say_goodbye("a", LIFE);
+    say_goodbye("b", 0);
+    world_run(w, 60 * S);
+    assert_int_equal(bruit_member_count(engine), 1);
+    assert_int_equal(br_status_goodbye_time(engine, bruit_text("a"), member.life), left_at);
+    assert_int_equal(br_status_goodbye_time(engine, bruit_text("a"), member.life + 256), BRUIT_NEVER);
+    assert_int_equal(br_status_goodbye_time(engine, bruit_text("b"), member.life), BRUIT_NEVER);
+    assert_int_equal(br_status_goodbye_time(engine, bruit_text("nobody"), member.life), BRUIT_NEVER);
+}
+
+static void test_a_prune_of_a_member_that_leaves_outlasts_its_goodbye_but_not_its_return(void **state)
+{
+    (void)state;
+    begin("ab");
+    force_leave("a", true);
+    force_leave("b", true);
+    say_goodbye("a", 0);
+    say_goodbye("b", 0);
+    say_alive("b", 2);
+    force_leave("b", false);
+    world_run(w, 7 * S);
+    assert_true(status_of("a") == BRUIT_STATUS_NONE && status_of("b") == BRUIT_STATUS_LEAVING);
+}
+
+/* ---- restarts ---- */
+
+/* Returns the first error. */
+static int load_members(void)
+{
+    for (size_t i = 0; i < w->nodes[0].record_count; i++) {
+        const struct world_record *r = &w->nodes[0].records[i];
+        struct bruit_bytes key = br_bytes(r->bytes, r->key_size);
+        int status = r->is_of_kv ? 0 : bruit_status_load(engine, key, br_bytes(r->bytes + key.size, r->value_size));
+        if (status != 0)
+            return status;
+    }
+    return 0;
+}
+
+static size_t count_stored_members(void)
+{
+    size_t count = 0;
+    world_settle(w, 0);
+    world_run(w, S);
+    for (size_t i = 0; i < w->nodes[0].record_count; i++)
+        count += !w->nodes[0].records[i].is_of_kv;
+    return count;
+}
+
+static void restart_after(bruit_time pause)
+{
+    world_run(w, S);
+    world_kill(w, 0);
+    world_run(w, pause);
+    start();
+}
+
+static void test_a_start_deletes_the_records_of_members_that_are_too_old_or_have_left(void **state)
+{
+    (void)state;
+    options.reconnect_timeout = 100 * S;
+    begin("abc");
+    say_crashed("c");
+    restart_after(100 * S);
+    assert_int_equal(load_members(), 0);
+    assert_int_equal(count_stored_members(), 2);
+    force_leave("b", false);
+    world_run(w, 10 * S);
+    assert_true(count_stored_members() == 1 && status_of("a") == BRUIT_STATUS_FAILED);
+}
+
+static void test_a_member_that_finds_no_memory_at_its_load_can_be_loaded_again(void **state)
+{
+    (void)state;
+    begin("a");
+    for (uint64_t nth = 1; nth <= 3; nth++) {
+        restart_after(S);
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + nth;
+        assert_int_equal(load_members(), BRUIT_ENOMEM);
+        if (nth == 3)
+            assert_int_equal(load_members(), 0);
+        assert_int_equal(count_stored_members(), 1);
+    }
+    world_run(w, 10 * S);
+    assert_int_equal(status_of("a"), BRUIT_STATUS_FAILED);
+}
+
+static void test_a_member_that_leaves_calls_no_remembered_member_any_more(void **state)
+{
+    (void)state;
+    begin("a");
+    restart_after(S);
+    assert_true(load_members() == 0 && count_stored_members() == 1);
+    world_leave(w, 0, S);
+    uint64_t connections = w->connections;
+    world_run(w, 60 * S);
+    assert_true(w->connections == connections && status_of("a") == BRUIT_STATUS_NONE);
+}
+
+static void test_remembered_members_are_called_in_rounds_until_we_have_company(void **state)
+{
+    (void)state;
+    w->config.stream_timeout = S;
+    begin("a");
+    restart_after(S);
+    assert_true(load_members() == 0 && count_stored_members() == 1);
+    uint64_t connections = w->connections;
+    world_run(w, 10 * S);
+    assert_in_range(w->connections - connections, 2, 4);
+    say_alive("bc", 1);
+    world_run(w, 30 * S);
+    connections = w->connections;
+    world_run(w, 100 * S);
+    assert_int_equal(w->connections, connections);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_member_that_watches_ends_a_cut_only_when_a_majority_has_answered),
+        TEST(test_a_cut_ends_without_answers_after_a_round_of_probes),
+        TEST(test_those_still_away_at_the_end_of_a_cut_count_for_two_more_seconds_and_a_tally),
+        TEST(test_the_members_of_a_large_minority_share_the_calls_at_the_end_of_its_cut),
+        TEST(test_a_member_that_leaves_keeps_its_last_judgement),
+        TEST(test_answers_that_were_too_few_settle_a_failure_when_the_silent_have_left),
+        TEST(test_with_heartbeats_a_majority_settles_a_failure_by_outlasting_it),
+        TEST(test_a_member_that_announces_a_restart_counts_neither_now_nor_on_the_disk),
+        TEST(test_a_minority_doubts_neither_a_crash_nor_a_prune_until_it_has_forgotten_that),
+        TEST(test_old_news_bring_back_no_member_that_was_pruned_or_has_crashed),
+        TEST(test_a_failure_that_began_during_a_tally_needs_answers_of_its_own),
+        TEST(test_a_goodbye_is_remembered_for_its_life_after_the_view_has_forgotten_the_member),
+        TEST(test_a_prune_of_a_member_that_leaves_outlasts_its_goodbye_but_not_its_return),
+        TEST(test_a_start_deletes_the_records_of_members_that_are_too_old_or_have_left),
+        TEST(test_a_member_that_finds_no_memory_at_its_load_can_be_loaded_again),
+        TEST(test_a_member_that_leaves_calls_no_remembered_member_any_more),
+        TEST(test_remembered_members_are_called_in_rounds_until_we_have_company),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

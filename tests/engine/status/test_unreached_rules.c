@@ -1,0 +1,231 @@
+/* Contested names, and members that only a minority tells us of (docs/internals/wire/watch.md, "The key Unreached"). */
+#include "engine/status/others.h"
+#include "module/hearsay.h"
+
+static const struct br_remembered lost = {.has_failed = true, .age = S, .fate = {.cause = BRUIT_CAUSE_SILENT}};
+static const struct br_remembered silent = {.has_failed = true, .age = S, .fate = {BRUIT_CAUSE_SILENT, 0, true}};
+static const struct br_remembered contested = {0};
+
+static bool is_contested(const char *name)
+{
+    return br_status_is_name_contested(engine, bruit_text(name));
+}
+
+static struct strings unreached(void)
+{
+    return sync_key(peer, "Unreached", NULL);
+}
+
+/* A sync of `sender`, whose list has one record of this kind for each of the names. */
+static void tell(const char *sender, const char *names, struct br_remembered kind)
+{
+    struct strings list = {0};
+    add_string(&list, bruit_text(sender));
+    for (; *names != 0; names++)
+        add_record(&list, (char[]){*names, 0}, kind);
+    (void)sync_key(peer, "Unreached", &list);
+}
+
+/* ---- contested names ---- */
+
+static void test_a_name_is_contested_until_there_is_a_majority_against_its_former_holder(void **state)
+{
+    (void)state;
+    begin("abcd");
+    say_failed("abcd", 1);
+    assert_true(br_status_may_lose_name(engine));
+    say_alive("b", 2);
+    say_replaced("a", 2);
+    assert_false(bruit_is_cut_off(engine) || br_status_may_lose_name(engine));
+    world_run(w, 20 * S);
+    assert_true(is_contested("a") && !is_contested("b") && !is_contested("c") && !is_contested("nobody"));
+    struct strings list = unreached();
+    assert_true(list.count == 7 && br_bytes_equal(string_at(&list, 0), bruit_text("n0")));
+    assert_true(!record_at(&list, 1, "a").has_failed && record_at(&list, 1, "a").addr.ip[3] == ELSEWHERE);
+    assert_true(record_at(&list, 3, "c").has_failed && record_at(&list, 5, "d").has_failed);
+    say_alive("c", 2);
+    assert_true(!is_contested("a") && unreached().count == 0);
+}
+
+static void test_a_contest_that_was_decided_does_not_return_with_the_next_one(void **state)
+{
+    (void)state;
+    begin("abcd");
+    say_failed("abcd", 1);
+    say_replaced("a", 2);
+    say_alive("bc", 2);
+    world_run(w, 15 * S);
+    say_failed("bc", 2);
+    say_replaced("b", 3);
+    assert_true(is_contested("b") && !is_contested("a"));
+}
+
+static void test_a_name_that_the_view_has_forgotten_is_contested_only_at_another_address(void **state)
+{
+    (void)state;
+    w->config.probe_interval = S;
+    begin("abcdef");
+    say_crashed("f");
+    say_failed("abcde", 1);
+    world_run(w, 60 * S);
+    assert_int_equal(bruit_member_count(engine), 1);
+    say_alive("b", 2);
+    say_replaced("a", 2);
+    say_replaced("f", 2);
+    assert_true(is_contested("a") && !is_contested("b") && !is_contested("f"));
+}
+
+static void test_a_silent_member_counts_for_a_rival_until_it_is_removed(void **state)
+{
+    (void)state;
+    w->config.probe_interval = S;
+    begin("abc");
+    say_crashed("c");
+    say_failed("ab", 1);
+    say_replaced("a", 2);
+    run_with("a", 20 * S);
+    assert_true(total() == 2 && is_contested("a"));
+    struct strings list = unreached();
+    assert_true(list.count == 5 && record_at(&list, 3, "b").fate.is_discounted);
+    force_leave("b", false);
+    assert_false(is_contested("a"));
+}
+
+/* Of a, b and c, which fail one after the other, no more than one has counted at a time. */
+static void fail_one_at_a_time(void)
+{
+    w->config.probe_interval = S;
+    begin("xy");
+    for (const char *name = "abc"; *name != 0; name++) {
+        say_alive((char[]){*name, 0}, 1);
+        say_failed((char[]){*name, 0}, 1);
+        run_with("xy", 5 * S);
+        assert_int_equal(total(), 3);
+    }
+}
+
+static void test_silent_members_count_for_a_rival_only_as_far_as_they_have_counted_together(void **state)
+{
+    (void)state;
+    fail_one_at_a_time();
+    tell("x", "y", contested);
+    assert_false(is_contested("y"));
+    tell("x", "a", silent);
+    assert_false(is_contested("y"));
+    tell("x", "ab", silent);
+    assert_true(is_contested("y"));
+    assert_int_equal(unreached().count, 1 + 2 * 3);
+}
+
+static void test_a_sync_tells_of_a_rival_of_another_name_or_of_ours(void **state)
+{
+    struct strings list = {0};
+    (void)state;
+    begin("ab");
+    say_failed("b", 1);
+    tell("a", "ab", lost);
+    assert_false(is_contested("a") || is_contested("b") || br_status_may_lose_name(engine));
+    tell("a", "a", contested);
+    assert_true(is_contested("a") && !br_status_may_lose_name(engine));
+    add_string(&list, bruit_text("a"));
+    add_record(&list, "n0", lost);
+    (void)sync_key(peer, "Unreached", &list);
+    assert_true(br_status_may_lose_name(engine));
+    say_alive("b", 2);
+    assert_false(is_contested("a") || br_status_may_lose_name(engine));
+}
+
+/* ---- members that we have never known ---- */
+
+static void test_only_the_member_that_we_have_come_through_makes_us_list_strangers(void **state)
+{
+    (void)state;
+    begin("a");
+    world_run(w, 2 * S);
+    say_alive("b", 1);
+    tell("b", "xyz", lost);
+    tell("unknown", "xyz", lost);
+    tell("a", "xy", lost);
+    tell("a", "xyz", contested);
+    assert_int_equal(total(), 3);
+    tell("a", "xyz", lost);
+    world_run(w, MS);
+    assert_true(total() == 6 && status_of("z") == BRUIT_STATUS_FAILED && bruit_is_cut_off(engine));
+}
+
+static void test_strangers_that_may_outnumber_us_are_in_doubt_for_as_long_as_a_cut_lasts(void **state)
+{
+    (void)state;
+    begin("a");
+    world_run(w, 2 * S);
+    say_alive("b", 1);
+    tell("b", "xy", lost);
+    assert_false(is_in_doubt("x"));
+    tell("b", "xyz", lost);
+    world_run(w, options.cut_off_timeout - 10 * MS);
+    assert_true(is_in_doubt("x") && !is_in_doubt("") && !bruit_is_cut_off(engine));
+    world_run(w, 10 * MS);
+    say_alive("b", 1); /* the engine learns the time from its inputs */
+    assert_false(is_in_doubt("x"));
+}
+
+static void test_strangers_are_not_in_doubt_once_we_outnumber_them(void **state)
+{
+    (void)state;
+    begin("a");
+    world_run(w, 2 * S);
+    say_alive("b", 1);
+    tell("b", "wxyz", lost);
+    for (const char *name = "cdef"; *name != 0; name++) {
+        assert_int_equal(is_in_doubt("x"), *name == 'c');
+        say_alive((char[]){*name, 0}, 1);
+    }
+}
+
+static void test_damaged_records_of_a_list_are_skipped(void **state)
+{
+    struct strings list = {0};
+    (void)state;
+    begin("a");
+    add_string(&list, bruit_text("a"));
+    add_record(&list, "x", lost);
+    add_record(&list, "n0", lost);
+    list.sizes[list.count - 1]--;
+    add_record(&list, "y", lost);
+    add_string(&list, bruit_text("mz"));
+    (void)sync_key(peer, "Unreached", &list);
+    assert_true(total() == 4 && status_of("z") == BRUIT_STATUS_NONE);
+}
+
+static void test_a_minority_passes_on_no_witnesses_of_the_failures_of_its_cut(void **state)
+{
+    struct br_remembered witnessed = lost;
+    (void)state;
+    begin("a");
+    witnessed.fate.evidence = BRUIT_EVIDENCE_WITNESSED;
+    tell("a", "xy", witnessed);
+    world_run(w, MS);
+    witnessed.age = 0;
+    tell("a", "z", witnessed);
+    struct strings list = unreached();
+    assert_int_equal(record_at(&list, 1, "x").fate.evidence, BRUIT_EVIDENCE_WITNESSED);
+    assert_int_equal(record_at(&list, 5, "z").fate.evidence, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_name_is_contested_until_there_is_a_majority_against_its_former_holder),
+        TEST(test_a_contest_that_was_decided_does_not_return_with_the_next_one),
+        TEST(test_a_name_that_the_view_has_forgotten_is_contested_only_at_another_address),
+        TEST(test_a_silent_member_counts_for_a_rival_until_it_is_removed),
+        TEST(test_silent_members_count_for_a_rival_only_as_far_as_they_have_counted_together),
+        TEST(test_a_sync_tells_of_a_rival_of_another_name_or_of_ours),
+        TEST(test_only_the_member_that_we_have_come_through_makes_us_list_strangers),
+        TEST(test_strangers_that_may_outnumber_us_are_in_doubt_for_as_long_as_a_cut_lasts),
+        TEST(test_strangers_are_not_in_doubt_once_we_outnumber_them),
+        TEST(test_damaged_records_of_a_list_are_skipped),
+        TEST(test_a_minority_passes_on_no_witnesses_of_the_failures_of_its_cut),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
