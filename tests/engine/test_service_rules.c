@@ -284,6 +284,77 @@ static void test_records_of_the_new_life_count_in_the_moment_of_the_return(void 
     assert_int_equal(count_passing(), 3);
 }
 
+static void start_reader(void)
+{
+    assert_int_equal(world_start(w, 0), 0);
+    engine = w->nodes[0].engine;
+    assert_int_equal(bruit_kv_expect_join(engine, true, w->now), 0);
+    assert_int_equal(world_join(w, 0, 1), 0);
+    for (bruit_time began = w->now; count_passing() == BRUIT_EBUSY; world_run(w, MS))
+        assert_true(w->now < began + S);
+}
+
+static bool passes(const char *member, const char *id)
+{
+    const struct bruit_instance *instance = bruit_service_find(engine, bruit_text(member), id);
+    return instance != NULL && instance->health == BRUIT_HEALTH_PASSING;
+}
+
+/* n3 is cut off, and removes one of its two services. n0 starts anew, and at once has that of n1. */
+static void start_reader_during_cut(enum bruit_watch watch)
+{
+    begin(4, watch);
+    put(1, "runs");
+    put(3, "runs");
+    put(3, "ended");
+    world_run(w, S);
+    world_partition(w, 3, true);
+    world_run(w, 60 * S);
+    assert_int_equal(bruit_service_remove(w->nodes[3].engine, "ended", w->now), 0);
+    world_settle(w, 3);
+    world_run(w, 10 * S);
+    world_kill(w, 0);
+    start_reader();
+    assert_int_equal(count_passing(), 1);
+    world_run(w, 10 * S);
+}
+
+static void heal_and_follow_n3(void)
+{
+    world_partition(w, 3, false);
+    for (bruit_time healed = w->now; world_state(w, 0, 3) != BRUIT_ALIVE; world_run(w, MS))
+        assert_true(w->now < healed + 120 * S);
+    for (bruit_time back = w->now; w->now < back + 5 * S; world_run(w, MS)) {
+        assert_true(passes("n1", "runs") && !passes("n3", "ended"));
+        assert_true(passes("n3", "runs") || w->now < back + 2500 * MS);
+    }
+}
+
+static void test_an_instance_that_ended_behind_a_cut_does_not_pass_at_a_reader_that_started_in_it(void **state)
+{
+    (void)state;
+    start_reader_during_cut(BRUIT_WATCH_ON);
+    heal_and_follow_n3();
+    world_free(w);
+    start_reader_during_cut(BRUIT_WATCH_OFF);
+    heal_and_follow_n3();
+}
+
+/* Serf relays an alive without the life. */
+static void test_nor_does_it_pass_there_if_a_serf_agent_tells_of_the_return(void **state)
+{
+    (void)state;
+    start_reader_during_cut(BRUIT_WATCH_ON);
+    struct peer *peer = peer_new(w, 0, "peer", 1);
+    struct br_alive alive = peer_other(peer, "n3", 1, world_incarnation_of(w, 3, "n3"));
+    alive.addr = br_bytes(w->nodes[3].addr.ip, 4);
+    peer_add_alive(peer, &alive);
+    assert_int_equal(peer_send(peer), 0);
+    peer_free(peer);
+    assert_int_equal(world_state(w, 0, 3), BRUIT_ALIVE);
+    heal_and_follow_n3();
+}
+
 /* ---- sweeps ---- */
 
 /* n2 returns just before n0's sweep. n0 cannot reach it, so its records are there before it counts as a member. */
@@ -346,6 +417,8 @@ int main(void)
         TEST(test_a_member_that_had_failed_before_a_cut_stays_absent),
         TEST(test_a_suspect_that_refutes_during_a_cut_is_a_change),
         TEST(test_records_of_the_new_life_count_in_the_moment_of_the_return),
+        TEST(test_an_instance_that_ended_behind_a_cut_does_not_pass_at_a_reader_that_started_in_it),
+        TEST(test_nor_does_it_pass_there_if_a_serf_agent_tells_of_the_return),
         TEST(test_each_absence_is_found_among_many_and_goes_with_the_records),
         TEST(test_a_sweep_spares_the_new_records_of_a_member_that_had_left),
     };

@@ -7,7 +7,7 @@
  *     (none)      GRACE       it has crashed or announced a restart, so its host runs: the services keep their state
  *     (none)      GRACE       a sync says so of a member whose failure we have not seen (grace.c); also from UNKNOWN
  *     (none)      DOWN        any other failure, or a leave
- *     (none)      RENEWING    it joins a synced store that has records of an earlier life; also from UNKNOWN
+ *     (none)      DOWN        it joins a synced store that has its records, and so returns at once; also from UNKNOWN
  *     (none)      UNKNOWN     a sweep finds records of a member that we have never known
  *     GRACE       DOWN        the grace is over; to (none) if it has no records
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
@@ -260,22 +260,25 @@ static void await_fresh_records(struct br_services *services, struct br_absence 
     services->stale_since = br_time_min(services->stale_since, bruit_host_now(services->host));
 }
 
-/* The life that one of the member's records names, if another is known to have replaced it; or 0. */
-static uint32_t replaced_life(const struct br_services *services, const struct bruit_member *member)
+/* The life that the member's records name, or 0. Of several, one that another is known to have replaced. */
+static uint32_t recorded_life(const struct br_services *services, const struct bruit_member *member)
 {
     struct br_service_key key;
+    uint32_t life = 0;
     key.size = 0;
     while (br_service_key_next(services, member->name, &key)) {
         uint32_t named = br_service_decode_life(br_service_record(services, br_service_key_bytes(&key)));
         if (bruit_member_succession(bruit_host_engine(services->host), member->node, named) == BRUIT_PROCESS_REPLACED)
             return named;
+        life = named != 0 ? named : life;
     }
-    return 0;
+    return life;
 }
 
 /*
- * The absence of a member that joins, or NULL. If we have not seen it go, its records tell which life has ended. They
- * have not passed until now, so nothing drops out. A store that is not synced may only lack the newer records.
+ * The absence of a member that joins, or NULL. If we have its records, it has been away, even if we have not seen it
+ * go; they tell in which life. They have not passed until now, so nothing drops out. A store that is not synced meets
+ * all members in this way, and its first sync brings their records.
  */
 static struct br_absence *absence_at_return(struct br_services *services, const struct bruit_member *member)
 {
@@ -285,11 +288,11 @@ static struct br_absence *absence_at_return(struct br_services *services, const 
     if (absence != NULL && (absence->phase < BR_ABSENCE_DOWN ||
                             bruit_member_succession(engine, member->node, absence->life) != BRUIT_PROCESS_UNNUMBERED))
         return absence;
-    uint32_t life = bruit_kv_is_synced(engine) ? replaced_life(services, member) : 0;
-    if (life == 0 || (absence == NULL && (absence = add_absence(services, member->name, index)) == NULL))
+    if (!bruit_kv_is_synced(engine) || !has_records(services, member->name) ||
+        (absence == NULL && (absence = add_absence(services, member->name, index)) == NULL))
         return absence;
     absence->phase = BR_ABSENCE_DOWN;
-    absence->life = life;
+    absence->life = recorded_life(services, member);
     return absence;
 }
 
