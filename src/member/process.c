@@ -233,9 +233,10 @@ bool br_process_is_mistaken(const struct br_core *core, uint32_t known)
 
 bool br_process_meet_predecessor(struct br_core *core, uint32_t known)
 {
-    if (!br_core_watches(core) || core->life & BR_TRAIT_RESTARTING)
+    if (core->life == 0 || core->life & BR_TRAIT_RESTARTING)
         return false;
-    if (!(known & BR_TRAIT_RESTARTING))
+    /* One that does not watch continues no life. It refutes too, or others would write values for the old one. */
+    if (!br_core_watches(core) || !(known & BR_TRAIT_RESTARTING))
         return br_process_is_mistaken(core, known);
     uint32_t number_from = br_life_number(known) != 0 ? known : core->life; /* Serf has relayed no number */
     core->life = (number_from & ~BR_TRAITS) | (core->life & BR_TRAITS) | BR_TRAIT_CONTINUED;

@@ -36,6 +36,8 @@
 #define NAME_REVIEW_EVERY BRUIT_SECOND
 /* In the record "r", above the 24 bits of a life. */
 #define WRITTEN_IN_OUTAGE (UINT32_C(1) << 31)
+/* There, the life of a process that does not watch. 0 would keep the values of any life. */
+#define NO_LIFE (UINT32_C(1) << 30)
 
 static bruit_node own_node(const struct br_kv *kv)
 {
@@ -114,10 +116,16 @@ static bool keeps_any_life(const struct br_kv_lives *lives)
     return lives->is_continued && lives->predecessor == 0;
 }
 
+static uint32_t noted_life(uint32_t number)
+{
+    return number != 0 ? number : NO_LIFE;
+}
+
 static bool keeps_life(const struct br_kv_lives *lives, uint32_t number)
 {
-    return keeps_any_life(lives) || (number != 0 && (number == lives->first || number == lives->predecessor ||
-                                                     is_among_lives(lives->earlier, lives->earlier_count, number)));
+    uint32_t noted = noted_life(number);
+    return keeps_any_life(lives) || noted == lives->first || noted == lives->predecessor ||
+           is_among_lives(lives->earlier, lives->earlier_count, noted);
 }
 
 /* Fills `out` with the lives whose values we keep, except `present`. Returns their number. */
@@ -136,7 +144,7 @@ void br_kv_lives_save(struct br_kv *kv)
 {
     const struct br_kv_lives *lives = &kv->lives;
     uint8_t bytes[9] = {BR_KV_VERSION};
-    uint32_t kept[BR_KV_LIVES_MAX + 2], present = br_host_life(kv->host, own_node(kv));
+    uint32_t kept[BR_KV_LIVES_MAX + 2], present = noted_life(br_host_life(kv->host, own_node(kv)));
     if (lives->is_unused)
         return;
     uint32_t count = list_kept_lives(lives, present, kept);
@@ -248,8 +256,9 @@ static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write 
         return !(lives->lacks_own_writes && keeps_life(lives, named.number));
     if (keeps_life(lives, named.number))
         return false;
-    if (bruit_member_succession(bruit_host_engine(kv->host), own_node(kv), named.number) ==
-        BRUIT_PROCESS_REPLACED)
+    /* A process that does not watch has no life, so whichever is named is not its own. */
+    if (named.number != 0 &&
+        bruit_member_succession(bruit_host_engine(kv->host), own_node(kv), named.number) != BRUIT_PROCESS_SAME)
         return true;
     /* It names no life, or one that we have taken over from a predecessor, perhaps without its disk. */
     return !lives->is_continued && !is_fresh && !lives->has_first_sync_ended;
