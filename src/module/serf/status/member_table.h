@@ -46,6 +46,7 @@ struct br_roll_entry {
     uint8_t last_cause : 3;    /* enum bruit_cause of its last failure, which may be told after its return */
     bool is_superseded : 1;    /* it is listed as left, but status_time is that of a later join */
     bool has_rival : 1;        /* the name has moved here from a member that was out of reach (contested.c) */
+    bool has_sent_unreached : 1; /* it has named lost members that we do not know (unreached.c) */
     bool used : 1;
 };
 

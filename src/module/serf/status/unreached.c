@@ -5,7 +5,11 @@
  * services of the others, and delete the keys that they own. So the syncs of a minority also carry the failed members
  * that count as out of reach, as the records of module/remembered.h. The receiver lists those that it does not know,
  * but only if it has come into the cluster through the sender, and if that leaves it without a majority. What a
- * minority believes must not reach the other side, and a host that returns late may miss members that were removed.
+ * minority believes must not reach the other side.
+ *
+ * A host that returns late sends the same list, of members that were removed meanwhile. What tells it from a minority
+ * is that the members around it send none. So one list is enough only for a receiver that has no other knowledge.
+ * Any other receiver asks around, and believes when most of those that it reaches have sent a list.
  *
  * While a name is contested (contested.c), the list also has the silent members that count for that, and the name
  * itself, as a record without a failure.
@@ -145,6 +149,42 @@ static bool have_we_come_through(const struct br_status *s, struct bruit_bytes s
            br_time_since(s->reach.company_since, member.since) <= FIRST_SYNC_TIME;
 }
 
+/* We remember nobody, and the sync that is being merged is the first that we hear of its sender. */
+static bool is_only_source(const struct br_status *s, uint32_t sender)
+{
+    struct bruit_member member;
+    return s->rejoin == NULL && bruit_member_get(s->roll.engine, s->roll.entries[sender].node, &member) == 0 &&
+           member.since == bruit_host_now(s->host);
+}
+
+/*
+ * Counts the sender's list, and returns whether most other live members have sent one. If not, a new voice makes us
+ * sync with one more member. So a minority is heard within a few round trips, and a healthy member ends the asking.
+ */
+static bool poll_members(struct br_status *s, uint32_t sender)
+{
+    struct bruit_status_member member;
+    bool is_new_poll = bruit_host_now(s->host) >= s->reach.strangers_until;
+    bool is_new_voice = is_new_poll || !s->roll.entries[sender].has_sent_unreached;
+    uint32_t others = 0, unheard = 0, next = BR_ROLL_NONE;
+    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
+        struct br_roll_entry *e = &s->roll.entries[entry];
+        e->has_sent_unreached = entry == sender || (e->has_sent_unreached && !is_new_poll);
+        if (!e->used || e->status != BRUIT_STATUS_ALIVE || br_status_is_self(s, entry))
+            continue;
+        others++;
+        if (!e->has_sent_unreached && bruit_host_random_below(s->host, ++unheard) == 0)
+            next = entry;
+    }
+    if (br_is_majority(others - unheard, others))
+        return true;
+    if (is_new_voice && next != BR_ROLL_NONE) {
+        br_roll_describe(&s->roll, next, &member);
+        (void)br_host_reconnect(s->host, member.name, &member.addr); /* else the periodic syncs bring the lists */
+    }
+    return false;
+}
+
 void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, bool is_our_join)
 {
     struct bruit_bytes sender;
@@ -162,8 +202,10 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
     uint32_t rivals = br_host_rival_heard_at(s->host) != 0 || s->reach.has_rivals;
     if (br_is_majority(reach.reached, reach.total + unknown + rivals))
         return;
-    if (!have_we_come_through(s, sender,
-                              is_our_join)) { /* it may be right, so the values of those must stay */
+    uint32_t entry = br_roll_find(&s->roll, sender);
+    bool is_believed = entry != BR_ROLL_NONE && have_we_come_through(s, sender, is_our_join) &&
+                       (is_only_source(s, entry) || poll_members(s, entry));
+    if (!is_believed) { /* it may be right, so the values of those must stay */
         s->reach.strangers_until = br_time_add(bruit_host_now(s->host), s->options.cut_off_timeout);
         s->reach.total_with_strangers = reach.total + unknown;
         return;
