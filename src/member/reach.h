@@ -2,7 +2,7 @@
 #ifndef BR_MEMBER_REACH_H
 #define BR_MEMBER_REACH_H
 
-#include "member/core.h"
+#include "codec/life.h"
 
 enum br_standing { BR_UNCOUNTED, BR_REACHED, BR_OUT_OF_REACH };
 

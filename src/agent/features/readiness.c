@@ -12,6 +12,7 @@
 #include "agent/dns/feature.h"
 #include "agent/http/feature.h"
 #include "agent/http/server.h"
+#include "member/reach.h"
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
@@ -43,7 +44,7 @@ static bool is_in_majority(const struct br_agent *agent)
 {
     struct bruit_reach reach;
     bruit_reach_get(agent->engine, &reach);
-    return reach.reached > 1 && 2 * (uint64_t)reach.reached > reach.total;
+    return reach.reached > 1 && br_is_majority(reach.reached, reach.total);
 }
 
 /*

@@ -20,6 +20,7 @@
  *     any other   (none)      it returns, or its records are gone
  */
 #include "base/num.h"
+#include "member/reach.h"
 #include "module/service/core.h"
 
 /*
@@ -167,12 +168,12 @@ static bool is_cut_suspected(const struct br_services *services)
     struct bruit_reach reach;
     uint32_t suspects = 0;
     bruit_reach_get(engine, &reach);
-    if (reach.reached == reach.total || reach.reached <= reach.total / 2)
+    if (reach.reached == reach.total || !br_is_majority(reach.reached, reach.total))
         return false;
     for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
         suspects += bruit_member_get(engine, node, &member) == 0 && member.state == BRUIT_SUSPECT &&
                     !br_host_is_restarting(services->host, node) && !bruit_status_is_out_of_reach(engine, member.name);
-    return reach.reached <= suspects + reach.total / 2;
+    return suspects >= reach.reached || !br_is_majority(reach.reached - suspects, reach.total);
 }
 
 static void begin_cut(struct br_services *services, bruit_time until)
