@@ -113,6 +113,7 @@ struct br_link {
     uint8_t doublings;              /* of the patience with a member that sends no receipts */
     uint8_t invitations;            /* that this dial has sent */
     uint8_t ours[BR_LINK_CHANNELS_MAX]; /* by their number of a channel: ours + 1, or 0 */
+    uint8_t bye[BR_LINK_BYE_SIZE_MAX];  /* the last record; `out.bytes` then points here */
     uint8_t turn;                       /* the channel that sends next */
     uint8_t purpose;                    /* enum br_link_purpose */
     uint8_t stage;                      /* enum br_link_stage */

@@ -85,6 +85,8 @@ void br_link_free_channels(struct br_links *links, struct br_link *link);
 void br_link_read_records(struct br_links *links, struct br_link *link, struct bruit_bytes bytes);
 /* Writes what is owed into `out`, which stays empty if nothing is. Returns 0, BRUIT_ENOMEM or BRUIT_EIO. */
 int br_link_write_record(struct br_links *links, struct br_link *link);
+/* Writes the bye as `out`, which stays empty only if entropy or cipher fail. */
+void br_link_write_bye(struct br_link *link);
 /* Tells the listener of the channels that have room again. */
 void br_link_tell_writable(struct br_links *links, struct br_link *link);
 bool br_link_has_queued(const struct br_links *links, const struct br_link *link);

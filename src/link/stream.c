@@ -86,6 +86,8 @@ void br_link_closed(struct br_links *links, struct br_link *link, int error)
 /* A pull calls no listener. So a link whose record cannot be written waits for the next tick, which ends it. */
 static void write_owed(struct br_links *links, struct br_link *link)
 {
+    if (link->out.bytes.size == 0 && link->owes_bye)
+        br_link_write_bye(link);
     if (link->out.bytes.size > 0 || link->has_failed || br_link_write_record(links, link) == 0)
         return;
     link->has_failed = true;

@@ -373,8 +373,6 @@ static enum br_link_haste write_frames(struct br_links *links, struct br_link *l
 /* Room for the frames of the next record; 0 if there are none. */
 static size_t owed_size(const struct br_links *links, const struct br_link *link)
 {
-    if (link->stage == BR_LINK_CLOSING)
-        return link->owes_bye ? CONTROL_SIZE_MAX : 0;
     if (link->is_superseded ||
         (link->stage != BR_LINK_UP && !(link->stage == BR_LINK_CONFIRMING && link->is_dialled)))
         return 0;
@@ -389,6 +387,21 @@ static size_t owed_size(const struct br_links *links, const struct br_link *link
     return owes ? least_of(size, BR_LINK_FRAMES_MAX - (has_tls ? TLS_OVERHEAD : 0)) : 0;
 }
 
+/* An end without a bye is evidence of a crash. So it needs no memory, whose lack may be why the link ends. */
+void br_link_write_bye(struct br_link *link)
+{
+    BR_ASSERT(link->stage == BR_LINK_CLOSING);
+    BR_ASSERT(link->out.bytes.size == 0);
+    size_t lead = br_link_record_lead(link->wire);
+    struct br_writer w;
+    br_writer_init(&w, link->bye + lead, sizeof link->bye - lead - BR_SEAL_TAG);
+    write_flag(&w, BR_LINK_BYE, link->says_idle ? BYE_IDLE : link->says_restart);
+    BR_ASSERT(!w.failed);
+    size_t size = br_link_record_finish(link->wire, &link->sending, link->bye, br_writer_size(&w));
+    link->out.bytes = br_bytes(link->bye, size);
+    link->owes_bye = false;
+}
+
 int br_link_write_record(struct br_links *links, struct br_link *link)
 {
     BR_ASSERT(link->out.bytes.size == 0);
@@ -399,14 +412,8 @@ int br_link_write_record(struct br_links *links, struct br_link *link)
     if (br_buffer_reserve(&link->out.memory, &links->core->alloc, lead + size + BR_SEAL_TAG) != 0)
         return BRUIT_ENOMEM;
     struct br_writer w;
-    enum br_link_haste haste = BR_LINK_NO_RECEIPT;
     br_writer_init(&w, link->out.memory.data + lead, size);
-    if (link->stage == BR_LINK_CLOSING) {
-        write_flag(&w, BR_LINK_BYE, link->says_idle ? BYE_IDLE : link->says_restart);
-        link->owes_bye = false;
-    } else {
-        haste = write_frames(links, link, &w);
-    }
+    enum br_link_haste haste = write_frames(links, link, &w);
     BR_ASSERT(!w.failed);
     size = br_link_record_finish(link->wire, &link->sending, link->out.memory.data, br_writer_size(&w));
     link->out.bytes = br_bytes(link->out.memory.data, size);

@@ -28,6 +28,8 @@
 #define BR_LINK_HEAD_SIZE 4 /* of a record, and of a frame */
 #define BR_LINK_RECORD_MAX 65536
 #define BR_LINK_FRAMES_MAX (BR_LINK_RECORD_MAX - BR_LINK_HEAD_SIZE - BR_SEAL_OVERHEAD_V1)
+/* A sealed record with nothing but a bye. */
+#define BR_LINK_BYE_SIZE_MAX (2 * BR_LINK_HEAD_SIZE + 1 + BR_SEAL_OVERHEAD_V1)
 
 enum br_link_purpose { BR_LINK_WATCH, BR_LINK_DATA };
 

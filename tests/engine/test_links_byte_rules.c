@@ -120,6 +120,26 @@ static void test_a_message_leaves_whole_or_fails_or_its_link_ends_whichever_allo
     }
 }
 
+/* Memory runs out when we read, and when we write. The other side would take an end without a bye for a crash. */
+static void test_a_link_that_ends_for_lack_of_memory_ends_with_a_bye(void **state)
+{
+    (void)state;
+    for (int is_writing = 0; is_writing <= 1; is_writing++) {
+        struct end e = linked();
+        if (is_writing)
+            assert_int_equal(bruit_host_link_send(host_now(), them(), br_bytes(filler, 1)), 0);
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + 1;
+        w->nodes[0].memory.fail_after = true;
+        if (!is_writing)
+            say(&e, BR_LINK_PIECE, THEIR_CHANNEL, filler, 10);
+        pass(MS);
+        w->nodes[0].memory.fail_at = 0;
+        EXPECT_FLAG(&e, BR_LINK_BYE, 0);
+        assert_true(!is_open(&e) && told.error == BRUIT_ENOMEM);
+        world_line_close(w, &w->lines[e.line], BRUIT_ERESET);
+    }
+}
+
 static void test_a_dial_is_repeated_whichever_allocation_fails(void **state)
 {
     (void)state;
@@ -239,6 +259,7 @@ int main(void)
         TEST(test_a_want_without_its_byte_is_no_want),
         TEST(test_a_message_arrives_whole_or_its_link_ends_whichever_allocation_fails),
         TEST(test_a_message_leaves_whole_or_fails_or_its_link_ends_whichever_allocation_fails),
+        TEST(test_a_link_that_ends_for_lack_of_memory_ends_with_a_bye),
         TEST(test_a_dial_is_repeated_whichever_allocation_fails),
         TEST(test_a_replacement_that_is_answered_after_ten_seconds_of_stall_resumes_nothing),
         TEST(test_each_hello_has_a_nonce_of_its_own),
