@@ -21,7 +21,7 @@
 #include <bruit/member.h>
 
 enum br_trait {
-    BR_TRAIT_LINKS = 1,         /* it accepts links; every "Life" on the wire has this bit */
+    BR_TRAIT_LINKS = 1,         /* it accepts links; only a goodbye without proof has a "Life" without it */
     BR_TRAIT_WATCH = 2,         /* it is watched, and is a witness */
     BR_TRAIT_RESTARTING = 4,    /* it has announced a restart */
     BR_TRAIT_PATIENCE = 56,     /* three bits: how often its watchers double their window */

@@ -68,7 +68,7 @@ void br_hearsay_answer_with_goodbye(struct bruit_engine *engine, const struct br
     br_dead_encode(&w, &(struct br_dead){.incarnation = suspect->incarnation,
                                          .node = suspect->node,
                                          .from = suspect->node,
-                                         .life = br_core_goodbye_life(&engine->core, slot)});
+                                         .life = br_core_life_in_goodbye(&engine->core, slot)});
     BR_ASSERT(!w.failed);
     /* A suspicion does not name its sender. At an address that nobody advertises, only the accuser can be meant. */
     bool is_home = engine->wire.wrapping == 0 || br_engine_member_at(engine, engine->packet_from) != 0;

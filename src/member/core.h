@@ -120,7 +120,7 @@ static inline uint32_t br_core_examined_life(const struct br_core *core, uint32_
     return br_cause_is_examined(br_core_cause(core, slot)) ? core->view.life[slot] : 0;
 }
 
-/* The life that has said goodbye, or 0. A relay must not add the one in its view, which may be a later one. */
+/* The life that has said goodbye, or 0. The one in the view alone is no proof: it may be a later one. */
 static inline uint32_t br_core_goodbye_life(const struct br_core *core, uint32_t slot)
 {
     if (!br_view_is_known(&core->view, slot) || core->view.state[slot] != BRUIT_LEFT || !core->view.is_life_over[slot])
@@ -131,6 +131,18 @@ static inline uint32_t br_core_goodbye_life(const struct br_core *core, uint32_t
 static inline bool br_core_watches(const struct br_core *core)
 {
     return br_life_number(core->life) != 0;
+}
+
+/*
+ * "Life" in a goodbye that we send. Without proof it is the bare number of the life that we take for left, as a sync
+ * would tell it. That proves nothing either, but lets others see that it is not about the process that they know.
+ */
+static inline uint32_t br_core_life_in_goodbye(const struct br_core *core, uint32_t slot)
+{
+    if (!br_core_watches(core) || !br_view_is_known(&core->view, slot) || core->view.state[slot] != BRUIT_LEFT)
+        return 0;
+    uint32_t proven = br_core_goodbye_life(core, slot);
+    return proven != 0 ? proven | BR_TRAIT_LINKS : br_core_life(core, slot).word & ~BR_TRAITS;
 }
 
 static inline void br_core_drop(struct br_core *core, enum bruit_drop reason)

@@ -171,7 +171,8 @@ void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard
 {
     BR_ASSERT(core->view.state[slot] == BRUIT_LEFT);
     uint32_t held = br_life_number(slot == core->self ? core->life : core->view.life[slot]);
-    core->view.is_life_over[slot] |= br_core_watches(core) && held != 0 && held == br_life_number(heard);
+    bool is_proof = heard & BR_TRAIT_LINKS;
+    core->view.is_life_over[slot] |= br_core_watches(core) && is_proof && held != 0 && held == br_life_number(heard);
 }
 
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number)

@@ -65,7 +65,7 @@ bool br_process_follow_version(struct br_core *core, uint32_t slot);
 uint32_t br_process_number(const struct br_core *core, uint32_t slot);
 /* Do both have a number, and is that of `heard` not `number`? */
 bool br_process_is_another(uint32_t number, struct br_life heard);
-/* The member has left, and a goodbye names the life `heard`, or 0. Only that life is known to be over. */
+/* The member has left, and a goodbye names the life `heard`, or 0. A bare number does not prove it over. */
 void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard);
 /* bruit_member_succession() for a known member. */
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number);

@@ -666,7 +666,7 @@ static void write_rumour(struct br_writer *w, const struct br_gossip *g, const s
                                             .from = from,
                                             .cause = br_core_cause(g->core, slot),
                                             .life = rumour->from == rumour->name
-                                                        ? br_core_goodbye_life(g->core, slot)
+                                                        ? br_core_life_in_goodbye(g->core, slot)
                                                         : br_core_examined_life(g->core, slot)});
         break;
     case BR_RUMOUR_FREE: BR_ASSERT(false);

@@ -187,6 +187,41 @@ static void test_a_goodbye_ends_only_the_life_that_it_names(void **state)
     assert_int_equal(br_host_goodbye_life(host, slot_of(1)), 2);
 }
 
+static uint32_t life_in_our_goodbye(void)
+{
+    struct br_dead dead;
+    peer_hear_at(peer, NULL);
+    assert_true(peer_heard_dead(peer, "m1", &dead));
+    return dead.life;
+}
+
+/* We learn of a leave in a sync. Members that know the next process must be able to tell that it is not meant. */
+static void test_a_goodbye_without_proof_is_passed_on_with_the_bare_number_of_the_life(void **state)
+{
+    (void)state;
+    struct peer_answer answer;
+    w->config.watch = BRUIT_WATCH_ON;
+    begin();
+    announce(1, LIFE(2));
+    announce(2, 0);
+    struct br_entry left = peer_entry(peer, "m1", 1, 1, BR_ENTRY_LEFT);
+    peer_sync(peer, false, &left, 1, &answer);
+    pass(S);
+    assert_int_equal(life_in_our_goodbye(), 2u << 8);
+    accuse(BR_SUSPECT, 1, "m2", 0, 0);
+    assert_int_equal(life_in_our_goodbye(), 2u << 8);
+
+    accuse(BR_DEAD, 1, "m1", 0, 2u << 8);
+    assert_int_equal(br_host_goodbye_life(host, slot_of(1)), 0);
+    accuse(BR_DEAD, 1, "m1", 0, LIFE(2));
+    accuse(BR_SUSPECT, 1, "m2", 0, 0);
+    assert_int_equal(life_in_our_goodbye(), LIFE(2));
+
+    announce_as(1, 2, LIFE(3), 0);
+    accuse(BR_DEAD, 2, "m1", 0, 2u << 8);
+    assert_int_equal(state_of(1), BRUIT_SUSPECT);
+}
+
 static void test_an_announced_restart_names_version_8_for_serf_to_pass_on(void **state)
 {
     (void)state;
@@ -386,6 +421,7 @@ int main(void)
         TEST(test_a_late_copy_that_brings_another_life_is_a_failure_and_a_join),
         TEST(test_a_verdict_or_a_goodbye_of_another_life_is_only_a_suspicion),
         TEST(test_a_goodbye_ends_only_the_life_that_it_names),
+        TEST(test_a_goodbye_without_proof_is_passed_on_with_the_bare_number_of_the_life),
         TEST(test_an_announced_restart_names_version_8_for_serf_to_pass_on),
         TEST(test_a_member_that_is_alone_or_does_not_watch_spends_no_incarnation),
         TEST(test_a_stall_is_noted_from_any_accuser_and_forgotten_at_the_refutation),
