@@ -3,6 +3,7 @@
 #include "base/num.h"
 #include "codec/addr.h"
 #include "detect/watch/parts.h"
+#include "member/process.h"
 
 #define WINDOW_MIN (2 * BRUIT_SECOND)
 #define WINDOW_FAST (300 * BRUIT_MILLISECOND)
@@ -19,6 +20,8 @@
 #define WATCH_SENDS_MAX 4096
 #define WATCH_ACTS_MAX 1024
 #define WATCH_QUEUES_KEPT 16
+/* So many small datagrams fit into a socket's usual buffer. Further members hear of a restart by gossip alone. */
+#define ANNOUNCEMENTS_MAX 256
 /* A partition asks a witness about 128 members in a quarter of the window. */
 #define ASKS_PER_SECOND 512
 
@@ -63,9 +66,31 @@ void br_watch_fini(struct br_watch *w)
     br_ring_fini(&w->sends);
 }
 
+/*
+ * Serf agents pass news on only at their next round. Among them, the gossip of our restart can be slower than our
+ * successor, whose new life would then be taken for a crash. So each member gets our alive directly.
+ */
+static void announce_to_all(struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    bool do_all_watch = true;
+    for (uint32_t place = 0; place < view->count; place++) {
+        uint32_t slot = view->order[place];
+        do_all_watch &= slot == w->core->self || !br_view_is_live(view, slot) || br_watch_takes_part(w, slot) ||
+                        br_process_is_restarting(w->core, slot);
+    }
+    for (uint32_t place = 0; !do_all_watch && place < view->count && place < ANNOUNCEMENTS_MAX; place++) {
+        uint32_t slot = view->order[place];
+        if (slot != w->core->self && br_view_is_live(view, slot))
+            br_watch_send(w, (struct br_send){.kind = BR_SEND_REFUTATION, .slot = slot});
+    }
+}
+
 void br_watch_stop(struct br_watch *w, bool restarts)
 {
     BR_ASSERT(!br_watch_is_on(w));
+    if (restarts)
+        announce_to_all(w);
     br_exams_abandon(w);
     br_roll_call_stop(w);
     br_links_end_all(w->links, BR_LINK_WATCH, restarts);

@@ -3,6 +3,7 @@
  * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
  *
  * A member may also answer each suspicion about itself with its alive, and each about a leaver with the goodbye.
+ * The alive that announces its own restart may go once more to each other member.
  *
  * Packets that a keyring encrypts are measured but not decoded. If the same news returns because the member was
  * forgotten or dead meanwhile, it has a new limit.
@@ -72,7 +73,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 }
 
 static void count(struct budget *budget, struct bruit_bytes name, uint32_t incarnation, bool is_dead,
-                  bool may_answer)
+                  bool may_answer, bool is_restart)
 {
     struct br_run *run = budget->run;
     uint32_t about = bruit_sim_named(run->sim, name);
@@ -81,18 +82,19 @@ static void count(struct budget *budget, struct bruit_bytes name, uint32_t incar
     struct told_count *told = &budget->counts[(size_t)budget->from * run->capacity + about];
     if (told->incarnation != incarnation)
         *told = (struct told_count){.incarnation = incarnation, .unanswered = told->unanswered};
-    if (may_answer && (is_dead ? told->dead : told->alive) == budget->limit && told->unanswered > 0) {
+    uint32_t limit = budget->limit + (is_restart && about == budget->from ? run->capacity - 1 : 0);
+    if (may_answer && (is_dead ? told->dead : told->alive) == limit && told->unanswered > 0) {
         told->unanswered--;
         return;
     }
     uint32_t times = is_dead ? ++told->dead : ++told->alive;
     if (times > 1)
         br_run_applies(run, &br_check_budget);
-    if (times == budget->limit + 1)
+    if (times == limit + 1)
         br_run_find(run, &br_check_budget,
                     "n%u has told %u times that n%u is %s (incarnation %u): the limit is %u",
                     (unsigned)budget->from, (unsigned)times, (unsigned)about, is_dead ? "dead" : "alive",
-                    (unsigned)incarnation, (unsigned)budget->limit);
+                    (unsigned)incarnation, (unsigned)limit);
 }
 
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
@@ -113,9 +115,10 @@ static int leaf(void *context, enum br_message_type type, struct bruit_bytes bod
     struct br_dead dead;
     struct br_suspect suspect;
     if (type == BR_ALIVE && br_alive_decode(&alive, body) == 0)
-        count(budget, alive.node, alive.incarnation, false, bruit_sim_named(sim, alive.node) == budget->from);
+        count(budget, alive.node, alive.incarnation, false, bruit_sim_named(sim, alive.node) == budget->from,
+              alive.vsn.size > BR_VSN_PMAX && alive.vsn.data[BR_VSN_PMAX] == BR_VERSION_RESTARTING);
     else if (type == BR_DEAD && br_dead_decode(&dead, body) == 0)
-        count(budget, dead.node, dead.incarnation, true, br_bytes_equal(dead.node, dead.from));
+        count(budget, dead.node, dead.incarnation, true, br_bytes_equal(dead.node, dead.from), false);
     else if (type == BR_SUSPECT && br_suspect_decode(&suspect, body) == 0 && budget->to < budget->run->capacity &&
              (about = bruit_sim_named(sim, suspect.node)) != BRUIT_SIM_NOBODY)
         budget->counts[(size_t)budget->to * budget->run->capacity + about].unanswered += 2; /* it may arrive twice */
