@@ -180,8 +180,11 @@ int br_life_announce_restart(struct bruit_engine *engine)
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_restart != NULL)
             engine->hosts[i].hooks.on_restart(engine->hosts[i].state);
-    /* Those who list the loser of a name would await its return, and meanwhile refuse the winner. */
-    if (!br_has_own_trait(&engine->core, BRUIT_TRAIT_WATCHING) || engine->name_wait.is_lost)
+    /*
+     * The announcement is an alive, and the others would await a return at our address. For the loser of a name they
+     * would meanwhile refuse the winner, and a member without its address they would list as alive again.
+     */
+    if (!br_has_own_trait(&engine->core, BRUIT_TRAIT_WATCHING) || engine->name_wait.is_lost || engine->is_address_lost)
         return 0;
     int status = br_life_announce(engine, br_process_restarting(&engine->core));
     if (status == 0)

@@ -147,6 +147,7 @@ int bruit_set_address(struct bruit_engine *engine, const struct bruit_addr *addr
     if (status != 0)
         return status;
     BR_TRACE(&core->tracer, address_changed, .old = old, .addr = plain);
+    engine->is_address_lost = false;
     engine->name_wait.since = engine->name_wait.retry_at = core->now;
     engine->name_wait.free_answers = 0;
     br_hosts_changed(engine, core->self, BRUIT_CHANGE_UPDATED);
@@ -157,6 +158,7 @@ void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *re
 {
     const struct br_core *core = &engine->core;
     br_engine_input(engine, now);
+    engine->is_address_lost = true;
     BR_TRACE(&core->tracer, address_lost, .old = br_core_addr(core, core->self), .addr = *replacement);
     /* Without memory, the trace has said it. */
     (void)br_event_conclude(engine, &(struct bruit_event){.type = BRUIT_EVENT_ADDRESS_LOST, .addr = *replacement});

@@ -40,6 +40,7 @@ static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
     if (br_ping_decode(&ping, body) != 0)
         return malformed(engine);
     (void)br_answer_ping(&engine->answer, &ping, engine->packet_from); /* counts what it does not answer */
+    engine->is_address_lost = false; /* pings go to the address that we advertise */
     br_attempts_note_caller(engine, &ping);
     if (cares_for_peers(engine))
         learn_from_sender(engine, br_view_find_text(&engine->core.view, ping.source_node), ping.capabilities,

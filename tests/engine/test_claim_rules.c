@@ -222,6 +222,22 @@ static void test_a_goodbye_without_proof_is_passed_on_with_the_bare_number_of_th
     assert_int_equal(state_of(1), BRUIT_SUSPECT);
 }
 
+/* The others have failed us by now. A new incarnation would bring us back to life at an address that is gone. */
+static void test_a_member_that_has_lost_its_address_announces_no_restart_until_it_is_reached_again(void **state)
+{
+    (void)state;
+    struct bruit_addr replacement = address_of(9);
+    w->config.watch = BRUIT_WATCH_ON;
+    begin();
+    announce(1, 0);
+    bruit_address_lost(engine, &replacement, w->now);
+    assert_int_equal(bruit_announce_restart(engine, w->now), 0);
+    assert_int_equal(world_incarnation_of(w, 0, "n0"), 1);
+    ping_as(1, 1, 0, 0);
+    assert_int_equal(bruit_announce_restart(engine, w->now), 0);
+    assert_int_equal(world_incarnation_of(w, 0, "n0"), 2);
+}
+
 static void test_an_announced_restart_names_version_8_for_serf_to_pass_on(void **state)
 {
     (void)state;
@@ -422,6 +438,7 @@ int main(void)
         TEST(test_a_verdict_or_a_goodbye_of_another_life_is_only_a_suspicion),
         TEST(test_a_goodbye_ends_only_the_life_that_it_names),
         TEST(test_a_goodbye_without_proof_is_passed_on_with_the_bare_number_of_the_life),
+        TEST(test_a_member_that_has_lost_its_address_announces_no_restart_until_it_is_reached_again),
         TEST(test_an_announced_restart_names_version_8_for_serf_to_pass_on),
         TEST(test_a_member_that_is_alone_or_does_not_watch_spends_no_incarnation),
         TEST(test_a_stall_is_noted_from_any_accuser_and_forgotten_at_the_refutation),
