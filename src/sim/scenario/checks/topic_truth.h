@@ -7,7 +7,10 @@
 
 /* A link may wait 19 s before it dials again, after an attempt of 15 s. */
 #define BR_TRUTH_REPAIR_TIME (45 * BRUIT_SECOND)
-/* A member may give up the rest of an old message at any time. Each neighbour waits a second before it follows. */
+/*
+ * A member may get an old message or give it up at any time, as when its publisher returns. The others need time to
+ * follow: each neighbour waits a second before it skips.
+ */
 #define BR_TRUTH_TRAVEL_TIME (5 * BRUIT_SECOND)
 
 struct br_true_message {
@@ -20,10 +23,11 @@ struct br_true_message {
 
 /* One feed, and the present process of one node. */
 struct br_true_progress {
-    uint32_t passed;       /* the messages that it has read or missed */
-    uint32_t passed_at[2]; /* the same at the last look, and at the one before */
-    bool is_overrun;       /* it has just read BRUIT_GAP_OVERRUN, and nothing of this feed since */
-    bool is_heir;          /* the publisher took it for a live member when its orderly stop ended */
+    uint32_t passed;             /* the messages that it has read or missed */
+    uint32_t passed_at[2];       /* the same at the last look, and at the one before */
+    uint32_t passed_in_round[2]; /* the same in the last round of BR_TRUTH_TRAVEL_TIME, and in the one before */
+    bool is_overrun;             /* it has just read BRUIT_GAP_OVERRUN, and nothing of this feed since */
+    bool is_heir;                /* the publisher took it for a live member when its orderly stop ended */
 };
 
 struct br_true_feed {
@@ -45,7 +49,6 @@ struct br_true_reader {
     bruit_time excused_at;            /* messages that were published before this time may be passed over */
     bruit_time read_at;               /* when it last read a message or a gap */
     bruit_time looked_at;             /* when it last read all that there was */
-    bruit_time gap_at;                /* when it last read a gap */
     struct bruit_topic_options least; /* the lowest limits that its process has had */
     bool has_owned_up;                /* its orderly stop has ended with an error */
     bool is_reported;

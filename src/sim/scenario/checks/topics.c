@@ -222,8 +222,6 @@ static void read_all(struct br_run *run, struct br_topic_truth *topics, uint32_t
         const char *wrong = NULL;
         reader->read_at = br_run_now(run);
         br_run_applies(run, &br_check_topics);
-        if (m.gap == BRUIT_GAP_EXPIRED)
-            reader->gap_at = reader->read_at;
         if (m.gap == BRUIT_GAP_OVERRUN) {
             is_overrun = true;
             for (uint32_t i = 0; i < topics->count; i++)
@@ -312,9 +310,8 @@ static void expect_held(struct br_run *run, struct br_topic_truth *topics, const
 {
     struct br_true_reader *reader = &topics->readers[node];
     for (uint32_t holder = 0; holder < run->count && !reader->is_reported; holder++) {
-        uint32_t number = overdue(run, topics, feed, node, feed->at[holder].passed);
-        if (number == 0 || topics->readers[holder].gap_at + BR_TRUTH_TRAVEL_TIME > br_run_now(run) ||
-            !br_run_is_member(run, holder) || run->nodes[holder].is_odd ||
+        uint32_t number = overdue(run, topics, feed, node, feed->at[holder].passed_in_round[1]);
+        if (number == 0 || !br_run_is_member(run, holder) || run->nodes[holder].is_odd ||
             bruit_sim_belief(run->sim, node, holder) != BRUIT_ALIVE)
             continue;
         reader->is_reported = true;
@@ -337,6 +334,12 @@ static void expect_handed_over(struct br_run *run, struct br_topic_truth *topics
                 (unsigned)node, (unsigned)number, (unsigned)feed->publisher, (unsigned)feed->publisher);
 }
 
+/* What must have come is judged in rounds, so that what a member had in the last one has had its time to travel. */
+static bool is_round(const struct br_run *run)
+{
+    return br_run_now(run) % BR_TRUTH_TRAVEL_TIME < BRUIT_SECOND;
+}
+
 static void note_progress(struct br_run *run, struct br_topic_truth *topics)
 {
     for (uint32_t node = 0; node < run->count; node++) {
@@ -348,6 +351,10 @@ static void note_progress(struct br_run *run, struct br_topic_truth *topics)
             struct br_true_progress *at = &topics->feeds[i].at[node];
             at->passed_at[1] = at->passed_at[0];
             at->passed_at[0] = at->passed;
+            if (is_round(run)) {
+                at->passed_in_round[1] = at->passed_in_round[0];
+                at->passed_in_round[0] = at->passed;
+            }
         }
     }
 }
@@ -409,7 +416,7 @@ static void look(struct br_run *run, void *state)
         return;
     if (br_truth_has_lasted(run, topics->feeds[0].messages[0].time, BR_TRUTH_REPAIR_TIME))
         br_run_applies(run, &br_check_topics);
-    if (now / BRUIT_SECOND % 5 != 0)
+    if (!is_round(run))
         return;
     for (uint32_t node = 0; node < run->count; node++) {
         /* A slow program may still be working through its verdicts. */
