@@ -227,6 +227,13 @@ static void test_the_leave_of_a_predecessor_may_be_told_just_before_the_join(voi
                        "at 17191ms start all\nfor 20s\n");
 }
 
+static void test_no_service_of_a_revoked_node_is_owed_behind_a_cut(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\ntls require\nat 12s partition n0 for 70s\nat 17s restart n0\n"
+                       "at 22s revoke n2 by n0\nfor 40s\n");
+}
+
 /* n0 has no memory for the events of a leave and of the next join, and tells both 7 s after that join. */
 static void test_the_leave_of_a_predecessor_may_be_told_long_after_the_join(void **state)
 {
@@ -284,6 +291,7 @@ int main(void)
         cmocka_unit_test(test_a_process_may_give_up_on_seeds_that_have_ended),
         cmocka_unit_test(test_settling_counts_after_an_early_end),
         cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_just_before_the_join),
+        cmocka_unit_test(test_no_service_of_a_revoked_node_is_owed_behind_a_cut),
         cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_long_after_the_join),
         cmocka_unit_test(test_members_that_hang_may_be_critical_until_the_cut_is_known),
         cmocka_unit_test(test_one_fault_is_listed_once),

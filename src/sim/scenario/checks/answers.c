@@ -82,7 +82,7 @@ static bool has_neighbour_in_majority(const struct br_run *run, uint32_t observe
 static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     return run->truth != NULL && br_truth_is_cut_off(run, observer) && run->truth->nodes[observer].watches &&
-           run->truth->nodes[subject].watches &&
+           run->truth->nodes[subject].watches && !run->nodes[subject].is_odd &&
            br_truth_pair(run, observer, subject)->must_count && br_run_is_member(run, subject) &&
            br_truth_known_since(run, observer, subject) == BRUIT_NEVER &&
            br_truth_pair(run, observer, subject)->path != BRUIT_SIM_PATH_IMPAIRED &&
