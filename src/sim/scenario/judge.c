@@ -109,8 +109,6 @@ static bool holds_of_stats(const struct br_run_statement *st, char why[WHY_MAX])
         if (!br_run_must_meet(st, o) || bruit_sim_engine(run->sim, o) == NULL)
             continue;
         bruit_stats_get(bruit_sim_engine(run->sim, o), &stats);
-        if (s->verb == BR_EXPECT_DROP && stats.drops[s->number] > 0)
-            return true;
         /* Its own birth is news that somebody alone keeps for the first who comes. */
         bool is_alone = bruit_member_alive_count(bruit_sim_engine(run->sim, o)) == 1;
         size_t queued = (is_alone ? 0 : stats.rumours) + queued_by_modules(bruit_sim_engine(run->sim, o));
@@ -123,9 +121,23 @@ static bool holds_of_stats(const struct br_run_statement *st, char why[WHY_MAX])
             return false;
         }
     }
-    if (s->verb == BR_EXPECT_DROP)
-        (void)snprintf(why, WHY_MAX, "nobody did");
-    return s->verb != BR_EXPECT_DROP;
+    return true;
+}
+
+/* In all processes of the observers so far. */
+static uint64_t count_drops(const struct br_run_statement *st)
+{
+    const struct br_run *run = st->run;
+    uint64_t sum = 0;
+    for (uint32_t o = 0; o < run->count; o++) {
+        struct bruit_stats stats = {0};
+        if (!is_observer(st, o))
+            continue;
+        if (bruit_sim_engine(run->sim, o) != NULL)
+            bruit_stats_get(bruit_sim_engine(run->sim, o), &stats);
+        sum += stats.drops[st->statement->number] + run->nodes[o].ended_drops[st->statement->number];
+    }
+    return sum;
 }
 
 /* Each of the nodes has heard the event, has its answers, was refused something. */
@@ -178,6 +190,7 @@ static bool holds(const struct br_run_statement *st, char why[WHY_MAX])
     case BR_EXPECT_HEARD:
     case BR_EXPECT_ANSWERED:
     case BR_EXPECT_REFUSED: return holds_of_requests(st, why);
+    case BR_EXPECT_DROP: (void)snprintf(why, WHY_MAX, "nobody did"); return count_drops(st) > 0;
     case BR_EXPECT_TRACE: (void)snprintf(why, WHY_MAX, "nobody wrote it"); return st->is_seen;
     default: return holds_of_stats(st, why);
     }
@@ -196,20 +209,6 @@ static bool awaits_counter(const struct br_statement *s)
     return (s->verb == BR_EXPECT_DROP || s->verb == BR_EXPECT_REFUSED) && s->within > 0;
 }
 
-static uint64_t count_drops(const struct br_run_statement *st)
-{
-    const struct br_run *run = st->run;
-    struct bruit_stats stats;
-    uint64_t sum = 0;
-    for (uint32_t o = 0; o < run->count; o++) {
-        if (!is_observer(st, o) || bruit_sim_engine(run->sim, o) == NULL)
-            continue;
-        bruit_stats_get(bruit_sim_engine(run->sim, o), &stats);
-        sum += stats.drops[st->statement->number];
-    }
-    return sum;
-}
-
 static bool has_each_a_new_refusal(const struct br_run_statement *st)
 {
     uint32_t observers = 0, fresh = 0;
@@ -226,7 +225,7 @@ static bool has_each_a_new_refusal(const struct br_run_statement *st)
     return observers > 0 && fresh == observers;
 }
 
-/* Reads the counters. One observer's drop is enough; their sum falls when a process ends. */
+/* Reads the counters. One observer's drop is enough. */
 static bool has_counter_risen(struct br_run_statement *st)
 {
     if (st->statement->verb == BR_EXPECT_REFUSED)

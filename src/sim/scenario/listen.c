@@ -48,6 +48,14 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
             br_checks[i]->on_start(run, run->check_state[i], node);
 }
 
+static void keep_drops(struct br_run_node *node, const struct bruit_engine *engine)
+{
+    struct bruit_stats stats;
+    bruit_stats_get(engine, &stats);
+    for (size_t reason = 0; reason < BRUIT_DROP_COUNT; reason++)
+        node->ended_drops[reason] += stats.drops[reason];
+}
+
 static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct bruit_engine *engine)
 {
     struct br_run *run = context;
@@ -57,6 +65,7 @@ static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct 
     (void)br_run_incarnation(run, node);
     run->has_news = true;
     br_run_note_stop(run, node);
+    keep_drops(&run->nodes[node], engine);
     br_run_tls_stopped(run, node);
     br_truth_stopped(run, node, engine);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)

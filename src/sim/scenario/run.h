@@ -12,6 +12,7 @@
 
 #include <bruit/env.h>
 #include <bruit/seeds.h>
+#include <bruit/stats.h>
 
 #include <stdio.h>
 
@@ -70,6 +71,7 @@ struct br_run_node {
     uint64_t refused;                                /* events and queries that its engine did not take */
     uint64_t refused_read;                           /* the same, when an expectation last read it */
     bruit_time refused_at;                           /* when it then had risen */
+    uint64_t ended_drops[BRUIT_DROP_COUNT];          /* by reason: what its ended processes have dropped */
     uint32_t ending_life;                            /* which life ends after its goodbye */
     uint16_t restart_settings[BR_SCENARIO_KEYS_MAX]; /* by key: 1 + the index of a node setting, or 0 */
 };

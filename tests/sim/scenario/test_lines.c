@@ -154,6 +154,7 @@ static void test_what_came_before_its_time_meets_an_expectation_only_with_a_warn
     static const struct example examples[] = {
         {"nodes 3;at 1s throw \"\" at n0;at 1001ms expect drop EMPTY within 1s", "line 3 proves nothing: only what"},
         {"nodes 3;at 1s throw \"\" at n0;at 1s expect drop EMPTY within 1s;at 5s expect drop EMPTY", PASSES},
+        {"nodes 3;at 1s throw \"\" at n0;at 2s restart n0;at 5s expect drop EMPTY", PASSES},
         {"nodes 3;at 1s throw \"\" at n0;at 5s expect drop EMPTY within 2s;at 6s throw \"\" at n1", PASSES},
         {"nodes 3;like agent;at 1s event n0 x 100kB;at 5s expect refused at n0 within 1s",
          "line 4 proves nothing: only what"},
