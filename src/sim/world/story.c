@@ -185,7 +185,8 @@ static void set_times(struct bruit_sim_story *story)
 bool bruit_sim_story_next(struct bruit_sim_story *story, uint32_t steps_max)
 {
     /* With no story at all, the caller's loop would pass for a test that has found nothing. */
-    if (story->nodes < 2 || story->nodes > BRUIT_SIM_STORY_NODES_MAX || steps_max > BRUIT_SIM_STORY_STEPS_MAX) {
+    if (story->nodes < 2 || story->nodes > BRUIT_SIM_STORY_NODES_MAX || steps_max == 0 ||
+        steps_max > BRUIT_SIM_STORY_STEPS_MAX) {
         bool is_first = story->end != BRUIT_NEVER;
         *story = (struct bruit_sim_story){.nodes = story->nodes, .end = BRUIT_NEVER};
         return is_first;

@@ -225,7 +225,8 @@ static void test_an_interrupt_ends_a_story(void **state)
 
 static void test_a_loop_that_could_test_nothing_fails(void **state)
 {
-    static const uint32_t wrong[][2] = {{1, 1}, {BRUIT_SIM_STORY_NODES_MAX + 1, 1}, {3, BRUIT_SIM_STORY_STEPS_MAX + 1}};
+    static const uint32_t wrong[][2] = {
+        {1, 1}, {BRUIT_SIM_STORY_NODES_MAX + 1, 1}, {3, 0}, {3, BRUIT_SIM_STORY_STEPS_MAX + 1}};
     struct bruit_sim_config config;
     struct bruit_sim *sim;
     (void)state;
