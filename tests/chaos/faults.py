@@ -139,5 +139,6 @@ FAULTS: dict[str, Fault] = {
     "behind": partial(clock_jump, seconds=-30 * DAY),
     "resolver": silent_resolver,
 }
+FIREWALLS = {"cut", "deaf", "reject", "loss"}  # They stand between their victims and the other members.
 ONE_VICTIM = {"key", "disk", "slow-restart", "slow-leave"}
 SPARING = {"key", "resolver"}  # They do nothing to their victims, so these may have another fault.

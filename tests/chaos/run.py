@@ -16,7 +16,7 @@ sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "release")]
 
 from cluster import Cluster  # noqa: E402
-from faults import FAULTS, ONE_VICTIM, SPARING  # noqa: E402
+from faults import FAULTS, FIREWALLS, ONE_VICTIM, SPARING  # noqa: E402
 from keys import Keys  # noqa: E402
 from messages import Requests, Topics  # noqa: E402
 from rig.rpc import RpcError  # noqa: E402
@@ -108,6 +108,8 @@ def mistake_in(plan: str, member_count: int) -> str | None:
             return f"'{name}' needs its victims, each once, from 1 to {member_count}, as in '{name}:1'"
         if name in ONE_VICTIM and len(victims) > 1:
             return f"'{name}' takes one victim"
+        if name in FIREWALLS and len(victims) == member_count:
+            return f"'{name}' parts its victims from the other members, so leave one out"
         if name in SPARING:
             continue
         if twice := hit & set(victims):
