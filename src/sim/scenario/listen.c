@@ -22,6 +22,8 @@ static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, str
         if (number != 0)
             br_scenario_key_copy(engine, &scenario->node_settings[number - 1].value, key);
     }
+    if (scenario->is_unwatched)
+        engine->watch = BRUIT_WATCH_OFF;
     br_run_configure_older(run, node, engine);
     if (run->recorder != NULL)
         br_recorder_configured(run->recorder, sim, node, engine);

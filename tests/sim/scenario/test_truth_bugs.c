@@ -366,6 +366,7 @@ static const struct proof proofs[] = {
     {COUNTS_THE_STOPPED, "majority", "nodes 9\nfor 26s\nat 1s pause all for 1ms\nat 8s stop n0..n4"},
     {ALWAYS_IN_MAJORITY, "minority", "at 12s partition n0 for 30s"},
     {TRUSTS_ONE_WATCHER, "watching", "at 12s cut between n0 and n1 for 1m"},
+    {TRUSTS_ONE_WATCHER, "watching", "watch off\nnode all watch on\nat 12s cut between n0 and n1 for 1m"},
     {TRUSTS_ONE_WATCHER, "accuracy", "nodes 5\nat 12s cut between n0 and n1 for 1m"},
     {HAS_SHORT_WINDOW, "accuracy", "for 20s\nat 12s freeze n0 for 2890ms"},
     /* A member that still runs is gone too. */

@@ -112,7 +112,7 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
 static void look(struct br_run *run, void *state)
 {
     follow_faults(run, state);
-    if (state != NULL && run->scenario->config.engine.watch != BRUIT_WATCH_OFF && run->truth->is_fair)
+    if (state != NULL && run->truth->window != BRUIT_NEVER && run->truth->is_fair)
         br_run_applies(run, &br_check_watching);
 }
 
@@ -138,7 +138,7 @@ static void finish(struct br_run *run, void *state)
     for (size_t i = 0; watching != NULL && i < (size_t)run->capacity * run->capacity; i++)
         end_outage(run, &watching->outages[i]);
     uint64_t wrong = run->detection.wrong_verdicts;
-    if (wrong < WRONG_MIN || run->scenario->config.engine.watch == BRUIT_WATCH_OFF)
+    if (wrong < WRONG_MIN || run->truth->window == BRUIT_NEVER)
         return;
     struct br_scenario twin = *run->scenario;
     for (unsigned i = 0; i < PROBE_RUNS; i++, twin.config.seed++) {
@@ -162,6 +162,7 @@ int br_run_measure_probes(const struct br_scenario *scenario, struct br_detectio
     struct br_run *run;
     char why[BR_FINDING_TEXT_MAX];
     twin.config.engine.watch = BRUIT_WATCH_OFF;
+    twin.is_unwatched = true;
     twin.checks_off = ~(UINT64_C(1) << br_check_id_watching);
     int status = br_run_new(&run, &twin, &options, why, sizeof why);
     if (status != 0)
