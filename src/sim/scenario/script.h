@@ -306,6 +306,13 @@ static inline const struct bruit_sim_link *br_scenario_across(const struct br_sc
     return scenario->has_across ? &scenario->across : &scenario->config.link;
 }
 
+/* The highest loss of the links in the settings. */
+static inline uint32_t br_scenario_loss(const struct br_scenario *scenario)
+{
+    uint32_t within = scenario->config.link.loss, across = br_scenario_across(scenario)->loss;
+    return within > across ? within : across;
+}
+
 /* When an action is over, or an expectation at the latest. */
 static inline bruit_time br_statement_end(const struct br_statement *s)
 {

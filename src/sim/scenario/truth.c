@@ -465,15 +465,10 @@ void br_truth_started(struct br_run *run, uint32_t node)
 
 /* ------------------------------------------------------------------ birth and end */
 
-static bool loses_at_most(const struct br_scenario *scenario, uint32_t loss)
-{
-    return scenario->config.link.loss <= loss && (!scenario->has_across || scenario->across.loss <= loss);
-}
-
 bool br_truth_is_fair(const struct br_run *run)
 {
     uint32_t loss_max = br_truth_do_refutations_arrive(run) ? FAIR_LOSS : 0;
-    return run->has_fair_network && !run->is_forgeable && loses_at_most(run->scenario, loss_max);
+    return run->has_fair_network && !run->is_forgeable && br_scenario_loss(run->scenario) <= loss_max;
 }
 
 static void read_scenario(const struct br_run *run)
@@ -481,7 +476,7 @@ static void read_scenario(const struct br_run *run)
     const struct br_scenario *scenario = run->scenario;
     struct br_truth *truth = run->truth;
     truth->is_fair = br_truth_is_fair(run);
-    truth->is_lossless = truth->is_fair && loses_at_most(scenario, 0);
+    truth->is_lossless = truth->is_fair && br_scenario_loss(scenario) == 0;
     /* A probe with the worst local health, the longest suspicion, and the gossip of the verdict. */
     truth->memory = (run->limits.awareness_max + 1) * run->limits.probe_interval + br_run_suspicion_max(run) +
                     25 * run->limits.gossip_interval;

@@ -227,6 +227,20 @@ static void test_the_leave_of_a_predecessor_may_be_told_just_before_the_join(voi
                        "at 17191ms start all\nfor 20s\n");
 }
 
+static void test_all_settings_of_the_links_count(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 6\nzones 2\nacross loss 10%\nindirect_checks 0\nstream_pings no\nat 1s meta n0 x\n"
+                       "for 16m\n");
+    expect_finding("", "nodes 3\nlike agent\nlatency 10ms\nspread 3s\nat 1s meta n0 x\nfor 2m\n");
+}
+
+static void test_a_process_that_hangs_is_unreachable_on_slow_links(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 5\nlike agent\nlatency 260ms\nat 20s pause n0\nfor 30s\n");
+}
+
 static void test_no_service_of_a_revoked_node_is_owed_behind_a_cut(void **state)
 {
     (void)state;
@@ -291,6 +305,8 @@ int main(void)
         cmocka_unit_test(test_a_process_may_give_up_on_seeds_that_have_ended),
         cmocka_unit_test(test_settling_counts_after_an_early_end),
         cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_just_before_the_join),
+        cmocka_unit_test(test_all_settings_of_the_links_count),
+        cmocka_unit_test(test_a_process_that_hangs_is_unreachable_on_slow_links),
         cmocka_unit_test(test_no_service_of_a_revoked_node_is_owed_behind_a_cut),
         cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_long_after_the_join),
         cmocka_unit_test(test_members_that_hang_may_be_critical_until_the_cut_is_known),

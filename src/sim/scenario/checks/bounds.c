@@ -85,7 +85,7 @@ static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine
 static bool is_quiet(struct br_run *run)
 {
     bruit_time now = br_run_now(run), still = br_run_still_since(run);
-    return still != BRUIT_NEVER && now > still + 660 * BRUIT_SECOND && run->scenario->config.link.loss == 0 &&
+    return still != BRUIT_NEVER && now > still + 660 * BRUIT_SECOND && br_scenario_loss(run->scenario) == 0 &&
            bruit_sim_all_agree(run->sim, NULL);
 }
 

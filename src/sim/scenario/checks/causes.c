@@ -75,7 +75,8 @@ static uint8_t present_facts(const struct br_run *run, uint32_t subject)
     const struct br_truth_node *nodes = run->truth->nodes;
     unsigned facts = br_truth_runs(run, subject) ? 0 : ENDED;
     facts |= run->nodes[subject].proxy_dead_until >= br_run_now(run) ? PROXY_DEAD : 0;
-    facts |= nodes[subject].has_proxy || !run->truth->is_lossless ? HALF_HEARD : 0;
+    bool are_links_good = run->truth->is_lossless && br_truth_does_dial_end_in_time(run);
+    facts |= nodes[subject].has_proxy || !are_links_good ? HALF_HEARD : 0;
     for (uint32_t i = 0; i < run->count; i++) {
         enum bruit_sim_path path = i == subject ? BRUIT_SIM_PATH_CLEAR : br_truth_pair(run, i, subject)->path;
         bool is_paused = nodes[i].paused_since != BRUIT_NEVER;

@@ -38,7 +38,7 @@ static int begin(struct br_run *run, void **state)
 static bool fits(const struct br_run *run, int state, bool runs)
 {
     bool is_here = state == BRUIT_ALIVE || state == BRUIT_SUSPECT;
-    return !runs ? !is_here : run->scenario->config.link.loss > 0 ? is_here : state == BRUIT_ALIVE;
+    return !runs ? !is_here : br_scenario_loss(run->scenario) > 0 ? is_here : state == BRUIT_ALIVE;
 }
 
 /* Clusters that have their own seeds, and that nobody joined, need not know each other. */

@@ -44,7 +44,7 @@ static bool was_link_closed(const struct br_run *run, uint32_t observer, uint32_
 }
 
 /* "If a round trip takes longer, the refusal comes too late, and every crash is silence." */
-static bool does_refusal_come_in_time(const struct br_run *run)
+bool br_truth_does_dial_end_in_time(const struct br_run *run)
 {
     bruit_time window = run->truth->window;
     return br_truth_round_trip_max(run) < br_time_max(window / 4, br_time_min(window / 2, DIAL_TIME_FAST));
@@ -63,7 +63,7 @@ bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subj
     if (process->has_announced)
         return is_orderly && do_both_watch;
     return do_both_watch && !nodes[subject].has_proxy && nodes[subject].is_crash_alone &&
-           does_refusal_come_in_time(run) && (run->truth->is_lossless || was_link_closed(run, observer, subject));
+           br_truth_does_dial_end_in_time(run) && (run->truth->is_lossless || was_link_closed(run, observer, subject));
 }
 
 bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
@@ -113,7 +113,5 @@ bruit_time br_truth_round_trip_max(const struct br_run *run)
 
 bool br_truth_is_window_too_short(const struct br_run *run)
 {
-    const struct br_scenario *scenario = run->scenario;
-    bruit_time latency = br_time_max(scenario->config.link.latency, br_scenario_across(scenario)->latency);
-    return 2 * latency >= run->truth->window;
+    return br_truth_round_trip_max(run) >= run->truth->window;
 }
