@@ -44,11 +44,14 @@ int br_host_attempt_join(struct bruit_host *host, const struct bruit_join_target
 struct br_obstacle {
     bruit_time until;       /* when the last one has ended, or ends unless it is seen again; 0: there was never one */
     struct bruit_bytes why; /* a clause for people; valid until the next input */
-    bool is_certain;        /* else it is only a lookup that has not ended yet */
+    bool is_certain;        /* else it may end by itself, as a lookup that is under way */
 };
 struct br_obstacle br_search_obstacle(const struct bruit_engine *engine);
 struct br_obstacle br_host_obstacle(const struct bruit_host *host);
-/* The same, but a refusal does not end just because its seed is not asked any more: `until` is then BRUIT_NEVER. */
+/*
+ * The same, but a refusal does not end just because its seed is not asked any more: `until` is then BRUIT_NEVER. Nor
+ * does the last answer that has shown a live holder of our name.
+ */
 struct br_obstacle br_host_lasting_obstacle(const struct bruit_host *host);
 
 /* ---- seeds without an answer ---- */

@@ -167,7 +167,11 @@ struct br_obstacle br_host_lasting_obstacle(const struct bruit_host *host)
     for (size_t i = 0; all != NULL && i < BR_OBSTACLES_MAX; i++)
         if (all[i].is_refusal)
             return (struct br_obstacle){.until = BRUIT_NEVER, .why = br_buf_bytes(all[i].why), .is_certain = true};
-    return br_host_obstacle(host);
+    struct br_obstacle other = br_host_obstacle(host);
+    if (other.is_certain || !host->engine->name_wait.has_live_holder)
+        return other;
+    /* The holder may be alone with the state, and is no peer of ours. Or it has died, and nobody has noticed yet. */
+    return (struct br_obstacle){.until = BRUIT_NEVER, .why = br_bytes_text("a member at another address has its name")};
 }
 
 struct br_obstacle br_search_obstacle(const struct bruit_engine *engine)

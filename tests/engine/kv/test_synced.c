@@ -709,6 +709,28 @@ static void test_an_empty_store_waits_while_a_seed_that_refused_it_is_down(void 
     world_free(w);
 }
 
+/* The seed is no peer, because it has the same name, and nobody else could vote on that. */
+static void test_an_empty_store_waits_while_a_lone_seed_has_its_name(void **state)
+{
+    (void)state;
+    char why[BRUIT_KV_WHY_MAX];
+    struct world *w = kv_cluster(11, 1);
+    kv_put(w, 0, "db", "up");
+    uint32_t twin = world_add(w);
+    w->nodes[twin].config.name = w->nodes[0].config.name;
+    assert_int_equal(world_start(w, twin), 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[twin].engine, true, w->now), 0);
+    assert_int_equal(world_join(w, twin, 0), 0);
+    world_run(w, S);
+    bruit_kv_join_ended(w->nodes[twin].engine, w->now);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[twin].engine, false, w->now), 0);
+    world_run(w, 100 * S);
+    assert_false(is_synced(w, twin));
+    assert_true(bruit_kv_is_held_back(w->nodes[twin].engine, why, sizeof why));
+    assert_non_null(strstr(why, "has its name"));
+    world_free(w);
+}
+
 /* A client writes to a refused newcomer. That key on its disk is not the state of the cluster. */
 static void test_a_write_and_a_restart_do_not_end_the_wait_of_a_refused_store(void **state)
 {
@@ -858,6 +880,7 @@ int main(void)
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_refuses_it),
         cmocka_unit_test(test_an_empty_store_waits_while_its_peer_is_refused),
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_that_refused_it_is_down),
+        cmocka_unit_test(test_an_empty_store_waits_while_a_lone_seed_has_its_name),
         cmocka_unit_test(test_a_write_and_a_restart_do_not_end_the_wait_of_a_refused_store),
         cmocka_unit_test(test_a_remembered_newcomer_does_not_end_the_wait_of_a_refused_store),
         cmocka_unit_test(test_start_empty_overrides_a_refusal),
