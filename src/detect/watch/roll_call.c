@@ -74,10 +74,13 @@ static uint32_t change_marks(struct br_roll_call *roll, enum mark from, enum mar
     return count;
 }
 
-/* Refusals in a sample lead to a call of all, because only that finds the living witnesses. */
+/*
+ * A member that has announced a restart is left to the probes while its host, or a proxy, responds. Refusals in a
+ * sample lead to a call of all, because only that finds the living witnesses.
+ */
 static bool is_silent(const struct br_watch *w, uint32_t slot)
 {
-    if (mark_of(w, slot) != REFUSED)
+    if (mark_of(w, slot) != REFUSED && mark_of(w, slot) != HELD)
         return mark_of(w, slot) >= RECALLED && mark_of(w, slot) <= DIALLED;
     return w->roll.stage == BR_ROLL_CALL_SAMPLE || !br_process_is_restarting(w->core, slot);
 }
