@@ -147,6 +147,7 @@ struct bruit_host {
     br_recall_fn recall;                /* or NULL */
     void (*on_revocation)(void *self);  /* or NULL */
     void (*on_silence)(void *self, bruit_node node); /* or NULL */
+    void (*on_reached)(void *self, bruit_node node); /* or NULL */
     void (*on_force_leave)(void *self, struct bruit_bytes name); /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
     struct bruit_handover handover;     /* at the last look */
@@ -421,6 +422,8 @@ void br_life_tell_modules(struct bruit_engine *engine, uint32_t slot);
 bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known);
 /* The member has acked a probe, so it has told us its life if it has one. */
 void br_life_answered(struct bruit_engine *engine, uint32_t slot);
+/* The member has answered a ping, however late and by whichever way: see br_host_set_on_reached(). */
+void br_life_reached(struct bruit_engine *engine, uint32_t slot);
 /* For a detector without lives, after the identity of the member has changed. */
 void br_life_follow_version(struct bruit_engine *engine, uint32_t slot);
 /* Changes our traits and tells all members. Returns 0, or an error of br_claim_self(). */

@@ -76,6 +76,18 @@ void br_life_answered(struct bruit_engine *engine, uint32_t slot)
     br_life_tell_modules(engine, slot);
 }
 
+void br_life_reached(struct bruit_engine *engine, uint32_t slot)
+{
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].on_reached != NULL)
+            engine->hosts[i].on_reached(engine->hosts[i].state, slot);
+}
+
+void br_host_set_on_reached(struct bruit_host *host, void (*on_reached)(void *self, bruit_node node))
+{
+    host->on_reached = on_reached;
+}
+
 void br_life_follow_version(struct bruit_engine *engine, uint32_t slot)
 {
     if (br_process_follow_version(&engine->core, slot))

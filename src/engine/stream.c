@@ -138,8 +138,10 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
     if (stream->sender != NULL && stream->sender->hooks.on_delivered != NULL)
         stream->sender->hooks.on_delivered(stream->sender->state, stream->delivery,
                                            stream->has_opened ? error : BRUIT_EUNREACHABLE);
-    if (error == 0 && stream->purpose == BR_STREAM_PING)
+    if (error == 0 && stream->purpose == BR_STREAM_PING) {
         br_path_doubt(&engine->path, stream->index);
+        br_life_reached(engine, stream->index);
+    }
     if (error != 0 && stream->purpose == BR_STREAM_PING)
         BR_TRACE(&engine->core.tracer, stream_ping_failed, .addr = stream->peer,
                  .why = bruit_strerror(error));

@@ -121,6 +121,7 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
     }
     if (cares_for_peers(engine))
         learn_from_sender(engine, slot, ack.capabilities, (struct br_life){ack.life, ack.more});
+    br_life_reached(engine, slot);
     if (rtt == 0)
         return 0;
     if (engine->core.capabilities != 0) /* no relay was asked, so it is the member's ack from whichever address */

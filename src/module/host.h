@@ -62,6 +62,8 @@ void br_host_doubt(struct bruit_host *host);
 
 /* `on_silence` is called when a member has not answered the ping of our probe in time. Relays may still reach it. */
 void br_host_set_on_silence(struct bruit_host *host, void (*on_silence)(void *self, bruit_node node));
+/* `on_reached` is called when a member has answered a probe, also late, through a relay, or by stream. */
+void br_host_set_on_reached(struct bruit_host *host, void (*on_reached)(void *self, bruit_node node));
 /* The program calls bruit_force_leave() for this name, and `on_force_leave` tells the other modules. */
 void br_host_tell_force_leave(struct bruit_host *host, struct bruit_bytes name);
 void br_host_set_on_force_leave(struct bruit_host *host, void (*on_force_leave)(void *self, struct bruit_bytes name));

@@ -129,7 +129,8 @@ void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced);
 void br_reach_review_soon(struct br_status *s);
 void br_reach_review(struct br_status *s);
 void br_reach_member_failed(struct br_status *s, uint32_t entry);
-void br_reach_member_answered(struct br_status *s, uint32_t entry);
+/* For br_host_set_on_reached(). */
+void br_reach_member_answered(void *self, bruit_node node);
 /* Does this member stay on the roll beyond reconnect_timeout? */
 bool br_reach_must_remember(const struct br_status *s, uint32_t entry);
 /* This entry is about to be erased by a prune. Old news must not bring its member back. */

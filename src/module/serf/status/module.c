@@ -379,7 +379,6 @@ static void status_on_ack(void *self, bruit_node node, bruit_time rtt, struct br
         return;
     }
     s->roll.entries[entry].is_unconfirmed = false;
-    br_reach_member_answered(s, entry);
 }
 
 /* ------------------------------------------------------------------ joining and leaving */
@@ -650,6 +649,7 @@ static int status_init(void *self, struct bruit_host *host)
     s->tracer = br_host_tracer(host);
     bruit_status_options_default(&s->options);
     br_host_set_recall(host, br_reach_recall);
+    br_host_set_on_reached(host, br_reach_member_answered);
     br_host_set_on_revocation(host, br_status_dismiss_revoked);
     br_lamport_init(&s->clock);
     br_roll_init(&s->roll, alloc, bruit_host_engine(host), key);

@@ -103,9 +103,12 @@ static void count_tally(struct br_status *s)
         begin_tally(s);
 }
 
-void br_reach_member_answered(struct br_status *s, uint32_t entry)
+/* An answer through a relay counts too: it keeps its member from failing, so that member is on our side of any cut. */
+void br_reach_member_answered(void *self, bruit_node node)
 {
-    if (s->reach.answers_owed == 0 || s->roll.entries[entry].has_answered ||
+    struct br_status *s = self;
+    uint32_t entry = br_roll_of_node(&s->roll, node);
+    if (s->reach.answers_owed == 0 || entry == BR_ROLL_NONE || s->roll.entries[entry].has_answered ||
         bruit_host_now(s->host) < s->reach.tally_since)
         return;
     s->roll.entries[entry].has_answered = true;
