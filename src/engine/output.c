@@ -395,7 +395,7 @@ static size_t next_owed(struct bruit_engine *engine, uint8_t *buffer, size_t cap
         if (size > 0 && send.kind == BR_SEND_PING)
             br_probe_sent(&engine->probe, send.seq, engine->core.now);
     }
-    while (size == 0 && br_core_watches(&engine->core) && br_watch_next_send(&engine->watch, &send))
+    while (size == 0 && br_watch_next_send(&engine->watch, &send))
         size = encode_message(engine, &send, buffer, capacity, out);
     while (size == 0 && engine->links.may_invite && br_links_next_invitation(&engine->links, &send))
         size = encode_message(engine, &send, buffer, capacity, out);

@@ -84,6 +84,7 @@ static bool take_census_ack(struct bruit_engine *engine, const struct br_ack *ac
         return false;
     learn_from_sender(engine, slot, ack->capabilities, (struct br_life){ack->life, ack->more});
     br_census_answered(engine, slot);
+    br_life_reached(engine, slot);
     return true;
 }
 

@@ -2,10 +2,17 @@
 #ifndef BR_MODULE_HEARSAY_H
 #define BR_MODULE_HEARSAY_H
 
+#include <bruit/module.h>
 #include <bruit/status.h>
 
 /* When a goodbye named this life of a member that the view has forgotten since; or BRUIT_NEVER. */
 bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life);
+
+/*
+ * Something waits for the doubt about a failure to end, and is due in `left`. Call this once a second or more often: it
+ * pings for the missing answers when the time runs short.
+ */
+void br_status_hasten_proof(struct bruit_host *host, bruit_time left);
 
 /* Could a process of our name run beyond a cut, among enough members to keep the name? Costs a pass over the roll. */
 bool br_status_may_lose_name(const struct bruit_engine *engine);

@@ -377,9 +377,14 @@ void br_watch_send(struct br_watch *w, struct br_send send)
 
 void br_watch_ping(struct br_watch *w, uint32_t slot)
 {
+    br_watch_ping_as(w, slot, w->seq + slot);
+}
+
+void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq)
+{
     BR_ASSERT(slot != 0);
     BR_ASSERT(slot != w->core->self);
-    br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_PING, .slot = slot, .seq = w->seq + slot});
+    br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_PING, .slot = slot, .seq = seq});
 }
 
 bool br_watch_next_send(struct br_watch *w, struct br_send *out)

@@ -201,6 +201,8 @@ bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot);
 
 /* Pings another member, unless the queue is full. Its ack comes to br_watch_ack(). */
 void br_watch_ping(struct br_watch *w, uint32_t slot);
+/* Queues a ping whose ack is for another part of the engine (member/ping.h). That works without watching too. */
+void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq);
 /* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
 /* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */

@@ -66,6 +66,12 @@ bool br_census_next(struct bruit_engine *engine, struct br_send *send)
     return false;
 }
 
+void br_host_census_ping(struct bruit_host *host, bruit_node node)
+{
+    BR_ASSERT(host->engine->core.config.detector == BRUIT_DETECTOR_SWIM);
+    br_watch_ping_as(&host->engine->watch, node, BR_SEQ_CENSUS_FIRST + node);
+}
+
 uint32_t br_census_target(const struct bruit_engine *engine, uint32_t seq)
 {
     uint32_t slot = seq - BR_SEQ_CENSUS_FIRST;

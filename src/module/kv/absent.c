@@ -191,6 +191,8 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     /* In a majority the grace runs on while we wait for the answers that end the doubt. */
     if (is_stranger || (is_in_doubt && may_be_in_minority(kv)))
         br_kv_absent_count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
+    else if (is_in_doubt && owner->phase == OWNER_GRACE)
+        br_status_hasten_proof(kv->host, br_time_since(br_kv_absent_time(kv, owner), kv->options.owner_grace));
     if (owner->phase == OWNER_GRACE && !is_in_doubt && has_phase_lasted(kv, owner, kv->options.owner_grace))
         br_kv_absent_enter_phase(kv, owner, OWNER_ENDED);
     if (owner->phase != OWNER_GRACE)

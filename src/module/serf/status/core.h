@@ -42,7 +42,7 @@ struct br_reach {
     bruit_time review_at;
     bruit_time since; /* when we became a minority */
     bruit_time proof_until; /* we list a majority again, and wait until then for its answers; else 0 */
-    bruit_time ask_at;      /* when we ping for them next */
+    bruit_time ask_at;      /* when we ping next: for them, or for a tally */
     bruit_time tally_since; /* when the present tally began */
     bruit_time company_since; /* when we first listed another member, or BRUIT_NEVER */
     bruit_time

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "module/hearsay.h"
+#include "module/search.h"
 #include "module/serf/status/core.h"
 
 /* At the end of a cut, about this many members call each one that is still away, and give it this time to answer. */
@@ -19,6 +20,10 @@
 /* Members that return to a minority are pinged in batches whose acks fit into a socket's default buffer. */
 #define PROOF_BATCH 128
 #define PROOF_INTERVAL (100 * BRUIT_MILLISECOND)
+/* Pings a second for a tally that somebody waits for. All members send them; they prove a majority of 1,000 in 25 s. */
+#define TALLY_PINGS 20
+/* They begin this much earlier than they must, for round trips and lost packets. */
+#define TALLY_MARGIN (5 * BRUIT_SECOND)
 
 static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
 {
@@ -119,6 +124,30 @@ void br_reach_member_answered(void *self, bruit_node node)
 static bool has_acks(const struct br_status *s)
 {
     return bruit_host_config(s->host)->detector == BRUIT_DETECTOR_SWIM;
+}
+
+/*
+ * Probes bring one answer in each interval, which is too slow in a large cluster. The pings begin as late as they can,
+ * since the member may return. That leaves time for two tallies, as the present one may be older than the failure.
+ */
+void br_status_hasten_proof(struct bruit_host *host, bruit_time left)
+{
+    struct br_status *s = br_status_of(bruit_host_engine(host));
+    if (s == NULL || s->reach.answers_owed == 0 || s->reach.is_minority || s->leaving || !has_acks(s))
+        return;
+    bruit_time now = bruit_host_now(s->host);
+    if (now < s->reach.ask_at || left > TALLY_MARGIN + s->roll.count[BRUIT_STATUS_ALIVE] * BRUIT_SECOND / TALLY_PINGS)
+        return;
+    s->reach.ask_at = br_time_add(now, BRUIT_SECOND);
+    /* Each member begins elsewhere, so that nobody gets the pings of all at once. */
+    uint32_t first = (uint32_t)bruit_host_random_below(s->host, s->roll.used);
+    for (uint32_t i = 0, sent = 0; i < s->roll.used && sent < TALLY_PINGS; i++) {
+        uint32_t entry = (first + i) % s->roll.used;
+        if (standing_of(s, entry) != BR_REACHED || s->roll.entries[entry].has_answered || br_status_is_self(s, entry))
+            continue;
+        br_host_census_ping(s->host, s->roll.entries[entry].node);
+        sent++;
+    }
 }
 
 /* With heartbeats, all members behind a cut fail within seconds. So a majority that outlasts a failure settles it. */
