@@ -301,7 +301,8 @@ endif()
 
 if(BRUIT_SIM)
     # It makes engines that share what is equal in all, for which libbruit.so has no function: they come along.
-    bruit_library(bruit-sim EXPORTS "bruit_sim_*" LAYERS sim LINK bruit ${CMAKE_THREAD_LIBS_INIT}
+    # So do some modules. The address of a module is its identity, so these are exported, and the loader picks one copy.
+    bruit_library(bruit-sim EXPORTS "bruit_sim_*" "bruit_*_module" LAYERS sim LINK bruit ${CMAKE_THREAD_LIBS_INIT}
         SHARED_ONLY_LINK br-abi br-engine)
     # Programs that host thousands of engines are worth optimising as a whole: they do a third more a second. The same
     # sources once more, as objects to be linked into them; nothing where the compiler cannot, or in a debug build.
