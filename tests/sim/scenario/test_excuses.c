@@ -227,6 +227,13 @@ static void test_the_leave_of_a_predecessor_may_be_told_just_before_the_join(voi
                        "at 17191ms start all\nfor 20s\n");
 }
 
+static void test_a_leaver_whose_goodbye_was_lost_counts_against_a_name(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nat 0s put n1 o1 x owned\nat 44900ms restart n2 at new address\n"
+                       "at 45s leave n0,n1\nat 46901ms restart n1 at new address\nat 122s calm\nsettle 34s\n");
+}
+
 static void test_all_settings_of_the_links_count(void **state)
 {
     (void)state;
@@ -305,6 +312,7 @@ int main(void)
         cmocka_unit_test(test_a_process_may_give_up_on_seeds_that_have_ended),
         cmocka_unit_test(test_settling_counts_after_an_early_end),
         cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_just_before_the_join),
+        cmocka_unit_test(test_a_leaver_whose_goodbye_was_lost_counts_against_a_name),
         cmocka_unit_test(test_all_settings_of_the_links_count),
         cmocka_unit_test(test_a_process_that_hangs_is_unreachable_on_slow_links),
         cmocka_unit_test(test_no_service_of_a_revoked_node_is_owed_behind_a_cut),

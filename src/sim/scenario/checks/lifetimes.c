@@ -151,12 +151,23 @@ static bool is_missed(const struct br_run *run, const struct ledger *ledger, uin
     return !br_run_is_member(run, subject);
 }
 
+/* One that has left counts for an observer that has missed its goodbye. */
+static bool may_count_for(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    struct bruit_status_member member;
+    return !run->nodes[subject].has_left ||
+           (br_run_has_module(run, observer, &bruit_status_module) &&
+            bruit_status_find(engine, bruit_sim_name(run->sim, subject), &member) == 0 &&
+            member.status == BRUIT_STATUS_FAILED);
+}
+
 /* A new process removes old values "only when it knows that the name is its own". */
 static bool is_sure_of_name(const struct br_run *run, uint32_t owner)
 {
     uint32_t reached = 0, others = 0;
     for (uint32_t i = 0; i < run->count && run->nodes[owner].has_moved; i++) {
-        others += i != owner && !run->nodes[i].has_left;
+        others += i != owner && may_count_for(run, owner, i);
         reached += i != owner && br_run_is_member(run, i) && br_truth_pair(run, owner, i)->lists;
     }
     return run->truth->nodes[owner].standing == BR_STANDING_MAJORITY && (others == 0 || 2 * reached > others);
