@@ -361,7 +361,11 @@ void br_streams_closed(struct bruit_engine *engine, uint32_t number, int error, 
 int br_stream_sync(struct bruit_engine *engine, const struct bruit_addr *to)
 {
     struct bruit_addr plain = br_addr_unmapped(to);
-    return stream_new(engine, &plain, BR_STREAM_SYNC) == NULL ? BRUIT_ENOMEM : 0;
+    struct br_stream *stream = stream_new(engine, &plain, BR_STREAM_SYNC);
+    if (stream == NULL)
+        return BRUIT_ENOMEM;
+    stream->is_reconnect = true;
+    return 0;
 }
 
 int br_stream_sync_with(struct bruit_engine *engine, uint32_t slot)

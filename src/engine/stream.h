@@ -71,6 +71,7 @@ struct br_stream {
     bool is_open_withheld; /* TLS had no memory for it, so the driver never hears of this stream */
     bool has_opened;
     bool is_chunk_out; /* the driver has a chunk and has not said that it is sent */
+    bool is_reconnect; /* SYNC: with an address, not with a member of the view */
     bool is_with_heir; /* SYNC: of br_host_ask_heir() */
     bool has_offer;    /* the peer's state has the offer of TLS */
     bool is_syncing;   /* THEIRS: counted as a push/pull */

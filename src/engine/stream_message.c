@@ -175,6 +175,16 @@ static bool has_lost_addressee(const struct br_core *core, const struct br_strea
     return !br_addr_equal(&addr, &stream->peer);
 }
 
+/*
+ * With heartbeats only a join lists the members, and two sides that have forgotten each other gossip no more. So there a
+ * reconnect is a join on the wire, as in Serf.
+ */
+static bool is_sent_as_join(const struct br_core *core, const struct br_stream *stream)
+{
+    return stream->purpose == BR_STREAM_JOIN ||
+           (stream->is_reconnect && core->config.detector == BRUIT_DETECTOR_HEARTBEAT);
+}
+
 int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream)
 {
     BR_ASSERT(stream->purpose != BR_STREAM_THEIRS);
@@ -188,7 +198,7 @@ int br_stream_send_request(struct bruit_engine *engine, struct br_stream *stream
     case BR_STREAM_PING: return send_ping(engine, stream);
     case BR_STREAM_LOOK: return send_empty_state(engine, stream);
     case BR_STREAM_USER: return send_user(engine, stream);
-    default: return send_state(engine, stream, stream->purpose == BR_STREAM_JOIN);
+    default: return send_state(engine, stream, is_sent_as_join(&engine->core, stream));
     }
 }
 

@@ -1,9 +1,9 @@
 /*
  * Heartbeat gossip: the message of a stream, which each side sends once; exchange.c is the same for SWIM.
  *
- * When a member joins, the message contains all live members with their content, and the document of the modules
- * (document.h). In a periodic exchange it is the document only, since gossip spreads everything else. Entries are
- * treated like those of a datagram, but not answered.
+ * When a member joins or reconnects, the message contains all live members with their content, and the document of the
+ * modules (document.h). In a periodic exchange it is the document only, since gossip spreads everything else. Entries
+ * are treated like those of a datagram, but not answered.
  */
 #include "base/check.h"
 #include "engine/heartbeat/core.h"
