@@ -233,7 +233,8 @@ static const struct br_option table[] = {
     FLAG(
         "watch", BR_FLAG_TEXT, watch, "on|fast|off", "on", "watch",
         "Keep idle connections with four other agents, so that a crash is known in milliseconds and a dead "
-        "host in 3 s. With fast, a dead host is known in under a second, and half a second of silence fails it."),
+        "host in 3 s. With fast, a dead host is known in under a second, and half a second of silence fails it. "
+        "With off, SIGTERM announces no restart, so remove an agent for good with leave or force-leave."),
     FLAG("watch-window", BR_FLAG_DURATION, watch_window, "2s", "0s", "watch_window",
          "How long a host must be silent before it is unreachable. 0s: 2s; 5s with -profile=wan; "
          "300ms with -watch=fast."),
