@@ -6,6 +6,9 @@
  * *forgotten* after an hour of silence, or sooner if the table is full. The time of its last message then moves the
  * *horizon*, behind which we take no message, as it might be a duplicate.
  *
+ * An hour of silence here does not prove that a feed has ended: we may have been cut off or suspended, or our clock may
+ * have jumped. So such a feed leaves a *bookmark*, and goes on from there if it comes back.
+ *
  * When room is short, the publisher with the most feeds bears it: its feeds give way to those of others, and are the
  * first to be refused and forgotten. So a program that makes a topic for each request harms only its own topics.
  */
@@ -17,6 +20,7 @@
 
 #define FEED_IDLE_MAX (3600 * BR_TOPIC_SECOND)
 #define FEED_FORGET_INTERVAL (60 * BR_TOPIC_SECOND)
+#define FEED_BOOKMARKS_MAX 1024 /* 32 kB, which each new feed searches */
 /* A search for room walks the table, so one that fails is not repeated at once. */
 #define FEED_SWEEP_PAUSE (100 * BR_TOPIC_MS)
 #define FEED_TRACE_PAUSE (10 * BR_TOPIC_SECOND)
@@ -109,6 +113,50 @@ bool br_topic_is_beyond_horizon(const struct br_topic *t, int64_t born)
     return t->has_horizon && born <= t->horizon + br_topic_slack(t, t->horizon);
 }
 
+/* The place for another bookmark, at the cost of the oldest; NULL without memory. */
+static struct br_topic_bookmark *push_bookmark(struct br_topic *t)
+{
+    if (t->bookmarks == NULL) {
+        if ((t->bookmarks = br_alloc_array(&t->alloc, 1, sizeof *t->bookmarks)) == NULL)
+            return NULL;
+        br_ring_init(t->bookmarks, &t->alloc, sizeof(struct br_topic_bookmark), FEED_BOOKMARKS_MAX);
+    }
+    if (br_ring_is_full(t->bookmarks))
+        br_ring_pop(t->bookmarks);
+    return br_ring_push(t->bookmarks);
+}
+
+static void leave_bookmark(struct br_topic *t, const struct br_topic_feed *feed)
+{
+    BR_ASSERT(feed->kept.count == 0);
+    struct br_topic_bookmark *bookmark = feed->head > 0 ? push_bookmark(t) : NULL;
+    if (bookmark != NULL) /* without it, the feed would begin at its first message again */
+        *bookmark = (struct br_topic_bookmark){.id = feed->id,
+                                               .head = feed->head,
+                                               .lost_born = feed->lost_born,
+                                               .has_readers = feed->has_readers,
+                                               .ends_in_gap = feed->skipped == feed->head,
+                                               .skipped_as_refused = feed->skipped_as_refused};
+}
+
+/* Neighbours judge their own gaps by what we say of the messages before our head, so that comes back too. */
+static void resume_at_bookmark(struct br_topic *t, struct br_topic_feed *feed)
+{
+    BR_ASSERT(feed->head == 0);
+    for (uint32_t i = 0; t->bookmarks != NULL && i < t->bookmarks->count; i++) {
+        struct br_topic_bookmark *bookmark = br_ring_at(t->bookmarks, i);
+        if (bookmark->id != feed->id || bookmark->head == 0)
+            continue;
+        feed->head = bookmark->head;
+        feed->lost_born = bookmark->lost_born;
+        feed->has_readers = bookmark->has_readers;
+        feed->skipped = bookmark->ends_in_gap ? bookmark->head : 0;
+        feed->skipped_as_refused = bookmark->skipped_as_refused;
+        bookmark->head = 0;
+        return;
+    }
+}
+
 static bool is_feed_at_rest(const struct br_topic_feed *feed)
 {
     return feed->partial == NULL && feed->waiting.count == 0 && feed->goal == 0;
@@ -123,6 +171,8 @@ static void forget_idle_feeds(struct br_topic *t, int64_t idle, uint32_t spared)
             feed->publisher->feeds <= spared)
             continue;
         br_topic_note_forgotten(t, feed->id, feed->head, feed->born);
+        if (br_topic_now(t) - feed->born >= FEED_IDLE_MAX)
+            leave_bookmark(t, feed);
         br_topic_feed_free(t, feed);
     }
 }
@@ -325,6 +375,7 @@ int br_topic_feed_new(struct br_topic *t, const struct br_topic_frame *names, in
     feed->subject = subject;
     feed->publisher = publisher;
     init_feed(t, feed, born);
+    resume_at_bookmark(t, feed);
     br_topic_set_timer(t, BR_TOPIC_TIMER_FORGET, now + FEED_FORGET_INTERVAL);
     if (t->feeds.count == 1)
         br_topic_choose_neighbours(t);

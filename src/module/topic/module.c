@@ -237,6 +237,9 @@ static void topic_fini(void *self)
     br_topic_index_fini(&t->publishers);
     br_ring_fini(&t->tickets);
     br_ring_fini(&t->forgotten);
+    if (t->bookmarks != NULL)
+        br_ring_fini(t->bookmarks);
+    br_alloc_free(&t->alloc, t->bookmarks, sizeof *t->bookmarks);
     br_alloc_free(&t->alloc, t->checks, t->check_capacity * sizeof *t->checks);
     br_alloc_free(&t->alloc, t->peers, BR_TOPIC_PEERS_MAX * sizeof *t->peers);
     br_alloc_free(&t->alloc, t->lacks, t->lacks_capacity);

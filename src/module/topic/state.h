@@ -167,6 +167,16 @@ struct br_topic_feed {
     struct br_topic_edge edges[BR_TOPIC_PEERS_MAX];
 };
 
+/* How far we had come in a feed that we forgot after its idle hour. The fields are those of the feed. */
+struct br_topic_bookmark {
+    uint64_t id;
+    uint64_t head; /* 0: the bookmark is used up */
+    int64_t lost_born;
+    bool has_readers;
+    bool ends_in_gap; /* `skipped` was the head */
+    bool skipped_as_refused;
+};
+
 /* A member with which we have or want a session. */
 struct br_topic_peer {
     bruit_node node;      /* 0: the slot is free */
@@ -288,7 +298,7 @@ struct br_topic {
     int64_t refusal_traced_at;
     int64_t refused_at;       /* when a feed last found no room */
     struct br_ring forgotten; /* uint64_t: marks of the feeds that we forgot last */
-    bool has_horizon;
+    struct br_ring *bookmarks; /* struct br_topic_bookmark; ours, and NULL until the first */
     int64_t horizon; /* when the newest message of any forgotten feed was born */
     uint64_t horizon_feed;
     uint64_t horizon_head;
@@ -301,6 +311,7 @@ struct br_topic {
     /* session.c */
     struct br_topic_peer *peers; /* BR_TOPIC_PEERS_MAX, from the first session on */
     uint8_t peer_end;            /* no slot from here on has been used */
+    bool has_horizon; /* see `horizon` */
     bool has_notice;
     bool owes_notice_gap;
     int64_t notice; /* messages of unknown feeds that were born up to this time may be missing */

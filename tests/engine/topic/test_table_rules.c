@@ -248,6 +248,57 @@ static void test_our_own_feed_begins_anew_after_it_was_forgotten(void **state)
     assert_int_equal(next_read().feed, feed);
 }
 
+/* The hour passes in one step, as on a suspended host. */
+static void forget_all_feeds(void)
+{
+    w->now += 3700 * S;
+    world_run(w, S);
+    assert_int_equal(stats().feeds, 0);
+    HELLO(1, .is_first = true, .wants = true);
+    forget_heard();
+}
+
+static void test_a_feed_that_comes_back_after_its_idle_hour_goes_on_where_it_was(void **state)
+{
+    (void)state;
+    begin_with_a_parent(1);
+    forget_all_feeds();
+    HAVE(1, .offer = AT(2), .kept = 2);
+    struct heard heard = hear(1);
+    assert_int_equal(heard.ask.from, AT(1));
+    assert_in_range(heard.ask.lost_age, 3700 * S, 3710 * S);
+    assert_false(heard.ask.has_missed);
+    send_piece(1, 1, 10, 0);
+    send_piece(1, 2, 10, 0);
+    assert_int_equal(next_read().number, 2);
+
+    forget_all_feeds();
+    HAVE(1, .offer = AT(4), .lost_age = 200 * S);
+    world_run(w, 2 * S);
+    expect_gap(BRUIT_GAP_EXPIRED, 3, 2);
+
+    forget_all_feeds();
+    HAVE(1, .offer = AT(5), .kept = 1);
+    assert_true(hear(1).ask.has_missed); /* or a member that stops would take us for a holder of message 4 */
+}
+
+static void test_the_heads_of_the_last_1024_idle_feeds_are_kept(void **state)
+{
+    (void)state;
+    begin(1);
+    send_message("n1", 2000, 1);
+    forget_all_feeds();
+    for (uint64_t id = 1; id <= 1024; id++)
+        send_message("n1", id, 1);
+    forget_all_feeds();
+    static const uint64_t ids[] = {1, 1024, 2000};
+    for (size_t i = 0; i < 3; i++) {
+        feed = ids[i];
+        HAVE(1, .offer = AT(2), .kept = 1);
+        assert_true(listed(feed).id == feed && listed(feed).head == (feed != 2000));
+    }
+}
+
 /* ---- kept messages ---- */
 
 static void test_a_message_is_kept_for_keep_time_from_its_birth_but_ten_seconds_from_its_arrival(void **state)
@@ -408,6 +459,8 @@ int main(void)
         TEST(test_a_forgotten_feed_that_comes_back_is_no_gap_for_what_we_have_known),
         TEST(test_the_marks_of_the_last_1024_forgotten_feeds_are_kept),
         TEST(test_our_own_feed_begins_anew_after_it_was_forgotten),
+        TEST(test_a_feed_that_comes_back_after_its_idle_hour_goes_on_where_it_was),
+        TEST(test_the_heads_of_the_last_1024_idle_feeds_are_kept),
         TEST(test_a_message_is_kept_for_keep_time_from_its_birth_but_ten_seconds_from_its_arrival),
         TEST(test_one_message_larger_than_keep_bytes_is_taken_and_kept),
         TEST(test_a_large_message_waits_for_room_and_a_small_one_does_not),
