@@ -230,6 +230,7 @@ enum br_kv_extension {
     BR_KV_BATCH,     /* the position of the pull with the newest counter of the log, then writes with keys */
     BR_KV_FULL,      /* two bytes: the limit at which the named member refuses writes, and the hops left */
     BR_KV_CLOCK,     /* a byte, 1 if an answer is wanted; the wall time in seconds */
+    BR_KV_RELAY,     /* a ping or its answer by way of a third member: the hop, the answer's flags, a name */
 };
 
 struct br_kv_position {

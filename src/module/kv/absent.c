@@ -218,12 +218,33 @@ void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
         br_host_ask_for_answer(kv->host, node);
 }
 
+/*
+ * Only the owner knows whether it has removed the values of its earlier lives, so no timeout can replace its answer.
+ * If that is late, our line to it may be down. A draw walks over all members, so `drawn` serves a whole review.
+ */
+static void ask_through_relay(struct br_kv *kv, const struct br_kv_absent_owner *owner, bruit_node *drawn)
+{
+    bool is_late = owner->is_awaited && (owner->phase == OWNER_BACK || has_phase_lasted(kv, owner, ASK_EVERY));
+    bruit_node node = is_late ? br_kv_peer(kv, br_buf_bytes(owner->name)) : 0;
+    if (node == 0)
+        return;
+    if (*drawn == 0)
+        *drawn = br_kv_random_peer(kv);
+    bruit_node relay = *drawn != node ? *drawn : br_kv_next_peer(kv, node);
+    if (relay == 0)
+        relay = br_kv_next_peer(kv, 0);
+    if (relay != node)
+        br_kv_ping_through(kv, relay, node);
+}
+
 void br_kv_absent_review_all(struct br_kv *kv)
 {
     bruit_time now = br_kv_now(kv), next = BRUIT_NEVER;
+    bruit_node drawn = 0;
     for (uint32_t i = 0; i < kv->owners.count; i++) {
         struct br_kv_absent_owner *owner = &kv->owners.absent[i];
         br_kv_absent_review(kv, owner);
+        ask_through_relay(kv, owner, &drawn);
         bruit_time end = br_time_add(owner->since, kv->options.owner_grace);
         bool is_waiting = owner->phase == OWNER_GRACE || owner->phase == OWNER_RETURNED;
         bruit_time pause = owner->phase == OWNER_GRACE ? REVIEW_EVERY : owner->is_awaited ? ASK_EVERY : TIDY_EVERY;

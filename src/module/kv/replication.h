@@ -406,6 +406,11 @@ bool br_kv_archive_is_late(const struct br_kv *kv);
 /* ---- search.c ---- */
 
 void br_kv_ping(struct br_kv *kv, bruit_node to);
+/* The flags in our answer to a ping. */
+uint8_t br_kv_pong_flags(struct br_kv *kv);
+/* Pings an owner by way of `relay`. Only br_kv_owners_on_pong() gets the answer, which proves no path to the owner. */
+void br_kv_ping_through(struct br_kv *kv, bruit_node relay, bruit_node owner);
+void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r);
 /* Pings some random peers. The first that answers replaces the silent peer of the comparison. */
 void br_kv_search_peer(struct br_kv *kv);
 /* `members`: how many live ones the sender lists; 0 if it does not say. */

@@ -3,12 +3,17 @@
  * with one of them would wait for half a minute.
  *
  * A *ping* is a question for no branches with session 0. Every release answers it with a few bytes.
+ *
+ * A ping of an owner can also go by way of a third member, the *relay*, because one broken line fails nobody and so may
+ * last. Each of the four messages names the end that it does not touch, so the relay stores nothing.
  */
 #include "base/check.h"
 #include "module/kv/core.h"
 
 /* With two thirds of the peers dead, all of so many pings go to the dead once in 650 searches. */
 #define SEARCH_WIDTH 16
+
+enum hop { HOP_ASKER_TO_RELAY, HOP_RELAY_TO_OWNER, HOP_OWNER_TO_RELAY, HOP_RELAY_TO_ASKER };
 
 void br_kv_ping(struct br_kv *kv, bruit_node to)
 {
@@ -20,6 +25,54 @@ void br_kv_ping(struct br_kv *kv, bruit_node to)
     br_write_u64(&w, 0); /* the salt */
     BR_ASSERT(!w.failed);
     (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* lost: the peer counts as silent */
+}
+
+uint8_t br_kv_pong_flags(struct br_kv *kv)
+{
+    bool has_ended_values = br_kv_now(kv) < kv->lives.hides_until;
+    return BR_KV_ANSWER | (has_ended_values ? 0 : BR_KV_LAST) | br_kv_catchup_flags(kv) | br_kv_doubt_flags(kv) |
+           br_kv_catchup_acceptance(kv);
+}
+
+static void send_hop(struct br_kv *kv, bruit_node to, enum hop hop, uint8_t flags, struct bruit_bytes far_end)
+{
+    uint8_t bytes[BR_KV_BEGIN_MAX + 4 + BRUIT_NAME_MAX];
+    struct br_writer w;
+    br_writer_init(&w, bytes, sizeof bytes);
+    br_kv_begin_extension(&w, BR_KV_RELAY, br_kv_own_name(kv));
+    br_write_u8(&w, (uint8_t)hop);
+    br_write_u8(&w, flags);
+    br_kv_write_from(&w, far_end);
+    BR_ASSERT(!w.failed);
+    (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* lost: the asker asks again */
+}
+
+void br_kv_ping_through(struct br_kv *kv, bruit_node relay, bruit_node owner)
+{
+    BR_ASSERT(relay != 0);
+    BR_ASSERT(relay != owner);
+    send_hop(kv, relay, HOP_ASKER_TO_RELAY, 0, bruit_member_name(bruit_host_engine(kv->host), owner));
+}
+
+void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r)
+{
+    uint8_t hop = br_read_u8(r), flags = br_read_u8(r);
+    struct bruit_bytes name = br_kv_read_from(r);
+    if (hop > HOP_RELAY_TO_ASKER || name.size > BRUIT_NAME_MAX)
+        br_reader_fail(r);
+    if (r->failed)
+        return;
+    if (hop == HOP_RELAY_TO_OWNER) { /* we need not know the asker */
+        send_hop(kv, from, HOP_OWNER_TO_RELAY, br_kv_pong_flags(kv), name);
+        return;
+    }
+    bruit_node far_end = br_kv_peer(kv, name);
+    if (far_end == 0)
+        return;
+    if (hop == HOP_RELAY_TO_ASKER)
+        br_kv_owners_on_pong(kv, far_end, flags);
+    else
+        send_hop(kv, far_end, (enum hop)(hop + 1), flags, bruit_member_name(bruit_host_engine(kv->host), from));
 }
 
 void br_kv_search_peer(struct br_kv *kv)

@@ -167,9 +167,8 @@ static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, bool
     size_t paths = br_reader_left(r) > 8 ? BR_KV_PATHS_MAX : 0; /* a ping has only the salt */
     size_t size = BR_KV_BEGIN_MAX + 4 + paths * (80 + 14 * (size_t)leaf_keys);
     struct br_writer w = br_kv_scratch_writer(kv, size);
-    uint8_t flags = br_kv_catchup_flags(kv) | (id == 0 ? br_kv_doubt_flags(kv) | br_kv_catchup_acceptance(kv) : 0);
-    bool has_ended_values = id == 0 && br_kv_now(kv) < kv->lives.hides_until;
-    br_kv_begin_session(kv, &w, BR_KV_LEAVES, id, BR_KV_ANSWER | (has_ended_values ? 0 : BR_KV_LAST) | flags);
+    uint8_t flags = id == 0 ? br_kv_pong_flags(kv) : BR_KV_ANSWER | BR_KV_LAST | br_kv_catchup_flags(kv);
+    br_kv_begin_session(kv, &w, BR_KV_LEAVES, id, flags);
     uint64_t salt = br_read_u64(r);
     for (uint32_t i = 0; i < BR_KV_PATHS_MAX && br_reader_left(r) > 0; i++) {
         struct br_kv_path path;

@@ -18,6 +18,8 @@
 #define OWNER_GRACE_MAX (OWNER_GRACE + BRUIT_SECOND)
 /* An owner says that it is synced in a comparison, and those are ten seconds apart. */
 #define RETURN_MAX (OWNER_GRACE + 10 * BRUIT_SECOND)
+/* A question through another member begins later, and has twice as many messages to lose. */
+#define RELAY_MAX (20 * BRUIT_SECOND)
 /* The wire and the disk have times in milliseconds. */
 #define ROUNDING (10 * BRUIT_MILLISECOND)
 /* A member that "was suspended or stalled counts them from when it woke". It surely notices a pause this long. */
@@ -122,6 +124,27 @@ static bool is_given_up(const struct br_run *run, const struct ledger *ledger, u
     return false;
 }
 
+static bruit_time met_since(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    return br_time_max(br_truth_known_since(run, a, b), br_truth_known_since(run, b, a));
+}
+
+/* Since when the node could ask the owner "through another member", whichever it draws, or BRUIT_NEVER. */
+static bruit_time relayed_since(const struct br_run *run, uint32_t node, uint32_t owner)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, node, owner);
+    bruit_time since = pair->lists_since;
+    bool has_relay = false;
+    if (!pair->lists || pair->lists_old_address || run->scenario->older_count > 0)
+        return BRUIT_NEVER;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (i != node && i != owner && has_store(run, i) && br_truth_pair(run, node, i)->lists) {
+            since = br_time_max(since, br_time_max(met_since(run, node, i), met_since(run, i, owner)));
+            has_relay = true;
+        }
+    return has_relay ? since : BRUIT_NEVER;
+}
+
 /* A process that has not shown the value yet may get it hidden, from its disk or from a peer. */
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value)
 {
@@ -131,10 +154,9 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
         bool hides = has_missed_for(run, ledger, node, value->owner, grace) &&
                      br_truth_has_lasted(run, ledger->emptied_at[node], grace);
         /* It shows "30 s after the owner has said that it is synced", which it says only to a node it lists. */
-        bruit_time met_since = br_time_max(br_truth_known_since(run, node, value->owner),
-                                           br_truth_known_since(run, value->owner, node));
-        bool is_back =
-            br_truth_has_lasted(run, met_since, copy->has_shown ? RETURN_MAX : REPAIR_MAX + RETURN_MAX);
+        bruit_time wait = copy->has_shown ? RETURN_MAX : REPAIR_MAX + RETURN_MAX;
+        bool is_back = br_truth_has_lasted(run, met_since(run, node, value->owner), wait) ||
+                       br_truth_has_lasted(run, relayed_since(run, node, value->owner), wait + RELAY_MAX);
         value->was_hidden |= hides;
         copy->may_hide |= hides || (value->was_hidden && !copy->has_shown && node != value->owner);
         copy->may_hide &= !is_back;
