@@ -203,7 +203,7 @@ endif()
 
 # All other tests link the archives. A sanitizer objects to the modules that both shared libraries export.
 if(TARGET bruit-sim-shared AND NOT BRUIT_SANITIZE AND NOT BRUIT_FUZZ)
-    add_executable(test-sim-shared tests/sim/shared_library.c)
+    add_executable(test-sim-shared tests/rig/shared_sim.c)
     target_link_libraries(test-sim-shared PRIVATE bruit-sim-shared)
     add_test(NAME sim/shared-library COMMAND test-sim-shared)
     set_tests_properties(sim/shared-library PROPERTIES LABELS unit TIMEOUT 300)

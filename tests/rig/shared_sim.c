@@ -1,6 +1,6 @@
 /*
- * libbruit-sim.so has its own copy of the engine, and must still know the modules that a program takes from libbruit.so.
- * Otherwise a node that restarts has forgotten its members.
+ * libbruit-sim.so has its own copy of the engine, and must still know the modules that a program takes from
+ * libbruit.so. Otherwise a node that restarts has forgotten its members.
  */
 #include <bruit/bruit.h>
 #include <bruit/sim.h>
