@@ -8,7 +8,7 @@
  *     (none)      GRACE       a sync says so of a member whose failure we have not seen (grace.c); also from UNKNOWN
  *     (none)      DOWN        any other failure, or a leave
  *     (none)      DOWN        it joins a synced store that has its records, and so returns at once; also from UNKNOWN
- *     (none)      UNKNOWN     a sweep finds records of a member that we have never known
+ *     (none)      UNKNOWN     a sweep finds records of a member whose end we have not seen
  *     GRACE       DOWN        the grace is over; to (none) if it has no records
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
@@ -449,10 +449,11 @@ bool br_service_is_given_up(struct br_services *services, struct bruit_bytes nam
     BR_ASSERT(status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED);
     if (absence != NULL && bruit_status_is_in_doubt(bruit_host_engine(services->host), name))
         return false;
-    if (absence != NULL) /* one that we knew has been removed, after reconnect_timeout or by force */
+    if (absence != NULL) /* one that we saw fail has been removed, after reconnect_timeout or by force */
         return status == BRUIT_STATUS_NONE && (absence->phase != BR_ABSENCE_UNKNOWN || absence->until <= now);
+    /* We have not seen it fail. A disk may say when it did, but by the wall clock, so we count the time ourselves. */
     absence = add_absence(services, name, index);
-    if (absence != NULL && status == BRUIT_STATUS_NONE) {
+    if (absence != NULL) {
         absence->phase = BR_ABSENCE_UNKNOWN;
         absence->until = br_time_add(now, bruit_status_reconnect_timeout(bruit_host_engine(services->host)));
     }

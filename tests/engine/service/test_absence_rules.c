@@ -317,6 +317,32 @@ static void test_records_of_an_unknown_member_last_for_the_reconnect_timeout(voi
     assert_false(has_records(3) || has_records(4));
 }
 
+/* The age of a remembered failure comes from the wall clock, which may be far ahead at a restart. */
+static void test_records_of_a_remembered_member_last_as_long_whatever_its_age(void **state)
+{
+    (void)state;
+    struct bruit_status_options options;
+    struct bruit_status_member member;
+    bruit_status_options_default(&options);
+    options.reconnect_timeout = 400 * S;
+    begin(0);
+    crash_n2();
+    run(300 * S);
+    struct br_remembered old = crashed;
+    old.name = world_bytes("n2");
+    old.addr = w->nodes[2].addr;
+    old.age = 280 * S;
+    uint32_t node = world_add(w);
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(bruit_status_configure(w->nodes[node].engine, &options), 0);
+    assert_int_equal(br_remembered_begin(w->nodes[node].engine, 0, w->now), 0);
+    assert_int_equal(br_remembered_add(w->nodes[node].engine, &old), 0);
+    assert_int_equal(world_join(w, node, 0), 0);
+    run(350 * S);
+    assert_int_not_equal(bruit_status_find(w->nodes[node].engine, old.name, &member), 0);
+    assert_true(has_records(0));
+}
+
 static void test_a_member_that_is_alone_deletes_no_records_of_an_unknown_one(void **state)
 {
     (void)state;
@@ -420,6 +446,7 @@ int main(void)
         TEST(test_the_services_of_an_earlier_life_stay_critical_when_a_new_one_answers),
         TEST(test_a_tied_service_stays_critical_beside_the_others_until_the_new_life_has_put_it),
         TEST(test_records_of_an_unknown_member_last_for_the_reconnect_timeout),
+        TEST(test_records_of_a_remembered_member_last_as_long_whatever_its_age),
         TEST(test_a_member_that_is_alone_deletes_no_records_of_an_unknown_one),
         TEST(test_an_accepted_change_of_a_service_arrives_whichever_allocation_fails),
         TEST(test_a_removal_is_repeated_until_there_is_memory),
