@@ -435,6 +435,7 @@ struct br_kv_catchup {
     bool wants_next;                /* a comparison has ended: look for the next peer at once */
     uint32_t walks;                 /* comparisons that reached their end, but had to leave keys out */
     bruit_node source;              /* the synced peer that we have found, or 0 */
+    uint32_t doublings;             /* of its time for a first answer: one for each source that was passed over */
     bruit_node cursor;              /* the next round begins with this peer; 0: with the first */
     struct br_kv_contact *contacts; /* owned; by node */
     size_t contact_count;

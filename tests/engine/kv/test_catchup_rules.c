@@ -105,6 +105,31 @@ static void test_only_the_first_answer_of_a_peer_is_progress_unless_it_has_a_sou
     assert_gives_up_at(progress + GIVE_UP);
 }
 
+static void test_two_stores_with_a_source_do_not_prolong_each_others_wait(void **state)
+{
+    (void)state;
+    begin_waiting(2);
+    pong(1, BR_KV_UNSYNCED | BR_KV_HAS_SOURCE, 3);
+    world_run(w, S);
+    pong(2, 0, 3);
+    for (int seconds = 0; seconds < 65 && !is_synced(w); seconds++) { /* the first failure of a source is progress */
+        pong(1, BR_KV_UNSYNCED | BR_KV_HAS_SOURCE, 3);
+        world_run(w, S);
+    }
+    assert_true(is_synced(w) && stat_now().has_given_up);
+}
+
+static void test_a_peer_that_has_given_up_prolongs_no_wait_by_its_source(void **state)
+{
+    (void)state;
+    begin_waiting(1);
+    pong(1, BR_KV_UNSYNCED | BR_KV_HAS_SOURCE, 3);
+    bruit_time progress = w->now;
+    world_run(w, 10 * S);
+    pong(1, BR_KV_UNSYNCED | BR_KV_HAS_SOURCE | BR_KV_ACCEPTS, 3);
+    assert_gives_up_at(progress + GIVE_UP);
+}
+
 static void test_the_time_of_a_stall_does_not_count(void **state)
 {
     (void)state;
@@ -172,6 +197,23 @@ static void test_a_source_that_is_silent_for_a_round_makes_way(void **state)
     assert_true(is_synced(w) && !stat_now().has_given_up && own_flags() == 0);
     forget_heard();
     assert_int_equal(await(PING, 10 * S), 0);
+}
+
+static void test_each_source_gets_twice_the_time_of_the_last_up_to_a_limit(void **state)
+{
+    (void)state;
+    static const uint32_t waits_ms[] = {200, 400, 800, 1600, 3200, 6400, 6400};
+    begin_waiting(2);
+    pong(1, 0, 3);
+    for (uint32_t i = 0, other = 2; i < sizeof waits_ms / sizeof waits_ms[0]; i++, other = 3 - other) {
+        world_run(w, (waits_ms[i] - 20) * MS);
+        forget_heard();
+        pong(other, 0, 3);
+        EXPECT_NONE(other, BR_KV_DIGEST);
+        world_run(w, 20 * MS);
+        pong(other, 0, 3);
+        (void)EXPECT_ONE(other, BR_KV_DIGEST);
+    }
 }
 
 static void test_a_source_interrupts_a_comparison_with_a_newcomer_but_none_with_a_source(void **state)
@@ -280,10 +322,13 @@ int main(void)
         TEST(test_silent_peers_are_pinged_five_times_a_second_and_rarely_after_the_wait),
         TEST(test_another_join_brings_another_whole_wait),
         TEST(test_only_the_first_answer_of_a_peer_is_progress_unless_it_has_a_source),
+        TEST(test_two_stores_with_a_source_do_not_prolong_each_others_wait),
+        TEST(test_a_peer_that_has_given_up_prolongs_no_wait_by_its_source),
         TEST(test_the_time_of_a_stall_does_not_count),
         TEST(test_a_peer_that_is_held_back_holds_us_back_until_it_says_otherwise),
         TEST(test_a_synced_peer_is_our_source_until_it_has_restarted_or_we_give_up),
         TEST(test_a_source_that_is_silent_for_a_round_makes_way),
+        TEST(test_each_source_gets_twice_the_time_of_the_last_up_to_a_limit),
         TEST(test_a_source_interrupts_a_comparison_with_a_newcomer_but_none_with_a_source),
         TEST(test_newcomers_found_a_cluster_as_soon_as_each_is_compared),
         TEST(test_a_silent_peer_gets_six_pings_before_the_others_found_a_cluster),

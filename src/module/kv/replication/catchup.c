@@ -22,11 +22,13 @@
  * end its wait then: if it were ready, a rolling update would go on and end the members that have the state.
  * A peer that has given up and has no obstacle *accepts* it, and then the usual wait applies.
  *
- * *Progress* is keys that arrive, the first answer of a peer, or a peer that is fetching from a synced one.
+ * *Progress* is keys that arrive, or the first answer of a peer. For a store without a source, it is also a peer that
+ * still waits for its own. Such a peer is held by nobody in turn, so waits form no circle.
  *
  * It pings its seeds first, and a round later all other peers, a part in each round. It compares at once with the first
  * synced peer that answers, so dead members cost no time. A seed that stays silent is waited for as long as it lives:
- * the others may be newcomers like us.
+ * the others may be newcomers like us. A source that does not begin to answer makes way for the next, which gets twice
+ * the time: the links may just be slow.
  *
  * The program sees "not synced" only if it or the engine expects a join. An agent that has served for a week must not
  * stop because somebody joins it to another one.
@@ -38,6 +40,8 @@
 
 #define GIVE_UP (30 * BRUIT_SECOND)
 #define ROUND (200 * BRUIT_MILLISECOND)
+/* A source then has 6.4 s for its first answer. With more, few sources could be tried within GIVE_UP. */
+#define DOUBLINGS_MAX 5
 /* A store may be held back for hours. */
 #define HELD_ROUND BRUIT_SECOND
 /* A peer that is held back says so in each round. It may be restarting if it does not. */
@@ -245,15 +249,21 @@ void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted)
         kv->catchup.round_at = br_kv_now(kv);
 }
 
+static bool has_source(const struct br_kv *kv)
+{
+    return kv->catchup.source != 0 && bruit_host_is_peer(kv->host, kv->catchup.source);
+}
+
 /* A comparison that has not got an answer yet, or is with a peer that knows no more than we do, makes way. */
 static bool may_interrupt(const struct br_kv *kv, bruit_node node)
 {
     const struct br_kv_sync *sync = &kv->sync;
+    bruit_time patience = ROUND << kv->catchup.doublings;
     if (sync->state == BR_KV_SYNC_IDLE)
         return true;
     if (sync->state == BR_KV_SYNC_DIGEST)
         return sync->node != node &&
-               (sync->node != kv->catchup.source || br_time_since(sync->asked_at, br_kv_now(kv)) >= ROUND);
+               (sync->node != kv->catchup.source || br_time_since(sync->asked_at, br_kv_now(kv)) >= patience);
     return (sync->peer_flags & BR_KV_UNSYNCED) != 0;
 }
 
@@ -288,7 +298,8 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     struct br_kv_contact *contact = contact_of(kv, from);
     if (contact == NULL)
         return;
-    if (!contact->has_answered || (flags & BR_KV_HAS_SOURCE))
+    bool awaits_source = (flags & BR_KV_HAS_SOURCE) && !(flags & BR_KV_ACCEPTS);
+    if (!contact->has_answered || (awaits_source && !has_source(kv)))
         br_kv_catchup_on_progress(kv);
     contact->has_answered = true;
     contact->members = members;
@@ -306,6 +317,9 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
         kv->catchup.source = 0;
     if (!contact->is_synced || !may_interrupt(kv, from))
         return;
+    bool is_passed_over = kv->sync.state == BR_KV_SYNC_DIGEST && kv->sync.node == kv->catchup.source;
+    if (is_passed_over && kv->catchup.doublings < DOUBLINGS_MAX)
+        kv->catchup.doublings++;
     kv->catchup.source = from;
     br_kv_sync_with(kv, from);
 }
@@ -378,7 +392,7 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
     const struct br_kv_catchup *c = &kv->catchup;
     if (!c->is_active) /* a store that has refused keys must end nobody's wait either */
         return kv->health.limit == BRUIT_KV_LIMIT_NONE ? 0 : BR_KV_UNSYNCED;
-    if (c->source != 0 && bruit_host_is_peer(kv->host, c->source))
+    if (has_source(kv))
         return BR_KV_UNSYNCED | BR_KV_HAS_SOURCE;
     /* Only our own obstacle counts, or two peers would hold each other back for ever. */
     bool is_held = heeds_obstacles(kv) && own_obstacle(kv).until > br_kv_now(kv);

@@ -422,8 +422,3 @@ const struct br_check br_check_replication = {
     .sentence = "a value reaches all members",
     .is_liveness = true,
 };
-
-const struct br_check br_check_synced = {
-    .name = "synced",
-    .sentence = "a member that is synced has the keys of its cluster",
-};
