@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "engine/engine.h"
+#include "module/topic/state.h"
 #include "sim/scenario/truth.h"
 
 /* The module keeps a message that came late at least this long, and a feed an hour after its last message. */
@@ -64,6 +65,16 @@ static bool keeps(const struct br_run *run, uint32_t node, uint64_t id, uint64_t
     return number <= feed.head && number > feed.head - feed.kept;
 }
 
+/* A link outlasts the session on it, and then carries no news of feeds. */
+static bool has_session(const struct bruit_engine *engine, bruit_node other)
+{
+    const struct br_topic *topic = bruit_engine_module(engine, &bruit_topic_module);
+    for (uint32_t i = 0; i < topic->peer_end; i++)
+        if (topic->peers[i].node == other)
+            return true;
+    return false;
+}
+
 /* Only a neighbour counts that has had the time, and a network, to tell of the message. */
 static bool is_kept_by_neighbour(const struct br_run *run, uint32_t node, const struct br_true_feed *feed,
                                  uint64_t number)
@@ -75,7 +86,8 @@ static bool is_kept_by_neighbour(const struct br_run *run, uint32_t node, const 
         return false;
     for (size_t i = 0; bruit_link_get(engine, i, &link); i++) {
         uint32_t other = bruit_sim_named(run->sim, bruit_member_name(engine, link.node));
-        if (link.is_up && !link.is_watch && other != BRUIT_SIM_NOBODY && br_run_is_member(run, other) &&
+        if (link.is_up && !link.is_watch && has_session(engine, link.node) && other != BRUIT_SIM_NOBODY &&
+            br_run_is_member(run, other) &&
             link.since + BR_TRUTH_TRAVEL_TIME <= bruit_sim_clock(run->sim, node) &&
             was_well_since(run, other, since) && was_path_clear_since(run, node, other, since) &&
             feed->at[other].passed_at[1] >= number && keeps(run, other, feed->id, number))
