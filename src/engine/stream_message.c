@@ -176,8 +176,8 @@ static bool has_lost_addressee(const struct br_core *core, const struct br_strea
 }
 
 /*
- * With heartbeats only a join lists the members, and two sides that have forgotten each other gossip no more. So there a
- * reconnect is a join on the wire, as in Serf.
+ * With heartbeats only a join lists the members, and two sides that have forgotten each other gossip no more. So there
+ * a reconnect is a join on the wire, as in Serf.
  */
 static bool is_sent_as_join(const struct br_core *core, const struct br_stream *stream)
 {
