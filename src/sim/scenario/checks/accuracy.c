@@ -32,10 +32,22 @@ static bool is_owed_without_truth(const struct br_run *run, uint32_t observer, u
            br_truth_has_lasted(run, started, memory_of_trouble(run)) && is_long_calm(run);
 }
 
+/* An announcement goes only to listed addresses, so it misses a member that has moved and still waits for its name. */
+static bool could_hear_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, i, observer);
+        if (i != observer && (i == subject || br_truth_runs(run, i)) && pair->lists && !pair->lists_old_address)
+            return true;
+    }
+    return !run->nodes[observer].has_moved;
+}
+
 static bool is_owed(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     return observer != subject && run->truth->nodes[observer].is_sound && !br_truth_is_exposed(run, subject) &&
-           !br_truth_was_silent(run, observer, subject, run->truth->memory);
+           !br_truth_was_silent(run, observer, subject, run->truth->memory) &&
+           (br_truth_runs(run, subject) || could_hear_of_end(run, observer, subject));
 }
 
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
