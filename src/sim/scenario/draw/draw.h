@@ -19,6 +19,7 @@
 
 struct br_draw {
     struct br_rng rng;
+    struct br_rng distance; /* a stream of its own, so that near clusters are drawn as without it */
     char *text; /* borrowed; BR_SWARM_TEXT_MAX bytes */
     size_t size;
     uint32_t nodes;

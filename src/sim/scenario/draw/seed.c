@@ -15,6 +15,7 @@ size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX])
 {
     struct br_draw d = {.text = text};
     br_rng_init(&d.rng, seed, "swarm");
+    br_rng_init(&d.distance, seed, "distance");
     say(&d, "seed %" PRIu64 "\n", seed);
     if (seed >= BR_SWARM_TLS_SEEDS)
         br_draw_tls(&d);
