@@ -301,7 +301,7 @@ void br_run_note_takeover(struct br_run *run, uint32_t node, uint32_t loser);
 uint32_t br_run_cluster_of(const struct br_run *run, uint32_t node);
 
 /* services.c */
-/* Lets the new process of `node` offer its service, if it has the module. */
+/* Tells the store of the new process of `node` whether it will join, and offers its service, if it has the modules. */
 void br_run_offer(struct br_run *run, uint32_t node, bool will_join);
 bool br_run_is_tied(const struct br_run *run, uint32_t node);
 

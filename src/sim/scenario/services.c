@@ -16,8 +16,9 @@ void br_scenario_offer(struct bruit_engine *engine, uint8_t flags, bruit_time no
     struct bruit_service service = {.struct_size = sizeof service, .id = name, .name = name};
     service.flags = flags & BR_OFFER_TIED ? BRUIT_SERVICE_TIED : 0;
     if (flags & BR_OFFER_WILL_JOIN)
-        (void)bruit_kv_expect_join(engine, true, now); /* the service module needs kv */
-    (void)bruit_service_put(engine, &service, now);    /* without memory this life offers nothing */
+        (void)bruit_kv_expect_join(engine, true, now); /* the caller has checked for the module */
+    if (bruit_engine_module(engine, &bruit_service_module) != NULL)
+        (void)bruit_service_put(engine, &service, now); /* without memory this life offers nothing */
 }
 
 bool br_run_is_tied(const struct br_run *run, uint32_t node)
@@ -29,7 +30,7 @@ bool br_run_is_tied(const struct br_run *run, uint32_t node)
 void br_run_offer(struct br_run *run, uint32_t node, bool will_join)
 {
     struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
-    if (engine == NULL || bruit_engine_module(engine, &bruit_service_module) == NULL)
+    if (!br_run_has_module(run, node, &bruit_kv_module))
         return;
     bruit_time now = bruit_sim_clock(run->sim, node);
     uint8_t flags = (will_join ? BR_OFFER_WILL_JOIN : 0) | (br_run_is_tied(run, node) ? BR_OFFER_TIED : 0);

@@ -291,6 +291,13 @@ static void test_one_fault_is_listed_once(void **state)
     end_play(run);
 }
 
+static void test_a_store_without_services_waits_for_its_join(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nmodules status kv\nat 5s put n0 colour red\nat 10s restart n2 without state\n"
+                       "for 15s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -319,6 +326,7 @@ int main(void)
         cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_long_after_the_join),
         cmocka_unit_test(test_members_that_hang_may_be_critical_until_the_cut_is_known),
         cmocka_unit_test(test_one_fault_is_listed_once),
+        cmocka_unit_test(test_a_store_without_services_waits_for_its_join),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -162,7 +162,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     ledger->serving[node] = SERVING_UNSEEN;
     br_note_running(run, ledger, node);
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
-    bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_service_module);
+    bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_kv_module);
     bool continues_without_disk = ledger->was_stopping[node] && !has_disk;
     ledger->was_stopping[node] &= has_disk;
     ledger->keeps_its_values[node] &= has_disk;
