@@ -298,6 +298,12 @@ static void test_a_store_without_services_waits_for_its_join(void **state)
                        "for 15s\n");
 }
 
+static void test_a_member_whose_address_is_taken_may_be_stalled(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nat 10s unplug n0\nat 11s replace n0 by n1\nfor 30s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -327,6 +333,7 @@ int main(void)
         cmocka_unit_test(test_members_that_hang_may_be_critical_until_the_cut_is_known),
         cmocka_unit_test(test_one_fault_is_listed_once),
         cmocka_unit_test(test_a_store_without_services_waits_for_its_join),
+        cmocka_unit_test(test_a_member_whose_address_is_taken_may_be_stalled),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

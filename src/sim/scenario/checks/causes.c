@@ -8,6 +8,7 @@
  * Each failure has a cause from the table in docs/concepts/membership.md. What that row says must have happened to the
  * member since the observer last knew it to be well.
  */
+#include "codec/addr.h"
 #include "sim/scenario/checks/ends.h"
 
 #include <bruit/status.h>
@@ -30,6 +31,7 @@ enum fact {
     PROXY_DEAD = 16,  /* which "looks like a crash and is none" */
     HALF_HEARD = 32,  /* a slow node, a proxy or a bad path may have let a part of the evidence through */
     UNWATCHED = 64,   /* probes alone may have found it */
+    USURPED = 128,    /* another process has had its last address */
     ANYTHING = 255,   /* the observer has not known it to be well */
 };
 
@@ -82,6 +84,8 @@ static uint8_t present_facts(const struct br_run *run, uint32_t subject)
         bool is_paused = nodes[i].paused_since != BRUIT_NEVER;
         if (!br_truth_runs(run, i))
             continue;
+        struct bruit_addr addr = bruit_sim_addr(run->sim, i);
+        facts |= i != subject && br_addr_equal(&addr, &nodes[subject].addr) ? USURPED : 0;
         facts |= i == subject && is_paused ? HUNG : 0;
         facts |= path == BRUIT_SIM_PATH_BLOCKED ? CUT_OFF : 0;
         facts |= path == BRUIT_SIM_PATH_IMPAIRED || (!nodes[i].is_sound && !is_paused) ? HALF_HEARD : 0;
@@ -128,7 +132,9 @@ static const char *refute(const struct br_run *run, enum bruit_cause cause, uint
     switch (cause) {
     case BRUIT_CAUSE_CRASHED: return facts & (ENDED | PROXY_DEAD) ? NULL : "its process has not ended";
     case BRUIT_CAUSE_RESTARTED: return facts & STARTED ? NULL : "no other process has its name";
-    case BRUIT_CAUSE_STALLED: return facts & (HUNG | HALF_HEARD) ? NULL : "its process has not hung";
+    case BRUIT_CAUSE_STALLED:
+        /* "An address that another process has taken looks like a hung process from outside" */
+        return facts & (HUNG | HALF_HEARD | USURPED) ? NULL : "its process has not hung";
     case BRUIT_CAUSE_UNREACHABLE:
         return facts & (CUT_OFF | ENDED | HALF_HEARD) ? NULL : "its host has accepted connections all the time";
     case BRUIT_CAUSE_SILENT:
