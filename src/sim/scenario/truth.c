@@ -187,7 +187,7 @@ static void inherit_count(const struct br_run *run, uint32_t heir, uint32_t subj
                           br_truth_pair(run, i, subject)->may_count;
 }
 
-/* A member that is out of reach cannot refute a force-leave. It has ended for all who have heard of it. */
+/* A member has ended for all who have heard of its force-leave, until they hear its refutation. */
 static bool is_forced_out(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     struct bruit_status_member member;
@@ -233,7 +233,7 @@ static void update_wholeness(const struct br_run *run, uint32_t node)
         if (i == node)
             continue;
         if (is_met && br_run_is_member(run, i) && br_truth_is_awake(run, i) && pair->path == BRUIT_SIM_PATH_CLEAR)
-            in += pair->lists || pair->may_count;
+            in += (pair->lists || pair->may_count) && !is_forced_out(run, node, i);
         else
             out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
     }
@@ -251,7 +251,7 @@ static void update_standing(const struct br_run *run, uint32_t node)
         if (i == node)
             continue;
         if (br_run_is_member(run, i) && br_truth_known_since(run, node, i) != BRUIT_NEVER)
-            surely_in++;
+            surely_in += !is_forced_out(run, node, i);
         else
             maybe_out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
         bool hangs = pair->must_count && run->truth->nodes[i].paused_since != BRUIT_NEVER;
@@ -351,6 +351,16 @@ void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t
     if (change == BRUIT_MEMBER_JOIN && may_have_forgotten(run, node, about))
         pair->is_witness = false;
     pair->is_erased = change == BRUIT_MEMBER_REAP;
+}
+
+/* No event tells that a node has heard of a force-leave. */
+void br_truth_recount(struct br_run *run, uint32_t node)
+{
+    for (uint32_t i = 0; run->truth != NULL && i < run->count; i++)
+        if (is_forced_out(run, node, i)) {
+            update_standing(run, node);
+            return;
+        }
 }
 
 void br_truth_preloaded(struct br_run *run)

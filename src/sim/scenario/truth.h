@@ -113,6 +113,7 @@ void br_truth_preloaded(struct br_run *run);
 void br_truth_started(struct br_run *run, uint32_t node);
 void br_truth_stopped(struct br_run *run, uint32_t node, const struct bruit_engine *engine);
 void br_truth_revoked(struct br_run *run);
+void br_truth_recount(struct br_run *run, uint32_t node); /* it says that a cut has begun or ended */
 void br_truth_told(struct br_run *run, uint32_t node, uint32_t about);
 void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t change);
 

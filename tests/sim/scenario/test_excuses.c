@@ -304,6 +304,13 @@ static void test_a_member_whose_address_is_taken_may_be_stalled(void **state)
     expect_finding("", "nodes 3\nlike agent\nat 10s unplug n0\nat 11s replace n0 by n1\nfor 30s\n");
 }
 
+static void test_a_force_leave_may_take_the_majority_away(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nat 10s kill n1\nat 15s kill n2\nat 20s restart n1\n"
+                       "at 21s force-leave n0 by n1\nfor 30s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -334,6 +341,7 @@ int main(void)
         cmocka_unit_test(test_one_fault_is_listed_once),
         cmocka_unit_test(test_a_store_without_services_waits_for_its_join),
         cmocka_unit_test(test_a_member_whose_address_is_taken_may_be_stalled),
+        cmocka_unit_test(test_a_force_leave_may_take_the_majority_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

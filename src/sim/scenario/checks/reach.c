@@ -74,8 +74,10 @@ static void look_at_majority(struct br_run *run, void *state)
 static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
 {
     (void)state;
-    if (run->truth != NULL && event->type == BRUIT_EVENT_CUT_OFF)
-        judge_majority(run, node);
+    if (run->truth == NULL || event->type != BRUIT_EVENT_CUT_OFF)
+        return;
+    br_truth_recount(run, node);
+    judge_majority(run, node);
 }
 
 const struct br_check br_check_majority = {
