@@ -156,10 +156,24 @@ void br_faults_impair(struct br_run_statement *st, uint32_t node)
     } else if (s->verb == BR_ACT_CLOCK) {
         const struct br_statement *drifting = br_run_fault_of(run, BR_ACT_CLOCK, node);
         bruit_sim_set_clock(run->sim, node, s->jump, drifting == NULL ? 0 : drifting->drift);
-        if (s->drift == 0)
+        if (s->jump < 0 && run->nodes[node].clock_moves_at == 0)
+            run->nodes[node].clock_moves_at = bruit_sim_clock(run->sim, node) + 1; /* br_run_follow_clocks() ends it */
+        else if (s->drift == 0)
             br_run_relief(run, node); /* it is right again, but for what the jump has done */
     } else {
         impose(run, s, node);
+    }
+}
+
+void br_run_follow_clocks(struct br_run *run)
+{
+    for (uint32_t node = 0; node < run->count; node++) {
+        bruit_time *moves_at = &run->nodes[node].clock_moves_at;
+        /* The clock may also be earlier now, if it was set again while no process ran. */
+        if (*moves_at != 0 && bruit_sim_clock(run->sim, node) + 1 != *moves_at) {
+            *moves_at = 0;
+            br_run_relief(run, node);
+        }
     }
 }
 

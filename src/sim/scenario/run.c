@@ -466,6 +466,7 @@ static void count_coverage(struct br_run *run)
 static void look(struct br_run *run)
 {
     br_run_tls_reload(run);
+    br_run_follow_clocks(run);
     br_truth_update(run);
     for (size_t i = 0; i < BR_CHECK_COUNT && !run->is_stopping; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->look != NULL)

@@ -49,6 +49,7 @@ struct br_run_node {
     uint32_t incarnation;  /* the highest it ever gave itself, in all lives */
     bruit_time forced_out; /* when somebody last asked for its force-leave; 0: never */
     bruit_time wall_told;  /* by its own clock: when its process last read the wall clock */
+    bruit_time clock_moves_at; /* its clock was set back, and stands just before this reading; 0: it runs */
     bool is_retired;       /* a new host has replaced it, and it never starts again */
     bool has_left;         /* it said goodbye */
     bool has_announced;    /* it has announced a restart */
@@ -278,6 +279,8 @@ void br_run_note_stop(struct br_run *run, uint32_t node);
 /* faults.c; the rest is in faults.h */
 /* Of the lasting faults with this verb that lie on the node now, the one that began last; or NULL. */
 const struct br_statement *br_run_fault_of(const struct br_run *run, enum br_verb verb, uint32_t node);
+/* A clock that was set back is a fault for as long as it stands. This ends the fault of those that run again. */
+void br_run_follow_clocks(struct br_run *run);
 /* Lets its process go on, unless a pause or a freeze still lies on it. */
 void br_run_wake(struct br_run *run, uint32_t node);
 

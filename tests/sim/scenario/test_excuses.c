@@ -311,6 +311,16 @@ static void test_a_force_leave_may_take_the_majority_away(void **state)
                        "at 21s force-leave n0 by n1\nfor 30s\n");
 }
 
+static void test_a_clock_that_stands_is_a_fault_until_it_runs_again(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 2\nwatch off\nat 5s clock n0 back 1h\nat 10s kill n1\nfor 170s\n");
+    expect_finding("", "nodes 3\nat 5s clock n0 back 10m\nat 10s unplug n0\nfor 2m\n");
+    expect_finding("", "nodes 2\nlike agent\nat 0s publish n0 t every 1s for 2s\nat 0s clock n0 back 50s\n"
+                       "at 0s restart n1\nfor 50s\n");
+    assert_true(does_apply(br_check_id_isolation, "nodes 3\nat 5s clock n0 back 10s\nat 10s unplug n0\nfor 130s\n"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -342,6 +352,7 @@ int main(void)
         cmocka_unit_test(test_a_store_without_services_waits_for_its_join),
         cmocka_unit_test(test_a_member_whose_address_is_taken_may_be_stalled),
         cmocka_unit_test(test_a_force_leave_may_take_the_majority_away),
+        cmocka_unit_test(test_a_clock_that_stands_is_a_fault_until_it_runs_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
