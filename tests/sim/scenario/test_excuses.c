@@ -321,6 +321,12 @@ static void test_a_clock_that_stands_is_a_fault_until_it_runs_again(void **state
     assert_true(does_apply(br_check_id_isolation, "nodes 3\nat 5s clock n0 back 10s\nat 10s unplug n0\nfor 130s\n"));
 }
 
+static void test_a_minority_without_the_status_module_may_hide_owned_values(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nmodules kv\nat 6s put n1 o x owned\nat 10s partition n2\nfor 60s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -353,6 +359,7 @@ int main(void)
         cmocka_unit_test(test_a_member_whose_address_is_taken_may_be_stalled),
         cmocka_unit_test(test_a_force_leave_may_take_the_majority_away),
         cmocka_unit_test(test_a_clock_that_stands_is_a_fault_until_it_runs_again),
+        cmocka_unit_test(test_a_minority_without_the_status_module_may_hide_owned_values),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -253,7 +253,9 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
                     *since = br_time_min(*since, br_run_now(run));
                 continue;
             }
-            bool is_minority = run->truth->nodes[observer].standing == BR_STANDING_MINORITY;
+            /* "Without the status module a member does not know that it is cut off" */
+            bool is_minority = run->truth->nodes[observer].standing == BR_STANDING_MINORITY &&
+                               br_run_has_module(run, observer, &bruit_status_module);
             bool is_asleep = br_truth_has_lasted(run, run->truth->nodes[observer].paused_since, SLEEP_MIN) &&
                              bruit_sim_engine(run->sim, observer)->core.config.stall_guard;
             bool is_gone = observer != subject && has_store(run, observer) && !pair->lists && !is_asleep &&
