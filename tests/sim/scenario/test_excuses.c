@@ -327,6 +327,13 @@ static void test_a_minority_without_the_status_module_may_hide_owned_values(void
     expect_finding("", "nodes 3\nmodules kv\nat 6s put n1 o x owned\nat 10s partition n2\nfor 60s\n");
 }
 
+static void test_a_reader_that_keeps_less_than_was_published_may_read_expired(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 2\nmodules status topic\nlatency 100ms\nat 0s keep all 1m 65536\n"
+                       "at 50s publish n0 t 3000 every 1ms for 1s\nat 50s expect gap at n1 within 5s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -360,6 +367,7 @@ int main(void)
         cmocka_unit_test(test_a_force_leave_may_take_the_majority_away),
         cmocka_unit_test(test_a_clock_that_stands_is_a_fault_until_it_runs_again),
         cmocka_unit_test(test_a_minority_without_the_status_module_may_hide_owned_values),
+        cmocka_unit_test(test_a_reader_that_keeps_less_than_was_published_may_read_expired),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
