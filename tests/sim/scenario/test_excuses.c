@@ -334,6 +334,13 @@ static void test_a_reader_that_keeps_less_than_was_published_may_read_expired(vo
                        "at 50s publish n0 t 3000 every 1ms for 1s\nat 50s expect gap at n1 within 5s\n");
 }
 
+static void test_the_stop_of_a_last_holder_counts_for_handover(void **state)
+{
+    (void)state;
+    assert_true(does_apply(br_check_id_handover,
+                           THREE "at 10s partition n0\nat 11s put n0 k v\nat 12s leave n0\nfor 40s\n"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -368,6 +375,7 @@ int main(void)
         cmocka_unit_test(test_a_clock_that_stands_is_a_fault_until_it_runs_again),
         cmocka_unit_test(test_a_minority_without_the_status_module_may_hide_owned_values),
         cmocka_unit_test(test_a_reader_that_keeps_less_than_was_published_may_read_expired),
+        cmocka_unit_test(test_the_stop_of_a_last_holder_counts_for_handover),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

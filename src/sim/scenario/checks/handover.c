@@ -167,13 +167,15 @@ static void judge_last_holder(struct br_run *run, const struct ledger *ledger, s
     if (!value->copies[node].was_held_at_stop)
         return;
     value->is_reported |= bruit_stop_remains(bruit_sim_engine(run->sim, node), NULL, 0) > 0;
-    if (value->may_end || value->was_hidden || value->is_overwritten || value->is_reported || run->nodes[node].is_odd ||
+    if (value->may_end || value->was_hidden || value->is_overwritten || run->nodes[node].is_odd ||
         value->crashed_at >= ledger->stop_began[node] || is_held_elsewhere(run, ledger, value))
         return;
     for (uint32_t other = 0; other < run->count; other++)
         if (other != node &&
             (has_stayed(run, ledger, value, node, other) || will_miss(run, ledger, value, node, other))) {
-            find(run, &br_check_handover, value, node, "was the last to hold a value, and has stopped in silence");
+            br_run_applies(run, &br_check_handover);
+            if (!value->is_reported)
+                find(run, &br_check_handover, value, node, "was the last to hold a value, and has stopped in silence");
             return;
         }
 }
