@@ -141,6 +141,7 @@ static void finish(struct br_run *run, void *state)
     if (wrong < WRONG_MIN || run->truth->window == BRUIT_NEVER)
         return;
     struct br_scenario twin = *run->scenario;
+    uint64_t most = 0;
     for (unsigned i = 0; i < PROBE_RUNS; i++, twin.config.seed++) {
         if (br_run_measure_probes(&twin, &probes) != 0) {
             br_run_stop_for_memory(run);
@@ -148,11 +149,12 @@ static void finish(struct br_run *run, void *state)
         }
         if (wrong < WRONG_MIN + WRONG_FACTOR * probes.wrong_verdicts)
             return;
+        most = probes.wrong_verdicts > most ? probes.wrong_verdicts : most;
     }
     br_run_find(
         run, &br_check_watching,
-        "members that a majority could reach have failed %u times with watching, and %u times without",
-        (unsigned)wrong, (unsigned)probes.wrong_verdicts);
+        "members that a majority could reach have failed %u times with watching, and at most %u times without",
+        (unsigned)wrong, (unsigned)most);
 }
 
 int br_run_measure_probes(const struct br_scenario *scenario, struct br_detection *out)
