@@ -71,7 +71,8 @@ static void force_leave(struct br_run *run, uint32_t node, uint32_t subject, boo
     uint32_t request;
     if (run->recorder != NULL)
         br_recorder_forget(run->recorder, node, name, prunes, now);
-    run->nodes[subject].forced_out = run->changed = br_run_now(run);
+    run->changed = br_run_now(run);
+    run->nodes[subject].forced_out = run->changed + (run->changed == 0); /* 0 would mean never */
     if (bruit_sim_engine(run->sim, subject) != NULL)
         br_run_shock(run, subject); /* It has to refute. */
     (void)bruit_force_leave(bruit_sim_engine(run->sim, node), name, prunes, &request, now);

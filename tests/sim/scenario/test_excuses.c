@@ -341,6 +341,12 @@ static void test_the_stop_of_a_last_holder_counts_for_handover(void **state)
                            THREE "at 10s partition n0\nat 11s put n0 k v\nat 12s leave n0\nfor 40s\n"));
 }
 
+static void test_a_force_leave_counts_at_the_first_instant_too(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 4\nlike agent\ntls require\nat 0s force-leave n3 by n1 prune\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -376,6 +382,7 @@ int main(void)
         cmocka_unit_test(test_a_minority_without_the_status_module_may_hide_owned_values),
         cmocka_unit_test(test_a_reader_that_keeps_less_than_was_published_may_read_expired),
         cmocka_unit_test(test_the_stop_of_a_last_holder_counts_for_handover),
+        cmocka_unit_test(test_a_force_leave_counts_at_the_first_instant_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

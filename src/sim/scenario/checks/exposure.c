@@ -144,7 +144,7 @@ void br_truth_update_exposure(const struct br_run *run, uint32_t node)
     bruit_time now = br_run_now(run), from = BRUIT_NEVER;
     bool is_well = br_truth_is_awake(run, node) && br_run_is_member(run, node);
     bool is_exposed = !is_well && bruit_sim_starts(run->sim, node) > 0 && !br_truth_is_in_quiet_restart(run, node);
-    is_exposed = is_exposed || (run->nodes[node].forced_out != 0 && run->nodes[node].forced_out == now);
+    is_exposed = is_exposed || (run->nodes[node].forced_out != 0 && run->nodes[node].forced_out >= now);
     if (is_exposed || now > truth->exposed_from)
         br_truth_expose(run, node);
     for (uint32_t i = 0; i < run->count; i++)
