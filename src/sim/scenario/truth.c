@@ -72,15 +72,29 @@ static bool can_decrypt(const struct bruit_engine *reader, const struct bruit_en
     return used.size == 0 && bruit_key_get(reader, 0).size == 0;
 }
 
+/* No simulated proxy removes a label, so label_skip_inbound refuses all that has one. */
+static bool refuses_by_settings(const struct bruit_engine *reader, const struct bruit_engine *writer)
+{
+    const struct bruit_config *own = &reader->core.config, *other = &writer->core.config;
+    return own->detector != other->detector || !br_bytes_equal(own->label, other->label) ||
+           (own->label_skip_inbound && other->label.size > 0) ||
+           (own->verify_incoming && bruit_key_get(reader, 0).size > 0 && !other->verify_outgoing);
+}
+
+bool br_truth_are_parted_by_settings(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    const struct bruit_engine *one = bruit_sim_engine(run->sim, a), *other = bruit_sim_engine(run->sim, b);
+    return a != b && one != NULL && other != NULL &&
+           (refuses_by_settings(one, other) || refuses_by_settings(other, one));
+}
+
 /* Other keys, labels or detectors part two members as well as a broken cable does. */
 static bool understand_each_other(const struct br_run *run, uint32_t a, uint32_t b)
 {
     const struct bruit_engine *one = bruit_sim_engine(run->sim, a), *other = bruit_sim_engine(run->sim, b);
     if (one == NULL || other == NULL)
         return true;
-    return one->core.config.detector == other->core.config.detector &&
-           br_bytes_equal(one->core.config.label, other->core.config.label) && can_decrypt(one, other) &&
-           can_decrypt(other, one);
+    return !br_truth_are_parted_by_settings(run, a, b) && can_decrypt(one, other) && can_decrypt(other, one);
 }
 
 /* The others look for a process that has ended at its last address. */

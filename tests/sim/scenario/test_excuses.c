@@ -347,6 +347,14 @@ static void test_a_force_leave_counts_at_the_first_instant_too(void **state)
     expect_finding("", "nodes 4\nlike agent\ntls require\nat 0s force-leave n3 by n1 prune\n");
 }
 
+static void test_members_that_their_settings_part_need_not_meet(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlabel \"b\"\nlabel_skip_inbound yes\nfor 30s\n");
+    expect_finding("", "nodes 3\nnode n2 detector heartbeat\nat 0s seed all with all\nfor 15m\n");
+    expect_finding("", "nodes 3\nkeys 000102030405060708090a0b0c0d0e0f\nnode n1 verify_outgoing no\nfor 1m\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -383,6 +391,7 @@ int main(void)
         cmocka_unit_test(test_a_reader_that_keeps_less_than_was_published_may_read_expired),
         cmocka_unit_test(test_the_stop_of_a_last_holder_counts_for_handover),
         cmocka_unit_test(test_a_force_leave_counts_at_the_first_instant_too),
+        cmocka_unit_test(test_members_that_their_settings_part_need_not_meet),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,7 +12,7 @@
  * nodes whose address changed while they ran, are on no island.
  */
 #include "codec/addr.h"
-#include "sim/scenario/run.h"
+#include "sim/scenario/truth.h"
 
 #include <bruit/status.h>
 
@@ -105,7 +105,7 @@ static bool looks_for(const struct br_run *run, uint32_t node, uint32_t other)
 /* Whether one of two remembers the other, if only as one who failed. */
 static bool remembers(const struct br_run *run, uint32_t a, uint32_t b)
 {
-    return looks_for(run, a, b) || looks_for(run, b, a);
+    return (looks_for(run, a, b) || looks_for(run, b, a)) && !br_truth_are_parted_by_settings(run, a, b);
 }
 
 static bool needs_island(const struct br_run *run, const uint32_t *islands, uint32_t node)

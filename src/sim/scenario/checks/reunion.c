@@ -5,7 +5,7 @@
  * convergence, it needs neither that they remember each other nor that they have kept their addresses. It does not
  * apply to clones and to nodes that were moved while they ran.
  */
-#include "sim/scenario/run.h"
+#include "sim/scenario/truth.h"
 
 #include <stdlib.h>
 
@@ -27,7 +27,7 @@ static bool is_owed(const struct br_run *run, uint32_t node)
     if (seeds == NULL || !br_run_is_member(run, node) || run->nodes[node].is_odd)
         return false;
     for (uint32_t i = 0; i < run->count; i++)
-        if (br_run_is_seed(run, seeds, i) && !run->nodes[i].is_odd)
+        if (br_run_is_seed(run, seeds, i) && !run->nodes[i].is_odd && !br_truth_are_parted_by_settings(run, node, i))
             return true;
     return false;
 }
@@ -45,7 +45,8 @@ static bool find_apart(const struct br_run *run, uint32_t *observer, uint32_t *a
             continue;
         for (*about = 0; *about < run->count; ++*about)
             if (run->nodes[*about].seeds == run->nodes[*observer].seeds && br_run_is_member(run, *about) &&
-                !run->nodes[*about].is_odd && !sees(run, *observer, *about))
+                !run->nodes[*about].is_odd && !br_truth_are_parted_by_settings(run, *observer, *about) &&
+                !sees(run, *observer, *about))
                 return true;
     }
     return false;
