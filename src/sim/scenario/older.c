@@ -50,6 +50,8 @@ void br_run_configure_older(struct br_run *run, uint32_t node, struct bruit_conf
     config->modules = run->older_modules;
     config->module_count = count;
     config->watch = BRUIT_WATCH_OFF;
+    if (release == BR_RELEASE_SERF)
+        config->detector = BRUIT_DETECTOR_SWIM;
 }
 
 /* No setting does this: today, any engine with a module of bruit's own announces a life. */

@@ -355,6 +355,12 @@ static void test_members_that_their_settings_part_need_not_meet(void **state)
     expect_finding("", "nodes 3\nkeys 000102030405060708090a0b0c0d0e0f\nnode n1 verify_outgoing no\nfor 1m\n");
 }
 
+static void test_a_member_like_serf_has_no_heartbeats(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\ndetector heartbeat\nnode n2 like serf\nat 1s expect n2 gone at n0 within 1m\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -392,6 +398,7 @@ int main(void)
         cmocka_unit_test(test_the_stop_of_a_last_holder_counts_for_handover),
         cmocka_unit_test(test_a_force_leave_counts_at_the_first_instant_too),
         cmocka_unit_test(test_members_that_their_settings_part_need_not_meet),
+        cmocka_unit_test(test_a_member_like_serf_has_no_heartbeats),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
