@@ -361,6 +361,12 @@ static void test_a_member_like_serf_has_no_heartbeats(void **state)
     expect_finding("", "nodes 3\ndetector heartbeat\nnode n2 like serf\nat 1s expect n2 gone at n0 within 1m\n");
 }
 
+static void test_a_moved_process_has_to_refute_without_end(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 5\nseed 4\nlike agent\nat 0s seed all with all\nat 1s move n1\nfor 13m\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -399,6 +405,7 @@ int main(void)
         cmocka_unit_test(test_a_force_leave_counts_at_the_first_instant_too),
         cmocka_unit_test(test_members_that_their_settings_part_need_not_meet),
         cmocka_unit_test(test_a_member_like_serf_has_no_heartbeats),
+        cmocka_unit_test(test_a_moved_process_has_to_refute_without_end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

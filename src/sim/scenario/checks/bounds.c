@@ -2,6 +2,7 @@
  * Bounds: the memory of an engine depends on the number of members that it knows, not on its history. Pending
  * messages are sent and then removed.
  */
+#include "codec/addr.h"
 #include "codec/lzw.h"
 #include "engine/tls/state.h"
 #include "module/kv/core.h"
@@ -81,12 +82,26 @@ static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine
                     (unsigned)node, (unsigned)stats.rumours);
 }
 
+/* After a `move`, an engine still gives its old address. It is suspected there, and refutes, again and again. */
+static bool is_anybody_misplaced(const struct br_run *run)
+{
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct bruit_engine *engine = bruit_sim_engine(run->sim, i);
+        struct bruit_addr addr = bruit_sim_addr(run->sim, i);
+        struct bruit_member self;
+        if (engine != NULL && bruit_member_get(engine, bruit_member_self(engine), &self) == 0 &&
+            !br_addr_equal(&self.addr, &addr))
+            return true;
+    }
+    return false;
+}
+
 /* All is told by now: nothing has changed for minutes, and no two disagree. */
 static bool is_quiet(struct br_run *run)
 {
     bruit_time now = br_run_now(run), still = br_run_still_since(run);
     return still != BRUIT_NEVER && now > still + 660 * BRUIT_SECOND && br_scenario_loss(run->scenario) == 0 &&
-           bruit_sim_all_agree(run->sim, NULL);
+           bruit_sim_all_agree(run->sim, NULL) && !is_anybody_misplaced(run);
 }
 
 static void look(struct br_run *run, void *state)
