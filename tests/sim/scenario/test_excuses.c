@@ -367,6 +367,13 @@ static void test_a_moved_process_has_to_refute_without_end(void **state)
     expect_finding("", "nodes 5\nseed 4\nlike agent\nat 0s seed all with all\nat 1s move n1\nfor 13m\n");
 }
 
+static void test_a_value_without_a_life_may_end_in_the_first_comparison(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nseed 201397\nmodules kv service status\nat 0s put n0 k77 x owned by n2\n"
+                       "at 0s lose 49% of n2\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -406,6 +413,7 @@ int main(void)
         cmocka_unit_test(test_members_that_their_settings_part_need_not_meet),
         cmocka_unit_test(test_a_member_like_serf_has_no_heartbeats),
         cmocka_unit_test(test_a_moved_process_has_to_refute_without_end),
+        cmocka_unit_test(test_a_value_without_a_life_may_end_in_the_first_comparison),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,8 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/time.h"
+#include "module/kv/core.h"
+#include "module/kv/reserved.h"
 #include "sim/scenario/checks/values.h"
 
 #include <bruit/kv.h>
@@ -78,6 +80,12 @@ static bool knows_no_life(const struct br_run *run, uint32_t writer, uint32_t ow
            br_scenario_release(run->scenario, writer) != BR_RELEASE_CURRENT;
 }
 
+/* "The first sync is over when the process has compared its store with another", even one that is synced at once. */
+static bool has_compared(const struct br_run *run, uint32_t node)
+{
+    return has_store(run, node) && br_kv_of(bruit_sim_engine(run->sim, node))->lives.has_compared;
+}
+
 static void note_serving(struct ledger *ledger, uint32_t node, enum serving serving)
 {
     ledger->serving[node] = serving > ledger->serving[node] ? serving : ledger->serving[node];
@@ -114,6 +122,7 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
     value->may_end = lifetime_of(value) == BRUIT_KV_OWNED && owner != node && may_miss_life(run, node, owner);
     value->is_after_leave = value->may_end && has_heard_leave(run, node, owner);
     value->names_no_life = owner != node && !value->is_after_leave && knows_no_life(run, node, owner);
+    value->may_end |= lifetime_of(value) == BRUIT_KV_OWNED && value->names_no_life && !has_compared(run, owner);
     ledger->values[ledger->count++] = value;
 }
 
