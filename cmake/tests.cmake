@@ -232,6 +232,9 @@ if(TARGET bruit AND TARGET bruit-sim-program AND NOT BRUIT_FUZZ)
     add_test(NAME cli/docs COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tools/command-docs --check
         $<TARGET_FILE:bruit>)
     set_tests_properties(cli/docs PROPERTIES LABELS unit TIMEOUT 300)
+    add_test(NAME cli/random-scenarios COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tools/random-scenarios
+        $<TARGET_FILE:bruit-sim-program>)
+    set_tests_properties(cli/random-scenarios PROPERTIES LABELS unit TIMEOUT 300)
     add_test(NAME cli/sim COMMAND bruit sim spread --nodes 10 --trials 5 --seed 77)
     set_tests_properties(cli/sim PROPERTIES LABELS unit TIMEOUT 300 PASS_REGULAR_EXPRESSION "seed +77\n.*What it took")
 endif()
