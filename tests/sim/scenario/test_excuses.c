@@ -374,6 +374,12 @@ static void test_a_value_without_a_life_may_end_in_the_first_comparison(void **s
                        "at 0s lose 49% of n2\n");
 }
 
+static void test_a_pause_continues_the_silence_of_a_cut(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nprofile wan\nat 1s unplug 50%\nat 6s pause n1\nat 7s heal\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +420,7 @@ int main(void)
         cmocka_unit_test(test_a_member_like_serf_has_no_heartbeats),
         cmocka_unit_test(test_a_moved_process_has_to_refute_without_end),
         cmocka_unit_test(test_a_value_without_a_life_may_end_in_the_first_comparison),
+        cmocka_unit_test(test_a_pause_continues_the_silence_of_a_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

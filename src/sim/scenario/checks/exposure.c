@@ -79,6 +79,9 @@ static bruit_time may_accuse_from(const struct br_run *run, uint32_t accuser, ui
     }
     if (br_truth_has_missed_refutation(run, accuser, subject) || pair->lists_old_address)
         return 0;
+    /* A pause may continue the silence of a cut that has ended. */
+    if (pair->path == BRUIT_SIM_PATH_CLEAR && pair->silence.due < br_truth_pair(run, subject, subject)->silence.due)
+        return pair->silence.due;
     if (pair->path == BRUIT_SIM_PATH_CLEAR || (pair->lists && is_bridged(run, accuser, subject)) ||
         is_in_distant_minority(run, accuser, subject))
         return BRUIT_NEVER;
