@@ -163,6 +163,7 @@ struct br_sim_node {
     uint64_t line_next;
     struct bruit_addr addr;
     struct bruit_addr source; /* the same as packets show it: IPv4 in 4 bytes */
+    bruit_time addr_since;
     uint8_t *name;
     uint32_t name_size;
     uint32_t starts;

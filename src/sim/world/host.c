@@ -327,6 +327,10 @@ void br_sim_arrive(struct br_sim_node *node, struct br_sim_packet *packet)
     }
     if (!has_passed_line(node, packet))
         return;
+    if (packet->kind == BR_SIM_CONNECT && packet->born < node->addr_since) { /* it is for the former address */
+        br_sim_packet_free(node->shard, packet);
+        return;
+    }
     if (node->engine == NULL || node->addr.size == 0) {
         miss(node, packet);
         return;

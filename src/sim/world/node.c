@@ -94,6 +94,7 @@ int bruit_sim_set_addr(struct bruit_sim *sim, uint32_t index, const struct bruit
     struct br_sim_node *node = br_sim_node(sim, index);
     lose_addr(node);
     node->addr = *addr;
+    node->addr_since = node->shard->now;
     node->source = br_addr_unmapped(addr);
     br_table_insert(&sim->by_addr, addr_hash(addr), index);
     return 0;
