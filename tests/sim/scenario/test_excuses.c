@@ -234,6 +234,13 @@ static void test_a_leaver_whose_goodbye_was_lost_counts_against_a_name(void **st
                        "at 45s leave n0,n1\nat 46901ms restart n1 at new address\nat 122s calm\nsettle 34s\n");
 }
 
+static void test_a_quiet_restart_ends_with_a_short_suspicion(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 5\nseed 11\nlike agent\nprobe_interval 200ms\nprobe_timeout 100ms\nat 10550ms stop n0\n"
+                       "for 15s\n");
+}
+
 static void test_all_settings_of_the_links_count(void **state)
 {
     (void)state;
@@ -402,6 +409,7 @@ int main(void)
         cmocka_unit_test(test_settling_counts_after_an_early_end),
         cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_just_before_the_join),
         cmocka_unit_test(test_a_leaver_whose_goodbye_was_lost_counts_against_a_name),
+        cmocka_unit_test(test_a_quiet_restart_ends_with_a_short_suspicion),
         cmocka_unit_test(test_all_settings_of_the_links_count),
         cmocka_unit_test(test_a_process_that_hangs_is_unreachable_on_slow_links),
         cmocka_unit_test(test_no_service_of_a_revoked_node_is_owed_behind_a_cut),

@@ -157,6 +157,8 @@ void br_truth_update_exposure(const struct br_run *run, uint32_t node)
     if (from != BRUIT_NEVER)
         truth->accused_at = now;
     truth->exposed_from = from = br_time_min(from, br_truth_pair(run, node, node)->silence.due);
+    if (!br_truth_runs(run, node) && br_truth_is_in_quiet_restart(run, node)) /* which may end between two updates */
+        truth->exposed_from = br_time_min(from, run->nodes[node].stopped + quiet_restart_max(run));
     if (from != BRUIT_NEVER)
         truth->doubted_until = now + run->truth->memory;
     if (from == 0 || now > from)
