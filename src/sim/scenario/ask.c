@@ -108,6 +108,32 @@ static void send_event(struct br_run_statement *st, uint32_t node)
     bruit_sim_kick(run->sim, node);
 }
 
+/* Members that join later may answer too, so a count of the answers would prove nothing. */
+static bool await_answers(struct br_run *run, uint32_t node)
+{
+    struct br_run_node *asker = &run->nodes[node];
+    if (asker->awaited == NULL && (asker->awaited = calloc(run->capacity, sizeof *asker->awaited)) == NULL)
+        return false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        int state = bruit_sim_belief(run->sim, node, i);
+        asker->awaited[i] = state == BRUIT_ALIVE || state == BRUIT_SUSPECT;
+    }
+    return true;
+}
+
+static void follow_own_query(struct br_run *run, uint32_t node, const struct bruit_event *event)
+{
+    struct br_run_node *asker = &run->nodes[node];
+    struct bruit_query_answer answer;
+    if (event->type == BRUIT_EVENT_QUERY_DONE) {
+        asker->is_answered = memchr(asker->awaited, true, run->count) == NULL;
+    } else if (bruit_query_answer_read(event, &answer) == 0) {
+        uint32_t from = bruit_sim_named(run->sim, answer.from);
+        if (from != BRUIT_SIM_NOBODY)
+            asker->awaited[from] = false;
+    }
+}
+
 static void start_query(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
@@ -116,6 +142,10 @@ static void start_query(struct br_run_statement *st, uint32_t node)
                                         .name = {st->statement->text, st->statement->text_size},
                                         .timeout = st->statement->time,
                                         .until = BRUIT_QUERY_UNTIL_RESPONDED};
+    if (!await_answers(run, node)) {
+        br_run_stop_for_memory(run);
+        return;
+    }
     if (run->recorder != NULL)
         br_recorder_query(run->recorder, node, params.name, params.timeout, now);
     int status = bruit_query_start(bruit_sim_engine(run->sim, node), &params, &run->nodes[node].query, now);
@@ -144,7 +174,6 @@ void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event
 {
     struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     struct bruit_query query;
-    struct bruit_query_done done;
     if (event->type == BRUIT_EVENT_USER)
         hear(run, node, event);
     else if (event->type == BRUIT_EVENT_TOPIC) /* asks for the next event, so that the hash needs no check */
@@ -154,9 +183,9 @@ void br_run_answered(struct br_run *run, uint32_t node, const struct bruit_event
     else if (event->type == BRUIT_EVENT_QUERY && bruit_query_read(event, &query) == 0 && !query.is_internal)
         (void)bruit_query_respond(engine, query.handle, (struct bruit_bytes){0},
                                   bruit_sim_clock(run->sim, node));
-    else if (event->type == BRUIT_EVENT_QUERY_DONE && run->nodes[node].is_asking &&
-             event->request == run->nodes[node].query && bruit_query_done_read(event, &done) == 0)
-        run->nodes[node].is_answered = done.responses == done.expected;
+    else if ((event->type == BRUIT_EVENT_QUERY_RESPONSE || event->type == BRUIT_EVENT_QUERY_DONE) &&
+             run->nodes[node].is_asking && event->request == run->nodes[node].query)
+        follow_own_query(run, node, event);
 }
 
 void br_run_ask(struct br_run_statement *st, uint32_t node)

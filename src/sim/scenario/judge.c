@@ -13,6 +13,7 @@
 
 #include <bruit/event.h>
 #include <bruit/kv.h>
+#include <bruit/query.h>
 #include <bruit/status.h>
 
 #include <inttypes.h>
@@ -95,6 +96,8 @@ static size_t queued_by_modules(const struct bruit_engine *engine)
     size_t count = 0;
     if (bruit_engine_module(engine, &bruit_event_module) != NULL)
         count += bruit_event_queued(engine);
+    if (bruit_engine_module(engine, &bruit_query_module) != NULL)
+        count += bruit_query_queued(engine);
     if (bruit_engine_module(engine, &bruit_status_module) != NULL)
         count += bruit_status_queued(engine);
     return count;

@@ -69,6 +69,7 @@ struct br_run_node {
     bool has_retry;
     bool is_asking, is_answered;                     /* its last query: was taken; by everybody */
     uint32_t query;                                  /* the request of that query */
+    bool *awaited;                                   /* owned, or NULL; by node: it owes an answer to that query */
     uint64_t refused;                                /* events and queries that its engine did not take */
     uint64_t refused_read;                           /* the same, when an expectation last read it */
     bruit_time refused_at;                           /* when it then had risen */

@@ -256,6 +256,29 @@ static void test_what_harms_no_packet_silences_no_check(void **state)
     TRY_ALL(examples);
 }
 
+static void test_answered_asks_for_the_members_that_were_listed(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 5;like agent;watch off;begin stopped;at 0s start n0..n3;at 20s pause n3 for 20s;at 20s query n0 q;"
+         "at 20001ms start n4 join n1;at 20s expect answered at n0 within 10s",
+         "not at n0"},
+        {"nodes 5;like agent;begin stopped;at 0s start n0..n3;at 20s pause n3 for 500ms;at 20s query n0 q;"
+         "at 20001ms start n4 join n1;at 20s expect answered at n0 within 10s",
+         PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_query_on_its_way_is_not_quiet(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 5;like agent;at 5s query n0 q;at 5s expect quiet at n0", "to tell"},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 static void test_answered_judges_the_query_that_was_asked_last(void **state)
 {
     static const struct example examples[] = {
@@ -365,6 +388,8 @@ int main(void)
         cmocka_unit_test(test_a_line_that_can_do_nothing_gets_a_warning),
         cmocka_unit_test(test_a_profile_keeps_the_disk_of_an_agent),
         cmocka_unit_test(test_what_harms_no_packet_silences_no_check),
+        cmocka_unit_test(test_answered_asks_for_the_members_that_were_listed),
+        cmocka_unit_test(test_a_query_on_its_way_is_not_quiet),
         cmocka_unit_test(test_answered_judges_the_query_that_was_asked_last),
         cmocka_unit_test(test_each_observer_needs_a_new_refusal),
         cmocka_unit_test(test_a_check_that_cannot_judge_says_so),
