@@ -5,6 +5,7 @@
  * What a synced store must hold is judged with the ledger (keys.c).
  */
 #include "base/time.h"
+#include "module/kv/core.h"
 #include "sim/scenario/checks/values.h"
 
 #include <stdlib.h>
@@ -29,14 +30,17 @@ static int begin(struct br_run *run, void **state)
     return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
-/* A store that lacks room neither becomes complete nor syncs another. */
+/*
+ * A store that lacks room neither becomes complete nor syncs another. Being synced does not show that a store is
+ * complete: a program that has expected no join is not told that its store catches up.
+ */
 static enum stage stage_of(const struct br_run *run, uint32_t node)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     struct bruit_kv_stat stat;
     if (!has_store(run, node) || bruit_kv_stat(engine, &stat) != 0 || stat.is_incomplete)
         return STAGE_OTHER;
-    return bruit_kv_is_synced(engine) && !stat.has_given_up ? STAGE_COMPLETE : STAGE_CATCHING_UP;
+    return br_kv_of(engine)->catchup.is_active ? STAGE_CATCHING_UP : STAGE_COMPLETE;
 }
 
 /* Since when `source` could have synced `node`, or BRUIT_NEVER. A silent third may keep it in a comparison. */
