@@ -64,7 +64,7 @@ struct br_kv_absent_owner *br_kv_absent_add(struct br_kv *kv, struct bruit_bytes
     o->absent = more != NULL ? more : o->absent;
     struct br_buf *copy = more != NULL ? br_buf_new(kv->alloc, name) : NULL;
     if (copy == NULL) {
-        br_kv_owners_walk_by(kv, TIDY_EVERY);
+        br_kv_owners_walk_by(kv, o->count == ABSENT_MAX ? TIDY_EVERY : WALK_AGAIN); /* the grace waits for it */
         return NULL;
     }
     struct br_kv_absent_owner *owner = &o->absent[index];

@@ -8,6 +8,8 @@
 #define REVIEW_EVERY BRUIT_SECOND
 /* Afterwards nothing is urgent. A walk this often also drops the owners whose values are gone. */
 #define TIDY_EVERY (30 * BRUIT_SECOND)
+/* Without room on the disk or in memory, a walk is repeated after this time. */
+#define WALK_AGAIN (200 * BRUIT_MILLISECOND)
 /* All members ask an owner that has returned whether it is synced, so they do it rarely. */
 #define ASK_EVERY (5 * BRUIT_SECOND)
 

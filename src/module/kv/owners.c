@@ -41,8 +41,6 @@
 /* Limits of one tick: values hidden or shown, and slots searched. */
 #define CHANGE_BUDGET 256
 #define WALK_BUDGET 4096
-/* Without room on the disk or in memory, a walk is repeated after this time. */
-#define WALK_AGAIN (200 * BRUIT_MILLISECOND)
 
 static uint32_t held_absence(const struct br_kv *kv, uint32_t sibling)
 {

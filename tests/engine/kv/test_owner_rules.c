@@ -214,6 +214,23 @@ static void test_a_value_is_hidden_soon_after_a_shortage_of_memory(void **state)
     assert_false(shows(key_name(39)));
 }
 
+static void test_a_shortage_of_memory_at_the_failure_hardly_prolongs_the_grace(void **state)
+{
+    (void)state;
+    begin_without_lives(2);
+    put_for("n2", "job");
+    bruit_time failure = lose(2);
+    br_kv_owners_fini(br_kv_of(engine)); /* the failure is told again, now that no entry can be made */
+    w->nodes[0].memory.fail_one_in = 1;
+    br_kv_owners_on_member(br_kv_of(engine), bruit_member_find(engine, bruit_text("n2")), BRUIT_CHANGE_FAILED);
+    w->nodes[0].memory.fail_one_in = 0;
+    assert_int_equal(owners()->count, 0);
+    world_run_until(w, failure + GRACE - 15 * MS);
+    assert_true(shows("job"));
+    world_run(w, 300 * MS);
+    assert_false(shows("job"));
+}
+
 static void test_an_owner_without_values_costs_neither_memory_nor_time(void **state)
 {
     (void)state;
@@ -251,6 +268,7 @@ int main(void)
         TEST(test_the_program_hears_of_an_absence_only_when_it_hides_a_value),
         TEST(test_one_tick_hides_256_values),
         TEST(test_a_value_is_hidden_soon_after_a_shortage_of_memory),
+        TEST(test_a_shortage_of_memory_at_the_failure_hardly_prolongs_the_grace),
         TEST(test_an_owner_without_values_costs_neither_memory_nor_time),
         TEST(test_the_grace_of_an_unknown_owner_runs_only_in_company),
     };
