@@ -9,6 +9,11 @@
 
 /* The courier leaves the other streams of modules to the modules. */
 #define COURIER_STREAMS_MAX (BRUIT_MODULE_STREAMS_MAX * 3 / 4)
+/*
+ * A message that stands in for a datagram may be lost like one. If the streams to its address time out, they take less
+ * than one message a second, and without a limit the rest would fill the courier. Nothing special about a minute.
+ */
+#define DATAGRAM_WAIT_MAX (60 * BRUIT_SECOND)
 
 size_t br_carry_room(const struct bruit_engine *engine)
 {
@@ -63,7 +68,8 @@ int br_carry_datagram(struct bruit_engine *engine, const struct bruit_addr *to, 
 int br_carry_send(struct bruit_engine *engine, const struct bruit_addr *to, struct bruit_bytes message)
 {
     struct bruit_addr plain = br_addr_unmapped(to);
-    if (message.size <= br_carry_room(engine) && !br_path_is_silent(&engine->path, &plain))
+    bool fits = message.size <= br_carry_room(engine);
+    if (fits && !br_path_is_silent(&engine->path, &plain))
         return queue_send(engine, &engine->user_sends, to, message);
     if (message.size > BRUIT_STREAM_MESSAGE_MAX)
         return BRUIT_ETOOBIG;
@@ -71,7 +77,8 @@ int br_carry_send(struct bruit_engine *engine, const struct bruit_addr *to, stru
     if (br_addr_equal(&plain, &home))
         return queue_send(engine, &engine->own_sends, &home, message);
     engine->has_courier_news = true;
-    return br_courier_send(&engine->courier, &plain, message);
+    bruit_time until = fits ? br_time_add(engine->core.now, DATAGRAM_WAIT_MAX) : BRUIT_NEVER;
+    return br_courier_send(&engine->courier, &plain, message, until);
 }
 
 /* ---- life and time ---- */

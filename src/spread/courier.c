@@ -38,12 +38,14 @@ static int reserve_deliveries(struct br_courier *courier, struct bruit_bytes mes
     return 0;
 }
 
-int br_courier_send(struct br_courier *courier, const struct bruit_addr *to, struct bruit_bytes message)
+int br_courier_send(struct br_courier *courier, const struct bruit_addr *to, struct bruit_bytes message,
+                    bruit_time until)
 {
     struct br_buf *copy;
     int status = reserve_deliveries(courier, message, 1, &copy);
     if (status == 0)
-        *(struct br_delivery *)br_ring_push(&courier->deliveries) = (struct br_delivery){.message = copy, .to = *to};
+        *(struct br_delivery *)br_ring_push(&courier->deliveries) =
+            (struct br_delivery){.message = copy, .until = until, .to = *to};
     return status;
 }
 
@@ -101,7 +103,8 @@ static void add_delivery(struct br_courier *courier, struct br_buf *message, uin
 {
     struct br_delivery *delivery = br_ring_push(&courier->deliveries);
     BR_ASSERT(delivery != NULL); /* reserved */
-    *delivery = (struct br_delivery){br_buf_hold(message), handle, br_core_addr(courier->core, slot), slot};
+    *delivery =
+        (struct br_delivery){br_buf_hold(message), handle, BRUIT_NEVER, br_core_addr(courier->core, slot), slot};
 }
 
 int br_courier_broadcast(struct br_courier *courier, struct bruit_bytes message, uint8_t capability,
@@ -134,6 +137,8 @@ int br_courier_broadcast(struct br_courier *courier, struct bruit_bytes message,
 bool br_courier_is_wanted(const struct br_courier *courier, const struct br_delivery *delivery)
 {
     const struct br_view *view = &courier->core->view;
+    if (delivery->until <= courier->core->now)
+        return false;
     return delivery->slot == 0 || (br_view_is_listed(view, delivery->slot) && br_view_is_live(view, delivery->slot));
 }
 

@@ -19,7 +19,8 @@
 
 struct br_delivery {
     struct br_buf *message;
-    uint64_t handle; /* of the broadcast, or 0 */
+    uint64_t handle;  /* of the broadcast, or 0 */
+    bruit_time until; /* it is dropped if it has no stream by then */
     struct bruit_addr to;
     uint32_t slot; /* of a broadcast's receiver; 0: a direct message */
 };
@@ -35,7 +36,8 @@ void br_courier_init(struct br_courier *courier, struct br_core *core);
 void br_courier_fini(struct br_courier *courier);
 
 /* These copy the message. They return 0, BRUIT_EFULL or BRUIT_ENOMEM; after an error nothing is queued. */
-int br_courier_send(struct br_courier *courier, const struct bruit_addr *to, struct bruit_bytes message);
+int br_courier_send(struct br_courier *courier, const struct bruit_addr *to, struct bruit_bytes message,
+                    bruit_time until);
 /*
  * With a `capability`, only its peers count as members. With `only_silent`, datagrams serve the other members.
  * BRUIT_ENOENT: there is nobody to tell.
@@ -43,7 +45,7 @@ int br_courier_send(struct br_courier *courier, const struct bruit_addr *to, str
 int br_courier_broadcast(struct br_courier *courier, struct bruit_bytes message, uint8_t capability,
                          const struct br_path *only_silent, uint64_t handle);
 
-/* Is the receiver still worth a stream? */
+/* Are the message and its receiver still worth a stream? */
 bool br_courier_is_wanted(const struct br_courier *courier, const struct br_delivery *delivery);
 /* Moves the first delivery to the end. */
 void br_courier_postpone(struct br_courier *courier);

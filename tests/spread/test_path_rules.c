@@ -368,9 +368,9 @@ static void test_waiting_messages_take_at_most_8_mib_and_each_counts_once(void *
     begin(3);
     struct bruit_addr to = br_core_addr(core, ring[1]);
     assert_int_equal(br_courier_broadcast(&courier, br_bytes(half, sizeof half), 0, NULL, 7), 0);
-    assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, sizeof half)), 0);
+    assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, sizeof half), BRUIT_NEVER), 0);
     assert_int_equal(br_courier_pop(&courier), 0);
-    assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, 1)), BRUIT_EFULL);
+    assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, 1), BRUIT_NEVER), BRUIT_EFULL);
     br_courier_postpone(&courier);
     assert_true(first_delivery()->slot == 0 && br_courier_is_wanted(&courier, first_delivery()));
     br_courier_postpone(&courier);
@@ -380,8 +380,8 @@ static void test_waiting_messages_take_at_most_8_mib_and_each_counts_once(void *
     assert_int_equal(br_courier_pop(&courier), 7);
 
     t.memory.fail_at = t.memory.count + 1;
-    assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, sizeof half)), BRUIT_ENOMEM);
-    assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, sizeof half)), 0);
+    assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, sizeof half), BRUIT_NEVER), BRUIT_ENOMEM);
+    assert_int_equal(br_courier_send(&courier, &to, br_bytes(half, sizeof half), BRUIT_NEVER), 0);
 }
 
 static void test_a_burst_of_deliveries_gives_its_memory_back(void **state)
@@ -391,7 +391,7 @@ static void test_a_burst_of_deliveries_gives_its_memory_back(void **state)
     struct bruit_addr to = br_core_addr(core, ring[1]);
     size_t before = t.memory.in_use;
     for (int i = 0; i < 1000; i++)
-        assert_int_equal(br_courier_send(&courier, &to, br_bytes_text("x")), 0);
+        assert_int_equal(br_courier_send(&courier, &to, br_bytes_text("x"), BRUIT_NEVER), 0);
     while (first_delivery() != NULL)
         (void)br_courier_pop(&courier);
     assert_true(t.memory.in_use <= before + 64 * sizeof(struct br_delivery));
