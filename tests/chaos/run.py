@@ -122,6 +122,11 @@ def mistake_in(plan: str, member_count: int) -> str | None:
     return None
 
 
+def short_set(member_count: int) -> list[str]:
+    """In a cluster of four, the fourth member stands in for the fifth."""
+    return [plan.replace(":5", f":{min(5, member_count)}") for plan in SHORT]
+
+
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bruit", type=Path, help="the program")
@@ -160,7 +165,8 @@ def main() -> int:
         shutil.rmtree(folder)
         print(reason)
         return CANNOT_RUN
-    plans = options.plans or [draw_round(draw, len(cluster.members)) for _ in range(options.rounds)] or SHORT
+    plans = options.plans or [draw_round(draw, len(cluster.members)) for _ in range(options.rounds)]
+    plans = plans or short_set(len(cluster.members))
     try:
         trial = Trial(cluster, options.seed)
         for plan in plans:

@@ -11,7 +11,7 @@ from unittest import mock
 
 sys.dont_write_bytecode = True
 
-from run import SHORT, draw_round, parse_options  # noqa: E402
+from run import SHORT, draw_round, parse_options, short_set  # noqa: E402
 
 
 def plans_of(*words: str) -> list[str]:
@@ -30,6 +30,10 @@ class Options(unittest.TestCase):
         plans = [*SHORT, "0.5", "crash:6 1", "key:1 key:2 crash:1 1"]
         plans += [draw_round(random.Random(seed), 6) for seed in range(300)]
         self.assertEqual(plans_of("bruit", "--serf", *plans), plans)
+
+    def test_the_short_set_fits_the_smallest_cluster(self) -> None:
+        self.assertEqual(plans_of("bruit", "--agents=4", *short_set(4)), short_set(4))
+        self.assertEqual(short_set(5), SHORT)
 
     def test_wrong_rounds_are_refused(self) -> None:
         for plan in ("crsh:1 1", "crash:1", "crash:0 1", "crash:6 1", "crash 1", "crash:1,1 1", "crash:1 -1", "",
