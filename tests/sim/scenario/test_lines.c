@@ -83,7 +83,7 @@ static void test_a_fault_ends_only_what_it_began(void **state)
 static void test_a_pause_ends_with_its_process(void **state)
 {
     static const struct example examples[] = {
-        {"nodes 3;node n1 label x;settle 1s;at 2s pause n2;at 3s restart n2", "convergence: n0"},
+        {"nodes 3;latency 1h;without accuracy;settle 1s;at 2s pause n2;at 3s restart n2", "convergence: n0"},
     };
     (void)state;
     TRY_ALL(examples);
@@ -249,8 +249,9 @@ static void test_what_harms_no_packet_silences_no_check(void **state)
         {"nodes 3;latency 3s;for 40s;at 1s network duplicate 0%", "accuracy: "},
         {"nodes 3;latency 3s;for 40s;at 0s cpu all 0s",
          "proves nothing: a fault of the size 0 changes nothing.\nVerdict: correctness"},
-        {"nodes 3;node n1 label x;settle 1s;at 1s calm;mtu 9000", "convergence: n0"},
-        {"nodes 3;node n1 label x;settle 1s;at 1s network loss 50%;at 2s network loss 0%", "convergence: n0"},
+        {"nodes 3;latency 1h;without accuracy;settle 1s;at 1s calm;mtu 9000", "convergence: n0"},
+        {"nodes 3;latency 1h;without accuracy;settle 1s;at 1s network loss 50%;at 2s network loss 0%",
+         "convergence: n0"},
     };
     (void)state;
     TRY_ALL(examples);
