@@ -165,8 +165,8 @@ static void hear(struct br_run *run, uint32_t node, const struct bruit_event *ev
         struct br_run_statement *st = &run->statements[i];
         const struct br_statement *s = st->statement;
         if (s->verb == BR_EXPECT_HEARD && s->text_size == heard.name.size &&
-            memcmp(s->text, heard.name.data, s->text_size) == 0 && br_run_now(run) >= s->at)
-            st->subjects[node] = 1;
+            memcmp(s->text, heard.name.data, s->text_size) == 0)
+            st->subjects[node] = br_run_now(run) >= s->at ? BR_RUN_HEARD_IN_TIME : BR_RUN_HEARD_TOO_EARLY;
     }
 }
 

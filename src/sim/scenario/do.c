@@ -43,6 +43,8 @@ void br_run_note_start(struct br_run *run, uint32_t node)
     entry->started = run->changed = br_run_now(run);
     entry->stopped = BRUIT_NEVER;
     entry->has_left = entry->has_announced = entry->has_ended_in_order = entry->is_wiped = false;
+    entry->is_asking = entry->is_answered = false;
+    entry->woken_from = br_run_fault_of(run, BR_ACT_SUSPEND, node);
 }
 
 void br_run_note_stop(struct br_run *run, uint32_t node)
@@ -318,7 +320,7 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_CLOCK:
     case BR_ACT_MEMORY:
     case BR_ACT_BANDWIDTH: br_faults_impair(st, node); break;
-    case BR_ACT_PROXY: br_run_set_proxy(run, node, (enum bruit_sim_proxy)st->statement->number); break;
+    case BR_ACT_PROXY: br_faults_set_proxy(st, node); break;
     case BR_ACT_FIREWALL:
     case BR_ACT_FLUSH:
     case BR_ACT_SUSPEND:

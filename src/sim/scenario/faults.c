@@ -76,6 +76,15 @@ void br_faults_end_pauses(struct br_run *run, uint32_t node)
             br_run_relief(run, node);
 }
 
+/* A start wakes the host for good. The suspensions from before stay on their lists only for the checks. */
+static bool keeps_asleep(const struct br_run_node *node, const struct br_statement *suspension)
+{
+    const struct br_statement *over = node->woken_from;
+    if (suspension == NULL || over == NULL)
+        return suspension != NULL;
+    return suspension->at != over->at ? suspension->at > over->at : suspension->line > over->line;
+}
+
 /* The statement no longer lies on `node`. Another one of its kind may, and then that one applies again. */
 static void undo(struct br_run_statement *st, uint32_t node)
 {
@@ -83,7 +92,7 @@ static void undo(struct br_run_statement *st, uint32_t node)
     const struct br_statement *other = br_run_fault_of(run, st->statement->verb, node);
     switch (st->statement->verb) {
     case BR_ACT_PAUSE: br_run_wake(run, node); break;
-    case BR_ACT_SUSPEND: bruit_sim_suspend(run->sim, node, other != NULL); break;
+    case BR_ACT_SUSPEND: bruit_sim_suspend(run->sim, node, keeps_asleep(&run->nodes[node], other)); break;
     case BR_ACT_FIREWALL:
         if (other == NULL)
             bruit_sim_set_firewall(run->sim, node, false);
@@ -138,6 +147,15 @@ void br_faults_resume(struct br_run *run, uint32_t node)
         if ((st->statement->verb == BR_ACT_PAUSE || st->statement->verb == BR_ACT_SUSPEND) && release(st, node))
             undo(st, node);
     }
+}
+
+void br_faults_set_proxy(struct br_run_statement *st, uint32_t node)
+{
+    struct br_run *run = st->run;
+    for (uint32_t i = 0; i < run->scenario->statement_count && !is_lasting(st->statement); i++)
+        if (run->scenario->statements[i].verb == BR_ACT_PROXY && run->scenario->statements[i].length == 0)
+            br_faults_spare(&run->statements[i], node);
+    br_run_set_proxy(run, node, (enum bruit_sim_proxy)st->statement->number);
 }
 
 void br_faults_impair(struct br_run_statement *st, uint32_t node)

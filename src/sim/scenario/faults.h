@@ -6,6 +6,8 @@
 
 /* Makes a node slow or odd, as the statement says. */
 void br_faults_impair(struct br_run_statement *st, uint32_t node);
+/* Lets the proxy of a node die, or starts one, which ends the earlier deaths that have no end of their own. */
+void br_faults_set_proxy(struct br_run_statement *st, uint32_t node);
 /* The statement's turn has come for a node that does not exist, so there will be nothing to set right. */
 void br_faults_spare(struct br_run_statement *st, uint32_t node);
 

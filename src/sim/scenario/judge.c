@@ -143,6 +143,15 @@ static uint64_t count_drops(const struct br_run_statement *st)
     return sum;
 }
 
+static const char *hint_for_request(const struct br_run_statement *st, uint32_t node)
+{
+    if (st->statement->verb == BR_EXPECT_HEARD && st->subjects[node] == BR_RUN_HEARD_TOO_EARLY)
+        return ", which heard it only before the time of this line; use the time of the event, and \"within\"";
+    if (st->statement->verb == BR_EXPECT_ANSWERED && !st->run->nodes[node].is_asking)
+        return ", whose present process has started no query, or was refused the last";
+    return "";
+}
+
 /* Each of the nodes has heard the event, has its answers, was refused something. */
 static bool holds_of_requests(const struct br_run_statement *st, char why[WHY_MAX])
 {
@@ -151,12 +160,12 @@ static bool holds_of_requests(const struct br_run_statement *st, char why[WHY_MA
         const struct br_run_node *node = &run->nodes[o];
         if (!br_run_must_meet(st, o) || !br_run_is_member(run, o))
             continue;
-        bool is_so = st->statement->verb == BR_EXPECT_HEARD      ? st->subjects[o] != 0
+        bool is_so = st->statement->verb == BR_EXPECT_HEARD      ? st->subjects[o] == BR_RUN_HEARD_IN_TIME
                      : st->statement->verb == BR_EXPECT_ANSWERED ? node->is_answered
                                                                  : node->refused > 0;
         if (is_so)
             continue;
-        (void)snprintf(why, WHY_MAX, "not at n%u", (unsigned)o);
+        (void)snprintf(why, WHY_MAX, "not at n%u%s", (unsigned)o, hint_for_request(st, o));
         return false;
     }
     return true;
@@ -194,7 +203,9 @@ static bool holds(const struct br_run_statement *st, char why[WHY_MAX])
     case BR_EXPECT_ANSWERED:
     case BR_EXPECT_REFUSED: return holds_of_requests(st, why);
     case BR_EXPECT_DROP: (void)snprintf(why, WHY_MAX, "nobody did"); return count_drops(st) > 0;
-    case BR_EXPECT_TRACE: (void)snprintf(why, WHY_MAX, "nobody wrote it"); return st->is_seen;
+    case BR_EXPECT_TRACE:
+        (void)snprintf(why, WHY_MAX, "nobody wrote it from the time of this line on");
+        return st->is_seen;
     default: return holds_of_stats(st, why);
     }
 }
@@ -258,8 +269,8 @@ static void judge(struct br_run_statement *st, bool is_end)
     }
     st->has_begun = true;
     bool is_held = st->is_seen || holds(st, why), is_due = is_end || now >= s->at + s->within;
-    /* An expectation waits for a paused observer as long as it may, but does not fail for it. */
-    if (!is_held && (held_before || is_due)) {
+    /* An expectation waits for a paused observer as long as it may, and does not fail for it, except by its size. */
+    if (!is_held && (held_before || is_due) && s->verb != BR_EXPECT_MEMORY) {
         st->spares_paused = true;
         is_held = holds(st, why);
         st->spares_paused = false;
@@ -268,7 +279,10 @@ static void judge(struct br_run_statement *st, bool is_end)
     if (!is_held && (held_before || is_due)) {
         if (s->verb == BR_EXPECT_ONE_VIEW)
             explain_dissent(st->run, why);
-        disappointed(st, held_before ? "did not last" : "is not so", why);
+        if (!held_before && now < s->at + s->within)
+            disappointed(st, "is not so yet, and the run ends before \"within\" is over (make \"for\" longer)", why);
+        else
+            disappointed(st, held_before ? "did not last" : "is not so", why);
         return;
     }
     if (awaits_counter(s) && !held_before) {
@@ -322,10 +336,9 @@ bool br_run_is_decided(const struct br_run *run)
 {
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         const struct br_run_statement *st = &run->statements[i];
-        if (is_expectation(st) ? !st->is_over : br_run_now(run) <= br_statement_end(st->statement))
-            return false;
-        bruit_time until = st->statement->until;
-        if (st->statement->verb >= BR_NEVER_CHANGE && until != BRUIT_NEVER && br_run_now(run) < until)
+        bruit_time now = br_run_now(run), end = br_statement_end(st->statement);
+        bool has_expired = st->statement->verb >= BR_NEVER_CHANGE && now == st->statement->until;
+        if (is_expectation(st) ? !st->is_over : now <= end && !has_expired)
             return false;
     }
     return true;

@@ -353,7 +353,8 @@ struct setting {
 static const struct setting settings[] = {
     {"nodes", "nodes N", "how many; they are called n0, n1, ...", set_nodes},
     {"seed", "seed N", "of everything that is drawn", set_seed},
-    {"for", "for D", "how long; else until 10 s after the last statement has had its say", set_length},
+    {"for", "for D", "how long; else until 10 s after the last action, \"within\", \"stays\" or \"until\" is over",
+     set_length},
     {"until", "until decided",
      "end early, once all actions are over and each expectation is met or has failed", set_until},
     {"settle", "settle D", "go on until all agree after the last fault, and this much longer", set_settle},

@@ -112,8 +112,9 @@ const char *br_outcome_name(enum br_outcome outcome)
     return names[outcome];
 }
 
-static void list_findings(struct br_report *report, const struct br_run *run)
+void br_run_list_findings(struct br_report *report, const struct br_run *run)
 {
+    uint64_t unlisted = run->finding_total - run->finding_count;
     struct br_sheet *sheet = br_report_sheet(report, "findings", "What was found");
     br_sheet_column(sheet, "time", "time (s)", 3);
     br_sheet_column(sheet, "kind", "kind", 0);
@@ -128,10 +129,13 @@ static void list_findings(struct br_report *report, const struct br_run *run)
         else
             br_sheet_text(sheet, "line %u", (unsigned)finding->line);
         br_sheet_text(sheet, "%s", finding->text);
+        if (finding->repeats > 0)
+            br_report_note(report, "Finding %u was made %" PRIu64 " times, last at %.3f s.", (unsigned)i + 1,
+                           finding->repeats + 1, (double)finding->last_time / 1e9);
+        unlisted -= finding->repeats;
     }
-    if (run->finding_total > run->finding_count)
-        br_report_note(report, "%" PRIu64 " more were found and are not listed.",
-                       run->finding_total - run->finding_count);
+    if (unlisted > 0)
+        br_report_note(report, "%" PRIu64 " more were found and are not listed.", unlisted);
 }
 
 static void add_total(struct br_sheet *sheet, const char *what, uint64_t value)
@@ -209,6 +213,8 @@ static uint64_t idle_checks(const struct br_run *run)
 /* Why the checks that rest on the truth were kept from judging, or NULL. */
 static const char *limit_of_truth(const struct br_run *run)
 {
+    if (run->is_forgeable && run->scenario->has_tls)
+        return ", because the checks do not rely on TLS against \"corrupt\" and \"throw\"; add \"keys\"";
     if (run->is_forgeable)
         return ", because messages can be forged; \"keys\" prevents that";
     if (!run->has_fair_network)
@@ -286,7 +292,7 @@ static bool list_limits(struct br_report *report, const struct br_run *run)
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole)
 {
     if (run->finding_count > 0)
-        list_findings(report, run);
+        br_run_list_findings(report, run);
     list_totals(report, run);
     br_report_note(report, "Trace hash %016" PRIx64 ".", bruit_sim_hash(run->sim));
     bool is_limited = (!is_whole || list_limits(report, run)) && run->finding_count == 0;

@@ -9,6 +9,8 @@
 void br_run_describe(struct br_report *report, const struct br_scenario *scenario);
 /* The tables of what was found and counted. `is_whole` false: it was ended early. */
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole);
+/* Adds the table "findings", which br_run_summarize() leaves out if it is empty. */
+void br_run_list_findings(struct br_report *report, const struct br_run *run);
 /* "nothing wrong", ... */
 const char *br_outcome_name(enum br_outcome outcome);
 

@@ -30,29 +30,32 @@ const struct br_check *const br_checks[BR_CHECK_COUNT] = {
 
 /* ------------------------------------------------------------------ findings */
 
-/* A check may see one fault by two ways, such as a change of a member and its event. */
-static bool is_listed(const struct br_run *run, const struct br_finding *finding)
+static struct br_finding *find_listed(struct br_run *run, const struct br_finding *finding)
 {
     for (uint32_t i = 0; i < run->finding_count; i++)
-        if (run->findings[i].time == finding->time && run->findings[i].line == finding->line &&
-            strcmp(run->findings[i].text, finding->text) == 0)
-            return true;
-    return false;
+        if (run->findings[i].line == finding->line && strcmp(run->findings[i].text, finding->text) == 0)
+            return &run->findings[i];
+    return NULL;
 }
 
 static void add_finding(struct br_run *run, struct br_finding finding, const char *format, va_list arguments)
 {
     bool is_expectation = finding.kind == BR_OUTCOME_STUCK && finding.check == NULL;
-    finding.time = br_run_now(run);
+    finding.time = finding.last_time = br_run_now(run);
     (void)vsnprintf(finding.text, sizeof finding.text, format, arguments);
-    if (is_listed(run, &finding))
+    struct br_finding *listed = find_listed(run, &finding);
+    /* A check may see one fault by two ways, such as a change of a member and its event. */
+    if (listed != NULL && listed->last_time == finding.time)
         return;
     run->finding_total++;
     run->has_wrong |= finding.kind == BR_OUTCOME_WRONG;
     run->is_stopping = run->is_stopping || (run->wants_stop && !(is_expectation && run->outlasts_expectations));
-    if (run->finding_count == BR_FINDINGS_MAX)
-        return;
-    run->findings[run->finding_count++] = finding;
+    if (listed != NULL) {
+        listed->repeats++;
+        listed->last_time = finding.time;
+    } else if (run->finding_count < BR_FINDINGS_MAX) {
+        run->findings[run->finding_count++] = finding;
+    }
     if (run->is_stopping)
         bruit_sim_interrupt(run->sim);
 }

@@ -34,6 +34,8 @@ struct br_finding {
     uint32_t line;     /* of the scenario; 0: a check */
     const char *check; /* or NULL */
     char text[BR_FINDING_TEXT_MAX];
+    uint64_t repeats;     /* at how many later times the same was found */
+    bruit_time last_time; /* the last of them, or `time` */
 };
 
 struct br_run_node {
@@ -64,10 +66,11 @@ struct br_run_node {
     const struct br_statement *seeds; /* the `seed` statement that applies to it, or NULL */
     const struct br_statement *keep;  /* likewise `keep` and `judge` */
     const struct br_statement *judge;
+    const struct br_statement *woken_from; /* the last `suspend` that lay on it when it last started, or NULL */
     uint32_t cluster;                 /* an earlier node that it was told to belong with, or itself */
     bool is_contact;                  /* its address was given to somebody, for a join or as a seed */
     bool has_retry;
-    bool is_asking, is_answered;                     /* its last query: was taken; by everybody */
+    bool is_asking, is_answered;                     /* the last query of its process: was taken; by everybody */
     uint32_t query;                                  /* the request of that query */
     bool *awaited;                                   /* owned, or NULL; by node: it owes an answer to that query */
     uint64_t refused;                                /* events and queries that its engine did not take */
@@ -77,6 +80,9 @@ struct br_run_node {
     uint32_t ending_life;                            /* which life ends after its goodbye */
     uint16_t restart_settings[BR_SCENARIO_KEYS_MAX]; /* by key: 1 + the index of a node setting, or 0 */
 };
+
+/* What `expect heard` notes in its subjects, which begin as 0. */
+enum br_run_hearing { BR_RUN_HEARD_IN_TIME = 1, BR_RUN_HEARD_TOO_EARLY };
 
 /* The others of one statement, and how far it has come. */
 struct br_run_statement {

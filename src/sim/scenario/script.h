@@ -313,9 +313,11 @@ static inline uint32_t br_scenario_loss(const struct br_scenario *scenario)
     return within > across ? within : across;
 }
 
-/* When an action is over, or an expectation at the latest. */
+/* When an action is over, or an expectation at the latest. A prohibition without `until` needs only to begin. */
 static inline bruit_time br_statement_end(const struct br_statement *s)
 {
+    if (s->until != BRUIT_NEVER && s->until > s->at)
+        return s->until;
     return s->at + s->over + s->after + s->length + s->within + s->stays;
 }
 

@@ -204,8 +204,11 @@ bool br_run_topic_holds(const struct br_run_statement *st, char *why, size_t why
         if (st->statement->verb == BR_EXPECT_GAP ? stats.gaps > 0
                                                  : messages == st->statement->size && stats.gaps == 0)
             continue;
-        (void)snprintf(why, why_size, "n%u has had %" PRIu64 " messages and %" PRIu64 " gaps", (unsigned)node,
-                       messages, stats.gaps);
+        (void)snprintf(why, why_size, "n%u has had %" PRIu64 " messages and %" PRIu64 " gaps%s", (unsigned)node,
+                       messages, stats.gaps,
+                       st->statement->verb == BR_EXPECT_MESSAGES && messages > st->statement->size
+                           ? "; the number must be met exactly"
+                           : "");
         return false;
     }
     return true;

@@ -109,6 +109,7 @@ def flags_may_stand_behind_the_file(lab):
         assert json.loads(done.stdout)["configuration"]["seed"] == "7", (words, done)
     assert "one file" in lab.run("run", path, "--", "--json").stderr
     assert "wants a whole number" in lab.run("run", path, "--seed").stderr
+    assert "up to 9e15" in lab.run("swarm", "--from", "18446744073709551614").stderr
 
 
 def what_cannot_be_is_refused_before_it_starts(lab):
@@ -277,6 +278,8 @@ def a_table_hides_no_warning(lab):
     for words in (["--table", "totals"], ["--csv"]):
         done = lab.run("run", *words, path)
         assert "Warning: line 3" in done.stderr and "Not checked" in done.stderr and "Warning" not in done.stdout, done
+    done = lab.run("run", "--table", "findings", path)
+    assert done.returncode == GOOD and done.stdout.splitlines() == ["time,kind,source,text,commit,command"], done
 
 
 def a_recording_that_may_not_replay_says_so(lab):

@@ -89,6 +89,54 @@ static void test_a_pause_ends_with_its_process(void **state)
     TRY_ALL(examples);
 }
 
+static void test_a_fault_that_was_ended_does_not_come_back(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;at 1s suspend n1;at 2s restart n1;at 5s suspend n1 for 100ms;for 40s;never failed n1", PASSES},
+        {"nodes 3;at 2s suspend n1;at 2s restart n1;at 2s suspend n1 for 100ms;for 40s;never failed n1", PASSES},
+        {"nodes 3;at 1s suspend n1 for 4s;at 2s restart n1;at 2s suspend n1;for 40s;never failed n1", "n1 failed"},
+        {"nodes 3;at 1s proxy n1 dies;at 2s proxy n1;at 3s proxy n1 dies for 1s;at 5s restart n0 without state join n1;"
+         "at 5s expect n1 alive at n0 within 100ms",
+         PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_run_lasts_for_its_lines_or_says_that_it_does_not(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;suspicion_mult 20;at 1s kill n1;never failed n1 until 5m", "Verdict: correctness"},
+        {"nodes 3;until decided;at 1s calm;never failed n1 until 30s", PASSES},
+        {"nodes 3;for 5s;at 1s expect n1 dead within 1m", "the run ends before \"within\" is over"},
+        {"nodes 3;for 5s;at 1s expect n1 dead within 4s", "expected is not so: "},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_failed_expectation_says_what_counts(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;like agent;at 1s event n0 x;at 5s expect heard x", "only before the time of this line"},
+        {"nodes 3;like agent;at 1s query n0 q;at 3s restart n0;at 5s expect answered at n0", "has started no query"},
+        {"nodes 3;like agent;at 1s publish all t;at 5s expect messages 2", "must be met exactly"},
+        {"nodes 3;at 1s pause n0 for 2s;at 2s expect memory n0 below 1kB", "n0 holds"},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_lasting_finding_is_listed_once(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 2;at 1s partition n1 for 40s;at 2m partition n1 for 40s;never trace suspected",
+         "Finding 1 was made 2 times"},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 static void test_a_new_host_is_a_host_like_the_others(void **state)
 {
     static const struct example examples[] = {
@@ -329,6 +377,7 @@ static void test_a_check_that_cannot_judge_says_so(void **state)
         {"nodes 3;at 0s seed all with all", "Nothing to judge for: completeness, convergence,"},
         {"nodes 3;at 0s seed all with all", " reunion,"},
         {"nodes 3;at 1s throw x at n0", "can be forged"},
+        {"nodes 3;like agent;tls require;at 1s corrupt 1% of n1 for 1s", "do not rely on TLS"},
         {"nodes 65;for 1s;at 0s calm", "more than 64 nodes"},
         {"nodes 3;at 1s partition n1;for 40s", "do not agree at the end, but a fault"},
         {"nodes 3;node n1 label x;at 1s calm;for 40s", "do not agree at the end, but the check waits"},
@@ -379,6 +428,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_fault_ends_only_what_it_began),
         cmocka_unit_test(test_a_pause_ends_with_its_process),
+        cmocka_unit_test(test_a_fault_that_was_ended_does_not_come_back),
+        cmocka_unit_test(test_a_run_lasts_for_its_lines_or_says_that_it_does_not),
+        cmocka_unit_test(test_a_failed_expectation_says_what_counts),
+        cmocka_unit_test(test_a_lasting_finding_is_listed_once),
         cmocka_unit_test(test_a_new_host_is_a_host_like_the_others),
         cmocka_unit_test(test_a_network_line_changes_one_thing_and_heal_ends_it),
         cmocka_unit_test(test_an_expectation_is_judged_between_the_looks_too),
