@@ -115,7 +115,8 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
 {
     struct br_former former;
     struct bruit_addr addr;
-    if (!find_former(engine, alive, &former))
+    /* Without an incarnation it was listed from a disk or a peer's word. We saw no end that the alive could precede. */
+    if (!find_former(engine, alive, &former) || former.incarnation == 0)
         return false;
     if (alive->incarnation > former.incarnation && br_process_is_last_word(former.life, br_alive_life(alive)))
         former.incarnation = alive->incarnation;
