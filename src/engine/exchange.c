@@ -136,11 +136,10 @@ static uint32_t find_next(const struct br_core *core, uint32_t *slot, bool *is_r
  * memberlist leaves a suspect out of a newcomer's view, which would hide its services there while all others still
  * list them. An engine that neither watches nor has a module with a capability does as memberlist does.
  */
-static bool is_worth_adding(const struct bruit_engine *engine, const struct br_pushpull_header *header,
-                            const struct br_entry *entry)
+static bool is_worth_adding(const struct bruit_engine *engine, bool is_introduction, const struct br_entry *entry)
 {
     bool is_plain = !br_core_watches(&engine->core) && engine->core.capabilities == 0;
-    return entry->state == BR_ENTRY_SUSPECT && header->join && !is_plain;
+    return entry->state == BR_ENTRY_SUSPECT && is_introduction && !is_plain;
 }
 
 static uint8_t capabilities_at(const struct br_pushpull_header *header, uint32_t index)
@@ -205,6 +204,7 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
     struct br_reader r;
     uint32_t slot = 0;
     bool is_run = false;
+    bool knew_nobody = engine->core.view.count == 1; /* a sync meant for our predecessor may overtake our join */
     br_pushpull_reader_init(&reader);
     br_reader_init(&r, body);
     for (;;) {
@@ -223,7 +223,7 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         entry.alive.life = life.word;
         entry.alive.more = life.more;
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
-        bool is_added = known == 0 && is_worth_adding(engine, &reader.header, &entry);
+        bool is_added = known == 0 && is_worth_adding(engine, reader.header.join || knew_nobody, &entry);
         bool is_live = known != 0 && br_view_is_live(&engine->core.view, known);
         if (!is_live && (is_added || entry.state == BR_ENTRY_ALIVE) &&
             !is_senders_entry(&reader.header, index, &entry, peer) &&
