@@ -137,7 +137,7 @@ static void test_a_sync_tells_of_a_rival_of_another_name_or_of_ours(void **state
 
 /* ---- members that we have never known ---- */
 
-static void test_only_the_member_that_we_have_come_through_makes_us_list_strangers(void **state)
+static void test_only_the_lists_of_members_that_we_have_come_through_count(void **state)
 {
     (void)state;
     begin("a");
@@ -145,10 +145,21 @@ static void test_only_the_member_that_we_have_come_through_makes_us_list_strange
     say_alive("b", 1);
     tell("b", "xyz", lost);
     tell("unknown", "xyz", lost);
-    tell("a", "xy", lost);
-    tell("a", "xyz", contested);
-    assert_int_equal(total(), 3);
     tell("a", "xyz", lost);
+    world_run(w, MS);
+    assert_int_equal(total(), 3);
+}
+
+static void test_strangers_are_listed_once_most_others_have_named_enough_of_them(void **state)
+{
+    (void)state;
+    begin("ab");
+    world_run(w, 2 * S);
+    tell("a", "xyz", lost);
+    tell("b", "xy", lost);
+    tell("b", "xyz", contested);
+    assert_int_equal(total(), 3);
+    tell("b", "xyz", lost);
     world_run(w, MS);
     assert_true(total() == 6 && status_of("z") == BRUIT_STATUS_FAILED && bruit_is_cut_off(engine));
 }
@@ -221,7 +232,8 @@ int main(void)
         TEST(test_a_silent_member_counts_for_a_rival_until_it_is_removed),
         TEST(test_silent_members_count_for_a_rival_only_as_far_as_they_have_counted_together),
         TEST(test_a_sync_tells_of_a_rival_of_another_name_or_of_ours),
-        TEST(test_only_the_member_that_we_have_come_through_makes_us_list_strangers),
+        TEST(test_only_the_lists_of_members_that_we_have_come_through_count),
+        TEST(test_strangers_are_listed_once_most_others_have_named_enough_of_them),
         TEST(test_strangers_that_may_outnumber_us_are_in_doubt_for_as_long_as_a_cut_lasts),
         TEST(test_strangers_are_not_in_doubt_once_we_outnumber_them),
         TEST(test_damaged_records_of_a_list_are_skipped),
