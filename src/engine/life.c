@@ -146,6 +146,11 @@ bool br_host_is_restarting(const struct bruit_host *host, bruit_node node)
     return br_process_is_restarting(&host->engine->core, node);
 }
 
+bool br_host_is_continued(const struct bruit_host *host, bruit_node node)
+{
+    return br_process_is_continued(&host->engine->core, node);
+}
+
 bool br_host_awaits_answer(const struct bruit_host *host, bruit_node node)
 {
     const struct br_core *core = &host->engine->core;

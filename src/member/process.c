@@ -131,6 +131,12 @@ bool br_process_is_restarting(const struct br_core *core, uint32_t slot)
     return (slot == core->self ? core->life : core->view.life[slot]) & BR_TRAIT_RESTARTING;
 }
 
+bool br_process_is_continued(const struct br_core *core, uint32_t slot)
+{
+    BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
+    return br_core_life(core, slot).word & BR_TRAIT_CONTINUED;
+}
+
 bool br_process_is_last_word(uint32_t number, struct br_life heard)
 {
     return heard.word & BR_TRAIT_RESTARTING && !br_process_is_another(number, heard);

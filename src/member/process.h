@@ -55,6 +55,8 @@ void br_process_forget(struct br_core *core, uint32_t slot);
 /* The member has said on a link that it restarts. Its alive may come later than its end. */
 void br_process_expect_restart(struct br_core *core, uint32_t slot);
 bool br_process_is_restarting(const struct br_core *core, uint32_t slot);
+/* Has the process taken its number over from a predecessor? */
+bool br_process_is_continued(const struct br_core *core, uint32_t slot);
 /* Does `heard` announce a restart of the life `number`? */
 bool br_process_is_last_word(uint32_t number, struct br_life heard);
 /* Does `heard` only tell of the restart that we know the member to have announced? */

@@ -83,6 +83,8 @@ uint32_t br_host_life(const struct bruit_host *host, bruit_node node);
 uint32_t br_host_goodbye_life(const struct bruit_host *host, bruit_node node);
 /* Has the member announced a restart, from which it has not returned yet? */
 bool br_host_is_restarting(const struct bruit_host *host, bruit_node node);
+/* Has the process of this known member taken its life over from one that announced a restart? */
+bool br_host_is_continued(const struct bruit_host *host, bruit_node node);
 /* Has this live member acked no ping of ours since its latest alive? Always false unless we watch. */
 bool br_host_awaits_answer(const struct bruit_host *host, bruit_node node);
 /* Pings such a member. Its ack tells its life, and calls on_process(). */

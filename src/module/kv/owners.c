@@ -8,7 +8,7 @@
  *     GRACE       fails or leaves, or a value finds it unlisted     stay as they are
  *     ENDED       has been in GRACE for owner_grace                 are hidden
  *     GIVEN_UP    has ENDED for reconnect_timeout, and is unlisted  are deleted in turn (expiry.c)
- *     RETURNED    is alive again                                    show if they belong to its life
+ *     RETURNED    is alive again                                    show if they belong to its life; see stays_hidden()
  *     BACK        has RETURNED for owner_grace                      show if it is synced, having deleted old ones
  *
  * The grace begins anew in a minority and after a stall, so that a member does not deny what it merely cannot know.
@@ -120,14 +120,16 @@ static bool is_value_in_question(const struct br_kv *kv, uint32_t sibling)
     return held_absence(kv, sibling) != 0 || seems_orphaned(kv, sibling);
 }
 
+/* A successor continues an announced life even without its disk. Then the life is the same, but the value has ended. */
 static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     bruit_node node = owner_node(kv, sibling);
     struct br_kv_owner_life named = br_kv_named_life(kv, sibling);
+    bool lacks_answer = !owner->is_synced && bruit_host_is_peer(kv->host, node);
     if (bruit_member_succession(engine, node, named.number != 0 ? named.number : owner->life) == BRUIT_PROCESS_SAME)
-        return false;
-    return owner->phase == OWNER_RETURNED || (!owner->is_synced && bruit_host_is_peer(kv->host, node));
+        return lacks_answer && br_host_is_continued(kv->host, node);
+    return lacks_answer || owner->phase == OWNER_RETURNED;
 }
 
 /* The absence that the value must have in the phase of its owner, if it has had `held`. */

@@ -243,6 +243,7 @@ static void judge_missing(struct br_run *run, struct value *value, uint32_t node
 {
     struct copy *copy = &value->copies[node];
     bool is_synced = bruit_kv_is_synced(bruit_sim_engine(run->sim, node));
+    copy->has_hidden |= copy->shown_since != BRUIT_NEVER;
     copy->shown_since = BRUIT_NEVER;
     if (value->may_end || copy->may_hide)
         return;
@@ -281,6 +282,7 @@ static void judge_shown(struct br_run *run, const struct ledger *ledger, struct 
                         bool is_durable)
 {
     struct copy *copy = &value->copies[node];
+    bool is_revived = copy->shown_since == BRUIT_NEVER && br_must_stay_hidden(run, value, node);
     copy->shown_since = br_time_min(copy->shown_since, br_run_now(run));
     copy->is_owed = copy->has_shown = true;
     copy->is_durable = is_durable && must_survive_crash(run, value, node);
@@ -289,7 +291,8 @@ static void judge_shown(struct br_run *run, const struct ledger *ledger, struct 
         br_run_applies(run, &br_check_keys);
     if (lifetime_of(value) == BRUIT_KV_PERMANENT)
         return;
-    const char *overstay = br_find_overstay(run, ledger, value, node, copy->shown_since);
+    const char *overstay = is_revived ? "shows a value of an earlier life of its owner again"
+                                      : br_find_overstay(run, ledger, value, node, copy->shown_since);
     if (overstay != NULL) {
         find(run, &br_check_lifetimes, value, node, overstay);
         value->is_overwritten = true; /* one finding for one value */

@@ -373,6 +373,18 @@ const char *br_find_overstay(const struct br_run *run, const struct ledger *ledg
     return NULL;
 }
 
+/*
+ * A member that has not hidden the value of a replaced owner may show it until the repair. One that has waits until the
+ * owner "has no such value left to remove". An owner "that does not watch does not wait for the removal".
+ */
+bool br_must_stay_hidden(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    return value->copies[node].has_hidden && br_truth_has_lasted(run, value->owner_replaced, IN_FLIGHT) &&
+           has_store(run, value->owner) && run->truth->nodes[value->owner].watches &&
+           br_scenario_release(run->scenario, value->owner) == BR_RELEASE_CURRENT &&
+           br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
+}
+
 const struct br_check br_check_lifetimes = {
     .name = "lifetimes",
     .sentence = "expiring and owned values end",

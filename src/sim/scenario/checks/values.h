@@ -19,6 +19,7 @@ struct copy {
     bool is_owed;           /* it must show the value from now on */
     bool is_durable;
     bool has_shown; /* in this process, or on the disk that it has loaded */
+    bool has_hidden; /* this process has shown it, and later not */
     bool may_hide;  /* because it takes the owner for gone, or has lately */
     bool is_owed_when_synced;
     bool is_awaited;    /* the store began empty after the write, and has waited for it since, across restarts too */
@@ -94,6 +95,8 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
 bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value);
 const char *br_find_overstay(const struct br_run *run, const struct ledger *ledger, const struct value *value,
                              uint32_t node, bruit_time shown_since);
+/* The node shows the value now, and did not at the last look. Has it hidden it, and must it go on doing so? */
+bool br_must_stay_hidden(const struct br_run *run, const struct value *value, uint32_t node);
 
 /* handover.c: a node is seen not to stop; its stop is done; its process ends; and at each look. */
 void br_note_running(const struct br_run *run, struct ledger *ledger, uint32_t node);
