@@ -257,6 +257,17 @@ static void count_from_goodbye(struct br_kv *kv, struct br_kv_absent_owner *owne
     br_kv_absent_review(kv, owner);
 }
 
+/* An owner without values has no entry, but its grace has run since the view lost it. If it is over, another begins. */
+static void count_from_failure(struct br_kv *kv, struct br_kv_absent_owner *owner, bruit_node node)
+{
+    struct bruit_member member;
+    if (owner->phase != OWNER_GRACE || bruit_member_get(bruit_host_engine(kv->host), node, &member) != 0)
+        return;
+    bruit_time since = br_time_max(member.since, kv->owners.attentive_since);
+    if (br_time_since(since, br_kv_now(kv)) < kv->options.owner_grace)
+        owner->since = since;
+}
+
 /* Of a peer's absence we take only that the value is hidden, and for how long. */
 void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
 {
@@ -270,6 +281,8 @@ void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
         count_from_goodbye(kv, owner, goodbye);
     if (goodbye == BRUIT_NEVER && owner->phase < OWNER_RETURNED)
         limit_to_absence(kv, owner, absence & BR_KV_HIDDEN ? absence : 0);
+    if (goodbye == BRUIT_NEVER && kv->owners.count > known_count)
+        count_from_failure(kv, owner, owner_node(kv, sibling));
     (void)apply_owner_phase(kv, owner, sibling, absence);
 }
 
@@ -296,6 +309,8 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     uint32_t index;
     struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
     bool is_self = node == bruit_member_self(engine); /* then a cut may have begun or ended */
+    if (is_self && changes & BRUIT_CHANGE_EVIDENCE)
+        kv->owners.attentive_since = br_kv_now(kv);
     if (is_self ? kv->owners.count > 0 : owner != NULL && changes & BRUIT_CHANGE_JOINED)
         kv->owners.review_at = 0;
     if (!is_self && changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_PEER))
@@ -358,6 +373,7 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags)
 /* A stall counts in no phase. The long one goes on where it was, because a host that stalls often must still forget. */
 void br_kv_owners_on_stall(struct br_kv *kv, bruit_time gap)
 {
+    kv->owners.attentive_since = br_kv_now(kv);
     for (uint32_t i = 0; i < kv->owners.count; i++) {
         struct br_kv_absent_owner *owner = &kv->owners.absent[i];
         if (owner->phase == OWNER_ENDED)

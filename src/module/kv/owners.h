@@ -12,6 +12,7 @@ struct br_kv_owners {
     uint32_t capacity;
     bruit_time review_at; /* of the absent owners */
     bruit_time walk_at;   /* the next walk over all owned values, which applies the phases of their owners */
+    bruit_time attentive_since; /* our last stall or cut, before which no grace counts */
     uint32_t cursor;      /* the next sibling slot of the present walk; BR_KV_NONE: there is none */
 };
 
