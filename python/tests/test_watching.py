@@ -2,7 +2,7 @@
 import contextlib
 
 import pytest
-from support import QUICK_PROBES, cluster, member, next_event, until
+from support import NOBODY, QUICK_PROBES, cluster, member, next_event, until
 
 import bruit
 
@@ -54,6 +54,16 @@ async def test_an_announced_restart_is_no_event():
         await b.close(restart=True)
         async with member("b", bind=addr, join=a.addr, config=PATIENT, tags={"version": "2"}):
             assert type(await next_about(a, "b")) is bruit.Updated
+
+
+async def test_a_failed_start_leaves_an_announced_restart_to_the_next(tmp_path):
+    async with member("a", data_dir=tmp_path) as a:
+        await a.kv.put("job", "running", owned=True)
+        await a.close(restart=True)
+    with pytest.raises(bruit.Timeout):
+        await member("a", data_dir=tmp_path, join=NOBODY, join_timeout=0.05).start()
+    async with member("a", data_dir=tmp_path) as a:
+        assert "job" in a.kv
 
 
 async def test_a_member_knows_that_it_is_cut_off_and_does_not_deny_services():

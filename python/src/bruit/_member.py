@@ -134,7 +134,7 @@ class Member(LocalMember):
                 raise
 
     async def start(self) -> "Member":
-        """Opens the sockets and joins. After a failure or a cancellation it leaves, and nothing remains open."""
+        """Opens the sockets and joins. After a failure or a cancellation it leaves whom it met, and nothing is open."""
         if self._was_started:
             raise RuntimeError("a member starts only once: make a new one")
         if self._advertise is not None:
@@ -165,8 +165,9 @@ class Member(LocalMember):
         try:
             with contextlib.suppress(Closed, Timeout):
                 await within(grace, until_answered, str)
-            with contextlib.suppress(Unsent):
-                await self.leave()
+            with contextlib.suppress(Closed, Unsent):
+                if len(self.alive) > 1:  # nobody else would hear of a leave, and it would use up an announced restart
+                    await self.leave()
         finally:
             await self.close()
 

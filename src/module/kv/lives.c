@@ -12,8 +12,8 @@
  * still run at another address. We know that once we are synced and no cut could hide a winner of a vote for the name.
  *
  * bruit_announce_restart() writes the record "r". The next process deletes it when it begins to serve: when it is
- * synced, or writes a value that it owns. So a start that fails leaves "r" to the next one. A write names no life if
- * its writer is of an older release or knew none, or if it has come through the store of an older member.
+ * synced, or writes a value that it owns. A leave deletes it too, but a start that fails leaves "r" to the next one. A
+ * write names no life if its writer is of an older release or knew none, or if it has come through an older store.
  *
  * A failed disk must not turn an announced restart into a crash. So "r" is written during an outage too, with a mark,
  * because a full disk mostly takes so small a record. Only "r" keeps values. The cluster's word that we continue a life

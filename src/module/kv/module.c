@@ -110,6 +110,14 @@ static void kv_on_restart(void *self)
     br_kv_lives_on_restart(kv);
 }
 
+/* A leave ends our values, so it uses up the announcement of a predecessor even before the first sync. */
+static void kv_on_stop(void *self, enum bruit_stop_kind kind)
+{
+    if (kind == BRUIT_STOP_LEAVE)
+        br_kv_lives_on_serving(self);
+    br_kv_on_stop(self, kind);
+}
+
 static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
 {
     if (news.is_back) {
@@ -330,7 +338,7 @@ static int kv_init(void *self, struct bruit_host *host)
                                 .on_restart = kv_on_restart,
                                 .on_process = kv_on_process,
                                 .on_stall = kv_on_stall,
-                                .on_stop = br_kv_on_stop,
+                                .on_stop = kv_on_stop,
                                 .hand_over = br_kv_hand_over};
     br_kv_link_hooks(&hooks);
     int status = kv->seen == NULL ? BRUIT_ENOMEM : bruit_host_hooks(host, &hooks);
