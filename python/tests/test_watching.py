@@ -63,6 +63,7 @@ async def test_a_failed_start_leaves_an_announced_restart_to_the_next(tmp_path):
     with pytest.raises(bruit.Timeout):
         await member("a", data_dir=tmp_path, join=NOBODY, join_timeout=0.05).start()
     async with member("a", data_dir=tmp_path) as a:
+        await a.kv.put("other", "x")  # by now the store has judged what it has loaded
         assert "job" in a.kv
 
 
