@@ -89,6 +89,9 @@ func Start(ctx context.Context, config Config) (*Member, error) {
 			m.spawn(m.writeDisk)
 		}
 		m.joinInBackground(config.Seeds, now)
+		if m.disk.file != nil { // the first tick ends the values of a crashed process, and no read may come before it
+			C.bruit_tick(m.engine, now)
+		}
 	})
 	if config.TLS != nil {
 		m.followFiles()

@@ -68,6 +68,16 @@ func TestStateOutlivesItsMemberOnTheDisk(t *testing.T) {
 	expectError(t, errorOf(bruit.Start(ctx, config)), bruit.ErrFormat, "state.db")
 }
 
+func TestTheFirstReadAfterACrashLacksTheOwnedValue(t *testing.T) {
+	ctx, config := begin(t), bruit.Config{Name: "a", DataDir: t.TempDir()}
+	for i := 0; i < 10; i++ { // the read races with the first tick
+		a := start(t, config)
+		expect(t, len(must(a.List(ctx, ""))), 0)
+		expect(t, a.Put(ctx, "job", nil, &bruit.WriteOptions{Owned: true}), nil)
+		a.Close()
+	}
+}
+
 func TestAStopReportsARemovedDatabase(t *testing.T) {
 	ctx, folder := begin(t), t.TempDir()
 	a := start(t, bruit.Config{Name: "a", DataDir: folder})

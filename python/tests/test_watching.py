@@ -63,8 +63,15 @@ async def test_a_failed_start_leaves_an_announced_restart_to_the_next(tmp_path):
     with pytest.raises(bruit.Timeout):
         await member("a", data_dir=tmp_path, join=NOBODY, join_timeout=0.05).start()
     async with member("a", data_dir=tmp_path) as a:
-        await a.kv.put("other", "x")  # by now the store has judged what it has loaded
         assert "job" in a.kv
+
+
+async def test_the_first_read_after_a_crash_lacks_the_owned_value(tmp_path):
+    for _ in range(4):
+        async with member("a", data_dir=tmp_path) as a:
+            assert "job" not in a.kv
+            await a.kv.put("job", "running", owned=True)
+            await a.close()
 
 
 async def test_a_member_knows_that_it_is_cut_off_and_does_not_deny_services():

@@ -246,6 +246,8 @@ static int start_member(struct bruit_thread *thread, const struct setup *setup)
         error = open_tls(thread, setup);
     if (error == 0 && thread->expects_join) /* it fails without a store */
         (void)bruit_kv_expect_join(bruit_uv_engine(thread->uv), true, bruit_uv_now(thread->uv));
+    if (error == 0 && thread->disk != NULL) /* this ends the values of a crashed process, before any read */
+        bruit_tick(bruit_uv_engine(thread->uv), bruit_uv_now(thread->uv));
     if (error == 0)
         status = spawn_thread(thread);
     if (status != 0)
