@@ -7,13 +7,14 @@
 
 #define COMMAND "bruit-sim swarm"
 
-/*
- * A check has fallen idle if it applies in fewer than one of so many runs, or of so many simulated seconds. Fewer runs
- * cannot show that: the rarest check applies in one of 18, so chance leaves it idle in a third of all swarms of 20
- * seeds, and in 0.3 % of those of 100.
- */
+/* A check has fallen idle if it applies in fewer than one of so many runs, or of so many simulated seconds. */
 #define IDLE_RUNS    100
 #define IDLE_SECONDS 200
+/*
+ * Fewer runs cannot show that. The rarest check applies in one of 18, so chance leaves it idle in 0.3 % of all swarms
+ * of 100 seeds, and in 0.01 % of those of 200.
+ */
+#define RUNS_TO_JUDGE 200
 /* The share of the time of a rare fault rests on a few long runs, and says little in a smaller swarm. */
 #define RUNS_FOR_RARE_FAULTS 2000
 
@@ -166,7 +167,7 @@ static bool is_aimed_at(const struct br_swarm_options *wanted, uint64_t runs, si
 static bool report_idle_checks(struct br_report *report, const struct br_swarm_options *wanted,
                                const struct br_coverage *coverage)
 {
-    bool is_idle = false, is_sample = coverage->runs < IDLE_RUNS;
+    bool is_idle = false, is_sample = coverage->runs < RUNS_TO_JUDGE;
     for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
         if (!is_aimed_at(wanted, coverage->runs, i) || !has_fallen_idle(coverage, i))
             continue;
@@ -176,7 +177,8 @@ static bool report_idle_checks(struct br_report *report, const struct br_swarm_o
                            br_checks[i]->name);
     }
     if (is_idle && is_sample)
-        br_report_note(report, "Some checks had nothing to judge. That is usual with fewer than %d seeds.", IDLE_RUNS);
+        br_report_note(report, "Some checks had nothing to judge. That is usual with fewer than %d seeds.",
+                       RUNS_TO_JUDGE);
     return is_idle && !is_sample;
 }
 

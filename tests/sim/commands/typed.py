@@ -257,7 +257,7 @@ def a_few_seeds_do_not_fail_for_checks_that_had_nothing_to_judge(lab):
     for first, count in ("1", "1"), ("1", "3"), ("2000M", "3"):
         done = lab.run("swarm", "--seeds", count, "--from", first)
         assert done.returncode == GOOD and "idle" not in done.stdout, done.stdout
-        assert "That is usual with fewer than 100 seeds" in done.stdout, done.stdout
+        assert "That is usual with fewer than 200 seeds" in done.stdout, done.stdout
 
 
 def a_result_that_cannot_be_written_is_no_finding(lab):
