@@ -25,6 +25,12 @@ def restart(cluster: Cluster, victims: list[Member], how: signal.Signals,
         member.start()
 
 
+def move_host(member: Member) -> None:
+    """Serf exits if it starts at a new address while the others list the old one, so its host stays."""
+    if member.kind != "serf":
+        member.host.move()
+
+
 def lose_disk(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
     """Writes wait for two copies, so only one disk may be lost in a round."""
     yield from restart(cluster, victims[:1], signal.SIGKILL, lambda member: shutil.rmtree(member.data, True))
@@ -124,7 +130,7 @@ FAULTS: dict[str, Fault] = {
     "crash": partial(restart, how=signal.SIGKILL),
     "restart": partial(restart, how=signal.SIGTERM),
     "leave": partial(restart, how=signal.SIGINT),
-    "move": partial(restart, how=signal.SIGKILL, meanwhile=lambda member: member.host.move()),
+    "move": partial(restart, how=signal.SIGKILL, meanwhile=move_host),
     "disk": lose_disk,
     "slow-restart": partial(stop_on_slow_link, how=signal.SIGTERM),
     "slow-leave": partial(stop_on_slow_link, how=signal.SIGINT),

@@ -243,7 +243,8 @@ class Trial:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bruit", type=Path, help="the program")
-    parser.add_argument("--rounds", type=int, default=100, help="of one, two or all agents (default 100)")
+    parser.add_argument("--rounds", type=int, default=100, choices=range(1, 100_001), metavar="N",
+                        help="of one, two or all agents (default 100)")
     parser.add_argument("--first", type=int, default=1, help="the number of the first round, which decides its kind")
     parser.add_argument("--seed", type=int, default=1)
     options, folder = parser.parse_args(), Path(tempfile.mkdtemp(prefix="bruit-stops-"))
