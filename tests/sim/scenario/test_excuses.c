@@ -387,6 +387,13 @@ static void test_a_pause_continues_the_silence_of_a_cut(void **state)
     expect_finding("", "nodes 3\nlike agent\nprofile wan\nat 1s unplug 50%\nat 6s pause n1\nat 7s heal\n");
 }
 
+static void test_a_member_that_has_ended_is_no_holder_for_a_sync(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 4\nlike agent\nat 5s put n0 k v\nat 10s kill n0\n"
+                       "at 20s restart n1..n3 without state\nfor 25s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -429,6 +436,7 @@ int main(void)
         cmocka_unit_test(test_a_moved_process_has_to_refute_without_end),
         cmocka_unit_test(test_a_value_without_a_life_may_end_in_the_first_comparison),
         cmocka_unit_test(test_a_pause_continues_the_silence_of_a_cut),
+        cmocka_unit_test(test_a_member_that_has_ended_is_no_holder_for_a_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -146,13 +146,13 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     br_note_heirs(run, ledger, node);
 }
 
-/* Processes that wait for their sync cannot get a value from each other, so somebody must hold it. */
+/* Processes that wait for their sync cannot get a value from each other, so one that runs must hold it. */
 static bool do_all_sources_owe(const struct br_run *run, const struct value *value, uint32_t node)
 {
     bool has_source = false, has_holder = false;
     for (uint32_t other = 0; other < run->count; other++) {
         const struct copy *copy = &value->copies[other];
-        has_holder |= copy->is_owed;
+        has_holder |= copy->is_owed && br_truth_runs(run, other);
         if (!br_run_may_be_source(run, node, other) || !has_store(run, other))
             continue;
         if (!(copy->is_owed || copy->is_owed_when_synced) || br_truth_touch_since(run, node, other) == BRUIT_NEVER)
