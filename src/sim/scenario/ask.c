@@ -7,6 +7,7 @@
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
+#include "sim/scenario/truth.h"
 
 #include <bruit/event.h>
 #include <bruit/query.h>
@@ -75,7 +76,8 @@ static void force_leave(struct br_run *run, uint32_t node, uint32_t subject, boo
     run->nodes[subject].forced_out = run->changed + (run->changed == 0); /* 0 would mean never */
     if (bruit_sim_engine(run->sim, subject) != NULL)
         br_run_shock(run, subject); /* It has to refute. */
-    (void)bruit_force_leave(bruit_sim_engine(run->sim, node), name, prunes, &request, now);
+    if (bruit_force_leave(bruit_sim_engine(run->sim, node), name, prunes, &request, now) == 0)
+        br_truth_forced_out(run, node, subject);
 }
 
 static void forget(struct br_run_statement *st, uint32_t node)

@@ -377,6 +377,13 @@ void br_truth_recount(struct br_run *run, uint32_t node)
         }
 }
 
+/* A new process that only remembers the member writes it off with neither an event nor the status `leaving`. */
+void br_truth_forced_out(struct br_run *run, uint32_t node, uint32_t about)
+{
+    if (run->truth != NULL && !br_truth_pair(run, node, about)->lists)
+        br_truth_pair(run, node, about)->must_count = false;
+}
+
 void br_truth_preloaded(struct br_run *run)
 {
     for (uint32_t node = 0; run->truth != NULL && node < run->count; node++)

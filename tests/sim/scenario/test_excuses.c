@@ -394,6 +394,13 @@ static void test_a_member_that_has_ended_is_no_holder_for_a_sync(void **state)
                        "at 20s restart n1..n3 without state\nfor 25s\n");
 }
 
+static void test_a_force_leave_counts_for_a_member_that_is_only_remembered(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 2\nlike agent\nat 10s partition n0\nat 20s restart n1\nat 25s force-leave n0 by n1\n"
+                       "for 5m\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -437,6 +444,7 @@ int main(void)
         cmocka_unit_test(test_a_value_without_a_life_may_end_in_the_first_comparison),
         cmocka_unit_test(test_a_pause_continues_the_silence_of_a_cut),
         cmocka_unit_test(test_a_member_that_has_ended_is_no_holder_for_a_sync),
+        cmocka_unit_test(test_a_force_leave_counts_for_a_member_that_is_only_remembered),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
