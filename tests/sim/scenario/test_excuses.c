@@ -401,6 +401,12 @@ static void test_a_force_leave_counts_for_a_member_that_is_only_remembered(void 
                        "for 5m\n");
 }
 
+static void test_a_shared_grace_takes_time_to_arrive(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 4\nlike agent\nat 10s pause n3 for 8s\nat 11s kill n2\nat 18s restart n0\nfor 25s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -445,6 +451,7 @@ int main(void)
         cmocka_unit_test(test_a_pause_continues_the_silence_of_a_cut),
         cmocka_unit_test(test_a_member_that_has_ended_is_no_holder_for_a_sync),
         cmocka_unit_test(test_a_force_leave_counts_for_a_member_that_is_only_remembered),
+        cmocka_unit_test(test_a_shared_grace_takes_time_to_arrive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

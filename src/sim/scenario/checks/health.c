@@ -54,14 +54,15 @@ static bruit_time grace_of(const struct br_run *run, uint32_t observer, uint32_t
     return br_num_suspicion_timeout(run->limits.suspicion_mult, run->count, run->limits.probe_interval);
 }
 
-/* A node that has not seen the end itself may share the grace of the last one that has. */
+/* A node that has not seen the end may share the grace of the last one that has, prolonged by the time on its way. */
 static bruit_time end_known_since(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     bruit_time since = br_time_max(pair->lists_since, run->truth->nodes[observer].sound_since);
+    bruit_time travel = br_truth_round_trip_max(run);
     for (uint32_t other = 0; other < run->count && !pair->is_witness && !br_run_is_tied(run, subject); other++)
-        if (!br_truth_pair(run, other, subject)->lists)
-            since = br_time_max(since, br_truth_pair(run, other, subject)->lists_since);
+        if (other != observer && !br_truth_pair(run, other, subject)->lists)
+            since = br_time_max(since, br_time_add(br_truth_pair(run, other, subject)->lists_since, travel));
     return since;
 }
 
