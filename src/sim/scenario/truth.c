@@ -221,6 +221,7 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
 {
     struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     update_witness(run, observer, subject);
+    pair->may_miss_restart &= !pair->is_witness;
     count_listed(run, observer, subject);
     if (is_written_off(run, observer, subject))
         pair->may_count = false;
@@ -467,7 +468,8 @@ void br_truth_started(struct br_run *run, uint32_t node)
     bool remembers = bruit_sim_disk_count(run->sim, node) > 0;
     bool can_return = br_addr_equal(&addr, &truth->addr) && (remembers || run->nodes[node].join != BR_JOIN_ALONE);
     truth->is_quiet_restart = br_truth_is_in_quiet_restart(run, node) && can_return;
-    if (!truth->is_quiet_restart && bruit_sim_starts(run->sim, node) > 1)
+    bool has_new_life = !truth->is_quiet_restart && bruit_sim_starts(run->sim, node) > 1;
+    if (has_new_life)
         br_truth_expose(run, node);
     truth->addr = addr;
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
@@ -487,6 +489,7 @@ void br_truth_started(struct br_run *run, uint32_t node)
     for (uint32_t i = 0; i < run->count; i++) {
         struct br_truth_pair *of_it = br_truth_pair(run, i, node), *own = br_truth_pair(run, node, i);
         of_it->is_witness = own->is_witness = own->lists = own->lists_old_address = false;
+        of_it->may_miss_restart |= has_new_life;
         if (of_it->lists)
             read_belief(run, i, node);
         own->lists_since = br_run_now(run);

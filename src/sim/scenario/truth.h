@@ -76,6 +76,7 @@ struct br_truth_pair {
     bool must_count;          /* nothing has happened that would let the observer write the subject off */
     bool may_count;           /* nothing has happened that would force it to */
     bool is_erased;           /* the observer has erased the subject from its list of members */
+    bool may_miss_restart;    /* the subject has a new life, and the observer has not been a witness of it yet */
     bool was_linked;          /* a watch link between them stood when the subject's last process ended */
     /* The observer knows the subject's last process well. If that has ended, they were in touch meanwhile. */
     bool is_witness;

@@ -407,6 +407,13 @@ static void test_a_shared_grace_takes_time_to_arrive(void **state)
     expect_finding("", "nodes 4\nlike agent\nat 10s pause n3 for 8s\nat 11s kill n2\nat 18s restart n0\nfor 25s\n");
 }
 
+static void test_a_restart_is_a_failure_however_late_it_is_heard_of(void **state)
+{
+    (void)state;
+    expect_finding("", "seed 9\nnodes 5\nlike agent\npush_pull_interval 0s\nat 10s suspend n1 for 90s\n"
+                       "at 20s restart n4\nat 20s replace n3\nfor 200s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -452,6 +459,7 @@ int main(void)
         cmocka_unit_test(test_a_member_that_has_ended_is_no_holder_for_a_sync),
         cmocka_unit_test(test_a_force_leave_counts_for_a_member_that_is_only_remembered),
         cmocka_unit_test(test_a_shared_grace_takes_time_to_arrive),
+        cmocka_unit_test(test_a_restart_is_a_failure_however_late_it_is_heard_of),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

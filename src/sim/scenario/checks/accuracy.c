@@ -50,11 +50,19 @@ static bool is_owed(const struct br_run *run, uint32_t observer, uint32_t subjec
            (br_truth_runs(run, subject) || could_hear_of_end(run, observer, subject));
 }
 
+/* "Every other restart is a failure and a join", however late the observer hears of it. causes.c judges the cause. */
+static bool is_news_of_restart(const struct br_run *run, uint32_t observer, const struct br_told_change *told)
+{
+    return run->truth != NULL && br_truth_pair(run, observer, told->about)->may_miss_restart &&
+           (told->member.state <= BRUIT_SUSPECT || told->member.cause == BRUIT_CAUSE_RESTARTED);
+}
+
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
     (void)state;
     if (!(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY ||
-        !(run->truth != NULL ? is_owed : is_owed_without_truth)(run, node, told->about))
+        !(run->truth != NULL ? is_owed : is_owed_without_truth)(run, node, told->about) ||
+        is_news_of_restart(run, node, told))
         return;
     bool has_announced = run->nodes[told->about].has_announced ||
                          (run->truth != NULL && run->truth->nodes[told->about].is_quiet_restart);
