@@ -107,7 +107,7 @@ static void test_a_witness_speaks_from_its_view_of_members_that_it_does_not_exam
     begin(5);
     announce(subject, 2, BR_TRAIT_LINKS);
     ask(false);
-    EXPECT_REPORT(BR_FOUND_HELD);
+    EXPECT_REPORT(BR_FOUND_NOTHING_YET);
     peer_dead(peer, subject->name, 2, "somebody");
     ask(false);
     EXPECT_REPORT(BR_FOUND_SILENT);

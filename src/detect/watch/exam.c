@@ -352,15 +352,15 @@ static void add_asker(struct br_exam *exam, struct br_asker asker)
 }
 
 /*
- * We leave a live member that takes no part to SWIM. One that we have failed is silent to us, whatever the cause: the
- * asker may have missed the verdict, or have come over from the other side of a cut, and have no other witnesses.
+ * Of a live member that takes no part we know nothing, and must not end the asker's examination: a sync with a member
+ * that drops traits may only have kept from us that it watches. One that we have failed is silent to us, whatever the
+ * cause: the asker may have missed the verdict, or have come over from the other side of a cut, and have no other
+ * witnesses.
  */
 static void report_from_view(struct br_watch *w, struct br_asker asker, uint32_t subject)
 {
     const struct br_view *view = &w->core->view;
-    if (br_view_is_live(view, subject))
-        send_report(w, asker, subject, BR_FOUND_HELD, 0);
-    else if (view->state[subject] == BRUIT_DEAD)
+    if (view->state[subject] == BRUIT_DEAD)
         send_report(w, asker, subject, BR_FOUND_SILENT,
                     br_time_max(w->window, br_time_since(view->since[subject], w->core->now)));
     else

@@ -414,6 +414,13 @@ static void test_a_restart_is_a_failure_however_late_it_is_heard_of(void **state
                        "at 20s restart n4\nat 20s replace n3\nfor 200s\n");
 }
 
+static void test_a_witness_that_has_synced_with_an_old_member_vetoes_no_crash(void **state)
+{
+    (void)state;
+    expect_finding("", "seed 1\nnodes 4\nlike agent\nnode n1 like 0.2\nat 45s restart n2 alone\nat 45s kill n3\n"
+                       "for 50s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -460,6 +467,7 @@ int main(void)
         cmocka_unit_test(test_a_force_leave_counts_for_a_member_that_is_only_remembered),
         cmocka_unit_test(test_a_shared_grace_takes_time_to_arrive),
         cmocka_unit_test(test_a_restart_is_a_failure_however_late_it_is_heard_of),
+        cmocka_unit_test(test_a_witness_that_has_synced_with_an_old_member_vetoes_no_crash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
