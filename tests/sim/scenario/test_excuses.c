@@ -421,6 +421,12 @@ static void test_a_witness_that_has_synced_with_an_old_member_vetoes_no_crash(vo
                        "for 50s\n");
 }
 
+static void test_a_grace_may_be_shared_by_a_member_whose_clock_stood(void **state)
+{
+    (void)state;
+    expect_finding("", "like agent\nat 0s clock n3 back 6s\nat 1s kill n2\nat 6s restart n0\nfor 15s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -468,6 +474,7 @@ int main(void)
         cmocka_unit_test(test_a_shared_grace_takes_time_to_arrive),
         cmocka_unit_test(test_a_restart_is_a_failure_however_late_it_is_heard_of),
         cmocka_unit_test(test_a_witness_that_has_synced_with_an_old_member_vetoes_no_crash),
+        cmocka_unit_test(test_a_grace_may_be_shared_by_a_member_whose_clock_stood),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

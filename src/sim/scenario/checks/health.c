@@ -54,6 +54,14 @@ static bruit_time grace_of(const struct br_run *run, uint32_t observer, uint32_t
     return br_num_suspicion_timeout(run->limits.suspicion_mult, run->count, run->limits.probe_interval);
 }
 
+/* The timers of a node that is slow, or whose clock stands, run late. One that is paused tells nobody of its grace. */
+static bruit_time grace_shared_since(const struct br_run *run, uint32_t node, uint32_t subject)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    bool can_share = br_truth_runs(run, node) && truth->paused_since == BRUIT_NEVER;
+    return br_time_max(br_truth_pair(run, node, subject)->lists_since, can_share ? truth->sound_since : 0);
+}
+
 /* A node that has not seen the end may share the grace of the last one that has, prolonged by the time on its way. */
 static bruit_time end_known_since(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
@@ -61,8 +69,8 @@ static bruit_time end_known_since(const struct br_run *run, uint32_t observer, u
     bruit_time since = br_time_max(pair->lists_since, run->truth->nodes[observer].sound_since);
     bruit_time travel = br_truth_round_trip_max(run);
     for (uint32_t other = 0; other < run->count && !pair->is_witness && !br_run_is_tied(run, subject); other++)
-        if (other != observer && !br_truth_pair(run, other, subject)->lists)
-            since = br_time_max(since, br_time_add(br_truth_pair(run, other, subject)->lists_since, travel));
+        if (other != observer && other != subject && !br_truth_pair(run, other, subject)->lists)
+            since = br_time_max(since, br_time_add(grace_shared_since(run, other, subject), travel));
     return since;
 }
 
