@@ -74,6 +74,7 @@ static void force_leave(struct br_run *run, uint32_t node, uint32_t subject, boo
         br_recorder_forget(run->recorder, node, name, prunes, now);
     run->changed = br_run_now(run);
     run->nodes[subject].forced_out = run->changed + (run->changed == 0); /* 0 would mean never */
+    run->nodes[node].forced_other = run->nodes[subject].forced_out;
     if (bruit_sim_engine(run->sim, subject) != NULL)
         br_run_shock(run, subject); /* It has to refute. */
     if (bruit_force_leave(bruit_sim_engine(run->sim, node), name, prunes, &request, now) == 0)

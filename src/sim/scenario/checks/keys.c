@@ -414,6 +414,7 @@ static void look(struct br_run *run, void *state)
         br_judge_handover(run, value);
         br_judge_completeness(run, value);
     }
+    ledger->looked_at = br_run_now(run);
 }
 
 const struct br_check br_check_keys = {

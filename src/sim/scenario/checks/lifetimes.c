@@ -124,6 +124,23 @@ static bool is_given_up(const struct br_run *run, const struct ledger *ledger, u
     return false;
 }
 
+/*
+ * A force-leave deletes hidden values "at once", also if the owner was back a moment ago. The copies are still those of
+ * the last look, so a value that showed until the force-leave has no excuse.
+ */
+static bool is_forced_out_while_hidden(const struct br_run *run, const struct ledger *ledger, const struct value *value)
+{
+    bruit_time since = br_time_max(ledger->looked_at, 1);
+    for (uint32_t i = 0; i < run->count && run->nodes[value->owner].forced_out >= since; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, i, value->owner);
+        bool hides = value->copies[i].may_hide && value->copies[i].shown_since == BRUIT_NEVER;
+        if (run->nodes[i].forced_other >= since && hides && (!pair->lists || pair->lists_since >= since) &&
+            run->truth->nodes[i].standing != BR_STANDING_MINORITY)
+            return true;
+    }
+    return false;
+}
+
 static bruit_time met_since(const struct br_run *run, uint32_t a, uint32_t b)
 {
     return br_time_max(br_truth_known_since(run, a, b), br_truth_known_since(run, b, a));
@@ -289,7 +306,8 @@ bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, co
 {
     switch (lifetime_of(value)) {
     case BRUIT_KV_PERMANENT: return false;
-    case BRUIT_KV_OWNED: return is_given_up(run, ledger, value->owner);
+    case BRUIT_KV_OWNED:
+        return is_given_up(run, ledger, value->owner) || is_forced_out_while_hidden(run, ledger, value);
     case BRUIT_KV_EXPIRES: break;
     }
     /* "Each member measures these times on its own monotonic clock." */

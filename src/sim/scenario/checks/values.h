@@ -61,6 +61,7 @@ struct ledger {
     bool has_rejections;
     bool holds_up; /* since the clocks were read, a fault may have held up a message */
     bruit_time clocks[BR_TRUTH_NODES_MAX], clocks_read_at; /* 0: not read yet */
+    bruit_time looked_at;                      /* the last look that is over */
     bruit_time lag[BR_TRUTH_NODES_MAX];        /* what its monotonic clock has lost in all */
     bruit_time grace_lead[BR_TRUTH_NODES_MAX]; /* by owner: what clocks have gained since it was last well */
     bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its disk has an announced restart */
