@@ -202,7 +202,7 @@ static void inherit_count(const struct br_run *run, uint32_t heir, uint32_t subj
 }
 
 /* A member has ended for all who have heard of its force-leave, until they hear its refutation. */
-static bool is_forced_out(const struct br_run *run, uint32_t observer, uint32_t subject)
+bool br_truth_is_forced_out(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     struct bruit_status_member member;
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
@@ -231,7 +231,7 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
     } else if (br_truth_known_since(run, observer, subject) != BRUIT_NEVER) {
         pair->must_count = true;
         pair->lost_at = br_run_now(run);
-    } else if (is_forced_out(run, observer, subject)) {
+    } else if (br_truth_is_forced_out(run, observer, subject)) {
         pair->must_count = false;
     }
 }
@@ -248,7 +248,7 @@ static void update_wholeness(const struct br_run *run, uint32_t node)
         if (i == node)
             continue;
         if (is_met && br_run_is_member(run, i) && br_truth_is_awake(run, i) && pair->path == BRUIT_SIM_PATH_CLEAR)
-            in += (pair->lists || pair->may_count) && !is_forced_out(run, node, i);
+            in += (pair->lists || pair->may_count) && !br_truth_is_forced_out(run, node, i);
         else
             out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
     }
@@ -266,7 +266,7 @@ static void update_standing(const struct br_run *run, uint32_t node)
         if (i == node)
             continue;
         if (br_run_is_member(run, i) && br_truth_known_since(run, node, i) != BRUIT_NEVER)
-            surely_in += !is_forced_out(run, node, i);
+            surely_in += !br_truth_is_forced_out(run, node, i);
         else
             maybe_out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
         bool hangs = pair->must_count && run->truth->nodes[i].paused_since != BRUIT_NEVER;
@@ -372,7 +372,7 @@ void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t
 void br_truth_recount(struct br_run *run, uint32_t node)
 {
     for (uint32_t i = 0; run->truth != NULL && i < run->count; i++)
-        if (is_forced_out(run, node, i)) {
+        if (br_truth_is_forced_out(run, node, i)) {
             update_standing(run, node);
             return;
         }

@@ -125,6 +125,7 @@ void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t
 /* ------------------------------------------------------------------ for the files that keep the truth */
 
 /* truth.c */
+bool br_truth_is_forced_out(const struct br_run *run, uint32_t observer, uint32_t subject);
 bool br_truth_is_machine_in_reach(const struct br_run *run, uint32_t observer, uint32_t subject);
 
 /* checks/silence.c. Follow the silences when the machines and paths are up to date. */

@@ -427,6 +427,13 @@ static void test_a_grace_may_be_shared_by_a_member_whose_clock_stood(void **stat
     expect_finding("", "like agent\nat 0s clock n3 back 6s\nat 1s kill n2\nat 6s restart n0\nfor 15s\n");
 }
 
+static void test_a_prune_comes_late_at_a_member_whose_clock_stood(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nat 0s clock n1 back 38s\nat 2s suspend n0 for 3s\n"
+                       "at 2s forget n0 by n1\nat 3s partition n2 for 1s\nat 5s restart n2\nfor 60s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -475,6 +482,7 @@ int main(void)
         cmocka_unit_test(test_a_restart_is_a_failure_however_late_it_is_heard_of),
         cmocka_unit_test(test_a_witness_that_has_synced_with_an_old_member_vetoes_no_crash),
         cmocka_unit_test(test_a_grace_may_be_shared_by_a_member_whose_clock_stood),
+        cmocka_unit_test(test_a_prune_comes_late_at_a_member_whose_clock_stood),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

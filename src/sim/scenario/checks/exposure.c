@@ -20,13 +20,14 @@ bool br_truth_do_refutations_arrive(const struct br_run *run)
 }
 
 /*
- * "A member that is itself too slow may miss the refutation." That excuses the verdicts that it holds, and no others:
- * its mere suspicions are refuted.
+ * "A member that is itself too slow may miss the refutation." That excuses the verdicts and force-leaves that it
+ * holds, and no others: its mere suspicions are refuted.
  */
 bool br_truth_has_missed_refutation(const struct br_run *run, uint32_t accuser, uint32_t subject)
 {
     return br_run_now(run) < run->truth->nodes[accuser].slow_until && !run->nodes[accuser].is_silenced &&
-           (!br_truth_pair(run, accuser, subject)->lists || !br_truth_do_refutations_arrive(run));
+           (!br_truth_pair(run, accuser, subject)->lists || br_truth_is_forced_out(run, accuser, subject) ||
+            !br_truth_do_refutations_arrive(run));
 }
 
 /*
