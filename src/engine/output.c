@@ -214,12 +214,20 @@ static bool needs_addressee(const struct br_packet_builder *builder, const struc
            send->kind == BR_SEND_INDIRECT || send->kind == BR_SEND_REFUTATION;
 }
 
+/* Empty if we do not know. A relay pings for others, so it may list the target elsewhere, or not at all. */
+static struct bruit_bytes recipient_name(const struct bruit_engine *engine, const struct br_send *send)
+{
+    if (send->slot != 0)
+        return br_core_name(&engine->core, send->slot);
+    return send->kind == BR_SEND_RELAYED ? br_answer_relayed_name(&engine->answer, send->seq) : br_bytes(NULL, 0);
+}
+
 static size_t finish_packet(struct bruit_engine *engine, struct br_packet_builder *builder,
                             const struct br_send *send, struct bruit_datagram *out)
 {
     size_t size;
-    if (send->slot != 0 && needs_addressee(builder, send))
-        br_packet_address(builder, br_core_name(&engine->core, send->slot));
+    if (needs_addressee(builder, send))
+        br_packet_address(builder, recipient_name(engine, send));
     if (builder->count == 0 || br_packet_finish(builder, &size) != 0)
         return 0;
     if (engine->wire.wrapping != 0 && br_tls_wrap(engine->tls, send, builder->buffer, &size) != 0)

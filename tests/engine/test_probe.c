@@ -127,6 +127,24 @@ static struct br_ping relayed_ping(struct scene *s, const char *node, uint8_t nu
     return ping;
 }
 
+/* We do not know x. Its address has gone to n1, of another cluster, which must not learn of ours from the ping. */
+static void test_a_relay_tells_no_news_to_the_next_holder_of_an_address(void **state)
+{
+    struct scene s = scene_with(104, quiet);
+    (void)state;
+    uint32_t stranger = world_add(s.w);
+    assert_int_equal(world_start(s.w, stranger), 0);
+    struct bruit_addr target = s.w->nodes[stranger].addr;
+    peer_alive(s.p, 2);
+    struct br_indirect_ping request = {.target = br_bytes(target.ip, 4), .port = target.port, .node = bruit_text("x")};
+    peer_add_indirect(s.p, &request);
+    say(&s);
+    world_run(s.w, 100 * MS);
+    assert_int_equal(world_stats(s.w, stranger).drops[BRUIT_DROP_NOT_FOR_US], 1);
+    assert_int_equal(bruit_member_count(s.w->nodes[stranger].engine), 1);
+    end(&s);
+}
+
 /* conformance: memberlist 51 */
 /* We ping for somebody: with a number and a source of our own; the target's ack is passed on with the number of the
  * request and no payload, and then there is no nack. */
@@ -555,6 +573,7 @@ int main(void)
         cmocka_unit_test(test_only_pings_for_us_are_answered),
         cmocka_unit_test(test_strict_acks_go_to_known_members),
         cmocka_unit_test(test_relays_a_ping_and_its_ack),
+        cmocka_unit_test(test_a_relay_tells_no_news_to_the_next_holder_of_an_address),
         cmocka_unit_test(test_nacks_after_the_probe_timeout),
         cmocka_unit_test(test_strict_relays_know_their_targets),
         cmocka_unit_test(test_order_of_a_failing_probe),
