@@ -3,7 +3,7 @@
  *
  * A sync brings only the live members, and a disk does not say how the others have fared since. So a member that starts
  * would deny the services of one that restarts, while all others keep them in rotation. Each sync therefore carries
- * the absences in the phase GRACE. The receiver takes those of which it has seen nothing itself.
+ * the absences in the phase GRACE. A newcomer takes those of which it has seen nothing itself.
  */
 #include "codec/serf.h"
 #include "module/remembered.h"
@@ -53,10 +53,13 @@ int br_service_export_graces(void *self, struct bruit_document *document, const 
 
 void br_service_merge_graces(void *self, const struct bruit_document *document, bool join, bool active)
 {
+    struct br_services *services = self;
     struct bruit_bytes key, value, grace;
     struct br_remembered member;
     struct br_reader r;
     (void)join, (void)active;
+    if (bruit_member_alive_count(bruit_host_engine(services->host)) > 1)
+        services->met_at = br_time_min(services->met_at, bruit_host_now(services->host));
     br_reader_init(&r, bruit_document_find(document, "Grace"));
     if (br_reader_left(&r) == 0)
         return;
@@ -67,6 +70,6 @@ void br_service_merge_graces(void *self, const struct bruit_document *document, 
         uint32_t life = br_read_u32(&r);
         uint64_t horizon = br_read_u64(&r);
         if (!r.failed && br_remembered_read(&member, key, value, BR_REMEMBERED_NO_WALL) && member.has_failed)
-            br_service_adopt_grace(self, &member, left, life, horizon);
+            br_service_adopt_grace(services, &member, left, life, horizon);
     }
 }

@@ -191,7 +191,7 @@ static int init_services(void *self, struct bruit_host *host)
     if (services->kv == NULL || bruit_engine_module(bruit_host_engine(host), &bruit_status_module) == NULL)
         return BRUIT_ENOENT;
     services->repair_at = services->sweep_at = services->review_at = services->cut_since = BRUIT_NEVER;
-    services->stale_since = BRUIT_NEVER;
+    services->stale_since = services->met_at = BRUIT_NEVER;
     services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     br_kv_reserved_listen(services->kv, on_service_record, services);
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),

@@ -5,7 +5,7 @@
  *
  *     from        to          when
  *     (none)      GRACE       it has crashed or announced a restart, so its host runs: the services keep their state
- *     (none)      GRACE       a sync says so of a member whose failure we have not seen (grace.c); also from UNKNOWN
+ *     (none)      GRACE       an early sync says so, and we have not seen the failure (grace.c); also from UNKNOWN
  *     (none)      DOWN        any other failure, or a leave
  *     (none)      DOWN        it joins a synced store that has its records, and so returns at once; also from UNKNOWN
  *     (none)      UNKNOWN     a sweep finds records of a member whose end we have not seen
@@ -222,7 +222,10 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     anticipate_cut(services, member->name);
 }
 
-/* Our own grace holds too. The age alone would not do: no failure is dated before the start of the sender's clock. */
+/*
+ * Our own grace holds too. The age alone would not do: no failure is dated before the start of the sender's clock.
+ * All that we have missed is over one grace after our first sync. Later ones are those of a member that has slept.
+ */
 void br_service_adopt_grace(struct br_services *services, const struct br_remembered *member, bruit_time left,
                             uint32_t life, uint64_t horizon)
 {
@@ -230,7 +233,8 @@ void br_service_adopt_grace(struct br_services *services, const struct br_rememb
     struct br_absence *absence = find_absence(services, member->name, &index);
     BR_ASSERT(member->has_failed);
     left = br_time_min(left, br_time_since(member->age, grace_of(services)));
-    if (left == 0 || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
+    bool is_newcomer = br_time_since(services->met_at, bruit_host_now(services->host)) <= grace_of(services);
+    if (left == 0 || !is_newcomer || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
         !br_remembered_adopt(bruit_host_engine(services->host), member))
         return;
     if (absence == NULL && (absence = add_absence(services, member->name, index)) == NULL)

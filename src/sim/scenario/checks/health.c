@@ -62,15 +62,30 @@ static bruit_time grace_shared_since(const struct br_run *run, uint32_t node, ui
     return br_time_max(br_truth_pair(run, node, subject)->lists_since, can_share ? truth->sound_since : 0);
 }
 
-/* A node that has not seen the end may share the grace of the last one that has, prolonged by the time on its way. */
+/* Since when the observer has known another member without a break, or BRUIT_NEVER. */
+static bruit_time in_company_since(const struct br_run *run, uint32_t observer)
+{
+    bruit_time since = BRUIT_NEVER;
+    for (uint32_t other = 0; other < run->count; other++)
+        if (other != observer)
+            since = br_time_min(since, br_truth_known_since(run, observer, other));
+    return since;
+}
+
+/* A newcomer that has not seen the end may share the grace of the last one that has, and its time on the way. */
 static bruit_time end_known_since(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     bruit_time since = br_time_max(pair->lists_since, run->truth->nodes[observer].sound_since);
     bruit_time travel = br_truth_round_trip_max(run);
-    for (uint32_t other = 0; other < run->count && !pair->is_witness && !br_run_is_tied(run, subject); other++)
-        if (other != observer && other != subject && !br_truth_pair(run, other, subject)->lists)
+    if (pair->is_witness || br_run_is_tied(run, subject))
+        return since;
+    bruit_time new_until = br_time_add(in_company_since(run, observer), grace_of(run, observer, subject) + 2 * travel);
+    for (uint32_t other = 0; other < run->count; other++) {
+        const struct br_truth_pair *theirs = br_truth_pair(run, other, subject);
+        if (other != observer && other != subject && !theirs->lists && theirs->lists_since <= new_until)
             since = br_time_max(since, br_time_add(grace_shared_since(run, other, subject), travel));
+    }
     return since;
 }
 
