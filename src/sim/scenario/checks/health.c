@@ -158,6 +158,14 @@ static bool has_all_it_needs(const struct br_run *run, uint32_t observer, uint32
            root_of(run, observer) == root_of(run, subject);
 }
 
+/* The default grace grows with the members that a node knows, and a newcomer knows none that have failed before. */
+static bool is_own_grace_over(const struct br_run *run, uint32_t observer, const struct br_truth_pair *keeper)
+{
+    uint32_t count = (uint32_t)bruit_member_count(bruit_sim_engine(run->sim, observer));
+    bruit_time grace = br_num_suspicion_timeout(run->limits.suspicion_mult, count, run->limits.probe_interval);
+    return !keeper->lists && br_truth_has_lasted(run, keeper->lists_since, grace);
+}
+
 /* Whether the observer has started during the subject's restart, among nodes that all let its service pass. */
 static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
@@ -174,7 +182,8 @@ static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, u
             continue;
         if (!br_offers_are_read_by(run, other) || run->nodes[other].is_odd ||
             br_truth_known_since(run, observer, other) == BRUIT_NEVER || !br_offer_passes(run, other, subject) ||
-            br_truth_touch_since(run, observer, other) > run->nodes[observer].started + BRUIT_SECOND)
+            br_truth_touch_since(run, observer, other) > run->nodes[observer].started + BRUIT_SECOND ||
+            is_own_grace_over(run, observer, br_truth_pair(run, other, subject)))
             return false;
         keepers++;
     }
