@@ -207,6 +207,10 @@ static bool fits_detour(const void *context, uint32_t slot)
     return br_watch_takes_part(context, slot);
 }
 
+/*
+ * The ping has the number of our own slot, so that its ack proves nothing. On its way back it could be overtaken by the
+ * end of the successor's link, and would end the examination that has this evidence of a crash.
+ */
 static void ask_for_detour(struct br_watch *w, const struct br_verdict_target *successor)
 {
     uint32_t relays[DETOUR_RELAYS];
@@ -219,7 +223,7 @@ static void ask_for_detour(struct br_watch *w, const struct br_verdict_target *s
             br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT,
                                               .slot = relays[i],
                                               .about = successor->slot,
-                                              .seq = w->seq + successor->slot});
+                                              .seq = w->seq + w->core->self});
 }
 
 bruit_time br_verdicts_tick(struct br_watch *w)
