@@ -261,6 +261,7 @@ int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer
     int status = merge_entries(engine, peer, purpose == BR_STREAM_SYNC, body, &state);
     engine->suspicion.members_min = 0;
     engine->is_catching_up = false;
+    engine->join.has_answer |= status == 0 && purpose == BR_STREAM_SYNC && header->sums.size == 0;
     if (header->join)
         br_path_joined(&engine->path);
     if (status == 0 && header->user_state_size > 0)

@@ -38,7 +38,7 @@ struct br_alloc *br_host_alloc(struct bruit_host *host);
 /* Does a bruit_join() that is under way name the address of this member? */
 bool br_host_is_join_target(const struct bruit_host *host, bruit_node node);
 
-/* Is a join under way, and has none been answered? Gossip may have told of some members, but not of all. */
+/* Is a join under way, and no join or sync answered yet? Gossip may have told of some members, but not of all. */
 bool br_host_awaits_members(const struct bruit_host *host);
 
 /* Do others list our name at another address? They then send their messages for us there. */

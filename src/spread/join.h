@@ -32,7 +32,7 @@ struct br_join {
     struct br_alloc *alloc;
     struct br_join_request requests[BR_JOIN_PLACES];
     uint32_t last; /* the last number that was given out */
-    bool has_answer; /* another member has answered a join, with the members that it knows */
+    bool has_answer; /* another member has answered a join or a sync, with all members that it knows */
 };
 
 void br_join_init(struct br_join *join, struct br_alloc *alloc);
