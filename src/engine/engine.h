@@ -563,5 +563,7 @@ void br_requests_progress(struct bruit_engine *engine);
 /* A target of a join was reached (`error` 0) or not. */
 void br_requests_joined(struct bruit_engine *engine, uint32_t request, uint32_t index, int error,
                         struct bruit_bytes text);
+/* As br_host_awaits_members(). */
+bool br_requests_await_members(const struct bruit_engine *engine);
 
 #endif

@@ -64,6 +64,8 @@ struct br_search {
 /* ---- search/attempts.c ---- */
 
 void br_search_tell(struct bruit_engine *engine, enum br_search_news news);
+/* Is a join or an attempt under way? */
+bool br_search_is_asking(const struct bruit_engine *engine);
 /* A ping has come. A member that has been alone so far may join its sender. */
 void br_attempts_note_caller(struct bruit_engine *engine, const struct br_ping *ping);
 /* The look of an attempt has ended. */

@@ -33,7 +33,7 @@ void br_host_tell_search(struct bruit_host *host, enum br_search_news news)
     br_search_tell(host->engine, news);
 }
 
-static bool is_asking(const struct bruit_engine *engine)
+bool br_search_is_asking(const struct bruit_engine *engine)
 {
     for (size_t i = 0; i < BR_JOIN_PLACES; i++)
         if (engine->join.requests[i].pending > 0)
@@ -43,7 +43,7 @@ static bool is_asking(const struct bruit_engine *engine)
 
 bool br_host_is_asking(const struct bruit_host *host)
 {
-    return is_asking(host->engine);
+    return br_search_is_asking(host->engine);
 }
 
 static int begin_attempt(struct bruit_engine *engine, const struct bruit_join_target *target, uint32_t flags,
@@ -79,7 +79,7 @@ void br_attempts_note_caller(struct bruit_engine *engine, const struct br_ping *
     struct br_search *search = &engine->search;
     struct bruit_join_target caller = {.name = ping->source_node};
     if (engine->seeds.had_company || core->view.count > 1 || core->config.retry_interval == 0 ||
-        engine->leave_stage != BR_LEAVE_NOT || core->now < search->caller_quiet_until || is_asking(engine))
+        engine->leave_stage != BR_LEAVE_NOT || core->now < search->caller_quiet_until || br_search_is_asking(engine))
         return;
     if (caller.name.size == 0 || !br_bytes_equal(ping->node, core->config.name) ||
         br_addr_make(&caller.addr, ping->source_addr, ping->source_port) != 0 || caller.addr.port == 0)
