@@ -87,10 +87,15 @@ const struct br_check br_check_majority = {
     .look = look_at_majority,
 };
 
-/* By node: when the last of its lines had healed, before a cut took its majority; 0: none was ever broken. */
+/* By node. */
+struct past {
+    bruit_time healed_at;   /* the last of its lines, before a cut took its majority; 0: none was ever broken */
+    bruit_time nameless_at; /* when it last waited for its name before such a cut */
+};
+
 static int begin_minority(struct br_run *run, void **state)
 {
-    *state = calloc(run->capacity, sizeof(bruit_time));
+    *state = calloc(run->capacity, sizeof(struct past));
     return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
@@ -100,6 +105,15 @@ static void note_healing(const struct br_run *run, uint32_t node, bruit_time *he
         bruit_time clear_since = i == node ? 0 : br_truth_pair(run, node, i)->clear_since;
         *healed_at = br_time_max(*healed_at, br_time_min(clear_since, br_run_now(run)));
     }
+}
+
+/* Those that list a member at its old address refuse its links. */
+static void note_wait_for_name(const struct br_run *run, uint32_t node, bruit_time *nameless_at)
+{
+    for (uint32_t i = 0; i < run->count && run->truth->nodes[node].parted_since == BRUIT_NEVER; i++)
+        if (i != node && br_truth_known_since(run, node, i) != BRUIT_NEVER &&
+            br_truth_pair(run, i, node)->lists_old_address)
+            *nameless_at = br_run_now(run);
 }
 
 /* "Among more than 32 members if one on its own side is slow, because the others wait for its roll call." */
@@ -123,17 +137,19 @@ static bool accepts_connections(const struct br_run *run, uint32_t node, uint32_
  * "A minority knows within 5 s that it is cut off, or within 6 s if there was another cut in the last 30 s." That is
  * for the default window. Probes have to fail one member after the other, also "if the others stand behind TCP proxies
  * that go on accepting connections, or do not watch, if the network loses packets, or in the first 5 s of a process".
+ * "At a new address, these 5 s begin when the member has its name."
  * "It holds too if the processes of the others hang." If a cut follows the hang, the 5 s begin with the cut.
  */
-static bool must_have_noticed(const struct br_run *run, uint32_t node, bruit_time since, bruit_time healed_at)
+static bool must_have_noticed(const struct br_run *run, uint32_t node, bruit_time since, const struct past *past)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
+    bruit_time linked_from = br_time_max(run->nodes[node].started, past->nameless_at);
     bool is_watched = run->truth->is_lossless && !has_slow_neighbour(run, node) &&
-                      br_time_since(run->nodes[node].started, truth->cut_since) >= BR_TRUTH_STEADY;
+                      br_time_since(linked_from, truth->cut_since) >= BR_TRUTH_STEADY;
     for (uint32_t i = 0; i < run->count; i++)
         if (i == node || br_truth_pair(run, node, i)->must_count)
             is_watched = is_watched && run->truth->nodes[i].watches && !accepts_connections(run, node, i);
-    bool is_repeated = healed_at != 0 && br_time_since(healed_at, truth->parted_since) < SOON_AFTER;
+    bool is_repeated = past->healed_at != 0 && br_time_since(past->healed_at, truth->parted_since) < SOON_AFTER;
     bruit_time window = br_time_max(bruit_sim_engine(run->sim, node)->watch.window, DEFAULT_WINDOW);
     bruit_time soon = 2 * window + (is_repeated ? 2 : 1) * br_time_max(run->limits.probe_interval, BRUIT_SECOND);
     bruit_time late = br_run_detection_max(run) +
@@ -175,7 +191,7 @@ static bruit_time last_removal(const struct br_run *run, uint32_t node)
 static void look_at_minority(struct br_run *run, void *state)
 {
     const struct bruit_config *config = &run->weakest;
-    bruit_time *healed_at = state;
+    struct past *pasts = state;
     if (run->truth == NULL || (config->probe_interval == 0 && config->detector == BRUIT_DETECTOR_SWIM))
         return;
     for (uint32_t node = 0; node < run->count; node++) {
@@ -183,8 +199,9 @@ static void look_at_minority(struct br_run *run, void *state)
         const struct bruit_engine *engine = judged_engine(run, node);
         bruit_time since = br_time_max(br_time_max(truth->standing_since, truth->sound_since), last_return(run, node));
         since = br_time_max(since, last_removal(run, node));
-        note_healing(run, node, &healed_at[node]);
-        if (engine == NULL || !br_truth_is_cut_off(run, node) || !must_have_noticed(run, node, since, healed_at[node]))
+        note_healing(run, node, &pasts[node].healed_at);
+        note_wait_for_name(run, node, &pasts[node].nameless_at);
+        if (engine == NULL || !br_truth_is_cut_off(run, node) || !must_have_noticed(run, node, since, &pasts[node]))
             continue;
         br_run_applies(run, &br_check_minority);
         if (!bruit_is_cut_off(engine))
