@@ -145,6 +145,7 @@ static void test_a_member_that_watches_takes_over_the_suspects_of_a_join_but_not
     (void)state;
     w->config.watch = BRUIT_WATCH_ON;
     begin();
+    announce(2, 0); /* one that knows nobody takes them from any sync */
     sync_with((struct br_pushpull_header){.nodes = 1}, 1, BR_ENTRY_SUSPECT);
     assert_int_equal(slot_of(1), 0);
     sync_with((struct br_pushpull_header){.nodes = 1, .join = true}, 1, BR_ENTRY_SUSPECT);
