@@ -137,7 +137,10 @@ bool br_reach_must_remember(const struct br_status *s, uint32_t entry);
 void br_reach_note_pruned(struct br_status *s, uint32_t entry);
 /* For br_host_set_recall(). */
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out);
-/* At each reap: settles old failures if the detector has no acks, and begins a tally for remembered ones. */
+/*
+ * At each reap, and when the remembered members are listed: settles old failures if the detector has no acks, and
+ * begins a tally for remembered ones.
+ */
 void br_reach_settle(struct br_status *s);
 /* Raises `total_max` to those that count now and `unknown` others. */
 void br_reach_note_total(struct br_status *s, uint32_t unknown);

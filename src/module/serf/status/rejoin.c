@@ -188,6 +188,7 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
             br_stored_note(s, entry);
     }
     br_reach_review(s);
+    br_reach_settle(s);
     announce_listing(s);
 }
 
