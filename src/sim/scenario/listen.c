@@ -83,7 +83,7 @@ static void tell_change(struct br_run *run, uint32_t node, const struct bruit_ev
     if (bruit_member_get(bruit_sim_engine(run->sim, node), event->node, &told.member) != 0)
         return;
     told.about = bruit_sim_named(run->sim, told.member.name);
-    br_truth_told(run, node, told.about);
+    br_truth_told(run, node, told.about, told.changes);
     br_run_judge_told(run, node, &told);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->on_told != NULL)

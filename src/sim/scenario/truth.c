@@ -334,11 +334,13 @@ static void read_belief(const struct br_run *run, uint32_t node, uint32_t about)
     pair->lists_old_address = is_old;
 }
 
-void br_truth_told(struct br_run *run, uint32_t node, uint32_t about)
+void br_truth_told(struct br_run *run, uint32_t node, uint32_t about, uint32_t changes)
 {
     if (run->truth == NULL || about == BRUIT_SIM_NOBODY || about == node)
         return;
     read_belief(run, node, about);
+    if (changes & BRUIT_CHANGE_JOINED && !br_truth_pair(run, node, about)->lists) /* it has come and gone at once */
+        br_truth_pair(run, node, about)->lists_since = br_run_now(run);
     count_listed(run, node, about); /* it may have failed again by the next update */
     if (br_truth_has_missed_refutation(run, node, about)) {
         run->truth->nodes[about].accused_at = br_run_now(run);

@@ -119,7 +119,7 @@ void br_truth_stopped(struct br_run *run, uint32_t node, const struct bruit_engi
 void br_truth_revoked(struct br_run *run);
 void br_truth_recount(struct br_run *run, uint32_t node); /* it says that a cut has begun or ended */
 void br_truth_forced_out(struct br_run *run, uint32_t node, uint32_t about); /* by a request to `node` */
-void br_truth_told(struct br_run *run, uint32_t node, uint32_t about);
+void br_truth_told(struct br_run *run, uint32_t node, uint32_t about, uint32_t changes);
 void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t change);
 
 /* ------------------------------------------------------------------ for the files that keep the truth */
