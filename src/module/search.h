@@ -47,6 +47,8 @@ struct br_obstacle {
     bool is_certain;        /* else it may end by itself, as a lookup that is under way */
 };
 struct br_obstacle br_search_obstacle(const struct bruit_engine *engine);
+/* How many addresses refuse us at present, as far as there is room to remember them. */
+uint32_t br_search_refusal_count(const struct bruit_engine *engine);
 struct br_obstacle br_host_obstacle(const struct bruit_host *host);
 /*
  * The same, but a refusal does not end just because its seed is not asked any more: `until` is then BRUIT_NEVER. Nor

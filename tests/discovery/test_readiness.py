@@ -146,6 +146,24 @@ def test_an_agent_with_a_disk_stays_unready_while_its_seed_refuses_it(lab: Any) 
     same((node.read("kv/?keys"), seed.get("bruit/ready").status), (["color"], 200))
 
 
+@discovery(long=True)
+def test_two_agents_that_left_stay_unready_while_as_many_seeds_refuse_them(lab: Any) -> None:
+    seeds = [Node(lab, "seed1"), Node(lab, "seed2")]
+    flags = ["-retry-interval=1s", *("-retry-join=" + seed.gossip_address for seed in seeds)]
+    first = Node(lab, "first", flags=["-data-dir=" + folder(lab), *flags])
+    second = Node(lab, "second", flags=["-data-dir=" + folder(lab), "-retry-join=" + first.gossip_address, *flags])
+    lab.agree()
+    for node in first, second:
+        node.put("kv/" + node.name, "here")
+        node.leave("rpc")
+    for node in first, second:
+        node.flags.append("-label=wrong")
+        node.start()
+    until(lambda: second.get("bruit/ready").json["Synced"], 90, "the end of the wait for a sync")
+    until(lambda: len(second.read("agent/members")) == 2, 30, "the two have met")
+    same(second.get("bruit/ready").status, 503)
+
+
 @discovery()
 def test_an_agent_that_is_too_small_from_its_start_stops_a_rollout(lab: Any) -> None:
     large = Node(lab)

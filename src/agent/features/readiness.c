@@ -39,12 +39,16 @@ static bool has_obstacle_for(struct br_agent *agent, bruit_time duration)
     return br_search_obstacle(agent->engine).until > br_agent_now(agent) + duration;
 }
 
-/* Any company is too little: two agents with the same wrong key find each other. */
+/*
+ * Any company is too little: two agents with the same wrong key find each other. After a leave they remember no other
+ * members, but the seeds that refuse them show that there are some.
+ */
 static bool is_in_majority(const struct br_agent *agent)
 {
     struct bruit_reach reach;
     bruit_reach_get(agent->engine, &reach);
-    return reach.reached > 1 && br_is_majority(reach.reached, reach.total);
+    return reach.reached > 1 && br_is_majority(reach.reached, reach.total) &&
+           br_is_majority(reach.reached, reach.reached + br_search_refusal_count(agent->engine));
 }
 
 /*

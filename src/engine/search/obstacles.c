@@ -188,6 +188,15 @@ struct br_obstacle br_search_obstacle(const struct bruit_engine *engine)
     return result;
 }
 
+uint32_t br_search_refusal_count(const struct bruit_engine *engine)
+{
+    const struct br_noted_obstacle *all = engine->search.obstacles;
+    uint32_t count = 0;
+    for (size_t i = 0; all != NULL && i < BR_OBSTACLES_MAX; i++)
+        count += all[i].is_refusal && all[i].until > engine->core.now;
+    return count;
+}
+
 void br_obstacles_fini(struct bruit_engine *engine)
 {
     struct br_noted_obstacle *all = engine->search.obstacles;
