@@ -150,6 +150,14 @@ static bruit_time forgetting_time(const struct br_kv *kv)
     return timeout != 0 ? timeout : BRUIT_SECOND * 24 * 3600;
 }
 
+/* The owner may have been back while we were down, and be gone again. So we count the last eighth ourselves. */
+void br_kv_absent_carry(const struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds)
+{
+    bruit_time most = forgetting_time(kv) - forgetting_time(kv) / 8;
+    owner->carried = owner->noted = owner->phase == OWNER_ENDED ? (uint32_t)br_time_min(seconds, most / BRUIT_SECOND)
+                                                                : seconds;
+}
+
 bool br_kv_absent_may_delete(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
 {
     return !kv->catchup.is_awaited && !br_kv_is_in_minority(kv) &&

@@ -42,6 +42,8 @@ bruit_time br_kv_absent_time(const struct br_kv *kv, const struct br_kv_absent_o
 uint32_t br_kv_absent_seconds(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
 /* Counts on from `seconds`, which the values then carry. */
 void br_kv_absent_count_from(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds);
+/* A new entry goes on from the count that a value has brought, from the disk or from a peer. */
+void br_kv_absent_carry(const struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds);
 /* The leave of a replacement says nothing of the member that it has displaced. */
 bool br_kv_absent_may_delete(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
 void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner);

@@ -164,7 +164,7 @@ static struct br_kv_absent_owner *follow_owner_of(struct br_kv *kv, uint32_t sib
     owner = br_kv_absent_add(kv, name, index,
                              is_alive ? OWNER_RETURNED : absence & BR_KV_HIDDEN ? OWNER_ENDED : OWNER_GRACE);
     if (owner != NULL && !is_alive) {
-        owner->carried = owner->noted = absence & BR_KV_ABSENT_SECONDS;
+        br_kv_absent_carry(kv, owner, absence & BR_KV_ABSENT_SECONDS);
         owner->had_left = (absence & BR_KV_LEFT) != 0;
     }
     if (owner != NULL && kv->sync.equal_at != 0) /* before that, we may have met only its successor */
