@@ -9,7 +9,7 @@
 /* Most clusters are in one data center, whose network is sound until something happens to it. */
 static void draw_site(struct br_draw *d)
 {
-    if (br_rng_below(&d->distance, 10) == 0) { /* such round trips need a longer window than the default */
+    if (d->may_be_far && br_rng_below(&d->distance, 10) == 0) { /* such round trips need a longer window */
         say(d, "profile wan\nlatency %ums\n", 150 + br_rng_below(&d->distance, 251));
         return;
     }

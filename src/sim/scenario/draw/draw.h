@@ -20,6 +20,7 @@
 struct br_draw {
     struct br_rng rng;
     struct br_rng distance; /* a stream of its own, so that near clusters are drawn as without it */
+    bool may_be_far;        /* not among the mixed seeds, half of which must have the agent's defaults */
     char *text; /* borrowed; BR_SWARM_TEXT_MAX bytes */
     size_t size;
     uint32_t nodes;

@@ -13,7 +13,7 @@ static const kind_fn kinds[10] = {
 
 size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX])
 {
-    struct br_draw d = {.text = text};
+    struct br_draw d = {.text = text, .may_be_far = seed >= BR_SWARM_AGENT_SEEDS};
     br_rng_init(&d.rng, seed, "swarm");
     br_rng_init(&d.distance, seed, "distance");
     say(&d, "seed %" PRIu64 "\n", seed);
