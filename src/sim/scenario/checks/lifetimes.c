@@ -398,6 +398,7 @@ const char *br_find_overstay(const struct br_run *run, const struct ledger *ledg
 bool br_must_stay_hidden(const struct br_run *run, const struct value *value, uint32_t node)
 {
     return value->copies[node].has_hidden && br_truth_has_lasted(run, value->owner_replaced, IN_FLIGHT) &&
+           br_truth_pair(run, node, value->owner)->path == BRUIT_SIM_PATH_CLEAR && /* else it cannot know */
            has_store(run, value->owner) && run->truth->nodes[value->owner].watches &&
            br_scenario_release(run->scenario, value->owner) == BR_RELEASE_CURRENT &&
            br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
