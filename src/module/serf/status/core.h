@@ -185,6 +185,8 @@ void br_unrefuted_member_answered(struct br_status *s, bruit_node node);
 
 /* The state of another member has been merged. */
 void br_rejoin_note_sync(struct br_status *s);
+/* As br_remembered_add(), for a record of our own store, which never names ourselves. */
+int br_rejoin_add(struct br_status *s, const struct br_remembered *member);
 /* One of the remembered members, as long as they wait for their listing; false after the last. */
 bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct br_remembered *out);
 bruit_time br_rejoin_deadline(const struct br_status *s);

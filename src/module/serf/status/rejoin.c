@@ -80,12 +80,11 @@ int br_remembered_begin(struct bruit_engine *engine, uint32_t join_flags, bruit_
     return 0;
 }
 
-/* Another name at our address is our own former one. */
-static bool is_former_self(const struct br_status *s, const struct br_remembered *member)
+static bool has_our_address(const struct br_status *s, const struct br_remembered *member)
 {
     struct bruit_member self = br_host_self(s->host);
     struct bruit_addr ours = br_addr_unmapped(&self.addr), theirs = br_addr_unmapped(&member->addr);
-    return br_bytes_equal(member->name, self.name) || br_addr_equal(&ours, &theirs);
+    return br_addr_equal(&ours, &theirs);
 }
 
 static bool reserve_previous(struct br_alloc *alloc, struct br_rejoin *rejoin)
@@ -102,10 +101,16 @@ static bool reserve_previous(struct br_alloc *alloc, struct br_rejoin *rejoin)
     return true;
 }
 
+/* A snapshot lists its own member too, so there another name at our address is our own former one. */
 int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *member)
 {
     struct br_status *s = br_status_of(engine);
     BR_ASSERT(s != NULL);
+    return has_our_address(s, member) ? BRUIT_ECHANGED : br_rejoin_add(s, member);
+}
+
+int br_rejoin_add(struct br_status *s, const struct br_remembered *member)
+{
     BR_ASSERT(member->name.size > 0 && member->name.size <= BRUIT_NAME_MAX);
     struct br_alloc *alloc = br_host_alloc(s->host);
     struct br_rejoin *rejoin = open_rejoin(s);
@@ -114,7 +119,8 @@ int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *m
     if (rejoin->has_begun)
         return BRUIT_EBUSY;
     bool is_too_old = member->age > s->options.reconnect_timeout && !br_fate_counts(member->fate);
-    if (is_former_self(s, member) || is_too_old || rejoin->count / 2 >= bruit_host_config(s->host)->members_max)
+    bool is_self = br_bytes_equal(member->name, br_host_self(s->host).name);
+    if (is_self || is_too_old || rejoin->count / 2 >= bruit_host_config(s->host)->members_max)
         return BRUIT_ECHANGED;
     struct br_buf *name = reserve_previous(alloc, rejoin) ? br_buf_new(alloc, member->name) : NULL;
     if (name == NULL)
@@ -228,6 +234,8 @@ static bool is_worth_an_attempt(const struct br_status *s, const struct br_remem
     enum bruit_status status =
         entry == BR_ROLL_NONE ? BRUIT_STATUS_NONE : (enum bruit_status)s->roll.entries[entry].status;
     if (entry == BR_ROLL_NONE && s->rejoin->listing_at == BRUIT_NEVER) /* it has left, or was removed */
+        return false;
+    if (has_our_address(s, member)) /* it has moved or ended, and still counts */
         return false;
     if (!s->rejoin->has_joined)
         return status != BRUIT_STATUS_LEFT;

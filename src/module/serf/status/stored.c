@@ -74,7 +74,7 @@ int br_remembered_load(struct bruit_engine *engine, struct bruit_bytes key, stru
     struct br_remembered member;
     if (br_status_of(engine) == NULL || !br_remembered_read(&member, key, value, BR_REMEMBERED_NO_WALL))
         return BRUIT_EFORMAT;
-    int status = br_remembered_add(engine, &member);
+    int status = br_rejoin_add(br_status_of(engine), &member);
     return status == BRUIT_ECHANGED ? 0 : status;
 }
 
@@ -180,7 +180,7 @@ int bruit_status_load(struct bruit_engine *engine, struct bruit_bytes key, struc
         return BRUIT_ENOENT;
     if (!br_remembered_read(&member, key, value, wall_ms_of(s)))
         return BRUIT_EFORMAT;
-    int status = br_remembered_add(engine, &member);
+    int status = br_rejoin_add(s, &member);
     if (status != BRUIT_ECHANGED)
         return status;
     br_stored_forget(s, member.name);
