@@ -149,6 +149,13 @@ static void test_a_sync_tells_the_rest_of_each_grace_with_life_and_stamp(void **
     assert_true(br_load_u64(list.bytes[2] + 12) > 0);
 }
 
+/* Only a member whose first sync is at most a grace old takes graces. */
+static void become_newcomer(void)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    services->met_at = w->now;
+}
+
 static void test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours(void **state)
 {
     struct br_remembered older = crashed;
@@ -160,6 +167,9 @@ static void test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours(v
     add_grace(&list, "x", crashed, 2 * S);
     add_grace(&list, "y", older, 60 * S);
     bruit_time told_at = w->now;
+    (void)sync_key(peer, "Grace", &list);
+    assert_false(has_changed("x"));
+    become_newcomer();
     (void)sync_key(peer, "Grace", &list);
     assert_true(has_changed("x"));
     struct strings passed_on = sync_key(peer, "Grace", NULL);
@@ -175,8 +185,10 @@ static void test_a_sync_prolongs_no_grace_and_renews_none(void **state)
     crash_n2();
     bruit_time end = w->now + GRACE;
     run(S);
+    become_newcomer();
     tell_grace("n2", crashed, GRACE);
     expect_end_of_grace("n2", end);
+    become_newcomer();
     tell_grace("n2", crashed, GRACE);
     assert_int_equal(presence("n2"), BRUIT_ABSENT);
 }
@@ -191,6 +203,7 @@ static void test_a_grace_that_is_over_or_damaged_or_about_a_live_member_changes_
     add_grace(&list, "n2", crashed, S);
     add_grace(&list, "z", crashed, S);
     list.sizes[list.count - 1] = 19;
+    become_newcomer();
     (void)sync_key(peer, "Grace", &list);
     run(2 * S);
     assert_true(bruit_status_count(engine) == 3 && count_passing() == 1);
