@@ -29,7 +29,9 @@ void br_kv_ping(struct br_kv *kv, bruit_node to)
 
 uint8_t br_kv_pong_flags(struct br_kv *kv)
 {
-    bool has_ended_values = br_kv_now(kv) < kv->lives.hides_until;
+    /* Alarms renew that time. After a pause, a ping that has waited in the socket comes before them. */
+    bool is_overdue = kv->lives.hides_until != 0 && br_kv_store_next_alarm(&kv->store) <= br_kv_now(kv);
+    bool has_ended_values = br_kv_now(kv) < kv->lives.hides_until || is_overdue;
     return BR_KV_ANSWER | (has_ended_values ? 0 : BR_KV_LAST) | br_kv_catchup_flags(kv) | br_kv_doubt_flags(kv) |
            br_kv_catchup_acceptance(kv);
 }
