@@ -145,6 +145,9 @@ static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_abse
     case OWNER_RETURNED:
     case OWNER_BACK: break;
     }
+    if (left != 0 && bruit_member_succession(bruit_host_engine(kv->host), owner_node(kv, sibling),
+                                             br_kv_named_life(kv, sibling).number) == BRUIT_PROCESS_REPLACED)
+        return BR_KV_HIDDEN; /* a successor takes no goodbye back */
     if (seems_orphaned(kv, sibling))
         return hidden != 0 || br_host_lacks_module(kv->host, owner_node(kv, sibling)) ? BR_KV_HIDDEN : 0;
     return hidden != 0 && stays_hidden(kv, owner, sibling) ? BR_KV_HIDDEN : 0;
