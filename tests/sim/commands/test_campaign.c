@@ -65,10 +65,11 @@ PLANT(int, br_swarm, const struct br_swarm_options *options, struct br_swarm_res
 static void test_a_swarm_fails_for_a_check_that_all_its_kinds_of_seeds_should_use(void **state)
 {
     (void)state;
-    assert_int_equal(RUN(br_tool_swarm, "--from", "100", "--seeds", "100"), BR_OUTCOME_STUCK);
-    assert_int_equal(RUN(br_tool_swarm, "--from", "999999900", "--seeds", "100"), BR_OUTCOME_STUCK);
-    assert_int_equal(RUN(br_tool_swarm, "--from", "999999999", "--seeds", "100"), BR_OUTCOME_GOOD);
-    assert_int_equal(RUN(br_tool_swarm, "--from", "2000M", "--seeds", "100"), BR_OUTCOME_STUCK);
+    assert_int_equal(RUN(br_tool_swarm, "--from", "100", "--seeds", "200"), BR_OUTCOME_STUCK);
+    assert_int_equal(RUN(br_tool_swarm, "--from", "999999800", "--seeds", "200"), BR_OUTCOME_STUCK);
+    assert_int_equal(RUN(br_tool_swarm, "--from", "999999999", "--seeds", "200"), BR_OUTCOME_GOOD);
+    assert_int_equal(RUN(br_tool_swarm, "--from", "2000M", "--seeds", "200"), BR_OUTCOME_STUCK);
+    assert_int_equal(RUN(br_tool_swarm, "--from", "100", "--seeds", "199"), BR_OUTCOME_GOOD);
 }
 
 static void test_a_failure_hides_neither_the_code_nor_the_file_of_another(void **state)
