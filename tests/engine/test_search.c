@@ -301,10 +301,14 @@ static void test_our_former_self_and_old_failures_are_not_remembered(void **stat
     w->config.members_max = 2;
     start_quiet();
     assert_int_equal(br_remembered_begin(engine, 0, w->now), 0);
-    assert_int_equal(remember("n0", 1, false, 0) | remember("x", 0, false, 0), 0);
+    assert_int_equal(remember("n0", 1, false, 0), 0);
+    struct br_remembered of_snapshot = {.name = bruit_text("x"), .addr = w->nodes[0].addr};
+    assert_int_equal(br_remembered_add(engine, &of_snapshot), BRUIT_ECHANGED);
     assert_int_equal(remember("old", 2, true, 86400 * S + MS) | remember("a", 3, true, 86400 * S), 0);
     assert_int_equal(br_remembered_load(engine, bruit_text("m"), bruit_text("")), BRUIT_EFORMAT);
     assert_true(count_remembered() == 1 && !br_remembered_find(engine, bruit_text("a"), &member));
+    assert_int_equal(remember("x", 0, false, 0), 0); /* our own store names only others, whatever their address */
+    assert_int_equal(count_remembered(), 2);
     for (const char *name = "bcdef"; *name != 0; name++)
         assert_int_equal(remember(name, 4, false, 0), 0);
     assert_int_equal(count_remembered(), 4);
