@@ -205,6 +205,8 @@ endif()
 if(TARGET bruit-sim-shared AND NOT BRUIT_SANITIZE AND NOT BRUIT_FUZZ)
     add_executable(test-sim-shared tests/rig/shared_sim.c)
     target_link_libraries(test-sim-shared PRIVATE bruit-sim-shared)
+    # clang-tidy takes the flags of this file for its neighbours, which scripts compile.
+    target_compile_definitions(test-sim-shared PRIVATE _GNU_SOURCE=)
     add_test(NAME sim/shared-library COMMAND test-sim-shared)
     set_tests_properties(sim/shared-library PROPERTIES LABELS unit TIMEOUT 300)
 endif()
