@@ -74,7 +74,7 @@ enum br_unheard br_host_unheard(const struct bruit_host *host, br_seed_test_fn i
  * member. Only its own ack tells. A round pings some of those that have not answered yet.
  */
 void br_host_census_round(struct bruit_host *host);
-/* Pings one other live member, whatever its capabilities. Every ack of the census calls `on_reached` (host.h). */
+/* Pings another live member, with or without capabilities. The engine calls `on_reached` (host.h) for the ack. */
 void br_host_census_ping(struct bruit_host *host, bruit_node node);
 /* Have all of them answered? Cost: a pass over the members. */
 bool br_host_census_is_complete(const struct bruit_host *host);

@@ -307,7 +307,7 @@ static void test_our_former_self_and_old_failures_are_not_remembered(void **stat
     assert_int_equal(remember("old", 2, true, 86400 * S + MS) | remember("a", 3, true, 86400 * S), 0);
     assert_int_equal(br_remembered_load(engine, bruit_text("m"), bruit_text("")), BRUIT_EFORMAT);
     assert_true(count_remembered() == 1 && !br_remembered_find(engine, bruit_text("a"), &member));
-    assert_int_equal(remember("x", 0, false, 0), 0); /* our own store names only others, whatever their address */
+    assert_int_equal(remember("x", 0, false, 0), 0); /* a stored member stays, even at our own address */
     assert_int_equal(count_remembered(), 2);
     for (const char *name = "bcdef"; *name != 0; name++)
         assert_int_equal(remember(name, 4, false, 0), 0);

@@ -311,7 +311,7 @@ struct br_topic {
     /* session.c */
     struct br_topic_peer *peers; /* BR_TOPIC_PEERS_MAX, from the first session on */
     uint8_t peer_end;            /* no slot from here on has been used */
-    bool has_horizon; /* see `horizon` */
+    bool has_horizon; /* a feed has been forgotten, so `horizon` is set */
     bool has_notice;
     bool owes_notice_gap;
     int64_t notice; /* messages of unknown feeds that were born up to this time may be missing */

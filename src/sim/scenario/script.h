@@ -230,7 +230,7 @@ struct br_scenario {
     bool is_like_agent;
     struct br_idle_setting idle_settings[BR_SCENARIO_IDLE_MAX]; /* the first ones */
     uint32_t idle_count;
-    bool is_unwatched; /* no node watches, whatever its own settings say: for a comparison with probes alone */
+    bool is_unwatched; /* overrides the setting `watch` of each node, for a comparison with probes alone */
     struct br_node_setting *node_settings;
     uint32_t node_setting_count;
     char labels[8][64]; /* of node settings */
