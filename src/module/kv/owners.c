@@ -51,7 +51,7 @@ static bool is_value_given_up(const struct br_kv *kv, const struct br_kv_absent_
 {
     bool has_said_goodbye = held_absence(kv, sibling) & BR_KV_LEFT;
     return owner->phase == OWNER_GIVEN_UP ||
-           (owner->phase == OWNER_ENDED && has_said_goodbye && br_kv_absent_may_delete(kv, owner));
+           (owner->phase != OWNER_GRACE && has_said_goodbye && br_kv_absent_may_delete(kv, owner));
 }
 
 bruit_time br_kv_owners_given_up_since(struct br_kv *kv, uint32_t sibling)
@@ -146,8 +146,8 @@ static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_abse
     case OWNER_BACK: break;
     }
     if (left != 0 && bruit_member_succession(bruit_host_engine(kv->host), owner_node(kv, sibling),
-                                             br_kv_named_life(kv, sibling).number) == BRUIT_PROCESS_REPLACED)
-        return BR_KV_HIDDEN; /* a successor takes no goodbye back */
+                                             br_kv_named_life(kv, sibling).number) != BRUIT_PROCESS_SAME)
+        return left | BR_KV_HIDDEN; /* a successor takes no goodbye back */
     if (seems_orphaned(kv, sibling))
         return hidden != 0 || br_host_lacks_module(kv->host, owner_node(kv, sibling)) ? BR_KV_HIDDEN : 0;
     return hidden != 0 && stays_hidden(kv, owner, sibling) ? BR_KV_HIDDEN : 0;
