@@ -382,8 +382,8 @@ void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct b
 /* Sends a member a suspicion of itself. */
 void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes name,
                               const struct bruit_addr *to, uint32_t incarnation);
-/* If the subject of this suspicion has left, tells the sender of the present packet. */
-void br_hearsay_answer_with_goodbye(struct bruit_engine *engine, const struct br_suspect *suspect);
+/* If the subject of this suspicion has left or refuted it, tells the sender of the present packet. */
+void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_suspect *suspect);
 
 /* ---- output.c ---- */
 

@@ -20,6 +20,8 @@
 
 /* Type byte, three keys, an incarnation and two names, rounded up. */
 #define SUSPECT_SIZE_MAX (2 * BRUIT_NAME_MAX + 64)
+/* A goodbye is as long as that. An alive has one name, the meta data, and less than 256 bytes of keys and numbers. */
+#define CORRECTION_SIZE_MAX (SUSPECT_SIZE_MAX + BRUIT_META_MAX + 256)
 
 void br_host_set_recall(struct bruit_host *host, br_recall_fn recall)
 {
@@ -54,21 +56,40 @@ void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes na
     br_engine_send_raw(engine, to, 0, br_writer_bytes(&w));
 }
 
-/* A goodbye has no receipts. But a member that has missed it suspects the leaver before it fails it. */
-void br_hearsay_answer_with_goodbye(struct bruit_engine *engine, const struct br_suspect *suspect)
+/*
+ * Gossip may miss a member, above all behind broken lines, and one that does not watch asks no suspect before its
+ * verdict. After a cut, one packet can hold dozens of old suspicions, so no such answer queues behind another.
+ */
+static bool owes_refutation(const struct bruit_engine *engine, uint32_t slot, uint32_t incarnation)
 {
-    const struct br_view *view = &engine->core.view;
+    const struct br_core *core = &engine->core;
+    return br_watch_is_on(&engine->watch) && slot != core->self && core->view.state[slot] == BRUIT_ALIVE &&
+           core->view.incarnation[slot] > incarnation && !br_process_is_restarting(core, slot) &&
+           br_ring_count(&engine->raw_sends) == 0;
+}
+
+/* Goodbyes and refutations have no receipts. But whoever has missed one gossips a suspicion before its verdict. */
+void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_suspect *suspect)
+{
+    const struct br_core *core = &engine->core;
+    const struct br_view *view = &core->view;
     uint32_t slot = br_view_find_text(view, suspect->node);
-    uint8_t buffer[SUSPECT_SIZE_MAX];
+    uint8_t buffer[CORRECTION_SIZE_MAX];
     struct br_writer w;
     BR_ASSERT(engine->packet_from != NULL);
-    if (slot == 0 || view->state[slot] != BRUIT_LEFT || view->incarnation[slot] != suspect->incarnation)
+    if (slot == 0)
         return;
     br_writer_init(&w, buffer, sizeof buffer);
-    br_dead_encode(&w, &(struct br_dead){.incarnation = suspect->incarnation,
-                                         .node = suspect->node,
-                                         .from = suspect->node,
-                                         .life = br_core_life_in_goodbye(&engine->core, slot)});
+    if (view->state[slot] == BRUIT_LEFT && view->incarnation[slot] == suspect->incarnation)
+        br_dead_encode(&w, &(struct br_dead){.incarnation = suspect->incarnation,
+                                             .node = suspect->node,
+                                             .from = suspect->node,
+                                             .life = br_core_life_in_goodbye(core, slot)});
+    else if (owes_refutation(engine, slot, suspect->incarnation))
+        br_fragment_write_alive(&w, br_core_fragment(core, slot), view->incarnation[slot], view->capabilities[slot],
+                                br_core_life(core, slot));
+    else
+        return;
     BR_ASSERT(!w.failed);
     /* A suspicion does not name its sender. At an address that nobody advertises, only the accuser can be meant. */
     bool is_home = engine->wire.wrapping == 0 || br_engine_member_at(engine, engine->packet_from) != 0;

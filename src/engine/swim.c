@@ -186,7 +186,7 @@ static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)
             return 0;
         br_watch_accused(&engine->watch, engine->packet_from);
     }
-    br_hearsay_answer_with_goodbye(engine, &suspect);
+    br_hearsay_answer_suspicion(engine, &suspect);
     return br_claim_suspect(engine, &suspect);
 }
 

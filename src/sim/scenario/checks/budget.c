@@ -2,7 +2,7 @@
  * Budgets: no datagram is longer than packet_size_max allows, and no engine sends a rumour about a member more often
  * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
  *
- * A member may also answer each suspicion about itself with its alive, and each about a leaver with the goodbye.
+ * A member may also answer each suspicion with the suspect's alive, or with its goodbye.
  * The alive that announces its own restart may go once more to each other member.
  *
  * Packets that a keyring encrypts are measured but not decoded. If the same news returns because the member was
@@ -115,7 +115,7 @@ static int leaf(void *context, enum br_message_type type, struct bruit_bytes bod
     struct br_dead dead;
     struct br_suspect suspect;
     if (type == BR_ALIVE && br_alive_decode(&alive, body) == 0)
-        count(budget, alive.node, alive.incarnation, false, bruit_sim_named(sim, alive.node) == budget->from,
+        count(budget, alive.node, alive.incarnation, false, true,
               alive.vsn.size > BR_VSN_PMAX && alive.vsn.data[BR_VSN_PMAX] == BR_VERSION_RESTARTING);
     else if (type == BR_DEAD && br_dead_decode(&dead, body) == 0)
         count(budget, dead.node, dead.incarnation, true, br_bytes_equal(dead.node, dead.from), false);
