@@ -43,6 +43,8 @@ bool br_host_awaits_members(const struct bruit_host *host);
 
 /* Do others list our name at another address? They then send their messages for us there. */
 bool br_host_is_name_held(const struct bruit_host *host);
+/* Does our host lack the address that we advertise? A change is told as BRUIT_CHANGE_EVIDENCE of our own member. */
+bool br_host_is_address_gone(const struct bruit_host *host);
 /* A *rival* is a process of our name at another address, which may still run. `addr` is NULL if it is unknown. */
 void br_host_note_rival(struct bruit_host *host, const struct bruit_addr *addr);
 /* During BRUIT_CHANGE_JOINED: did the view have this name at another address, for a member that may still run? */

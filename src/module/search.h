@@ -56,6 +56,16 @@ struct br_obstacle br_host_obstacle(const struct bruit_host *host);
  */
 struct br_obstacle br_host_lasting_obstacle(const struct bruit_host *host);
 
+/* ---- reception ---- */
+
+/* Whether what others send to our name can arrive, as far as we know. */
+enum br_reception {
+    BR_RECEPTION_NORMAL,
+    BR_RECEPTION_NAME_HELD,    /* they list the name at another address */
+    BR_RECEPTION_ADDRESS_GONE, /* our host lacks the address that we advertise */
+};
+enum br_reception br_reception_of(const struct bruit_engine *engine);
+
 /* ---- seeds without an answer ---- */
 
 enum br_unheard {

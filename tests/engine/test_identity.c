@@ -185,6 +185,32 @@ static void test_a_member_follows_its_address(void **state)
     world_free(w);
 }
 
+/* The network of the test goes on answering its probes, as TCP does from the host's new address. */
+static void test_a_member_is_cut_off_while_its_address_is_gone(void **state)
+{
+    (void)state;
+    struct world *w = world_with_status(5);
+    world_cluster(w, 3);
+    assert_true(world_wait_all_alive(w, 30 * S));
+    struct bruit_engine *engine = w->nodes[2].engine;
+    for (int moves = 0; moves < 2; moves++) {
+        bruit_address_present(engine, false, w->now);
+        world_settle(w, 2);
+        world_run(w, 20 * S);
+        assert_true(bruit_is_cut_off(engine) && bruit_status_is_out_of_reach(engine, world_bytes("n0")));
+        if (moves) {
+            w->nodes[2].addr = world_addr(9, 9, 7946);
+            assert_int_equal(bruit_set_address(engine, &w->nodes[2].addr, w->now), 0);
+        } else {
+            bruit_address_present(engine, true, w->now);
+        }
+        world_settle(w, 2);
+        world_run(w, moves ? 60 * S : S);
+        assert_false(bruit_is_cut_off(engine));
+    }
+    world_free(w);
+}
+
 static int join_n1_as(struct world *w, const char *name)
 {
     struct bruit_join_target target = {.addr = w->nodes[1].addr, .name = world_bytes(name)};
@@ -262,6 +288,7 @@ int main(void)
         cmocka_unit_test(test_a_restart_does_not_end_a_cut),
         cmocka_unit_test(test_a_join_that_expects_a_name_tells_a_stranger_nothing),
         cmocka_unit_test(test_a_member_follows_its_address),
+        cmocka_unit_test(test_a_member_is_cut_off_while_its_address_is_gone),
         cmocka_unit_test(test_a_leave_forgets_all_members),
         cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),
         cmocka_unit_test(test_the_loser_of_a_name_announces_no_restart),

@@ -29,6 +29,7 @@ static void test_each_input_takes_its_time(void **state)
     assert_is_input(bruit_send_failed(engine, 0, BRUIT_EIO, w->now));
     assert_is_input(bruit_set_meta(engine, bruit_text("a"), w->now));
     assert_is_input(bruit_set_address(engine, &seed.addr, w->now));
+    assert_is_input(bruit_address_present(engine, true, w->now));
     assert_is_input(bruit_address_lost(engine, &seed.addr, w->now));
     assert_is_input(bruit_announce_restart(engine, w->now));
     assert_is_input(

@@ -3,7 +3,7 @@
  *
  *     readiness               -> {Caveat: text, CutOff: bool, Synced: bool}; Why: text if a seed holds the sync back
  *     GET /v1/bruit/ready     the same without Caveat; status 503 until the agent is synced, and while it is shut out
- *                             or has never had room for the cluster's keys
+ *                             or has never had room for the cluster's keys, or its address is gone
  */
 #include "agent/features/list.h"
 
@@ -26,6 +26,7 @@
 #define DISCOVERY_TIME (3 * BRUIT_SECOND)
 
 #define TOO_SMALL "this agent has no room for all keys and services of its cluster: raise kv_memory, or delete keys"
+#define ADDRESS_GONE "this host no longer has the address that the agent advertises, so no member can reach it"
 
 struct readiness {
     uv_timer_t retry_timer, discovery_timer;
@@ -72,7 +73,7 @@ static bool is_too_small_to_begin(struct br_agent *agent)
 static bool is_ready(struct br_agent *agent)
 {
     struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
-    if (!br_agent_is_synced(agent))
+    if (!br_agent_is_synced(agent) || br_reception_of(agent->engine) == BR_RECEPTION_ADDRESS_GONE)
         return false;
     readiness->was_ready = !br_readiness_is_shut_out(agent) && !is_too_small_to_begin(agent);
     return readiness->was_ready;
@@ -157,7 +158,9 @@ static void serve_readiness(struct br_http_request *request)
     br_json_object(&request->json, NULL);
     br_json_bool(&request->json, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
     br_json_bool(&request->json, "Synced", br_agent_is_synced(request->agent));
-    if (bruit_kv_is_held_back(request->agent->engine, why, sizeof why))
+    if (br_reception_of(request->agent->engine) == BR_RECEPTION_ADDRESS_GONE)
+        br_json_string(&request->json, "Why", ADDRESS_GONE);
+    else if (bruit_kv_is_held_back(request->agent->engine, why, sizeof why))
         br_json_string(&request->json, "Why", why);
     else if (is_too_small_to_begin(request->agent))
         br_json_string(&request->json, "Why", TOO_SMALL);

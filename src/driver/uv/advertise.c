@@ -10,9 +10,11 @@
 #include <bruit/seeds.h>
 #include <bruit/uv.h>
 
+#include <errno.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <string.h>
+#include <unistd.h>
 
 #define CANDIDATES_MAX 256
 
@@ -303,7 +305,8 @@ enum br_address_news br_address_watch_compare(struct br_address_watch *watch, co
     if (watch->is_chosen)
         return choose_again(watch, candidates, count, is_present, out);
     watch->gone_since = is_present ? 0 : watch->gone_since == 0 ? now : watch->gone_since;
-    if (is_present || now - watch->gone_since < LOSS_PATIENCE)
+    watch->is_lost &= !is_present;
+    if (is_present || watch->is_lost || now - watch->gone_since < LOSS_PATIENCE)
         return BR_ADDRESS_SAME;
     /* An interface without any address is only down, and a restart would not help. */
     for (size_t i = 0; i < count; i++) {
@@ -313,10 +316,21 @@ enum br_address_news br_address_watch_compare(struct br_address_watch *watch, co
             continue;
         *out = other->addr;
         out->port = watch->advertised.port;
-        watch->interface = 0; /* it is told once */
+        watch->is_lost = true;
         return BR_ADDRESS_LOST;
     }
     return BR_ADDRESS_SAME;
+}
+
+/* The list of addresses also lacks those of an interface that is down, and is empty if descriptors have run out. */
+static bool is_bind_refused(struct bruit_addr addr)
+{
+    addr = br_addr_unmapped(&addr);
+    addr.port = 0;
+    int fd = br_socket_open(&addr, SOCK_DGRAM);
+    if (fd >= 0)
+        (void)close(fd); /* never used */
+    return fd == -EADDRNOTAVAIL;
 }
 
 void br_address_watch_check(struct br_address_watch *watch, struct bruit_engine *engine, bruit_time now)
@@ -327,6 +341,10 @@ void br_address_watch_check(struct br_address_watch *watch, struct bruit_engine 
         return;
     size_t count = list_candidates(candidates, CANDIDATES_MAX);
     enum br_address_news news = br_address_watch_compare(watch, candidates, count, now, &addr);
+    bool is_gone = watch->gone_since != 0 && (watch->is_lost || is_bind_refused(old));
+    if (is_gone != watch->is_gone)
+        bruit_address_present(engine, !is_gone, now);
+    watch->is_gone = is_gone;
     if (news == BR_ADDRESS_LOST)
         bruit_address_lost(engine, &addr, now);
     if (news == BR_ADDRESS_MOVED && bruit_set_address(engine, &addr, now) != 0)

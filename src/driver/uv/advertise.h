@@ -44,6 +44,7 @@ struct br_address_watch {
     bool is_chosen;        /* by us, so that we may choose again */
     bool is_sealed;
     bool has_moved;
+    bool is_gone, is_lost; /* what the engine has been told since the host last had the address */
 };
 
 enum br_address_news { BR_ADDRESS_SAME, BR_ADDRESS_MOVED, BR_ADDRESS_LOST };

@@ -574,7 +574,8 @@ static void on_socket(uv_poll_t *poll, int status, int events)
 static void check_address(struct bruit_uv *uv, bruit_time now)
 {
     bool is_silent = now - uv->received_at >= ADDRESS_SILENCE;
-    if (now - uv->address_checked_at < (is_silent ? ADDRESS_SILENCE : ADDRESS_CHECK_INTERVAL))
+    bool is_in_doubt = is_silent || uv->address.is_gone;
+    if (now - uv->address_checked_at < (is_in_doubt ? ADDRESS_SILENCE : ADDRESS_CHECK_INTERVAL))
         return;
     uv->address_checked_at = now;
     br_address_watch_check(&uv->address, uv->engine, now);

@@ -318,6 +318,11 @@ int bruit_set_address(struct bruit_engine *engine, const struct bruit_addr *addr
     return 0;
 }
 
+void bruit_address_present(struct bruit_engine *engine, bool is_present, bruit_time now)
+{
+    (void)engine, (void)is_present, (void)now;
+}
+
 void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *replacement, bruit_time now)
 {
     (void)engine, (void)replacement, (void)now;

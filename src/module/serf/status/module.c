@@ -358,7 +358,7 @@ static void status_on_member(void *self, bruit_node node, uint32_t changes)
     else if (changes & BRUIT_CHANGE_UPDATED && s->roll.entries[entry].status < BRUIT_STATUS_LEFT)
         report_update(s, entry);
     s->reach.may_miss_live |= (changes & BRUIT_CHANGE_EVIDENCE) && !br_status_is_self(s, entry);
-    if (!br_status_is_self(s, entry))
+    if (!br_status_is_self(s, entry) || changes & BRUIT_CHANGE_EVIDENCE)
         br_reach_review_soon(s);
     if (changes & BRUIT_CHANGE_EVIDENCE && s->roll.entries[entry].status == BRUIT_STATUS_FAILED)
         br_stored_note(s, entry);

@@ -37,7 +37,9 @@ static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
     bool is_settled = state == BRUIT_ALIVE
                           ? !member.is_self && br_host_is_restarting(s->host, s->roll.entries[entry].node)
                           : s->roll.entries[entry].is_settled;
-    return br_standing_of(state, br_cause_make(member.cause, member.evidence), is_settled);
+    enum br_standing standing = br_standing_of(state, br_cause_make(member.cause, member.evidence), is_settled);
+    /* Our own probes may still be answered, by TCP or at another address. But gossip goes to the one that is gone. */
+    return standing == BR_REACHED && !member.is_self && br_host_is_address_gone(s->host) ? BR_OUT_OF_REACH : standing;
 }
 
 /* Returns how many of the reached have answered in the present tally, ourselves included. */
@@ -168,7 +170,7 @@ void br_reach_settle(struct br_status *s)
 void br_reach_review_soon(struct br_status *s)
 {
     const uint32_t *count = s->roll.count;
-    if (s->reach.is_minority || s->reach.may_miss_live ||
+    if (s->reach.is_minority || s->reach.may_miss_live || br_host_is_address_gone(s->host) ||
         count[BRUIT_STATUS_FAILED] >= count[BRUIT_STATUS_ALIVE])
         s->reach.review_at = 0;
 }

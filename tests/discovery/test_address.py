@@ -1,0 +1,35 @@
+"""An agent whose host loses the address that it was told to bind."""
+from typing import Any
+
+from dns_client import resolve
+from harness import SECONDS, Node, becomes, discovery, same
+from support import PATIENCE, Network
+
+PASSING = "health/service/db?passing"
+
+
+def lose_address(lab: Any) -> tuple[Network, Node]:
+    """The host keeps another address, so the agent's own connections still open. Returns when it is unready."""
+    network = Network()
+    node = Node(lab, "alpha", ["-stop-timeout=100ms"], dns=True, config={"reconnect_interval": "1s"},
+                address=network.add_address(1, 1), namespace=network.sides[0], client_address="127.0.0.1")
+    other = Node(lab, "beta", address=network.add_address(2, 2), namespace=network.sides[1],
+                 client_address="127.0.0.2", join=node)
+    other.register("db")
+    becomes(lambda: len(node.instances("db?passing")), 1)
+    network.ip(network.sides[0], "addr del 10.81.1.1/24 dev net")
+    network.add_address(1, 9)
+    becomes(lambda: node.get("bruit/ready").status, 503)
+    return network, node
+
+
+@discovery()
+def test_an_agent_is_cut_off_and_unready_while_its_address_is_gone(lab: Any) -> None:
+    network, node = lose_address(lab)
+    becomes(lambda: node.get("bruit/ready").json["CutOff"], True)
+    same("no longer has the address" in node.get("bruit/ready").json["Why"], True)
+    node.get(PASSING).expect(500, "cut off")
+    same(resolve(node, "db.service.consul").rcode, "SERVFAIL")
+    network.add_address(1, 1)
+    becomes(lambda: (node.get("bruit/ready").status, node.get(PASSING).status), (200, 200))
+    same(len(node.instances("db?passing")), 1)
