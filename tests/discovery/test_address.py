@@ -33,3 +33,15 @@ def test_an_agent_is_cut_off_and_unready_while_its_address_is_gone(lab: Any) -> 
     network.add_address(1, 1)
     becomes(lambda: (node.get("bruit/ready").status, node.get(PASSING).status), (200, 200))
     same(len(node.instances("db?passing")), 1)
+
+
+@discovery({"by_itself": {"is_stopped": False}, "stopped": {"is_stopped": True}}, long=["by_itself"])
+def test_the_last_sentence_of_an_agent_names_its_lost_address(lab: Any, is_stopped: bool) -> None:
+    network, node = lose_address(lab)
+    network.cut()
+    node.put("kv/order", "1")
+    if is_stopped:
+        node.process.terminate()
+    same(node.process.wait(2 * SECONDS * PATIENCE), 69)
+    node.drop_rpc()
+    becomes(lambda: len(node.log_since(0, "before another member had all.*no longer has the advertised address")), 1)

@@ -203,7 +203,8 @@ def test_an_agent_that_loses_its_name(lab: Any, writes: bool, way: str | None) -
         begin_stop(twin, way)
     same(exit_code(twin), UNSENT if writes else 1)
     becomes(lambda: len(twin.log_since(0, "choose another -node")) > 0, True)
-    becomes(lambda: len(twin.log_since(0, "before another member had all.*writes: 1")), int(writes))
+    becomes(lambda: len(twin.log_since(0, "before another member had all.*writes: 1.*name at another address")),
+            int(writes))
     same([member["Status"] for member in alpha.read("agent/members")], [1, 1])
 
 

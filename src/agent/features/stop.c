@@ -5,6 +5,7 @@
 #include "agent/features/list.h"
 
 #include "agent/http/request.h"
+#include "module/search.h"
 
 #include <stdio.h>
 
@@ -37,17 +38,30 @@ int br_stop_begin(struct br_agent *agent, enum bruit_stop_kind kind)
     return 0;
 }
 
+/* The last line of the log has this, so it names our own trouble before it suspects the others. */
+static const char *advice_on_remains(const struct br_agent *agent)
+{
+    const struct stop *stop = br_feature_state(agent, &br_feature_stop);
+    enum br_reception reception = br_reception_of(agent->engine);
+    if (reception == BR_RECEPTION_ADDRESS_GONE)
+        return "No member could confirm it, because this host no longer has the advertised address: start the agent "
+               "with the new one";
+    if (reception == BR_RECEPTION_NAME_HELD)
+        return "No member could confirm it, because the cluster lists this name at another address: if an agent runs "
+               "there, stop it or choose another -node";
+    return stop->is_cut_short ? "A second signal has ended the hand-over: send only one, and wait"
+                              : "The others may be full or out of reach: run `bruit doctor` there. On a slow network, "
+                                "raise -stop-timeout";
+}
+
 /* Returns whether something stays behind, and then has the sentence for it. */
 static bool explain_remains(const struct br_agent *agent, char sentence[2 * BR_WHY_MAX])
 {
-    const struct stop *stop = br_feature_state(agent, &br_feature_stop);
     char what[BR_WHY_MAX];
     bool has_remains = bruit_stop_remains(agent->engine, what, sizeof what) > 0;
     (void)snprintf(sentence, 2 * BR_WHY_MAX,
                    "The agent has stopped before another member had all that it had accepted (%s). %s", what,
-                   stop->is_cut_short ? "A second signal has ended the hand-over: send only one, and wait"
-                                      : "The others may be full or out of reach: run `bruit doctor` there. On a slow "
-                                        "network, raise -stop-timeout");
+                   advice_on_remains(agent));
     return has_remains;
 }
 
