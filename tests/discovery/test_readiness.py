@@ -41,6 +41,7 @@ def test_reads_fail_before_the_first_sync(lab: Any) -> None:
     same([resolve(node, DB).rcode, resolve(node, "seed.node.consul", tcp=True).rcode], ["SERVFAIL"] * 2)
     same(resolve(node, "alpha.node.consul").data, [node.address])
     same((node.get("bruit/ready").status, node.read("status/leader"), node.read("status/peers")), (503, "", []))
+    same(node.get("bruit/ready").json.get("Why", "")[:28], "this agent has not got the s")
     fails(run(node, "wait", "-synced", "-timeout=0s"), "not synced yet")
     fails(run(node, "kv cas", "-version=0", "-timeout=1ms", "limit", "default"), "nothing was written")
     node.register("own")
@@ -232,3 +233,13 @@ def test_an_agent_that_is_too_small_denies_no_key(lab: Any) -> None:
     same((run(small, "restore", path)[0], run(small, "kv get", "app/held")), (0, (0, "x")))
     same(run(large, "kv delete", "app/large")[0], 0)
     becomes(lambda: (small.get("kv/app/large").status, run(small, "kv list")), (404, (0, "app/held\n")))
+
+
+@discovery()
+def test_an_agent_that_waits_for_its_name_says_so(lab: Any) -> None:
+    seed = Node(lab, "seed", ["-watch=off"])
+    holder = Node(lab, "beta", ["-watch=off"], join=seed)
+    lab.agree()
+    holder.kill()
+    node = Node(lab, "beta", ["-watch=off", "-retry-join=" + seed.gossip_address])
+    becomes(lambda: "name at another address" in node.get("bruit/ready").json.get("Why", ""), True)

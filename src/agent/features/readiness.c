@@ -3,7 +3,7 @@
  *
  *     readiness               -> {Caveat: text, CutOff: bool, Synced: bool}; Why: text if a seed holds the sync back
  *     GET /v1/bruit/ready     the same without Caveat; status 503 until the agent is synced, and while it is shut out
- *                             or has never had room for the cluster's keys, or its address is gone
+ *                             or has never had room for the cluster's keys, or its address is gone; each 503 has Why
  */
 #include "agent/features/list.h"
 
@@ -27,6 +27,7 @@
 
 #define TOO_SMALL "this agent has no room for all keys and services of its cluster: raise kv_memory, or delete keys"
 #define ADDRESS_GONE "this host no longer has the address that the agent advertises, so no member can reach it"
+#define NAME_HELD "the cluster still lists this agent's name at another address: it waits until that member has failed"
 
 struct readiness {
     uv_timer_t retry_timer, discovery_timer;
@@ -151,6 +152,21 @@ static const char *execute_readiness(struct br_request *request)
     return NULL;
 }
 
+static struct bruit_bytes why_unready(struct br_agent *agent, char why[BRUIT_KV_WHY_MAX])
+{
+    enum br_reception reception = br_reception_of(agent->engine);
+    struct br_obstacle obstacle = br_search_obstacle(agent->engine);
+    if (reception == BR_RECEPTION_ADDRESS_GONE)
+        return br_bytes_text(ADDRESS_GONE);
+    if (bruit_kv_is_held_back(agent->engine, why, BRUIT_KV_WHY_MAX))
+        return br_bytes_string(why);
+    if (is_too_small_to_begin(agent))
+        return br_bytes_text(TOO_SMALL);
+    if (br_agent_is_synced(agent) || obstacle.is_certain)
+        return obstacle.why;
+    return br_bytes_string(reception == BR_RECEPTION_NAME_HELD ? NAME_HELD : BR_GATE_UNSYNCED);
+}
+
 static void serve_readiness(struct br_http_request *request)
 {
     char why[BRUIT_KV_WHY_MAX];
@@ -158,15 +174,8 @@ static void serve_readiness(struct br_http_request *request)
     br_json_object(&request->json, NULL);
     br_json_bool(&request->json, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
     br_json_bool(&request->json, "Synced", br_agent_is_synced(request->agent));
-    if (br_reception_of(request->agent->engine) == BR_RECEPTION_ADDRESS_GONE)
-        br_json_string(&request->json, "Why", ADDRESS_GONE);
-    else if (bruit_kv_is_held_back(request->agent->engine, why, sizeof why))
-        br_json_string(&request->json, "Why", why);
-    else if (is_too_small_to_begin(request->agent))
-        br_json_string(&request->json, "Why", TOO_SMALL);
-    else if (request->status == 503 &&
-             (br_agent_is_synced(request->agent) || br_search_obstacle(request->agent->engine).is_certain))
-        br_json_text(&request->json, "Why", br_search_obstacle(request->agent->engine).why);
+    if (request->status == 503)
+        br_json_text(&request->json, "Why", why_unready(request->agent, why));
 }
 
 static const struct br_rpc_command commands[] = {{"readiness", execute_readiness, BR_RPC_NO_BODY}, {0}};
