@@ -175,17 +175,29 @@ void br_claim_capabilities(struct bruit_engine *engine, uint32_t slot, uint32_t 
 
 /* ---- alive ---- */
 
+/* Then a claim from another address is what each move looks like. If the holder lives, the next claim shows that. */
+static bool may_have_ended(const struct bruit_engine *engine, uint32_t slot)
+{
+    const struct br_core *core = &engine->core;
+    return !is_self(engine, slot) && (core->view.state[slot] != BRUIT_ALIVE || br_process_is_restarting(core, slot) ||
+                                      br_watch_is_absent(&engine->watch, slot));
+}
+
 void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
 {
     BR_ASSERT_SLOW(br_view_is_listed(&engine->core.view, slot));
     struct bruit_event event = {.type = BRUIT_EVENT_CONFLICT, .node = slot};
     (void)br_addr_make(&event.addr, alive->addr, alive->port); /* checked: 4 or 16 bytes */
     struct bruit_addr ours = br_core_addr(&engine->core, slot);
-    BR_TRACE(&engine->core.tracer, conflict, .name = alive->node, .ours = ours, .theirs = event.addr);
+    /* Heartbeats report our own name only when its other holder has been heard already. */
+    bool needs_look = is_self(engine, slot) && engine->core.config.detector == BRUIT_DETECTOR_SWIM;
+    if (needs_look || may_have_ended(engine, slot))
+        BR_TRACE(&engine->core.tracer, move_deferred, .name = alive->node, .ours = ours, .theirs = event.addr);
+    else
+        BR_TRACE(&engine->core.tracer, conflict, .name = alive->node, .ours = ours, .theirs = event.addr);
     br_core_drop(&engine->core, BRUIT_DROP_NAME_CONFLICT);
     (void)br_event_push(engine, &event); /* counted already; a full queue loses the repetition */
-    /* Heartbeats report our own name only when its other holder has been heard already. */
-    if (is_self(engine, slot) && engine->core.config.detector == BRUIT_DETECTOR_SWIM) {
+    if (needs_look) {
         br_name_claimed(engine, &event.addr);
         return;
     }

@@ -257,5 +257,7 @@ void br_name_rival_seen(struct bruit_engine *engine, const struct bruit_addr *ri
     engine->name_wait.is_looking = false;
     if (!lives || engine->core.leaving)
         return;
+    BR_TRACE(&engine->core.tracer, conflict, .name = engine->core.config.name,
+             .ours = br_core_addr(&engine->core, engine->core.self), .theirs = *rival);
     br_hosts_conflict(engine, engine->core.self, rival);
 }

@@ -137,6 +137,7 @@ static void test_the_loser_of_a_name_announces_no_restart(void **state)
         assert_true(w->now < until);
         world_run(w, BRUIT_MILLISECOND);
     }
+    assert_true(world_traced(w, twin, "Conflicting address for n0") > 0);
     assert_int_equal(bruit_announce_restart(w->nodes[twin].engine, w->now), 0);
     world_settle(w, twin);
     world_run(w, S / 2);
@@ -182,6 +183,32 @@ static void test_a_member_follows_its_address(void **state)
     assert_int_equal(bruit_status_find(w->nodes[0].engine, world_bytes("n2"), &member), 0);
     assert_int_equal(member.status, BRUIT_STATUS_ALIVE);
     assert_memory_equal(member.addr.ip, w->nodes[2].addr.ip, 4);
+    world_free(w);
+}
+
+/* The others wait for the old address to fail, and tell the successor of it meanwhile. Nothing is wrong. */
+static void test_a_restart_at_a_new_address_logs_no_conflict(void **state)
+{
+    (void)state;
+    struct world *w = world_new(5);
+    bruit_config_standard_modules(&w->config);
+    w->config.watch = BRUIT_WATCH_ON;
+    world_cluster(w, 4);
+    assert_true(world_wait_all_alive(w, 30 * S));
+    world_run(w, 10 * S);
+    assert_int_equal(bruit_announce_restart(w->nodes[3].engine, w->now), 0);
+    world_settle(w, 3);
+    world_run(w, S);
+    world_kill(w, 3);
+    uint32_t successor = world_add(w);
+    strcpy(w->nodes[successor].name, "n3");
+    assert_int_equal(world_start(w, successor), 0);
+    assert_int_equal(world_join(w, successor, 0), 0);
+    world_run(w, 60 * S);
+    assert_true(world_stats(w, 0).drops[BRUIT_DROP_NAME_CONFLICT] > 0);
+    assert_int_equal(status_at(w, 0, "n3"), BRUIT_STATUS_ALIVE);
+    for (uint32_t node = 0; node < w->count; node++)
+        assert_int_equal(world_traced(w, node, "Conflicting address"), 0);
     world_free(w);
 }
 
@@ -288,6 +315,7 @@ int main(void)
         cmocka_unit_test(test_a_restart_does_not_end_a_cut),
         cmocka_unit_test(test_a_join_that_expects_a_name_tells_a_stranger_nothing),
         cmocka_unit_test(test_a_member_follows_its_address),
+        cmocka_unit_test(test_a_restart_at_a_new_address_logs_no_conflict),
         cmocka_unit_test(test_a_member_is_cut_off_while_its_address_is_gone),
         cmocka_unit_test(test_a_leave_forgets_all_members),
         cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),
