@@ -78,7 +78,8 @@ static size_t contacts(struct br_run *run, uint32_t node, uint32_t targets[2])
 
 static void join_as_told(struct br_run *run, uint32_t node)
 {
-    uint32_t targets[2];
+    uint32_t *targets = run->nodes[node].asked;
+    targets[0] = targets[1] = BRUIT_SIM_NOBODY;
     if (run->nodes[node].join == BR_JOIN_ALONE)
         return;
     br_run_look_up_seeds(run, node);

@@ -64,6 +64,7 @@ struct br_run_node {
     bool is_silenced;      /* and its accusations must therefore harm nobody */
     enum br_join_how join;
     uint32_t target; /* BR_JOIN_WHOM: the first it was told to join */
+    uint32_t asked[2]; /* whom its process has last tried to join, or BRUIT_SIM_NOBODY */
     const struct br_statement *seeds; /* the `seed` statement that applies to it, or NULL */
     const struct br_statement *keep;  /* likewise `keep` and `judge` */
     const struct br_statement *judge;

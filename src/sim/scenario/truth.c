@@ -189,6 +189,14 @@ static bool is_written_off(const struct br_run *run, uint32_t observer, uint32_t
            br_truth_has_lasted(run, br_time_max(pair->lists_since, truth->standing_since), round);
 }
 
+/* What the node says now, or has said in a message that is still on its way. */
+static bool may_speak_as_minority(const struct br_run *run, uint32_t node)
+{
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    return truth->standing != BR_STANDING_MAJORITY ||
+           !br_truth_has_lasted(run, truth->standing_since, BRUIT_SECOND + br_truth_round_trip_max(run));
+}
+
 /* A node that knows nothing of the subject takes over what a minority that it has joined knows. */
 static void inherit_count(const struct br_run *run, uint32_t heir, uint32_t subject)
 {
@@ -197,8 +205,7 @@ static void inherit_count(const struct br_run *run, uint32_t heir, uint32_t subj
         return;
     for (uint32_t i = 0; i < run->count && !pair->may_count; i++)
         pair->may_count = i != subject && br_truth_pair(run, heir, i)->lists && br_truth_runs(run, i) &&
-                          run->truth->nodes[i].standing != BR_STANDING_MAJORITY &&
-                          br_truth_pair(run, i, subject)->may_count;
+                          may_speak_as_minority(run, i) && br_truth_pair(run, i, subject)->may_count;
 }
 
 /* A member has ended for all who have heard of its force-leave, until they hear its refutation. */
@@ -208,13 +215,31 @@ bool br_truth_is_forced_out(const struct br_run *run, uint32_t observer, uint32_
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
     return run->nodes[subject].forced_out != 0 && engine != NULL &&
            bruit_status_find(engine, bruit_sim_name(run->sim, subject), &member) == 0 &&
-           member.status == BRUIT_STATUS_LEAVING;
+           (member.status == BRUIT_STATUS_LEAVING || member.status == BRUIT_STATUS_LEFT);
 }
 
 static void count_listed(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     pair->may_count |= pair->lists && !br_truth_saw_end(run, observer, subject);
+}
+
+/*
+ * A member "believes what those that it reaches know of the others: a verdict that they had a majority for, an end, or
+ * a force-leave".
+ */
+static bool may_hear_of_loss(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, i, subject);
+        if (i == observer || i == subject || run->truth->nodes[i].side != run->truth->nodes[observer].side ||
+            pair->must_count)
+            continue;
+        if (pair->holds_verdict || (pair->lost_at != 0 && !br_run_is_member(run, subject)) ||
+            br_truth_is_forced_out(run, i, subject))
+            return true;
+    }
+    return false;
 }
 
 static void update_pair(const struct br_run *run, uint32_t observer, uint32_t subject)
@@ -227,12 +252,15 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
         pair->may_count = false;
     inherit_count(run, observer, subject);
     if (!br_run_is_member(run, subject)) {
-        pair->must_count = pair->must_count && !br_truth_is_machine_in_reach(run, observer, subject);
+        pair->must_count = pair->must_count && !br_truth_is_machine_in_reach(run, observer, subject) &&
+                           !may_hear_of_loss(run, observer, subject);
     } else if (br_truth_known_since(run, observer, subject) != BRUIT_NEVER) {
-        pair->must_count = true;
+        /* The observer may still find the crash of the process before, and so write the name off. */
+        pair->must_count |=
+            !pair->may_miss_restart || br_truth_has_lasted(run, run->nodes[subject].started, BRUIT_SECOND);
         pair->lost_at = br_run_now(run);
-    } else if (br_truth_is_forced_out(run, observer, subject)) {
-        pair->must_count = false;
+    } else if (pair->must_count) {
+        pair->must_count = !br_truth_is_forced_out(run, observer, subject) && !may_hear_of_loss(run, observer, subject);
     }
 }
 
@@ -339,8 +367,10 @@ void br_truth_told(struct br_run *run, uint32_t node, uint32_t about, uint32_t c
     if (run->truth == NULL || about == BRUIT_SIM_NOBODY || about == node)
         return;
     read_belief(run, node, about);
-    if (changes & BRUIT_CHANGE_JOINED && !br_truth_pair(run, node, about)->lists) /* it has come and gone at once */
-        br_truth_pair(run, node, about)->lists_since = br_run_now(run);
+    struct br_truth_pair *pair = br_truth_pair(run, node, about);
+    pair->holds_verdict = !pair->lists && (changes & BRUIT_CHANGE_FAILED ? !pair->must_count : pair->holds_verdict);
+    if (changes & BRUIT_CHANGE_JOINED && !pair->lists) /* it has come and gone at once */
+        pair->lists_since = br_run_now(run);
     count_listed(run, node, about); /* it may have failed again by the next update */
     if (br_truth_has_missed_refutation(run, node, about)) {
         run->truth->nodes[about].accused_at = br_run_now(run);
@@ -495,6 +525,7 @@ void br_truth_started(struct br_run *run, uint32_t node)
         if (of_it->lists)
             read_belief(run, i, node);
         own->lists_since = br_run_now(run);
+        own->holds_verdict &= remembers;
         own->must_count &= remembers && own->path == BRUIT_SIM_PATH_BLOCKED;
     }
 }

@@ -75,6 +75,7 @@ struct br_truth_pair {
     bruit_time lists_since;   /* when either last changed */
     bool must_count;          /* nothing has happened that would let the observer write the subject off */
     bool may_count;           /* nothing has happened that would force it to */
+    bool holds_verdict;       /* the observer has failed the subject while it may have been in the majority */
     bool is_erased;           /* the observer has erased the subject from its list of members */
     bool may_miss_restart;    /* the subject has a new life, and the observer has not been a witness of it yet */
     bool was_linked;          /* a watch link between them stood when the subject's last process ended */

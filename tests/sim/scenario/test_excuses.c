@@ -434,6 +434,91 @@ static void test_a_prune_comes_late_at_a_member_whose_clock_stood(void **state)
                        "at 2s forget n0 by n1\nat 3s partition n2 for 1s\nat 5s restart n2\nfor 60s\n");
 }
 
+static void test_a_minority_believes_what_its_members_know(void **state)
+{
+    (void)state;
+    expect_finding("", "like agent\nnodes 4\nat 43s stop n1\nat 45s partition n3\nat 50300ms partition n0\n"
+                       "at 55s restart n1\nfor 60s\n");
+    expect_finding("", "nodes 4\nlike agent\nseed 580\nat 8000ms stop n2\nat 48000ms stop n3\n"
+                       "at 49500ms partition n2,n1 for 120s\nat 51000ms restart n2 alone\nat 52500ms kill n1\n"
+                       "at 57500ms restart n1\nfor 68s\n");
+    expect_finding("", "like agent\nat 174000ms partition n2,n3\nat 176000ms stop n3\nat 184s force-leave n1 by n2\n"
+                       "at 189s restart n3\nfor 200s\n");
+}
+
+static void test_a_force_leave_may_arrive_after_a_cut(void **state)
+{
+    (void)state;
+    expect_finding("", "like agent\nnodes 4\nseed 10058\nat 12s partition n0 for 20s\n"
+                       "at 47050ms partition n0,n2 for 84s\nat 49s partition n1 for 40s\n"
+                       "at 49s force-leave n2 by n3\nfor 145s\n");
+}
+
+static void test_a_crash_may_be_found_after_the_restart(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 2\nlike agent\nat 55s restart n1\nat 55s cut refusing of n0\nfor 65s\n");
+}
+
+static void test_a_cut_moves_when_a_member_is_listed_again(void **state)
+{
+    (void)state;
+    expect_finding("", "seed 25\nlike agent\nnodes 5\nat 0s seed all with all\nat 0s kill n0\n"
+                       "at 14s partition n1,n2 for 97s\nat 90s restart n1\nat 14s partition n4\nat 114s cut of n1\n"
+                       "for 125s\n");
+}
+
+static void test_a_new_process_may_hear_a_minority_that_has_just_ended(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 4\nlike agent\nat 0s stop n1\nat 6s stop n0\nat 1s stop n3\nat 39s restart n1\n"
+                       "at 115500ms restart n2\nat 115500ms restart n3\nfor 118s\n");
+}
+
+static void test_a_moment_between_two_silences_goes_unnoticed(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nat 10s unplug n0 for 22ms\nat 10300ms partition n2\nfor 15s\n");
+}
+
+static void test_a_process_that_never_wakes_keeps_its_count(void **state)
+{
+    (void)state;
+    expect_finding("", "like agent\nnodes 4\nseed 1643\nat 0s seed all with all\nat 6s put n0 keep v owned\n"
+                       "at 6s put n1 keep2 v owned by n0\nat 6s put n1 end v owned\n"
+                       "at 10000ms partition n0 for 70s\nat 16000ms pause n1 for 8s\nat 22000ms firewall n2 for 8s\n"
+                       "at 22300ms kill n1\nat 22500ms restart n1 at new address\nfor 55s\n");
+}
+
+static void test_a_new_process_counts_once_it_lists_the_owner(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 2\nlike agent\nat 0s put n0 o0 x owned\nat 6s stop n0\nat 17s partition n0 for 21s\n"
+                       "at 17s restart n1\nfor 70s\n");
+}
+
+static void test_bad_health_delays_the_hiding_of_an_owner_that_runs(void **state)
+{
+    (void)state;
+    expect_finding("", "like agent\nnodes 5\nwatch off\nat 0s seed all with all\nat 0s put n0 a v owned\n"
+                       "at 20s partition n3 for 10s\nat 22s pause n0 for 45s\nfor 68s\n");
+}
+
+static void test_a_store_waits_only_for_its_seeds(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nseed 7100704\nlike agent\nduplicate 20%\nat 6s put n2 p x\nat 6s put n2 o x owned\n"
+                       "at 6s put n0 e x ttl 2m\nat 12000ms restart all but n2 without state\n"
+                       "at 12001ms event n0 e159 200\nat 12001ms bandwidth n2 2000 for 2500ms\nfor 15s\n");
+}
+
+static void test_a_store_that_starts_empty_waits_for_no_seed(void **state)
+{
+    (void)state;
+    expect_finding("", "modules conflict kv status\nnode n1 start_empty yes\nat 0s seed all with all\n"
+                       "at 0s put n3 p x\nat 2s restart 45% with label \"b\"\nfor 40s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -483,6 +568,17 @@ int main(void)
         cmocka_unit_test(test_a_witness_that_has_synced_with_an_old_member_vetoes_no_crash),
         cmocka_unit_test(test_a_grace_may_be_shared_by_a_member_whose_clock_stood),
         cmocka_unit_test(test_a_prune_comes_late_at_a_member_whose_clock_stood),
+        cmocka_unit_test(test_a_minority_believes_what_its_members_know),
+        cmocka_unit_test(test_a_force_leave_may_arrive_after_a_cut),
+        cmocka_unit_test(test_a_crash_may_be_found_after_the_restart),
+        cmocka_unit_test(test_a_cut_moves_when_a_member_is_listed_again),
+        cmocka_unit_test(test_a_new_process_may_hear_a_minority_that_has_just_ended),
+        cmocka_unit_test(test_a_moment_between_two_silences_goes_unnoticed),
+        cmocka_unit_test(test_a_process_that_never_wakes_keeps_its_count),
+        cmocka_unit_test(test_a_new_process_counts_once_it_lists_the_owner),
+        cmocka_unit_test(test_bad_health_delays_the_hiding_of_an_owner_that_runs),
+        cmocka_unit_test(test_a_store_waits_only_for_its_seeds),
+        cmocka_unit_test(test_a_store_that_starts_empty_waits_for_no_seed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

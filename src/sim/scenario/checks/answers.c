@@ -98,6 +98,9 @@ static bool does_debt_last(const struct br_run *run, const struct debts *debts, 
         return false;
     if (br_run_is_tied(run, subject) && !br_offer_is_established(run, subject))
         return false;
+    /* A force-leave may wait out a cut on one side, and so arrive long after its subject was exposed. */
+    if (br_truth_is_forced_out(run, observer, subject))
+        return false;
     return is_behind_cut(run, observer, subject) ||
            (!br_truth_is_exposed(run, subject) &&
             (observer == subject || br_truth_pair(run, observer, subject)->path == BRUIT_SIM_PATH_CLEAR ||

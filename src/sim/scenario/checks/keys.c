@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/time.h"
+#include "engine/engine.h"
 #include "module/kv/core.h"
 #include "module/kv/reserved.h"
 #include "sim/scenario/checks/values.h"
@@ -34,8 +35,9 @@ static int begin(struct br_run *run, void **state)
         return 0;
     size_t most = (size_t)run->scenario->statement_count + run->scenario->statement_capacity;
     struct ledger *ledger = *state = calloc(1, sizeof *ledger + most * sizeof(struct value *));
-    if (ledger == NULL ||
-        (ledger->gone_since = calloc((size_t)run->capacity * run->capacity, sizeof(bruit_time))) == NULL)
+    size_t pairs = (size_t)run->capacity * run->capacity;
+    if (ledger == NULL || (ledger->gone_since = calloc(pairs, sizeof(bruit_time))) == NULL ||
+        (ledger->stored_since = calloc(pairs, sizeof(bruit_time))) == NULL)
         return BRUIT_ENOMEM;
     for (uint32_t i = 0; i < run->scenario->statement_count; i++)
         ledger->has_rejections |= run->scenario->statements[i].rule.refuse;
@@ -50,6 +52,7 @@ static void end(void *state)
     for (uint32_t i = 0; i < ledger->count; i++)
         free(ledger->values[i]);
     free(ledger->gone_since);
+    free(ledger->stored_since);
 }
 
 /*
@@ -162,6 +165,12 @@ static bool do_all_sources_owe(const struct br_run *run, const struct value *val
     return has_source && has_holder;
 }
 
+/* A store waits for a seed until that answers, "or you give -start-empty". */
+static bool starts_empty(const struct br_run *run, uint32_t node)
+{
+    return bruit_sim_engine(run->sim, node)->core.config.start_empty;
+}
+
 static void on_start(struct br_run *run, void *state, uint32_t node)
 {
     struct ledger *ledger = state;
@@ -171,7 +180,8 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     ledger->serving[node] = SERVING_UNSEEN;
     br_note_running(run, ledger, node);
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
-    bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_kv_module);
+    bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_kv_module) &&
+                 !starts_empty(run, node);
     bool continues_without_disk = ledger->was_stopping[node] && !has_disk;
     ledger->was_stopping[node] &= has_disk;
     ledger->keeps_its_values[node] &= has_disk;
@@ -223,16 +233,29 @@ static bool is_shown_by_neighbour(const struct br_run *run, const struct value *
 
 /* ------------------------------------------------------------------ looking */
 
-/* An agent is synced "after 30 s, with a warning, if its seeds stay silent". It may then be the source of others. */
+static bool waits_for_seed(const struct br_run *run, uint32_t node, uint32_t other)
+{
+    const struct br_run_node *process = &run->nodes[node];
+    if (br_truth_has_lasted(run, process->started, SYNC_WAIT_MIN) || starts_empty(run, node))
+        return false;
+    return process->asked[0] == other || process->asked[1] == other ||
+           (process->seeds != NULL && br_run_is_seed(run, process->seeds, other));
+}
+
+/*
+ * An agent is synced "after 30 s, with a warning, if its seeds stay silent". It may then be the source of others.
+ * It does not wait for a holder that is not its seed.
+ */
 static bool has_any_given_up(const struct br_run *run, const struct value *value)
 {
     for (uint32_t node = 0; node < run->count; node++) {
         bruit_time started = run->nodes[node].started;
         bool has_given_up = value->copies[node].is_owed_when_synced && !value->copies[node].is_owed &&
-                            has_store(run, node) && br_truth_has_lasted(run, started, SYNC_WAIT_MIN);
+                            has_store(run, node);
         for (uint32_t other = 0; other < run->count && has_given_up; other++)
             has_given_up = other == node || !value->copies[other].is_owed || !has_store(run, other) ||
-                           br_truth_touch_since(run, node, other) > started + BRUIT_SECOND;
+                           (!waits_for_seed(run, node, other) &&
+                            br_truth_touch_since(run, node, other) > started + BRUIT_SECOND);
         if (has_given_up)
             return true;
     }

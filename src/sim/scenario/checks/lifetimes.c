@@ -246,15 +246,27 @@ static bool guesses_cut(const struct br_run *run, uint32_t node)
     bruit_stats_get(engine, &stats);
     for (uint32_t owner = 0; stats.health > 0 && stats.health + 1 >= run->limits.awareness_max && owner < run->count;
          owner++)
-        has_doubt |= !br_truth_runs(run, owner) && bruit_status_is_in_doubt(engine, bruit_sim_name(run->sim, owner));
+        has_doubt |= owner != node && !br_truth_pair(run, node, owner)->lists &&
+                     bruit_status_is_in_doubt(engine, bruit_sim_name(run->sim, owner));
     return has_doubt;
+}
+
+static void note_unlisted(const struct br_run *run, struct ledger *ledger, uint32_t node)
+{
+    struct bruit_status_member member;
+    for (uint32_t i = 0; i < run->count && has_store(run, node); i++)
+        if (i != node && !br_truth_pair(run, node, i)->lists &&
+            bruit_status_find(bruit_sim_engine(run->sim, node), bruit_sim_name(run->sim, i), &member) != 0)
+            ledger->unlisted_at[node][i] = br_run_now(run);
 }
 
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
 {
-    for (uint32_t node = 0; node < run->count; node++)
+    for (uint32_t node = 0; node < run->count; node++) {
         if (guesses_cut(run, node))
             ledger->guessed_cut_at[node] = br_run_now(run);
+        note_unlisted(run, ledger, node);
+    }
     for (uint32_t owner = 0; owner < run->count; owner++)
         follow_force_leave(run, ledger, owner);
     for (uint32_t owner = 0; owner < run->count; owner++)
@@ -264,6 +276,7 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
         for (uint32_t subject = 0; subject < run->count; subject++) {
             const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
             bruit_time *since = &ledger->gone_since[(size_t)observer * run->capacity + subject];
+            bruit_time *stored = &ledger->stored_since[(size_t)observer * run->capacity + subject];
             if (!br_run_is_member(run, observer) && *since != 0) {
                 /* The truth does not follow the view of a node that stops, which may still see an end. */
                 if (br_truth_runs(run, observer) && observer != subject && !br_run_is_member(run, subject))
@@ -275,9 +288,12 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
                                br_run_has_module(run, observer, &bruit_status_module);
             bool is_asleep = br_truth_has_lasted(run, run->truth->nodes[observer].paused_since, SLEEP_MIN) &&
                              bruit_sim_engine(run->sim, observer)->core.config.stall_guard;
+            if (is_asleep && *since != BRUIT_NEVER)
+                *stored = *since;
             bool is_gone = observer != subject && has_store(run, observer) && !pair->lists && !is_asleep &&
                            !(is_minority && pair->must_count);
             *since = is_gone ? br_time_min(*since == 0 ? BRUIT_NEVER : *since, br_run_now(run)) : BRUIT_NEVER;
+            *stored = is_asleep ? *stored : BRUIT_NEVER;
         }
     for (uint32_t owner = 0; owner < run->count; owner++)
         if (!is_missed(run, ledger, owner))
@@ -292,8 +308,12 @@ void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t n
 {
     bruit_time downtime = br_time_since(run->nodes[node].last_stopped, br_run_now(run));
     bruit_time *since = &ledger->gone_since[(size_t)node * run->capacity];
-    for (uint32_t subject = 0; subject < run->count; subject++)
-        since[subject] = since[subject] == 0 ? 0 : br_time_add(since[subject], downtime);
+    bruit_time *stored = &ledger->stored_since[(size_t)node * run->capacity];
+    for (uint32_t subject = 0; subject < run->count; subject++) {
+        if (since[subject] != 0)
+            since[subject] = br_time_add(br_time_min(since[subject], stored[subject]), downtime);
+        stored[subject] = BRUIT_NEVER;
+    }
     if (!has_disk)
         ledger->emptied_at[node] = br_run_now(run);
     for (uint32_t i = 0; i < ledger->count && has_disk; i++) {
@@ -339,16 +359,17 @@ static bruit_time knows_of_end_since(const struct br_run *run, const struct ledg
 
 /*
  * The values of an owner that the node does not list at all end "only when its own store is complete and it has had
- * another member for 30 s".
+ * another member for 30 s". A new process "counts only once it lists the owner again".
  */
-static bruit_time may_end_since(const struct br_run *run, const struct value *value, uint32_t node)
+static bruit_time may_end_since(const struct br_run *run, const struct ledger *ledger, const struct value *value,
+                                uint32_t node)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     struct bruit_status_member owner;
     struct bruit_kv_stat stat;
     bruit_time company_since = BRUIT_NEVER;
     if (bruit_status_find(engine, bruit_sim_name(run->sim, value->owner), &owner) == 0)
-        return 0;
+        return br_time_add(ledger->unlisted_at[node][value->owner], BRUIT_SECOND); /* the next look */
     if (!bruit_kv_is_synced(engine) || bruit_kv_stat(engine, &stat) != 0 || stat.has_given_up)
         return BRUIT_NEVER;
     for (uint32_t i = 0; i < run->count; i++)
@@ -377,7 +398,7 @@ const char *br_find_overstay(const struct br_run *run, const struct ledger *ledg
     }
     bruit_time known_since =
         br_time_max(br_time_max(shown_since, knows_of_end_since(run, ledger, node, value->owner)),
-                    may_end_since(run, value, node));
+                    may_end_since(run, ledger, value, node));
     if (br_truth_has_lasted(run, known_since, OWNER_GRACE_MAX) &&
         br_truth_has_lasted(run, peace_since, OWNER_GRACE_MAX))
         return br_truth_runs(run, value->owner) ? "shows a value long after its owner has failed"

@@ -162,7 +162,7 @@ static bool must_have_noticed(const struct br_run *run, uint32_t node, bruit_tim
 
 /*
  * A cut that moves "has to be noticed anew". A member that wakes in a minority "may bring old word of the lost ones",
- * which misleads only "without watching".
+ * which misleads only "without watching". A member has returned when its path is clear and it is listed again.
  */
 static bruit_time last_return(const struct br_run *run, uint32_t node)
 {
@@ -171,9 +171,11 @@ static bruit_time last_return(const struct br_run *run, uint32_t node)
         bruit_time sound_since = run->truth->nodes[i].sound_since;
         bool has_woken = sound_since != BRUIT_NEVER && sound_since > run->nodes[i].started &&
                          !run->truth->nodes[node].watches;
-        if (i != node && br_truth_pair(run, node, i)->clear_since != BRUIT_NEVER)
-            last = br_time_max(br_time_max(last, has_woken ? sound_since : 0),
-                               br_truth_pair(run, node, i)->clear_since);
+        const struct br_truth_pair *pair = br_truth_pair(run, node, i);
+        if (i == node || pair->clear_since == BRUIT_NEVER)
+            continue;
+        bruit_time returned = br_time_max(pair->clear_since, pair->lists ? pair->lists_since : 0);
+        last = br_time_max(br_time_max(last, has_woken ? sound_since : 0), returned);
     }
     return last;
 }

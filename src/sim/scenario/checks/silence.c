@@ -10,6 +10,8 @@
 
 /* A host may pause for "the window and 0.9 s more, less two round trips". */
 #define BEYOND_WINDOW (900 * BRUIT_MILLISECOND)
+/* "Two silences of a link count as one if less than a second lies between them". */
+#define LINK_TEST_INTERVAL BRUIT_SECOND
 
 bool br_truth_was_silent(const struct br_run *run, uint32_t observer, uint32_t subject, bruit_time duration)
 {
@@ -94,7 +96,8 @@ static void follow_silence(const struct br_run *run, uint32_t observer, uint32_t
     bool is_mixed = pair->path == BRUIT_SIM_PATH_IMPAIRED || (is_paused && (process->troubles > 1 || process->is_odd));
     if (is_silent && silence->due == BRUIT_NEVER) {
         bool is_sequel = silence->ended != BRUIT_NEVER && !br_truth_has_lasted(run, silence->ended, BR_TRUTH_STEADY);
-        silence->since = is_sequel ? silence->since + (now - silence->ended) : now;
+        bruit_time gap = now - silence->ended;
+        silence->since = !is_sequel ? now : silence->since + (gap < LINK_TEST_INTERVAL ? 0 : gap);
     }
     if (is_silent && now <= silence->due)
         silence->due = br_time_min(silence->due, silence->since + silence_max(run, subject));

@@ -74,6 +74,8 @@ struct ledger {
     bool must_know[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* by observer and subject, at that time */
     /* By the node that stops and another: since when the path between them was clear when that stop was done. */
     bruit_time clear_at_stop[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
+    /* By observer and subject: the last look at which its status table lacked the subject. */
+    bruit_time unlisted_at[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
     bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
     bruit_time name_unsure_at[BR_TRUTH_NODES_MAX]; /* when it last could not know that its name is its own */
     bruit_time rejoined_at[BR_TRUTH_NODES_MAX]; /* when it last said that it is no longer cut off */
@@ -85,6 +87,7 @@ struct ledger {
      * moves it on by the observer's downtime.
      */
     bruit_time *gone_since;
+    bruit_time *stored_since; /* what that was when it fell asleep: its disk keeps the count if it never wakes */
     struct value *values[]; /* one at most for each statement */
 };
 
