@@ -106,6 +106,17 @@ static bool take_watch_ack(struct bruit_engine *engine, const struct br_ack *ack
     return true;
 }
 
+/*
+ * Modules get no round trip above probe_timeout, but those are the ones that the window needs. An ack from another
+ * address has come through a relay.
+ */
+static void time_probe_ack(struct bruit_engine *engine, uint32_t slot)
+{
+    struct bruit_addr addr = br_core_addr(&engine->core, slot);
+    if (!engine->probe.stalled && br_addr_equal(&addr, engine->packet_from))
+        br_watch_probe_answered(&engine->watch, br_time_since(engine->probe.sent, engine->core.now));
+}
+
 static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_ack ack;
@@ -120,6 +131,7 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
         br_engine_watch_settle(engine);
         return 0;
     }
+    time_probe_ack(engine, slot);
     if (cares_for_peers(engine))
         learn_from_sender(engine, slot, ack.capabilities, (struct br_life){ack.life, ack.more});
     br_life_reached(engine, slot);

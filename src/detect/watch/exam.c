@@ -248,7 +248,7 @@ static void ask_relays(struct br_watch *w, struct br_exam *exam)
         uint32_t slot = view->order[exam->relay_place++ % view->count];
         const struct br_witness *witness = find_witness(exam, slot);
         if (slot == w->core->self || view->state[slot] != BRUIT_ALIVE || slot == exam->slot ||
-            (witness != NULL && witness->silence < w->window) || !br_roll_call_admits_witness(w, slot))
+            (witness != NULL && witness->silence < w->window_min) || !br_roll_call_admits_witness(w, slot))
             continue;
         br_watch_send(
             w, (struct br_send){

@@ -112,9 +112,14 @@ static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam,
     return w->roll.stage == BR_ROLL_CALL_IDLE && !is_left_to_caller(w, exam) && have_all_reported(w, exam, since);
 }
 
-/* Only answers from after the window count. Earlier ones may be from before we were cut off ourselves. */
+/*
+ * Only answers from after the window count. Earlier ones may be from before we were cut off ourselves. On links that
+ * are too slow even for the longest window, silence proves nothing, and SWIM decides.
+ */
 static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
 {
+    if (br_watch_round_trip(w) > br_watch_dial_time(w))
+        return false;
     bruit_time since = br_time_max(br_exam_window_end(w, exam), br_exam_reports_due(w));
     unsigned confirming = count_recent(exam, since, BR_FOUND_SILENT, w->window / 4);
     return exam->has_dialled && w->core->now >= since && is_in_majority(w, exam, since) &&

@@ -19,6 +19,8 @@ static inline bruit_time br_watch_dial_time(const struct br_watch *w)
     return br_time_max(3 * w->step, w->window / 4);
 }
 
+/* How long an answer takes, as our latest probes show; 0 until two have been answered. */
+bruit_time br_watch_round_trip(const struct br_watch *w);
 /* Is `slot` ahead of us on the ring before `other`, which may be nobody? */
 bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other);
 /* Drops what finds no room: every step repeats it. */

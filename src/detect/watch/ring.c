@@ -5,8 +5,12 @@
 #include "detect/watch/parts.h"
 #include "member/process.h"
 
+#include <string.h>
+
 #define WINDOW_MIN (2 * BRUIT_SECOND)
 #define WINDOW_FAST (300 * BRUIT_MILLISECOND)
+/* A connection gets a quarter of the window, which is then a round trip and a half. */
+#define WINDOW_ROUND_TRIPS 6
 #define STEP_MAX (100 * BRUIT_MILLISECOND)
 #define BEAT_INTERVAL (200 * BRUIT_MILLISECOND)
 /* Members that join in a burst change the ring only once. */
@@ -40,13 +44,14 @@ void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *li
 {
     *w = (struct br_watch){.core = core,
                            .links = links,
-                           .window = window_of(&core->config),
+                           .window_min = window_of(&core->config),
                            .deadline = BRUIT_NEVER,
                            .relink_at = BRUIT_NEVER,
                            .second_at = BRUIT_NEVER,
                            .beat_at = BRUIT_NEVER,
                            .recall_at = BRUIT_NEVER,
                            .roll = {.step_at = BRUIT_NEVER, .fail_at = BRUIT_NEVER}};
+    w->window = w->window_min;
     w->step = br_time_min(STEP_MAX, w->window / 6);
     br_rng_init(&w->rng, core->config.seed, "watch");
     w->seq = br_seq_watch_base((uint32_t)br_rng_u64(&w->rng));
@@ -98,15 +103,39 @@ void br_watch_stop(struct br_watch *w, bool restarts)
     w->deadline = BRUIT_NEVER;
 }
 
-bruit_time br_watch_window_for(const struct br_watch *w, unsigned doublings)
+/* A window grows no longer than the shortest suspicion, because the probes decide by then. */
+static bruit_time grow_window(const struct br_watch *w, bruit_time window, bruit_time wanted)
 {
     const struct bruit_config *config = &w->core->config;
-    BR_ASSERT(doublings <= BR_PATIENCE_MAX);
-    if (doublings == 0)
-        return w->window;
+    if (wanted <= window)
+        return window;
     bruit_time most =
         br_num_suspicion_timeout(config->suspicion_mult, w->core->view.count, config->probe_interval);
-    return br_time_max(w->window, br_time_min(br_time_mul(w->window, 1u << doublings), most));
+    return br_time_max(window, br_time_min(wanted, most));
+}
+
+bruit_time br_watch_window_for(const struct br_watch *w, unsigned doublings)
+{
+    BR_ASSERT(doublings <= BR_PATIENCE_MAX);
+    return grow_window(w, w->window, br_time_mul(w->window, 1u << doublings));
+}
+
+/* The second longest round trip counts, because one late ack shows a pause of its sender, and no slow link. */
+bruit_time br_watch_round_trip(const struct br_watch *w)
+{
+    bruit_time longest = 0, second = 0;
+    for (unsigned i = 0; i < BR_ROUND_TRIPS_KEPT; i++) {
+        second = br_time_max(second, br_time_min(longest, w->round_trips[i]));
+        longest = br_time_max(longest, w->round_trips[i]);
+    }
+    return second;
+}
+
+void br_watch_probe_answered(struct br_watch *w, bruit_time round_trip)
+{
+    memmove(w->round_trips + 1, w->round_trips, sizeof w->round_trips - sizeof w->round_trips[0]);
+    w->round_trips[0] = round_trip;
+    w->window = grow_window(w, w->window_min, br_time_mul(br_watch_round_trip(w), WINDOW_ROUND_TRIPS));
 }
 
 bool br_watch_takes_part(const struct br_watch *w, uint32_t slot)

@@ -27,6 +27,8 @@
 /* Watchers for which one examination is a witness at a time. A member has four. */
 #define BR_ASKERS_MAX 6
 #define BR_EXAMS_MAX 256
+/* The window follows the round trips of so many probes. With fewer, it would often forget a distant zone. */
+#define BR_ROUND_TRIPS_KEPT 8
 #define BR_WATCH_DIALS_MAX 160 /* open at once; processes commonly have 1,024 descriptors */
 
 struct br_exam {
@@ -128,7 +130,9 @@ struct br_watch {
     struct br_core *core;
     struct br_links *links;
     struct br_rng rng;
-    bruit_time window;
+    bruit_time window;                           /* window_min, or more on slow links */
+    bruit_time window_min;                       /* from the settings */
+    bruit_time round_trips[BR_ROUND_TRIPS_KEPT]; /* the latest first */
     bruit_time step;     /* between two pings of an examination */
     bruit_time deadline; /* no timer is earlier */
     uint32_t seq;        /* our pings have this number plus the slot of their target */
@@ -215,6 +219,8 @@ void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);
 void br_watch_accused(struct br_watch *w, const struct bruit_addr *from);
 /* Returns the member that has answered, or 0 if the ack is for no ping of ours. */
 uint32_t br_watch_ack(struct br_watch *w, uint32_t seq);
+/* A member has answered a probe itself, after this time. On slow links, that makes the window longer. */
+void br_watch_probe_answered(struct br_watch *w, bruit_time round_trip);
 /* Our ping `seq` has come back with "port unreachable". */
 void br_watch_no_port(struct br_watch *w, uint32_t seq);
 void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);

@@ -469,6 +469,7 @@ void br_truth_stopped(struct br_run *run, uint32_t node, const struct bruit_engi
         return;
     struct br_truth_node *nodes = run->truth->nodes;
     note_links(run, node, engine);
+    nodes[node].is_refusal_in_time = br_truth_does_dial_end_in_time(run);
     br_truth_update(run);
     nodes[node].is_crash_alone = true;
     for (uint32_t i = 0; i < run->count && run->count > ALL_WATCH_ALL; i++)
@@ -507,7 +508,7 @@ void br_truth_started(struct br_run *run, uint32_t node)
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     truth->watches = br_watch_is_on(&engine->watch);
     if (truth->watches)
-        run->truth->window = br_time_min(run->truth->window, engine->watch.window);
+        run->truth->window = br_time_min(run->truth->window, engine->watch.window_min);
     if (br_truth_is_window_too_short(run))
         run->truth->is_fair = run->truth->is_lossless = false;
     run->truth->do_all_watch &= truth->watches;

@@ -35,6 +35,7 @@ struct br_truth_node {
     bool has_proxy;
     bool has_ever_left, has_ever_announced;
     bool is_crash_alone; /* its watchers lived to see its last process end, and no fault blinded all their witnesses */
+    bool is_refusal_in_time; /* br_truth_does_dial_end_in_time() held when that process ended */
     bool is_quiet_restart; /* it is between SIGTERM and a successor that comes in time, or is that successor */
     uint32_t side;         /* the first node of its side */
     enum br_standing standing;
@@ -181,7 +182,7 @@ bool br_truth_is_cut_off(const struct br_run *run, uint32_t node);
 bool br_truth_was_silent(const struct br_run *run, uint32_t observer, uint32_t subject, bruit_time duration);
 /* On the links of the settings. */
 bruit_time br_truth_round_trip_max(const struct br_run *run);
-/* Whether an examination waits long enough on those links to see a connection accepted or refused. */
+/* Whether an examination now waits long enough on those links to see a connection accepted or refused. */
 bool br_truth_does_dial_end_in_time(const struct br_run *run);
 /* Whether an answer on those links may take the whole window, so that watching fails healthy members. */
 bool br_truth_is_window_too_short(const struct br_run *run);

@@ -1,4 +1,5 @@
 /* Answers the questions that checks ask of the truth of a run; see truth.h. */
+#include "base/num.h"
 #include "base/time.h"
 #include "sim/scenario/truth.h"
 
@@ -6,6 +7,8 @@
 #define CUT_MAX (14 * 60 * BRUIT_SECOND)
 /* An examination waits a quarter of the window for a connection, but "150 ms with -watch=fast". */
 #define DIAL_TIME_FAST (150 * BRUIT_MILLISECOND)
+/* "The window is at least six round trips." */
+#define WINDOW_ROUND_TRIPS 6
 
 bruit_time br_truth_touch_since(const struct br_run *run, uint32_t a, uint32_t b)
 {
@@ -43,11 +46,36 @@ static bool was_link_closed(const struct br_run *run, uint32_t observer, uint32_
     return false;
 }
 
+static bool has_two_probes_answered(const struct br_run *run, uint32_t node)
+{
+    for (uint32_t i = 0; i < run->count; i++)
+        if (i != node && br_truth_has_lasted(run, br_truth_known_since(run, node, i), br_truth_two_rounds(run)))
+            return true;
+    return false;
+}
+
+/* What every window must have grown to by now, even if its member has measured only the fastest links; or 0. */
+static bruit_time grown_window(const struct br_run *run)
+{
+    const struct br_scenario *scenario = run->scenario;
+    const struct bruit_config *config = &run->weakest;
+    if (!run->truth->is_lossless || br_truth_round_trip_max(run) >= config->probe_interval)
+        return 0;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (br_run_is_member(run, i) && !has_two_probes_answered(run, i))
+            return 0;
+    bruit_time trip =
+        br_time_min(scenario->config.link.latency, scenario->has_across ? scenario->across.latency : BRUIT_NEVER);
+    return br_time_min(br_time_mul(trip, 2 * WINDOW_ROUND_TRIPS),
+                       br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval));
+}
+
 /* "If a round trip takes longer, the refusal comes too late, and every crash is silence." */
 bool br_truth_does_dial_end_in_time(const struct br_run *run)
 {
-    bruit_time window = run->truth->window;
-    return br_truth_round_trip_max(run) < br_time_max(window / 4, br_time_min(window / 2, DIAL_TIME_FAST));
+    bruit_time window = run->truth->window, round_trip = br_truth_round_trip_max(run);
+    return round_trip < br_time_max(window / 4, br_time_min(window / 2, DIAL_TIME_FAST)) ||
+           round_trip < grown_window(run) / 4;
 }
 
 bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject)
@@ -63,7 +91,7 @@ bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subj
     if (process->has_announced)
         return is_orderly && do_both_watch;
     return do_both_watch && !nodes[subject].has_proxy && nodes[subject].is_crash_alone &&
-           br_truth_does_dial_end_in_time(run) && (run->truth->is_lossless || was_link_closed(run, observer, subject));
+           nodes[subject].is_refusal_in_time && (run->truth->is_lossless || was_link_closed(run, observer, subject));
 }
 
 bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
