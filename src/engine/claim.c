@@ -475,6 +475,7 @@ static void note_stall(struct br_core *core, uint32_t slot, const struct br_susp
 static int become_suspect(struct bruit_engine *engine, uint32_t slot, const struct br_suspect *suspect)
 {
     BR_ASSERT(!is_self(engine, slot));
+    BR_ASSERT(br_view_is_live(&engine->core.view, slot));
     BR_ASSERT_SLOW(suspect->incarnation >= engine->core.view.incarnation[slot]);
     struct br_core *core = &engine->core;
     int status = br_suspicion_reserve(&engine->suspicion, 1);
@@ -485,12 +486,14 @@ static int become_suspect(struct bruit_engine *engine, uint32_t slot, const stru
         return status;
     BR_TRACE(&core->tracer, suspected, .node = suspect->node, .from = suspect->from,
              .incarnation = suspect->incarnation);
-    believe(engine, slot, BRUIT_SUSPECT, suspect->incarnation);
+    bool was_suspect = core->view.state[slot] == BRUIT_SUSPECT;
+    br_view_believe(&core->view, slot, BRUIT_SUSPECT, suspect->incarnation, core->now);
     note_stall(core, slot, suspect);
     core->counters.suspect++;
     br_watch_suspected(&engine->watch);
     br_suspicion_start(&engine->suspicion, slot, suspect->from, core->now);
-    br_hosts_changed(engine, slot, BRUIT_CHANGE_SUSPECTED);
+    if (!was_suspect)
+        br_hosts_changed(engine, slot, BRUIT_CHANGE_SUSPECTED);
     return 0;
 }
 
@@ -526,6 +529,15 @@ static enum br_verdict verdict_of(const struct bruit_engine *engine, uint32_t sl
     return br_transition(claim, relation, state);
 }
 
+/*
+ * A higher incarnation shows that the suspicion which we hold was refuted. memberlist counts the new one as a
+ * confirmation, which may end the old one at once.
+ */
+static bool has_missed_refutation(const struct bruit_engine *engine, uint32_t slot, const struct br_suspect *suspect)
+{
+    return br_watch_is_on(&engine->watch) && suspect->incarnation > engine->core.view.incarnation[slot];
+}
+
 int br_claim_suspect(struct bruit_engine *engine, const struct br_suspect *suspect)
 {
     uint32_t slot = br_view_find_text(&engine->core.view, suspect->node);
@@ -533,7 +545,9 @@ int br_claim_suspect(struct bruit_engine *engine, const struct br_suspect *suspe
         return 0;
     switch (verdict_of(engine, slot, BRUIT_SUSPECT, suspect->incarnation)) {
     case BR_BECOME: return become_suspect(engine, slot, suspect);
-    case BR_CONFIRM: return confirm_suspect(engine, slot, suspect);
+    case BR_CONFIRM:
+        return has_missed_refutation(engine, slot, suspect) ? become_suspect(engine, slot, suspect)
+                                                            : confirm_suspect(engine, slot, suspect);
     case BR_REFUTE: return refute(engine, suspect->incarnation, "a suspect", suspect->from, suspect->cause);
     case BR_IGNORE: break;
     }

@@ -6,6 +6,12 @@
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
+#include "member/pick.h"
+
+/* Before a verdict, so many other members are asked for the refutation. */
+#define OTHERS_ASKED_MAX 6
+/* All running suspicions share this number, so that a mass failure causes no flood. */
+#define OTHERS_ASKED_IN_ALL 48
 
 /* ---- messages ---- */
 
@@ -277,6 +283,27 @@ static bool is_suspicion_extended(struct bruit_engine *engine, uint32_t slot)
            br_suspicion_extend(&engine->suspicion, slot, br_time_add(engine->core.now, engine->watch.step));
 }
 
+static bool may_hold_refutation(const void *context, uint32_t slot)
+{
+    const struct br_watch *w = context;
+    return br_watch_takes_part(w, slot) && w->core->view.state[slot] == BRUIT_ALIVE;
+}
+
+/* Our own line to the suspect may be the broken one. Whoever holds the refutation answers with it (hearsay.c). */
+static void ask_others_last_time(struct bruit_engine *engine, uint32_t slot)
+{
+    const struct br_core *core = &engine->core;
+    uint32_t others[OTHERS_ASKED_MAX];
+    BR_ASSERT(engine->suspicion.count > 0);
+    uint32_t share = OTHERS_ASKED_IN_ALL / engine->suspicion.count;
+    uint32_t count = br_pick(&core->view, &engine->watch.rng, share < OTHERS_ASKED_MAX ? share : OTHERS_ASKED_MAX,
+                             may_hold_refutation, &engine->watch, others);
+    for (uint32_t i = 0; i < count; i++) {
+        struct bruit_addr addr = br_core_addr(core, others[i]);
+        br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
+    }
+}
+
 /*
  * We may have missed the refutation because our lines to others are broken. The suspect then repeats it to us. The
  * successor of an announced restart may know nobody yet, so its refutation has to travel with an ack.
@@ -298,6 +325,8 @@ static bool ask_suspect_last_time(struct bruit_engine *engine, uint32_t slot)
         br_watch_ping(&engine->watch, slot); /* output.c adds the accusation */
     else
         br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
+    if (!is_restarting && !is_after_cut)
+        ask_others_last_time(engine, slot);
     return true;
 }
 
