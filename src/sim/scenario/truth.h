@@ -70,6 +70,7 @@ struct br_truth_pair {
     bruit_time lost_at;       /* when they were last in touch */
     bruit_time away_since;    /* the subject has been paused, or on another side; BRUIT_NEVER: it is not */
     struct br_silence silence; /* between a node and itself: its pauses */
+    bruit_time unbridged_until; /* until then the observer may act on a silence that no two members bridged */
     bool accuses_from_afar;   /* its side gossips against the subject, and has no way to it */
     bool lists;               /* the observer takes the subject for alive or suspect */
     bool lists_old_address;   /* but at an address that the subject has left */

@@ -6,7 +6,7 @@
  * one of these was so a suspicion ago. A minority exposes nobody while the cut lasts, and one that watches not at its
  * end either. Neither do a short pause or cut (silence.c), broken lines that two members bridge, or an announced
  * restart whose successor comes in time. An observer whose own path to the subject has a longer fault may believe what
- * it likes.
+ * it likes, unless two members bridge that fault.
  *
  * A run that is too large for a truth is judged only while nothing at all has been wrong for a long time.
  */
@@ -43,10 +43,16 @@ static bool could_hear_of_end(const struct br_run *run, uint32_t observer, uint3
     return !run->nodes[observer].has_moved;
 }
 
+static bool had_no_way_to(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    return br_truth_was_silent(run, observer, subject, run->truth->memory) &&
+           br_run_now(run) < br_truth_pair(run, observer, subject)->unbridged_until;
+}
+
 static bool is_owed(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     return observer != subject && run->truth->nodes[observer].is_sound && !br_truth_is_exposed(run, subject) &&
-           !br_truth_was_silent(run, observer, subject, run->truth->memory) &&
+           !had_no_way_to(run, observer, subject) &&
            (br_truth_runs(run, subject) || could_hear_of_end(run, observer, subject));
 }
 

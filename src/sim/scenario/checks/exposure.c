@@ -145,6 +145,15 @@ void br_truth_expose(const struct br_run *run, uint32_t node)
     truth->exposed_until = truth->doubted_until = br_run_now(run) + run->truth->memory;
 }
 
+/* A silence may end just before an update, so its memory begins a little later. */
+static void follow_bridges(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    bool is_silent = pair->silence.due != BRUIT_NEVER || br_truth_was_silent(run, observer, subject, 1);
+    if (is_silent && !(pair->lists && is_bridged(run, observer, subject)))
+        pair->unbridged_until = br_run_now(run) + BRUIT_SECOND + run->truth->memory;
+}
+
 void br_truth_update_exposure(const struct br_run *run, uint32_t node)
 {
     struct br_truth_node *truth = &run->truth->nodes[node];
@@ -154,8 +163,10 @@ void br_truth_update_exposure(const struct br_run *run, uint32_t node)
     is_exposed = is_exposed || (run->nodes[node].forced_out != 0 && run->nodes[node].forced_out >= now);
     if (is_exposed || now > truth->exposed_from)
         br_truth_expose(run, node);
-    for (uint32_t i = 0; i < run->count; i++)
+    for (uint32_t i = 0; i < run->count; i++) {
+        follow_bridges(run, i, node);
         from = br_time_min(from, does_accusation_arrive(run, i, node) ? 0 : may_accuse_from(run, i, node));
+    }
     if (from != BRUIT_NEVER)
         truth->accused_at = now;
     truth->exposed_from = from = br_time_min(from, br_truth_pair(run, node, node)->silence.due);
