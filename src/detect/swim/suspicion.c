@@ -144,6 +144,8 @@ bool br_suspicion_confirm(struct br_suspicion *s, uint32_t slot, struct bruit_by
     if (entry->confirmations >= entry->k || !add_accuser(s, index, accuser))
         return false;
     entry->confirmations++;
+    if (entry->is_adjourned) /* the answers to the last question are on their way */
+        return true;
     int64_t left = br_num_remaining_suspicion(entry->confirmations, entry->k,
                                               br_time_since(entry->start, now), entry->min, entry->max);
     br_heap_set(&s->deadlines, index, left <= 0 ? now : br_time_add(now, (bruit_time)left));
