@@ -471,6 +471,8 @@ void br_truth_stopped(struct br_run *run, uint32_t node, const struct bruit_engi
     note_links(run, node, engine);
     nodes[node].is_refusal_in_time = br_truth_does_dial_end_in_time(run);
     br_truth_update(run);
+    for (uint32_t i = 0; i < run->count; i++)
+        br_truth_pair(run, i, node)->was_beyond_watchers = br_truth_is_beyond_watchers(run, i, node);
     nodes[node].is_crash_alone = true;
     for (uint32_t i = 0; i < run->count && run->count > ALL_WATCH_ALL; i++)
         if (i != node && bruit_sim_starts(run->sim, i) > 0 && run->nodes[i].last_stopped != BRUIT_NEVER &&

@@ -81,6 +81,7 @@ struct br_truth_pair {
     bool is_erased;           /* the observer has erased the subject from its list of members */
     bool may_miss_restart;    /* the subject has a new life, and the observer has not been a witness of it yet */
     bool was_linked;          /* a watch link between them stood when the subject's last process ended */
+    bool was_beyond_watchers; /* a cut lay between the observer and all members with such a link at that moment */
     /* The observer knows the subject's last process well. If that has ended, they were in touch meanwhile. */
     bool is_witness;
 };
@@ -170,6 +171,8 @@ bruit_time br_truth_known_since(const struct br_run *run, uint32_t observer, uin
 bruit_time br_truth_at_peace_since(const struct br_run *run, uint32_t observer);
 /* Whether the subject's process has ended in a way that tells the observer so: a leave, SIGTERM, or a visible crash. */
 bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject);
+/* Does a cut lie now between the observer and all who watched the subject's last process at its end? */
+bool br_truth_is_beyond_watchers(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* The same, or the observer has lost it while it was in the majority. Otherwise others may know better. */
 bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject);
 /*

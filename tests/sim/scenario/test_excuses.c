@@ -519,6 +519,13 @@ static void test_a_store_that_starts_empty_waits_for_no_seed(void **state)
                        "at 0s put n3 p x\nat 2s restart 45% with label \"b\"\nfor 40s\n");
 }
 
+static void test_a_crash_whose_watchers_are_beyond_a_cut_is_silence(void **state)
+{
+    (void)state;
+    expect_finding("", "like agent\nat 27100ms partition n4,n5\nat 27700ms kill n5\nfor 40s\n");
+    expect_finding("", "like agent\nat 27100ms partition n4,n5 for 5s\nat 27700ms kill n5\nfor 40s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -579,6 +586,7 @@ int main(void)
         cmocka_unit_test(test_bad_health_delays_the_hiding_of_an_owner_that_runs),
         cmocka_unit_test(test_a_store_waits_only_for_its_seeds),
         cmocka_unit_test(test_a_store_that_starts_empty_waits_for_no_seed),
+        cmocka_unit_test(test_a_crash_whose_watchers_are_beyond_a_cut_is_silence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

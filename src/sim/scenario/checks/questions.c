@@ -78,6 +78,21 @@ bool br_truth_does_dial_end_in_time(const struct br_run *run)
            round_trip < grown_window(run) / 4;
 }
 
+/* The news of a crash is gossip, so it is not repeated when a cut ends. */
+bool br_truth_is_beyond_watchers(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    bool has_watcher = false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        if (!br_truth_pair(run, i, subject)->was_linked)
+            continue;
+        if (nodes[i].side == nodes[observer].side)
+            return false;
+        has_watcher = true;
+    }
+    return has_watcher;
+}
+
 bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct br_run_node *process = &run->nodes[subject];
@@ -91,7 +106,8 @@ bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subj
     if (process->has_announced)
         return is_orderly && do_both_watch;
     return do_both_watch && !nodes[subject].has_proxy && nodes[subject].is_crash_alone &&
-           nodes[subject].is_refusal_in_time && (run->truth->is_lossless || was_link_closed(run, observer, subject));
+           !br_truth_pair(run, observer, subject)->was_beyond_watchers && nodes[subject].is_refusal_in_time &&
+           (run->truth->is_lossless || was_link_closed(run, observer, subject));
 }
 
 bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
