@@ -422,7 +422,7 @@ void br_life_tell_modules(struct bruit_engine *engine, uint32_t slot);
 /* br_process_meet_predecessor(), and tells the modules if our life changes. */
 bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known);
 /* The member has acked a probe, so it has told us its life if it has one. */
-void br_life_answered(struct bruit_engine *engine, uint32_t slot);
+void br_life_answered(struct bruit_engine *engine, uint32_t slot, uint32_t life);
 /* The member has answered a ping, however late and by whichever way: see br_host_set_on_reached(). */
 void br_life_reached(struct bruit_engine *engine, uint32_t slot);
 /* For a detector without lives, after the identity of the member has changed. */

@@ -67,10 +67,11 @@ bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known)
     return must_refute;
 }
 
-void br_life_answered(struct bruit_engine *engine, uint32_t slot)
+/* The ack of a successor says nothing for the process that the view still holds. */
+void br_life_answered(struct bruit_engine *engine, uint32_t slot, uint32_t life)
 {
     bool *has_answered = &engine->core.view.has_answered[slot];
-    if (*has_answered)
+    if (*has_answered || br_kinship_of(engine->core.view.life[slot], life) == BR_KIN_REPLACED)
         return;
     *has_answered = true;
     br_life_tell_modules(engine, slot);

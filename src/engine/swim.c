@@ -106,7 +106,7 @@ static bool take_watch_ack(struct bruit_engine *engine, const struct br_ack *ack
         br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
     if (br_view_is_live(&core->view, slot) && br_addr_equal(&addr, engine->packet_from)) {
         learn_from_sender(engine, slot, ack->capabilities, (struct br_life){ack->life, ack->more});
-        br_life_answered(engine, slot);
+        br_life_answered(engine, slot, ack->life);
         tell_non_peer(engine, slot, ack);
     }
     return true;
@@ -146,7 +146,7 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
     if (engine->core.capabilities != 0) /* no relay was asked, so it is the member's ack from whichever address */
         br_claim_own_capabilities(engine, slot, ack.capabilities);
     br_path_acked(&engine->path, slot);
-    br_life_answered(engine, slot);
+    br_life_answered(engine, slot, ack.life);
     tell_ack(engine, slot, rtt, &ack);
     return 0;
 }

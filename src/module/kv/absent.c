@@ -220,10 +220,10 @@ void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
     else if (owner->phase == OWNER_RETURNED && has_phase_lasted(kv, owner, kv->options.owner_grace))
         br_kv_absent_enter_phase(kv, owner, OWNER_BACK);
     bruit_node node = owner->is_awaited ? bruit_member_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name)) : 0;
+    if (node != 0)
+        br_host_ask_for_answer(kv->host, node);
     if (node != 0 && bruit_host_is_peer(kv->host, node))
         br_kv_ping(kv, node);
-    else if (node != 0)
-        br_host_ask_for_answer(kv->host, node);
 }
 
 /*

@@ -120,15 +120,19 @@ static bool is_value_in_question(const struct br_kv *kv, uint32_t sibling)
     return held_absence(kv, sibling) != 0 || seems_orphaned(kv, sibling);
 }
 
-/* A successor continues an announced life even without its disk. Then the life is the same, but the value has ended. */
+/*
+ * The life in the view may be old news from a member that slept, so the owner must have answered. A successor continues
+ * an announced life even without its disk. Then the life is the same, but the value has ended.
+ */
 static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     bruit_node node = owner_node(kv, sibling);
     struct br_kv_owner_life named = br_kv_named_life(kv, sibling);
     bool lacks_answer = !owner->is_synced && bruit_host_is_peer(kv->host, node);
+    bool is_hearsay = !owner->is_synced && br_host_awaits_answer(kv->host, node);
     if (bruit_member_succession(engine, node, named.number != 0 ? named.number : owner->life) == BRUIT_PROCESS_SAME)
-        return lacks_answer && br_host_is_continued(kv->host, node);
+        return is_hearsay || (lacks_answer && br_host_is_continued(kv->host, node));
     return lacks_answer || owner->phase == OWNER_RETURNED;
 }
 
