@@ -143,17 +143,10 @@ static void note_time_in_phase(struct br_kv *kv, struct br_kv_absent_owner *owne
     br_kv_owners_walk_by(kv, 0);
 }
 
-/* Without the status module nobody remembers a member, so the time is that of its default. */
-static bruit_time forgetting_time(const struct br_kv *kv)
-{
-    bruit_time timeout = bruit_status_reconnect_timeout(bruit_host_engine(kv->host));
-    return timeout != 0 ? timeout : BRUIT_SECOND * 24 * 3600;
-}
-
 /* The owner may have been back while we were down, and be gone again. So we count the last eighth ourselves. */
 void br_kv_absent_carry(const struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds)
 {
-    bruit_time most = forgetting_time(kv) - forgetting_time(kv) / 8;
+    bruit_time most = br_kv_forgetting_time(kv) - br_kv_forgetting_time(kv) / 8;
     owner->carried = owner->noted = owner->phase == OWNER_ENDED ? (uint32_t)br_time_min(seconds, most / BRUIT_SECOND)
                                                                 : seconds;
 }
@@ -168,7 +161,7 @@ bool br_kv_absent_may_delete(const struct br_kv *kv, const struct br_kv_absent_o
 static void review_ended_owner(struct br_kv *kv, struct br_kv_absent_owner *owner, bool is_forgotten)
 {
     BR_ASSERT(owner->phase == OWNER_ENDED || owner->phase == OWNER_GIVEN_UP);
-    bool is_overdue = owner->phase == OWNER_GIVEN_UP || has_phase_lasted(kv, owner, forgetting_time(kv));
+    bool is_overdue = owner->phase == OWNER_GIVEN_UP || has_phase_lasted(kv, owner, br_kv_forgetting_time(kv));
     bool is_given_up = is_forgotten && is_overdue && br_kv_absent_may_delete(kv, owner);
     if (is_given_up != (owner->phase == OWNER_GIVEN_UP))
         br_kv_absent_enter_phase(kv, owner, is_given_up ? OWNER_GIVEN_UP : OWNER_ENDED);

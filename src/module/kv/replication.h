@@ -72,6 +72,8 @@ bruit_node br_kv_random_peer(struct br_kv *kv);
 bool br_kv_is_in_minority(const struct br_kv *kv);
 /* Is any member listed as failed that failed at `since` or later? */
 bool br_kv_has_failed_member(const struct br_kv *kv, bruit_time since);
+/* How long we reckon with the return of a member or seed that is away. */
+bruit_time br_kv_forgetting_time(const struct br_kv *kv);
 /* A peer that does not hold large values must never be sent one: older releases would reject the whole message. */
 bool br_kv_holds_large_values(const struct br_kv *kv, bruit_node peer);
 

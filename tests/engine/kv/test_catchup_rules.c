@@ -249,9 +249,18 @@ static void test_newcomers_found_a_cluster_as_soon_as_each_is_compared(void **st
     assert_true(is_synced(w) && !stat_now().has_given_up);
 }
 
+static void test_an_empty_store_founds_no_cluster_beside_a_silent_peer(void **state)
+{
+    (void)state;
+    begin_waiting(2);
+    compare_with_newcomer(1, 3);
+    assert_false(world_wait(w, is_synced, 2 * S));
+}
+
 static void test_a_silent_peer_gets_six_pings_before_the_others_found_a_cluster(void **state)
 {
     (void)state;
+    w->config.start_empty = true;
     begin_waiting(2);
     compare_with_newcomer(1, 3);
     assert_true(world_wait(w, is_synced, 2 * S) && !stat_now().has_given_up);
@@ -331,6 +340,7 @@ int main(void)
         TEST(test_each_source_gets_twice_the_time_of_the_last_up_to_a_limit),
         TEST(test_a_source_interrupts_a_comparison_with_a_newcomer_but_none_with_a_source),
         TEST(test_newcomers_found_a_cluster_as_soon_as_each_is_compared),
+        TEST(test_an_empty_store_founds_no_cluster_beside_a_silent_peer),
         TEST(test_a_silent_peer_gets_six_pings_before_the_others_found_a_cluster),
         TEST(test_nobody_founds_a_cluster_beside_a_peer_with_a_source_or_more_members),
         TEST(test_a_join_that_has_ended_makes_only_a_member_with_company_wait),

@@ -904,6 +904,7 @@ static void test_a_newcomer_pings_five_times_a_second_and_compares_with_the_firs
 static void test_newcomers_sync_each_other_only_when_none_has_a_source(void **state)
 {
     (void)state;
+    w->config.start_empty = true; /* or n0 would wait for the silent n3 */
     begin_unsynced(3);
     for (unsigned round = 0; round < 200; round++) {
         assert_true(round > 100 || !bruit_kv_is_synced(engine));

@@ -137,6 +137,29 @@ static bool is_complete(const struct world *w, uint32_t node)
     return is_synced(w, node) && !kv_stat(w, node).has_given_up && !kv_stat(w, node).is_incomplete;
 }
 
+/* A program with only this module has tried its seed once, and goes on alone. */
+static void test_a_first_member_starts_without_the_status_module(void **state)
+{
+    (void)state;
+    static const struct bruit_module *const only_kv[] = {&bruit_kv_module};
+    struct world *w = kv_cluster(1, 2);
+    world_kill(w, 0);
+    world_pause(w, 1);
+    w->config.modules = only_kv;
+    w->config.module_count = 1;
+    uint32_t refused = start_expecting(w), unanswered = start_expecting(w);
+    assert_int_equal(world_join(w, refused, 0), 0);
+    assert_int_equal(world_join(w, unanswered, 1), 0);
+    world_run(w, 15 * S);
+    for (uint32_t i = refused; i <= unanswered; i++) {
+        assert_int_equal(bruit_kv_expect_join(w->nodes[i].engine, false, w->now), 0);
+        world_settle(w, i);
+    }
+    assert_true(is_complete(w, refused));
+    assert_all_wait_and_give_up(w, unanswered, 14 * S, 2 * S);
+    world_free(w);
+}
+
 static void force_leave(struct world *w, uint32_t node, const char *name)
 {
     uint32_t request;
@@ -890,6 +913,7 @@ int main(void)
         cmocka_unit_test(test_store_says_that_it_gave_up_until_a_member_syncs_it),
         cmocka_unit_test(test_newcomers_stay_incomplete_while_a_seed_is_silent),
         cmocka_unit_test(test_a_silent_seed_counts_also_if_it_is_asked_only_once),
+        cmocka_unit_test(test_a_first_member_starts_without_the_status_module),
         cmocka_unit_test(test_newcomers_found_a_cluster_when_the_last_seed_is_up),
         cmocka_unit_test(test_start_empty_founds_a_cluster_while_a_seed_is_down),
         cmocka_unit_test(test_the_loopback_address_of_a_seed_makes_nobody_wait),

@@ -30,8 +30,7 @@ bool br_kv_can_doubt(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
     return c->is_active && (c->is_awaited || c->has_given_up || c->is_ignorant) &&
-           br_time_since(c->begun_at, br_kv_now(kv)) <
-               bruit_status_reconnect_timeout(bruit_host_engine(kv->host));
+           br_time_since(c->begun_at, br_kv_now(kv)) < br_kv_forgetting_time(kv);
 }
 
 /* The mark on a disk does not say whose keys were missing, so each failed member counts then. */

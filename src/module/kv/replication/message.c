@@ -53,6 +53,13 @@ bool br_kv_has_failed_member(const struct br_kv *kv, bruit_time since)
     return false;
 }
 
+/* Without the status module nobody remembers a member, so the time is that of its default. */
+bruit_time br_kv_forgetting_time(const struct br_kv *kv)
+{
+    bruit_time timeout = bruit_status_reconnect_timeout(bruit_host_engine(kv->host));
+    return timeout != 0 ? timeout : BRUIT_SECOND * 24 * 3600;
+}
+
 /* No member has the empty name, and an unknown member is in doubt exactly while we are in a minority. */
 bool br_kv_is_in_minority(const struct br_kv *kv)
 {

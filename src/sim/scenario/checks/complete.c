@@ -7,6 +7,7 @@
 #include <bruit/status.h>
 
 #define FORMER_SEED_TIME (30 * BRUIT_SECOND)
+#define DOUBT_WITHOUT_STATUS (BRUIT_SECOND * 24 * 3600)
 
 static bool is_holder(const struct br_run *run, const struct value *value, uint32_t node)
 {
@@ -64,7 +65,8 @@ void br_judge_completeness(struct br_run *run, struct value *value)
             continue;
         for (uint32_t holder = 0; holder < run->count; holder++)
             has_sign |= is_holder(run, value, holder) && knows_of_holder(run, value, node, holder);
-        has_sign &= is_judged && br_run_now(run) < value->written + bruit_status_reconnect_timeout(engine);
+        bruit_time timeout = bruit_status_reconnect_timeout(engine);
+        has_sign &= is_judged && br_run_now(run) < value->written + (timeout != 0 ? timeout : DOUBT_WITHOUT_STATUS);
         if (has_sign)
             br_run_applies(run, &br_check_complete);
         if (!bruit_kv_is_synced(engine) || stat.has_given_up || stat.is_incomplete)
