@@ -4,9 +4,9 @@
  *
  *     a value that we own and that                  has ended
  *     is on our disk                                if no restart was announced, or a predecessor has ended it
- *     arrives, and its owner wrote it itself        always, unless the predecessor's disk has failed
+ *     arrives, and its owner wrote it itself        always, unless a disk has failed in this row of restarts
  *     arrives, and names a life                     unless that life is ours, or announced restarts lead from it to us
- *     arrives, and names none                       if our first sync brings it, and no restart was announced
+ *     arrives, and names none                       if the first sync of this row of restarts brings it
  *
  * An ended value is only hidden until we know that the name is ours, because the life that we take for earlier may
  * still run at another address. We know that once we are synced and no cut could hide a winner of a vote for the name.
@@ -23,8 +23,10 @@
  * keeps the number that it has drawn. So a row of announced restarts can have many lives, and a value that names any of
  * them may still be on its way. "r" has the last one, and a second record the earlier ones.
  *
- * A process may stop while it has ended values that it has only hidden. It stores them with BR_KV_ENDED, before
- * "r". BR_KV_HIDDEN alone proves nothing, because release 0.3 stores what a peer has sent with the value.
+ * An announced restart changes no verdict: the next process judges each value as this one would have. So "r" passes on
+ * all that the table asks for, and follows each change until the process ends. While the disk may have "r", an ended
+ * value is stored with BR_KV_ENDED. BR_KV_HIDDEN alone proves nothing, because release 0.3 stores what a peer has sent
+ * with the value.
  */
 #include "base/check.h"
 #include "module/hearsay.h"
@@ -36,6 +38,8 @@
 #define NAME_REVIEW_EVERY BRUIT_SECOND
 /* In the record "r", above the 24 bits of a life. */
 #define WRITTEN_IN_OUTAGE (UINT32_C(1) << 31)
+/* There: the row of restarts has not had its first sync. */
+#define WRITTEN_UNSYNCED (UINT32_C(1) << 29)
 /* There, the life of a process that does not watch. 0 would keep the values of any life. */
 #define NO_LIFE (UINT32_C(1) << 30)
 
@@ -86,7 +90,8 @@ int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value)
         return BRUIT_EFORMAT;
     uint64_t number = br_load_u64(value.data + 1);
     uint32_t word = number <= UINT32_MAX ? (uint32_t)number : 0;
-    kv->lives.predecessor = word & ~WRITTEN_IN_OUTAGE;
+    kv->lives.predecessor = word & ~(WRITTEN_IN_OUTAGE | WRITTEN_UNSYNCED);
+    kv->lives.continues_unsynced = (word & WRITTEN_UNSYNCED) != 0;
     kv->lives.lacks_own_writes = (word & WRITTEN_IN_OUTAGE) != 0;
     kv->lives.is_continued = kv->lives.is_unused = true;
     return 0;
@@ -140,20 +145,37 @@ static uint32_t list_kept_lives(const struct br_kv_lives *lives, uint32_t presen
     return count;
 }
 
-void br_kv_lives_save(struct br_kv *kv)
+/* Until then, a value that a comparison brings may be from before the crash, or the empty disk, that began the row. */
+static bool awaits_first_sync(const struct br_kv_lives *lives)
+{
+    return (!lives->is_continued || lives->continues_unsynced) && !lives->has_first_sync_ended;
+}
+
+/*
+ * The content of "r". Before the first sync, a life that we have taken over is not ours to pass on. No sync proves that
+ * the writes of an outage are back, because their holder may be away.
+ */
+static uint32_t restart_word(const struct br_kv *kv)
 {
     const struct br_kv_lives *lives = &kv->lives;
+    bool is_unsynced = awaits_first_sync(lives) && kv->catchup.is_awaited;
+    bool lacks_writes = lives->lacks_own_writes || br_kv_disk_is_failed(&kv->disk);
+    return noted_life(is_unsynced ? lives->first : br_host_life(kv->host, own_node(kv))) |
+           (is_unsynced ? WRITTEN_UNSYNCED : 0) | (lacks_writes ? WRITTEN_IN_OUTAGE : 0);
+}
+
+void br_kv_lives_save(struct br_kv *kv)
+{
+    struct br_kv_lives *lives = &kv->lives;
     uint8_t bytes[9] = {BR_KV_VERSION};
-    uint32_t kept[BR_KV_LIVES_MAX + 2], present = noted_life(br_host_life(kv->host, own_node(kv)));
-    if (lives->is_unused)
+    uint32_t kept[BR_KV_LIVES_MAX + 2], word = restart_word(kv);
+    uint32_t marks = word & (WRITTEN_IN_OUTAGE | WRITTEN_UNSYNCED);
+    if (lives->is_unused || (br_kv_disk_is_failed(&kv->disk) && !lives->is_restarting))
         return;
-    uint32_t count = list_kept_lives(lives, present, kept);
+    uint32_t count = list_kept_lives(lives, word ^ marks, kept);
     bool is_known = !keeps_any_life(lives) && count <= BR_KV_LIVES_MAX;
-    bool is_failed = br_kv_disk_is_failed(&kv->disk);
-    if (is_failed && !lives->is_restarting)
-        return;
-    bool lacks_writes = is_failed || (lives->lacks_own_writes && !lives->has_first_sync_ended);
-    br_store_u64(bytes + 1, (is_known ? present : 0) | (lacks_writes ? WRITTEN_IN_OUTAGE : 0));
+    br_store_u64(bytes + 1, is_known ? word : marks);
+    lives->saved_word = lives->is_restarting ? word : 0;
     if (lives->is_restarting)
         br_kv_disk_save_lives(&kv->disk, kept, is_known ? count : 0, br_bytes(bytes, sizeof bytes));
     else
@@ -168,20 +190,42 @@ void br_kv_lives_on_serving(struct br_kv *kv)
     br_kv_lives_save(kv);
 }
 
-/* Before its first sync, a new life does not know all that has ended. It writes "r" only if a value may be its own. */
+/* Release 0.3 keeps all values if it finds "r". So a new life writes that only once a value may be its own. */
+static bool may_own(const struct br_kv *kv)
+{
+    bool may_be_named = kv->lives.first != 0 && (kv->has_joined || br_kv_has_peer(kv));
+    return kv->lives.is_continued || !kv->catchup.is_awaited || may_be_named;
+}
+
+/* The engine runs on after an announcement: it may still meet its cluster, take a life over, or lose its disk. */
+static void review_announcement(struct br_kv *kv, bool owns)
+{
+    struct br_kv_lives *lives = &kv->lives;
+    if (!lives->has_announced)
+        return;
+    lives->is_restarting |= owns || may_own(kv);
+    if (lives->is_restarting && lives->saved_word != restart_word(kv))
+        br_kv_lives_save(kv);
+}
+
+static void store_as_ended(struct br_kv *kv, uint32_t sibling)
+{
+    (void)br_kv_set_absence(kv, sibling, BR_KV_HIDDEN | BR_KV_ENDED); /* without room the next process keeps it */
+}
+
 void br_kv_lives_on_restart(struct br_kv *kv)
 {
     const struct br_kv_store *s = &kv->store;
-    bool may_be_named = kv->lives.first != 0 && (kv->has_joined || br_kv_has_peer(kv));
-    bool may_own = kv->lives.is_continued || !kv->catchup.is_awaited || may_be_named;
+    bool owns = false;
     uint32_t cursor = 0;
     for (uint32_t at;
          (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
         if (br_kv_store_sibling(s, at)->is_expired)
-            (void)br_kv_set_absence(kv, at, BR_KV_HIDDEN | BR_KV_ENDED); /* without room it shows again */
+            store_as_ended(kv, at);
         else
-            may_own = true;
-    kv->lives.is_restarting = may_own;
+            owns = true;
+    kv->lives.has_announced = true;
+    kv->lives.is_restarting = owns || may_own(kv);
     kv->lives.is_unused = false;
     br_kv_lives_save(kv);
 }
@@ -246,6 +290,7 @@ void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared)
     struct br_kv_lives *lives = &kv->lives;
     lives->has_compared |= has_compared;
     lives->has_first_sync_ended |= lives->has_compared && (!kv->catchup.is_active || kv->catchup.has_given_up);
+    review_announcement(kv, false);
 }
 
 static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
@@ -261,7 +306,7 @@ static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write 
         bruit_member_succession(bruit_host_engine(kv->host), own_node(kv), named.number) != BRUIT_PROCESS_SAME)
         return true;
     /* It names no life, or one that we have taken over from a predecessor, perhaps without its disk. */
-    return !lives->is_continued && !is_fresh && !lives->has_first_sync_ended;
+    return !is_fresh && awaits_first_sync(lives);
 }
 
 void br_kv_lives_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
@@ -276,9 +321,10 @@ void br_kv_lives_on_write(struct br_kv *kv, const struct br_kv_write *write, boo
         return;
     if (!is_of_earlier_life(kv, write, is_fresh)) {
         reveal_own(kv, at);
+        review_announcement(kv, true);
         return;
     }
     br_kv_expiry_end_own(kv, at);
-    if (kv->lives.is_unused) /* the next process would keep it; without room it does */
-        (void)br_kv_set_absence(kv, at, BR_KV_HIDDEN | BR_KV_ENDED);
+    if (kv->lives.is_unused || kv->lives.has_announced)
+        store_as_ended(kv, at);
 }

@@ -14,14 +14,17 @@ struct br_kv_lives {
     uint32_t predecessor; /* the life of the process that wrote the record "r"; 0: unknown */
     uint32_t earlier[BR_KV_LIVES_MAX]; /* other lives whose values that process has kept */
     uint32_t earlier_count;
+    uint32_t saved_word;      /* what we have written into "r"; 0: nothing */
     bruit_time doubted_since; /* a rival could have won our name since then; or BRUIT_NEVER */
     bruit_time sure_at;       /* the name is known to be ours from then on */
     bruit_time reviewed_at;   /* when these two were last brought up to date */
     bruit_time hides_until;   /* an ended value of ours waits for its removal, unless this has passed */
     bool is_continued;    /* this process keeps all values of the one that wrote the disk */
     bool is_unused;       /* the disk still has the record "r" of that one */
+    bool has_announced;   /* this process has announced a restart */
+    bool continues_unsynced; /* no process of this row of restarts has been synced */
     bool is_restarting;   /* the next one is to keep ours */
-    bool lacks_own_writes; /* the predecessor's disk had failed, so only peers have its last writes */
+    bool lacks_own_writes; /* the disk has failed in this row of restarts, so only peers may have some writes */
     bool has_compared;    /* a comparison has gone through all keys */
     bool has_first_sync_ended;
 };

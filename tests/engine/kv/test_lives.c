@@ -418,6 +418,33 @@ static void test_a_crash_that_the_cluster_has_missed_uses_an_announcement_up(voi
     }
 }
 
+/* The holder of a write that the disk of n1 has missed is away during several restarts and their first syncs. */
+static void test_a_write_from_an_outage_outlasts_a_row_of_restarts(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, true);
+    stop(w, 0);
+    w->nodes[1].disk_error = BRUIT_EFULL;
+    put_for(w, 1, 1, "unsaved");
+    world_run(w, 2 * S);
+    w->nodes[1].disk_error = 0;
+    stop(w, 1);
+    stop(w, 2);
+    kv_restart(w, 0, 0);
+    kv_restart(w, 1, 0);
+    for (int round = 0; round < 2; round++) {
+        world_run(w, 60 * S);
+        assert_null(kv_get(w, 1, "unsaved"));
+        restart(w, 1, true);
+        assert_int_equal(world_join(w, 1, 0), 0);
+    }
+    kv_restart(w, 2, 0);
+    world_run(w, 60 * S);
+    for (uint32_t node = 0; node < NODES; node++)
+        assert_true(kv_has(w, node, "unsaved", "x"));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -434,6 +461,7 @@ int main(void)
         cmocka_unit_test(test_a_process_that_never_synced_passes_the_life_of_its_predecessor_on),
         cmocka_unit_test(test_a_failed_disk_keeps_the_values_if_it_takes_the_announcement),
         cmocka_unit_test(test_a_crash_that_the_cluster_has_missed_uses_an_announcement_up),
+        cmocka_unit_test(test_a_write_from_an_outage_outlasts_a_row_of_restarts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
