@@ -132,7 +132,9 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
     if (stream->purpose == BR_STREAM_PING)
         br_probe_stream_result(&engine->probe, stream->seq, error == 0, engine->core.now);
     if (stream->purpose == BR_STREAM_EXAM) {
-        br_watch_dial_ended(&engine->watch, stream->index, stream->seq, error, stream->has_opened);
+        bool is_our_fault = error != 0 && stream->has_opened && stream->spans_stall;
+        br_watch_dial_ended(&engine->watch, stream->index, stream->seq, is_our_fault ? BRUIT_EIO : error,
+                            stream->has_opened && !is_our_fault);
         br_engine_watch_settle(engine);
     }
     if (stream->sender != NULL && stream->sender->hooks.on_delivered != NULL)
@@ -197,9 +199,9 @@ int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time
         return 0;
     engine->core.stats.streams_out++;
     stream->has_opened = true;
-    if (stream->purpose == BR_STREAM_PING)
+    if (stream->purpose == BR_STREAM_PING && !stream->spans_stall)
         br_probe_stream_opened(&engine->probe, stream->seq);
-    if (stream->purpose == BR_STREAM_EXAM)
+    if (stream->purpose == BR_STREAM_EXAM && !stream->spans_stall)
         br_watch_dial_opened(&engine->watch, stream->index, stream->seq);
     br_stream_enter(engine, stream, BR_STREAM_ASKING);
     int status = br_stream_send_request(engine, stream);
@@ -491,6 +493,13 @@ bruit_time br_streams_deadline(const struct bruit_engine *engine)
     for (uint32_t i = 0; i < engine->streams.count; i++)
         next = br_time_min(next, engine->streams.items[i]->deadline);
     return next;
+}
+
+/* The peer may give up waiting for our request or get no time to answer it, and a cut may have come meanwhile. */
+void br_streams_note_stall(struct bruit_engine *engine)
+{
+    for (uint32_t i = 0; i < engine->streams.count; i++)
+        engine->streams.items[i]->spans_stall |= engine->streams.items[i]->stage == BR_STREAM_OPENING;
 }
 
 void br_streams_tick(struct bruit_engine *engine)

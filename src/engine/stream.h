@@ -70,6 +70,7 @@ struct br_stream {
     bool is_open_owed;
     bool is_open_withheld; /* TLS had no memory for it, so the driver never hears of this stream */
     bool has_opened;
+    bool spans_stall;  /* we were stalled while it opened, so its request goes out late */
     bool is_chunk_out; /* the driver has a chunk and has not said that it is sent */
     bool is_reconnect; /* SYNC: with an address, not with a member of the view */
     bool is_with_heir; /* SYNC: of br_host_ask_heir() */
@@ -114,6 +115,8 @@ int br_stream_deliver(struct bruit_engine *engine, const struct bruit_addr *to, 
                       const struct bruit_host *sender, uint64_t number);
 
 bruit_time br_streams_deadline(const struct bruit_engine *engine);
+/* We were stalled. A connection that has opened meanwhile does not show that its peer hangs. */
+void br_streams_note_stall(struct bruit_engine *engine);
 void br_streams_tick(struct bruit_engine *engine);
 
 /* ---- stream_message.c, for stream.c ---- */

@@ -387,6 +387,7 @@ static void stall_swim(struct bruit_engine *engine, bruit_time gap)
     br_probe_delay(&engine->probe, gap);
     br_suspicion_delay(&engine->suspicion, gap);
     br_answer_delay(&engine->answer, gap);
+    br_streams_note_stall(engine);
     br_watch_delay(&engine->watch, gap);
 }
 
