@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
+#include "member/process.h"
 
 #include <bruit/status.h>
 
@@ -284,6 +285,16 @@ static void update_wholeness(const struct br_run *run, uint32_t node)
     truth->whole_since = is_whole ? br_time_min(truth->whole_since, br_run_now(run)) : BRUIT_NEVER;
 }
 
+/* "A member that left, crashed or announced a restart does not count", until the word of its successor arrives. */
+static bool awaits_successor(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    if (br_truth_has_lasted(run, run->nodes[subject].started, BRUIT_SECOND))
+        return false;
+    uint32_t slot = br_view_find_text(&engine->core.view, bruit_sim_name(run->sim, subject));
+    return slot != 0 && br_process_is_restarting(&engine->core, slot);
+}
+
 static void update_standing(const struct br_run *run, uint32_t node)
 {
     struct br_truth_node *truth = &run->truth->nodes[node];
@@ -294,7 +305,7 @@ static void update_standing(const struct br_run *run, uint32_t node)
         if (i == node)
             continue;
         if (br_run_is_member(run, i) && br_truth_known_since(run, node, i) != BRUIT_NEVER)
-            surely_in += !br_truth_is_forced_out(run, node, i);
+            surely_in += !br_truth_is_forced_out(run, node, i) && !awaits_successor(run, node, i);
         else
             maybe_out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
         bool hangs = pair->must_count && run->truth->nodes[i].paused_since != BRUIT_NEVER;
