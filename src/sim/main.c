@@ -32,6 +32,17 @@ static int unknown(const char *word)
     return br_tool_fail("bruit-sim", "there is no command \"%s\": see \"bruit sim --help\".", word);
 }
 
+/* Every way out that has printed to stdout leads through here. A finding keeps its exit code. */
+static int finish(int code, int unwritten_code)
+{
+    if (fflush(stdout) == 0 && !ferror(stdout))
+        return code;
+    (void)br_tool_fail("bruit-sim", "the result could not be written to stdout: make room, or send it elsewhere.");
+    if (code != 0 && code != BR_TOOL_INTERRUPTED)
+        return code;
+    return unwritten_code != 0 ? unwritten_code : 1;
+}
+
 int main(int argc, char **argv)
 {
     br_tool_set_commit(br_sim_commit);
@@ -48,14 +59,14 @@ int main(int argc, char **argv)
     const char *word = argv[1][0] == '-' && argv[1][1] == '-' ? argv[1] + 1 : argv[1];
     if (strcmp(word, "-help") == 0 || strcmp(word, "-h") == 0 || strcmp(word, "help") == 0) {
         print_help(stdout);
-        return 0;
+        return finish(0, 1);
     }
     if (strcmp(word, "-version") == 0) {
         (void)printf("bruit-sim %s\n", BRUIT_VERSION);
-        return 0;
+        return finish(0, 1);
     }
     for (size_t i = 0; i < COMMANDS; i++)
         if (strcmp(argv[1], commands[i]->name) == 0)
-            return commands[i]->run(argc - 2, argv + 2);
+            return finish(commands[i]->run(argc - 2, argv + 2), commands[i]->unwritten_code);
     return unknown(argv[1]);
 }

@@ -83,4 +83,5 @@ const struct br_tool_command br_tool_replay = {
     .name = "replay",
     .synopsis = "Repeat the recording of one engine",
     .run = run_command,
+    .unwritten_code = BR_OUTCOME_REFUSED,
 };

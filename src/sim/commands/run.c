@@ -242,4 +242,5 @@ const struct br_tool_command br_tool_run = {
     .name = "run",
     .synopsis = "Run a scenario from a file",
     .run = run_command,
+    .unwritten_code = BR_OUTCOME_REFUSED,
 };

@@ -62,9 +62,8 @@ static int write_result(const struct options *options, const char *source,
                 verdict->check, verdict->text, result->text) > 0;
     if (file != NULL && file != stdout && fclose(file) != 0)
         is_good = false;
-    if (!is_good)
-        return br_tool_fail(COMMAND, "cannot write %s: %s.",
-                            options->out == NULL ? "the scenario" : options->out, strerror(errno));
+    if (!is_good && file != stdout)
+        return br_tool_fail(COMMAND, "cannot write %s: %s.", options->out, strerror(errno));
     return 0;
 }
 

@@ -427,4 +427,5 @@ const struct br_tool_command br_tool_state = {
     .name = "state",
     .synopsis = "Test the key-value store under crashes and partitions",
     .run = run_command,
+    .unwritten_code = BR_OUTCOME_REFUSED,
 };

@@ -317,4 +317,5 @@ const struct br_tool_command br_tool_stories = {
     .name = "stories",
     .synopsis = "Try every short sequence of an operator's actions",
     .run = run_command,
+    .unwritten_code = BR_OUTCOME_REFUSED,
 };

@@ -243,4 +243,5 @@ const struct br_tool_command br_tool_swarm = {
     .name = "swarm",
     .synopsis = "Search thousands of random clusters for faults",
     .run = run_command,
+    .unwritten_code = BR_OUTCOME_REFUSED,
 };

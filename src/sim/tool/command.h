@@ -3,7 +3,8 @@
  *
  * Each command is a file in sim/commands with one function. Results go to stdout; progress, warnings and errors go to
  * stderr. An error is one sentence that says what to do. Exit codes: 0 for a result, 1 for no result or an invalid
- * request, 130 for Ctrl-C (the results so far are printed).
+ * request, 130 for Ctrl-C (the results so far are printed). No command needs to check its writes to stdout: main()
+ * does that at the end.
  */
 #ifndef BR_SIM_TOOL_COMMAND_H
 #define BR_SIM_TOOL_COMMAND_H
@@ -17,6 +18,7 @@ struct br_tool_command {
     const char *name;
     const char *synopsis;
     int (*run)(int argc, char **argv); /* of what follows the name; returns the exit code */
+    int unwritten_code; /* the exit code if stdout fails, for a command whose 1 means a finding; 0: it is 1 */
 };
 
 extern const struct br_tool_command br_tool_spread;
@@ -101,7 +103,7 @@ void br_tool_set_list(struct br_report *report, const char *key, const struct br
 
 /* Before the run: adds commit and command line, and prints title and configuration unless a machine reads. */
 void br_tool_begin(struct br_report *report, const struct br_tool_output *output);
-/* After it: the rest in the form asked for. Returns the exit code: 0, or 1 when it could not be written. */
+/* After it: the rest in the form asked for. Returns the exit code: 0, or 1 when it could not be made or saved. */
 int br_tool_end(const char *command, struct br_report *report, const struct br_tool_output *output);
 
 /* ------------------------------------------------------------------ long runs (progress.c) */

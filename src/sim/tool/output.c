@@ -124,9 +124,8 @@ int br_tool_end(const char *command, struct br_report *report, const struct br_t
     br_tool_progress_end();
     if (br_tool_stopped())
         br_report_mark_partial(report);
-    if (print_report(command, report, output) != 0)
-        return br_tool_fail(command,
-                            "the result could not be written to stdout: make room, or send it elsewhere.");
+    if (print_report(command, report, output) != 0 && !ferror(stdout)) /* main() tells of that */
+        return br_tool_fail(command, "the result could not be made: memory ran out.");
     if (output->html != NULL && br_report_write_html(report, output->html, why, sizeof why) != 0)
         return br_tool_fail(command, "%s", why);
     if (output->html != NULL)

@@ -264,13 +264,18 @@ def a_result_that_cannot_be_written_is_no_finding(lab):
     path = lab.write("good.scn", "nodes 3\nfor 1s\n")
     assert lab.run("run", "--record", "n0=/dev/full", path).returncode == REFUSED
     assert lab.run("run", "--record", "n0=n0.rec", path).returncode == GOOD
-    for words in (["run", path], ["replay", "n0.rec"], ["swarm", "--seeds", "1"],
-                  ["stories", "--steps", "1", "--every", "16"],
-                  ["state", "--nodes", "5", "--keys", "5", "--seeds", "1"]):
+    wrong = lab.write("wrong.scn", "nodes 3\nat 1s kill n1\nnever failed n1\nfor 20s\n")
+    state = ["state", "--nodes", "5", "--keys", "5"]
+    for code, *words in ([REFUSED, "run", path], [REFUSED, "run", "--language"], [WRONG, "run", wrong],
+                         [REFUSED, "replay", "n0.rec"], [REFUSED, "swarm", "--seeds", "1"],
+                         [REFUSED, "swarm", "--show", "1"], [REFUSED, "stories", "--steps", "1", "--every", "16"],
+                         [REFUSED, "stories", "--show", "1"], [REFUSED, *state, "--seeds", "1"],
+                         [REFUSED, *state, "--show", "1"], [1, "shrink", wrong], [1, "spread", "--trials", "1"],
+                         [1, "tune", "--help"], [1, "--help"], [1, "--version"]):
         with open("/dev/full", "w", encoding="utf-8") as full:
             done = subprocess.run([lab.program, *words], stdout=full, stderr=subprocess.PIPE, text=True, check=False,
                                   cwd=lab.folder.name)
-        assert done.returncode == REFUSED and "could not be written" in done.stderr, (words, done)
+        assert done.returncode == code and done.stderr.count("could not be written") == 1, (words, done)
 
 
 def a_table_hides_no_warning(lab):
