@@ -14,8 +14,11 @@
 
 #define COMMAND "bruit-sim stories"
 
-/* Counting these takes seconds, and running them a week. */
-#define STORIES_MAX 20000000
+/*
+ * A story is found by counting up to it, also for a sample. Four steps make millions, which are counted in seconds and
+ * run in days. A fifth makes some 50 times as many.
+ */
+#define STEPS_MAX 4
 /* In a single story a probe may be the first by luck, so a few stories do not show which detector is better. */
 #define SAMPLE_RUNS_MIN 200
 
@@ -29,9 +32,9 @@ struct options {
 
 static const struct br_flag flags[] = {
     {.name = "What to run", .kind = BR_FLAG_HEADING},
-    {"nodes", BR_FLAG_POSITIVE, offsetof(struct options, nodes), "N", NULL, "Members, 2 to 6. Default: 3."},
-    {"steps", BR_FLAG_POSITIVE, offsetof(struct options, steps), "N", NULL,
-     "The most actions in a story, 1 to 6. Default: 2."},
+    {"nodes", BR_FLAG_COUNT, offsetof(struct options, nodes), "N", NULL, "Members, 2 to 6. Default: 3."},
+    {"steps", BR_FLAG_COUNT, offsetof(struct options, steps), "N", NULL,
+     "The most actions in a story, 1 to 4. Default: 2."},
     {"seeds", BR_FLAG_POSITIVE, offsetof(struct options, seeds), "N", NULL,
      "Run each story with so many seeds. Default: 1."},
     {"every", BR_FLAG_POSITIVE, offsetof(struct options, every), "N", NULL,
@@ -48,7 +51,7 @@ static const struct br_flag flags[] = {
      "Do not end at the first failure."},
     {.name = "What to show", .kind = BR_FLAG_HEADING},
     {"show", BR_FLAG_POSITIVE, offsetof(struct options, show), "STORY", NULL,
-     "Print the scenario of the story with this number, and stop."},
+     "Print the scenario of the story with this number, with its first seed, and stop."},
     {"into", BR_FLAG_FOLDER, offsetof(struct options, into), "DIR", NULL,
      "The directory for failing scenarios. Default: the current one."},
     BR_TOOL_OUTPUT_FLAGS(struct options, output),
@@ -97,13 +100,19 @@ static bool turn_to(struct shelf *shelf, uint64_t number)
 
 static uint64_t count_stories(struct shelf shelf)
 {
-    (void)turn_to(&shelf, STORIES_MAX);
+    (void)turn_to(&shelf, UINT64_MAX);
     return shelf.number;
 }
 
 static bool does_run_watch(uint64_t run)
 {
     return run % 2 == 0;
+}
+
+/* Of the story that is open. No two stories share a seed. */
+static uint64_t first_seed(const struct shelf *shelf)
+{
+    return (shelf->number - 1) * shelf->options->seeds + 1;
 }
 
 /* Neighbours differ only in their last pause, so a fixed stride could miss one length. The offset moves. */
@@ -113,7 +122,7 @@ static size_t text_of_run(struct shelf *shelf, uint64_t run, char text[BR_SWARM_
     uint64_t sample = run / 2 / options->seeds;
     bool exists = turn_to(shelf, 1 + sample * options->every + sample % options->every);
     BR_ASSERT(exists);
-    uint64_t seed = (shelf->number - 1) * options->seeds + run / 2 % options->seeds + 1;
+    uint64_t seed = first_seed(shelf) + run / 2 % options->seeds;
     return br_swarm_story_text(&shelf->story, seed, does_run_watch(run), options->tls, text);
 }
 
@@ -250,7 +259,7 @@ static int run_stories(struct shelf *shelf, uint64_t stories)
     struct br_report *report = br_report_new("stories", "What an operator may do");
     br_report_set_number(report, "nodes", (double)options->nodes);
     br_report_set_number(report, "steps", (double)options->steps);
-    br_report_set(report, "stories", "%s%" PRIu64, stories == STORIES_MAX ? "the first " : "", stories);
+    br_report_set(report, "stories", "%" PRIu64, stories);
     br_report_set_number(report, "every", (double)options->every);
     br_report_set_number(report, "seeds", (double)options->seeds);
     if (options->tls)
@@ -271,12 +280,12 @@ static int show(struct shelf *shelf)
 {
     char text[BR_SWARM_TEXT_MAX];
     const struct options *options = shelf->options;
-    if (options->show > STORIES_MAX || !turn_to(shelf, options->show)) {
-        (void)br_tool_fail(COMMAND, "there is no story %" PRIu64 " with so few steps: raise --steps.",
-                           options->show);
+    if (!turn_to(shelf, options->show)) {
+        (void)br_tool_fail(COMMAND, "there is no story %" PRIu64 ": the last is %" PRIu64 "%s.", options->show,
+                           shelf->number, options->steps < STEPS_MAX ? ", unless you raise --steps" : "");
         return BR_OUTCOME_REFUSED;
     }
-    (void)br_swarm_story_text(&shelf->story, options->show, true, options->tls, text);
+    (void)br_swarm_story_text(&shelf->story, first_seed(shelf), true, options->tls, text);
     (void)fputs(text, stdout);
     return 0;
 }
@@ -285,8 +294,8 @@ static const char *find_mistake(const struct options *options)
 {
     if (options->nodes < 2 || options->nodes > BRUIT_SIM_STORY_NODES_MAX)
         return "--nodes takes 2 to 6; \"bruit sim swarm\" tries larger clusters";
-    if (options->steps > BRUIT_SIM_STORY_STEPS_MAX)
-        return "--steps takes 1 to 6; each step makes some 40 times as many stories";
+    if (options->steps < 1 || options->steps > STEPS_MAX)
+        return "--steps takes 1 to 4; longer stories are too many even to sample: use \"bruit sim swarm\"";
     return options->seeds > 1000000 ? "--seeds takes at most a million" : NULL;
 }
 
@@ -307,7 +316,7 @@ static int run_command(int argc, char **argv)
     else if (options.show != 0)
         return show(&shelf);
     else if (count_stories(shelf) < options.every)
-        (void)br_tool_fail(COMMAND, "there are fewer stories than --every: lower it, or raise --steps.");
+        (void)br_tool_fail(COMMAND, "there are fewer stories than --every: lower it.");
     else
         return run_stories(&shelf, count_stories(shelf));
     return BR_OUTCOME_REFUSED;

@@ -238,8 +238,10 @@ def stories_are_counted_shown_and_replayed(lab):
     assert re.search(r"keys +100.0 ", done.stdout), done.stdout
     story = lab.run("stories", "--show", "1").stdout
     assert "at 12000ms kill n0\n" in story, story
+    assert "seed 11\n" in lab.run("stories", "--show", "3", "--seeds", "5").stdout
     assert lab.run("run", lab.write("story.scn", story)).returncode == GOOD
-    for words, advice in ((["--nodes", "7"], "2 to 6"), (["--steps", "7"], "1 to 6"),
+    for words, advice in ((["--nodes", "7"], "2 to 6"), (["--nodes", "0"], "2 to 6"),
+                          (["--steps", "0"], "1 to 4"), (["--steps", "5", "--every", "10M"], "1 to 4"),
                           (["--show", "9999"], "raise --steps"),
                           (["--without", "acuracy"], "accuracy"), (["--every", "9999"], "lower it")):
         done = lab.run("stories", *words)
