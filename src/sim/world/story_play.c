@@ -18,6 +18,29 @@
 /* Owned values end up to three periods of grace after their owner. */
 #define AFTERWARDS (100 * BRUIT_SECOND)
 
+static bool is_step_valid(const struct bruit_sim_step *step, uint32_t nodes)
+{
+    if ((unsigned)step->action > BRUIT_SIM_HEAL || step->node >= nodes || step->other >= nodes)
+        return false;
+    if ((step->action == BRUIT_SIM_CUT_LINE) != (step->other != step->node))
+        return false;
+    return step->action != BRUIT_SIM_SPLIT || (step->side > 0 && step->side < (1u << nodes) - 1);
+}
+
+/* The struct is public, so a story may be made by hand. */
+static bool is_valid(const struct bruit_sim_story *story)
+{
+    if (story->nodes < 2 || story->nodes > BRUIT_SIM_STORY_NODES_MAX || story->count == 0 ||
+        story->count > BRUIT_SIM_STORY_STEPS_MAX || story->end == BRUIT_NEVER)
+        return false;
+    for (uint32_t i = 0; i < story->count; i++) {
+        bruit_time next = i + 1 < story->count ? story->steps[i + 1].at : story->end;
+        if (!is_step_valid(&story->steps[i], story->nodes) || story->steps[i].at > next)
+            return false;
+    }
+    return true;
+}
+
 /* When the fault of step `index` ends. A dead host returns only with a start. */
 static bruit_time end_of_fault(const struct bruit_sim_story *story, uint32_t index)
 {
@@ -210,7 +233,7 @@ int bruit_sim_story_play(struct bruit_sim *sim, const struct bruit_sim_story *st
                          bruit_sim_predicate holds, void *context)
 {
     struct play play = {.sim = sim, .story = story, .holds = holds, .context = context};
-    if (story->count == 0 || bruit_sim_count(sim) != story->nodes || bruit_sim_now(sim) > story->steps[0].at)
+    if (!is_valid(story) || bruit_sim_count(sim) != story->nodes || bruit_sim_now(sim) > story->steps[0].at)
         return BRUIT_EINVAL;
     for (uint32_t node = 0; node < story->nodes; node++) {
         if (bruit_sim_condition(sim, node) == BRUIT_SIM_STOPPED)
@@ -301,7 +324,8 @@ size_t bruit_sim_story_text(const struct bruit_sim_story *story, char text[BRUIT
     br_text_init(&out, text, BRUIT_SIM_STORY_TEXT_MAX);
     (void)snprintf(line, sizeof line, "nodes %u\n", (unsigned)story->nodes);
     br_text_string(&out, line);
-    for (uint32_t i = 0; i < story->count; i++)
+    uint32_t count = is_valid(story) ? story->count : 0;
+    for (uint32_t i = 0; i < count; i++)
         tell_step(story, i, &out);
     return br_text_end(&out);
 }

@@ -245,6 +245,31 @@ static void test_a_loop_that_could_test_nothing_fails(void **state)
     bruit_sim_free(sim);
 }
 
+static void test_a_malformed_story_is_refused(void **state)
+{
+    struct bruit_sim_story wrong[10];
+    char text[BRUIT_SIM_STORY_TEXT_MAX];
+    (void)state;
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        wrong[i] = find_story(3, "nodes 3\nat 12000ms kill n0\n");
+    wrong[0].steps[0].node = wrong[0].steps[0].other = 3;
+    wrong[1].steps[0].action = (enum bruit_sim_action)(BRUIT_SIM_HEAL + 1);
+    wrong[2].count = BRUIT_SIM_STORY_STEPS_MAX + 1;
+    wrong[3].end = wrong[3].steps[0].at - 1;
+    wrong[4].steps[0].action = wrong[5].steps[0].action = BRUIT_SIM_SPLIT;
+    wrong[5].steps[0].side = 7;
+    wrong[6].steps[0].action = wrong[7].steps[0].action = BRUIT_SIM_CUT_LINE;
+    wrong[7].steps[0].other = 3;
+    wrong[8].steps[0].other = 1;
+    wrong[9].count = 2; /* the second step is at 0 */
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
+        struct seconds seconds = {0};
+        assert_int_equal(play(&wrong[i], 3, &seconds), BRUIT_EINVAL);
+        (void)bruit_sim_story_text(&wrong[i], text);
+        assert_string_equal(text, "nodes 3\n");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -257,6 +282,7 @@ int main(void)
         cmocka_unit_test(test_a_stop_in_a_story_lasts_until_all_is_handed_over),
         cmocka_unit_test(test_an_interrupt_ends_a_story),
         cmocka_unit_test(test_a_loop_that_could_test_nothing_fails),
+        cmocka_unit_test(test_a_malformed_story_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
