@@ -27,6 +27,7 @@ from support import RELEASES, ROOT, program_of  # noqa: E402
 SHORT = ["key:1 delay:2 ahead:3 2", "crash:3 slow:1 behind:2 2", "resolver:1 disk:2 loss:4 2", "cut:1 5",
          "restart:4 leave:2 1", "pause:5 2", "reject:2 3", "slow:3 delay:4 3"]
 SETTLING_SECONDS = 180  # ends only a test that hangs; Serf repairs a view every 30 s, with a peer drawn by lot
+MISTAKE = 2  # as argparse has it
 CANNOT_RUN = 77
 INTERRUPTED = 130
 STARTED = now()
@@ -138,6 +139,10 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--old", action="store_true", help="add an agent of the last release")
     parser.add_argument("--serf", action="store_true", help="add an agent of Serf")
     options = parser.parse_intermixed_args()
+    if options.plans and options.rounds:
+        parser.error("name the rounds, or draw them with --rounds, but not both")
+    if options.rounds < 0:
+        parser.error("--rounds takes a number from 1 on")
     for plan in options.plans:
         if mistake := mistake_in(plan, options.agents + options.old + options.serf):
             parser.error(f"the round '{plan}': {mistake}")
@@ -156,7 +161,11 @@ def programs_of(options: argparse.Namespace) -> list[tuple[str, str]]:
 
 
 def main() -> int:
-    options, folder = parse_options(), Path(tempfile.mkdtemp(prefix="bruit-chaos-"))
+    options = parse_options()
+    if not shutil.which(options.bruit.resolve()):
+        print(f"{options.bruit} is not a program: give the path of bruit, such as build/release/bruit", file=sys.stderr)
+        return MISTAKE
+    folder = Path(tempfile.mkdtemp(prefix="bruit-chaos-"))
     os.environ["PATH"] += ":/usr/sbin:/sbin"  # Debian has nft and tc where only root's PATH looks
     draw = random.Random(options.seed)
     try:

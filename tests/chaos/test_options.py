@@ -11,7 +11,7 @@ from unittest import mock
 
 sys.dont_write_bytecode = True
 
-from run import SHORT, draw_round, parse_options, short_set  # noqa: E402
+from run import SHORT, draw_round, main, parse_options, short_set  # noqa: E402
 
 
 def plans_of(*words: str) -> list[str]:
@@ -42,6 +42,19 @@ class Options(unittest.TestCase):
             with self.subTest(plan), contextlib.redirect_stderr(io.StringIO()) as said:
                 self.assertRaises(SystemExit, plans_of, "bruit", plan)
                 self.assertIn(f"the round '{plan}'", said.getvalue())
+
+    def test_rounds_that_would_not_be_drawn_are_refused(self) -> None:
+        for words in (["--rounds=2", "crash:1 1"], ["--rounds=-1"]):
+            with self.subTest(words), contextlib.redirect_stderr(io.StringIO()):
+                self.assertRaises(SystemExit, plans_of, "bruit", *words)
+
+    def test_a_wrong_program_is_refused_before_a_folder_is_made(self) -> None:
+        for path in (Path(__file__).with_name("nothing"), Path(__file__).with_name("README.md"), Path(__file__).parent):
+            with (self.subTest(path), mock.patch("sys.argv", ["run.py", str(path)]),
+                  mock.patch("tempfile.mkdtemp", side_effect=AssertionError("a folder was made")),
+                  contextlib.redirect_stderr(io.StringIO()) as said):
+                self.assertEqual(main(), 2)
+                self.assertIn("is not a program", said.getvalue())
 
 
 if __name__ == "__main__":
