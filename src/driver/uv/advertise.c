@@ -251,8 +251,10 @@ int br_advertise_find(const struct bruit_addr *bind, const struct bruit_addr *ad
 
 /* ------------------------------------------------------------------ while the member runs */
 
-/* An address that the program chose may come back, as after the renewal of a lease. */
+/* An address may come back, as after the renewal of a lease. */
 #define LOSS_PATIENCE (10 * BRUIT_SECOND)
+
+_Static_assert(sizeof((struct br_address_watch *)0)->interface_name >= IF_NAMESIZE, "if_indextoname() needs that");
 
 static const struct br_candidate *find_candidate(const struct br_candidate *candidates, size_t count,
                                                  const struct bruit_addr *addr)
@@ -276,24 +278,43 @@ void br_address_watch_init(struct br_address_watch *watch, const struct bruit_ad
                                        .interface = is_routed ? own->interface : 0,
                                        .is_chosen = !is_given && br_addr_is_unspecified(bind),
                                        .is_sealed = is_sealed};
+    if (is_routed)
+        (void)if_indextoname(own->interface, watch->interface_name); /* without a name, the index stays */
+}
+
+/* The best address of our family on the first interface, or else on that of the default route. */
+static bool choose_on(struct bruit_addr *out, const struct br_address_watch *watch,
+                      const struct br_candidate *candidates, size_t count, bool is_first)
+{
+    struct br_candidate eligible[CANDIDATES_MAX];
+    size_t eligible_count = 0;
+    uint8_t size = br_addr_unmapped(&watch->advertised).size;
+    for (size_t i = 0; i < count && eligible_count < CANDIDATES_MAX; i++) {
+        const struct br_candidate *at = &candidates[i];
+        if (at->addr.size == size && (is_first ? at->interface == watch->interface : at->is_default))
+            eligible[eligible_count++] = *at;
+    }
+    return choose_among(out, eligible, eligible_count, true, watch->is_sealed);
 }
 
 /*
- * After a move we keep to what a start would choose. The first choice may have been a bridge of containers, while the
- * real interface had no address.
+ * The others are known to reach the interface on which we started, so we use it whenever it has an address. Of the
+ * rest, only that of the default route is likely to lead to them: a bridge of containers does not.
  */
 static enum br_address_news choose_again(struct br_address_watch *watch, const struct br_candidate *candidates,
-                                         size_t count, bool is_present, struct bruit_addr *out)
+                                         size_t count, bool is_overdue, struct bruit_addr *out)
 {
-    struct bruit_addr old = br_addr_unmapped(&watch->advertised);
-    if ((is_present && !watch->has_moved) ||
-        !choose_among(out, candidates, count, watch->bind.size == 16, watch->is_sealed) ||
-        (out->size == 16 && watch->bind.size == 4) || br_bytes_equal(br_addr_ip(out), br_addr_ip(&old)))
+    const struct br_candidate *own = find_candidate(candidates, count, &watch->advertised);
+    if (own != NULL && own->interface == watch->interface)
+        return BR_ADDRESS_SAME;
+    bool is_found = choose_on(out, watch, candidates, count, true) ||
+                    (is_overdue && choose_on(out, watch, candidates, count, false));
+    if (!is_found || find_candidate(candidates, count, out) == own)
         return BR_ADDRESS_SAME;
     map(out);
-    out->port = old.port;
+    out->port = watch->advertised.port;
     watch->advertised = *out;
-    watch->has_moved = true;
+    watch->gone_since = 0;
     return BR_ADDRESS_MOVED;
 }
 
@@ -302,11 +323,12 @@ enum br_address_news br_address_watch_compare(struct br_address_watch *watch, co
 {
     BR_ASSERT(watch->interface != 0);
     bool is_present = find_candidate(candidates, count, &watch->advertised) != NULL;
-    if (watch->is_chosen)
-        return choose_again(watch, candidates, count, is_present, out);
     watch->gone_since = is_present ? 0 : watch->gone_since == 0 ? now : watch->gone_since;
+    bool is_overdue = !is_present && now - watch->gone_since >= LOSS_PATIENCE;
+    if (watch->is_chosen)
+        return choose_again(watch, candidates, count, is_overdue, out);
     watch->is_lost &= !is_present;
-    if (is_present || watch->is_lost || now - watch->gone_since < LOSS_PATIENCE)
+    if (!is_overdue || watch->is_lost)
         return BR_ADDRESS_SAME;
     /* An interface without any address is only down, and a restart would not help. */
     for (size_t i = 0; i < count; i++) {
@@ -339,14 +361,22 @@ void br_address_watch_check(struct br_address_watch *watch, struct bruit_engine 
     struct bruit_addr old = watch->advertised, addr;
     if (watch->interface == 0)
         return;
+    unsigned interface = if_nametoindex(watch->interface_name); /* a tunnel that is made anew has another index */
+    if (interface != 0)
+        watch->interface = interface;
     size_t count = list_candidates(candidates, CANDIDATES_MAX);
     enum br_address_news news = br_address_watch_compare(watch, candidates, count, now, &addr);
+    if (news == BR_ADDRESS_MOVED) {
+        if (bruit_set_address(engine, &addr, now) == 0)
+            watch->is_gone = false;
+        else
+            watch->advertised = old; /* a later check tries again */
+        return;
+    }
     bool is_gone = watch->gone_since != 0 && (watch->is_lost || is_bind_refused(old));
     if (is_gone != watch->is_gone)
         bruit_address_present(engine, !is_gone, now);
     watch->is_gone = is_gone;
     if (news == BR_ADDRESS_LOST)
         bruit_address_lost(engine, &addr, now);
-    if (news == BR_ADDRESS_MOVED && bruit_set_address(engine, &addr, now) != 0)
-        watch->advertised = old; /* the next check tries again */
 }

@@ -41,9 +41,9 @@ struct br_address_watch {
     struct bruit_addr bind, advertised;
     bruit_time gone_since; /* 0: the host has the address */
     unsigned interface;    /* which had it at the start; 0: none, as behind a NAT, and there is nothing to follow */
+    char interface_name[16];
     bool is_chosen;        /* by us, so that we may choose again */
     bool is_sealed;
-    bool has_moved;
     bool is_gone, is_lost; /* what the engine has been told since the host last had the address */
 };
 

@@ -239,6 +239,63 @@ static void test_reads_the_default_route(void **state)
     expect_interface("no table at all", NULL);
 }
 
+/* ------------------------------------------------------------------ while the member runs */
+
+enum { ETH = 2, DOCKER, VPN };
+
+static struct br_candidate on(unsigned interface, const char *ip)
+{
+    return (struct br_candidate){.addr = addr_of(ip),
+                                 .prefix = interface == DOCKER ? 16 : 24,
+                                 .interface = interface,
+                                 .is_default = interface == VPN};
+}
+
+static struct br_address_watch started_at(const char *ip)
+{
+    return (struct br_address_watch){
+        .bind = addr_of("::"), .advertised = addr_of(ip), .interface = ETH, .is_chosen = true};
+}
+
+/* At that second the host has these two addresses. */
+static void expect_at(struct br_address_watch *watch, bruit_time second, struct br_candidate a, struct br_candidate b,
+                      const char *ip)
+{
+    struct bruit_addr out, expected = addr_of(ip);
+    (void)br_address_watch_compare(watch, (struct br_candidate[]){a, b}, 2, second * BRUIT_SECOND, &out);
+    out = br_addr_unmapped(&watch->advertised);
+    assert_true(br_addr_equal(&out, &expected));
+}
+
+static void test_a_moved_member_keeps_its_address_when_a_vpn_takes_the_default_route(void **state)
+{
+    (void)state;
+    struct br_address_watch watch = started_at("10.9.0.3");
+    expect_at(&watch, 1, on(ETH, "10.9.0.13"), on(DOCKER, "172.17.0.1"), "10.9.0.13");
+    expect_at(&watch, 2, on(ETH, "10.9.0.13"), on(VPN, "10.8.0.99"), "10.9.0.13");
+    expect_at(&watch, 60, on(ETH, "10.9.0.13"), on(VPN, "10.8.0.99"), "10.9.0.13");
+}
+
+static void test_a_member_flees_neither_to_a_bridge_nor_to_ipv6(void **state)
+{
+    (void)state;
+    struct br_address_watch watch = started_at("10.9.0.3");
+    expect_at(&watch, 1, on(ETH, "fd00::3"), on(DOCKER, "172.17.0.1"), "10.9.0.3");
+    expect_at(&watch, 60, on(ETH, "fd00::3"), on(DOCKER, "172.17.0.1"), "10.9.0.3");
+    assert_true(watch.gone_since != 0);
+}
+
+static void test_a_member_follows_the_default_route_late_and_returns_at_once(void **state)
+{
+    (void)state;
+    struct br_address_watch watch = started_at("10.9.0.3");
+    expect_at(&watch, 1, on(VPN, "10.8.0.99"), on(DOCKER, "172.17.0.1"), "10.9.0.3");
+    expect_at(&watch, 10, on(VPN, "10.8.0.99"), on(DOCKER, "172.17.0.1"), "10.9.0.3");
+    expect_at(&watch, 11, on(VPN, "10.8.0.99"), on(DOCKER, "172.17.0.1"), "10.8.0.99");
+    expect_at(&watch, 60, on(VPN, "10.8.0.98"), on(VPN, "10.8.0.99"), "10.8.0.99");
+    expect_at(&watch, 61, on(VPN, "10.8.0.99"), on(ETH, "10.9.0.3"), "10.9.0.3");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -251,6 +308,9 @@ int main(void)
         cmocka_unit_test(test_chooses_as_a_serf_agent_does),
         cmocka_unit_test(test_orders_by_route_family_network_and_interface),
         cmocka_unit_test(test_reads_the_default_route),
+        cmocka_unit_test(test_a_moved_member_keeps_its_address_when_a_vpn_takes_the_default_route),
+        cmocka_unit_test(test_a_member_flees_neither_to_a_bridge_nor_to_ipv6),
+        cmocka_unit_test(test_a_member_follows_the_default_route_late_and_returns_at_once),
     };
     return cmocka_run_group_tests_name("advertise", tests, NULL, NULL);
 }
