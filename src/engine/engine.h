@@ -242,7 +242,6 @@ struct bruit_engine {
     bool is_catching_up;      /* a state is being merged that has many more members than ours */
     bool is_join_partial;     /* a partial sync follows the join at hand */
     bool is_address_lost;     /* so the program says, and no ping has come since */
-    bool is_address_gone;     /* the host lacks it at present, whether or not the program has given it up */
     bool is_join_displacing;  /* the join at hand takes the name of a member that may still run */
     bruit_time stalled_until; /* when the last stall was noticed; deadlines before it do not count again */
     /* When the log may be told again of a missing key, another detector, and a generation that is not believed. */

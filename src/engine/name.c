@@ -133,9 +133,9 @@ void br_name_tick(struct bruit_engine *engine)
 
 static void set_address_gone(struct bruit_engine *engine, bool is_gone)
 {
-    if (is_gone == engine->is_address_gone)
+    if (is_gone == engine->core.is_address_gone)
         return;
-    engine->is_address_gone = is_gone;
+    engine->core.is_address_gone = is_gone;
     br_hosts_told(engine, engine->core.self, BRUIT_CHANGE_EVIDENCE);
 }
 
@@ -167,21 +167,21 @@ void bruit_address_present(struct bruit_engine *engine, bool is_present, bruit_t
 {
     const struct br_core *core = &engine->core;
     br_engine_input(engine, now);
-    if (is_present && engine->is_address_gone)
+    if (is_present && engine->core.is_address_gone)
         BR_TRACE(&core->tracer, address_back, .addr = br_core_addr(core, core->self));
-    if (!is_present && !engine->is_address_gone)
+    if (!is_present && !engine->core.is_address_gone)
         BR_TRACE(&core->tracer, address_gone, .addr = br_core_addr(core, core->self));
     set_address_gone(engine, !is_present);
 }
 
 bool br_host_is_address_gone(const struct bruit_host *host)
 {
-    return host->engine->is_address_gone;
+    return host->engine->core.is_address_gone;
 }
 
 enum br_reception br_reception_of(const struct bruit_engine *engine)
 {
-    if (engine->is_address_gone)
+    if (engine->core.is_address_gone)
         return BR_RECEPTION_ADDRESS_GONE;
     return engine->name_wait.since != BRUIT_NEVER || br_name_is_anothers(engine) ? BR_RECEPTION_NAME_HELD
                                                                                  : BR_RECEPTION_NORMAL;

@@ -37,6 +37,7 @@ struct br_core {
     uint32_t more;        /* our further traits, which we tell only beside a life */
     uint8_t capabilities; /* of our own modules; 0: it does not matter who else runs bruit */
     bool leaving;         /* we said goodbye: news that we are alive is not ours any more */
+    bool is_address_gone; /* the host lacks ours at present, whether or not the program has given it up */
     struct br_counters counters;
 };
 

@@ -77,7 +77,8 @@ static void notice_cut_off(struct br_path *path)
     bruit_time patience = br_time_mul(core->config.probe_interval, 3);
     if (path->acked_at != 0 && br_time_since(path->acked_at, core->now) < patience)
         return;
-    BR_TRACE(&core->tracer, datagrams_cut_off, .name = br_core_name(core, core->self));
+    if (!core->is_address_gone) /* else the log has the true cause */
+        BR_TRACE(&core->tracer, datagrams_cut_off, .name = br_core_name(core, core->self));
     path->greet_at = br_time_add(core->now, GREETING_GAP);
     path->greeted = 0;
     path->greetings_owed = GREETINGS_FIRST;

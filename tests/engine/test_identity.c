@@ -238,6 +238,25 @@ static void test_a_member_is_cut_off_while_its_address_is_gone(void **state)
     world_free(w);
 }
 
+static void test_a_member_without_its_address_does_not_blame_the_network(void **state)
+{
+    (void)state;
+    for (int is_gone = 0; is_gone < 2; is_gone++) {
+        struct world *w = world_new(5);
+        bruit_config_standard_modules(&w->config);
+        world_cluster(w, 3);
+        assert_true(world_wait_all_alive(w, 30 * S));
+        world_run(w, 10 * S);
+        bruit_address_present(w->nodes[2].engine, !is_gone, w->now);
+        world_settle(w, 2);
+        w->loss = 1000;
+        world_run(w, 20 * S);
+        assert_int_equal(world_traced(w, 2, "network may be misconfigured") == 0, is_gone);
+        assert_int_equal(world_traced(w, 2, "check the firewall") == 0, is_gone);
+        world_free(w);
+    }
+}
+
 static int join_n1_as(struct world *w, const char *name)
 {
     struct bruit_join_target target = {.addr = w->nodes[1].addr, .name = world_bytes(name)};
@@ -317,6 +336,7 @@ int main(void)
         cmocka_unit_test(test_a_member_follows_its_address),
         cmocka_unit_test(test_a_restart_at_a_new_address_logs_no_conflict),
         cmocka_unit_test(test_a_member_is_cut_off_while_its_address_is_gone),
+        cmocka_unit_test(test_a_member_without_its_address_does_not_blame_the_network),
         cmocka_unit_test(test_a_leave_forgets_all_members),
         cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),
         cmocka_unit_test(test_the_loser_of_a_name_announces_no_restart),

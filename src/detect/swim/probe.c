@@ -349,7 +349,7 @@ void br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, bruit_tim
     p->is_stream_open &= p->seq != seq;
     if (p->stage != BR_PROBE_ASKED || p->seq != seq || !ok)
         return;
-    if (is_target_there(p))
+    if (is_target_there(p) && !p->core->is_address_gone)
         BR_TRACE(&p->core->tracer, datagrams_lost, .node = br_core_name(p->core, p->slot));
     succeed(p, now);
 }
