@@ -69,6 +69,7 @@ struct br_name_wait {
     bruit_time since;    /* BRUIT_NEVER: our name is not held elsewhere */
     bruit_time retry_at; /* likewise */
     bruit_time rival_at; /* when we last heard of our name at another address; 0: never */
+    struct bruit_addr former; /* from which we have moved; empty once an answer shows another holder */
     uint8_t free_answers; /* in a row */
     bool has_live_holder; /* in the latest answer */
     bool is_lost;         /* by a vote, and no answer has shown it free since */

@@ -85,11 +85,15 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
         if (wait->is_logged)
             BR_TRACE(&core->tracer, name_free, .name = core->config.name);
         wait->is_logged = false;
-        if (wait->since != BRUIT_NEVER && ++wait->free_answers >= FREE_ANSWERS)
+        if (wait->since != BRUIT_NEVER && ++wait->free_answers >= FREE_ANSWERS) {
             stop_waiting(wait);
+            wait->former = (struct bruit_addr){0};
+        }
         return;
     }
     wait->free_answers = 0;
+    if (!is_other_form && !br_addr_equal(&holder, &wait->former))
+        wait->former = (struct bruit_addr){0};
     if (!is_other_form)
         br_name_note_rival(engine);
     bool is_first = wait->since == BRUIT_NEVER;
@@ -158,6 +162,7 @@ int bruit_set_address(struct bruit_engine *engine, const struct bruit_addr *addr
     engine->is_address_lost = false;
     engine->name_wait.since = engine->name_wait.retry_at = core->now;
     engine->name_wait.free_answers = 0;
+    engine->name_wait.former = old;
     br_hosts_changed(engine, core->self, BRUIT_CHANGE_UPDATED);
     set_address_gone(engine, false);
     return 0;
@@ -183,8 +188,10 @@ enum br_reception br_reception_of(const struct bruit_engine *engine)
 {
     if (engine->core.is_address_gone)
         return BR_RECEPTION_ADDRESS_GONE;
-    return engine->name_wait.since != BRUIT_NEVER || br_name_is_anothers(engine) ? BR_RECEPTION_NAME_HELD
-                                                                                 : BR_RECEPTION_NORMAL;
+    const struct br_name_wait *wait = &engine->name_wait;
+    if (wait->since == BRUIT_NEVER && !br_name_is_anothers(engine))
+        return BR_RECEPTION_NORMAL;
+    return wait->former.size != 0 && !wait->is_lost ? BR_RECEPTION_MOVING : BR_RECEPTION_NAME_HELD;
 }
 
 void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *replacement, bruit_time now)

@@ -1,4 +1,5 @@
 /* What a member remembers across a restart, and what it does when a name or an address has changed hands. */
+#include "module/search.h"
 #include "support/world.h"
 
 #include <bruit/seeds.h>
@@ -179,7 +180,10 @@ static void test_a_member_follows_its_address(void **state)
     world_run(w, 2 * S);
     assert_int_equal(bruit_set_address(w->nodes[2].engine, &w->nodes[2].addr, w->now), 0);
     world_settle(w, 2);
+    world_run(w, S);
+    assert_int_equal(br_reception_of(w->nodes[2].engine), BR_RECEPTION_MOVING); /* and no rival is blamed */
     world_run(w, 40 * S);
+    assert_int_equal(br_reception_of(w->nodes[2].engine), BR_RECEPTION_NORMAL);
     assert_int_equal(bruit_status_find(w->nodes[0].engine, world_bytes("n2"), &member), 0);
     assert_int_equal(member.status, BRUIT_STATUS_ALIVE);
     assert_memory_equal(member.addr.ip, w->nodes[2].addr.ip, 4);

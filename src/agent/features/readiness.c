@@ -164,7 +164,7 @@ static struct bruit_bytes why_unready(struct br_agent *agent, char why[BRUIT_KV_
         return br_bytes_text(TOO_SMALL);
     if (br_agent_is_synced(agent) || obstacle.is_certain)
         return obstacle.why;
-    return br_bytes_string(reception == BR_RECEPTION_NAME_HELD ? NAME_HELD : BR_GATE_UNSYNCED);
+    return br_bytes_string(reception != BR_RECEPTION_NORMAL ? NAME_HELD : BR_GATE_UNSYNCED);
 }
 
 static void serve_readiness(struct br_http_request *request)

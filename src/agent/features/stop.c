@@ -46,6 +46,9 @@ static const char *advice_on_remains(const struct br_agent *agent)
     if (reception == BR_RECEPTION_ADDRESS_GONE)
         return "No member could confirm it, because this host no longer has the advertised address: start the agent "
                "with the new one";
+    if (reception == BR_RECEPTION_MOVING)
+        return "No member could confirm it, because this agent has just moved, and the cluster still lists it at its "
+               "old address: start the agent again";
     if (reception == BR_RECEPTION_NAME_HELD)
         return "No member could confirm it, because the cluster lists this name at another address: if an agent runs "
                "there, stop it or choose another -node";
