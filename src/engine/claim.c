@@ -119,6 +119,8 @@ static int refute(struct bruit_engine *engine, uint32_t accused, const char *wha
     BR_ASSERT(!engine->core.leaving);
     struct br_core *core = &engine->core;
     uint32_t slot = core->self;
+    if (core->is_address_gone)
+        return 0; /* the accuser is right: nobody reaches us there */
     if (accused == UINT32_MAX || core->incarnation == UINT32_MAX) {
         BR_TRACE(&core->tracer, cannot_refute, .from = from);
         br_core_drop(core, BRUIT_DROP_INCARNATION_MAX);

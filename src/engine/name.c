@@ -172,8 +172,14 @@ void bruit_address_present(struct bruit_engine *engine, bool is_present, bruit_t
 {
     const struct br_core *core = &engine->core;
     br_engine_input(engine, now);
-    if (is_present && engine->core.is_address_gone)
+    if (is_present && engine->core.is_address_gone) {
         BR_TRACE(&core->tracer, address_back, .addr = br_core_addr(core, core->self));
+        /* We have refuted nothing meanwhile, and a sync shows us what there is to refute. */
+        uint32_t slot;
+        if (engine->leave_stage == BR_LEAVE_NOT &&
+            br_pick(&core->view, &engine->rng, 1, is_other_live, core, &slot) != 0)
+            (void)br_stream_sync_with(engine, slot); /* without memory, a later sync does it */
+    }
     if (!is_present && !engine->core.is_address_gone)
         BR_TRACE(&core->tracer, address_gone, .addr = br_core_addr(core, core->self));
     set_address_gone(engine, !is_present);

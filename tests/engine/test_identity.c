@@ -261,6 +261,28 @@ static void test_a_member_without_its_address_does_not_blame_the_network(void **
     }
 }
 
+/* Its own connections still open, from another address of the host, so it hears that it has failed. */
+static void test_a_member_stays_failed_until_its_address_is_back(void **state)
+{
+    (void)state;
+    struct world *w = world_with_status(5);
+    world_cluster(w, 3);
+    assert_true(world_wait_all_alive(w, 30 * S));
+    bruit_address_present(w->nodes[2].engine, false, w->now);
+    world_settle(w, 2);
+    world_partition(w, 2, true);
+    world_run(w, 15 * S);
+    world_partition(w, 2, false);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    world_run(w, 3 * S);
+    assert_int_equal(status_at(w, 0, "n2"), BRUIT_STATUS_FAILED);
+    bruit_address_present(w->nodes[2].engine, true, w->now);
+    world_settle(w, 2);
+    world_run(w, 2 * S);
+    assert_int_equal(status_at(w, 0, "n2"), BRUIT_STATUS_ALIVE);
+    world_free(w);
+}
+
 static int join_n1_as(struct world *w, const char *name)
 {
     struct bruit_join_target target = {.addr = w->nodes[1].addr, .name = world_bytes(name)};
@@ -340,6 +362,7 @@ int main(void)
         cmocka_unit_test(test_a_member_follows_its_address),
         cmocka_unit_test(test_a_restart_at_a_new_address_logs_no_conflict),
         cmocka_unit_test(test_a_member_is_cut_off_while_its_address_is_gone),
+        cmocka_unit_test(test_a_member_stays_failed_until_its_address_is_back),
         cmocka_unit_test(test_a_member_without_its_address_does_not_blame_the_network),
         cmocka_unit_test(test_a_leave_forgets_all_members),
         cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),
