@@ -370,6 +370,7 @@ static void set_right(struct bruit_sim *sim, void *context)
 {
     struct br_run_statement *st = context;
     (void)sim;
+    st->run->acted = br_run_now(st->run);
     if (st->statement->verb == BR_ACT_RULE)
         br_run_remove_rule(st);
     else
@@ -380,6 +381,7 @@ static void set_right(struct bruit_sim *sim, void *context)
 static void act(struct bruit_sim *sim, void *context)
 {
     struct br_run_statement *st = context;
+    st->run->acted = br_run_now(st->run);
     if (!is_of_nodes(st->statement->verb)) {
         do_once(st);
         br_run_note_acted(st->run);

@@ -162,6 +162,8 @@ static uint64_t magnitude_of(const struct bruit_config *config, const struct key
     const void *at = (const char *)config + key->offset;
     if (key->kind == TIME)
         return *(const bruit_time *)at;
+    if (key->kind == SIZE)
+        return *(const size_t *)at;
     return key->kind == NUMBER32 || key->kind == SIZE32 ? *(const uint32_t *)at : 0;
 }
 

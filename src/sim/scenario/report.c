@@ -217,16 +217,34 @@ static const char *limit_of_truth(const struct br_run *run)
         return ", because the checks do not rely on TLS against \"corrupt\" and \"throw\"; add \"keys\"";
     if (run->is_forgeable)
         return ", because messages can be forged; \"keys\" prevents that";
-    if (!run->has_fair_network)
+    if (!br_run_has_fair_links(run))
         return ", nor completeness, convergence and reunion, because the links of the settings lose more than 10 %, "
                "or have bursts, corruption, a bandwidth, or an mtu below packet_size_max";
+    if (br_run_obstacle(run) != NULL || br_run_flaw_of_timers(run) != NULL)
+        return NULL; /* list_settings() tells it */
     if (!br_truth_is_fair(run))
         return ", because the links lose more than 1 %, or lose some while gossip has no time to refute";
+    if (run->truth == NULL && run->misunderstood > 0)
+        return ", except between faults, because the run has more than 64 nodes; other keys or labels are a fault";
     if (run->truth == NULL)
         return ", except between faults, because the run has more than 64 nodes";
     if (br_truth_is_window_too_short(run))
         return ", because a round trip takes the whole window, so that healthy nodes may fail; raise \"watch_window\"";
     return run->had_odd_network ? ", while \"network\" made the links worse" : NULL;
+}
+
+/* Returns whether the settings of the engines have kept a check from judging. */
+static bool list_settings(struct br_report *report, const struct br_run *run)
+{
+    const char *obstacle = br_run_obstacle(run), *why = obstacle != NULL ? obstacle : br_run_flaw_of_timers(run);
+    bool do_rumours_stay = br_run_rumour_life(run) == BRUIT_NEVER;
+    if (why != NULL)
+        br_report_note(report,
+                       "Not checked: accuracy and the other checks of what nodes in touch must know%s, because %s.",
+                       obstacle != NULL ? ", nor completeness, convergence and reunion" : "", why);
+    if (do_rumours_stay)
+        br_report_note(report, "Not checked: whether rumours end, because neither gossip nor probes carry them.");
+    return why != NULL || do_rumours_stay;
 }
 
 /* Returns whether there was a node or a path of which the checks could demand nothing. */
@@ -255,6 +273,8 @@ static const char *limit_of_convergence(const struct br_run *run)
         return NULL;
     if (br_run_calm_since(run) == BRUIT_NEVER)
         return "a fault is still in force; end it with \"calm\"";
+    if (br_run_obstacle(run) != NULL)
+        return br_run_obstacle(run);
     if (!run->has_fair_network || !br_scenario_carries(run->scenario, &bruit_status_module))
         return "the check needs good links and the module status";
     return "the check waits over ten minutes (\"settle\" runs that long), and spares parts that know no address of "
@@ -282,11 +302,13 @@ static bool list_limits(struct br_report *report, const struct br_run *run)
     if (of_truth != NULL)
         br_report_note(report, "Not checked: accuracy and the other checks of what nodes in touch must know%s.",
                        of_truth);
+    bool has_bad_settings = list_settings(report, run);
     bool has_doubt = list_doubt(report, run);
     if (of_convergence != NULL)
         br_report_note(report, "Not checked: convergence. The nodes do not agree at the end, but %s.", of_convergence);
     bool is_unserved = list_unserved(report, run);
-    return of_truth != NULL || has_doubt || is_unserved || of_convergence != NULL || run->scenario->checks_off != 0;
+    return of_truth != NULL || has_bad_settings || has_doubt || is_unserved || of_convergence != NULL ||
+           run->scenario->checks_off != 0;
 }
 
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole)

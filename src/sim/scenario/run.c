@@ -361,7 +361,7 @@ static int fill(struct br_run *run, const struct br_run_options *options, char *
     for (uint32_t i = 0; i < run->scenario->statement_count; i++)
         run->has_events = run->has_events || run->scenario->statements[i].verb == BR_ACT_EVENT ||
                           run->scenario->statements[i].verb == BR_ACT_QUERY;
-    run->has_fair_network = br_run_has_fair_links(run);
+    run->has_fair_network = br_run_has_fair_links(run) && br_run_obstacle(run) == NULL;
     /* The world copies its configuration, but not what the engines' points to: it must outlive this frame. */
     const struct bruit_module **kept = malloc(sizeof modules);
     if (kept == NULL) {

@@ -141,10 +141,12 @@ struct br_run {
     bool had_odd_network;          /* at some time */
     bruit_time network_well_since; /* BRUIT_NEVER while rules are active */
     bruit_time changed;            /* the last time a process was started, ended, or asked to leave */
+    bruit_time acted;              /* the last time an action of any kind was carried out, or ended */
+    bruit_time misunderstood;      /* without a truth: the last time that keys or settings parted two nodes, or 0 */
     bool has_news;                 /* since the last moment that was judged, a belief or a process has changed */
     bool has_events;               /* some statement sends events or queries */
     bool is_forgeable;             /* bytes may be changed, or come from outside: anything may be claimed */
-    bool has_fair_network; /* the links of the settings lose so little that false verdicts are mistakes */
+    bool has_fair_network; /* the links of the settings lose little, and there is no br_run_obstacle() */
     uint32_t addresses;    /* new ones given so far */
     struct bruit_config limits; /* for checks: of times and budgets, the largest that any node has */
     struct bruit_config weakest; /* and of what lets the checks demand something, the least that any node has */
@@ -225,6 +227,15 @@ void br_run_stop_for_memory(struct br_run *run);
 bruit_time br_run_calm_since(const struct br_run *run);
 /* The same, and nobody was started, stopped or asked to leave either. */
 bruit_time br_run_still_since(const struct br_run *run);
+
+/* Why the settings let no cluster work, and why they let healthy nodes fail; or NULL (checks/workable.c). */
+const char *br_run_obstacle(const struct br_run *run);
+const char *br_run_flaw_of_timers(const struct br_run *run);
+
+/* What an engine may hold that knows so many members and stores nothing (checks/bounds.c). */
+uint64_t br_run_memory_at_rest(uint64_t members);
+/* How long all rumours may need to end; BRUIT_NEVER: nothing carries them (checks/bounds.c). */
+bruit_time br_run_rumour_life(const struct br_run *run);
 
 /* Whether all who run believe exactly those here who run (sim/scenario/checks/convergence.c). */
 bool br_run_agrees(const struct br_run *run);

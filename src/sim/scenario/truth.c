@@ -90,7 +90,7 @@ bool br_truth_are_parted_by_settings(const struct br_run *run, uint32_t a, uint3
 }
 
 /* Other keys, labels or detectors part two members as well as a broken cable does. */
-static bool understand_each_other(const struct br_run *run, uint32_t a, uint32_t b)
+bool br_truth_understand_each_other(const struct br_run *run, uint32_t a, uint32_t b)
 {
     const struct bruit_engine *one = bruit_sim_engine(run->sim, a), *other = bruit_sim_engine(run->sim, b);
     if (one == NULL || other == NULL)
@@ -111,7 +111,7 @@ static void update_path(const struct br_run *run, uint32_t a, uint32_t b)
     enum bruit_sim_path there = bruit_sim_path(run->sim, a, b, BRUIT_SIM_ALL);
     enum bruit_sim_path path = there == bruit_sim_path(run->sim, b, a, BRUIT_SIM_ALL) ? there : BRUIT_SIM_PATH_IMPAIRED;
     if (path == BRUIT_SIM_PATH_CLEAR &&
-        (!run->truth->is_fair || run->has_odd_network || !understand_each_other(run, a, b) ||
+        (!run->truth->is_fair || run->has_odd_network || !br_truth_understand_each_other(run, a, b) ||
          is_gone_from_its_address(run, a) || is_gone_from_its_address(run, b)))
         path = BRUIT_SIM_PATH_IMPAIRED;
     if (path != BRUIT_SIM_PATH_BLOCKED && br_run_tls_path(run, a, b) != BRUIT_SIM_PATH_CLEAR)
@@ -336,8 +336,10 @@ static void update_standing(const struct br_run *run, uint32_t node)
 void br_truth_update(struct br_run *run)
 {
     br_run_tls_review(run);
-    if (run->truth == NULL)
+    if (run->truth == NULL) {
+        br_run_note_misunderstanding(run);
         return;
+    }
     for (uint32_t a = 0; a < run->count; a++) {
         update_machine(run, a);
         for (uint32_t b = 0; b < a; b++)
@@ -549,7 +551,8 @@ void br_truth_started(struct br_run *run, uint32_t node)
 bool br_truth_is_fair(const struct br_run *run)
 {
     uint32_t loss_max = br_truth_do_refutations_arrive(run) ? FAIR_LOSS : 0;
-    return run->has_fair_network && !run->is_forgeable && br_scenario_loss(run->scenario) <= loss_max;
+    return run->has_fair_network && !run->is_forgeable && br_scenario_loss(run->scenario) <= loss_max &&
+           br_run_flaw_of_timers(run) == NULL;
 }
 
 static void read_scenario(const struct br_run *run)

@@ -132,6 +132,11 @@ void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t
 bool br_truth_is_forced_out(const struct br_run *run, uint32_t observer, uint32_t subject);
 bool br_truth_is_machine_in_reach(const struct br_run *run, uint32_t observer, uint32_t subject);
 
+bool br_truth_understand_each_other(const struct br_run *run, uint32_t a, uint32_t b);
+
+/* checks/workable.c. For runs without a truth: updates run->misunderstood. */
+void br_run_note_misunderstanding(struct br_run *run);
+
 /* checks/silence.c. Follow the silences when the machines and paths are up to date. */
 void br_truth_follow_silences(const struct br_run *run);
 /* Sound, but for a pause that is too short to be reported. */

@@ -1,6 +1,7 @@
 /*
  * An exception of a check covers only the nodes and the time that it is about.
  */
+#include "overlook.h"
 #include "sim/scenario/checks/topic_truth.h"
 #include "sim/scenario/swarm.h"
 
@@ -20,21 +21,60 @@ static void expect_finding(const char *check, const char *text)
     assert_int_equal(verdict.outcome == BR_OUTCOME_GOOD, check[0] == 0);
 }
 
+static struct br_run *prepare(const char *text)
+{
+    struct br_scenario *scenario;
+    struct br_scenario_error error;
+    struct br_run *run;
+    char why[BR_FINDING_TEXT_MAX];
+    struct bruit_bytes bytes = {(const uint8_t *)text, strlen(text)};
+    assert_int_equal(br_scenario_parse(&scenario, bytes, &error), 0);
+    assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, why, sizeof why), 0);
+    return run;
+}
+
+static struct br_run *play(const char *text)
+{
+    struct br_run *run = prepare(text);
+    assert_true(br_run_all(run));
+    return run;
+}
+
+static void end_play(struct br_run *run)
+{
+    union {
+        const struct br_scenario *borrowed;
+        struct br_scenario *owned;
+    } scenario = {run->scenario};
+    br_run_free(run);
+    br_scenario_free(scenario.owned);
+}
+
+static void expect_blame(enum br_check_id check, const char *text)
+{
+    struct br_run *run = prepare(text);
+    overlook_slow_links(run);
+    assert_true(br_run_all(run));
+    assert_true(run->coverage.checks[check].found);
+    end_play(run);
+}
+
 /* The timers are too short for the latency, so healthy nodes fail each other. */
 static void test_a_slow_node_excuses_no_verdict_of_others(void **state)
 {
     (void)state;
-    expect_finding("accuracy", "nodes 5\nlike agent\nwatch off\nprobe_interval 100ms\nprobe_timeout 50ms\n"
-                               "gossip_interval 20ms\nsuspicion_mult 1\nlatency 200ms\nfor 30s\n"
-                               "at 0s cpu n4 1us\n");
+    expect_blame(br_check_id_accuracy,
+                 "nodes 5\nlike agent\nwatch off\nprobe_interval 100ms\nprobe_timeout 50ms\n"
+                 "gossip_interval 20ms\nsuspicion_mult 1\nlatency 200ms\nfor 30s\n"
+                 "at 0s cpu n4 1us\n");
 }
 
 /* With this latency, healthy nodes fail each other, and take themselves for cut off. */
 static void test_a_short_pause_or_cut_excuses_nothing(void **state)
 {
     (void)state;
-    expect_finding("accuracy", "nodes 5\nlatency 2s\nfor 30s\nat 0s pause all for 1ms\n");
-    expect_finding("accuracy", "nodes 5\nlatency 2s\nfor 30s\nat 0s partition n0..n1 for 1ms\n");
+    expect_blame(br_check_id_accuracy, "nodes 5\nlatency 2s\nfor 30s\nat 0s pause all for 1ms\n");
+    expect_blame(br_check_id_accuracy, "nodes 5\nlatency 2s\nfor 30s\nat 0s partition n0..n1 for 1ms\n");
 }
 
 static void test_a_witness_behind_a_new_cut_may_find_a_crash_as_silence(void **state)
@@ -60,7 +100,7 @@ static void test_a_minority_without_watching_may_mislead_when_the_cut_ends(void 
 static void test_a_minority_excuses_no_verdict_while_the_cut_lasts(void **state)
 {
     (void)state;
-    expect_finding("accuracy", "nodes 7\nlatency 2s\nfor 60s\nat 0s partition n0\n");
+    expect_blame(br_check_id_accuracy, "nodes 7\nlatency 2s\nfor 60s\nat 0s partition n0\n");
 }
 
 static void test_a_crash_is_known_after_round_trips_and_no_fixed_time(void **state)
@@ -68,29 +108,6 @@ static void test_a_crash_is_known_after_round_trips_and_no_fixed_time(void **sta
     (void)state;
     expect_finding("", "nodes 12\nlike agent\nprofile wan\nwatch_window 20s\nlatency 1200ms\n"
                        "for 90s\nat 60s kill n1\n");
-}
-
-static struct br_run *play(const char *text)
-{
-    struct br_scenario *scenario;
-    struct br_scenario_error error;
-    struct br_run *run;
-    char why[BR_FINDING_TEXT_MAX];
-    struct bruit_bytes bytes = {(const uint8_t *)text, strlen(text)};
-    assert_int_equal(br_scenario_parse(&scenario, bytes, &error), 0);
-    assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, why, sizeof why), 0);
-    assert_true(br_run_all(run));
-    return run;
-}
-
-static void end_play(struct br_run *run)
-{
-    union {
-        const struct br_scenario *borrowed;
-        struct br_scenario *owned;
-    } scenario = {run->scenario};
-    br_run_free(run);
-    br_scenario_free(scenario.owned);
 }
 
 /* Whether the check had something to judge. */
@@ -152,8 +169,8 @@ static void test_a_clock_that_gains_may_end_a_value_early(void **state)
 static void test_a_host_without_power_excuses_no_lost_message(void **state)
 {
     (void)state;
-    expect_finding("topics", "nodes 5\nlike agent\nnode n2 stream_timeout 1ms\nfor 3m\nat 5s partition n4\n"
-                             "at 5s kill n4\nat 100s publish n0 news 200\n");
+    expect_blame(br_check_id_topics, "nodes 5\nlike agent\nnode n2 stream_timeout 1ms\nfor 3m\nat 5s partition n4\n"
+                                     "at 5s kill n4\nat 100s publish n0 news 200\n");
 }
 
 /* Whether n1 might rightly have missed the message of n0. */

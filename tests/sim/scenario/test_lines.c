@@ -2,6 +2,7 @@
  * A run does what each line of its scenario says. If it cannot, or if a check cannot judge, its report says so.
  */
 #include "base/bytes.h"
+#include "overlook.h"
 #include "sim/report/parts.h"
 #include "sim/scenario/report.h"
 #include "sim/scenario/run.h"
@@ -33,6 +34,8 @@ static void tell(const char *lines, char *told, size_t size)
     if (br_scenario_parse(&scenario, br_bytes(text, strlen(text)), &error) != 0)
         fail_msg("%s: %s", lines, error.text);
     assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, text, sizeof text), 0);
+    if (strstr(lines, "#overlook") != NULL)
+        overlook_slow_links(run);
     struct br_report *report = br_report_new("run", "test");
     br_run_summarize(report, run, br_run_all(run));
     for (uint32_t i = 0; i < run->finding_count; i++)
@@ -83,7 +86,7 @@ static void test_a_fault_ends_only_what_it_began(void **state)
 static void test_a_pause_ends_with_its_process(void **state)
 {
     static const struct example examples[] = {
-        {"nodes 3;latency 1h;without accuracy;settle 1s;at 2s pause n2;at 3s restart n2", "convergence: n0"},
+        {"#overlook;nodes 3;latency 1h;without accuracy;settle 1s;at 2s pause n2;at 3s restart n2", "convergence: n0"},
     };
     (void)state;
     TRY_ALL(examples);
@@ -292,13 +295,13 @@ static void test_a_profile_keeps_the_disk_of_an_agent(void **state)
 static void test_what_harms_no_packet_silences_no_check(void **state)
 {
     static const struct example examples[] = {
-        {"nodes 3;latency 3s;for 40s;at 1s calm", "accuracy: "},
-        {"nodes 3;latency 3s;for 40s;at 1s calm;mtu 9000", "accuracy: "},
-        {"nodes 3;latency 3s;for 40s;at 1s network duplicate 0%", "accuracy: "},
-        {"nodes 3;latency 3s;for 40s;at 0s cpu all 0s",
+        {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm", "accuracy: "},
+        {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;mtu 9000", "accuracy: "},
+        {"#overlook;nodes 3;latency 3s;for 40s;at 1s network duplicate 0%", "accuracy: "},
+        {"#overlook;nodes 3;latency 3s;for 40s;at 0s cpu all 0s",
          "proves nothing: a fault of the size 0 changes nothing.\nVerdict: correctness"},
-        {"nodes 3;latency 1h;without accuracy;settle 1s;at 1s calm;mtu 9000", "convergence: n0"},
-        {"nodes 3;latency 1h;without accuracy;settle 1s;at 1s network loss 50%;at 2s network loss 0%",
+        {"#overlook;nodes 3;latency 1h;without accuracy;settle 1s;at 1s calm;mtu 9000", "convergence: n0"},
+        {"#overlook;nodes 3;latency 1h;without accuracy;settle 1s;at 1s network loss 50%;at 2s network loss 0%",
          "convergence: n0"},
     };
     (void)state;
@@ -354,21 +357,54 @@ static void test_each_observer_needs_a_new_refusal(void **state)
     TRY_ALL(examples);
 }
 
+static void test_settings_that_cannot_work_are_not_blamed_on_the_engine(void **state)
+{
+    static const struct example examples[] = {
+#define LIMITED "Verdict: nothing wrong, but not all was checked"
+#define EAGER "nodes 5;probe_interval 100ms;probe_timeout 50ms;gossip_interval 1s;for 10s;at 1s calm;"
+        {EAGER "latency 250ms", LIMITED},
+        {EAGER "latency 250ms", "gossip has no time to refute"},
+        {EAGER "latency 40ms", "Verdict: nothing wrong."},
+        {"nodes 5;latency 2s;for 20s;at 1s calm", LIMITED},
+        {"nodes 5;latency 1s;for 20s;at 1s calm", "Verdict: nothing wrong."},
+        {"nodes 4;begin stopped;members_max 3;at 1s start all over 5s;for 13m", LIMITED},
+        {"nodes 4;members_max 4;at 1s calm", "Verdict: nothing wrong."},
+        {"nodes 4;node n1 memory_max 100000;at 1s calm", "\"memory_max\" is below"},
+        {"nodes 2;begin stopped;stream_timeout 1ms;at 1s start all;for 9s", "a sync takes two"},
+        {"nodes 3;detector heartbeat;heartbeat_threshold 500;at 1s calm", "\"heartbeat_threshold\" is below"},
+        {"nodes 2;gossip_interval 0;probe_interval 0;at 1s meta n0 x;for 12m", LIMITED},
+        {"nodes 2;gossip_interval 20m;probe_interval 0;at 1s meta n0 x;for 12m", PASSES},
+        {"nodes 65;node n1 label x;for 215s;at 1s calm", LIMITED},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_every_action_may_begin_rumours(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 5;for 701s;at 700s meta n0 v2", PASSES},
+        {"nodes 5;begin alone;for 701s;at 1s join n1..n3 to n0;at 699.9s join n4 to n0", PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 static void test_a_check_that_cannot_judge_says_so(void **state)
 {
     static const struct example examples[] = {
         {"nodes 3;at 1s calm", "Verdict: nothing wrong."},
         {"nodes 3;at 1s calm", "Nothing to judge for: "},
-        {"nodes 3;latency 3s;for 40s;at 1s calm;loss 2%", "nothing wrong, but not all was checked"},
-        {"nodes 3;latency 3s;for 40s;at 1s calm;loss 2%", "lose more than 1 %"},
-        {"nodes 3;latency 3s;for 40s;at 1s calm;loss 11%", "convergence and reunion, because"},
-        {"nodes 3;latency 3s;for 40s;at 1s calm;mtu 1000", "convergence and reunion, because"},
-        {"nodes 3;latency 3s;for 40s;at 1s calm;bandwidth 1GiB", "convergence and reunion, because"},
+        {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;loss 2%", "nothing wrong, but not all was checked"},
+        {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;loss 2%", "lose more than 1 %"},
+        {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;loss 11%", "convergence and reunion, because"},
+        {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;mtu 1000", "convergence and reunion, because"},
+        {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;bandwidth 1GiB", "convergence and reunion, because"},
         {"nodes 3;without accuracy;at 1s calm", "\": accuracy.\nVerdict: nothing wrong, but not all was checked"},
         {"nodes 3;watch on;latency 1s;for 20s;at 1s calm", "because a round trip takes the whole window"},
         {"nodes 1;like agent;for 5s;at 1s calm", " answers,"}, /* its own service does not count */
         {"nodes 3;at 1s network jitter 1ms;at 5s calm", "while \"network\" made the links worse"},
-        {"nodes 3;latency 3s;for 40s;at 0s delay 1us of all", "nothing wrong, but not all was checked"},
+        {"#overlook;nodes 3;latency 3s;for 40s;at 0s delay 1us of all", "nothing wrong, but not all was checked"},
         {"nodes 3;at 1s duplicate 1% of n2", "The first was the link between n0 and n2, at 1.000 s"},
         {"nodes 3;at 2s clock n1 drift 0.0001%", "The first was n1, at 2.000 s"},
         {"nodes 3;at 1s pause n1 for 1s;at 3s partition n1 for 1s;at 5s suspend n1 for 1s;at 7s freeze n1 for 1s;"
@@ -446,6 +482,8 @@ int main(void)
         cmocka_unit_test(test_a_query_on_its_way_is_not_quiet),
         cmocka_unit_test(test_answered_judges_the_query_that_was_asked_last),
         cmocka_unit_test(test_each_observer_needs_a_new_refusal),
+        cmocka_unit_test(test_settings_that_cannot_work_are_not_blamed_on_the_engine),
+        cmocka_unit_test(test_every_action_may_begin_rumours),
         cmocka_unit_test(test_a_check_that_cannot_judge_says_so),
         cmocka_unit_test(test_a_paused_node_observes_nothing),
         cmocka_unit_test(test_a_warning_names_the_real_reason),

@@ -433,6 +433,18 @@ static void test_until_decided_waits_only_for_actions_and_expectations(void **st
     }
 }
 
+static void test_stored_values_are_no_leak(void **state)
+{
+    static char text[80000];
+    struct br_judgement verdict;
+    size_t used = (size_t)snprintf(text, sizeof text, "nodes 3\nlike agent\nfor 6s\n");
+    (void)state;
+    for (int i = 0; i < 250; i++)
+        used += (size_t)snprintf(text + used, sizeof text - used, "at %dms put n0 k%d x%0200d\n", 1000 + 10 * i, i, i);
+    br_swarm_judge((struct bruit_bytes){(const uint8_t *)text, used}, &verdict);
+    assert_int_equal(verdict.outcome, BR_OUTCOME_GOOD);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -453,6 +465,7 @@ int main(void)
         cmocka_unit_test(test_drawn_scenarios_replay),
         cmocka_unit_test(test_a_damaged_recording_is_refused_or_shows),
         cmocka_unit_test(test_a_statement_without_effect_gets_a_warning),
+        cmocka_unit_test(test_stored_values_are_no_leak),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

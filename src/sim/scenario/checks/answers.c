@@ -113,7 +113,8 @@ static void follow_faults(struct br_run *run, void *state)
     if (debts == NULL)
         return;
     debts->is_calm = run->truth == NULL && run->has_fair_network && !run->is_forgeable &&
-                     br_run_calm_since(run) < br_run_now(run);
+                     br_run_flaw_of_timers(run) == NULL && br_run_calm_since(run) < br_run_now(run) &&
+                     run->misunderstood < br_run_now(run);
     for (uint32_t observer = 0; observer < run->count; observer++) {
         bool *owes = debts_of(run, state, observer);
         for (uint32_t subject = 0; subject < run->count && br_truth_runs(run, observer); subject++)

@@ -1,7 +1,9 @@
 /*
- * Bounds: the memory of an engine depends on the number of members that it knows, not on its history. Pending
- * messages are sent and then removed.
+ * Bounds: the memory of an engine depends on the members that it knows and the values that it stores, not on its
+ * history. Pending messages are sent and then removed.
  */
+#include "base/num.h"
+#include "base/time.h"
 #include "codec/addr.h"
 #include "codec/lzw.h"
 #include "engine/tls/state.h"
@@ -11,6 +13,7 @@
 #include "sim/scenario/topics.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #define LOOK_EVERY 5 /* seconds */
 
@@ -23,6 +26,48 @@
 #define BYTES_A_MEMBER UINT64_C(4096)
 /* What the event module remembers of events by default, and what a query module may (module/serf/recent.h). */
 #define BYTES_OF_EVENTS (UINT64_C(2) << 20)
+/* A value's rows in tables that double. Its bytes are held in the store, and on their way to the disk and to peers. */
+#define BYTES_A_VALUE UINT64_C(256)
+#define COPIES_OF_A_VALUE 3
+/* Longer than the slowest rumour of the profiles needs, and than members look for failed ones. */
+#define RUMOUR_LIFE_MIN (660 * BRUIT_SECOND)
+
+struct bounds {
+    uint64_t bytes_of_values; /* what each store may hold for the writes that were accepted */
+};
+
+static int begin(struct br_run *run, void **state)
+{
+    (void)run;
+    *state = calloc(1, sizeof(struct bounds));
+    return *state == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owner, const struct br_statement *put)
+{
+    struct bounds *bounds = state;
+    (void)run;
+    (void)node;
+    (void)owner;
+    bounds->bytes_of_values += BYTES_A_VALUE + COPIES_OF_A_VALUE * (uint64_t)put->text_size;
+}
+
+uint64_t br_run_memory_at_rest(uint64_t members)
+{
+    return BYTES_ALONE + members * BYTES_A_MEMBER;
+}
+
+/* Each round of gossip and each probe tells a rumour at least once. Twice that, since others hear it late. */
+bruit_time br_run_rumour_life(const struct br_run *run)
+{
+    const struct bruit_config *least = &run->weakest, *most = &run->limits;
+    bool gossips = least->gossip_interval > 0 && least->gossip_nodes > 0;
+    bruit_time interval = br_time_min(gossips ? most->gossip_interval : BRUIT_NEVER,
+                                      least->probe_interval > 0 ? most->probe_interval : BRUIT_NEVER);
+    if (interval == BRUIT_NEVER)
+        return BRUIT_NEVER;
+    return br_time_max(RUMOUR_LIFE_MIN, 2 * interval * br_num_retransmit_limit(most->retransmit_mult, run->capacity));
+}
 
 /*
  * A store runs one comparison at a time. That holds a message with the keys that the peer lacks, a list of those that
@@ -57,11 +102,14 @@ static uint64_t bytes_of_module_streams(const struct br_run *run, const struct b
     return count * (sizeof(struct br_stream) + engine->core.config.packet_size_max);
 }
 
-static void look_at(struct br_run *run, uint32_t node, const struct bruit_engine *engine, bool is_quiet)
+static void look_at(struct br_run *run, const struct bounds *bounds, uint32_t node, bool is_quiet)
 {
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     struct bruit_stats stats;
     bruit_stats_get(engine, &stats);
-    uint64_t members = bruit_member_count(engine), limit = BYTES_ALONE + members * BYTES_A_MEMBER;
+    uint64_t members = bruit_member_count(engine), limit = br_run_memory_at_rest(members);
+    if (br_kv_of(engine) != NULL)
+        limit += bounds->bytes_of_values;
     if (run->has_events)
         limit += BYTES_OF_EVENTS;
     if (engine->core.config.compression)
@@ -99,24 +147,25 @@ static bool is_anybody_misplaced(const struct br_run *run)
 /* All is told by now: nothing has changed for minutes, and no two disagree. */
 static bool is_quiet(struct br_run *run)
 {
-    bruit_time now = br_run_now(run), still = br_run_still_since(run);
-    return still != BRUIT_NEVER && now > still + 660 * BRUIT_SECOND && br_scenario_loss(run->scenario) == 0 &&
+    bruit_time still = br_time_max(br_run_still_since(run), run->acted);
+    return br_run_now(run) > br_time_add(still, br_run_rumour_life(run)) && br_scenario_loss(run->scenario) == 0 &&
            bruit_sim_all_agree(run->sim, NULL) && !is_anybody_misplaced(run);
 }
 
 static void look(struct br_run *run, void *state)
 {
-    (void)state;
     if (br_run_now(run) / BRUIT_SECOND % LOOK_EVERY != 0)
         return;
     bool quiet = is_quiet(run);
     for (uint32_t i = 0; i < run->count; i++)
         if (bruit_sim_engine(run->sim, i) != NULL)
-            look_at(run, i, bruit_sim_engine(run->sim, i), quiet);
+            look_at(run, state, i, quiet);
 }
 
 const struct br_check br_check_bounds = {
     .name = "bounds",
     .sentence = "memory and queues are bounded by the number of members",
+    .begin = begin,
+    .on_put = on_put,
     .look = look,
 };

@@ -138,6 +138,17 @@ static bool do_islands_agree(const struct br_run *run, uint32_t *islands)
     return !find_dissent(run, islands, &observer, &about) && !knows_strangers(run);
 }
 
+static const char *name_of_belief(int state)
+{
+    switch (state) {
+    case BRUIT_ALIVE: return "alive";
+    case BRUIT_SUSPECT: return "suspect";
+    case BRUIT_DEAD: return "dead";
+    case BRUIT_LEFT: return "left";
+    default: return "unknown";
+    }
+}
+
 static void tell(struct br_run *run, const uint32_t *islands, bruit_time still)
 {
     double time = (double)(br_run_now(run) - still) / 1e9;
@@ -147,9 +158,9 @@ static void tell(struct br_run *run, const uint32_t *islands, bruit_time still)
                     "members are known that no node is; nothing has changed for %.0f s", time);
     else
         br_run_find(run, &br_check_convergence,
-                    "n%u still does not believe that n%u %s (state %d); nothing has changed for %.0f s",
+                    "n%u still does not believe that n%u %s (to it, that node is %s); nothing has changed for %.0f s",
                     (unsigned)o, (unsigned)x, bruit_sim_engine(run->sim, x) != NULL ? "runs" : "ended",
-                    bruit_sim_belief(run->sim, o, x), time);
+                    name_of_belief(bruit_sim_belief(run->sim, o, x)), time);
 }
 
 static void look(struct br_run *run, void *state)

@@ -1,0 +1,74 @@
+/*
+ * Settings with which no engine can keep the promises of the manual. The checks that rest on them do not judge such a
+ * run, and the report says why. Only the scenario decides that, and never what an engine does.
+ */
+#include "base/bytes.h"
+#include "base/num.h"
+#include "sim/scenario/truth.h"
+
+/* "Do not set it below 4000, or healthy members will fail." */
+#define THRESHOLD_MIN 4000
+
+const char *br_run_obstacle(const struct br_run *run)
+{
+    const struct bruit_config *config = &run->weakest;
+    if (config->members_max < run->capacity)
+        return "\"members_max\" has no room for all nodes";
+    if (config->memory_max < br_run_memory_at_rest(run->capacity))
+        return "\"memory_max\" is below what a member may need at rest";
+    if (config->stream_timeout <= 2 * br_truth_round_trip_max(run))
+        return "a sync takes two round trips, and \"stream_timeout\" ends it before";
+    return NULL;
+}
+
+static bool is_phi_too_eager(const struct br_run *run)
+{
+    const struct bruit_config *config = &run->weakest;
+    return config->heartbeat.rule == BRUIT_HEARTBEAT_PHI && config->heartbeat.threshold < THRESHOLD_MIN;
+}
+
+/* "Where a round trip takes longer than a probe, the suspicion must last that round trip more." */
+static bool is_refutation_too_late(const struct br_run *run)
+{
+    const struct bruit_config *config = &run->weakest;
+    bruit_time trip = br_truth_round_trip_max(run);
+    if (config->probe_interval == 0 || trip < config->probe_interval)
+        return false; /* every probe is answered, so there is nothing to refute */
+    return !br_truth_do_refutations_arrive(run) ||
+           br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval) <
+               trip + 5 * config->gossip_interval;
+}
+
+const char *br_run_flaw_of_timers(const struct br_run *run)
+{
+    if (run->weakest.detector == BRUIT_DETECTOR_HEARTBEAT)
+        return is_phi_too_eager(run) ? "\"heartbeat_threshold\" is below 4000" : NULL;
+    return is_refutation_too_late(run) ? "a round trip takes longer than a probe, and gossip has no time to refute"
+                                       : NULL;
+}
+
+/* Not all pairs, since the run is large: a node that seals with the key of the one before it is compared with that. */
+static bool is_anybody_misunderstood(const struct br_run *run)
+{
+    uint32_t before = BRUIT_SIM_NOBODY;
+    for (uint32_t node = 0; node < run->count; node++) {
+        const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+        if (engine == NULL)
+            continue;
+        bool is_alike = before != BRUIT_SIM_NOBODY &&
+                        br_bytes_equal(bruit_key_get(engine, 0), bruit_key_get(bruit_sim_engine(run->sim, before), 0));
+        if (is_alike && !br_truth_understand_each_other(run, node, before))
+            return true;
+        for (uint32_t other = 0; other < run->count && !is_alike; other++)
+            if (other != node && !br_truth_understand_each_other(run, node, other))
+                return true;
+        before = node;
+    }
+    return false;
+}
+
+void br_run_note_misunderstanding(struct br_run *run)
+{
+    if ((run->scenario->key_count > 0 || run->scenario->node_setting_count > 0) && is_anybody_misunderstood(run))
+        run->misunderstood = br_run_now(run);
+}
