@@ -132,7 +132,7 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
         return malformed(engine);
     if (!br_probe_ack(&engine->probe, ack.seq, engine->core.now, &slot, &rtt)) {
         if (!br_answer_ack(&engine->answer, ack.seq, engine->core.now) && !take_watch_ack(engine, &ack) &&
-            !br_path_ack(&engine->path, ack.seq) && !take_census_ack(engine, &ack))
+            !br_path_ack(&engine->path, ack.seq, engine->packet_from) && !take_census_ack(engine, &ack))
             br_core_drop(&engine->core, BRUIT_DROP_UNKNOWN_ACK);
         br_engine_watch_settle(engine);
         return 0;

@@ -21,6 +21,8 @@ static const uint16_t ladder[] = {0, 1400, 1340, 1220, 1000, 750, 500, 0};
 #define SIZE_ANSWERS_MIN 6
 /* With the same loss, about 1 check in 100,000 gets no answer to its 17 pings. */
 #define SILENT_ROUNDS 2
+/* With the default probe_timeout, a check for silence then lasts 12 s. */
+#define DOUBLINGS_MAX 3
 
 /* A check costs one large datagram where all is well. */
 #define SIZE_CHECK_GAP (5 * BRUIT_SECOND)
@@ -110,19 +112,32 @@ void br_path_doubt(struct br_path *path, uint32_t slot)
         path->doubted = slot;
 }
 
-void br_path_acked(struct br_path *path, uint32_t slot)
+static void end_silence(struct br_path *path, const struct bruit_addr *addr)
 {
     path->acked_at = path->core->now;
     path->greet_at = BRUIT_NEVER;
     path->greetings_owed = 0;
-    if (!br_path_has_silent(path))
-        return;
-    struct bruit_addr addr = br_core_addr(path->core, slot);
-    struct bruit_addr *place = find_silent(path, &addr);
+    struct bruit_addr *place = find_silent(path, addr);
     if (place == NULL)
         return;
     *place = *(struct bruit_addr *)br_ring_front(&path->silent);
     br_ring_pop(&path->silent);
+}
+
+void br_path_acked(struct br_path *path, uint32_t slot)
+{
+    struct bruit_addr addr = br_core_addr(path->core, slot);
+    end_silence(path, &addr);
+}
+
+/* The path was slow and not silent. Streams would be slower still, and the next check must not end as early. */
+static void take_late_ack(struct br_path *path, const struct bruit_addr *from)
+{
+    if (find_silent(path, from) == NULL)
+        return;
+    end_silence(path, from);
+    if (path->doublings < DOUBLINGS_MAX)
+        path->doublings++;
 }
 
 uint32_t br_path_next_greeting(struct br_path *path)
@@ -189,6 +204,11 @@ static void confirm_size(struct br_path *path, uint32_t size)
 
 /* ---- checks ---- */
 
+static bruit_time end_of_round(const struct br_path *path)
+{
+    return br_time_add(path->core->now, br_time_mul(path->core->config.probe_timeout, 1u << path->doublings));
+}
+
 static void begin_check(struct br_path *path, enum br_path_check check, uint32_t slot, uint32_t top)
 {
     if (!may_check(path, slot))
@@ -200,7 +220,7 @@ static void begin_check(struct br_path *path, enum br_path_check check, uint32_t
     path->round = path->best_count = 0;
     path->best = RUNGS;
     path->owed = 1;
-    path->round_ends = br_time_add(path->core->now, path->core->config.probe_timeout);
+    path->round_ends = end_of_round(path);
 }
 
 static void end_check(struct br_path *path)
@@ -210,12 +230,15 @@ static void end_check(struct br_path *path)
     path->size = path->size_confirmed;
 }
 
-bool br_path_ack(struct br_path *path, uint32_t seq)
+bool br_path_ack(struct br_path *path, uint32_t seq, const struct bruit_addr *from)
 {
     uint32_t rung = seq - path->seq;
-    if (path->check == BR_PATH_IDLE || rung >= RUNGS || !may_check(path, path->slot))
-        return seq >= BR_SEQ_PATH_FIRST &&
-               path->seq != BR_SEQ_PATH_FIRST; /* a late one is no fault of the peer */
+    if (path->check == BR_PATH_IDLE || rung >= RUNGS || !may_check(path, path->slot)) {
+        bool is_late = seq >= BR_SEQ_PATH_FIRST && path->seq != BR_SEQ_PATH_FIRST; /* no fault of the peer */
+        if (is_late)
+            take_late_ack(path, from);
+        return is_late;
+    }
     br_path_acked(path, path->slot);
     if (path->check == BR_PATH_SIZE && rung == 0)
         confirm_size(path, path->top);
@@ -242,7 +265,7 @@ static void end_round(struct br_path *path)
     }
     if (path->round < (is_answered ? SIZE_ROUNDS : SILENT_ROUNDS)) {
         path->round++;
-        path->round_ends = br_time_add(path->core->now, path->core->config.probe_timeout);
+        path->round_ends = end_of_round(path);
         for (uint8_t rung = 0; rung < RUNGS && rung <= path->best; rung++)
             if (rung == 0 || size_of_rung(path, rung) < path->top)
                 path->owed |= (uint8_t)(1u << rung);

@@ -13,6 +13,7 @@
  *               the ring with pings over streams, so that they check us.
  *
  * Any ack that comes as a datagram ends the silence of its sender, and our being cut off.
+ * If it comes after the end of its check, the rounds of later checks take twice as long.
  */
 #ifndef BR_SPREAD_PATH_H
 #define BR_SPREAD_PATH_H
@@ -49,6 +50,7 @@ struct br_path {
     uint32_t top; /* the size of rung 0 */
     uint32_t seq; /* of rung 0; the others follow */
     bruit_time round_ends;
+    uint8_t doublings; /* of the time of a round: one for each silence that a late ack has disproved */
 
     struct br_ring silent; /* struct bruit_addr */
     bruit_time acked_at;
@@ -69,8 +71,8 @@ void br_path_sent(struct br_path *path, uint32_t slot, size_t size);
 void br_path_doubt(struct br_path *path, uint32_t slot);
 /* This member has answered a ping itself, with a datagram. */
 void br_path_acked(struct br_path *path, uint32_t slot);
-/* An ack came. False: it is not for a ping of a check. */
-bool br_path_ack(struct br_path *path, uint32_t seq);
+/* An ack came from `from`. False: it is not for a ping of a check. */
+bool br_path_ack(struct br_path *path, uint32_t seq, const struct bruit_addr *from);
 
 bruit_time br_path_deadline(const struct br_path *path);
 void br_path_tick(struct br_path *path);

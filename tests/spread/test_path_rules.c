@@ -8,6 +8,7 @@
 #define NOTHING_ARRIVES (-1)
 
 static struct br_path path;
+static const struct bruit_addr elsewhere; /* only a late ack is told by its address */
 static struct br_courier courier;
 
 static void begin(uint32_t members)
@@ -41,7 +42,7 @@ static struct pings play_round(int passes)
         assert_true(++count < 9);
     for (unsigned i = count; i-- > 0;)
         if ((int)sends[i].token <= passes)
-            assert_true(br_path_ack(&path, sends[i].seq));
+            assert_true(br_path_ack(&path, sends[i].seq, &elsewhere));
     return (struct pings){count, sends[0]};
 }
 
@@ -167,14 +168,14 @@ static void test_an_ack_of_an_earlier_check_is_no_fault_and_proves_nothing(void 
 {
     (void)state;
     begin(4);
-    assert_false(br_path_ack(&path, BR_SEQ_PATH_FIRST + 8));
+    assert_false(br_path_ack(&path, BR_SEQ_PATH_FIRST + 8, &elsewhere));
     br_path_joined(&path);
     uint32_t earlier = play_check(NOTHING_ARRIVES).first.seq;
     assert_false(is_silent(1)); /* it may have failed */
     br_path_doubt(&path, ring[1]);
     (void)play_round(NOTHING_ARRIVES);
-    assert_true(br_path_ack(&path, earlier));
-    assert_false(br_path_ack(&path, BR_SEQ_PATH_FIRST - 1));
+    assert_true(br_path_ack(&path, earlier, &elsewhere));
+    assert_false(br_path_ack(&path, BR_SEQ_PATH_FIRST - 1, &elsewhere));
     assert_int_equal(play_check(NOTHING_ARRIVES).count, 16);
 }
 
@@ -221,7 +222,7 @@ static void test_one_answer_ends_a_check_of_silence_and_a_doubt_during_it_begins
     br_path_doubt(&path, ring[1]);
     core->now += ROUND;
     br_path_tick(&path);
-    assert_true(br_path_ack(&path, pings.first.seq));
+    assert_true(br_path_ack(&path, pings.first.seq, &elsewhere));
     assert_false(br_path_next(&path, &send));
     assert_int_equal(br_path_deadline(&path), BRUIT_NEVER);
 
