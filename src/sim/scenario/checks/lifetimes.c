@@ -162,13 +162,31 @@ static bruit_time relayed_since(const struct br_run *run, uint32_t node, uint32_
     return has_relay ? since : BRUIT_NEVER;
 }
 
+/*
+ * "Without watching, a cut may end before a member knows of it." The grace of a verdict from that cut then begins anew
+ * only "while its local health" is at its worst. Nothing may be hidden before the cut has ended.
+ */
+static bool has_missed_since_unknown_cut(const struct br_run *run, const struct ledger *ledger, uint32_t node,
+                                         uint32_t owner, bruit_time duration)
+{
+    bruit_time verdict = br_truth_pair(run, node, owner)->lists_since;
+    bruit_time gone_since = ledger->gone_since[(size_t)node * run->capacity + owner];
+    bool counts_from_end_of_cut = ledger->cut_from_at[node][owner] >= verdict && gone_since != 0 &&
+                                  gone_since <= br_time_add(ledger->cut_from_at[node][owner], BRUIT_SECOND);
+    if (run->truth->nodes[node].watches || !counts_from_end_of_cut || !has_store(run, node))
+        return false;
+    bool has_known = ledger->rejoined_at[node] >= verdict || bruit_is_cut_off(bruit_sim_engine(run->sim, node));
+    return !has_known && br_truth_has_lasted(run, br_time_max(verdict, ledger->guessed_cut_at[node]), duration);
+}
+
 /* A process that has not shown the value yet may get it hidden, from its disk or from a peer. */
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value)
 {
     for (uint32_t node = 0; node < run->count && lifetime_of(value) == BRUIT_KV_OWNED; node++) {
         struct copy *copy = &value->copies[node];
         bruit_time grace = grace_min(ledger, value->owner);
-        bool hides = has_missed_for(run, ledger, node, value->owner, grace) &&
+        bool hides = (has_missed_for(run, ledger, node, value->owner, grace) ||
+                      has_missed_since_unknown_cut(run, ledger, node, value->owner, grace)) &&
                      br_truth_has_lasted(run, ledger->emptied_at[node], grace);
         /* It shows "30 s after the owner has said that it is synced", which it says only to a node it lists. */
         bruit_time wait = copy->has_shown ? RETURN_MAX : REPAIR_MAX + RETURN_MAX;
@@ -290,6 +308,8 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
                              bruit_sim_engine(run->sim, observer)->core.config.stall_guard;
             if (is_asleep && *since != BRUIT_NEVER)
                 *stored = *since;
+            if (is_minority && pair->must_count)
+                ledger->cut_from_at[observer][subject] = br_run_now(run);
             bool is_gone = observer != subject && has_store(run, observer) && !pair->lists && !is_asleep &&
                            !(is_minority && pair->must_count);
             *since = is_gone ? br_time_min(*since == 0 ? BRUIT_NEVER : *since, br_run_now(run)) : BRUIT_NEVER;
