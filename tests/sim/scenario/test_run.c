@@ -60,6 +60,9 @@ static void test_a_mistake_is_told_with_line_expectation_and_nearest_word(void *
         {"group slow n1\nat 1s kill slwo", 2, "nodes", "\"slow\""},
         {"at 1s pause n1 fro 3s", 1, "the end of the line", "\"for\""},
         {"modules statsu", 1, "none, status", "\"status\""},
+        {"reconnect_timeout 1m", 1, "cannot set reconnect_timeout", "keeps its default"},
+        {"tombstone_timeout 1m", 1, "cannot set tombstone_timeout", "keeps its default"},
+        {"nodes 3\nnode n1 cut_off_timeout 1m", 2, "cannot set cut_off_timeout", "keeps its default"},
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
