@@ -22,7 +22,7 @@ static const uint16_t ladder[] = {0, 1400, 1340, 1220, 1000, 750, 500, 0};
 /* With the same loss, about 1 check in 100,000 gets no answer to its 17 pings. */
 #define SILENT_ROUNDS 2
 /* With the default probe_timeout, a check for silence then lasts 12 s. */
-#define DOUBLINGS_MAX 3
+#define PATH_DOUBLINGS_MAX 3
 
 /* A check costs one large datagram where all is well. */
 #define SIZE_CHECK_GAP (5 * BRUIT_SECOND)
@@ -136,7 +136,7 @@ static void take_late_ack(struct br_path *path, const struct bruit_addr *from)
     if (find_silent(path, from) == NULL)
         return;
     end_silence(path, from);
-    if (path->doublings < DOUBLINGS_MAX)
+    if (path->doublings < PATH_DOUBLINGS_MAX)
         path->doublings++;
 }
 
