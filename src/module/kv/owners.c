@@ -196,7 +196,7 @@ static void limit_to_absence(struct br_kv *kv, struct br_kv_absent_owner *owner,
     if (phase < owner->phase) {
         br_kv_absent_enter_phase(kv, owner, phase);
     } else if (phase == owner->phase && seconds < (phase == OWNER_GRACE ? owner->carried : owner->noted)) {
-        br_kv_absent_count_from(kv, owner, seconds); /* no value prolongs a grace that we have seen begin */
+        br_kv_absent_count_from(kv, owner, seconds);
     }
 }
 
@@ -286,7 +286,9 @@ void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
     bruit_time goodbye = goodbye_time_of(kv, sibling);
     if (goodbye != BRUIT_NEVER && kv->owners.count > known_count)
         count_from_goodbye(kv, owner, goodbye);
-    if (goodbye == BRUIT_NEVER && owner->phase < OWNER_RETURNED)
+    if (goodbye == BRUIT_NEVER && owner->phase == OWNER_GRACE && kv->owners.count == known_count)
+        owner->had_left = false; /* no value prolongs a grace that is running, also if a predecessor has begun it */
+    else if (goodbye == BRUIT_NEVER && owner->phase < OWNER_RETURNED)
         limit_to_absence(kv, owner, absence & BR_KV_HIDDEN ? absence : 0);
     if (goodbye == BRUIT_NEVER && kv->owners.count > known_count)
         count_from_failure(kv, owner, owner_node(kv, sibling));
