@@ -124,8 +124,16 @@ uint32_t br_kv_absent_seconds(const struct br_kv *kv, const struct br_kv_absent_
     return (uint32_t)br_time_min(br_kv_absent_time(kv, owner) / BRUIT_SECOND, BR_KV_ABSENT_SECONDS);
 }
 
+/* The owner may have been back while we were down or asleep. So we see the last eighth without a break. */
+static uint32_t count_after_break(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t seconds)
+{
+    bruit_time most = br_kv_forgetting_time(kv) - br_kv_forgetting_time(kv) / 8;
+    return owner->phase == OWNER_ENDED ? (uint32_t)br_time_min(seconds, most / BRUIT_SECOND) : seconds;
+}
+
 void br_kv_absent_count_from(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds)
 {
+    seconds = count_after_break(kv, owner, seconds);
     if (seconds != owner->noted)
         br_kv_owners_walk_by(kv, 0);
     owner->carried = owner->noted = seconds;
@@ -143,12 +151,9 @@ static void note_time_in_phase(struct br_kv *kv, struct br_kv_absent_owner *owne
     br_kv_owners_walk_by(kv, 0);
 }
 
-/* The owner may have been back while we were down, and be gone again. So we count the last eighth ourselves. */
 void br_kv_absent_carry(const struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds)
 {
-    bruit_time most = br_kv_forgetting_time(kv) - br_kv_forgetting_time(kv) / 8;
-    owner->carried = owner->noted = owner->phase == OWNER_ENDED ? (uint32_t)br_time_min(seconds, most / BRUIT_SECOND)
-                                                                : seconds;
+    owner->carried = owner->noted = count_after_break(kv, owner, seconds);
 }
 
 bool br_kv_absent_may_delete(const struct br_kv *kv, const struct br_kv_absent_owner *owner)

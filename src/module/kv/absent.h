@@ -40,7 +40,7 @@ void br_kv_absent_enter_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
 bool br_kv_is_owner_alive(const struct br_kv *kv, struct bruit_bytes name);
 bruit_time br_kv_absent_time(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
 uint32_t br_kv_absent_seconds(const struct br_kv *kv, const struct br_kv_absent_owner *owner);
-/* Counts on from `seconds`, which the values then carry. */
+/* Counts on from `seconds` after a break, but from no more than 7/8 of the long phase. The values then carry that. */
 void br_kv_absent_count_from(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds);
 /* A new entry goes on from the count that a value has brought, from the disk or from a peer. */
 void br_kv_absent_carry(const struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t seconds);

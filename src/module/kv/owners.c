@@ -379,16 +379,23 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags)
     br_kv_absent_enter_phase(kv, owner, OWNER_RETURNED);
 }
 
-/* A stall counts in no phase. The long one goes on where it was, because a host that stalls often must still forget. */
+/*
+ * A stall counts in no phase. After a short one the long phase goes on where it was, because a host that stalls often
+ * must still forget.
+ */
 void br_kv_owners_on_stall(struct br_kv *kv, bruit_time gap)
 {
     kv->owners.attentive_since = br_kv_now(kv);
     for (uint32_t i = 0; i < kv->owners.count; i++) {
         struct br_kv_absent_owner *owner = &kv->owners.absent[i];
-        if (owner->phase == OWNER_ENDED)
-            owner->since = br_time_min(br_time_add(owner->since, gap), br_kv_now(kv));
-        else
+        bool may_have_missed_return = gap >= kv->options.owner_grace;
+        if (owner->phase == OWNER_GIVEN_UP && may_have_missed_return)
+            br_kv_absent_enter_phase(kv, owner, OWNER_ENDED);
+        owner->since = br_time_min(br_time_add(owner->since, gap), br_kv_now(kv));
+        if (owner->phase != OWNER_ENDED)
             br_kv_absent_count_from(kv, owner, 0);
+        else if (may_have_missed_return)
+            br_kv_absent_count_from(kv, owner, br_kv_absent_seconds(kv, owner));
     }
 }
 

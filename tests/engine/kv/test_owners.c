@@ -181,6 +181,26 @@ static void test_a_new_process_counts_the_last_eighth_itself(void **state)
     world_free(w);
 }
 
+/* So may the count of a member that has slept. It had 55 s left, and now has 200 s again. */
+static void test_a_member_that_has_slept_counts_the_last_eighth_again(void **state)
+{
+    (void)state;
+    struct bruit_status_options options;
+    struct world *w = start_with_hidden_value(true);
+    bruit_status_options_default(&options);
+    options.reconnect_timeout = 1600 * S;
+    assert_int_equal(bruit_status_configure(w->nodes[0].engine, &options), 0);
+    world_run(w, 1530 * S);
+    world_pause(w, 0);
+    world_run(w, 200 * S);
+    world_resume(w, 0);
+    world_run(w, 190 * S);
+    assert_int_equal(kv_stat(w, 1).keys, 1);
+    world_run(w, 240 * S);
+    assert_int_equal(kv_stat(w, 1).keys, 0);
+    world_free(w);
+}
+
 /* n3 sees the owner leave, and misses its next life. It returns while the owner is out of reach. */
 static void test_an_old_leave_deletes_no_value_of_the_next_life(void **state)
 {
@@ -576,6 +596,7 @@ int main(void)
         cmocka_unit_test(test_a_force_leave_frees_the_room_of_hidden_values),
         cmocka_unit_test(test_hidden_values_go_when_their_owner_is_forgotten),
         cmocka_unit_test(test_a_new_process_counts_the_last_eighth_itself),
+        cmocka_unit_test(test_a_member_that_has_slept_counts_the_last_eighth_again),
         cmocka_unit_test(test_an_old_leave_deletes_no_value_of_the_next_life),
         cmocka_unit_test(test_a_failure_that_is_remembered_as_old_deletes_nothing),
         cmocka_unit_test(test_a_value_written_during_a_failure_shows_at_once_if_the_process_is_the_same),
