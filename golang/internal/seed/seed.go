@@ -117,6 +117,7 @@ func LookupHost(ctx context.Context, host string, port uint16) ([]netip.AddrPort
 		return []netip.AddrPort{netip.AddrPortFrom(ip.Unmap(), port)}, nil
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	err = confirmAbsence(ctx, host, err, askIPv4, askIPv6)
 	addrs := make([]netip.AddrPort, len(ips))
 	for i, ip := range ips {
 		addrs[i] = netip.AddrPortFrom(ip.Unmap(), port)
@@ -127,7 +128,7 @@ func LookupHost(ctx context.Context, host string, port uint16) ([]netip.AddrPort
 func (r Resolver) lookupService(ctx context.Context, name string) ([]netip.AddrPort, error) {
 	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", name)
 	if len(records) == 0 && err != nil {
-		return nil, err
+		return nil, confirmAbsence(ctx, name, err, askSRV)
 	}
 	targets := make([]string, len(records))
 	for i, record := range records {

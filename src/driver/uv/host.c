@@ -108,6 +108,22 @@ static bool is_absent(int status)
     return status == EAI_NONAME;
 }
 
+/* One family at a time: asked for both, glibc reports an empty answer for one and drops the failure of the other. */
+static bool lacks_addresses(const char *absolute)
+{
+    static const int families[] = {AF_INET, AF_INET6};
+    for (size_t i = 0; i < 2; i++) {
+        const struct addrinfo hints = {.ai_family = families[i], .ai_socktype = SOCK_STREAM};
+        struct addrinfo *found;
+        int status = getaddrinfo(absolute, NULL, &hints, &found);
+        if (status == 0)
+            freeaddrinfo(found);
+        if (!is_absent(status))
+            return false;
+    }
+    return true;
+}
+
 /* In the words that Go has for it. */
 static const char *describe_status(int status)
 {
@@ -138,6 +154,8 @@ void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *
     const struct br_uv_resolver *own = br_uv_own_resolver();
     bool is_done =
         own != NULL && may_be_cut(status, found) && br_uv_dns_add_addresses(lookup, own, host, target->port);
+    if (!is_done && is_absent(status) && !br_uv_dns_confirm_absence(host, lacks_addresses))
+        status = EAI_AGAIN;
     if (status != 0) {
         lookup->is_unanswered |= !is_done && !is_absent(status);
         if (!is_done)

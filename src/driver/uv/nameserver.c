@@ -1,5 +1,5 @@
 /*
- * Asks the name servers of resolv.conf by TCP; see lookup.h.
+ * Reads resolv.conf, to ask its name servers by TCP and to try its search domains one by one; see lookup.h.
  *
  * musl's resolver takes 512 bytes by UDP before its release 1.2.4, and at most 48 addresses after it. A longer answer
  * arrives cut, or empty. Its res_search() also ignores the search domains.
@@ -18,7 +18,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#ifdef __linux__
+#define RESOLVER_CONFIG_PATH "/etc/resolv.conf"
 
 /* The limits and the timeout of resolv.conf(5). */
 #define NAME_SERVERS_MAX 3
@@ -26,6 +26,7 @@
 #define TIMEOUT_SECONDS 5
 
 #define DNS_HEADER_SIZE 12
+#define DNS_NAME_LENGTH_MAX 253 /* without the final dot */
 #define DNS_QUERY_SIZE_MAX 300
 #define DNS_CLASS_INTERNET 1
 #define DNS_NXDOMAIN 3
@@ -68,7 +69,37 @@ static void read_resolver_config(struct resolver_config *config, const char *pat
     (void)fclose(file); /* it was only read */
 }
 
+/* ------------------------------------------------------------------ the forms of a name */
+
+/* `domain` may be empty or the root, and may end with a dot. */
+static bool is_absent_under(const char *name, const char *domain, br_uv_absence_fn *is_absent)
+{
+    char whole[BR_JOIN_NAME_SIZE_MAX + SEARCH_SIZE_MAX + 3];
+    (void)snprintf(whole, sizeof whole - 1, "%s.%s", name, domain + strspn(domain, ".")); /* it fits */
+    size_t length = strlen(whole);
+    while (length > 0 && whole[length - 1] == '.')
+        length--;
+    memcpy(whole + length, ".", 2);
+    return length > DNS_NAME_LENGTH_MAX || is_absent(whole);
+}
+
+bool br_uv_dns_confirm_absence(const char *name, br_uv_absence_fn *is_absent)
+{
+    struct resolver_config config = {.server_count = 0};
+    size_t length = strlen(name);
+    if (length > 0 && name[length - 1] != '.')
+        read_resolver_config(&config, RESOLVER_CONFIG_PATH, 0);
+    char *rest;
+    for (const char *domain = strtok_r(config.search, BLANKS, &rest); domain != NULL;
+         domain = strtok_r(NULL, BLANKS, &rest))
+        if (!is_absent_under(name, domain, is_absent))
+            return false;
+    return is_absent_under(name, "", is_absent);
+}
+
 /* ------------------------------------------------------------------ one question */
+
+#ifdef __linux__
 
 static bool receive_whole(int fd, uint8_t *out, size_t size)
 {
@@ -152,7 +183,7 @@ size_t br_uv_dns_ask(const struct br_uv_resolver *resolver, const char *name, ui
 const struct br_uv_resolver *br_uv_own_resolver(void)
 {
 #if defined(__linux__) && !defined(__GLIBC__)
-    static const struct br_uv_resolver resolver = {"/etc/resolv.conf", 53};
+    static const struct br_uv_resolver resolver = {RESOLVER_CONFIG_PATH, 53};
     return &resolver;
 #else
     return NULL;

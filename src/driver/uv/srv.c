@@ -120,6 +120,18 @@ bool br_uv_dns_add_addresses(struct br_uv_lookup *lookup, const struct br_uv_res
     return lookup->count > count;
 }
 
+static bool has_reported_absence(void)
+{
+    return h_errno == HOST_NOT_FOUND || h_errno == NO_DATA;
+}
+
+static bool lacks_srv_records(const char *absolute)
+{
+    uint8_t message[NS_PACKETSZ];
+    return res_query(absolute, CLASS_INTERNET, TYPE_SRV, message, sizeof message) < 0 &&
+           has_reported_absence();
+}
+
 void br_uv_srv_resolve(struct br_uv_lookup *lookup, const char *name)
 {
     uint8_t *message = malloc(BR_DNS_ANSWER_SIZE_MAX);
@@ -133,7 +145,7 @@ void br_uv_srv_resolve(struct br_uv_lookup *lookup, const char *name)
         size = res_search(name, CLASS_INTERNET, TYPE_SRV, message, BR_DNS_ANSWER_SIZE_MAX);
     if (size > BR_DNS_ANSWER_SIZE_MAX)
         size = BR_DNS_ANSWER_SIZE_MAX;
-    bool is_absent = h_errno == HOST_NOT_FOUND || h_errno == NO_DATA;
+    bool is_absent = size < 0 && has_reported_absence() && br_uv_dns_confirm_absence(name, lacks_srv_records);
     lookup->is_unanswered |= size < 0 && !is_absent;
     if (size >= 0)
         read_dns_answer(lookup, br_bytes(message, (size_t)size), TYPE_SRV, 0);
