@@ -219,7 +219,7 @@ void br_kv_lives_on_restart(struct br_kv *kv)
     bool owns = false;
     uint32_t cursor = 0;
     for (uint32_t at;
-         (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
+         (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv))) != BR_KV_NONE;)
         if (br_kv_store_sibling(s, at)->is_expired)
             store_as_ended(kv, at);
         else
@@ -260,7 +260,7 @@ void br_kv_lives_start(struct br_kv *kv)
         kv->lives.earlier_count = 0;
     uint32_t cursor = 0;
     for (uint32_t at;
-         (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv), UINT32_MAX)) != BR_KV_NONE;)
+         (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv))) != BR_KV_NONE;)
         if (!kv->lives.is_continued || absence_of_own(kv, at) & BR_KV_ENDED)
             br_kv_expiry_end_own(kv, at);
         else

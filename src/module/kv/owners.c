@@ -305,7 +305,7 @@ static void look_for_orphans(struct br_kv *kv, bruit_node node)
 static bool has_hidden_value(struct br_kv *kv, struct bruit_bytes name)
 {
     uint32_t cursor = 0;
-    for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, name, UINT32_MAX)) != BR_KV_NONE;)
+    for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, name)) != BR_KV_NONE;)
         if (held_absence(kv, at) & BR_KV_HIDDEN)
             return true;
     return false;
@@ -350,7 +350,7 @@ void br_kv_owners_on_force_leave(void *self, struct bruit_bytes name)
     const struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
     if (owner == NULL || br_kv_is_owner_alive(kv, name) || !br_kv_absent_may_delete(kv, owner))
         return;
-    for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, name, UINT32_MAX)) != BR_KV_NONE;)
+    for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, name)) != BR_KV_NONE;)
         if (held_absence(kv, at) & BR_KV_HIDDEN)
             br_kv_expiry_remove(kv, at);
 }

@@ -283,20 +283,15 @@ uint32_t br_kv_store_walk(const struct br_kv_store *s, struct bruit_bytes after,
     return at;
 }
 
-uint32_t br_kv_store_walk_owned(const struct br_kv_store *s, uint32_t *cursor, struct bruit_bytes owner,
-                                uint32_t budget)
+uint32_t br_kv_store_walk_owned(const struct br_kv_store *s, uint32_t *cursor, struct bruit_bytes owner)
 {
-    if (s->owned_count == 0)
-        *cursor = BR_KV_NONE;
-    for (; *cursor < s->siblings.used && budget > 0; budget--) {
+    while (s->owned_count > 0 && *cursor < s->siblings.used) {
         uint32_t at = (*cursor)++;
         const struct br_kv_sibling *sibling = br_kv_sibling_at(&s->siblings, at);
         if (sibling->key != BR_KV_NONE && sibling->owner_size > 0 &&
             br_bytes_equal(br_kv_store_owner(s, at), owner))
             return at;
     }
-    if (*cursor >= s->siblings.used)
-        *cursor = BR_KV_NONE;
     return BR_KV_NONE;
 }
 

@@ -203,10 +203,8 @@ size_t br_kv_store_key_size(const struct br_kv_store *s, uint32_t key);
  */
 uint32_t br_kv_store_walk(const struct br_kv_store *s, struct bruit_bytes after, bool or_equal);
 
-/* The first owned sibling in a slot >= *cursor whose owner that is, looking at `budget` slots; *cursor moves on.
- * BR_KV_NONE: none in these; *cursor BR_KV_NONE: that was all. */
-uint32_t br_kv_store_walk_owned(const struct br_kv_store *s, uint32_t *cursor, struct bruit_bytes owner,
-                                uint32_t budget);
+/* The first sibling with this owner in a slot >= *cursor, which moves behind it. BR_KV_NONE: no more. */
+uint32_t br_kv_store_walk_owned(const struct br_kv_store *s, uint32_t *cursor, struct bruit_bytes owner);
 
 /* ---- the hash tree; see tree.h for short hashes ----------------------------------------------------- */
 

@@ -1460,12 +1460,11 @@ static void test_lifetimes(void **state)
     assert_int_equal(br_kv_store_pop_alarm(s, 5 * BRUIT_SECOND), sibling);
     assert_int_equal(br_kv_store_pop_alarm(s, BRUIT_NEVER - 1), BR_KV_NONE);
     uint32_t cursor = 0;
-    uint32_t found = br_kv_store_walk_owned(s, &cursor, br_bytes_text("n1"), 100);
+    uint32_t found = br_kv_store_walk_owned(s, &cursor, br_bytes_text("n1"));
     assert_int_equal(found, br_kv_store_first(s, br_kv_store_find(s, br_bytes_text("o"))));
-    assert_int_equal(br_kv_store_walk_owned(s, &cursor, br_bytes_text("n1"), 100), BR_KV_NONE);
-    assert_int_equal(cursor, BR_KV_NONE);
+    assert_int_equal(br_kv_store_walk_owned(s, &cursor, br_bytes_text("n1")), BR_KV_NONE);
     cursor = 0;
-    assert_int_equal(br_kv_store_walk_owned(s, &cursor, br_bytes_text("n2"), 100), BR_KV_NONE);
+    assert_int_equal(br_kv_store_walk_owned(s, &cursor, br_bytes_text("n2")), BR_KV_NONE);
     finish(w);
 }
 
