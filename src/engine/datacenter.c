@@ -85,10 +85,12 @@ static uint8_t lower(uint8_t c)
 /* Datacenters are labels of DNS names, so case does not count. */
 static bool is_same_datacenter(struct bruit_bytes a, struct bruit_bytes b)
 {
-    size_t i = 0;
-    while (i < a.size && i < b.size && lower(a.data[i]) == lower(b.data[i]))
-        i++;
-    return i == a.size && i == b.size;
+    if (a.size != b.size)
+        return false;
+    for (size_t i = 0; i < a.size; i++)
+        if (lower(a.data[i]) != lower(b.data[i]))
+            return false;
+    return true;
 }
 
 bool br_datacenter_admits(const struct bruit_engine *engine, const struct br_their_state *state,
