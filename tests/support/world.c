@@ -73,6 +73,10 @@ static void *node_resize(void *context, void *old, size_t old_size, size_t new_s
 static int node_entropy(void *context, uint8_t *out, size_t size)
 {
     struct world_node *node = context;
+    if (node->entropy_fails_in > 0 && --node->entropy_fails_in == 0) {
+        memset(out, 0, size);
+        return BRUIT_EIO;
+    }
     for (int i = 0; i < 8 && ++node->nonce[i] == 0; i++)
         ;
     for (size_t i = 0; i < size; i++)

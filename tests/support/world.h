@@ -58,6 +58,7 @@ struct world_node {
     struct mirror *mirror;
     uint64_t trace_hash; /* over all its records */
     uint8_t nonce[12];
+    uint64_t entropy_fails_in; /* the call for entropy that fails, counted from 1; 0: none */
     struct world_event *events;
     size_t event_count;
     struct world_record *records; /* its disk, with world.has_disks: outlives the process */

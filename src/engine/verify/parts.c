@@ -51,10 +51,12 @@ static void verify_path(const struct br_path *path)
     BR_ASSERT(path->check != BR_PATH_IDLE || path->size == path->size_confirmed);
 }
 
-static void verify_probe(const struct br_probe *probe)
+static void verify_probe(const struct bruit_engine *engine)
 {
+    const struct br_probe *probe = &engine->probe;
     BR_ASSERT((probe->stage == BR_PROBE_IDLE) == (probe->name == 0));
-    BR_ASSERT(probe->stage != BR_PROBE_TAKEN);
+    /* A ping stays unsent only if it could not be sealed. Its probe then ends without a verdict. */
+    BR_ASSERT(probe->stage != BR_PROBE_TAKEN || br_wire_has_keys(&engine->wire) || engine->wire.wrapping != 0);
     BR_ASSERT(probe->stage == BR_PROBE_ASKED || !probe->stream_ping_wanted);
     BR_ASSERT(probe->stage == BR_PROBE_IDLE || probe->stage == BR_PROBE_ASKED || probe->relay_count == 0);
     BR_ASSERT(probe->relays_taken <= probe->relay_count);
@@ -193,7 +195,7 @@ void br_engine_verify_parts(const struct bruit_engine *engine)
     verify_successors(&engine->gossip.successors);
     verify_syncs(engine);
     verify_path(&engine->path);
-    verify_probe(&engine->probe);
+    verify_probe(engine);
     verify_looks(engine);
     BR_ASSERT((br_ring_count(&engine->courier.deliveries) == 0) == (engine->courier.bytes == 0));
     if (engine->core.config.detector == BRUIT_DETECTOR_HEARTBEAT)
