@@ -637,6 +637,8 @@ void br_stream_receive(struct bruit_engine *engine, struct br_stream *stream)
     case BR_FRAME_REFUSED: refuse_stream(engine, stream); break;
     default: br_stream_end(engine, stream, BRUIT_ENOMEM); break;
     }
+    /* An answer that could not be written has ended the stream. Otherwise the peer would wait for its timeout. */
+    BR_ASSERT_SLOW(stream->stage != BR_STREAM_ANSWERING || stream->out.bytes.size > 0);
     if (stream->stage == BR_STREAM_ANSWERING || stream->stage == BR_STREAM_CLOSED)
         free_received(engine, stream);
 }

@@ -157,6 +157,25 @@ static void test_too_many_ids_stand_for_all_of_the_member(void **state)
     }
 }
 
+/* The key of a peer's record may end in any bytes. */
+static void test_an_id_that_no_service_can_have_stands_for_all_of_the_member(void **state)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    char id[BRUIT_SERVICE_ID_MAX + 1];
+    (void)state;
+    memset(id, 'a', sizeof id);
+    (void)changes();
+    br_service_note_record(services, bruit_text("n1"), br_bytes(id, BRUIT_SERVICE_ID_MAX));
+    assert_int_equal(strlen(changes()), strlen("n1:, ") + BRUIT_SERVICE_ID_MAX);
+    const struct bruit_bytes odd[] = {br_bytes(id, sizeof id), br_bytes(id, 0), br_bytes_text("a\0b")};
+    for (size_t i = 0; i < sizeof odd / sizeof odd[0]; i++) {
+        br_service_note_record(services, bruit_text("n1"), bruit_text("before"));
+        br_service_note_record(services, bruit_text("n1"), odd[i]);
+        br_service_note_record(services, bruit_text("n1"), bruit_text("after"));
+        assert_string_equal(changes(), "n1: ");
+    }
+}
+
 static void test_too_many_members_stand_for_all(void **state)
 {
     struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
@@ -581,6 +600,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_changes_name_their_members_and_ids_with_one_event),
         TEST(test_too_many_ids_stand_for_all_of_the_member),
+        TEST(test_an_id_that_no_service_can_have_stands_for_all_of_the_member),
         TEST(test_too_many_members_stand_for_all),
         TEST(test_the_checks_of_a_member_count_for_its_services_alone),
         TEST(test_services_of_a_crashed_member_keep_their_state_for_the_grace),

@@ -3,6 +3,8 @@
  * and <bruit/status.h>). The members a, b, ... exist only in what the test says, so no refutation repairs a mistake.
  */
 #include "codec/serf.h"
+#include "engine/engine.h"
+#include "module/host.h"
 #include "module/remembered.h"
 #include "support/peer.h"
 
@@ -289,6 +291,23 @@ static void test_a_leave_of_ours_is_refuted_unless_it_is_old(void **state)
     assert_true(bruit_status_queued(engine) == 1 && find("n0").status_time == 11);
     assert_false(say_intent(LEAVE, "n0", 10));
     assert_true(say_intent(JOIN, "n0", 20) && find("n0").status_time == 20);
+}
+
+/* Its new alive has the announcement of the restart, like that of a member that is away. */
+static void test_a_member_that_changes_during_its_restart_is_not_away_for_itself(void **state)
+{
+    struct bruit_reach reach;
+    (void)state;
+    w->config.watch = BRUIT_WATCH_ON;
+    begin("a");
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
+    world_settle(w, 0);
+    assert_int_equal(br_host_set_trait(&engine->hosts[0], BRUIT_TRAIT_LARGE_VALUES, true), 0); /* as a module may */
+    world_settle(w, 0);
+    world_run(w, 5 * S);
+    bruit_reach_get(engine, &reach);
+    assert_int_equal(reach.reached, reach.total);
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, 0);
 }
 
 static void test_a_kept_intent_lasts_five_minutes_from_its_renewal_and_its_place_is_used_again(void **state)
@@ -742,6 +761,7 @@ int main(void)
         TEST(test_a_member_that_joins_after_a_leave_of_its_name_is_told_at_once),
         TEST(test_only_a_newer_intent_is_passed_on),
         TEST(test_a_leave_of_ours_is_refuted_unless_it_is_old),
+        TEST(test_a_member_that_changes_during_its_restart_is_not_away_for_itself),
         TEST(test_a_kept_intent_lasts_five_minutes_from_its_renewal_and_its_place_is_used_again),
         TEST(test_a_name_may_have_the_greatest_size),
         TEST(test_each_removal_waits_for_its_own_timeout),

@@ -229,6 +229,21 @@ static void test_another_datacenter_is_refused_and_counted_whichever_side_has_di
     assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_JOIN_DONE)->error, BRUIT_EREFUSED);
 }
 
+static void test_datacenters_are_the_same_if_only_the_case_of_letters_differs(void **state)
+{
+    static const char *const same[] = {"az-1", "AZ-1", "aZ-1"};
+    static const char *const others[] = {"az-", "az-11", "bz-1", "az-2", "az\r1", "a"};
+    char mark[8] = {0};
+    (void)state;
+    w->config.datacenter = bruit_text("Az-1");
+    begin();
+    for (size_t i = 0; i < 3 + sizeof others / sizeof others[0]; i++) {
+        size_t size = 2 + (size_t)snprintf(mark + 2, sizeof mark - 2, "%s", i < 3 ? same[i] : others[i - 3]);
+        sync_with((struct br_pushpull_header){.nodes = 1, .datacenter = br_bytes(mark, size)}, 1, BR_ENTRY_ALIVE);
+        assert_int_equal(answer.type, i < 3 ? BR_PUSHPULL : BR_ERR);
+    }
+}
+
 /* ---- pings over streams ---- */
 
 static struct world_line *await_stream_ping(void)
@@ -316,27 +331,50 @@ static void test_a_broken_state_of_heartbeats_is_counted(void **state)
     assert_true(answer.type == PEER_CLOSED && drops(BRUIT_DROP_MALFORMED) == 1);
 }
 
+enum request { WHOLE, PARTIAL, JOIN, PING, FOREIGN, MISADDRESSED, SEALED, REQUESTS };
+
+static struct bruit_bytes request_of(enum request request)
+{
+    static const uint8_t sums[BR_SUM_SIZE], sealed[64] = {BR_ENCRYPT, 0, 0, 0, sizeof sealed - 5};
+    struct br_pushpull_header header = {.nodes = 1, .join = request == JOIN};
+    struct br_entry entry = entry_of(1, 1, BR_ENTRY_ALIVE);
+    br_writer_init(&out, buffer, sizeof buffer);
+    switch (request) {
+    case PARTIAL: header.sums = br_bytes(sums, sizeof sums); break;
+    case PING: br_ping_encode(&out, &(struct br_ping){.seq = 1}); return br_writer_bytes(&out);
+    case FOREIGN: header.datacenter = br_bytes_text("\0\0there"); break;
+    case MISADDRESSED: entry.alive.addr = br_bytes(w->nodes[0].addr.ip, 4); break;
+    case SEALED: return br_bytes(sealed, sizeof sealed);
+    default: break;
+    }
+    br_pushpull_header_encode(&out, &header);
+    br_entry_encode(&out, &entry);
+    return br_writer_bytes(&out);
+}
+
 static void test_a_request_gets_its_answer_or_a_close_at_once_whichever_allocation_fails(void **state)
 {
     (void)state;
-    static const uint8_t sums[BR_SUM_SIZE];
     w->config.compression = true;
+    w->config.datacenter = bruit_text("here");
     begin();
     announce(1, 0);
-    for (unsigned run = 0; run < 3 * 12; run++) {
-        if (run % 3 == 2) {
-            br_writer_init(&out, buffer, sizeof buffer);
-            br_ping_encode(&out, &(struct br_ping){.seq = 1});
-        } else {
-            (void)state_with((struct br_pushpull_header){.sums = br_bytes(sums, run % 3 * sizeof sums)}, 1,
-                             0);
+    struct test_memory *memory = &w->nodes[0].memory;
+    for (unsigned run = 0; run < 2 * REQUESTS; run++) {
+        size_t answer_size = 0;
+        memory->fail_after = run % 2;
+        for (uint64_t nth = 1; nth == 1 || memory->has_failed; nth++) {
+            int line = world_dial(w, 0, &peer->addr);
+            memory->has_failed = false;
+            memory->fail_at = memory->count + nth;
+            world_line_write(w, &w->lines[line], request_of((enum request)(run / 2)));
+            memory->fail_at = 0;
+            assert_false(w->lines[line].is_open[1]);
+            answer_size = w->lines[line].size;
         }
-        int line = world_dial(w, 0, &peer->addr);
-        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + 1 + run / 3;
-        world_line_write(w, &w->lines[line], br_writer_bytes(&out));
-        w->nodes[0].memory.fail_at = 0;
-        assert_false(w->lines[line].is_open[1]);
+        assert_true(answer_size > 0);
     }
+    assert_true(drops(BRUIT_DROP_VETOED) > 0 && drops(BRUIT_DROP_NOT_FOR_US) > 0);
 }
 
 static void test_a_large_message_of_a_module_is_not_compressed_and_leaves_in_chunks(void **state)
@@ -370,6 +408,7 @@ int main(void)
         TEST(test_a_join_checks_the_path_to_the_successor),
         TEST(test_versions_that_a_dead_member_does_not_understand_hinder_no_merge),
         TEST(test_another_datacenter_is_refused_and_counted_whichever_side_has_dialled),
+        TEST(test_datacenters_are_the_same_if_only_the_case_of_letters_differs),
         TEST(test_an_ack_over_a_stream_saves_the_member_and_begins_a_check_of_its_datagrams),
         TEST(test_an_ack_with_another_number_over_a_stream_saves_nobody),
         TEST(test_a_malformed_ping_or_indirect_ping_is_counted),

@@ -1,8 +1,10 @@
 /* Revocations between whole engines. */
 #include "engine/engine.h"
+#include "engine/tls/view.h"
 #include "engine/tls_cluster.h"
 
 #include "cipher/crl.h"
+#include "support/peer.h"
 
 static void test_revokes_at_once_and_undoes_it(void **state)
 {
@@ -26,6 +28,39 @@ static void test_revokes_at_once_and_undoes_it(void **state)
     assert_int_equal(world_join(w, 7, 4), 0);
     assert_true(world_wait_all_alive(w, 60 * BRUIT_SECOND));
     expect_one_key(NODES);
+}
+
+static size_t index_of_note(const uint8_t *id)
+{
+    struct br_tls_note_view note;
+    for (size_t i = 0;; i++) {
+        assert_true(br_tls_note_at(w->nodes[0].engine, i, &note));
+        if (memcmp(note.id, id, BRUIT_TLS_MARK_SIZE) == 0)
+            return i;
+    }
+}
+
+/* The agent names the authorities that a lift depends on, so that an operator does not drop them. */
+static void test_a_ban_is_lifted_by_the_strongest_order_that_names_it(void **state)
+{
+    enum { BAN, OTHER_BAN, READMISSION, UNDO, OTHER_UNDO, COUNT };
+    uint8_t ids[COUNT][BRUIT_TLS_MARK_SIZE];
+    const struct br_order orders[COUNT] = {
+        {.name = bruit_text("gone")},
+        {.name = bruit_text("lost")},
+        {.name = bruit_text("gone"), .lift = BR_LIFT_NAME, .lifted = {ids[BAN], sizeof ids[0]}, .valid_from = 1},
+        {.lift = BR_LIFT_ALL, .lifted = {ids[BAN], sizeof ids[0]}},
+        {.lift = BR_LIFT_ALL, .lifted = {ids[OTHER_BAN], sizeof ids[0]}}};
+    (void)state;
+    cluster(1, BRUIT_TLS_REQUIRE);
+    for (size_t newest = 0; newest < COUNT; newest++) {
+        assert_int_equal(give_order(0, "ca", orders[newest]), 0);
+        memcpy(ids[newest], last_note, sizeof last_note);
+        for (size_t by = 0; by <= newest; by++)
+            assert_int_equal(
+                br_tls_note_is_lifted_by(w->nodes[0].engine, index_of_note(ids[BAN]), index_of_note(ids[by])),
+                by == (newest < UNDO ? READMISSION : UNDO));
+    }
 }
 
 /* The note names the key of `named` as the issuer, and its text takes `shift` bytes of the signature. */
@@ -115,6 +150,48 @@ static void test_a_failed_member_has_left_once_it_is_revoked(void **state)
     assert_int_equal(revoke_member(0, "ca", "gone"), 0);
     assert_int_equal(bruit_status_remember(w->nodes[0].engine, bruit_text("gone"), &w->nodes[2].addr, 0, w->now),
                      BRUIT_ECHANGED);
+}
+
+static void announce(struct peer *peer, const char *name, uint8_t place)
+{
+    struct br_alive alive = peer_other(peer, name, place, 1);
+    peer_add_alive(peer, &alive);
+    assert_int_equal(peer_send(peer), 0);
+}
+
+/* The queue of gossip is full, so the leave needs memory. Without it, the member fails first. */
+static void test_a_revoked_member_has_left_in_the_end_whichever_allocation_fails(void **state)
+{
+    struct bruit_status_member member;
+    bool has_failed = true, has_stayed = false;
+    for (uint64_t nth = 1; has_failed; nth++) {
+        bruit_config_standard_modules(&w->config);
+        w->config.probe_interval = w->config.push_pull_interval = 0;
+        w->config.watch = BRUIT_WATCH_OFF;
+        cluster(1, BRUIT_TLS_ACCEPT);
+        struct peer *peer = peer_new(w, 0, "p", 1);
+        const struct br_gossip *gossip = &w->nodes[0].engine->gossip;
+        announce(peer, "gone", 1);
+        world_run(w, 20 * BRUIT_SECOND);
+        for (uint8_t i = 0; gossip->queue.count + 1 < gossip->capacity; i++)
+            announce(peer, (char[]){'m', (char)('a' + i), 0}, (uint8_t)(i + 2));
+        struct test_memory *memory = &w->nodes[0].memory;
+        memory->fail_at = memory->count + nth;
+        memory->fail_after = true;
+        int status = revoke_member(0, "ca", "gone");
+        memory->fail_at = 0;
+        has_failed = memory->has_failed;
+        has_stayed |= status == 0 && world_state_of(w, 0, "gone") == BRUIT_ALIVE;
+        peer_dead(peer, "gone", 1, "ma");
+        assert_int_equal(peer_send(peer), 0);
+        world_run(w, 31 * BRUIT_SECOND);
+        assert_int_equal(bruit_status_find(w->nodes[0].engine, bruit_text("gone"), &member), 0);
+        assert_int_equal(member.status, status == 0 ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
+        peer_free(peer);
+        end(state);
+        begin(state);
+    }
+    assert_true(has_stayed);
 }
 
 /* Each side of a cut revokes a member of the other. */
@@ -351,9 +428,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_revokes_at_once_and_undoes_it),
+        TEST(test_a_ban_is_lifted_by_the_strongest_order_that_names_it),
         TEST(test_an_intermediate_revokes_only_its_own_certificates_unless_it_is_listed),
         TEST(test_a_stop_hands_a_note_over_or_reports_it),
         TEST(test_a_failed_member_has_left_once_it_is_revoked),
+        TEST(test_a_revoked_member_has_left_in_the_end_whichever_allocation_fails),
         TEST(test_unites_concurrent_revocations),
         TEST(test_bans_a_key_under_any_name),
         TEST(test_a_ban_that_a_longer_pattern_revives_replaces_the_key),

@@ -121,6 +121,36 @@ static void test_refusals_after_closed_links_are_a_mass_crash_and_no_cut(void **
     assert_int_equal(count_members(BRUIT_DEAD, 0), MEMBERS - 1);
 }
 
+/* Of the others, `hanging` are silent, the asker answers, and the rest have crashed. */
+static unsigned count_absent_beside_crashes(unsigned hanging)
+{
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    asker->finding = BR_FOUND_REFUSED;
+    silence_most(0, BRUIT_EREFUSED);
+    for (struct actor *a = actors; hanging > 0; a++)
+        if (a != asker && !is_watched(a)) {
+            silence(a, HANGS);
+            hanging--;
+        }
+    close_links(0);
+    provoke_call(BRUIT_EREFUSED, 0);
+    play(2 * WINDOW);
+    return count_absent();
+}
+
+static void test_the_crashed_do_not_count_against_a_majority(void **state)
+{
+    (void)state;
+    assert_int_equal(count_absent_beside_crashes(1), 0);
+}
+
+static void test_the_crashed_do_not_count_for_a_majority(void **state)
+{
+    (void)state;
+    assert_true(count_absent_beside_crashes(2) >= 2);
+}
+
 static void test_refusals_beside_a_link_that_is_still_open_are_a_firewall(void **state)
 {
     (void)state;
@@ -524,6 +554,8 @@ int main(void)
         TEST(test_a_sample_with_many_absent_leads_to_a_call_of_all_in_batches_of_128),
         TEST(test_a_member_that_only_accepts_a_connection_is_absent),
         TEST(test_refusals_after_closed_links_are_a_mass_crash_and_no_cut),
+        TEST(test_the_crashed_do_not_count_against_a_majority),
+        TEST(test_the_crashed_do_not_count_for_a_majority),
         TEST(test_refusals_beside_a_link_that_is_still_open_are_a_firewall),
         TEST(test_refusals_within_three_windows_after_a_broken_link_are_a_firewall),
         TEST(test_our_own_stall_does_not_count_as_the_time_of_a_call),

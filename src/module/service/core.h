@@ -35,6 +35,9 @@
 /* With more changed members than this, the program is told to read all. */
 #define BR_SERVICE_CHANGES_MAX 64
 
+/* A comparison begins within a second of a member's return. This bounds the wait if it fails, or if there are none. */
+#define BR_SERVICE_STALE_MAX (3 * BRUIT_SECOND)
+
 /* A copy of a key, which stays valid while the store changes. */
 struct br_service_key {
     size_t size;

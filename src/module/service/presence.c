@@ -16,7 +16,7 @@
  *     RENEWING    (none)      all its records name its life
  *     DOWN        STALE       it returns in the same life. Its services may have ended meanwhile, so they stay critical
  *     RENEWING    STALE       its life proves to be no new one
- *     STALE       (none)      a comparison of stores has brought its records, or STALE_MAX is over
+ *     STALE       (none)      a comparison of stores has brought its records, or BR_SERVICE_STALE_MAX is over
  *     any other   (none)      it returns, or its records are gone
  */
 #include "base/num.h"
@@ -28,9 +28,6 @@
  * count after this time in any case.
  */
 #define UNNAMED_RENEWAL_MAX (30 * BRUIT_SECOND)
-
-/* A comparison begins within a second of a member's return. This bounds the wait if it fails, or if there are none. */
-#define STALE_MAX (3 * BRUIT_SECOND)
 
 /* A member whose life is unknown is pinged this often. Its probe may be a whole round away. */
 #define ASK_INTERVAL BRUIT_SECOND
@@ -261,7 +258,7 @@ static bool is_life_unknown(const struct br_services *services, const struct br_
 
 static void await_fresh_records(struct br_services *services, struct br_absence *absence)
 {
-    enter_phase(services, absence, BR_ABSENCE_STALE, STALE_MAX);
+    enter_phase(services, absence, BR_ABSENCE_STALE, BR_SERVICE_STALE_MAX);
     services->stale_since = br_time_min(services->stale_since, bruit_host_now(services->host));
 }
 
@@ -386,7 +383,7 @@ static bool are_records_current(const struct br_services *services, const struct
     if (absence->phase != BR_ABSENCE_STALE)
         return absence->phase == BR_ABSENCE_RENEWING && !has_old_records(services, absence);
     return absence->until <= bruit_host_now(services->host) ||
-           absence->until - STALE_MAX <= br_kv_reserved_fresh_since(services->kv);
+           absence->until - BR_SERVICE_STALE_MAX <= br_kv_reserved_fresh_since(services->kv);
 }
 
 static void ask_for_lives(struct br_services *services)
@@ -437,7 +434,7 @@ void br_service_review_presence(struct br_services *services)
         } else if (absence->phase != BR_ABSENCE_UNKNOWN) {
             services->review_at = br_time_min(services->review_at, absence->until);
             if (absence->phase == BR_ABSENCE_STALE)
-                services->stale_since = br_time_min(services->stale_since, absence->until - STALE_MAX);
+                services->stale_since = br_time_min(services->stale_since, absence->until - BR_SERVICE_STALE_MAX);
         }
     }
     ask_for_lives(services);

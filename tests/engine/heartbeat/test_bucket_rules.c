@@ -173,6 +173,41 @@ static void test_an_answer_has_the_whole_blocks_that_the_budget_covers(void **st
     }
 }
 
+/* They get our newer heartbeats, a list of all, the shortest block that there is, and an entry. */
+static void write_question(unsigned kind)
+{
+    struct br_heartbeat_bucket bucket = kind == 0 ? bucket_with(99) : (struct br_heartbeat_bucket){.checksum = 1};
+    struct br_heartbeat_entry stale = entry("m", 5, 99, 3);
+    struct br_digest_run run;
+    if (kind == 2)
+        for (bucket.depth = 2; br_digest_run(&engine->digest, &bucket, true, &run) && run.count > 0;)
+            bucket.index++;
+    if (kind == 3)
+        br_heartbeat_entry_encode(&out, &stale);
+    else
+        br_heartbeat_counters_encode(&out, &bucket);
+}
+
+static void test_any_two_questions_get_a_whole_answer_or_none_with_any_budget(void **state)
+{
+    (void)state;
+    for (unsigned pair = 0; pair < 4 * 4; pair++) {
+        struct reply reply;
+        for (size_t budget = 0; budget < 200; budget++) {
+            br_digest_spend(&engine->digest, SIZE_MAX);
+            engine->digest.answer_budget.level = (int64_t)budget;
+            br_digest_forget_news(&engine->digest);
+            begin_message(SYN);
+            write_question(pair / 4);
+            write_question(pair % 4);
+            reply = send_message();
+            assert_true(reply.size <= budget);
+            assert_int_equal(reply.size > 0, reply.entries + reply.newer + reply.lists > 0);
+        }
+        assert_true(reply.size > 0);
+    }
+}
+
 static bool is_news(const char *name)
 {
     begin_message(SYN);
@@ -273,6 +308,7 @@ int main(void)
         TEST(test_a_list_is_answered_with_the_live_members_of_its_bucket_that_it_lacks),
         TEST(test_a_message_that_speaks_of_far_more_members_than_we_know_is_malformed),
         TEST(test_an_answer_has_the_whole_blocks_that_the_budget_covers),
+        TEST(test_any_two_questions_get_a_whole_answer_or_none_with_any_budget),
         TEST(test_a_leave_and_our_own_metadata_are_news_and_our_own_verdict_is_not),
         TEST(test_a_member_that_leaves_tells_three_rounds_a_quarter_interval_apart),
         TEST(test_the_slot_of_a_forgotten_member_brings_nothing_to_the_next),

@@ -115,6 +115,23 @@ static void test_a_stall_begins_the_grace_anew_and_shows_no_hidden_value(void **
     assert_turns_at("in grace", end, false);
 }
 
+static void test_only_a_stall_of_a_second_begins_the_grace_anew(void **state)
+{
+    (void)state;
+    begin_without_lives(3);
+    for (uint32_t node = 2; node <= 3; node++) {
+        const char *name = w->nodes[node].name;
+        put_for(name, name);
+        bruit_time lost = lose(node);
+        world_run(w, 10 * S);
+        bruit_time due = bruit_deadline(engine), gap = node == 2 ? S - 1 : S;
+        world_pause(w, 0);
+        world_run_until(w, due + gap);
+        world_resume(w, 0);
+        assert_turns_at(name, (gap == S ? w->now : lost) + GRACE, false);
+    }
+}
+
 static void test_a_value_that_comes_after_the_end_begins_another_grace(void **state)
 {
     (void)state;
@@ -262,6 +279,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_each_owner_has_a_grace_of_its_own),
         TEST(test_a_stall_begins_the_grace_anew_and_shows_no_hidden_value),
+        TEST(test_only_a_stall_of_a_second_begins_the_grace_anew),
         TEST(test_a_value_that_comes_after_the_end_begins_another_grace),
         TEST(test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets_a_grace_to_delete),
         TEST(test_the_disk_learns_of_an_absence_whenever_it_has_doubled),

@@ -409,6 +409,24 @@ static void test_a_dot_at_another_key_shows_a_fork_but_a_replaced_one_does_not(v
     assert_true(stat_now().forks == 1 && kv_get(w, 0, key_name(9)) != NULL);
 }
 
+static void test_only_a_value_in_a_state_is_looked_for_at_other_keys(void **state)
+{
+    struct br_kv_write write = {.key = bruit_text("other"), .dot = their_dot(1), .hlc = 1};
+    (void)state;
+    begin(1);
+    tell_write(1, 1, 0);
+    tell(write);
+    assert_int_equal(stat_now().forks, 0);
+    for (unsigned is_value = 0; is_value <= 1; is_value++) {
+        write.is_delete = !is_value;
+        begin_session(1, BR_KV_KEYS, 0, BR_KV_PUSH);
+        br_kv_write_key_head(&out, &(struct br_kv_key_head){.key = write.key, .sibling_count = 1});
+        br_kv_write_item(&out, &write, false);
+        say(1);
+        assert_true(stat_now().forks == is_value && malformed() == 0);
+    }
+}
+
 static void test_a_value_of_a_forked_actor_outlives_a_delete_by_its_old_dot(void **state)
 {
     struct br_kv_past replaced = {their_dot(2), false};
@@ -469,6 +487,7 @@ int main(void)
         TEST(test_the_check_of_a_stale_disk_drops_only_shared_values_of_forgotten_actors),
         TEST(test_two_values_of_one_dot_are_both_kept_under_new_names),
         TEST(test_a_dot_at_another_key_shows_a_fork_but_a_replaced_one_does_not),
+        TEST(test_only_a_value_in_a_state_is_looked_for_at_other_keys),
         TEST(test_a_value_of_a_forked_actor_outlives_a_delete_by_its_old_dot),
         TEST(test_a_write_of_our_actor_that_we_never_made_brings_a_new_actor),
     };

@@ -1,4 +1,6 @@
 /* docs/internals/wire/topics.md: the rings, and the exact times and fields of sessions, rounds and parents. */
+#include "engine/engine.h"
+#include "link/parts.h"
 #include "module/topic/state.h"
 
 #include "engine/topic/neighbours.h"
@@ -120,6 +122,43 @@ static void test_detours_end_at_twelve_wanted_members(void **state)
     assert_int_equal(stats().neighbours_due, 12);
 }
 
+/* The nearest of all sides come first, then the second nearest behind those that are full, and so on. */
+static uint32_t first_twelve(uint32_t full)
+{
+    uint32_t set = 0, passed[8] = {0};
+    for (unsigned turn = 0; turn < 3 * 8 && __builtin_popcount(set) < 12; turn++) {
+        unsigned side = turn % 8;
+        if ((passed[side] & ~full) == 0)
+            passed[side] |= BIT(nearest(side, passed[side]));
+        set |= passed[side];
+    }
+    return set;
+}
+
+static void test_the_wanted_members_follow_each_change_of_who_is_full(void **state)
+{
+    struct br_rng rng;
+    uint32_t full = 0;
+    (void)state;
+    br_rng_init(&rng, 1, "full");
+    begin_without_sessions(MEMBERS);
+    publish(10);
+    uint32_t set = wanted(0);
+    for (int step = 0; step < 600; step++) {
+        uint32_t node = 1 + (uint32_t)br_rng_below(&rng, MEMBERS);
+        if (!(set & BIT(node)) || ((full & BIT(node)) && step % 3 != 0)) /* so that most are full */
+            continue;
+        full ^= BIT(node);
+        HELLO(node, .is_first = !(full & BIT(node)), .is_full = (full & BIT(node)) != 0);
+        set = wanted(set);
+        assert_int_equal(set, first_twelve(full));
+        for (node = 1; node <= MEMBERS; node++) /* n0 may forget what a released member has said */
+            if (full & ~set & BIT(node))
+                HELLO(node, .is_first = true);
+        full &= set;
+    }
+}
+
 static void test_a_member_that_stops_steps_over_others_that_stop(void **state)
 {
     (void)state;
@@ -136,6 +175,47 @@ static void test_a_member_that_stops_steps_over_others_that_stop(void **state)
         assert_int_equal(set, all_nearest(stopping));
     }
     assert_false(has_stopped());
+}
+
+static bruit_node slot_of(uint32_t node)
+{
+    return bruit_member_find(engine, bruit_text(w->nodes[node].name));
+}
+
+static void replace_link(uint32_t node)
+{
+    br_link_retire(&engine->links, br_links_find_up(&engine->links, slot_of(node), BR_LINK_DATA));
+    world_settle(w, 0);
+    world_run(w, 2 * S);
+    assert_non_null(br_links_find_up(&engine->links, slot_of(node), BR_LINK_DATA));
+}
+
+static void test_a_new_link_does_not_bring_back_a_member_that_a_stop_has_stepped_over(void **state)
+{
+    (void)state;
+    begin_without_sessions(MEMBERS);
+    publish(10);
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
+    uint32_t node = nearest(0, 0);
+    HELLO(node, .is_first = true, .hands_over = true, .is_stopping = true);
+    world_run(w, 100 * MS);
+    uint32_t set = wanted(0);
+    replace_link(node);
+    assert_int_equal(wanted(set), all_nearest(BIT(node)));
+}
+
+static void test_a_new_link_brings_back_a_member_that_seemed_to_lack_the_module(void **state)
+{
+    (void)state;
+    begin_without_sessions(MEMBERS);
+    publish(10);
+    uint32_t set = wanted(0), node = nearest(0, 0);
+    br_topic_set_lacks(bruit_engine_module(engine, &bruit_topic_module), slot_of(node), true);
+    world_run(w, S);
+    set = wanted(set);
+    assert_int_equal(set, all_nearest(BIT(node)));
+    replace_link(node);
+    assert_int_equal(wanted(set), all_nearest(0));
 }
 
 /* ---- sessions ---- */
@@ -468,7 +548,10 @@ int main(void)
         TEST(test_a_newcomer_that_is_nearer_takes_the_place_of_a_neighbour),
         TEST(test_behind_a_neighbour_that_is_full_the_next_one_is_wanted_too),
         TEST(test_detours_end_at_twelve_wanted_members),
+        TEST(test_the_wanted_members_follow_each_change_of_who_is_full),
         TEST(test_a_member_that_stops_steps_over_others_that_stop),
+        TEST(test_a_new_link_does_not_bring_back_a_member_that_a_stop_has_stepped_over),
+        TEST(test_a_new_link_brings_back_a_member_that_seemed_to_lack_the_module),
         TEST(test_a_hello_is_repeated_exactly_five_seconds_after_the_last_or_a_refusal),
         TEST(test_the_places_of_ended_sessions_are_used_again),
         TEST(test_a_probe_gets_an_answer_from_release_0_3_and_changes_nothing),

@@ -244,6 +244,33 @@ static void test_a_gap_that_finds_no_memory_is_reported_later(void **state)
     expect_gap(BRUIT_GAP_EXPIRED, 2, 2);
 }
 
+/* The next piece would not follow ours, so the parent has to begin again. */
+static void test_a_piece_that_is_too_old_is_a_gap_or_is_asked_for_again_whichever_allocation_fails(void **state)
+{
+    for (uint64_t failing = 1; failing <= 3; failing++) {
+        if (failing > 1)
+            end(state);
+        begin_with_a_parent(1);
+        world_run(w, 30 * S);
+        HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = 5, .forgotten_head = 9,
+              .forgotten_age = 10 * S);
+        world_run(w, 2 * S);
+        assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
+        forget_heard();
+        fail_allocation(failing);
+        PIECE(1, .number = 2, .age = 20 * S);
+        w->nodes[0].memory.fail_at = 0;
+        if (first_feed().head == 1) {
+            assert_int_equal(parent(), 0);
+            world_run(w, 1100 * MS);
+            assert_asked(1, BR_TOPIC_PUSH, AT(1));
+            PIECE(1, .number = 2, .age = 20 * S);
+        }
+        expect_gap(BRUIT_GAP_EXPIRED, 2, 1);
+        assert_true(is_all_read());
+    }
+}
+
 static void test_the_memory_of_a_burst_is_given_back_when_its_messages_expire(void **state)
 {
     (void)state;
@@ -275,6 +302,7 @@ int main(void)
         TEST(test_a_child_gets_each_message_once_whichever_allocation_fails),
         TEST(test_a_new_feed_is_taken_or_reported_whichever_allocation_fails),
         TEST(test_a_gap_that_finds_no_memory_is_reported_later),
+        TEST(test_a_piece_that_is_too_old_is_a_gap_or_is_asked_for_again_whichever_allocation_fails),
         TEST(test_the_memory_of_a_burst_is_given_back_when_its_messages_expire),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

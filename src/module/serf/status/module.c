@@ -579,7 +579,7 @@ static uint32_t failed_at(const struct br_status *s, uint64_t n)
  */
 static void reconnect(struct br_status *s)
 {
-    br_status_dismiss_revoked(s); /* those that were listed after their revocation, from the disk or by a sync */
+    br_status_dismiss_revoked(s); /* those that failed after their revocation, for whose leave there was no memory */
     uint64_t failed = s->roll.count[BRUIT_STATUS_FAILED];
     uint64_t rest = br_roll_count(&s->roll) - failed - s->roll.count[BRUIT_STATUS_LEFT];
     if (failed == 0 || (rest > 0 && bruit_host_random_below(s->host, rest) >= failed))

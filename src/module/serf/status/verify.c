@@ -62,6 +62,7 @@ size_t br_status_verify(const struct br_status *s)
             continue;
         verify_entry(&s->roll, i);
         BR_ASSERT(!e->is_unsaved || !s->stored.is_on || s->stored.save_at != BRUIT_NEVER);
+        BR_ASSERT(!e->has_announced || !br_status_is_self(s, i)); /* a stop would count us among the absent */
         BR_ASSERT(e->untold == 0 || s->has_untold);
         counts[e->status]++;
         copies += e->copy != NULL;
