@@ -26,6 +26,8 @@ MEMORY_MAX = 4 << 30
 BUILDS = {"dev": (["--preset", "dev"], "all"),
           "fast": (["-G", "Ninja", "-B", "build/fast", "-DBRUIT_TESTS=OFF", "-DCMAKE_BUILD_TYPE=RelWithDebInfo",
                     "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -g1"], "bruit-sim-program")}
+# CI also runs the unit tests with UBSan. Of its checks, that of array indexes costs little and needs no library.
+BOUNDS = "$<$<CONFIG:Debug>:-fsanitize=bounds> $<$<CONFIG:Debug>:-fsanitize-undefined-trap-on-error>"
 # Those of part_campaigns in ./check.
 CAMPAIGNS = {"campaign/stories": "stories --nodes 3 --steps 2",
              "campaign/longer-stories": "stories --nodes 5 --steps 3 --every 170",
@@ -89,7 +91,7 @@ class Workshop:
             content = with_bugs(original.read_bytes(), own_bugs) if own_bugs else original.read_bytes()
             if name == "CMakeLists.txt":  # the switched forms draw warnings
                 paths = " ".join(sorted({bug.path for bug in bugs.values()}))
-                content += f"set_property(SOURCE {paths} APPEND PROPERTY COMPILE_OPTIONS -w)\n".encode()
+                content += f"set_property(SOURCE {paths} APPEND PROPERTY COMPILE_OPTIONS -w {BOUNDS})\n".encode()
             copy = self.folder / name
             if not copy.exists() or copy.read_bytes() != content:
                 copy.parent.mkdir(parents=True, exist_ok=True)
