@@ -3,7 +3,7 @@ from typing import Any
 
 from dns_client import resolve
 from harness import SECONDS, Node, becomes, discovery, same
-from support import PATIENCE, Network
+from support import GOSSIP_PORT, PATIENCE, Network
 
 PASSING = "health/service/db?passing"
 
@@ -42,6 +42,25 @@ def test_the_last_sentence_of_an_agent_names_its_lost_address(lab: Any, is_stopp
     node.put("kv/order", "1")
     if is_stopped:
         node.process.terminate()
+    same(node.process.wait(2 * SECONDS * PATIENCE), 69)
+    node.drop_rpc()
+    becomes(lambda: len(node.log_since(0, "before another member had all.*no longer has the advertised address")), 1)
+
+
+@discovery()
+def test_an_agent_that_stops_before_it_can_move_names_its_lost_address(lab: Any) -> None:
+    network = Network()
+    node = Node(lab, "alpha", ["-stop-timeout=6s"], address=network.add_address(1, 1), namespace=network.sides[0],
+                client_address="127.0.0.1", bind=f"0.0.0.0:{GOSSIP_PORT}")
+    Node(lab, "beta", address=network.add_address(2, 2), namespace=network.sides[1], client_address="127.0.0.2",
+         join=node).register("db")
+    becomes(lambda: len(node.instances("db?passing")), 1)
+    network.cut()
+    node.put("kv/order", "1")
+    node.process.terminate()
+    becomes(lambda: len(node.log_since(0, "Caught signal")), 1)
+    network.ip(network.sides[0], "addr del 10.81.1.1/24 dev net")
+    network.add_address(1, 9)
     same(node.process.wait(2 * SECONDS * PATIENCE), 69)
     node.drop_rpc()
     becomes(lambda: len(node.log_since(0, "before another member had all.*no longer has the advertised address")), 1)

@@ -366,14 +366,12 @@ void br_address_watch_check(struct br_address_watch *watch, struct bruit_engine 
         watch->interface = interface;
     size_t count = list_candidates(candidates, CANDIDATES_MAX);
     enum br_address_news news = br_address_watch_compare(watch, candidates, count, now, &addr);
-    if (news == BR_ADDRESS_MOVED) {
-        if (bruit_set_address(engine, &addr, now) == 0)
-            watch->is_gone = false;
-        else
-            watch->advertised = old; /* a later check tries again */
+    if (news == BR_ADDRESS_MOVED && bruit_set_address(engine, &addr, now) == 0) {
+        watch->is_gone = false;
         return;
     }
-    bool is_gone = watch->gone_since != 0 && (watch->is_lost || is_bind_refused(old));
+    watch->advertised = old; /* the engine refuses a move during a stop, or without memory; a later check tries again */
+    bool is_gone = find_candidate(candidates, count, &old) == NULL && (watch->is_lost || is_bind_refused(old));
     if (is_gone != watch->is_gone)
         bruit_address_present(engine, !is_gone, now);
     watch->is_gone = is_gone;
