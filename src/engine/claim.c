@@ -368,7 +368,7 @@ static int alive_about_known(struct bruit_engine *engine, uint32_t slot, const s
         return alive_about_self(engine, alive);
     enum br_relation relation = br_relation_of(alive->incarnation, core->view.incarnation[slot]);
     enum br_verdict verdict = br_transition(BRUIT_ALIVE, relation, (enum bruit_state)core->view.state[slot]);
-    if (verdict != BR_BECOME && !moves)
+    if (!moves && (verdict != BR_BECOME || br_hearsay_may_precede_crash(engine, slot, alive)))
         return 0;
     return admit_member(engine, alive) ? become_alive(engine, slot, alive) : 0;
 }
@@ -653,7 +653,10 @@ int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
     case BR_BECOME: return become_dead(engine, slot, &dead, state, BR_TELL_DEAD);
     case BR_REFUTE: return refute(engine, dead.incarnation, "a dead", dead.from, dead.cause);
     case BR_CONFIRM:
-    case BR_IGNORE: learn_cause(engine, slot, &dead); break;
+    case BR_IGNORE:
+        learn_cause(engine, slot, &dead);
+        br_hearsay_examine_outdated_crash(engine, slot, &dead);
+        break;
     }
     return 0;
 }

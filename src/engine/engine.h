@@ -377,7 +377,11 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner);
 /* Another member tells of one that is in the view. True if that has failed since the restart that it announces. */
 bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
-/* The same. If that has announced a restart and runs elsewhere now, its old process ends, which frees the name. */
+/* A newer alive of a listed member at its address. True if that may be a late one of a process that has crashed. */
+bool br_hearsay_may_precede_crash(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
+/* A verdict that the view ignores. If a late alive may have outdated it, we examine the member ourselves. */
+void br_hearsay_examine_outdated_crash(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead);
+/* A third member tells of one that has announced a restart. If that runs elsewhere now, its old process ends. */
 void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive);
 /* Sends a member a suspicion of itself. */
 void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes name,

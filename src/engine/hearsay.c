@@ -12,6 +12,9 @@
  *
  * The announcement of a restart is an alive with a new incarnation too. If only a paused member got it, it arrives
  * after the verdict. It is the last word of a process, and no sign that one runs.
+ *
+ * The last alive of a process that crashes may cross the verdict, which then names the incarnation before it. Whichever
+ * of the two comes second, a ping decides.
  */
 #include "base/check.h"
 #include "codec/addr.h"
@@ -102,6 +105,27 @@ bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, c
     BR_ASSERT(slot != 0);
     return core->view.state[slot] == BRUIT_DEAD && slot != core->self &&
            br_process_repeats_restart(core, slot, br_alive_life(alive));
+}
+
+bool br_hearsay_may_precede_crash(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
+{
+    const struct br_view *view = &engine->core.view;
+    BR_ASSERT(slot != engine->core.self);
+    if (view->state[slot] != BRUIT_DEAD || br_kinship_of(view->life[slot], br_alive_life(alive).word) != BR_KIN_SAME)
+        return false;
+    uint32_t relay = engine->packet_from == NULL ? 0 : br_engine_member_at(engine, engine->packet_from);
+    return br_watch_doubts_alive(&engine->watch, slot, relay);
+}
+
+void br_hearsay_examine_outdated_crash(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead)
+{
+    const struct br_view *view = &engine->core.view;
+    BR_ASSERT(slot != 0);
+    if (br_cause_kind(dead->cause) != BRUIT_CAUSE_CRASHED || view->has_answered[slot] ||
+        br_kinship_of(view->life[slot], dead->life) != BR_KIN_SAME)
+        return;
+    br_watch_hint(&engine->watch, slot, BRUIT_EVIDENCE_CLOSED, "another member has seen it crash");
+    br_engine_watch_settle(engine);
 }
 
 /*

@@ -104,6 +104,10 @@ static bool take_watch_ack(struct bruit_engine *engine, const struct br_ack *ack
     struct bruit_addr addr = br_core_addr(core, slot);
     if (core->view.state[slot] == BRUIT_SUSPECT)
         br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
+    /* We may have ignored its refutation (br_watch_doubts_alive()). The member, or the relay, repeats it. */
+    if (core->view.state[slot] == BRUIT_DEAD && br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_CRASHED &&
+        core->view.has_answered[slot])
+        br_hearsay_ask_to_refute(engine, br_core_name(core, slot), engine->packet_from, core->view.incarnation[slot]);
     if (br_view_is_live(&core->view, slot) && br_addr_equal(&addr, engine->packet_from)) {
         learn_from_sender(engine, slot, ack->capabilities, (struct br_life){ack->life, ack->more});
         br_life_answered(engine, slot, ack->life);

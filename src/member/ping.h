@@ -3,7 +3,7 @@
  *
  *     probes             even, counted up from a random number    detect/swim/probe.h
  *     relayed pings      odd, counted up from a random number     detect/swim/answer.h
- *     watching           a random base, plus the target's slot    detect/watch/watch.h
+ *     watching           a random base, plus the target's slot    detect/watch/parts.h
  *     the census         BR_SEQ_CENSUS_FIRST, plus the slot       engine/search.h
  *     tests of the path  BR_SEQ_PATH_FIRST and above              spread/path.h
  *
@@ -17,6 +17,8 @@
 
 #define BR_SEQ_STRIDE 2u
 #define BR_SEQ_WATCH_BASE_MAX 0x7fffffffu
+/* Added for a ping that is sent after a sign of a crash. Its ack cannot be a late one from before the crash. */
+#define BR_SEQ_WATCH_FRESH 0x40000000u
 #define BR_SEQ_CENSUS_FIRST 0xe0000000u
 #define BR_SEQ_PATH_FIRST 0xf0000000u
 /* A greeting goes over a stream, and its result is offered to the prober, which must not take it for its own. */
@@ -24,6 +26,8 @@
 
 _Static_assert(BR_SEQ_PATH_FIRST - BR_SEQ_WATCH_BASE_MAX > UINT32_C(1) << 30,
                "no slot reaches the path's range");
+_Static_assert(BR_SEQ_CENSUS_FIRST - BR_SEQ_WATCH_FRESH - BR_SEQ_WATCH_BASE_MAX > UINT32_C(1) << 29,
+               "no slot reaches the range of the census");
 _Static_assert(BR_SEQ_GREETING % BR_SEQ_STRIDE != 0, "no probe has the number of a greeting");
 
 /* The first number of each part, from a random one. */

@@ -54,13 +54,14 @@ static void test_a_witness_answers_each_ask_and_tells_of_an_ack_at_once(void **s
     assert_true(subject->pings == 4 && subject->dials == 1 && notes_of(BR_NOTE_REPORT, NULL) == 0);
     ask(true);
     EXPECT_REPORT(BR_FOUND_SILENT);
+    assert_int_equal(subject->pings, 5); /* the acks of earlier pings may be from before a crash */
     assert_true(asker->notes[BR_NOTE_REPORT].silence_ms == 300 && subject->dials == 1);
     subject->acks = true;
     play(STEP);
     assert_int_equal(asker->counts[BR_NOTE_REPORT], 1);
     EXPECT_REPORT(BR_FOUND_ALIVE);
     play(S);
-    assert_true(subject->pings == 5 && notes_of(BR_NOTE_ASK, NULL) == 0);
+    assert_true(subject->pings == 6 && notes_of(BR_NOTE_ASK, NULL) == 0);
 }
 
 static void test_a_witness_reports_a_refusal_and_never_judges(void **state)
@@ -121,7 +122,7 @@ static void test_a_witness_speaks_from_its_view_of_members_that_it_does_not_exam
     for (uint32_t seconds = 1; seconds <= 3; seconds++) {
         play(S);
         ask(false);
-        EXPECT_REPORT(BR_FOUND_SILENT);
+        EXPECT_REPORT(seconds < 2 ? BR_FOUND_REFUSED : BR_FOUND_SILENT);
         assert_int_equal(asker->notes[BR_NOTE_REPORT].silence_ms, seconds < 2 ? 2000 : seconds * 1000);
     }
     assert_int_equal(victim->dials, 0);

@@ -3,6 +3,9 @@
  *
  * This file gathers the evidence, as watcher and as witness, and judge.c says what it proves. The watcher repeats its
  * ask at each step, and a witness answers each one, so no single loss matters.
+ *
+ * The close of a link can overtake the last datagrams of a process. So only an answer that was asked for after the
+ * close outweighs it.
  */
 #include "base/array.h"
 #include "base/check.h"
@@ -94,11 +97,42 @@ static void end_exam(struct br_watch *w, struct br_exam *exam, enum br_testimony
     exam->slot = 0;
 }
 
-void br_exam_end(struct br_watch *w, uint32_t slot, enum br_testimony finding)
+void br_exam_acked(struct br_watch *w, uint32_t slot, bool is_fresh)
 {
     struct br_exam *exam = find_exam(w, slot);
-    if (exam != NULL)
-        end_exam(w, exam, finding);
+    if (exam != NULL && (is_fresh || !exam->doubts_old_word))
+        end_exam(w, exam, BR_FOUND_ALIVE);
+}
+
+/* Connections and reports with the old number no longer count. */
+static void renumber(struct br_watch *w, struct br_exam *exam)
+{
+    w->last_number += w->last_number + 1 == BR_ROLL_CALL_DIAL ? 2 : 1;
+    exam->number = w->last_number;
+    exam->is_dialling = exam->is_open = false;
+}
+
+/* The member may as well have refuted, so all evidence but the close is gathered anew. */
+void br_exam_member_changed(struct br_watch *w, uint32_t slot)
+{
+    struct br_exam *exam = find_exam(w, slot);
+    if (exam == NULL)
+        return;
+    if (!(exam->evidence & BRUIT_EVIDENCE_CLOSED) || !br_watch_takes_part(w, slot)) {
+        bool is_alive = br_view_is_live(&w->core->view, slot) && !exam->doubts_old_word;
+        end_exam(w, exam, is_alive ? BR_FOUND_ALIVE : BR_FOUND_NO_REPORT);
+        return;
+    }
+    bruit_time now = w->core->now;
+    *exam = (struct br_exam){.slot = slot,
+                             .started = now,
+                             .silent_since = now,
+                             .ends = br_time_add(now, br_time_mul(br_exam_window(w, slot), 3)),
+                             .evidence = BRUIT_EVIDENCE_CLOSED,
+                             .is_ours = true,
+                             .doubts_old_word = true};
+    renumber(w, exam);
+    br_watch_set_timer(w, &exam->step_at, 0);
 }
 
 void br_exams_abandon(struct br_watch *w)
@@ -109,6 +143,19 @@ void br_exams_abandon(struct br_watch *w)
 }
 
 /* ---- gathering evidence ---- */
+
+static uint32_t seq_of(const struct br_watch *w, const struct br_exam *exam)
+{
+    return br_watch_seq(w, exam->slot, exam->doubts_old_word);
+}
+
+static void doubt_old_word(struct br_watch *w, struct br_exam *exam)
+{
+    if (exam->doubts_old_word)
+        return;
+    exam->doubts_old_word = true;
+    br_watch_ping_as(w, exam->slot, seq_of(w, exam));
+}
 
 static void dial_subject(struct br_watch *w, struct br_exam *exam)
 {
@@ -124,12 +171,12 @@ static void ask_for_icmp(struct br_watch *w, const struct br_exam *exam)
     if ((exam->evidence & (BRUIT_EVIDENCE_CLOSED | BRUIT_EVIDENCE_NO_PORT)) == BRUIT_EVIDENCE_CLOSED)
         br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_PING,
                                           .slot = exam->slot,
-                                          .seq = w->seq + exam->slot,
+                                          .seq = seq_of(w, exam),
                                           .wants_refusal = true});
 }
 
 /* It sends its first ping. Its first connection waits a step, in which most members answer. */
-static struct br_exam *new_exam(struct br_watch *w, uint32_t slot)
+static struct br_exam *new_exam(struct br_watch *w, uint32_t slot, bool doubts_old_word)
 {
     BR_ASSERT_SLOW(find_exam(w, slot) == NULL);
     struct br_exam *exams = w->exam_count == BR_EXAMS_MAX
@@ -141,12 +188,12 @@ static struct br_exam *new_exam(struct br_watch *w, uint32_t slot)
         return NULL;
     }
     w->exams = exams;
-    w->last_number += w->last_number + 1 == BR_ROLL_CALL_DIAL ? 2 : 1;
     struct br_exam *exam = &exams[w->exam_count++];
     bruit_time now = w->core->now;
-    *exam = (struct br_exam){.slot = slot, .number = w->last_number, .started = now, .silent_since = now};
+    *exam = (struct br_exam){.slot = slot, .started = now, .silent_since = now, .doubts_old_word = doubts_old_word};
+    renumber(w, exam);
     br_watch_set_timer(w, &exam->step_at, w->step);
-    br_watch_ping(w, slot);
+    br_watch_ping_as(w, slot, seq_of(w, exam));
     return exam;
 }
 
@@ -156,7 +203,7 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
     BR_ASSERT(evidence == 0 || evidence == BRUIT_EVIDENCE_CLOSED);
     BR_ASSERT(br_watch_takes_part(w, slot));
     struct br_exam *exam = find_exam(w, slot);
-    if (exam == NULL && (exam = new_exam(w, slot)) == NULL)
+    if (exam == NULL && (exam = new_exam(w, slot, evidence != 0)) == NULL)
         return false;
     if (!exam->is_ours) {
         BR_TRACE(&w->core->tracer, examining, .node = br_core_name(w->core, slot), .why = why);
@@ -165,6 +212,10 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
         exam->ends = br_time_add(w->core->now, br_time_mul(br_exam_window(w, slot), 3));
     }
     if (evidence != 0) {
+        /* A connection that the process held open before its end proves no hang. */
+        if (exam->is_open)
+            renumber(w, exam);
+        doubt_old_word(w, exam);
         note_evidence(w, exam, evidence);
         ask_for_icmp(w, exam);
         dial_subject(w, exam);
@@ -252,7 +303,7 @@ static void ask_relays(struct br_watch *w, struct br_exam *exam)
             continue;
         br_watch_send(
             w, (struct br_send){
-                   .kind = BR_SEND_INDIRECT, .slot = slot, .about = exam->slot, .seq = w->seq + exam->slot});
+                   .kind = BR_SEND_INDIRECT, .slot = slot, .about = exam->slot, .seq = seq_of(w, exam)});
         asked++;
     }
 }
@@ -280,7 +331,7 @@ static void ask_witnesses(struct br_watch *w, struct br_exam *exam)
 
 void br_watch_no_port(struct br_watch *w, uint32_t seq)
 {
-    struct br_exam *exam = find_exam(w, seq - w->seq);
+    struct br_exam *exam = find_exam(w, br_watch_slot_of(w, seq));
     if (exam == NULL)
         return;
     note_evidence(w, exam, BRUIT_EVIDENCE_NO_PORT);
@@ -355,13 +406,13 @@ static void add_asker(struct br_exam *exam, struct br_asker asker)
  * Of a live member that takes no part we know nothing, and must not end the asker's examination: a sync with a member
  * that drops traits may only have kept from us that it watches. One that we have failed is silent to us, whatever the
  * cause: the asker may have missed the verdict, or have come over from the other side of a cut, and have no other
- * witnesses.
+ * witnesses. A crash that has just been found stands for a refusal, which the asker needs to come to the same verdict.
  */
 static void report_from_view(struct br_watch *w, struct br_asker asker, uint32_t subject)
 {
     const struct br_view *view = &w->core->view;
     if (view->state[subject] == BRUIT_DEAD)
-        send_report(w, asker, subject, BR_FOUND_SILENT,
+        send_report(w, asker, subject, br_watch_has_just_crashed(w, subject) ? BR_FOUND_REFUSED : BR_FOUND_SILENT,
                     br_time_max(w->window, br_time_since(view->since[subject], w->core->now)));
     else
         send_report(w, asker, subject, BR_FOUND_NOTHING_YET, 0);
@@ -381,12 +432,14 @@ void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const stru
         br_token_bucket_fill(&w->asks, core->now);
         if (w->asks.level <= 0)
             br_core_drop(w->core, BRUIT_DROP_WATCH_FULL);
-        if (w->asks.level <= 0 || (exam = new_exam(w, subject)) == NULL)
+        if (w->asks.level <= 0 || (exam = new_exam(w, subject, note->flag == 1)) == NULL)
             return;
         br_token_bucket_take(&w->asks, 1);
     }
     add_asker(exam, asker);
     exam->ends = br_time_max(exam->ends, br_time_add(core->now, br_watch_dial_time(w) + 2 * w->step));
+    if (note->flag == 1)
+        doubt_old_word(w, exam);
     if (note->flag == 1 && !exam->has_dialled)
         dial_subject(w, exam);
     send_report(w, asker, subject, finding_of(exam), br_time_since(exam->silent_since, core->now));
@@ -470,7 +523,7 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
         br_exam_judge(w, exam);
     exam->step_at = br_time_add(now, w->step);
     exam->steps++;
-    br_watch_ping(w, exam->slot);
+    br_watch_ping_as(w, exam->slot, seq_of(w, exam));
     if (now >= exam->dial_at)
         dial_subject(w, exam);
     if (!exam->is_ours)

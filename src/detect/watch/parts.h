@@ -4,6 +4,7 @@
 
 #include "base/time.h"
 #include "detect/watch/watch.h"
+#include "member/ping.h"
 
 /* ---- ring.c ---- */
 
@@ -17,6 +18,17 @@ static inline void br_watch_set_timer(struct br_watch *w, bruit_time *timer, bru
 static inline bruit_time br_watch_dial_time(const struct br_watch *w)
 {
     return br_time_max(3 * w->step, w->window / 4);
+}
+
+/* The number of a ping to this member; see BR_SEQ_WATCH_FRESH. */
+static inline uint32_t br_watch_seq(const struct br_watch *w, uint32_t slot, bool is_fresh)
+{
+    return w->seq + slot + (is_fresh ? BR_SEQ_WATCH_FRESH : 0);
+}
+
+static inline uint32_t br_watch_slot_of(const struct br_watch *w, uint32_t seq)
+{
+    return (seq - w->seq) & ~BR_SEQ_WATCH_FRESH;
 }
 
 /* How long an answer takes, as our latest probes show; 0 until two have been answered. */
@@ -33,6 +45,8 @@ static inline uint32_t br_note_token(enum br_note_kind kind, unsigned flag)
 /* These return false without room. */
 bool br_watch_act(struct br_watch *w, struct br_watch_act act);
 bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number);
+/* Has this member been found crashed within the last window, and answered no ping that we have sent since? */
+bool br_watch_has_just_crashed(const struct br_watch *w, uint32_t slot);
 /* Pings crashed and unreachable members for a while, to notice when they are back. */
 void br_watch_recall(struct br_watch *w);
 
@@ -40,8 +54,9 @@ void br_watch_recall(struct br_watch *w);
 
 /* Begins our examination of a member that has been silent since `since`. Returns false without room. */
 bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why);
-/* Ends the examination of this member, if there is one, and tells those who asked. */
-void br_exam_end(struct br_watch *w, uint32_t slot, enum br_testimony finding);
+/* These end the examination of this member, if there is one, unless their news may be older than a crash. */
+void br_exam_acked(struct br_watch *w, uint32_t slot, bool is_fresh);
+void br_exam_member_changed(struct br_watch *w, uint32_t slot);
 /* Ends all examinations. While we still watch, those of a crash go on, because that verdict needs no majority. */
 void br_exams_abandon(struct br_watch *w);
 void br_exam_link_broken(struct br_watch *w, uint32_t slot);

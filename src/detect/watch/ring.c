@@ -192,13 +192,21 @@ static void relink(struct br_watch *w)
     br_verdicts_retarget(w);
 }
 
+static bool is_listed_as_crashed(const struct br_watch *w, uint32_t slot)
+{
+    const struct br_view *view = &w->core->view;
+    return view->state[slot] == BRUIT_DEAD && br_cause_kind(view->cause[slot]) == BRUIT_CAUSE_CRASHED;
+}
+
 void br_watch_member_changed(struct br_watch *w, uint32_t slot)
 {
     if (!br_watch_is_on(w) || slot == w->core->self)
         return;
-    br_exam_end(w, slot, br_view_is_live(&w->core->view, slot) ? BR_FOUND_ALIVE : BR_FOUND_NO_REPORT);
+    br_exam_member_changed(w, slot);
     br_roll_call_forget(w, slot);
-    if (br_view_is_live(&w->core->view, slot))
+    if (is_listed_as_crashed(w, slot))
+        w->core->view.has_answered[slot] = false;
+    if (br_view_is_live(&w->core->view, slot) || is_listed_as_crashed(w, slot))
         br_minority_review_cut(w);
     bool is_successor = slot == w->successors[0] || slot == w->successors[1];
     if (is_successor && !br_watch_takes_part(w, slot))
@@ -260,11 +268,31 @@ static void ping_the_missed(struct br_watch *w)
         br_watch_set_timer(w, &w->recall_at, RECALL_INTERVAL);
 }
 
+/* This ends with the window, so that a false verdict does not last where our pings are lost. */
+bool br_watch_has_just_crashed(const struct br_watch *w, uint32_t slot)
+{
+    const struct br_view *view = &w->core->view;
+    return is_listed_as_crashed(w, slot) && !view->has_answered[slot] &&
+           br_time_since(view->since[slot], w->core->now) < w->window;
+}
+
+bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay)
+{
+    if (!br_watch_is_on(w) || !br_watch_has_just_crashed(w, slot))
+        return false;
+    uint32_t seq = br_watch_seq(w, slot, true);
+    br_watch_ping_as(w, slot, seq);
+    if (relay != 0 && relay != slot && relay != w->core->self)
+        br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relay, .about = slot, .seq = seq});
+    return true;
+}
+
 /* ---- inputs ---- */
 
+/* The silence of an absent member is no news. Its crash is, and that verdict needs no majority. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why)
 {
-    if (br_watch_is_on(w) && br_watch_takes_part(w, slot) && !br_watch_is_absent(w, slot))
+    if (br_watch_is_on(w) && br_watch_takes_part(w, slot) && (evidence != 0 || !br_watch_is_absent(w, slot)))
         (void)br_exam_begin(w, slot, w->core->now, evidence, why); /* without room, SWIM decides */
 }
 
@@ -281,14 +309,17 @@ void br_watch_accused(struct br_watch *w, const struct bruit_addr *from)
 
 uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)
 {
-    uint32_t slot = seq - w->seq;
+    uint32_t slot = br_watch_slot_of(w, seq);
+    bool is_fresh = seq == br_watch_seq(w, slot, true);
     if (!br_core_watches(w->core) || !br_view_is_listed(&w->core->view, slot))
         return 0;
     if (!br_watch_is_on(w))
         return slot;
     if (slot == w->beaten)
         w->beaten = 0;
-    br_exam_end(w, slot, BR_FOUND_ALIVE);
+    br_exam_acked(w, slot, is_fresh);
+    if (is_fresh && is_listed_as_crashed(w, slot))
+        w->core->view.has_answered[slot] = true;
     br_roll_call_ack(w, slot);
     if (is_missed(w, slot) && w->core->now >= w->sync_after &&
         br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = slot}))
@@ -406,7 +437,7 @@ void br_watch_send(struct br_watch *w, struct br_send send)
 
 void br_watch_ping(struct br_watch *w, uint32_t slot)
 {
-    br_watch_ping_as(w, slot, w->seq + slot);
+    br_watch_ping_as(w, slot, br_watch_seq(w, slot, false));
 }
 
 void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq)

@@ -63,6 +63,7 @@ struct br_exam {
     bool is_open; /* that connection has opened */
     bool has_dialled;
     bool has_link_broken; /* without a close by the member's kernel */
+    bool doubts_old_word; /* we or an asker have a sign of a crash: only the ack of a later ping shows life */
 };
 
 enum br_roll_call_stage { BR_ROLL_CALL_IDLE, BR_ROLL_CALL_SAMPLE, BR_ROLL_CALL_ALL, BR_ROLL_CALL_MAJORITY };
@@ -205,6 +206,11 @@ bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot);
 
 /* Pings another member, unless the queue is full. Its ack comes to br_watch_ack(). */
 void br_watch_ping(struct br_watch *w, uint32_t slot);
+/*
+ * An alive of the process that has just been found crashed may have been on its way. Returns true if so, and then
+ * pings the member, also through `relay` unless that is 0. Once it has answered, its alives count again.
+ */
+bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay);
 /* Queues a ping whose ack is for another part of the engine (member/ping.h). That works without watching too. */
 void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq);
 /* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
