@@ -8,6 +8,7 @@
  * Each failure has a cause from the table in docs/concepts/membership.md. What that row says must have happened to the
  * member since the observer last knew it to be well.
  */
+#include "base/time.h"
 #include "codec/addr.h"
 #include "sim/scenario/checks/ends.h"
 
@@ -255,12 +256,35 @@ static const char *contradict(const struct br_run *run, uint32_t observer, uint3
     return member->status != BRUIT_STATUS_FAILED || member->cause != BRUIT_CAUSE_CRASHED ? "crashed" : NULL;
 }
 
+/*
+ * Nobody is in touch with a process that hangs, so its end has no witness, and a verdict of silence may come first. But
+ * a watcher whose link the kernel has closed must not go on listing it as alive.
+ */
+static bool overlooks_closed_link(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    if (!is_judged(run, observer, subject) || br_truth_runs(run, subject))
+        return false;
+    const struct br_run_node *process = &run->nodes[subject];
+    const struct br_truth_node *watcher = &run->truth->nodes[observer], *ended = &run->truth->nodes[subject];
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    bool is_crash = !process->has_left && !process->has_announced;
+    bool is_visible = pair->was_linked && !ended->has_proxy && ended->is_crash_alone && ended->is_refusal_in_time &&
+                      run->truth->is_lossless && watcher->sound_since <= process->stopped &&
+                      br_time_add(pair->clear_since, BR_TRUTH_STEADY) <= process->stopped;
+    return is_crash && is_visible && pair->lists && pair->lists_since <= process->stopped &&
+           br_truth_has_lasted(run, process->stopped, time_to_learn(run, observer, subject));
+}
+
 static void look_at_causes(struct br_run *run, void *state)
 {
     follow_facts(run, state);
     for (uint32_t observer = 0; run->truth != NULL && observer < run->count; observer++)
         for (uint32_t subject = 0; subject < run->count && br_run_is_member(run, observer); subject++) {
             struct bruit_status_member member;
+            if (overlooks_closed_link(run, observer, subject))
+                br_run_find(run, &br_check_causes, "n%u still lists n%u, whose crash closed their link %.1f s ago",
+                            (unsigned)observer, (unsigned)subject,
+                            (double)(br_run_now(run) - run->nodes[subject].stopped) / 1e9);
             if (!is_witness_of_end(run, observer, subject) ||
                 bruit_status_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject),
                                   &member) != 0)
