@@ -9,14 +9,18 @@
  *     is unknown                        hidden             by a sweep, once it has been unknown for reconnect_timeout
  *     came back without this module     shown              by the first member that it answers
  *
- * A wrong deletion heals, because a live member restores its records (own.c). In a settled cluster the module has no
- * timer.
+ * A wrong deletion heals, because a live member restores its records (own.c). But all deny its services until then, so
+ * what only a minority or a sleeper believes deletes nothing. In a settled cluster the module has no timer.
  */
+#include "module/hearsay.h"
 #include "module/service/core.h"
 
 /* A sweep waits this long, and up to SWEEP_SPREAD more for each member. So the first one usually does all the work. */
 #define SWEEP_DELAY (60 * BRUIT_SECOND)
 #define SWEEP_SPREAD (10 * BRUIT_SECOND)
+
+/* Gossip repeats a refutation for about this long, so a shorter stall does not hide it. */
+#define SWEEP_STALL_MIN BRUIT_SECOND
 
 /* Far from the low bits, which the modules of programs are likely to use. */
 #define SERVICE_CAPABILITY 64
@@ -47,12 +51,30 @@ static bool beats_without_module(const struct br_services *services, struct brui
     return node != 0 && node != bruit_member_self(engine) && !bruit_host_is_peer(services->host, node);
 }
 
+/* Members may have come back unheard. The delay begins anew, so that a sync can tell us. */
+static void postpone_service_sweep(struct br_services *services)
+{
+    if (services->sweep_at == BRUIT_NEVER)
+        return;
+    services->sweep_at = BRUIT_NEVER;
+    schedule_service_sweep(services);
+}
+
+/*
+ * Even a leave may have been refuted beyond a cut. The empty name is in doubt in any minority, also after
+ * cut_off_timeout.
+ */
+static bool may_be_in_a_minority(const struct br_services *services)
+{
+    return services->cut_since != BRUIT_NEVER ||
+           bruit_status_is_in_doubt(bruit_host_engine(services->host), br_bytes_text(""));
+}
+
 static void sweep_service_records(struct br_services *services)
 {
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
     struct br_service_key key = {.size = 0};
-    /* A member that was cut off until it reaped the others must not take their services away when it returns. */
-    bool is_alone = bruit_member_alive_count(bruit_host_engine(services->host)) <= 1 ||
-                    services->cut_since != BRUIT_NEVER;
+    bool may_delete = bruit_member_alive_count(engine) > 1 && !may_be_in_a_minority(services);
     services->sweep_at = BRUIT_NEVER;
     while (br_service_key_next(services, br_bytes(NULL, 0), &key)) {
         struct bruit_bytes id, name = br_service_key_split(br_service_key_bytes(&key), &id);
@@ -60,9 +82,10 @@ static void sweep_service_records(struct br_services *services)
         if (status == BRUIT_STATUS_ALIVE && !beats_without_module(services, name))
             continue;
         bool is_orphan = status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED
-                             ? br_service_is_given_up(services, name, status) && !is_alone
+                             ? br_service_is_given_up(services, name, status)
                              : status == BRUIT_STATUS_LEFT || status == BRUIT_STATUS_ALIVE;
-        if (!is_orphan || !br_service_delete(services, br_service_key_bytes(&key)))
+        if (!is_orphan || !may_delete || br_status_is_name_contested(engine, name) ||
+            !br_service_delete(services, br_service_key_bytes(&key)))
             schedule_service_sweep(services);
     }
     br_service_prune_absences(services);
@@ -97,6 +120,10 @@ static void on_service_member(void *self, bruit_node node, uint32_t changes)
     struct br_services *services = self;
     if (services->is_unannounced && (changes & BRUIT_CHANGE_PEER))
         services->repair_at = 0;
+    /* This may end a cut, or our time alone. */
+    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_CLEARED) &&
+        (may_be_in_a_minority(services) || bruit_member_alive_count(bruit_host_engine(services->host)) == 2))
+        postpone_service_sweep(services);
     br_service_follow_member(services, node, changes);
     if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_PEER))
         schedule_service_sweep(services);
@@ -127,8 +154,20 @@ static void on_serviceless(void *self, bruit_node node)
         return;
     struct br_service_key key = {.size = 0};
     struct bruit_bytes name = bruit_member_name(bruit_host_engine(services->host), node);
+    /* The records may be those of a process beyond a cut. presence.c keeps them from passing here. */
+    if (br_status_is_name_contested(bruit_host_engine(services->host), name)) {
+        if (br_service_key_next(services, name, &key))
+            br_service_note_change(services, name);
+        return;
+    }
     while (status_of_name(services, name) == BRUIT_STATUS_ALIVE && br_service_key_next(services, name, &key))
         (void)br_service_delete(services, br_service_key_bytes(&key)); /* the next ack repeats it */
+}
+
+static void on_service_stall(void *self, bruit_time gap)
+{
+    if (gap >= SWEEP_STALL_MIN)
+        postpone_service_sweep(self);
 }
 
 static bruit_time service_deadline(const void *self)
@@ -197,6 +236,7 @@ static int init_services(void *self, struct bruit_host *host)
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
                                                         .on_restart = on_service_restart,
                                                         .on_stop = on_service_stop,
+                                                        .on_stall = on_service_stall,
                                                         .on_non_peer = on_serviceless,
                                                         .on_process = on_service_process});
 }

@@ -21,6 +21,7 @@
  */
 #include "base/num.h"
 #include "member/reach.h"
+#include "module/hearsay.h"
 #include "module/service/core.h"
 
 /*
@@ -486,6 +487,14 @@ static bool is_hidden_by_cut(const struct br_services *services, const struct br
     return has_failed && member->leave_time >= services->cut_since && member->cause != BRUIT_CAUSE_CRASHED;
 }
 
+/* Its records are not those of the process that we list, and stay because their writer may run beyond a cut. */
+static bool is_replaced_without_module(const struct br_services *services, struct bruit_bytes name)
+{
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    return br_status_is_name_contested(engine, name) &&
+           br_host_lacks_module(services->host, bruit_member_find(engine, name)) && has_records(services, name);
+}
+
 enum bruit_presence br_service_presence(const struct br_services *services,
                                         const struct bruit_status_member *member)
 {
@@ -496,7 +505,7 @@ enum bruit_presence br_service_presence(const struct br_services *services,
         return BRUIT_OUT_OF_REACH;
     if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
         return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;
-    if (is_hidden_by_cut(services, member))
+    if (is_hidden_by_cut(services, member) || is_replaced_without_module(services, member->name))
         return BRUIT_OUT_OF_REACH;
     return member->status >= BRUIT_STATUS_LEFT ? BRUIT_ABSENT : BRUIT_PRESENT;
 }

@@ -1,0 +1,154 @@
+/* What only a minority or a sleeper believes writes no record of a service. */
+#include "module/service/core.h"
+#include "support/world.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+static struct world *w;
+
+static void put(uint32_t node, const char *id, enum bruit_health health)
+{
+    struct bruit_service service = {.struct_size = sizeof service,
+                                    .id = id,
+                                    .name = id[0] == 0 ? NULL : "web",
+                                    .checks = &(struct bruit_check){.health = health},
+                                    .check_count = 1};
+    assert_int_equal(bruit_service_put(w->nodes[node].engine, &service, w->now), 0);
+    world_settle(w, node);
+}
+
+/* Of five members, n4 has the service "a". */
+static int set_up(void **state)
+{
+    static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module, &bruit_service_module};
+    (void)state;
+    w = world_new(9);
+    w->trace_level = BRUIT_TRACE_WARN;
+    w->config.modules = modules;
+    w->config.module_count = 3;
+    w->config.watch = BRUIT_WATCH_ON;
+    world_cluster(w, 5);
+    assert_true(world_wait_all_alive(w, 10 * S));
+    put(4, "a", BRUIT_HEALTH_PASSING);
+    world_run(w, 10 * S);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    world_free(w);
+    return 0;
+}
+
+static struct br_services *services_of(uint32_t node)
+{
+    return bruit_engine_module(w->nodes[node].engine, &bruit_service_module);
+}
+
+static int count_passing(uint32_t node)
+{
+    return bruit_service_count(w->nodes[node].engine, "web", BRUIT_HEALTH_PASSING);
+}
+
+/* Another process with the name n4, at an address of its own. It is not started. */
+static uint32_t add_namesake(void)
+{
+    uint32_t node = world_add(w);
+    w->nodes[node].config.name = world_bytes("n4");
+    return node;
+}
+
+static void force_n4_out(void)
+{
+    assert_int_equal(bruit_force_leave(w->nodes[0].engine, bruit_text("n4"), false, &(uint32_t){0}, w->now), 0);
+    world_settle(w, 0);
+}
+
+static void force_n4_out_in_a_minority(void)
+{
+    world_partition(w, 2, true);
+    world_run(w, 30 * S);
+    force_n4_out();
+}
+
+static void test_a_minority_sweeps_no_member_that_it_lists_as_left(void **state)
+{
+    (void)state;
+    force_n4_out_in_a_minority();
+    world_run(w, 1200 * S); /* beyond cut_off_timeout */
+    assert_int_equal(services_of(0)->write_count + services_of(1)->write_count, 0);
+}
+
+/* The cut ends for n0 and n1 when n2 is back. n2 has been alone, and knows no better. */
+static void test_a_sweep_waits_anew_after_a_cut(void **state)
+{
+    (void)state;
+    world_cut(w, 2, 3, true);
+    world_cut(w, 2, 4, true);
+    force_n4_out_in_a_minority();
+    world_run_until(w, services_of(0)->sweep_at - 10 * S);
+    world_cut(w, 0, 2, false);
+    world_cut(w, 1, 2, false);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    world_run(w, 50 * S);
+    assert_false(bruit_is_cut_off(w->nodes[0].engine));
+    assert_int_equal(services_of(0)->write_count + services_of(1)->write_count, 0);
+}
+
+/* n4 refutes its force-leave while n0 sleeps. */
+static void test_a_sweep_waits_anew_after_a_sleep(void **state)
+{
+    (void)state;
+    world_partition(w, 4, true);
+    world_run(w, 15 * S);
+    force_n4_out();
+    world_run(w, 2 * S);
+    world_pause(w, 0);
+    world_partition(w, 4, false);
+    for (uint32_t node = 1; node < 5; node++)
+        world_cut(w, 0, node, true);
+    world_run(w, 200 * S);
+    assert_int_equal(count_passing(1), 1);
+    world_resume(w, 0);
+    world_run(w, S);
+    assert_int_equal(services_of(0)->write_count, 0);
+}
+
+static void test_a_serf_agent_that_takes_a_name_in_a_minority_ends_no_service_beyond_the_cut(void **state)
+{
+    (void)state;
+    world_partition(w, 2, true);
+    world_run(w, 30 * S);
+    uint32_t node = add_namesake();
+    w->nodes[node].config.module_count = 1;
+    w->nodes[node].config.watch = BRUIT_WATCH_OFF;
+    for (uint32_t other = 0; other < 5; other++)
+        world_cut(w, node, other, other >= 2);
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(world_join(w, node, 0), 0);
+    world_run(w, 200 * S);
+    assert_int_equal(world_state_of(w, 0, "n4"), BRUIT_ALIVE);
+    assert_int_equal(services_of(0)->write_count + services_of(1)->write_count, 0);
+    assert_int_equal(count_passing(0), BRUIT_EUNREACHABLE);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_minority_sweeps_no_member_that_it_lists_as_left),
+        TEST(test_a_sweep_waits_anew_after_a_cut),
+        TEST(test_a_sweep_waits_anew_after_a_sleep),
+        TEST(test_a_serf_agent_that_takes_a_name_in_a_minority_ends_no_service_beyond_the_cut),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
