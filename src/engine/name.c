@@ -215,6 +215,16 @@ bool br_host_is_name_held(const struct bruit_host *host)
     return host->engine->name_wait.since != BRUIT_NEVER;
 }
 
+bool br_host_has_live_namesake(const struct bruit_host *host)
+{
+    return host->engine->name_wait.has_live_holder;
+}
+
+bool br_host_has_lost_name(const struct bruit_host *host)
+{
+    return host->engine->name_wait.is_lost;
+}
+
 bool br_host_is_join_displacing(const struct bruit_host *host)
 {
     return host->engine->is_join_displacing;

@@ -43,6 +43,10 @@ bool br_host_awaits_members(const struct bruit_host *host);
 
 /* Do others list our name at another address? They then send their messages for us there. */
 bool br_host_is_name_held(const struct bruit_host *host);
+/* Has the latest answer to a sync listed a live member of our name at another address? It may be out of date. */
+bool br_host_has_live_namesake(const struct bruit_host *host);
+/* Has a vote given our name to another member, and no answer shown it free since? */
+bool br_host_has_lost_name(const struct bruit_host *host);
 /* Does our host lack the address that we advertise? A change is told as BRUIT_CHANGE_EVIDENCE of our own member. */
 bool br_host_is_address_gone(const struct bruit_host *host);
 /* A *rival* is a process of our name at another address, which may still run. `addr` is NULL if it is unknown. */

@@ -170,13 +170,17 @@ static void on_service_stall(void *self, bruit_time gap)
         postpone_service_sweep(self);
 }
 
+static bruit_time service_repair_deadline(const struct br_services *services)
+{
+    bruit_time next = br_time_min(services->repair_at, services->hold_until != 0 ? services->hold_until : BRUIT_NEVER);
+    return next != BRUIT_NEVER && br_service_may_write(services) ? next : BRUIT_NEVER;
+}
+
 static bruit_time service_deadline(const void *self)
 {
     const struct br_services *services = self;
-    bruit_time next =
-        br_time_min(br_service_review_deadline(services), br_time_min(services->repair_at, services->sweep_at));
-    if (services->hold_until != 0)
-        next = br_time_min(next, services->hold_until);
+    bruit_time next = br_time_min(br_service_review_deadline(services),
+                                  br_time_min(service_repair_deadline(services), services->sweep_at));
     return next <= bruit_host_now(services->host) ? 0 : next;
 }
 
@@ -184,8 +188,7 @@ static void on_service_time(void *self)
 {
     struct br_services *services = self;
     BR_ASSERT(!services->is_writing);
-    bool is_hold_over = services->hold_until != 0 && services->hold_until <= bruit_host_now(services->host);
-    if (is_hold_over || services->repair_at <= bruit_host_now(services->host))
+    if (service_repair_deadline(services) <= bruit_host_now(services->host))
         br_service_repair(services);
     if (services->sweep_at <= bruit_host_now(services->host))
         sweep_service_records(services);

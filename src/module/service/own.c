@@ -43,11 +43,26 @@ static bool find_own_service(const struct br_services *services, struct bruit_by
     return false;
 }
 
+/*
+ * Others would take our records for those of the name's holder. After a restart at a new address, the last answer
+ * still shows the old process, and the next is a second or more away. But peers reply to the address that they list,
+ * so a complete comparison of stores proves sooner that we have the name. Without peers no answer may ever come.
+ */
+bool br_service_may_write(const struct br_services *services)
+{
+    if (br_host_has_lost_name(services->host))
+        return false;
+    return !br_host_has_live_namesake(services->host) || br_kv_reserved_fresh_since(services->kv) != 0 ||
+           !br_kv_has_peer(services->kv);
+}
+
 /* An empty value deletes the record. */
 static int write_service_record(struct br_services *services, struct bruit_bytes key,
                                 struct bruit_bytes value)
 {
     BR_ASSERT(!services->is_writing);
+    if (!br_service_may_write(services))
+        return BRUIT_EBUSY;
     services->is_writing = true;
     int error = br_kv_reserved_write(services->kv, key, value);
     services->is_writing = false;

@@ -1,4 +1,4 @@
-/* What only a minority or a sleeper believes writes no record of a service. */
+/* What only a minority or a sleeper believes writes no record of a service, nor does a process without its name. */
 #include "module/service/core.h"
 #include "support/world.h"
 
@@ -65,6 +65,8 @@ static uint32_t add_namesake(void)
     w->nodes[node].config.name = world_bytes("n4");
     return node;
 }
+
+/* ---- the records of others ---- */
 
 static void force_n4_out(void)
 {
@@ -140,6 +142,95 @@ static void test_a_serf_agent_that_takes_a_name_in_a_minority_ends_no_service_be
     assert_int_equal(count_passing(0), BRUIT_EUNREACHABLE);
 }
 
+/* ---- our own records ---- */
+
+static uint32_t start_namesake(void)
+{
+    uint32_t node = add_namesake();
+    assert_int_equal(world_start(w, node), 0);
+    put(node, "b", BRUIT_HEALTH_PASSING);
+    assert_int_equal(world_join(w, node, 0), 0);
+    return node;
+}
+
+/* The holder would write if it saw a foreign record under its name. */
+static void test_a_process_that_waits_for_a_held_name_spreads_no_record(void **state)
+{
+    (void)state;
+    uint32_t write_count = services_of(4)->write_count;
+    uint32_t node = start_namesake();
+    world_run(w, 2 * S);
+    put(node, "", BRUIT_HEALTH_CRITICAL);
+    put(node, "a", BRUIT_HEALTH_CRITICAL);
+    world_run(w, 60 * S);
+    world_leave(w, node, 5 * S);
+    world_run(w, 10 * S);
+    assert_int_equal(services_of(4)->write_count, write_count);
+    assert_int_equal(count_passing(0), 1);
+}
+
+/* No answer will ever say that the name is free. */
+static void test_a_process_that_is_left_alone_in_its_wait_has_its_services(void **state)
+{
+    (void)state;
+    world_pause(w, 4);
+    uint32_t node = start_namesake();
+    world_run(w, 500 * MS);
+    for (uint32_t other = 0; other < 5; other++)
+        world_kill(w, other);
+    put(node, "c", BRUIT_HEALTH_PASSING);
+    world_run(w, 120 * S);
+    assert_non_null(bruit_service_find(w->nodes[node].engine, bruit_text("n4"), "c"));
+}
+
+static bool has_name_moved(const struct world *world)
+{
+    const struct bruit_engine *engine = world->nodes[0].engine;
+    struct bruit_member member;
+    return bruit_member_get(engine, bruit_member_find(engine, bruit_text("n4")), &member) == 0 &&
+           memcmp(member.addr.ip, world->nodes[world->count - 1].addr.ip, 4) == 0;
+}
+
+static bool do_new_services_pass(const struct world *world)
+{
+    const struct bruit_instance *found = bruit_service_find(world->nodes[0].engine, bruit_text("n4"), "c");
+    return found != NULL && count_passing(0) == 2;
+}
+
+/* The service "b" is put before the join, and "c" during the wait for the name. */
+static void assert_services_come_with_the_name(void)
+{
+    uint32_t node = start_namesake();
+    world_run(w, 10 * MS);
+    put(node, "c", BRUIT_HEALTH_PASSING);
+    assert_true(world_wait(w, has_name_moved, 60 * S));
+    assert_true(world_wait(w, do_new_services_pass, 300 * MS));
+}
+
+static void test_services_come_with_the_name_of_a_hung_process(void **state)
+{
+    (void)state;
+    world_pause(w, 4);
+    assert_services_come_with_the_name();
+}
+
+static void test_services_come_with_the_name_after_a_crash(void **state)
+{
+    (void)state;
+    world_kill(w, 4);
+    assert_services_come_with_the_name();
+}
+
+static void test_services_come_with_the_name_after_an_announced_restart(void **state)
+{
+    (void)state;
+    assert_int_equal(bruit_announce_restart(w->nodes[4].engine, w->now), 0);
+    world_settle(w, 4);
+    world_run(w, BRUIT_RESTART_LEAD);
+    world_kill(w, 4);
+    assert_services_come_with_the_name();
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -149,6 +240,11 @@ int main(void)
         TEST(test_a_sweep_waits_anew_after_a_cut),
         TEST(test_a_sweep_waits_anew_after_a_sleep),
         TEST(test_a_serf_agent_that_takes_a_name_in_a_minority_ends_no_service_beyond_the_cut),
+        TEST(test_a_process_that_waits_for_a_held_name_spreads_no_record),
+        TEST(test_a_process_that_is_left_alone_in_its_wait_has_its_services),
+        TEST(test_services_come_with_the_name_of_a_hung_process),
+        TEST(test_services_come_with_the_name_after_a_crash),
+        TEST(test_services_come_with_the_name_after_an_announced_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
