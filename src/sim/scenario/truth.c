@@ -243,6 +243,13 @@ static bool may_hear_of_loss(const struct br_run *run, uint32_t observer, uint32
     return false;
 }
 
+static bool holds_announcement(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    uint32_t slot = br_view_find_text(&engine->core.view, bruit_sim_name(run->sim, subject));
+    return slot != 0 && br_process_is_restarting(&engine->core, slot);
+}
+
 static void update_pair(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
@@ -257,8 +264,12 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
                            !may_hear_of_loss(run, observer, subject);
     } else if (br_truth_known_since(run, observer, subject) != BRUIT_NEVER) {
         /* The observer may still find the crash of the process before, and so write the name off. */
-        pair->must_count |=
-            !pair->may_miss_restart || br_truth_has_lasted(run, run->nodes[subject].started, BRUIT_SECOND);
+        bool may_find_crash =
+            pair->may_miss_restart && !br_truth_has_lasted(run, run->nodes[subject].started, BRUIT_SECOND);
+        /* An announced restart does not count, and a successor that has not met the observer cannot end that. */
+        bool lists_predecessor =
+            !br_truth_pair(run, subject, observer)->lists && holds_announcement(run, observer, subject);
+        pair->must_count |= !may_find_crash && !lists_predecessor;
         pair->lost_at = br_run_now(run);
     } else if (pair->must_count) {
         pair->must_count = !br_truth_is_forced_out(run, observer, subject) && !may_hear_of_loss(run, observer, subject);
@@ -288,11 +299,8 @@ static void update_wholeness(const struct br_run *run, uint32_t node)
 /* "A member that left, crashed or announced a restart does not count", until the word of its successor arrives. */
 static bool awaits_successor(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
-    if (br_truth_has_lasted(run, run->nodes[subject].started, BRUIT_SECOND))
-        return false;
-    uint32_t slot = br_view_find_text(&engine->core.view, bruit_sim_name(run->sim, subject));
-    return slot != 0 && br_process_is_restarting(&engine->core, slot);
+    return !br_truth_has_lasted(run, run->nodes[subject].started, BRUIT_SECOND) &&
+           holds_announcement(run, observer, subject);
 }
 
 static void update_standing(const struct br_run *run, uint32_t node)
