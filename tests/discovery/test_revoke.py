@@ -508,7 +508,8 @@ def test_a_name_without_a_banned_key_is_not_readmitted(lab: Any) -> None:
     renewed = "-cert=" + root.issue("gamma").certificate
     assert "no key of gamma is banned" in alpha.revoke(root, "-readmit", renewed, "gamma")["error"]
     alpha.revoke(root, "-cert=" + gamma.own.certificate, "gamma")
-    same(alpha.revoke(root, "-readmit", renewed, "gamma")["complete"], True)
+    readmitted = alpha.revoke(root, "-readmit", renewed, "gamma")
+    assert readmitted["complete"], readmitted
 
 
 @discovery()
