@@ -39,7 +39,7 @@ enum mark {
 
 /* At 30 % loss, a member misses four pings once in fifteen calls. */
 #define PASSES_MIN 4
-/* Up to this many members, all may call at once: that costs each some 200 pings. */
+/* Up to this many members, all may call at once: that costs each some 200 pings, and as many through relays. */
 #define ALL_CALL_MAX 32
 #define SAMPLE_FROM 128 /* members */
 #define SAMPLE_ABSENT_MAX (BR_PICK_MAX / 8)
@@ -222,6 +222,26 @@ static bool may_be_on_our_side(const struct br_watch *w, uint32_t slot)
            (w->roll.stage == BR_ROLL_CALL_ALL && mark_of(w, slot) == UNCALLED && br_watch_takes_part(w, slot));
 }
 
+/* How many passes come before the first count. */
+static uint32_t passes_due(const struct br_roll_call *roll)
+{
+    return roll->is_recount ? 1 : PASSES_MIN;
+}
+
+/* Only our own line to a silent member may be broken. Each pass asks another one of the present. */
+static void call_through_relay(struct br_watch *w, uint32_t slot)
+{
+    const struct br_view *view = &w->core->view;
+    for (uint32_t i = 0; i < view->count; i++) {
+        uint32_t relay = view->order[(slot + w->roll.passes + i) % view->count];
+        if (mark_of(w, relay) != PRESENT)
+            continue;
+        br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relay, .about = slot,
+                                          .seq = br_watch_seq(w, slot, false)});
+        return;
+    }
+}
+
 /* Returns true at the end of the pass. A call that outlasts PASSES_MIN is in a minority, and tells the present. */
 static bool ping_batch(struct br_watch *w)
 {
@@ -230,6 +250,8 @@ static bool ping_batch(struct br_watch *w)
     for (unsigned sent = 0; roll->cursor < roll->mark_capacity && sent < CALL_BATCH; roll->cursor++) {
         if (is_silent(w, roll->cursor)) {
             br_watch_ping(w, roll->cursor);
+            if (roll->passes >= passes_due(roll) && may_all_call(w))
+                call_through_relay(w, roll->cursor);
             if (roll->passes < PASSES_MIN && !roll->is_recount)
                 tell_call(w, roll->cursor, false);
             sent++;
@@ -490,7 +512,7 @@ static void step_call(struct br_watch *w)
     roll->step_at = br_time_add(w->core->now, w->step);
     if (is_calling(w) && lateness > w->step) /* we were stalled, and could hear no answer */
         roll->started = br_time_add(roll->started, lateness);
-    else if (is_calling(w) && roll->cursor == 0 && roll->passes >= (roll->is_recount ? 1 : PASSES_MIN))
+    else if (is_calling(w) && roll->cursor == 0 && roll->passes >= passes_due(roll))
         end_pass(w);
     if (roll->stage == BR_ROLL_CALL_MAJORITY)
         examine_absent(w);
