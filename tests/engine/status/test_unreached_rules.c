@@ -1,4 +1,5 @@
 /* Contested names, and members that only a minority tells us of (docs/internals/wire/watch.md, "The key Unreached"). */
+#include "codec/serf.h"
 #include "engine/status/others.h"
 #include "module/hearsay.h"
 
@@ -135,6 +136,54 @@ static void test_a_sync_tells_of_a_rival_of_another_name_or_of_ours(void **state
     assert_false(is_contested("a") || br_status_may_lose_name(engine));
 }
 
+/* We leave beside "a", and have lost b and c, which return at once. Returns whether a leave intent goes out. */
+static bool leaves_with_an_intent(bool has_rival)
+{
+    struct strings list = {0};
+    const struct peer_leaf *leaf;
+    struct br_dead goodbye;
+    bool has_intent = false;
+    begin("abc");
+    say_failed("bc", 1);
+    add_string(&list, bruit_text("a"));
+    if (has_rival)
+        add_record(&list, "n0", lost);
+    (void)sync_key(peer, "Unreached", &list);
+    assert_int_equal(bruit_leave(engine, 5 * S, w->now), 0);
+    bruit_stop_hurry(engine, w->now);
+    world_settle(w, 0);
+    say_alive("bc", 2);
+
+    /* A join of the rival, which is later than our leave, makes a member repeat its intent. */
+    uint8_t bytes[64];
+    struct br_writer out;
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_write_u8(&out, BR_USER);
+    br_serf_join_encode(&out, &(struct br_serf_join){.ltime = 100, .node = bruit_text("n0")});
+    peer_raw(peer, br_writer_bytes(&out));
+    deliver();
+
+    world_run(w, 6 * S);
+    peer_hear_at(peer, NULL);
+    assert_true(peer_heard_dead(peer, "n0", &goodbye));
+    for (size_t from = 0; (leaf = peer_next(peer, BR_USER, &from)) != NULL;)
+        has_intent |= leaf->body.data[0] == BR_SERF_LEAVE;
+    return has_intent;
+}
+
+/* The others would take the intent for that of the holder beyond the cut. */
+static void test_a_member_whose_name_is_contested_leaves_without_an_intent(void **state)
+{
+    (void)state;
+    assert_false(leaves_with_an_intent(true));
+}
+
+static void test_a_minority_without_a_rival_leaves_with_an_intent(void **state)
+{
+    (void)state;
+    assert_true(leaves_with_an_intent(false));
+}
+
 /* ---- members that we have never known ---- */
 
 static void test_only_the_lists_of_members_that_we_have_come_through_count(void **state)
@@ -232,6 +281,8 @@ int main(void)
         TEST(test_a_silent_member_counts_for_a_rival_until_it_is_removed),
         TEST(test_silent_members_count_for_a_rival_only_as_far_as_they_have_counted_together),
         TEST(test_a_sync_tells_of_a_rival_of_another_name_or_of_ours),
+        TEST(test_a_member_whose_name_is_contested_leaves_without_an_intent),
+        TEST(test_a_minority_without_a_rival_leaves_with_an_intent),
         TEST(test_only_the_lists_of_members_that_we_have_come_through_count),
         TEST(test_strangers_are_listed_once_most_others_have_named_enough_of_them),
         TEST(test_strangers_that_may_outnumber_us_are_in_doubt_for_as_long_as_a_cut_lasts),

@@ -87,6 +87,7 @@ struct br_status {
     bruit_time remind_at; /* unrefuted.c */
     bruit_time away_since; /* no member that is away for a restart has announced it earlier */
     bool leaving;    /* the instance's state, not our member status (section 5.10) */
+    bool hides_leave; /* we leave without an intent, since our name may be another's */
     bool is_behind;  /* somebody whom the engine knows found no room on the roll */
     bool has_untold; /* some entry may have untold changes */
 };
@@ -151,6 +152,8 @@ void br_reach_note_total(struct br_status *s, uint32_t unknown);
 bool br_contested_is_silent(const struct br_status *s, uint32_t entry);
 /* Do we lack a majority against a rival? Sets how many of the silent have counted for that. */
 bool br_contested_could_rival_win(const struct br_status *s, uint32_t *silent_count);
+/* Have we heard of another process of our name, against which we lack a majority? */
+bool br_contested_is_own_name(const struct br_status *s);
 void br_contested_note_rival(struct br_status *s, uint32_t entry);
 /* The member is about to be listed as alive again, at `addr`. */
 void br_contested_member_returns(struct br_status *s, uint32_t entry, const struct bruit_addr *addr);

@@ -100,6 +100,8 @@ void br_status_announce(struct br_status *s)
     br_lamport_increment(&s->clock);
     if (entry != BR_ROLL_NONE)
         s->roll.entries[entry].status_time = time;
+    if (s->hides_leave)
+        return;
     struct bruit_bytes message =
         s->leaving ? br_status_encode_leave(buffer, time, name, false) : encode_join(buffer, time, name);
     bruit_handle handle = bruit_host_broadcast(s->host, message, 0); /* best effort, as all gossip */

@@ -405,7 +405,9 @@ static bool status_on_leave(void *self)
     br_stored_forget_all(s);
     s->leaving = true;
     struct bruit_bytes message = br_status_make_leave(s, buffer, br_host_self(s->host).name, false);
-    if (!is_anybody_else_alive(s))
+    /* An intent names no life, so it would hit a rival if the cut healed while it spreads. Our goodbye names one. */
+    s->hides_leave = br_contested_is_own_name(s);
+    if (s->hides_leave || !is_anybody_else_alive(s))
         return false;
     s->goodbye = bruit_host_broadcast(s->host, message, 0);
     s->goodbye_deadline = br_time_add(bruit_host_now(s->host), s->options.broadcast_timeout);
