@@ -31,6 +31,7 @@ struct br_remembered {
     bool has_failed; /* else it was alive; the rest is zero, but an announced restart sets fate.is_discounted */
     bruit_time age;  /* of the failure */
     struct br_fate fate;
+    bool is_presumed; /* only in a sync: the sender has it from its disk, and has not yet found it silent */
 };
 
 /* ---- before a restart; names are valid until the next input ---- */

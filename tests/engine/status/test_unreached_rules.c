@@ -242,6 +242,20 @@ static void test_strangers_are_not_in_doubt_once_we_outnumber_them(void **state)
     }
 }
 
+static void test_members_that_a_restarted_sender_only_presumes_lost_are_in_doubt_and_not_listed(void **state)
+{
+    struct br_remembered presumed = lost;
+    (void)state;
+    presumed.is_presumed = true;
+    begin("a");
+    tell("a", "xyz", presumed);
+    world_run(w, MS);
+    assert_true(total() == 2 && !bruit_is_cut_off(engine));
+    assert_true(is_in_doubt("x") && br_status_may_lose_name(engine));
+    say_alive("xyz", 1);
+    assert_false(br_status_may_lose_name(engine));
+}
+
 static void test_damaged_records_of_a_list_are_skipped(void **state)
 {
     struct strings list = {0};
@@ -287,6 +301,7 @@ int main(void)
         TEST(test_strangers_are_listed_once_most_others_have_named_enough_of_them),
         TEST(test_strangers_that_may_outnumber_us_are_in_doubt_for_as_long_as_a_cut_lasts),
         TEST(test_strangers_are_not_in_doubt_once_we_outnumber_them),
+        TEST(test_members_that_a_restarted_sender_only_presumes_lost_are_in_doubt_and_not_listed),
         TEST(test_damaged_records_of_a_list_are_skipped),
         TEST(test_a_minority_passes_on_no_witnesses_of_the_failures_of_its_cut),
     };

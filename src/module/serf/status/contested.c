@@ -48,13 +48,13 @@ static bool could_rival_win(const struct br_status *s)
 
 bool br_contested_is_own_name(const struct br_status *s)
 {
-    return br_host_rival_heard_at(s->host) != 0 && could_rival_win(s);
+    return br_host_rival_heard_at(s->host) != 0 && (could_rival_win(s) || br_reach_may_strangers_win(s, 1));
 }
 
 bool br_status_may_lose_name(const struct bruit_engine *engine)
 {
     const struct br_status *s = br_status_of(engine);
-    return s != NULL && (s->reach.is_minority || br_contested_is_own_name(s));
+    return s != NULL && (s->reach.is_minority || br_reach_may_strangers_win(s, 0) || br_contested_is_own_name(s));
 }
 
 bool br_status_is_name_contested(const struct bruit_engine *engine, struct bruit_bytes name)

@@ -143,6 +143,8 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
  * begins a tally for remembered ones.
  */
 void br_reach_settle(struct br_status *s);
+/* Do we lack a majority if the members that others have told us of count too, and `rivals` more? */
+bool br_reach_may_strangers_win(const struct br_status *s, uint32_t rivals);
 /* Raises `total_max` to those that count now and `unknown` others. */
 void br_reach_note_total(struct br_status *s, uint32_t unknown);
 
@@ -192,6 +194,8 @@ void br_rejoin_note_sync(struct br_status *s);
 int br_rejoin_add(struct br_status *s, const struct br_remembered *member);
 /* One of the remembered members, as long as they wait for their listing; false after the last. */
 bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct br_remembered *out);
+/* Iterates over those of them that count as out of reach unless they turn up at their address. Start with 0. */
+bool br_rejoin_next_presumed(const struct br_status *s, size_t *position, struct br_remembered *out);
 bruit_time br_rejoin_deadline(const struct br_status *s);
 void br_rejoin_tick(struct br_status *s);
 void br_rejoin_fini(struct br_status *s);

@@ -328,14 +328,14 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
 }
 
 /* A minority has told us of members that we do not know. They matter only while we have no majority with them. */
-static bool may_strangers_outnumber_us(const struct br_status *s)
+bool br_reach_may_strangers_win(const struct br_status *s, uint32_t rivals)
 {
     struct bruit_reach count;
     if (bruit_host_now(s->host) >= s->reach.strangers_until)
         return false;
     (void)count_reach(s, &count);
     return count.reached < s->reach.total_with_strangers &&
-           !br_is_majority(count.reached, s->reach.total_with_strangers);
+           !br_is_majority(count.reached, s->reach.total_with_strangers + rivals);
 }
 
 /* Such a member is not listed, but we know that it has left. */
@@ -352,7 +352,7 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
     if (s == NULL)
         return false;
     if (bruit_status_find(engine, name, &member) != 0)
-        return !is_pruned(s, name) && (s->reach.is_minority || (name.size > 0 && may_strangers_outnumber_us(s)));
+        return !is_pruned(s, name) && (s->reach.is_minority || (name.size > 0 && br_reach_may_strangers_win(s, 0)));
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
     if (s->reach.is_minority || !has_acks(s) || member.evidence & BRUIT_EVIDENCE_WITNESSED)

@@ -9,6 +9,9 @@
  * before the first sync: a minority would otherwise take itself for the whole cluster, and deny the services of the
  * others. Reconnects then go on trying them.
  *
+ * Until then they are *presumed* out of reach. We show nothing of that, since most will answer. But our syncs tell it
+ * (unreached.c), and a name that turns up at another address has a rival, as if the listing had come first.
+ *
  * Timers:
  *   attempt   the next attempt, or the next round
  *   listing   lists the unknown members if no answer has come
@@ -17,6 +20,8 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
+#include "member/cause.h"
+#include "member/reach.h"
 #include "module/search.h"
 #include "module/serf/status/core.h"
 
@@ -148,6 +153,40 @@ bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct
     return true;
 }
 
+/* The member as the listing shows it. */
+static struct br_remembered describe_as_failed(const struct br_status *s, size_t index)
+{
+    struct br_remembered member = describe_previous(s, index);
+    if (!member.has_failed)
+        member.fate.cause = BRUIT_CAUSE_SILENT;
+    member.has_failed = true;
+    return member;
+}
+
+/* May a process still run at the remembered address, of which the roll says nothing? */
+static bool may_run_unseen(const struct br_status *s, const struct br_remembered *member)
+{
+    struct bruit_status_member known;
+    uint8_t cause = br_cause_make((enum bruit_cause)member->fate.cause, member->fate.evidence);
+    if (br_standing_of(BRUIT_DEAD, cause, member->fate.is_discounted) != BR_OUT_OF_REACH)
+        return false;
+    if (bruit_status_find(s->roll.engine, member->name, &known) != 0)
+        return true;
+    struct bruit_addr before = br_addr_unmapped(&member->addr), after = br_addr_unmapped(&known.addr);
+    return !br_addr_equal(&before, &after);
+}
+
+bool br_rejoin_next_presumed(const struct br_status *s, size_t *position, struct br_remembered *out)
+{
+    while (br_rejoin_describe_unlisted(s, *position, out)) {
+        *out = describe_as_failed(s, (*position)++);
+        out->is_presumed = true;
+        if (may_run_unseen(s, out))
+            return true;
+    }
+    return false;
+}
+
 /* Those that were alive go first. The order within both parts is random, so a restarted cluster spreads its joins. */
 static void order_previous(struct br_status *s, struct br_rejoin *rejoin)
 {
@@ -181,17 +220,16 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
         return;
     rejoin->listing_at = BRUIT_NEVER;
     for (uint32_t i = 0; i < rejoin->count; i++) {
-        struct br_remembered member = describe_previous(s, i);
-        bool was_alive = !member.has_failed;
-        member.has_failed = true;
-        if (was_alive)
-            member.fate.cause = BRUIT_CAUSE_SILENT;
+        struct br_remembered member = describe_as_failed(s, i);
+        bool was_alive = !rejoin->members[i].member.has_failed;
         int status = br_status_list_failed(s, &member);
         uint32_t entry = br_roll_find(&s->roll, member.name);
         if (entry == BR_ROLL_NONE && status == BRUIT_ECHANGED) /* it has left meanwhile */
             br_stored_forget(s, member.name);
         else if (status == 0 && was_alive)
             br_stored_note(s, entry);
+        else if (entry != BR_ROLL_NONE && may_run_unseen(s, &member))
+            br_contested_note_rival(s, entry);
     }
     br_reach_review(s);
     br_reach_settle(s);

@@ -18,6 +18,7 @@
 #define MEMBER_KEY 'm'
 #define MEMBER_VERSION 1
 #define MEMBER_IS_DISCOUNTED 1u
+#define MEMBER_IS_PRESUMED 2u /* never on a disk */
 
 /* The queue of writes is full, or there is no memory. */
 #define SAVE_RETRY BRUIT_SECOND
@@ -40,7 +41,8 @@ void br_remembered_write_value(struct br_writer *w, const struct br_remembered *
     br_write_u64(w, !member->has_failed ? 0 : wall_ms > age_ms ? wall_ms - age_ms : 1);
     br_write_u8(w, member->fate.cause);
     br_write_u8(w, member->fate.evidence);
-    br_write_u8(w, member->fate.is_discounted ? MEMBER_IS_DISCOUNTED : 0);
+    br_write_u8(w, (uint8_t)((member->fate.is_discounted ? MEMBER_IS_DISCOUNTED : 0) |
+                             (member->is_presumed ? MEMBER_IS_PRESUMED : 0)));
 }
 
 bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struct bruit_bytes value,
@@ -57,7 +59,9 @@ bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struc
     uint64_t failed_ms = br_read_u64(&r);
     struct br_fate fate = {.cause = br_read_u8(&r)};
     fate.evidence = br_read_u8(&r);
-    fate.is_discounted = (br_read_u8(&r) & MEMBER_IS_DISCOUNTED) != 0;
+    uint8_t flags = br_read_u8(&r);
+    fate.is_discounted = (flags & MEMBER_IS_DISCOUNTED) != 0;
+    out->is_presumed = (flags & MEMBER_IS_PRESUMED) != 0;
     if (r.failed || version != MEMBER_VERSION || port == 0 || br_addr_make(&out->addr, ip, port) != 0)
         return false;
     out->has_failed = failed_ms != 0;

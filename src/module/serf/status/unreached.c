@@ -13,6 +13,9 @@
  *
  * While a name is contested (contested.c), the list also has the silent members that count for that, and the name
  * itself, as a record without a failure.
+ *
+ * A member that has just restarted sends those that it presumes out of reach (rejoin.c). The receiver lists nobody on
+ * such a word, but deletes nothing that they could dispute.
  */
 #include "base/check.h"
 #include "base/time.h"
@@ -85,7 +88,11 @@ int br_status_write_unreached(const struct br_status *s, struct bruit_document *
     uint32_t count = 0;
     struct contest contest = find_contest(s), counted = contest;
     /* An engine that carries only Serf's modules has nothing to delete, and writes what Serf does. */
-    if (!(s->reach.is_minority || contest.has_names) || !br_host_has_capabilities(s->host))
+    if (!br_host_has_capabilities(s->host))
+        return 0;
+    for (size_t position = 0; br_rejoin_next_presumed(s, &position, &member);)
+        count++;
+    if (count == 0 && !s->reach.is_minority && !contest.has_names)
         return 0;
     for (uint32_t entry = 0; entry < s->roll.used; entry++) {
         count += describe_unreached(s, entry, &counted, &member);
@@ -102,6 +109,8 @@ int br_status_write_unreached(const struct br_status *s, struct bruit_document *
         if (status == 0 && describe_contested(s, entry, &contest, &member))
             status = br_remembered_export(document, &member);
     }
+    for (size_t position = 0; status == 0 && br_rejoin_next_presumed(s, &position, &member);)
+        status = br_remembered_export(document, &member);
     return status;
 }
 
@@ -191,10 +200,13 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
     struct br_remembered member;
     struct bruit_reach reach;
     uint32_t unknown = 0;
+    bool is_presumed = false;
     if (!br_serf_next_name(&records, &sender))
         return;
-    for (struct br_mp_list rest = records; next_unknown(s, &rest, &member);)
+    for (struct br_mp_list rest = records; next_unknown(s, &rest, &member);) {
         unknown++;
+        is_presumed |= member.is_presumed;
+    }
     br_reach_note_total(s, unknown + look_for_rivals(s, records));
     if (unknown == 0)
         return;
@@ -203,7 +215,7 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
     if (br_is_majority(reach.reached, reach.total + unknown + rivals))
         return;
     uint32_t entry = br_roll_find(&s->roll, sender);
-    bool is_believed = entry != BR_ROLL_NONE && have_we_come_through(s, sender, is_our_join) &&
+    bool is_believed = !is_presumed && entry != BR_ROLL_NONE && have_we_come_through(s, sender, is_our_join) &&
                        (is_only_source(s, entry) || poll_members(s, entry));
     if (!is_believed) { /* it may be right, so the values of those must stay */
         s->reach.strangers_until = br_time_add(bruit_host_now(s->host), s->options.cut_off_timeout);
