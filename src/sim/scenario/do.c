@@ -235,10 +235,12 @@ static void move(struct br_run_statement *st, uint32_t node)
         addr = bruit_sim_addr(run->sim, loser);
         br_run_note_takeover(run, node, loser);
         run->nodes[loser].is_odd = true;
+        run->nodes[loser].is_only_copied = false;
         br_run_shock(run, loser);
     }
     (void)bruit_sim_set_addr(run->sim, node, &addr);
     run->nodes[node].is_odd = true;
+    run->nodes[node].is_only_copied = false;
     br_run_shock(run, node);
 }
 
@@ -278,6 +280,7 @@ static void clone(struct br_run_statement *st, uint32_t node)
     if (node != st->nodes[0] || run->count == run->capacity || bruit_sim_clone(run->sim, node, &copy) != 0)
         return;
     run->count = bruit_sim_count(run->sim);
+    run->nodes[node].is_only_copied |= !run->nodes[node].is_odd;
     run->nodes[copy].is_odd = run->nodes[node].is_odd = true;
     run->nodes[copy].stopped = 0;
     br_run_note_contact(run, copy, node); /* they have one name */

@@ -60,6 +60,7 @@ struct br_run_node {
     bool is_wiped;           /* its disk was lost while it ran */
     bool has_moved;        /* came back at another address */
     bool is_odd;           /* a clone, or has had another's name or address, or was revoked: nothing is sure */
+    bool is_only_copied;   /* it is odd only because it has a clone */
     bool is_banned;        /* a running node knows it to be revoked */
     bool is_silenced;      /* and its accusations must therefore harm nobody */
     enum br_join_how join;

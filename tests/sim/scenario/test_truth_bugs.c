@@ -6,6 +6,7 @@
 #include "detect/watch/parts.h"
 #include "engine/engine.h"
 #include "member/reach.h"
+#include "module/hearsay.h"
 #include "module/kv/core.h"
 #include "module/service/core.h"
 #include "sim/scenario/swarm.h"
@@ -50,6 +51,7 @@ enum bug {
     EXPIRES_EARLY,       /* a read lacks a value in the last 40 s of its time */
     NEVER_REVEALS,       /* a hidden value stays so when its owner is back */
     DOUBTS_NOTHING,      /* a minority's verdict about an owner ends its values */
+    CLAIMS_THE_NAME,     /* a replacement in a minority takes the name for its own */
     HIDES_AT_START,      /* a start hides the values whose grace had begun, as if the downtime counted */
     OPENING_USES_UP,     /* a process uses an announced restart up before it serves */
     ONLY_SYNC_USES_UP,   /* or not yet when it writes a value that it owns */
@@ -282,6 +284,16 @@ PLANT(bool, bruit_status_is_in_doubt, const struct bruit_engine *engine, struct 
     return planted_bug != DOUBTS_NOTHING && __real_bruit_status_is_in_doubt(engine, name);
 }
 
+PLANT(bool, br_status_may_lose_name, const struct bruit_engine *engine)
+{
+    return planted_bug != CLAIMS_THE_NAME && __real_br_status_may_lose_name(engine);
+}
+
+PLANT(bruit_time, br_host_rival_heard_at, const struct bruit_host *host)
+{
+    return planted_bug == CLAIMS_THE_NAME ? 0 : __real_br_host_rival_heard_at(host);
+}
+
 PLANT(void, br_kv_hand_over, void *self, struct bruit_handover *out)
 {
     if (planted_bug != STOPS_AT_ONCE)
@@ -383,6 +395,8 @@ static const struct proof proofs[] = {
     {SERVES_THE_DEAD, "outage", "at 12s kill n0"},
     {NEVER_RENEWS, "renewal", "at 12s restart n0 after 10s"},
     {DOUBTS_NOTHING, "keys", "at 5s put n1 lease x owned\nat 12s partition n0 for 70s"},
+    {CLAIMS_THE_NAME, "keys", "nodes 5\nfor 130s\nat 5s put n1 lease x owned\nat 9s clone n1\nat 70s kill n5\n"
+                              "at 10s partition n0,n5 for 65s\nat 25s restart n5 without state join n0"},
     {CUTS_VALUES, "keys", "for 10s\nat 5s put n1 colour red\nat 6s put n2 colour blue"},
     /* A wrong clock excuses only as much as it has gained since the write, or since the owner was lost. */
     {EXPIRES_EARLY, "keys", SESSION "at 6s clock n2 back 1ms\nat 7s clock n2 drift 1%\nat 1h clock n2 forward 1h"},

@@ -107,11 +107,48 @@ static bool does_force_leave_stand(const struct br_run *run, const struct ledger
     return forced_out != 0 && (ledger->refuted_at[owner] <= forced_out || was_cut_off);
 }
 
+/*
+ * A process with a rival "must then reach more than half of the *other* members". It counts itself if nobody remembers
+ * the owner's address. A member that has restarted or was removed may not count on the clone's side.
+ */
+static bool may_win_name(const struct br_run *run, const struct ledger *ledger, uint32_t clone, uint32_t owner)
+{
+    bool knows_rival = false;
+    uint32_t reached = 0, unreached = 0;
+    for (uint32_t i = 0; i < run->count; i++) {
+        bool is_in_reach = run->truth->nodes[i].side == run->truth->nodes[clone].side ||
+                           br_truth_pair(run, clone, i)->path != BRUIT_SIM_PATH_BLOCKED;
+        if (i == owner && is_in_reach)
+            return true;
+        if (i == owner || i == clone || !br_run_is_member(run, i))
+            continue;
+        reached += is_in_reach;
+        unreached += !is_in_reach && run->nodes[i].forced_out == 0 && bruit_sim_starts(run->sim, i) == 1;
+        knows_rival |= is_in_reach && ledger->emptied_at[i] == 0;
+    }
+    return reached + !knows_rival > unreached;
+}
+
+/* A clone excuses nothing while the owner runs, and no process of its name could have won that. */
+static bool may_lose_identity(const struct br_run *run, const struct ledger *ledger, uint32_t owner)
+{
+    if (!run->nodes[owner].is_only_copied || !br_run_is_member(run, owner))
+        return run->nodes[owner].is_odd;
+    for (uint32_t i = 0; i < run->count; i++) {
+        bool has_just_run = bruit_sim_starts(run->sim, i) > 0 && run->nodes[i].stopped >= ledger->looked_at;
+        bool is_namesake = br_bytes_equal(bruit_sim_name(run->sim, i), bruit_sim_name(run->sim, owner));
+        if (i != owner && is_namesake && has_just_run && may_win_name(run, ledger, i, owner))
+            return true;
+    }
+    return false;
+}
+
 static bool is_given_up(const struct br_run *run, const struct ledger *ledger, uint32_t owner)
 {
     const struct br_run_node *process = &run->nodes[owner];
     bruit_time grace = grace_min(ledger, owner);
-    if (process->is_odd || (process->has_left && br_truth_has_lasted(run, process->stopped, grace)))
+    if (may_lose_identity(run, ledger, owner) ||
+        (process->has_left && br_truth_has_lasted(run, process->stopped, grace)))
         return true;
     for (uint32_t i = 0; i < run->count; i++) {
         if (!has_store(run, i) || !br_run_has_module(run, i, &bruit_status_module))
