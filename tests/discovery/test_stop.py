@@ -118,6 +118,20 @@ def test_a_stop_says_what_stays_behind(lab: Any, signals: int) -> None:
 
 
 @discovery()
+def test_a_stop_says_that_the_agent_is_cut_off(lab: Any) -> None:
+    alpha = Node(lab, "alpha", ["-stop-timeout=1s"])
+    beta = Node(lab, "beta", join=alpha)
+    await_sync(lab, [alpha, beta])
+    beta.pause()
+    alpha.put("kv/unconfirmed", b"v")
+    becomes(lambda: alpha.request("GET", "bruit/ready").json["CutOff"], True)
+    begin_stop(alpha, "SIGTERM")
+    same(exit_code(alpha), UNSENT)
+    becomes(lambda: len(alpha.log_since(0, "has stopped before.*is cut off")), 1)
+    beta.resume()
+
+
+@discovery()
 def test_a_leave_outlasts_a_second_leave_and_a_first_signal(lab: Any) -> None:
     """The write waits for the paused member, although another one has it and so nothing would stay behind."""
     alpha = Node(lab, "alpha")

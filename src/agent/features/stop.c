@@ -52,9 +52,12 @@ static const char *advice_on_remains(const struct br_agent *agent)
     if (reception == BR_RECEPTION_NAME_HELD)
         return "No member could confirm it, because the cluster lists this name at another address: if an agent runs "
                "there, stop it or choose another -node";
-    return stop->is_cut_short ? "A second signal has ended the hand-over: send only one, and wait"
-                              : "The others may be full or out of reach: run `bruit doctor` there. On a slow network, "
-                                "raise -stop-timeout";
+    if (stop->is_cut_short)
+        return "A second signal has ended the hand-over: send only one, and wait";
+    if (bruit_is_cut_off(agent->engine))
+        return "This agent is cut off from the majority, which may have it all the same: mend the network, and start "
+               "the agent again";
+    return "The others may be full or out of reach: run `bruit doctor` there. On a slow network, raise -stop-timeout";
 }
 
 /* Returns whether something stays behind, and then has the sentence for it. */
