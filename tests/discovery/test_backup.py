@@ -384,6 +384,7 @@ def test_an_agent_that_gave_up_on_its_seeds_needs_stale(lab):
     assert b"only" in command(lab, node, "backup", "-stale", "-")
     assert b"only" in consul(lab, node, "export", "-stale")[1]
     expect_caveat(lab, node, "has not been synced")
+    assert node.log_since(0, "answers from what it has") and not node.log_since(0, "Synced: reads")
 
 
 @discovery(long=True)

@@ -98,7 +98,9 @@ static void on_readiness_event(struct br_agent *agent, const struct bruit_event 
         br_agent_ensure_timer(agent, &readiness->retry_timer, on_retry_timer, RETRY_INTERVAL);
     if (event->type != BRUIT_EVENT_KV_SYNCED)
         return;
-    BR_LOG(agent, INFO, "Synced: reads are answered now");
+    struct bruit_kv_stat stat;
+    if (bruit_kv_stat(agent->engine, &stat) != 0 || !stat.has_given_up) /* else the engine has logged a warning */
+        BR_LOG(agent, INFO, "Synced: reads are answered now");
     if (is_too_small_to_begin(agent))
         BR_LOG(agent, WARN, "Not ready, because " TOO_SMALL);
     else if (!is_ready(agent) && has_obstacle_for(agent, BRUIT_SECOND)) /* an answered lookup lingers for a moment */
