@@ -134,6 +134,9 @@ static bool may_lose_identity(const struct br_run *run, const struct ledger *led
 {
     if (!run->nodes[owner].is_only_copied || !br_run_is_member(run, owner))
         return run->nodes[owner].is_odd;
+    /* A majority that has lost the owner gives its name away without a rival, also if it is cut itself just then. */
+    if (run->truth->nodes[owner].parted_since != BRUIT_NEVER)
+        return true;
     for (uint32_t i = 0; i < run->count; i++) {
         bool has_just_run = bruit_sim_starts(run->sim, i) > 0 && run->nodes[i].stopped >= ledger->looked_at;
         bool is_namesake = br_bytes_equal(bruit_sim_name(run->sim, i), bruit_sim_name(run->sim, owner));
