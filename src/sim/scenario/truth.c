@@ -12,6 +12,7 @@
 #include "codec/addr.h"
 #include "engine/engine.h"
 #include "member/process.h"
+#include "sim/world/process.h"
 
 #include <bruit/status.h>
 
@@ -447,18 +448,20 @@ void br_truth_preloaded(struct br_run *run)
     br_truth_update(run);
 }
 
-static bool has_watch_link(const struct br_run *run, const struct bruit_engine *engine, uint32_t peer)
+/* An engine still believes in a link that a firewall has forgotten. */
+static bool has_watch_link(const struct br_run *run, uint32_t node, const struct bruit_engine *engine, uint32_t peer)
 {
     uint32_t slot = engine == NULL ? 0 : bruit_member_find(engine, bruit_sim_name(run->sim, peer));
-    return slot != 0 && br_links_find_up(&engine->links, slot, BR_LINK_WATCH) != NULL;
+    const struct br_link *link = slot == 0 ? NULL : br_links_find_up(&engine->links, slot, BR_LINK_WATCH);
+    return link != NULL && !br_sim_is_stream_forgotten(run->sim, node, link->number);
 }
 
 /* A watcher that ends within a second of a crash may take its evidence along. */
 static void note_links(const struct br_run *run, uint32_t node, const struct bruit_engine *engine)
 {
     for (uint32_t i = 0; i < run->count; i++) {
-        br_truth_pair(run, i, node)->was_linked = i != node && has_watch_link(run, engine, i) &&
-                                                  has_watch_link(run, bruit_sim_engine(run->sim, i), node);
+        br_truth_pair(run, i, node)->was_linked = i != node && has_watch_link(run, node, engine, i) &&
+                                                  has_watch_link(run, i, bruit_sim_engine(run->sim, i), node);
         br_truth_pair(run, node, i)->was_linked &= br_truth_has_lasted(run, run->nodes[i].stopped, BRUIT_SECOND);
     }
 }

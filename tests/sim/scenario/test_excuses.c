@@ -543,6 +543,12 @@ static void test_a_crash_whose_watchers_are_beyond_a_cut_is_silence(void **state
     expect_finding("", "like agent\nat 27100ms partition n4,n5 for 5s\nat 27700ms kill n5\nfor 40s\n");
 }
 
+static void test_a_crash_closes_no_link_that_a_firewall_has_forgotten(void **state)
+{
+    (void)state;
+    expect_finding("", "like agent\nat 4s firewall n2 forgets\nat 5s restart n2 after 3s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -604,6 +610,7 @@ int main(void)
         cmocka_unit_test(test_a_store_waits_only_for_its_seeds),
         cmocka_unit_test(test_a_store_that_starts_empty_waits_for_no_seed),
         cmocka_unit_test(test_a_crash_whose_watchers_are_beyond_a_cut_is_silence),
+        cmocka_unit_test(test_a_crash_closes_no_link_that_a_firewall_has_forgotten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
