@@ -364,6 +364,8 @@ void br_kv_sync_wake(struct br_kv *kv);
 void br_kv_sync_with(struct br_kv *kv, bruit_node node);
 /* Has the peer ignored the first question of this comparison? */
 bool br_kv_sync_is_unanswered(const struct br_kv *kv);
+/* `node` is heard for the first time. If it has ignored the first question, that gets all its attempts again. */
+void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node);
 /* Asks `node` to compare with us, if its store differs. */
 void br_kv_send_turn(struct br_kv *kv, bruit_node node);
 /* Plans the comparison that `node` has asked for. */

@@ -199,6 +199,24 @@ static void test_a_source_that_is_silent_for_a_round_makes_way(void **state)
     assert_int_equal(await(PING, 10 * S), 0);
 }
 
+/* As after a move to another address: the peer's answers have gone astray, and the next repetition is far away. */
+static void test_the_first_answer_of_a_peer_begins_the_repetitions_of_a_question_anew(void **state)
+{
+    (void)state;
+    begin_waiting(1);
+    br_kv_sync_soon(br_kv_of(engine), 0, 0);
+    world_run(w, 15 * S);
+    assert_int_equal(count_of(1, BR_KV_DIGEST), 4);
+    uint64_t id = heard[1][BR_KV_DIGEST].session.id;
+    pong(1, 0, 2);
+    assert_int_equal(EXPECT_ONE(1, BR_KV_DIGEST)->session.id, id); /* an answer that is only slow still counts */
+    world_run(w, 2 * S + 5 * MS);
+    pong(1, 0, 2); /* no later answer hurries it */
+    (void)EXPECT_ONE(1, BR_KV_DIGEST);
+    answer_equal(1);
+    assert_true(is_synced(w) && !stat_now().has_given_up);
+}
+
 static void test_each_source_gets_twice_the_time_of_the_last_up_to_a_limit(void **state)
 {
     (void)state;
@@ -337,6 +355,7 @@ int main(void)
         TEST(test_a_peer_that_is_held_back_holds_us_back_until_it_says_otherwise),
         TEST(test_a_synced_peer_is_our_source_until_it_has_restarted_or_we_give_up),
         TEST(test_a_source_that_is_silent_for_a_round_makes_way),
+        TEST(test_the_first_answer_of_a_peer_begins_the_repetitions_of_a_question_anew),
         TEST(test_each_source_gets_twice_the_time_of_the_last_up_to_a_limit),
         TEST(test_a_source_interrupts_a_comparison_with_a_newcomer_but_none_with_a_source),
         TEST(test_newcomers_found_a_cluster_as_soon_as_each_is_compared),

@@ -301,6 +301,8 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     bool awaits_source = (flags & BR_KV_HAS_SOURCE) && !(flags & BR_KV_ACCEPTS);
     if (!contact->has_answered || (awaits_source && !has_source(kv)))
         br_kv_catchup_on_progress(kv);
+    if (!contact->has_answered) /* its answers may have gone to our former address so far */
+        br_kv_sync_on_first_answer(kv, from);
     contact->has_answered = true;
     contact->members = members;
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;

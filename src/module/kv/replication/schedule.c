@@ -210,6 +210,15 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
 }
 
+/* The question keeps its number, because its answer may just be slow. */
+void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node)
+{
+    if (!br_kv_sync_is_unanswered(kv) || kv->sync.node != node)
+        return;
+    kv->sync.attempts = 0;
+    kv->sync.repeat_at = br_kv_now(kv);
+}
+
 void br_kv_sync_choose_peer(struct br_kv *kv)
 {
     struct br_kv_sync *sync = &kv->sync;
