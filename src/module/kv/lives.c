@@ -22,6 +22,7 @@
  * The cluster passes a life on only while it remembers the predecessor. A process that comes later, or meets nobody,
  * keeps the number that it has drawn. So a row of announced restarts can have many lives, and a value that names any of
  * them may still be on its way. "r" has the last one, and a second record the earlier ones.
+ * One process can have several too: it takes over an old life from a sleeper, and then the last one from the others.
  *
  * An announced restart changes no verdict: the next process judges each value as this one would have. So "r" passes on
  * all that the table asks for, and follows each change until the process ends. While the disk may have "r", an ended
@@ -42,6 +43,8 @@
 #define WRITTEN_UNSYNCED (UINT32_C(1) << 29)
 /* There, the life of a process that does not watch. 0 would keep the values of any life. */
 #define NO_LIFE (UINT32_C(1) << 30)
+/* The earlier lives, those taken over, the predecessor's and the first. */
+#define KEPT_LIVES_MAX (2 * BR_KV_LIVES_MAX + 2)
 
 static bruit_node own_node(const struct br_kv *kv)
 {
@@ -133,8 +136,24 @@ static bool keeps_life(const struct br_kv_lives *lives, uint32_t number)
            is_among_lives(lives->earlier, lives->earlier_count, noted);
 }
 
+static bool has_taken_over(const struct br_kv_lives *lives, uint32_t number)
+{
+    return lives->taken_count == BR_KV_LIVES_MAX || is_among_lives(lives->taken, lives->taken_count, number);
+}
+
+void br_kv_lives_on_process(struct br_kv *kv, bruit_node node)
+{
+    struct br_kv_lives *lives = &kv->lives;
+    if (node != own_node(kv))
+        return;
+    uint32_t number = br_host_life(kv->host, node);
+    if (number != 0 && number != lives->first && !has_taken_over(lives, number))
+        lives->taken[lives->taken_count++] = number;
+}
+
 /* Fills `out` with the lives whose values we keep, except `present`. Returns their number. */
-static uint32_t list_kept_lives(const struct br_kv_lives *lives, uint32_t present, uint32_t out[BR_KV_LIVES_MAX + 2])
+static uint32_t list_kept_lives(const struct br_kv_lives *lives, uint32_t present, bool is_synced,
+                                uint32_t out[KEPT_LIVES_MAX])
 {
     const uint32_t recent[] = {lives->predecessor, lives->first};
     uint32_t count = lives->earlier_count;
@@ -142,6 +161,9 @@ static uint32_t list_kept_lives(const struct br_kv_lives *lives, uint32_t presen
     for (size_t i = 0; i < 2; i++)
         if (recent[i] != 0 && recent[i] != present && !is_among_lives(out, count, recent[i]))
             out[count++] = recent[i];
+    for (uint32_t i = 0; is_synced && i < lives->taken_count; i++)
+        if (lives->taken[i] != present && !is_among_lives(out, count, lives->taken[i]))
+            out[count++] = lives->taken[i];
     return count;
 }
 
@@ -168,11 +190,11 @@ void br_kv_lives_save(struct br_kv *kv)
 {
     struct br_kv_lives *lives = &kv->lives;
     uint8_t bytes[9] = {BR_KV_VERSION};
-    uint32_t kept[BR_KV_LIVES_MAX + 2], word = restart_word(kv);
+    uint32_t kept[KEPT_LIVES_MAX], word = restart_word(kv);
     uint32_t marks = word & (WRITTEN_IN_OUTAGE | WRITTEN_UNSYNCED);
     if (lives->is_unused || (br_kv_disk_is_failed(&kv->disk) && !lives->is_restarting))
         return;
-    uint32_t count = list_kept_lives(lives, word ^ marks, kept);
+    uint32_t count = list_kept_lives(lives, word ^ marks, !(word & WRITTEN_UNSYNCED), kept);
     bool is_known = !keeps_any_life(lives) && count <= BR_KV_LIVES_MAX;
     br_store_u64(bytes + 1, is_known ? word : marks);
     lives->saved_word = lives->is_restarting ? word : 0;
@@ -302,7 +324,7 @@ static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write 
     if (keeps_life(lives, named.number))
         return false;
     /* A process that does not watch has no life, so whichever is named is not its own. */
-    if (named.number != 0 &&
+    if (named.number != 0 && !has_taken_over(lives, named.number) &&
         bruit_member_succession(bruit_host_engine(kv->host), own_node(kv), named.number) != BRUIT_PROCESS_SAME)
         return true;
     /* It names no life, or one that we have taken over from a predecessor, perhaps without its disk. */

@@ -84,6 +84,7 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
 
 static void kv_on_process(void *self, bruit_node node)
 {
+    br_kv_lives_on_process(self, node);
     br_kv_owners_on_process(self, node);
     br_kv_handover_on_process(self, node);
 }
