@@ -5,6 +5,7 @@
  * over the goodbye, while it knew the node as a live member. It does not matter what else the observer hears, or in
  * which order. An intent counts only if it is the newest: the observer may know a later time from a former life.
  * The rule ends when the observer sees the node join again, because it cannot always tell old news from a restart.
+ * It also ends when a later join intent takes the leave back: a node that still hands over refutes a force-leave.
  */
 #include "sim/scenario/run.h"
 
@@ -40,6 +41,16 @@ static void note_leave(struct br_run *run, void *state, uint32_t node, struct br
     br_run_applies(run, &br_check_departure);
 }
 
+/* The record comes before the observer acts on the intent. After a goodbye, no intent takes the leave back. */
+static void note_join_intent(struct br_run *run, void *state, uint32_t node, const struct br_trace_join_intent *intent)
+{
+    uint32_t about = bruit_sim_named(run->sim, intent->name);
+    struct bruit_status_member known;
+    if (about != BRUIT_SIM_NOBODY && bruit_status_find(bruit_sim_engine(run->sim, node), intent->name, &known) == 0 &&
+        known.status == BRUIT_STATUS_LEAVING && intent->ltime > known.status_time)
+        *has_heard(run, state, node, about) = false;
+}
+
 static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
 {
     if (record->id == br_trace_id_leave_intent) {
@@ -48,6 +59,8 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         if (bruit_status_find(bruit_sim_engine(run->sim, node), intent->name, &known) == 0 &&
             intent->ltime >= known.status_time)
             note_leave(run, state, node, intent->name);
+    } else if (record->id == br_trace_id_join_intent) {
+        note_join_intent(run, state, node, record->fields);
     } else if (record->id == br_trace_id_declared) {
         const struct br_trace_declared *declared = record->fields;
         if (strcmp(declared->what, "gone") == 0)
