@@ -71,7 +71,7 @@ static bool owes_refutation(const struct bruit_engine *engine, uint32_t slot, ui
            br_ring_count(&engine->raw_sends) == 0;
 }
 
-/* Goodbyes and refutations have no receipts. But whoever has missed one gossips a suspicion before its verdict. */
+/* Goodbyes and refutations have no receipts. But a member that misses one gossips a suspicion first. */
 void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_suspect *suspect)
 {
     const struct br_core *core = &engine->core;

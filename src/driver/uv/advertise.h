@@ -44,7 +44,8 @@ struct br_address_watch {
     char interface_name[16];
     bool is_chosen;        /* by us, so that we may choose again */
     bool is_sealed;
-    bool is_gone, is_lost; /* what the engine has been told since the host last had the address */
+    bool is_gone; /* the engine knows that the host lacks the address */
+    bool is_lost; /* the engine knows that another address has replaced it */
 };
 
 enum br_address_news { BR_ADDRESS_SAME, BR_ADDRESS_MOVED, BR_ADDRESS_LOST };
