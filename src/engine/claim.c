@@ -422,8 +422,7 @@ int br_claim_alive_of(struct bruit_engine *engine, uint32_t slot, struct br_aliv
     if (BR_UNLIKELY(has_own_keys) && slot != 0 &&
         br_fragment_same_address(br_core_fragment(&engine->core, slot), alive)) {
         br_claim_capabilities(engine, slot, alive->incarnation, alive->capabilities);
-        if (engine->core.view.state[slot] == BRUIT_ALIVE &&
-            engine->core.view.incarnation[slot] == alive->incarnation)
+        if (br_view_is_live(&engine->core.view, slot) && engine->core.view.incarnation[slot] == alive->incarnation)
             br_life_heard(engine, slot, has_spoken(&engine->core, slot) ? BR_HEARD_LATE_COPY : BR_HEARD_COPY,
                           br_alive_life(alive));
     }

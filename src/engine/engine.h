@@ -386,6 +386,8 @@ void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct b
 /* Sends a member a suspicion of itself. */
 void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes name,
                               const struct bruit_addr *to, uint32_t incarnation);
+/* Tells a member that examines `subject` if that has announced a restart. */
+void br_hearsay_answer_ask(struct bruit_engine *engine, uint32_t asker, uint32_t subject);
 /* If the subject of this suspicion has left or refuted it, tells the sender of the present packet. */
 void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_suspect *suspect);
 

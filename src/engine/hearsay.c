@@ -59,6 +59,28 @@ void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes na
     br_engine_send_raw(engine, to, 0, br_writer_bytes(&w));
 }
 
+static void write_held_alive(const struct br_core *core, uint32_t slot, struct br_writer *w)
+{
+    br_fragment_write_alive(w, br_core_fragment(core, slot), core->view.incarnation[slot],
+                            core->view.capabilities[slot], br_core_life(core, slot));
+}
+
+/* Nobody examines a member that has announced a restart, so the asker has missed that. It repeats its ask. */
+void br_hearsay_answer_ask(struct bruit_engine *engine, uint32_t asker, uint32_t subject)
+{
+    const struct br_core *core = &engine->core;
+    uint8_t buffer[CORRECTION_SIZE_MAX];
+    struct br_writer w;
+    BR_ASSERT(br_view_is_live(&core->view, asker));
+    if (!br_view_is_live(&core->view, subject) || !br_process_is_restarting(core, subject))
+        return;
+    br_writer_init(&w, buffer, sizeof buffer);
+    write_held_alive(core, subject, &w);
+    BR_ASSERT(!w.failed);
+    struct bruit_addr to = br_core_addr(core, asker);
+    br_engine_send_raw(engine, &to, 0, br_writer_bytes(&w));
+}
+
 /*
  * Gossip may miss a member, above all behind broken lines, and one that does not watch asks no suspect before its
  * verdict. After a cut, one packet can hold dozens of old suspicions, so no such answer queues behind another.
@@ -89,8 +111,7 @@ void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_su
                                              .from = suspect->node,
                                              .life = br_core_life_in_goodbye(core, slot)});
     else if (owes_refutation(engine, slot, suspect->incarnation))
-        br_fragment_write_alive(&w, br_core_fragment(core, slot), view->incarnation[slot], view->capabilities[slot],
-                                br_core_life(core, slot));
+        write_held_alive(core, slot, &w);
     else
         return;
     BR_ASSERT(!w.failed);

@@ -87,16 +87,11 @@ void br_engine_watch_settle(struct bruit_engine *engine)
 /* ---- inputs ---- */
 
 /* We forget a failed member after a while, and it is as silent to us then. A queued report needs a slot for it. */
-static void report_unknown_subject(struct bruit_engine *engine, const struct br_note *ask)
+static void report_unknown_subject(struct bruit_engine *engine, uint32_t asker, const struct br_note *ask)
 {
     const struct br_core *core = &engine->core;
-    uint32_t asker = br_view_find_text(&core->view, ask->from);
     uint8_t buffer[REPORT_SIZE_MAX];
     struct br_writer w;
-    BR_ASSERT(ask->kind == BR_NOTE_ASK);
-    if (!br_watch_is_on(&engine->watch) || !br_watch_takes_part(&engine->watch, asker) ||
-        br_view_find_text(&core->view, ask->subject) != 0)
-        return;
     br_writer_init(&w, buffer, sizeof buffer);
     br_note_encode(&w, &(struct br_note){.kind = BR_NOTE_REPORT,
                                          .number = ask->number,
@@ -107,6 +102,20 @@ static void report_unknown_subject(struct bruit_engine *engine, const struct br_
     BR_ASSERT(!w.failed);
     struct bruit_addr to = br_core_addr(core, asker);
     br_engine_send_raw(engine, &to, 0, br_writer_bytes(&w));
+}
+
+/* The answers that watching cannot give, because it speaks only of listed members, and only in its own messages. */
+static void answer_ask(struct bruit_engine *engine, const struct br_note *ask)
+{
+    uint32_t asker = br_view_find_text(&engine->core.view, ask->from);
+    uint32_t subject = br_view_find_text(&engine->core.view, ask->subject);
+    BR_ASSERT(ask->kind == BR_NOTE_ASK);
+    if (!br_watch_is_on(&engine->watch) || !br_watch_takes_part(&engine->watch, asker))
+        return;
+    if (subject == 0)
+        report_unknown_subject(engine, asker, ask);
+    else
+        br_hearsay_answer_ask(engine, asker, subject);
 }
 
 int br_engine_watch_take(struct bruit_engine *engine, struct bruit_bytes body)
@@ -120,7 +129,7 @@ int br_engine_watch_take(struct bruit_engine *engine, struct bruit_bytes body)
         return 0;
     }
     if (note.kind == BR_NOTE_ASK)
-        report_unknown_subject(engine, &note);
+        answer_ask(engine, &note);
     br_reader_init(&r, br_watch_note(&engine->watch, &note) ? note.verdicts : br_bytes(NULL, 0));
     while (status == 0 && br_verdict_read(&r, &verdict))
         status = br_claim_dead(engine, &verdict);

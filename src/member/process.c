@@ -47,12 +47,18 @@ enum br_process_step br_process_rule(enum br_heard heard, enum br_kinship kinshi
     return (enum br_process_step)process_rules[heard][kinship];
 }
 
-/* Can this way of hearing add to what the view has? A copy only completes a life, and never corrects one. */
+/*
+ * Can this way of hearing add to what the view has? A copy only completes a life, and never corrects one. A suspect is
+ * the exception: the suspicion may have brought the incarnation of an announcement before the announcement itself.
+ */
 static bool is_process_news(const struct br_core *core, uint32_t slot, enum br_heard heard,
                             struct br_life life)
 {
     struct br_life known = br_core_life(core, slot);
-    if (heard == BR_HEARD_COPY || heard == BR_HEARD_LATE_COPY)
+    bool is_copy = heard == BR_HEARD_COPY || heard == BR_HEARD_LATE_COPY;
+    if (is_copy && core->view.state[slot] == BRUIT_SUSPECT)
+        return br_kinship_of(core->view.life[slot], life.word) == BR_KIN_ANNOUNCED;
+    if (is_copy)
         return life.word & BR_TRAIT_LINKS &&
                (known.word == 0 || (known.word == life.word && known.more == 0 && life.more & BR_MORE_KNOWN));
     if (heard == BR_HEARD_MEMBER)

@@ -32,7 +32,7 @@ static struct actor {
     uint8_t finding;  /* the member reports this as a witness */
     uint32_t silence; /* in milliseconds */
     size_t link;      /* the line of n0's watch link, plus 1 */
-    unsigned pings, relayed, suspicions, dials, counts[NOTE_KINDS], verdicts;
+    unsigned pings, relayed, suspicions, alives, dials, counts[NOTE_KINDS], verdicts;
     uint32_t seq;
     struct br_note notes[NOTE_KINDS]; /* the newest, without their bytes */
 } actors[ACTORS_MAX];
@@ -85,6 +85,7 @@ static inline void hear_leaf(const struct peer_leaf *leaf)
     struct br_ping ping;
     a->relayed += leaf->type == BR_INDIRECT_PING;
     a->suspicions += leaf->type == BR_SUSPECT;
+    a->alives += leaf->type == BR_ALIVE;
     if (leaf->type == BR_WATCH)
         hear_note(a, leaf->body);
     if (leaf->type != BR_PING || br_ping_decode(&ping, leaf->body) != 0)

@@ -72,19 +72,13 @@ void br_watch_fini(struct br_watch *w)
 }
 
 /*
- * Serf agents pass news on only at their next round. Among them, the gossip of our restart can be slower than our
- * successor, whose new life would then be taken for a crash. So each member gets our alive directly.
+ * The process ends after one round of gossip, which may go wholly into a cut. And among Serf agents, gossip can be
+ * slower than our successor, whose new life would then be taken for a crash. So each member gets our alive directly.
  */
 static void announce_to_all(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
-    bool do_all_watch = true;
-    for (uint32_t place = 0; place < view->count; place++) {
-        uint32_t slot = view->order[place];
-        do_all_watch &= slot == w->core->self || !br_view_is_live(view, slot) || br_watch_takes_part(w, slot) ||
-                        br_process_is_restarting(w->core, slot);
-    }
-    for (uint32_t place = 0; !do_all_watch && place < view->count && place < ANNOUNCEMENTS_MAX; place++) {
+    for (uint32_t place = 0; place < view->count && place < ANNOUNCEMENTS_MAX; place++) {
         uint32_t slot = view->order[place];
         if (slot != w->core->self && br_view_is_live(view, slot))
             br_watch_send(w, (struct br_send){.kind = BR_SEND_REFUTATION, .slot = slot});

@@ -2,7 +2,7 @@
  * Budgets: no datagram is longer than packet_size_max allows, and no engine sends a rumour about a member more often
  * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
  *
- * A member may also answer each suspicion with the suspect's alive, or with its goodbye.
+ * A member may also answer each suspicion with the suspect's alive, or with its goodbye, and so may a witness each ask.
  * The alive that announces its own restart may go once more to each other member.
  *
  * Packets that a keyring encrypts are measured but not decoded. If the same news returns because the member was
@@ -15,6 +15,7 @@
 #include "base/num.h"
 #include "codec/packet.h"
 #include "codec/tls/envelope.h"
+#include "detect/watch/message.h"
 
 #include <stdlib.h>
 
@@ -26,7 +27,7 @@ struct told_count {
     uint32_t incarnation;
     uint16_t alive;
     uint16_t dead;
-    uint16_t unanswered; /* the suspicions about the subject that the sender was sent */
+    uint16_t unanswered; /* the suspicions and asks about the subject that the sender was sent */
 };
 
 struct budget {
@@ -106,11 +107,18 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
         forget_told(budget, node, told->about);
 }
 
+static void allow_answer(struct budget *budget, struct bruit_bytes name)
+{
+    const struct br_run *run = budget->run;
+    uint32_t about = bruit_sim_named(run->sim, name);
+    if (budget->to < run->capacity && about != BRUIT_SIM_NOBODY)
+        budget->counts[(size_t)budget->to * run->capacity + about].unanswered += 2; /* it may arrive twice */
+}
+
 static int leaf(void *context, enum br_message_type type, struct bruit_bytes body)
 {
     struct budget *budget = context;
-    const struct bruit_sim *sim = budget->run->sim;
-    uint32_t about;
+    struct br_note note;
     struct br_alive alive;
     struct br_dead dead;
     struct br_suspect suspect;
@@ -119,9 +127,10 @@ static int leaf(void *context, enum br_message_type type, struct bruit_bytes bod
               alive.vsn.size > BR_VSN_PMAX && alive.vsn.data[BR_VSN_PMAX] == BR_VERSION_RESTARTING);
     else if (type == BR_DEAD && br_dead_decode(&dead, body) == 0)
         count(budget, dead.node, dead.incarnation, true, br_bytes_equal(dead.node, dead.from), false);
-    else if (type == BR_SUSPECT && br_suspect_decode(&suspect, body) == 0 && budget->to < budget->run->capacity &&
-             (about = bruit_sim_named(sim, suspect.node)) != BRUIT_SIM_NOBODY)
-        budget->counts[(size_t)budget->to * budget->run->capacity + about].unanswered += 2; /* it may arrive twice */
+    else if (type == BR_SUSPECT && br_suspect_decode(&suspect, body) == 0)
+        allow_answer(budget, suspect.node);
+    else if (type == BR_WATCH && br_note_decode(&note, body) == 0 && note.kind == BR_NOTE_ASK)
+        allow_answer(budget, note.subject);
     return 0;
 }
 
