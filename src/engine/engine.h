@@ -375,6 +375,9 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
  * sync with it, and otherwise NULL.
  */
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner);
+/* The same for the entry of a live member in another's state. True if its other life may be an earlier one. */
+bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
+                                   const struct bruit_addr *partner);
 /* Another member tells of one that is in the view. True if that has failed since the restart that it announces. */
 bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
 /* A newer alive of a listed member at its address. True if that may be a late one of a process that has crashed. */

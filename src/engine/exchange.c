@@ -195,6 +195,19 @@ static bool is_senders_entry(const struct br_pushpull_header *header, uint32_t i
     return br_addr_make(&addr, entry->alive.addr, entry->alive.port) == 0 && br_addr_same_host(&addr, peer);
 }
 
+/* What a state says of a third member is hearsay. News of a move ends the old process here. */
+static bool is_old_news(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
+                        const struct bruit_addr *partner)
+{
+    if (slot == 0 || !br_view_is_live(&engine->core.view, slot))
+        return br_hearsay_is_stale(engine, alive, partner) ||
+               (slot != 0 && br_hearsay_is_last_word(engine, slot, alive));
+    if (br_hearsay_may_be_predecessor(engine, slot, alive, partner))
+        return true;
+    br_hearsay_follow_move(engine, slot, alive);
+    return false;
+}
+
 /* Step by step through a body that was read to its end before. */
 static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *peer, bool is_our_sync,
                          struct bruit_bytes body, struct bruit_bytes *state)
@@ -224,16 +237,9 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         entry.alive.more = life.more;
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
         bool is_added = known == 0 && is_worth_adding(engine, reader.header.join || knew_nobody, &entry);
-        bool is_live = known != 0 && br_view_is_live(&engine->core.view, known);
-        if (!is_live && (is_added || entry.state == BR_ENTRY_ALIVE) &&
-            !is_senders_entry(&reader.header, index, &entry, peer) &&
-            br_hearsay_is_stale(engine, &entry.alive, is_our_sync ? peer : NULL))
+        if ((is_added || entry.state == BR_ENTRY_ALIVE) && !is_senders_entry(&reader.header, index, &entry, peer) &&
+            is_old_news(engine, known, &entry.alive, is_our_sync ? peer : NULL))
             continue;
-        if (known != 0 && entry.state == BR_ENTRY_ALIVE && br_hearsay_is_last_word(engine, known, &entry.alive) &&
-            !is_senders_entry(&reader.header, index, &entry, peer))
-            continue;
-        if (known != 0 && entry.state == BR_ENTRY_ALIVE && !is_senders_entry(&reader.header, index, &entry, peer))
-            br_hearsay_follow_move(engine, known, &entry.alive);
         int status = is_added ? br_claim_alive_of(engine, 0, &entry.alive) : 0;
         if (status == 0)
             status = merge_entry(engine, known, &entry);

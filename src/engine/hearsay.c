@@ -10,6 +10,9 @@
  * The same holds while the view still has the member, if the alive names another address. A name may move with any
  * incarnation, so the view alone would take the address before the last move for a new one.
  *
+ * It also holds if a sync tells of another life than that of a live member. A process that has never heard of its
+ * predecessor counts anew, so the higher incarnation may be the older one.
+ *
  * The announcement of a restart is an alive with a new incarnation too. If only a paused member got it, it arrives
  * after the verdict. It is the last word of a process, and no sign that one runs.
  *
@@ -177,10 +180,22 @@ static bool find_former(const struct bruit_engine *engine, const struct br_alive
            has_memory(engine) && br_claim_may_move(engine, slot);
 }
 
+static void ask_subject_to_speak(struct bruit_engine *engine, struct br_alive *alive, uint32_t incarnation,
+                                 const struct bruit_addr *partner)
+{
+    struct bruit_addr addr;
+    if (!br_claim_is_fit(engine, alive) || br_addr_make(&addr, alive->addr, alive->port) != 0)
+        return;
+    br_hearsay_ask_to_refute(engine, alive->node, &addr, incarnation);
+    if (partner == NULL)
+        return;
+    BR_TRACE(&engine->core.tracer, end_recalled, .partner = *partner, .node = alive->node, .incarnation = incarnation);
+    br_hearsay_ask_to_refute(engine, alive->node, partner, incarnation);
+}
+
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner)
 {
     struct br_former former;
-    struct bruit_addr addr;
     /* Without an incarnation it was listed from a disk or a peer's word. We saw no end that the alive could precede. */
     if (!find_former(engine, alive, &former) || former.incarnation == 0)
         return false;
@@ -192,13 +207,19 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
     /* A new process begins to count anew. Its join is gossiped, so another life in a later sync is an earlier one. */
     if (!engine->is_repairing && br_process_is_another(former.life, br_alive_life(alive)))
         return false;
-    if (!br_claim_is_fit(engine, alive) || br_addr_make(&addr, alive->addr, alive->port) != 0)
-        return true;
-    br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation);
-    if (partner == NULL)
-        return true;
-    BR_TRACE(&engine->core.tracer, end_recalled, .partner = *partner, .node = alive->node,
-             .incarnation = former.incarnation);
-    br_hearsay_ask_to_refute(engine, alive->node, partner, former.incarnation);
+    ask_subject_to_speak(engine, alive, former.incarnation, partner);
+    return true;
+}
+
+bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
+                                   const struct bruit_addr *partner)
+{
+    const struct br_core *core = &engine->core;
+    BR_ASSERT(br_view_is_live(&core->view, slot));
+    if (slot == core->self || alive->incarnation <= core->view.incarnation[slot] || alive->incarnation == UINT32_MAX ||
+        br_kinship_of(core->view.life[slot], br_alive_life(alive).word) != BR_KIN_REPLACED ||
+        !br_fragment_same_address(br_core_fragment(core, slot), alive))
+        return false;
+    ask_subject_to_speak(engine, alive, alive->incarnation, partner);
     return true;
 }

@@ -57,12 +57,49 @@ static void test_an_announcement_ends_the_examination_although_its_suspicion_cam
     assert_int_equal(time_until(subject, BRUIT_DEAD, 2 * WINDOW), BRUIT_NEVER);
 }
 
+/* A state begins with its sender. */
+static void hear_state(const struct actor *sender, const struct actor *about, uint32_t incarnation, uint32_t life)
+{
+    static struct peer_answer answer;
+    uint8_t bytes[512], lives[8];
+    struct br_writer out;
+    struct br_entry own = peer_entry(peer, sender->name, sender->addr.ip[3], 1, BR_ENTRY_ALIVE);
+    br_store_u32(lives, sender == about ? life : LIFE);
+    br_store_u32(lives + 4, life);
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_pushpull_header_encode(&out, &(struct br_pushpull_header){.nodes = 2, .lives = {lives, sizeof lives}});
+    own.alive.incarnation = sender == about ? incarnation : 1;
+    br_entry_encode(&out, &own);
+    struct br_entry other = peer_entry(peer, about->name, about->addr.ip[3], incarnation, BR_ENTRY_ALIVE);
+    br_entry_encode(&out, &other);
+    peer_ask(peer, br_writer_bytes(&out), &answer, NULL);
+    lines_seen = w->line_count;
+    play(0);
+}
+
+static void test_another_life_in_a_sync_counts_only_when_the_member_tells_it(void **state)
+{
+    (void)state;
+    begin(4);
+    uint32_t known = member(subject).life;
+    hear_state(asker, subject, 5, OTHER_LIFE);
+    assert_int_equal(member(subject).life, known);
+    assert_int_equal(subject->suspicions, 1);
+    hear_state(asker, subject, 1, OTHER_LIFE);
+    hear_state(asker, subject, 2, LIFE);
+    assert_int_equal(member(subject).incarnation, 2);
+    assert_int_equal(subject->suspicions, 1);
+    hear_state(subject, subject, 6, OTHER_LIFE);
+    assert_int_not_equal(member(subject).life, known);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_each_member_is_told_of_our_restart),
         TEST(test_a_witness_answers_with_the_announcement_that_the_asker_has_missed),
         TEST(test_an_announcement_ends_the_examination_although_its_suspicion_came_first),
+        TEST(test_another_life_in_a_sync_counts_only_when_the_member_tells_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
