@@ -26,7 +26,7 @@ enum br_trait {
     BR_TRAIT_RESTARTING = 4,    /* it has announced a restart */
     BR_TRAIT_PATIENCE = 56,     /* three bits: how often its watchers double their window */
     BR_TRAIT_LARGE_VALUES = 64, /* its kv module holds values above 64 KiB */
-    BR_TRAIT_CONTINUED = 128,   /* it has taken the number of a predecessor that announced its restart */
+    BR_TRAIT_CONTINUED = 128,   /* it follows a predecessor that announced its restart, mostly with its number */
 };
 
 /* The bits of "More". A member neither keeps nor passes on bits that its release does not know. */

@@ -57,11 +57,24 @@ void br_life_heard(struct bruit_engine *engine, uint32_t slot, enum br_heard hea
     br_life_tell_modules(engine, slot);
 }
 
+void br_host_set_may_take_over(struct bruit_host *host, bool (*may_take_over)(const void *self, uint32_t number))
+{
+    host->may_take_over = may_take_over;
+}
+
+static bool may_take_life_over(const struct bruit_engine *engine, uint32_t number)
+{
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].may_take_over != NULL && !engine->hosts[i].may_take_over(engine->hosts[i].state, number))
+            return false;
+    return true;
+}
+
 bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known)
 {
     struct br_core *core = &engine->core;
-    uint32_t before = core->life;
-    bool must_refute = br_process_meet_predecessor(core, known);
+    uint32_t before = core->life, offered = br_process_offered_number(known);
+    bool must_refute = br_process_meet_predecessor(core, known, offered != 0 && may_take_life_over(engine, offered));
     if (br_process_is_mistaken(core, before))
         br_life_tell_modules(engine, core->self);
     return must_refute;

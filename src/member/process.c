@@ -244,14 +244,20 @@ bool br_process_is_mistaken(const struct br_core *core, uint32_t known)
     return br_life_number(known) != 0 && br_life_number(known) != br_life_number(core->life);
 }
 
-bool br_process_meet_predecessor(struct br_core *core, uint32_t known)
+uint32_t br_process_offered_number(uint32_t known)
+{
+    return known & BR_TRAIT_RESTARTING ? br_life_number(known) : 0;
+}
+
+bool br_process_meet_predecessor(struct br_core *core, uint32_t known, bool takes_number)
 {
     if (core->life == 0 || core->life & BR_TRAIT_RESTARTING)
         return false;
     /* One that does not watch continues no life. It refutes too, or others would write values for the old one. */
     if (!br_core_watches(core) || !(known & BR_TRAIT_RESTARTING))
         return br_process_is_mistaken(core, known);
-    uint32_t number_from = br_life_number(known) != 0 ? known : core->life; /* Serf has relayed no number */
+    BR_ASSERT(!takes_number || br_life_number(known) != 0);
+    uint32_t number_from = takes_number ? known : core->life;
     core->life = (number_from & ~BR_TRAITS) | (core->life & BR_TRAITS) | BR_TRAIT_CONTINUED;
     return true;
 }

@@ -89,8 +89,10 @@ uint32_t br_host_life(const struct bruit_host *host, bruit_node node);
 uint32_t br_host_goodbye_life(const struct bruit_host *host, bruit_node node);
 /* Has the member announced a restart, from which it has not returned yet? */
 bool br_host_is_restarting(const struct bruit_host *host, bruit_node node);
-/* Has the process of this known member taken its life over from one that announced a restart? */
+/* Does the process of this known member follow one that announced a restart? It may then have that one's life. */
 bool br_host_is_continued(const struct bruit_host *host, bruit_node node);
+/* `may_take_over` is asked before we take the life of a predecessor. If it refuses, we keep the life that we have. */
+void br_host_set_may_take_over(struct bruit_host *host, bool (*may_take_over)(const void *self, uint32_t number));
 /* Has this live member acked no ping of ours since its latest alive? Always false unless we watch. */
 bool br_host_awaits_answer(const struct bruit_host *host, bruit_node node);
 /* Pings such a member. Its ack tells its life, and calls on_process(). */

@@ -173,11 +173,14 @@ static void test_we_continue_only_an_announced_life(void **state)
 {
     (void)state;
     uint32_t ours = br_life_number(t.core.life);
-    assert_false(br_process_meet_predecessor(&t.core, 0));
-    assert_false(br_process_meet_predecessor(&t.core, t.core.life));
-    assert_true(br_process_meet_predecessor(&t.core, OLD | WATCHES));
+    assert_false(br_process_meet_predecessor(&t.core, 0, false));
+    assert_false(br_process_meet_predecessor(&t.core, t.core.life, false));
+    assert_true(br_process_meet_predecessor(&t.core, OLD | WATCHES, false));
     assert_int_equal(br_life_number(t.core.life), ours);
-    assert_true(br_process_meet_predecessor(&t.core, OLD | BR_TRAIT_LINKS | BR_TRAIT_RESTARTING));
+    uint32_t drawn = t.core.life;
+    assert_true(br_process_meet_predecessor(&t.core, OLD | BR_TRAIT_LINKS | BR_TRAIT_RESTARTING, false));
+    assert_int_equal(t.core.life, drawn | BR_TRAIT_CONTINUED);
+    assert_true(br_process_meet_predecessor(&t.core, OLD | BR_TRAIT_LINKS | BR_TRAIT_RESTARTING, true));
     assert_int_equal(t.core.life, OLD | WATCHES | BR_TRAIT_CONTINUED);
 }
 

@@ -16,13 +16,14 @@
  * write names no life if its writer is of an older release or knew none, or if it has come through an older store.
  *
  * A failed disk must not turn an announced restart into a crash. So "r" is written during an outage too, with a mark,
- * because a full disk mostly takes so small a record. Only "r" keeps values. The cluster's word that we continue a life
- * does not, because a member that has slept may repeat the announcement of a process long before the last.
+ * because a full disk mostly takes so small a record. Only "r" keeps values. The cluster's word does not, because a
+ * member that has slept may repeat the announcement of a life that has since crashed or said goodbye. For the same
+ * reason a process with a disk takes over only a life whose values it keeps. It still waits for the cluster's word,
+ * because the disk may be a copy. A process without a disk has only that word, and takes over the first life it hears.
  *
  * The cluster passes a life on only while it remembers the predecessor. A process that comes later, or meets nobody,
  * keeps the number that it has drawn. So a row of announced restarts can have many lives, and a value that names any of
  * them may still be on its way. "r" has the last one, and a second record the earlier ones.
- * One process can have several too: it takes over an old life from a sleeper, and then the last one from the others.
  *
  * An announced restart changes no verdict: the next process judges each value as this one would have. So "r" passes on
  * all that the table asks for, and follows each change until the process ends. While the disk may have "r", an ended
@@ -43,8 +44,8 @@
 #define WRITTEN_UNSYNCED (UINT32_C(1) << 29)
 /* There, the life of a process that does not watch. 0 would keep the values of any life. */
 #define NO_LIFE (UINT32_C(1) << 30)
-/* The earlier lives, those taken over, the predecessor's and the first. */
-#define KEPT_LIVES_MAX (2 * BR_KV_LIVES_MAX + 2)
+/* The earlier lives, the predecessor's and the first. */
+#define KEPT_LIVES_MAX (BR_KV_LIVES_MAX + 2)
 
 static bruit_node own_node(const struct br_kv *kv)
 {
@@ -136,24 +137,17 @@ static bool keeps_life(const struct br_kv_lives *lives, uint32_t number)
            is_among_lives(lives->earlier, lives->earlier_count, noted);
 }
 
-static bool has_taken_over(const struct br_kv_lives *lives, uint32_t number)
+bool br_kv_lives_may_take_over(const void *self, uint32_t number)
 {
-    return lives->taken_count == BR_KV_LIVES_MAX || is_among_lives(lives->taken, lives->taken_count, number);
-}
-
-void br_kv_lives_on_process(struct br_kv *kv, bruit_node node)
-{
-    struct br_kv_lives *lives = &kv->lives;
-    if (node != own_node(kv))
-        return;
-    uint32_t number = br_host_life(kv->host, node);
-    if (number != 0 && number != lives->first && !has_taken_over(lives, number))
-        lives->taken[lives->taken_count++] = number;
+    const struct br_kv *kv = self;
+    BR_ASSERT(number != 0);
+    if (kv->disk.state == BR_KV_DISK_NONE) /* After a second change, values for the life in between would end. */
+        return br_host_life(kv->host, own_node(kv)) == kv->lives.first;
+    return kv->lives.is_continued && keeps_life(&kv->lives, number);
 }
 
 /* Fills `out` with the lives whose values we keep, except `present`. Returns their number. */
-static uint32_t list_kept_lives(const struct br_kv_lives *lives, uint32_t present, bool is_synced,
-                                uint32_t out[KEPT_LIVES_MAX])
+static uint32_t list_kept_lives(const struct br_kv_lives *lives, uint32_t present, uint32_t out[KEPT_LIVES_MAX])
 {
     const uint32_t recent[] = {lives->predecessor, lives->first};
     uint32_t count = lives->earlier_count;
@@ -161,9 +155,6 @@ static uint32_t list_kept_lives(const struct br_kv_lives *lives, uint32_t presen
     for (size_t i = 0; i < 2; i++)
         if (recent[i] != 0 && recent[i] != present && !is_among_lives(out, count, recent[i]))
             out[count++] = recent[i];
-    for (uint32_t i = 0; is_synced && i < lives->taken_count; i++)
-        if (lives->taken[i] != present && !is_among_lives(out, count, lives->taken[i]))
-            out[count++] = lives->taken[i];
     return count;
 }
 
@@ -173,17 +164,14 @@ static bool awaits_first_sync(const struct br_kv_lives *lives)
     return (!lives->is_continued || lives->continues_unsynced) && !lives->has_first_sync_ended;
 }
 
-/*
- * The content of "r". Before the first sync, a life that we have taken over is not ours to pass on. No sync proves that
- * the writes of an outage are back, because their holder may be away.
- */
+/* The content of "r". No sync proves that the writes of an outage are back, because their holder may be away. */
 static uint32_t restart_word(const struct br_kv *kv)
 {
     const struct br_kv_lives *lives = &kv->lives;
     bool is_unsynced = awaits_first_sync(lives) && kv->catchup.is_awaited;
     bool lacks_writes = lives->lacks_own_writes || br_kv_disk_is_failed(&kv->disk);
-    return noted_life(is_unsynced ? lives->first : br_host_life(kv->host, own_node(kv))) |
-           (is_unsynced ? WRITTEN_UNSYNCED : 0) | (lacks_writes ? WRITTEN_IN_OUTAGE : 0);
+    return noted_life(br_host_life(kv->host, own_node(kv))) | (is_unsynced ? WRITTEN_UNSYNCED : 0) |
+           (lacks_writes ? WRITTEN_IN_OUTAGE : 0);
 }
 
 void br_kv_lives_save(struct br_kv *kv)
@@ -194,7 +182,7 @@ void br_kv_lives_save(struct br_kv *kv)
     uint32_t marks = word & (WRITTEN_IN_OUTAGE | WRITTEN_UNSYNCED);
     if (lives->is_unused || (br_kv_disk_is_failed(&kv->disk) && !lives->is_restarting))
         return;
-    uint32_t count = list_kept_lives(lives, word ^ marks, !(word & WRITTEN_UNSYNCED), kept);
+    uint32_t count = list_kept_lives(lives, word ^ marks, kept);
     bool is_known = !keeps_any_life(lives) && count <= BR_KV_LIVES_MAX;
     br_store_u64(bytes + 1, is_known ? word : marks);
     lives->saved_word = lives->is_restarting ? word : 0;
@@ -324,10 +312,10 @@ static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write 
     if (keeps_life(lives, named.number))
         return false;
     /* A process that does not watch has no life, so whichever is named is not its own. */
-    if (named.number != 0 && !has_taken_over(lives, named.number) &&
+    if (named.number != 0 &&
         bruit_member_succession(bruit_host_engine(kv->host), own_node(kv), named.number) != BRUIT_PROCESS_SAME)
         return true;
-    /* It names no life, or one that we have taken over from a predecessor, perhaps without its disk. */
+    /* It names no life, or one that we have taken over without a disk. */
     return !is_fresh && awaits_first_sync(lives);
 }
 

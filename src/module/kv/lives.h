@@ -14,8 +14,6 @@ struct br_kv_lives {
     uint32_t predecessor; /* the life of the process that wrote the record "r"; 0: unknown */
     uint32_t earlier[BR_KV_LIVES_MAX]; /* other lives whose values that process has kept */
     uint32_t earlier_count;
-    uint32_t taken[BR_KV_LIVES_MAX]; /* the lives that this process has taken over; if it is full, any may be one */
-    uint32_t taken_count;
     uint32_t saved_word;      /* what we have written into "r"; 0: nothing */
     bruit_time doubted_since; /* a rival could have won our name since then; or BRUIT_NEVER */
     bruit_time sure_at;       /* the name is known to be ours from then on */
@@ -42,8 +40,8 @@ void br_kv_lives_start(struct br_kv *kv);
 void br_kv_lives_on_serving(struct br_kv *kv);
 /* Call this at each tick, and after each comparison; `has_compared`: that has gone through all keys. */
 void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared);
-/* The engine has news of the process of `node`. If that is us, we may have taken a life over. */
-void br_kv_lives_on_process(struct br_kv *kv, bruit_node node);
+/* May this process take over the life `number`, which the cluster says has announced a restart? */
+bool br_kv_lives_may_take_over(const void *self, uint32_t number);
 /* We announce a restart. */
 void br_kv_lives_on_restart(struct br_kv *kv);
 /* Writes the record "r" if we have announced a restart, and otherwise deletes it once it is used. */

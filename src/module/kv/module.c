@@ -84,7 +84,6 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
 
 static void kv_on_process(void *self, bruit_node node)
 {
-    br_kv_lives_on_process(self, node);
     br_kv_owners_on_process(self, node);
     br_kv_handover_on_process(self, node);
 }
@@ -331,6 +330,7 @@ static int kv_init(void *self, struct bruit_host *host)
     br_kv_silence_init(kv);
     br_host_set_on_silence(host, br_kv_on_silence);
     br_host_set_on_force_leave(host, br_kv_owners_on_force_leave);
+    br_host_set_may_take_over(host, br_kv_lives_may_take_over);
     br_kv_catchup_init(kv);
     br_kv_log_init(kv);
     open_store(kv);
