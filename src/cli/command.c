@@ -3,6 +3,7 @@
 
 #include "agent/config/options.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -316,6 +317,14 @@ bool br_cli_call(struct br_cli *cli, const char *command, struct br_reply *reply
         return true;
     (void)br_cli_session_error(cli);
     return false;
+}
+
+bool br_cli_parse_cursor(const char *text, uint64_t *out)
+{
+    char *end;
+    errno = 0;
+    *out = strtoull(text, &end, 10);
+    return text[0] >= '0' && text[0] <= '9' && *end == 0 && errno == 0;
 }
 
 bool br_cli_begin_stream(struct br_cli *cli)

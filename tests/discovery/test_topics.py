@@ -85,6 +85,16 @@ def test_messages_cross_between_commands_and_http(lab: Lab) -> None:
 
 
 @discovery()
+def test_the_command_goes_on_from_a_cursor_that_it_has_shown(lab: Lab) -> None:
+    [alpha] = cluster(lab, 1)
+    for payload in (b"first", b"second"):
+        alpha.put("bruit/topic/t", payload)
+    cursor = json.loads(topic(alpha, "subscribe", "-replay", "-count=1", "-format=json"))["cursor"]
+    same(topic(alpha, "subscribe", f"-cursor={cursor}", "-count=1", "-raw"), b"second")
+    assert b"Invalid cursor" in topic(alpha, "subscribe", "-cursor=-1", code=1)
+
+
+@discovery()
 def test_a_stream_resumes_and_reports_a_restart(lab: Lab) -> None:
     node = Node(lab)
     node.put("bruit/topic/t", b"old")

@@ -6,9 +6,6 @@
  */
 #include "cli/kv/entry.h"
 
-#include <errno.h>
-#include <stdlib.h>
-
 struct options {
     const char *cursor;
 };
@@ -48,20 +45,12 @@ static void write_change(struct br_cli *cli, struct br_reply change, bool is_sta
         br_kv_entry_write_json(&cli->json, &winner, true);
 }
 
-static bool parse_cursor(const char *text, uint64_t *out)
-{
-    char *end;
-    errno = 0;
-    *out = strtoull(text, &end, 10);
-    return text[0] >= '0' && text[0] <= '9' && *end == 0 && errno == 0;
-}
-
 static int watch_keys(struct br_cli *cli)
 {
     const struct options *options = cli->options;
     struct br_reply change;
     uint64_t cursor = 0, seq;
-    if (options->cursor != NULL && !parse_cursor(options->cursor, &cursor))
+    if (options->cursor != NULL && !br_cli_parse_cursor(options->cursor, &cursor))
         return br_cli_error(cli, "Invalid cursor: write a number that a watch has shown");
     br_pack_map(&cli->request, NULL, 3);
     br_pack_uint(&cli->request, "Cursor", cursor);

@@ -2,7 +2,8 @@
 #include "cli/command.h"
 
 struct options {
-    int64_t count, cursor;
+    int64_t count;
+    const char *cursor;
     bool has_age, is_exact, is_newest, is_raw, is_replay;
 };
 
@@ -11,7 +12,7 @@ static const struct br_flag flags[] = {
      "Print before each payload how many seconds ago it was published. -format=json always does."},
     {"count", BR_FLAG_INT, offsetof(struct options, count), "number", "0",
      "End after this many messages. Default: no end."},
-    {"cursor", BR_FLAG_INT, offsetof(struct options, cursor), "number", "0",
+    {"cursor", BR_FLAG_TEXT, offsetof(struct options, cursor), "number", NULL,
      "Begin after the message with this cursor, which -format=json shows."},
     {"exact", BR_FLAG_SWITCH, offsetof(struct options, is_exact), NULL, NULL,
      "Read only the topic with exactly this name, instead of all that begin with it."},
@@ -101,16 +102,18 @@ static int print_messages(struct br_cli *cli)
 {
     const struct options *options = cli->options;
     struct br_reply record;
-    uint64_t seq;
-    if (options->count < 0 || options->cursor < 0)
-        return br_cli_error(cli, "-count and -cursor cannot be negative");
+    uint64_t cursor = 0, seq;
+    if (options->count < 0)
+        return br_cli_error(cli, "-count cannot be negative");
+    if (options->cursor != NULL && !br_cli_parse_cursor(options->cursor, &cursor))
+        return br_cli_error(cli, "Invalid cursor: write a number that -format=json has shown");
     if (options->is_raw && cli->is_json)
         return br_cli_error(cli, "-raw and -format=json exclude each other: choose one");
     if (options->is_raw && options->has_age)
         return br_cli_error(cli, "-raw and -age exclude each other: choose one");
     const char *name = cli->word_count > 0 ? cli->words[0] : "";
     br_pack_map(&cli->request, NULL, 5);
-    br_pack_uint(&cli->request, "Cursor", (uint64_t)options->cursor);
+    br_pack_uint(&cli->request, "Cursor", cursor);
     br_pack_bool(&cli->request, "Exact", options->is_exact);
     br_pack_bool(&cli->request, "Newest", options->is_newest);
     br_pack_string(&cli->request, "Prefix", name);
