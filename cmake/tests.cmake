@@ -254,7 +254,7 @@ if(TARGET bruit AND NOT BRUIT_FUZZ)
     add_test(NAME docs/outputs
         COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tests/docs/outputs.py $<TARGET_FILE:bruit>)
     set_tests_properties(docs/pages docs/pages-long docs/outputs PROPERTIES LABELS "unit;realtime" TIMEOUT 600)
-    set_tests_properties(docs/pages-long PROPERTIES TIMEOUT 1200)
+    set_tests_properties(docs/pages-long PROPERTIES TIMEOUT 1800)
 endif()
 
 if(NOT BRUIT_FUZZ)

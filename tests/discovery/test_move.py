@@ -4,6 +4,7 @@ import http.server
 import json
 import os
 import re
+import sys
 import threading
 import unittest.mock
 from pathlib import Path
@@ -18,7 +19,11 @@ SERVER = "agent -server -bootstrap -data-dir=data -pid-file=pid -hcl='performanc
 API = "curl -s localhost:8500/v1"
 PUT = "curl -sf -o /dev/null -X PUT localhost:8500/v1"
 
-PAGE = (Path(__file__).resolve().parents[2] / "docs/operating/from-consul.md").read_text()
+sys.path.append(str(Path(__file__).resolve().parents[1] / "docs"))
+
+from manual import DOCS, inline_code  # noqa: E402
+
+PAGE = "operating/from-consul.md"
 
 OLD_KEY, NEW_KEY = "c2l4dGVlbiBieXRlcyBvaw==", "AAAAAAAAAAAAAAAAAAAAAA=="
 
@@ -28,15 +33,9 @@ VERDICT = ("bruit consul preflight %s > report; echo $?; "
            "grep -o '^BLOCKS *[a-z_]*\\|^[A-Za-z]* needs\\|^move:\\|^not yet:' report")
 
 
-def on_the_way_back(start: str) -> str:
-    """The command that begins with these words, in the manual's steps back to Consul."""
-    [command] = re.findall(f"`({re.escape(start)}[^`]*)`", PAGE.partition("### The way back")[2].partition("\n## ")[0])
-    return str(command)
-
-
 def check_report_of_the_page(report: str) -> None:
     """Numbers vary, and the page leaves lines out."""
-    shown = PAGE.partition("$ bruit consul preflight /etc/consul.d\n")[2].partition("```")[0]
+    shown = (DOCS / PAGE).read_text().partition("$ bruit consul preflight /etc/consul.d\n")[2].partition("```")[0]
     assert shown
     printed = re.sub(r"\d+", "N", report).splitlines()
     same([line for line in re.sub(r"\d+", "N", shown).splitlines() if line != "..." and line not in printed], [])
@@ -593,7 +592,7 @@ move:
 def test_a_cluster_moves_from_consul_and_back(lab: Any) -> None:
     Site(lab, real_consul()).play(f"""
 old& consul {SERVER} -encrypt=c2l4dGVlbiBieXRlcyBvaw==
-old$ consul kv put -flags=7 a/b c && consul kv export > keys.json
+old$ consul kv put -flags=7 a/b c && {inline_code(PAGE, "consul kv export >")}
 Success! Data written to: a/b
 old$ consul kv put a/deleted-since e > /dev/null
 old$ {PUT}/agent/service/register -d '{{"Name": "web", "Port": 80, "Check": {{"TTL": "1h"}}}}'
@@ -605,7 +604,7 @@ new$ bruit consul agent -retry-join=old -encrypt=c2l4dGVlbiBieXRlcyBvaw== > log;
 old$ kill "$(cat pid)"
 old$ test ! -e pid && {FINGERPRINT} > before
 old& bruit consul {SERVER} > log
-old$ consul kv import @keys.json && bruit consul kv export | cmp - keys.json
+old$ {inline_code(PAGE, "consul kv import")} && bruit consul kv export | cmp - keys.json
 Imported: a/b
 old$ grep -o 'keys were not taken over' log && grep -o 'Encrypted: .*' log
 keys were not taken over
@@ -615,17 +614,17 @@ moving
 []
 old$ consul maint -disable > /dev/null && {API}/health/service/web?passing | grep -o '"Port":80'
 "Port":80
-old$ bruit kv put a//odd f > /dev/null && bruit {on_the_way_back("consul kv export >")}
-old$ {on_the_way_back("grep -E")} | wc -l
+old$ bruit kv put a//odd f > /dev/null && bruit {inline_code(PAGE, "consul kv export >")}
+old$ {inline_code(PAGE, "grep -E")} | wc -l
 1
 old$ bruit kv delete a//odd > /dev/null && consul kv put a/new d > /dev/null
-old$ bruit {on_the_way_back("consul kv export >")} && ! {on_the_way_back("grep -E")} && kill "$(cat pid)"
+old$ bruit {inline_code(PAGE, "consul kv export >")} && ! {inline_code(PAGE, "grep -E")} && kill "$(cat pid)"
 old$ test ! -e pid && {FINGERPRINT} | cmp - before
 old& consul {SERVER}
 old$ consul kv get a/deleted-since
 e
-old$ {on_the_way_back("consul kv delete")} > /dev/null
-old$ {on_the_way_back("consul kv import")} > /dev/null && bruit consul kv get -recurse a
+old$ {inline_code(PAGE, "consul kv delete")} > /dev/null
+old$ {inline_code(PAGE, "consul kv import")} > /dev/null && bruit consul kv get -recurse a
 a/b:c
 a/new:d
 """)

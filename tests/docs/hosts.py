@@ -58,7 +58,7 @@ class Host:
         self.folder = top / self.name
         self.terminals: list[subprocess.Popen[bytes]] = []
         self.write("/etc/bruit/agent.json", PACKAGED_SETTINGS.read_text())
-        self.holder = subprocess.Popen(["unshare", "--net", "--uts", "sh", "-c", "echo; exec sleep 1200"],
+        self.holder = subprocess.Popen(["unshare", "--net", "--uts", "sh", "-c", "echo; exec sleep 1800"],
                                        stdout=subprocess.PIPE)
         assert self.holder.stdout is not None
         self.holder.stdout.readline()

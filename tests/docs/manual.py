@@ -75,11 +75,20 @@ def only_block(page: str, heading: str) -> str:
     return block
 
 
+def inline_codes(page: str) -> list[str]:
+    """All code within the sentences and tables of the page, as the reader sees it."""
+    prose = re.sub(r"^```.*?^```", "", (DOCS / page).read_text(), flags=re.DOTALL | re.MULTILINE)
+    return [" ".join(code.split()).replace("\\|", "|") for code in re.findall(r"`([^`]+)`", prose)]
+
+
 def inline_code(page: str, start: str) -> str:
-    """The first code within a sentence or a table that begins with these words."""
-    match = re.search(f"`({re.escape(start)}[^`]*)`", (DOCS / page).read_text())
-    assert match, f"{page} has no code that begins with '{start}'"
-    return match[1]
+    """The code within a sentence or a table that is these words, or else the first that begins with them.
+
+    sentences.py looks for the calls of this function, so each argument is a text, or the name of one.
+    """
+    codes = [code for code in inline_codes(page) if code.startswith(start)]
+    assert codes, f"{page} has no code that begins with '{start}'"
+    return start if start in codes else codes[0]
 
 
 def place_of(block: str) -> str | None:

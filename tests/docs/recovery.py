@@ -6,7 +6,8 @@ from manual import DOCS, inline_code, only_block, section_blocks
 from revocations import move_to_certificates
 from sections import follows, on_new_cluster
 
-SECURITY, BACKUP = "operating/security.md", "operating/backup.md"
+SECURITY = "operating/security.md"
+BACKUP = "operating/backup.md"
 HAS_KEY = "bruit wait -synced -timeout=1m\nbruit kv get colour      # prints green\n"
 
 
@@ -68,6 +69,8 @@ def restore_into_empty_cluster(network: Network, restore: str) -> None:
     lose_all_disks(network)
     network.follow("# on each host\nsystemctl start bruit", "# on web2\nbruit wait -synced")
     network.follow(re.sub(".*# the mistake", "", restore), HAS_KEY)
+    network.follow("bruit kv put later yes", "bruit " + inline_code(BACKUP, "restore -prune") + " -prefix= keys.backup",
+                   "bruit kv list | grep -c later || true      # prints 0")
 
 
 @follows("backup.md", "Restore a data directory")

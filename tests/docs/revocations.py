@@ -87,3 +87,19 @@ def give_crl(network: Network, give: str) -> None:
     move_to_intermediate(network)
     network.follow(AUTHORITY + "crl intermediate/web3.pem", give, IS_OUT)
     network.follow(AUTHORITY + "crl", give, "bruit revoke -list      # prints empty", IS_BACK)
+
+
+@follows("certificates.md", "Certificates of your own authority")
+@on_new_cluster
+def issue_with_other_tools(network: Network) -> None:
+    """OpenSSL's certificate is taken only with the page's extension."""
+    move_to_certificates(network)
+    host = network.hosts[0]
+    issue = (inline_code(PAGE, "openssl req") + " -newkey rsa:2048 -nodes -subj /CN=web1 -CA ca.pem -CAkey ca-key.pem"
+             " -addext subjectAltName=DNS:web1.bruit.internal -out own/web1.pem -keyout own/web1-key.pem ")
+    host.run(f"mkdir own; {issue}\n" + INSTALL.format("own").replace("systemctl", "! systemctl"))
+    host.run(issue + inline_code(PAGE, "-addext basicConstraints") + "\n" + INSTALL.format("own"))
+    chain = inline_code(PAGE, "bruit tls cert -ca-file").replace("FILE", "intermediate.pem")
+    network.follow(AUTHORITY + "intermediate intermediate",
+                   chain.replace("KEY", "intermediate-key.pem").replace("NAME", "-out=chained web1 web2 web3"),
+                   "grep -c BEGIN chained/web1.pem      # prints 2", INSTALL.format("chained"))

@@ -3,9 +3,9 @@
 
 A block runs on web1, unless its first line is `# on HOST` or `# on each host`. Each command must succeed, and one that
 ends in `# prints TEXT` must print that text. The script `systemctl` beside this file sends the signals of the unit.
-The test fails if an operating page has a block that no test runs.
+The test fails if an operating page has a block, or a command within a sentence or table, that no test runs.
 
-    --long          also follows the sections of sections.py, recovery.py and revocations.py
+    --long          also follows the sections of sections.py, and of the files that add to it
     --only=WORDS    runs start.md, and then only those sections that have these words in their page or heading
 """
 import os
@@ -19,19 +19,23 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 
-import recovery  # noqa: E402, F401  (adds to FOLLOWERS)
+import everyday  # noqa: E402, F401  (adds to FOLLOWERS)
+import other_stores  # noqa: E402, F401
+import recovery  # noqa: E402, F401
 import revocations  # noqa: E402, F401
 from hosts import Network  # noqa: E402
 from manual import DOCS, TRIAL_SECTIONS, blocks_of, shell_blocks  # noqa: E402
 from rig.waiting import Skip  # noqa: E402
 from sections import FOLLOWERS  # noqa: E402
+from sentences import find_untested_commands  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
-CLIENTS = DOCS.parent / "build/clients/bin"    # tools/clients puts Prometheus and Consul there
+CLIENTS = DOCS.parent / "build/clients/bin"    # tools/clients puts Prometheus, Consul and others there
 # Each page works on the cluster that the pages before it have left.
 PAGES = ["start.md", "operating/configure.md", "concepts/events-and-queries.md", "operating/troubleshooting.md",
          "operating/security.md", "operating/upgrade.md", "operating/certificates.md"]
 LONG_PAGES = ["operating/backup.md"]    # each leave of an agent takes seconds
+OPERATING_PAGES = sorted(str(path.relative_to(DOCS)) for path in DOCS.glob("operating/*.md"))
 # This block shows a report about a real Consul, with which tests/discovery/test_move.py compares it.
 PREFLIGHT = ("operating/from-consul.md", "Is it for your cluster?")
 # The PID namespace ends all agents with the test.
@@ -61,8 +65,7 @@ def run_sections(network: Network, words: str) -> None:
 
 def find_untested_sections() -> list[str]:
     followed = {PREFLIGHT, *FOLLOWERS, *(section for sections in TRIAL_SECTIONS.values() for section in sections)}
-    pages = sorted(str(path.relative_to(DOCS)) for path in DOCS.glob("operating/*.md"))
-    return [f"{page}, {block.heading}" for page in pages for block in blocks_of(page)
+    return [f"{page}, {block.heading}" for page in OPERATING_PAGES for block in blocks_of(page)
             if (page, block.heading) not in followed and block.language != "console"    # outputs.py runs those
             and not (block.language == "sh" and page in PAGES + LONG_PAGES)]
 
@@ -94,6 +97,10 @@ def main() -> int:
             return run_pages(Path(sys.argv[1]).resolve(), Path(top))
     if untested := find_untested_sections():
         print("No test runs a block of these sections. Add them to sections.py, or to a trial:", *untested, sep="\n")
+        return 1
+    if untested := find_untested_commands(OPERATING_PAGES):
+        print("No test runs these commands. Let one take them with inline_code(); see sentences.py:", *untested,
+              sep="\n")
         return 1
     os.environ["PATH"] += ":/usr/sbin:/sbin"
     trial = f"{shlex.join(ISOLATED)} sh -c 'ip link add switch type bridge && ip link add type veth'"

@@ -14,7 +14,7 @@ from rig.waiting import Skip
 ROOT = Path(__file__).resolve().parents[2]
 DEBIAN_PACKAGES = ("systemd-sysv,dbus,sudo,procps,iproute2,iptables,conntrack,curl,bind9-dnsutils,openssl,"
                    "ca-certificates,libuv1,libjansson4,libsqlite3-0,libmicrohttpd12,docker.io,"
-                   "containernetworking-plugins,ufw")
+                   "containernetworking-plugins,ufw,openssh-server")
 CONDA_PACKAGES = ("kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4 etcd "
                   "coredns docker-compose prometheus")
 STAMP = "installed-packages"

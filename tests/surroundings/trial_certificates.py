@@ -1,8 +1,10 @@
 """The chart with certificates for its agents, under two kubelets, as kubernetes.md describes it."""
+import re
+
 from client import asking
 from kubelets import Cluster
 from lab import Lab, say
-from manual import section_blocks
+from manual import inline_code, section_blocks
 from trial_kubernetes import CLONE, PAGE, Installation
 
 IMAGE_CONTEXT = CLONE + "/build/container/root"
@@ -47,6 +49,10 @@ def try_secret(cluster: Cluster) -> None:
     stateful.run("kubectl exec bruit-0 -- bruit kv put -ack=2 after secret\n"
                  "if kubectl exec bruit-2 -- bruit kv get after | grep secret; then exit 1; fi")
     say("a revoked pod learns nothing")
+    readmit = inline_code("operating/kubernetes.md", "bruit revoke -readmit")
+    stateful.run(PROGRAM + store + renew.replace("bruit-0", "bruit-2") + re.sub("bruit revoke.*", readmit, revoke))
+    stateful.wait_for("kubectl exec bruit-2 -- bruit kv get after | grep secret")
+    say("it returns with a readmitted certificate")
 
 
 def run(lab: Lab) -> None:

@@ -3,7 +3,7 @@ import json
 
 from client import HEALTHY, KEY_COUNT, allow_failures, asking, by_dns, by_http, expect_keys, put_keys
 from lab import Host, Lab, say
-from manual import only_block
+from manual import inline_code, only_block
 
 PAGE = "operating/install.md"
 COMPOSE = "docker compose -f /share/new/packaging/compose/compose.yaml"
@@ -40,6 +40,15 @@ def restart(host: Host, agent: str) -> None:
     host.run(f"{COMPOSE} restart {agent}; {COMPOSE} exec -T {agent} bruit wait -synced -members=3 -timeout=2m")
 
 
+def try_container(host: Host) -> None:
+    host.run(only_block(PAGE, "Container"), "/share/new")
+    for count, command in enumerate((inline_code(PAGE, "docker restart"), inline_code(PAGE, "docker stop")), 1):
+        host.run(f"docker exec bruit bruit members      # prints alive\n{command} bruit")
+        host.expect("docker logs bruit | grep -c EventMemberLeave", str(count))
+    host.run("docker rm bruit")
+    say("a restart and a stop of the container each make its agent leave")
+
+
 def try_restarts(host: Host) -> None:
     put_keys(host, f"{COMPOSE} exec -T agent1 sh")
     for agent in AGENTS:
@@ -68,6 +77,8 @@ def try_consuls_files(host: Host) -> None:
     host.run("install -d -o 100 -g 1000 -m 700 /srv/of-consul; docker compose up -d")
     for name in services:
         host.wait_for(f"docker compose exec -T {name} consul kv put colour green", 60)
+    default = inline_code(PAGE, "consul agent -dev")
+    host.run(f"docker compose exec -T none xargs -0 -a /proc/1/cmdline | grep '{default}$'")
     host.expect("stat -c %u /srv/of-consul/bruit /srv/missing/bruit | xargs", "100 65532")
     host.run("docker compose down")
     say(f"{len(services)} kinds of Compose files for Consul run, also on a volume of its user")
@@ -86,7 +97,7 @@ def try_wrapper(host: Host) -> None:
 def run(lab: Lab) -> None:
     host = lab.new_host(3)
     host.run("systemctl start docker")
-    host.run(only_block(PAGE, "Container") + "docker rm -f bruit", "/share/new")
+    try_container(host)
     host.run(only_block(PAGE, "Compose"), "/share/new")
     try_restarts(host)
     host.run(f"{COMPOSE} down")

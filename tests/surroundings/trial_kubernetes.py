@@ -2,7 +2,7 @@
 from client import HEALTHY, KEY_COUNT, Question, allow_failures, asking, by_dns, by_http, expect_keys, put_keys
 from kubelets import Cluster
 from lab import BRIDGE, Lab, say
-from manual import only_block, section_blocks
+from manual import inline_code, only_block, section_blocks
 from rig.waiting import now
 
 PAGE = "operating/kubernetes.md"
@@ -160,7 +160,8 @@ def try_install(cluster: Cluster) -> Installation:
     daemons.fill()
     cluster.stop_dns()
     corefile, job = section_blocks(PAGE, "Use it")
-    cluster.start_dns(corefile.replace("CLUSTER-IP", daemons.address_of("bruit-dns")))
+    address = daemons.run(inline_code(PAGE, "kubectl get service") + " | awk 'NR == 2 {print $3}'")
+    cluster.start_dns(corefile.replace("CLUSTER-IP", address))
     daemons.console.wait_for(f"dig +short @{BRIDGE} web-0.service.consul | grep -x {BRIDGE}", 60)
     daemons.run(PROMETHEUS.format(job=job))
     daemons.wait_for("""curl -s 'localhost:9090/api/v1/query?query=sum(up)' | grep -F '"2"]'""")

@@ -7,6 +7,9 @@ from manual import inline_code, only_block, place_of, section_blocks, shell_bloc
 from rig.waiting import Skip
 from supplies import ROOT
 
+CONFIGURE = "operating/configure.md"
+FROM_CONSUL = "operating/from-consul.md"
+INSTALL = "operating/install.md"
 # Counts what would page somebody.
 ALARM = r"""
 mkdir -p /etc/systemd/system/bruit.service.d
@@ -47,10 +50,19 @@ bruit service show web | grep web3      # prints critical
 rm /etc/bruit/web.hcl
 systemctl reload bruit
 """
+# Two versions of a package that has only the paths of Consul's.
+CONSUL_PACKAGES = r"""
+mkdir -p consul/DEBIAN consul/lib/systemd/system
+install -D /bin/false consul/usr/bin/consul
+printf '[Service]\nExecStart=/usr/bin/consul agent\n' >consul/lib/systemd/system/consul.service
+for version in 1 2; do
+    printf 'Package: consul\nVersion: %s\nArchitecture: all\n' $version >consul/DEBIAN/control
+    dpkg-deb --build consul consul$version.deb
+done
+"""
 OPEN_SANDBOX = """
 install -d -o bruit /etc/haproxy
 echo '{"dns_addr": ":53", "event_handlers": ["user:deploy=touch /etc/haproxy/new"]}' >/etc/bruit/opened.json
-systemctl daemon-reload
 systemctl restart bruit
 dig +short @127.0.0.1 web1.node.consul      # prints 10.0.0.1
 bruit event -coalesce=false deploy
@@ -101,8 +113,12 @@ def try_unit(host: Host) -> None:
                 if systemctl reload bruit; then exit 1; fi
                 rm /etc/bruit/process.json
                 systemctl reload bruit""")
-    host.wait_for("journalctl -u bruit -p warning | grep 'Failed to reload configs'")
-    host.run("! journalctl -u bruit -p warning | grep -e 'agent running' -e INFO")
+    problems = inline_code(INSTALL, "journalctl -u bruit -p")
+    host.wait_for(f"{problems} | grep 'Failed to reload configs'")
+    host.run(f"! {problems} | grep -e 'agent running' -e INFO")
+    host.run(inline_code(CONFIGURE, "journalctl -u bruit") + " | grep 'agent running'")
+    host.run(inline_code("operating/troubleshooting.md", "systemctl status") + " | grep 'active (running)'")
+    host.run(inline_code(INSTALL, "systemd-analyze") + " | grep '^bruit.service  *[01][.]'")
     say("a restart is no failure; checks see all processes; validate and the journal tell of an unreadable file")
 
 
@@ -117,9 +133,11 @@ def try_ties(host: Host) -> None:
 
 
 def try_opened_sandbox(host: Host) -> None:
-    lines = [inline_code("operating/install.md", key + "=")
-             for key in ("ReadWritePaths", "MemoryDenyWriteExecute", "CapabilityBoundingSet", "AmbientCapabilities")]
-    host.write("/etc/systemd/system/bruit.service.d/override.conf", "\n".join(["[Service]", *lines, ""]))
+    lines = [inline_code(INSTALL, "ReadWritePaths="), inline_code(INSTALL, "MemoryDenyWriteExecute="),
+             inline_code(INSTALL, "CapabilityBoundingSet="), inline_code(INSTALL, "AmbientCapabilities=")]
+    host.write("/run/edited", "\n".join(["[Service]", *lines, ""]))
+    # The command insists on a terminal, which `script` gives it.
+    host.run(f"SYSTEMD_EDITOR='cp /run/edited' script -qec '{inline_code(INSTALL, 'systemctl edit')}' /dev/null")
     host.run(OPEN_SANDBOX)
     say("an opened sandbox allows port 53, and a handler that writes elsewhere")
 
@@ -147,9 +165,30 @@ def try_release_before(host: Host) -> None:
     say(f"all {KEY_COUNT} keys are there under release 0.2, and after an upgrade from it")
 
 
+def try_tunnel(host: Host, other: Host) -> None:
+    """The host stands for the reader's own machine, so its agent must not run."""
+    host.run(f"""ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
+                 echo 'StrictHostKeyChecking accept-new' >~/.ssh/config
+                 echo {other.address} {other.name} >>/etc/hosts""")
+    other.write("~/.ssh/authorized_keys", host.run("cat ~/.ssh/id_ed25519.pub"))
+    other.run(f"ufw allow from {host.address} to any port 22")
+    host.run(inline_code("operating/certificates.md", "ssh -L") + " -N >/dev/null 2>&1 &\n"
+             f"bruit info      # prints name = {other.name}\nkill $!\nwait $! || true")
+    say("a tunnel leads to the agent of another host")
+
+
+def try_held_package(host: Host) -> None:
+    host.run(CONSUL_PACKAGES + "apt install ./consul1.deb", "/tmp")
+    host.run(inline_code(FROM_CONSUL, "systemctl cat") + "      # prints ExecStart=/usr/bin/consul")
+    host.run(inline_code(FROM_CONSUL, "apt-mark") + "\n" + only_block(FROM_CONSUL, "Move a cluster as a whole"))
+    host.run("if apt install ./consul2.deb; then exit 1; fi\nconsul keygen", "/tmp")
+    say("a package of Consul that is held does not put its program back")
+
+
 def try_stopped_agent(host: Host, other: Host) -> None:
     host.run("bruit leave")
     host.wait_for("! systemctl is-active bruit")
+    try_tunnel(host, other)
     host.expect("apt install ./new/bruit_*.deb >/dev/null 2>&1; systemctl show -P ActiveState bruit", "inactive")
     host.run("systemctl start bruit; bruit wait -members=2; apt purge bruit; test -s /var/lib/bruit/state.db")
     other.run(f"bruit wait -node={host.name} -status=left")
@@ -174,6 +213,7 @@ def run(lab: Lab) -> None:
     follow(hosts, section_blocks("operating/security.md", "Protect the HTTP API"))
     say("configure.md and HTTPS work in the sandbox")
     try_opened_sandbox(hosts[1])
+    try_held_package(hosts[1])
     try_stolen_host(hosts[:2], hosts[2])
     try_stopped_agent(hosts[1], hosts[0])
 

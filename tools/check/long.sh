@@ -77,6 +77,7 @@ largest_worlds() {
 }
 
 part_packages() {
+    step "build from source, as the manual says" python3 tests/docs/from_source.py
     if step "build debian packages" packaging/build debian; then
         step "debian packages" sh tests/packaging/run.sh debian
     fi
@@ -98,7 +99,11 @@ part_surroundings() {
 }
 
 part_ports() {
-    for port in musl arm64 armhf macos freebsd; do step "port to $port" sh tools/test-ports $port; done
+    step "port to musl" tools/test-ports musl
+    step "port to arm64" tools/test-ports arm64
+    step "port to armhf" tools/test-ports armhf
+    step "port to macos" tools/test-ports macos
+    step "port to freebsd" tools/test-ports freebsd
 }
 
 part_releases() {
