@@ -440,6 +440,27 @@ static void test_a_join_without_memory_for_a_session_fails_at_once_and_the_next_
     expect_one_key();
 }
 
+/* n0 drops an authority, or its key's hour is over. Then one allocation fails, or the entropy. */
+static void test_a_key_that_is_due_comes_soon_after_a_shortage(void **state)
+{
+    struct test_memory *memory = &w->nodes[add_member()].memory;
+    (void)state;
+    for (int is_urgent = 0; is_urgent <= 1; is_urgent++)
+        for (int is_entropy = 0; is_entropy <= 1; is_entropy++) {
+            restart(0);
+            trust(0, ROOT, OTHER_ROOT);
+            tell_key((struct br_tls_key){.generation = 1, .age_ms = is_urgent ? 0 : 3599500});
+            if (is_urgent)
+                trust(0, ROOT, 0);
+            memory->fail_at = is_entropy ? 0 : memory->count + 1;
+            w->nodes[0].entropy_fails_in = (uint64_t)is_entropy;
+            world_run(w, 3 * S);
+            assert_true(memory->count >= memory->fail_at && w->nodes[0].entropy_fails_in == 0);
+            assert_int_equal(status_of(0).key_generation, 2);
+            assert_int_equal(newest_key().is_urgent, is_urgent);
+        }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -463,6 +484,7 @@ int main(void)
         TEST(test_a_link_whose_certificate_has_expired_gets_notes_but_no_key),
         TEST(test_no_key_and_no_nonce_comes_from_entropy_that_has_failed),
         TEST(test_a_join_without_memory_for_a_session_fails_at_once_and_the_next_succeeds),
+        TEST(test_a_key_that_is_due_comes_soon_after_a_shortage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

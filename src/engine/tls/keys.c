@@ -28,6 +28,8 @@
 /* When all members drop an authority at once, one of them makes a key in about this time. The others then need not. */
 #define NARROWING_TURN (200 * BRUIT_MILLISECOND)
 #define URGENT_TURNS_MAX (500 * BRUIT_MILLISECOND)
+/* After a lack of memory or entropy. It is short, because an urgent key is due within 1.5 s. */
+#define KEY_RETRY (250 * BRUIT_MILLISECOND)
 /* Longer than an urgent key needs for its work. */
 #define OUTBID_PAUSE (3 * BRUIT_SECOND)
 /* Members that drop an authority together make keys that are from before for some of them. So these are still taken. */
@@ -384,7 +386,9 @@ void br_keys_replace(struct br_tls *tls)
     bool is_overdue =
         time_until_age(tls, br_time_mul(tls->key_lifetime, 2)) == 0 || time_until_distrust(tls) != BRUIT_NEVER;
     tls->replace_at = br_time_add(tls->core->now, BRUIT_SECOND + br_rng_time_below(&tls->rng, tls->key_lifetime));
-    if (tls->newest->generation < UINT32_MAX && (is_overdue || has_first_name(tls->core)))
+    if (tls->newest->generation < UINT32_MAX && (is_overdue || has_first_name(tls->core))) {
+        tls->replace_at = br_time_add(tls->core->now, KEY_RETRY); /* a key that comes about plans its own end */
         make_datagram_key(tls, tls->newest->generation + 1, br_buf_bytes(tls->newest->ledger),
                           is_key_outdated(tls));
+    }
 }
