@@ -101,6 +101,25 @@ static void test_a_damaged_note_from_the_disk_is_reported_bans_nobody_and_yields
     assert_false(br_tls_note_at(w->nodes[0].engine, 1, &(struct br_tls_note_view){0}));
 }
 
+/* The engine or its provider lacks memory just when TLS is switched on. */
+static void test_a_stored_note_comes_in_force_soon_after_a_shortage(void **state)
+{
+    struct test_memory *memory = &w->nodes[add_member()].memory;
+    (void)state;
+    for (int is_provider = 0; is_provider <= 1; is_provider++) {
+        restart(0);
+        assert_int_equal(load(crl_of(ROOT, ROOT, 1, 0, PEER_KEY)), 0);
+        memory->fail_at = is_provider ? 0 : memory->count + 1;
+        stand_ins[0].has_no_memory = is_provider;
+        trust(0, ROOT, 0);
+        assert_int_equal(status_of(0).notes, 0);
+        world_run(w, is_provider ? 5 * S : 0);
+        stand_ins[0].has_no_memory = false;
+        world_run(w, S);
+        assert_true(status_of(0).notes == 1 && !admits_key(PEER_KEY));
+    }
+}
+
 /* A disk that has failed to delete may have more than a member keeps. */
 static void test_a_start_loads_twice_the_limits_and_no_more(void **state)
 {
@@ -539,6 +558,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_what_is_no_note_is_neither_taken_nor_loaded),
         TEST(test_a_damaged_note_from_the_disk_is_reported_bans_nobody_and_yields_to_a_sound_copy),
+        TEST(test_a_stored_note_comes_in_force_soon_after_a_shortage),
         TEST(test_a_start_loads_twice_the_limits_and_no_more),
         TEST(test_the_newest_crl_of_an_issuer_counts_whichever_comes_first_and_whatever_authority_it_names),
         TEST(test_the_undo_of_a_crl_holds_for_its_copy_under_another_authority),

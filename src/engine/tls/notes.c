@@ -15,6 +15,7 @@
 #include "engine/tls/view.h"
 
 #define NOTES_SAVE_RETRY (10 * BRUIT_SECOND)
+#define NOTES_REVIEW_RETRY BRUIT_SECOND
 
 static void free_kept_note(struct br_tls *tls, struct br_kept_note *note)
 {
@@ -248,13 +249,21 @@ int br_notes_load(struct br_tls *tls, struct bruit_bytes id, struct bruit_bytes 
 
 void br_notes_review(struct br_tls *tls)
 {
+    tls->review_at = BRUIT_NEVER;
     for (uint32_t i = 0; i < tls->note_count; i++) {
         struct br_kept_note *note = &tls->notes[i];
-        if (!trusts_authority_of(tls, note))
+        if (!trusts_authority_of(tls, note)) {
             note->arrival = 0;
-        else if (note->arrival == 0 && verify_note(tls, note) == 0)
+            continue;
+        }
+        if (note->arrival != 0)
+            continue;
+        int status = verify_note(tls, note);
+        if (status == BRUIT_ENOMEM)
+            tls->review_at = br_time_add(tls->core->now, NOTES_REVIEW_RETRY);
+        if (status == 0)
             note->arrival = ++tls->arrivals;
-        else if (note->arrival == 0)
+        else
             BR_TRACE(&tls->core->tracer, module_error, .name = "tls",
                      .text = br_bytes_string("a stored revocation cannot be verified, and is not in force"));
     }

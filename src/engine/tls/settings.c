@@ -36,6 +36,7 @@ static struct br_tls *tls_of(struct bruit_engine *engine)
     tls->version = 1;
     tls->narrowed_ms = INT64_MIN;
     tls->replace_at = tls->spread_at = tls->renew_at = tls->save_at = tls->wrap_at = tls->turn_at = BRUIT_NEVER;
+    tls->review_at = BRUIT_NEVER;
     br_rng_init(&tls->rng, core->config.seed, "tls");
     br_token_bucket_init(&tls->strangers, HANDSHAKES_A_SECOND, HANDSHAKES_AT_ONCE, core->now);
     tls->members = tls->strangers;
@@ -123,8 +124,10 @@ static void change_mode(struct br_tls *tls, enum bruit_tls_mode mode)
     }
     if (mode == BRUIT_TLS_REQUIRE)
         end_plain_streams(tls);
-    if (mode == BRUIT_TLS_OFF)
+    if (mode == BRUIT_TLS_OFF) {
         br_keys_clear(tls);
+        tls->review_at = BRUIT_NEVER;
+    }
 }
 
 /*
@@ -220,15 +223,19 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
     return 0;
 }
 
+static void put_stored_notes_in_force(struct br_tls *tls)
+{
+    uint32_t arrivals = tls->arrivals;
+    br_notes_review(tls);
+    br_notes_settle(tls, arrivals);
+}
+
 int bruit_tls_load(struct bruit_engine *engine, struct bruit_bytes key, struct bruit_bytes value)
 {
     struct br_tls *tls = tls_of(engine);
     int status = tls == NULL ? BRUIT_ENOMEM : br_notes_load(tls, key, value);
-    if (status == 0 && tls->mode != BRUIT_TLS_OFF) {
-        uint32_t arrivals = tls->arrivals;
-        br_notes_review(tls);
-        br_notes_settle(tls, arrivals);
-    }
+    if (status == 0 && tls->mode != BRUIT_TLS_OFF)
+        put_stored_notes_in_force(tls);
     return status;
 }
 
@@ -406,6 +413,7 @@ bruit_time br_tls_deadline(const struct br_tls *tls)
     bruit_time next = br_time_min(tls->replace_at, tls->spread_at);
     next = br_time_min(next, br_time_min(tls->renew_at, tls->save_at));
     next = br_time_min(next, br_time_min(tls->wrap_at, tls->turn_at));
+    next = br_time_min(next, tls->review_at);
     for (uint32_t i = 0; i < tls->tunnel_count; i++)
         next = br_time_min(next, tls->tunnels[i]->is_broken ? tls->core->now : tls->tunnels[i]->deadline);
     return next;
@@ -414,6 +422,8 @@ bruit_time br_tls_deadline(const struct br_tls *tls)
 void br_tls_tick(struct br_tls *tls)
 {
     bruit_time now = tls->core->now;
+    if (tls->review_at <= now)
+        put_stored_notes_in_force(tls);
     if (tls->wrap_at <= now)
         set_wrapping(tls, true);
     if (tls->replace_at <= now)

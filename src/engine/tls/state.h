@@ -181,6 +181,7 @@ struct br_tls {
     bruit_time spread_at;   /* visits with a new key */
     bruit_time renew_at;    /* a look for links that are out of date */
     bruit_time save_at;     /* after a failure of the disk */
+    bruit_time review_at;   /* after a lack of memory to verify a stored note */
     bruit_time wrap_at;     /* datagrams change from the shared key to ours */
     bruit_time turn_at;     /* the next waiting handshake */
 };
