@@ -316,6 +316,18 @@ static void test_a_stop_reports_the_answer_that_has_ended_with_its_link(void **s
     assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, BRUIT_EUNSENT);
 }
 
+static void test_a_stop_does_not_wait_for_an_answer_to_ourselves(void **state)
+{
+    struct bruit_direct_message message;
+    uint32_t number;
+    (void)state;
+    assert_int_equal(try_request("n0", 0, 60 * S, &number), 0);
+    assert_true(takes("", &message));
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
+    assert_true(has_stopped());
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -335,6 +347,7 @@ int main(void)
         TEST(test_a_stop_counts_each_answer_that_has_no_echo),
         TEST(test_a_stop_sends_its_mark_only_behind_the_whole_call),
         TEST(test_a_stop_reports_the_answer_that_has_ended_with_its_link),
+        TEST(test_a_stop_does_not_wait_for_an_answer_to_ourselves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
 /* Direct messages when links end, members fail, memory is short, and many members want their turn. */
+#include "codec/memberlist.h"
 #include "engine/caller.h"
 #include "module/direct/state.h"
 
@@ -207,6 +208,194 @@ static void test_forty_eight_members_have_a_turn_and_each_yields_after_a_second_
     assert_true(heads_at(49) == 1 && heads_at(1) + heads_at(50) == 0);
 }
 
+static void test_a_message_is_not_given_out_at_its_deadline_even_before_the_tick(void **state)
+{
+    struct bruit_direct_message message;
+    (void)state;
+    bruit_time deadline = w->now + w->latency + 100 * MS;
+    say_head(MESSAGE, 1, 100, 1, "a");
+    say_head(MESSAGE, 2, 3000, 1, "b");
+    w->now = deadline;
+    assert_true(takes("b", &message));
+}
+
+static void test_requests_that_the_program_never_answers_are_forgotten_behind_a_long_one(void **state)
+{
+    struct bruit_direct_message message;
+    size_t in_use = 0;
+    (void)state;
+    for (uint32_t id = 0; id <= 2048; id++) {
+        say_head(REQUEST, id, id == 0 ? UINT32_MAX : 10, 0, "");
+        assert_true(takes("", &message));
+        if (id == 1024)
+            in_use = w->nodes[0].memory.in_use;
+    }
+    assert_true(w->nodes[0].memory.in_use < in_use + 100 * sizeof(struct br_parcel));
+}
+
+static void test_the_answers_for_all_members_together_are_bounded(void **state)
+{
+    struct bruit_direct_message message;
+    (void)state;
+    puppets_start(w, &bruit_direct_module, 3);
+    struct bruit_bytes largest = br_bytes(payload, BRUIT_DIRECT_SIZE_MAX);
+    uint64_t handles[4];
+    for (uint32_t node = 1; node <= 3; node++) {
+        puppet_say(w, node, br_bytes((const uint8_t[HEAD_SIZE]){REQUEST, [7] = 0xff}, HEAD_SIZE));
+        assert_true(takes("", &message));
+        handles[node] = message.handle;
+    }
+    for (unsigned i = 0; i < BRUIT_DIRECT_BYTES_MAX / BRUIT_DIRECT_SIZE_MAX; i++)
+        assert_int_equal(bruit_direct_respond(engine, handles[1 + i % 3], largest, w->now), 0);
+    assert_int_equal(bruit_direct_respond(engine, handles[3], bruit_text("!"), w->now), BRUIT_EFULL);
+    world_kill(w, 1); /* its answers end with its link */
+    world_run(w, 2 * w->latency);
+    assert_int_equal(bruit_direct_respond(engine, handles[3], bruit_text("!"), w->now), 0);
+}
+
+/* ---- members that cannot take a call ---- */
+
+static uint32_t add_member_with(const struct bruit_module *const *module)
+{
+    uint32_t node = world_add(w);
+    w->nodes[node].config.modules = module;
+    w->nodes[node].config.module_count = 1;
+    assert_true(world_start(w, node) == 0 && world_join(w, node, 0) == 0);
+    assert_true(world_wait_all_alive(w, 10 * S));
+    return node;
+}
+
+static void test_a_member_with_links_but_without_the_module_refuses_each_call(void **state)
+{
+    static const struct bruit_module *const other = &bruit_topic_module;
+    (void)state;
+    uint32_t node = add_member_with(&other);
+    uint32_t number = request_of(node, 60 * S);
+    world_run(w, 20 * MS);
+    assert_int_equal(result_of(number), BRUIT_EREFUSED);
+    assert_int_equal(result_of(request_of(node, 60 * S)), BRUIT_EREFUSED); /* now the link is up */
+}
+
+static void test_calls_that_wait_for_a_link_fail_at_once_without_a_route(void **state)
+{
+    static const struct bruit_module *const module = &bruit_direct_module;
+    (void)state;
+    uint32_t node = add_member_with(&module);
+    w->nodes[0].dial_error = w->nodes[node].dial_error = BRUIT_EUNREACHABLE;
+    uint32_t number = request_of(node, 60 * S);
+    world_run(w, 700 * MS);
+    assert_int_equal(result_of(number), BRUIT_EUNREACHABLE);
+}
+
+/* ---- plain memberlist programs ---- */
+
+static int say_plain(const char *text)
+{
+    uint8_t packet[16] = {BR_USER};
+    memcpy(packet + 1, text, strlen(text));
+    return bruit_recv_datagram(engine, &w->nodes[1].addr, br_bytes(packet, 1 + strlen(text)), w->now);
+}
+
+static uint64_t unclaimed(void)
+{
+    return world_stats(w, 0).drops[BRUIT_DROP_UNCLAIMED_MESSAGE];
+}
+
+/* Begins anew, and n1 is a plain program. */
+static void begin_plain(void)
+{
+    static const struct bruit_module *const module = &bruit_direct_module;
+    world_free(w);
+    w = world_new(3);
+    bruit_config_memberlist(&w->config);
+    w->config.modules = &module;
+    w->config.module_count = 1;
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    w->config.module_count = 0;
+    assert_true(world_start(w, world_add(w)) == 0 && world_join(w, 1, 0) == 0);
+    assert_true(world_wait_all_alive(w, 10 * S));
+    engine = w->nodes[0].engine;
+}
+
+static void test_a_plain_message_is_taken_or_counted_as_unclaimed(void **state)
+{
+    struct bruit_direct_message message;
+    (void)state;
+    assert_true(say_plain("among Serf's") == 0 && unclaimed() == 1);
+    assert_false(bruit_direct_next(engine, &message, w->now));
+
+    begin_plain();
+    assert_true(say_plain("closed") == 0 && unclaimed() == 1);
+    assert_int_equal(bruit_direct_listen(engine, true, w->now), 0);
+    assert_false(bruit_direct_next(engine, &message, w->now));
+    for (unsigned i = 0; i < BRUIT_DIRECT_COUNT_MAX; i++)
+        assert_true(say_plain("room") == 0 && unclaimed() == 1);
+    assert_true(say_plain("full") == 0 && unclaimed() == 2);
+    assert_true(takes("room", &message) && message.deadline == BRUIT_NEVER);
+    assert_true(say_plain("room") == 0 && unclaimed() == 2);
+}
+
+static int send_plain(bruit_time timeout, uint32_t *number)
+{
+    return bruit_direct_send(engine, bruit_text("n1"), bruit_text("hello"), timeout, number, w->now);
+}
+
+static void test_a_message_reaches_a_plain_program_or_ends_soon_whichever_allocation_fails(void **state)
+{
+    (void)state;
+    begin_plain();
+    struct test_memory *memory = &w->nodes[0].memory;
+    for (uint64_t failing = 1; failing == 1 || memory->has_failed; failing++) {
+        uint32_t number;
+        uint64_t before = world_stats(w, 1).drops[BRUIT_DROP_UNCLAIMED_MESSAGE];
+        memory->has_failed = false;
+        memory->fail_at = memory->count + failing;
+        int status = send_plain(60 * S, &number);
+        world_settle(w, 0);
+        world_run(w, 50 * MS);
+        memory->fail_at = 0;
+        status = status == 0 ? result_of(number) : status;
+        assert_true(status == 0 || status == BRUIT_ENOMEM || status == BRUIT_ERESET);
+        assert_int_equal(world_stats(w, 1).drops[BRUIT_DROP_UNCLAIMED_MESSAGE] - before, status == 0);
+        world_run(w, S);
+    }
+}
+
+static void test_a_stream_to_a_plain_program_ends_with_the_error_that_says_what_may_have_arrived(void **state)
+{
+    uint32_t number;
+    (void)state;
+    begin_plain();
+    assert_int_equal(send_plain(60 * S, &number), 0);
+    world_settle(w, 0);
+    world_run(w, 2 * w->latency);
+    break_links();
+    assert_int_equal(result_of(number), BRUIT_ERESET);
+
+    assert_int_equal(send_plain(60 * S, &number), 0);
+    world_settle(w, 0);
+    world_run(w, 2 * w->latency);
+    world_forget_lines(w, 1, true, true);
+    world_run(w, w->config.stream_timeout);
+    assert_int_equal(result_of(number), BRUIT_ETIMEOUT);
+}
+
+/* No stream can be opened any more, and the program has got nothing of it. */
+static void test_a_message_that_waits_for_a_plain_program_at_the_end_of_a_leave_is_unreachable(void **state)
+{
+    uint32_t first, second;
+    (void)state;
+    begin_plain();
+    w->nodes[1].dial_error = BRUIT_ETIMEOUT;
+    assert_int_equal(send_plain(60 * S, &first), 0);
+    assert_int_equal(send_plain(60 * S, &second), 0);
+    assert_int_equal(bruit_leave(engine, S, w->now), 0);
+    bruit_stop_hurry(engine, w->now);
+    world_settle(w, 0);
+    world_run(w, w->config.stream_timeout + S);
+    assert_int_equal(result_of(second), BRUIT_EUNREACHABLE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -221,6 +410,15 @@ int main(void)
         TEST(test_a_reply_that_finds_no_memory_ends_its_call),
         TEST(test_each_call_ends_once_and_leaves_nothing_behind_whichever_allocation_fails),
         TEST(test_forty_eight_members_have_a_turn_and_each_yields_after_a_second_if_another_waits),
+        TEST(test_a_message_is_not_given_out_at_its_deadline_even_before_the_tick),
+        TEST(test_requests_that_the_program_never_answers_are_forgotten_behind_a_long_one),
+        TEST(test_the_answers_for_all_members_together_are_bounded),
+        TEST(test_a_member_with_links_but_without_the_module_refuses_each_call),
+        TEST(test_calls_that_wait_for_a_link_fail_at_once_without_a_route),
+        TEST(test_a_plain_message_is_taken_or_counted_as_unclaimed),
+        TEST(test_a_message_reaches_a_plain_program_or_ends_soon_whichever_allocation_fails),
+        TEST(test_a_stream_to_a_plain_program_ends_with_the_error_that_says_what_may_have_arrived),
+        TEST(test_a_message_that_waits_for_a_plain_program_at_the_end_of_a_leave_is_unreachable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
