@@ -250,6 +250,29 @@ static void test_a_hello_that_knows_us_with_another_life_is_refuted(void **state
     }
 }
 
+static void test_an_answer_that_cannot_be_opened_is_counted_and_ends_the_dial(void **state)
+{
+    (void)state;
+    want_link();
+    struct end e = accepted();
+    write_bytes(&e, (const uint8_t[45]){BR_ENCRYPT, 0, 0, 0, 40, 1}, 45);
+    expect_down(&e, BRUIT_EFORMAT);
+    assert_int_equal(world_drops(w, 0), 1);
+    assert_true(time_until_dial(S) != BRUIT_NEVER);
+}
+
+static void test_a_report_of_sent_bytes_that_were_never_fetched_loses_none(void **state)
+{
+    struct bruit_stream_op op;
+    (void)state;
+    assert_int_equal(bruit_host_link_open(host_now(), them()), 0);
+    (void)bruit_tick(engine, w->now);
+    assert_true(bruit_next_stream_op(engine, &op) && op.type == BRUIT_STREAM_OPEN);
+    assert_int_equal(bruit_stream_opened(engine, op.stream, w->now), 0);
+    assert_int_equal(bruit_stream_sent(engine, op.stream, w->now), 0);
+    assert_true(bruit_next_stream_op(engine, &op) && op.type == BRUIT_STREAM_SEND && op.bytes.data[0] == BR_LINK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +291,8 @@ int main(void)
         TEST(test_the_driver_is_told_that_a_stream_is_a_link),
         TEST(test_a_hello_tells_the_traits_of_its_sender),
         TEST(test_a_hello_that_knows_us_with_another_life_is_refuted),
+        TEST(test_an_answer_that_cannot_be_opened_is_counted_and_ends_the_dial),
+        TEST(test_a_report_of_sent_bytes_that_were_never_fetched_loses_none),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -103,6 +103,21 @@ static void test_a_member_of_0_3_gets_no_notes(void **state)
     EXPECT(&e, BR_LINK_LAST, 1);
 }
 
+static void test_nothing_resumes_from_a_link_of_0_3_even_if_its_replacement_has_receipts(void **state)
+{
+    (void)state;
+    hello.receipts = 0;
+    struct end older = dialled();
+    br_link_renew(&engine->links, link_up());
+    pass(0);
+    hello.receipts = 1;
+    struct end e = answered();
+    EXPECT(&e, BR_LINK_RESUME, 0);
+    say_flag(&e, BR_LINK_WANT, 0);
+    expect_down(&older, BRUIT_ERESET);
+    assert_int_equal(told.ups, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -112,6 +127,7 @@ int main(void)
         TEST(test_a_check_asks_for_a_receipt_or_probes_a_member_of_0_3_once),
         TEST(test_a_resumed_channel_sends_the_unread_and_then_the_queued_with_a_new_credit),
         TEST(test_a_member_of_0_3_gets_no_notes),
+        TEST(test_nothing_resumes_from_a_link_of_0_3_even_if_its_replacement_has_receipts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
