@@ -1,4 +1,5 @@
 /* The counts and warnings of a member that stops, on both sides (docs/internals/wire/topics.md, "Stopping"). */
+#include "module/topic/state.h"
 #include "support/peer.h"
 
 #include "engine/topic/neighbours.h"
@@ -232,6 +233,77 @@ static void test_a_warning_on_the_link_is_a_notice_when_a_successor_of_its_sende
     assert_int_equal(stats().gaps, 1);
 }
 
+static void test_a_count_without_names_about_an_unknown_feed_is_ignored(void **state)
+{
+    uint8_t bytes[100];
+    struct br_writer out;
+    (void)state;
+    begin(1);
+    struct peer *peer = peer_new(w, 0, "p", 1);
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_write_bytes(&out, br_bytes("\x08\xb3\x02n1\0\0", 7));
+    br_topic_frame_encode(&out, &(struct br_topic_frame){.type = BR_TOPIC_HAVE, .feed = THEIRS});
+    bytes[6] = (uint8_t)(br_writer_size(&out) - 7);
+    uint64_t drops = world_drops(w, 0);
+    peer_raw(peer, br_writer_bytes(&out));
+    assert_int_equal(peer_send(peer), 0);
+    peer_free(peer);
+    assert_true(stats().feeds == 0 && world_drops(w, 0) == drops);
+}
+
+static void test_a_warning_that_we_cannot_follow_is_taken_to_stand(void **state)
+{
+    (void)state;
+    begin_without_sessions(9);
+    for (uint32_t node = 1; node <= 9; node++) {
+        assert_int_equal(stats().gaps, 0);
+        say_warning(w->nodes[node].name, true);
+        world_run(w, 1100 * MS);
+    }
+    assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
+}
+
+/* The gap would end what the child can fetch from us. */
+static void test_the_gap_of_a_sender_that_is_gone_waits_ten_seconds_for_a_child_that_lags(void **state)
+{
+    (void)state;
+    begin(2);
+    puppet_pause(w, 2, true);
+    ASK(2, BR_TOPIC_PUSH, 0);
+    for (uint32_t index = 0; index < br_topic_piece_count(4000000); index++)
+        send_piece(1, 1, 4000000, index);
+    assert_int_equal(next_read().number, 1);
+    say_counts("n1", (struct br_topic_frame){.feed = THEIRS, .have = {.offer = AT(3), .is_last = true}}, 0);
+    let_leave(1);
+    world_run(w, 7 * S);
+    assert_true(is_all_read());
+    world_run(w, 1200 * MS);
+    expect_gap(BRUIT_GAP_EXPIRED, 2, 2);
+}
+
+/* The sizes of names vary, so that the counts once fill a datagram to its last byte. */
+static void test_counts_fill_a_datagram_as_far_as_it_has_room(void **state)
+{
+    char name[BRUIT_TOPIC_NAME_MAX + 1];
+    size_t size_max = 0, room = 0;
+    for (int size = 228; size <= 236; size++) {
+        if (size > 228)
+            end(state);
+        begin(1);
+        room = bruit_host_message_room(((struct br_topic *)bruit_engine_module(engine, &bruit_topic_module))->host);
+        publish_feeds(4);
+        for (int i = 0; i < 2; i++) {
+            (void)snprintf(name, sizeof name, "%0*d", i == 0 ? 100 : size, i);
+            assert_int_equal(bruit_topic_publish(engine, bruit_text(name), br_bytes(payload, 2000), w->now), 0);
+        }
+        stop();
+        world_run(w, 5 * MS);
+        assert_int_equal(counts[1].lasts, 6);
+        size_max = counts[1].size_max > size_max ? counts[1].size_max : size_max;
+    }
+    assert_int_equal(size_max, room);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -243,6 +315,10 @@ int main(void)
         TEST(test_counts_that_are_damaged_or_from_no_other_member_are_ignored),
         TEST(test_a_warning_is_one_notice_when_its_sender_is_gone_unless_it_was_taken_back),
         TEST(test_a_warning_on_the_link_is_a_notice_when_a_successor_of_its_sender_greets),
+        TEST(test_a_count_without_names_about_an_unknown_feed_is_ignored),
+        TEST(test_a_warning_that_we_cannot_follow_is_taken_to_stand),
+        TEST(test_the_gap_of_a_sender_that_is_gone_waits_ten_seconds_for_a_child_that_lags),
+        TEST(test_counts_fill_a_datagram_as_far_as_it_has_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

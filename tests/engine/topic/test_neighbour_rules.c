@@ -218,6 +218,25 @@ static void test_a_new_link_brings_back_a_member_that_seemed_to_lack_the_module(
     assert_int_equal(wanted(set), all_nearest(0));
 }
 
+static void test_a_member_whose_link_is_up_without_the_channel_is_stepped_over_at_once(void **state)
+{
+    static const struct bruit_module *const other = &bruit_direct_module;
+    uint32_t request;
+    (void)state;
+    begin_without_sessions(MEMBERS);
+    w->config.modules = &other;
+    uint32_t node = world_add(w);
+    assert_true(world_start(w, node) == 0 && world_join(w, node, 0) == 0 && world_wait_all_alive(w, 10 * S));
+    assert_true(all_nearest(0) & BIT(node));
+    assert_true(bruit_direct_send(w->nodes[node].engine, bruit_text("n0"), bruit_text("x"), S, &request, w->now) == 0);
+    world_settle(w, node);
+    world_run(w, 50 * MS);
+    publish(10);
+    world_run(w, 15 * MS);
+    world_kill(w, node);
+    assert_int_equal(wanted(0), all_nearest(0));
+}
+
 /* ---- sessions ---- */
 
 static void test_a_hello_is_repeated_exactly_five_seconds_after_the_last_or_a_refusal(void **state)
@@ -552,6 +571,7 @@ int main(void)
         TEST(test_a_member_that_stops_steps_over_others_that_stop),
         TEST(test_a_new_link_does_not_bring_back_a_member_that_a_stop_has_stepped_over),
         TEST(test_a_new_link_brings_back_a_member_that_seemed_to_lack_the_module),
+        TEST(test_a_member_whose_link_is_up_without_the_channel_is_stepped_over_at_once),
         TEST(test_a_hello_is_repeated_exactly_five_seconds_after_the_last_or_a_refusal),
         TEST(test_the_places_of_ended_sessions_are_used_again),
         TEST(test_a_probe_gets_an_answer_from_release_0_3_and_changes_nothing),

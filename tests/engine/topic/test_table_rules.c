@@ -445,6 +445,122 @@ static void test_a_publisher_that_waits_learns_of_a_stop(void **state)
     assert_int_equal(try_to_publish(0), BRUIT_ECLOSED);
 }
 
+/* ---- rare states of the table ---- */
+
+static void test_an_idle_feed_that_finds_no_memory_for_its_head_brings_no_duplicate(void **state)
+{
+    for (uint64_t failing = 1; failing <= 4; failing++) {
+        if (failing > 1)
+            end(state);
+        begin_with_a_parent(1);
+        world_run(w, 200 * S);
+        w->now += 3500 * S;
+        w->nodes[0].memory.fail_after = true;
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + failing;
+        (void)bruit_tick(engine, w->now);
+        w->nodes[0].memory.fail_at = 0;
+        forget_all_feeds();
+        HAVE(1, .offer = AT(2), .kept = 2);
+        PIECE(1, .number = 1, .age = 7400 * S);
+        send_piece(1, 2, 10, 0);
+        struct bruit_topic_message message = next_read();
+        message = message.gap == BRUIT_GAP_NONE ? message : next_read();
+        assert_true(message.gap == BRUIT_GAP_NONE && message.number == 2);
+    }
+}
+
+static void test_idle_feeds_without_a_message_displace_no_head(void **state)
+{
+    (void)state;
+    begin_with_a_parent(1);
+    forget_all_feeds();
+    for (feed = 1000; feed < 1000 + 1024; feed++)
+        HAVE(1, .offer = 0);
+    forget_all_feeds();
+    feed = THEIRS;
+    HAVE(1, .offer = AT(2), .kept = 2);
+    assert_int_equal(first_feed().head, 1);
+}
+
+static void test_a_feed_from_behind_the_horizon_is_a_gap_only_if_we_ran_at_its_time(void **state)
+{
+    (void)state;
+    begin(1);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = 5, .forgotten_age = 600 * S);
+    HAVE(1, .offer = AT(3), .age = 700 * S);
+    world_run(w, 30 * S);
+    HELLO(1, .is_first = true, .wants = true);
+    assert_true(is_all_read() && stats().feeds == 0 && !hear(1).hello.has_notice);
+
+    send_message("n1", 7, 1);
+    forget_all_feeds();
+    while (!is_all_read())
+        continue;
+    feed = 6;
+    HAVE(1, .offer = AT(3), .age = 3710 * S);
+    world_run(w, 2 * S);
+    assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
+}
+
+static void test_the_time_since_a_refusal_is_known_from_the_first_moment(void **state)
+{
+    static const struct bruit_module *const module = &bruit_topic_module;
+    (void)state;
+    w = world_new(3);
+    w->config.modules = &module;
+    w->config.module_count = 1;
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    engine = w->nodes[0].engine;
+    limit_feeds(1, 60 * S);
+    topic = "one";
+    assert_true(try_to_publish(1) == 0 && stats().since_refusal == BRUIT_NEVER);
+    topic = "two";
+    assert_true(try_to_publish(1) == BRUIT_EBUSY && stats().since_refusal == 0);
+}
+
+/* Announces feeds without messages. */
+static void list_feeds(const char *of, unsigned count)
+{
+    publisher = of;
+    for (; count > 0; count--) {
+        feed++;
+        HAVE(1, .offer = 0);
+    }
+}
+
+static void test_a_publisher_with_half_as_many_feeds_as_the_busiest_is_not_busy(void **state)
+{
+    (void)state;
+    begin(1);
+    limit_feeds(1, 60 * S);
+    list_feeds("a", 684);
+    list_feeds("b", 684 / 2);
+    assert_true(stats().feeds == 2 + 1024 && stats().feeds_refused == 0);
+    list_feeds("b", 1);
+    assert_int_equal(stats().feeds_refused, 0);
+    list_feeds("b", 1);
+    assert_true(stats().feeds_refused == 1 && stats().since_refusal < 5 * MS);
+}
+
+/* Otherwise a cluster whose members come and go would fill the table for an hour. */
+static void test_a_full_table_forgets_the_idle_feeds_of_small_publishers_too(void **state)
+{
+    char name[8];
+    (void)state;
+    begin(1);
+    limit_feeds(4, 20 * S);
+    list_feeds("busy", 4);
+    for (unsigned i = 0; stats().feeds < 2 * 4 + 2048; i++) {
+        (void)snprintf(name, sizeof name, "p%u", i);
+        list_feeds(name, 1);
+    }
+    world_run(w, 25 * S);
+    for (uint64_t id = THEIRS + 1; id <= THEIRS + 4; id++)
+        send_message("busy", id, 1);
+    send_message("new", 1, 1);
+    assert_true(listed(1).head == 1 && stats().feeds == 5);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -470,6 +586,12 @@ int main(void)
         TEST(test_the_900_ms_begin_anew_when_a_neighbour_takes_something),
         TEST(test_a_message_that_is_no_longer_kept_is_no_backlog),
         TEST(test_a_publisher_that_waits_learns_of_a_stop),
+        TEST(test_an_idle_feed_that_finds_no_memory_for_its_head_brings_no_duplicate),
+        TEST(test_idle_feeds_without_a_message_displace_no_head),
+        TEST(test_a_feed_from_behind_the_horizon_is_a_gap_only_if_we_ran_at_its_time),
+        TEST(test_the_time_since_a_refusal_is_known_from_the_first_moment),
+        TEST(test_a_publisher_with_half_as_many_feeds_as_the_busiest_is_not_busy),
+        TEST(test_a_full_table_forgets_the_idle_feeds_of_small_publishers_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

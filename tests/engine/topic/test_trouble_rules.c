@@ -285,6 +285,63 @@ static void test_the_memory_of_a_burst_is_given_back_when_its_messages_expire(vo
     assert_true(w->nodes[0].memory.in_use < before + 2000);
 }
 
+static void test_an_ignored_message_is_one_gap_without_bytes_whichever_allocation_fails(void **state)
+{
+    (void)state;
+    begin(2);
+    fail_allocation(1);
+    assert_int_equal(bruit_topic_check(engine, bruit_text(topic), true, w->now), BRUIT_ENOMEM);
+    send_piece(1, 1, 2000, 0);
+    assert_int_equal(next_read().number, 1); /* so the failure has checked nothing */
+    assert_int_equal(bruit_topic_check(engine, bruit_text(topic), true, w->now), 0);
+    ASK(2, BR_TOPIC_PUSH, AT(1));
+    for (uint64_t failing = 1; failing <= 3; failing++) {
+        send_piece(1, 1 + failing, 2000, 0);
+        forget_heard();
+        fail_allocation(failing);
+        judge(1 + failing, BRUIT_TOPIC_IGNORE);
+        w->nodes[0].memory.fail_at = 0;
+        world_run(w, 105 * MS);
+        struct bruit_topic_message message = next_read();
+        assert_true(message.gap == BRUIT_GAP_IGNORED && message.lost == 1 && message.payload.size == 0);
+        struct heard heard = hear(2);
+        if (stats().neighbours == 1) { /* the failure has ended the link */
+            HELLO(2, .is_first = true, .wants = true);
+            ASK(2, BR_TOPIC_PUSH, AT(failing));
+            heard = hear(2);
+        }
+        assert_true(heard.pieces == 1 && heard.piece.is_ignored && is_all_read());
+    }
+}
+
+static void test_an_ask_from_beyond_the_pieces_of_a_message_gets_all_of_it(void **state)
+{
+    (void)state;
+    begin(1);
+    publish(2 * BR_TOPIC_PIECE_SIZE);
+    for (uint64_t from = 2; from <= 3; from++) {
+        forget_heard();
+        HELLO(1, .is_first = true, .wants = true);
+        HAVE(1, .asks = true, .mode = BR_TOPIC_PUSH, .from = from);
+        struct heard heard = hear(1);
+        assert_true(heard.pieces == 2 && heard.first_piece.index == 0);
+    }
+}
+
+static void test_a_stop_owes_nothing_of_a_feed_of_which_it_has_only_a_gap(void **state)
+{
+    (void)state;
+    begin(1);
+    world_run(w, 60 * S);
+    HAVE(1, .offer = AT(4), .has_missed = true, .age = 50 * S, .lost_age = 50 * S);
+    world_run(w, 2 * S);
+    expect_gap(BRUIT_GAP_EXPIRED, 1, 4);
+    world_run(w, 150 * S); /* in which the gap has spread */
+    HELLO(1, .is_full = true);
+    stop();
+    assert_true(remains() == 0 && has_stopped());
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -304,6 +361,9 @@ int main(void)
         TEST(test_a_gap_that_finds_no_memory_is_reported_later),
         TEST(test_a_piece_that_is_too_old_is_a_gap_or_is_asked_for_again_whichever_allocation_fails),
         TEST(test_the_memory_of_a_burst_is_given_back_when_its_messages_expire),
+        TEST(test_an_ignored_message_is_one_gap_without_bytes_whichever_allocation_fails),
+        TEST(test_an_ask_from_beyond_the_pieces_of_a_message_gets_all_of_it),
+        TEST(test_a_stop_owes_nothing_of_a_feed_of_which_it_has_only_a_gap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
