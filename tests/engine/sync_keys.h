@@ -54,6 +54,19 @@ static inline struct br_remembered record_at(const struct strings *list, uint32_
     return member;
 }
 
+static inline void write_document(struct br_writer *out, const char *key, const struct strings *list)
+{
+    br_write_u8(out, BR_SERF_PUSHPULL);
+    br_mp_write_map(out, list != NULL);
+    if (list != NULL) {
+        br_mp_write_str(out, bruit_text(key));
+        br_mp_write_array(out, list->count);
+        for (uint32_t i = 0; i < list->count; i++)
+            br_mp_write_str(out, string_at(list, i));
+    }
+    assert_false(out->failed);
+}
+
 /* Syncs with a document that has only `key`. Returns that key of the answer, which is empty if it is missing. */
 static inline struct strings sync_key(struct peer *peer, const char *key, const struct strings *list)
 {
@@ -61,15 +74,7 @@ static inline struct strings sync_key(struct peer *peer, const char *key, const 
     uint8_t document[1200], message[2048];
     struct br_writer out;
     br_writer_init(&out, document, sizeof document);
-    br_write_u8(&out, BR_SERF_PUSHPULL);
-    br_mp_write_map(&out, list != NULL);
-    if (list != NULL) {
-        br_mp_write_str(&out, bruit_text(key));
-        br_mp_write_array(&out, list->count);
-        for (uint32_t i = 0; i < list->count; i++)
-            br_mp_write_str(&out, string_at(list, i));
-    }
-    assert_false(out.failed);
+    write_document(&out, key, list);
     size_t size = peer_write_state(message, sizeof message, false, NULL, 0, br_writer_bytes(&out));
     answer = (struct peer_answer){0};
     peer_ask(peer, br_bytes(message, size), &answer, NULL);

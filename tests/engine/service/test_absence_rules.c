@@ -5,6 +5,7 @@
  */
 #include "engine/sync_keys.h"
 #include "member/cause.h"
+#include "module/kv/core.h"
 #include "module/service/core.h"
 
 #include <stdio.h>
@@ -448,6 +449,49 @@ static void test_a_failure_that_the_disk_cannot_take_yet_leaves_nothing_passing(
 
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
 
+static void test_a_service_that_is_put_while_the_store_may_not_write_is_written_later(void **state)
+{
+    (void)state;
+    make_world();
+    w->has_disks = w->config.has_store = true;
+    world_cluster(w, 1);
+    engine = w->nodes[0].engine;
+    peer = peer_new(w, 0, "p", 1);
+    run(5 * S);
+    w->disk_delay = 2 * S;
+    assert_int_equal(put(0, "a", BRUIT_HEALTH_PASSING, 0), 0);
+    br_kv_of(engine)->store.is_impersonated = true; /* it takes another actor when "a" is durable */
+    assert_true(put(0, "b", BRUIT_HEALTH_PASSING, 0) == 0 && health_of("b") == -1);
+    run(4 * S);
+    assert_true(health_of("a") == BRUIT_HEALTH_PASSING && health_of("b") == BRUIT_HEALTH_PASSING);
+}
+
+/* ---- the limits of a grace ---- */
+
+static void test_a_cluster_without_services_keeps_no_grace(void **state)
+{
+    (void)state;
+    make_world();
+    world_cluster(w, 3);
+    run(10 * S);
+    engine = w->nodes[0].engine;
+    peer = peer_new(w, 0, "p", 1);
+    crash_n2();
+    assert_true(presence("n2") == BRUIT_ABSENT && sync_key(peer, "Grace", NULL).count == 0);
+}
+
+static void test_a_member_takes_graces_for_one_grace_after_its_first_sync(void **state)
+{
+    (void)state;
+    begin(0);
+    become_newcomer();
+    run(GRACE);
+    tell_grace("x", crashed, S);
+    run(1);
+    tell_grace("y", crashed, S);
+    assert_true(presence("x") == BRUIT_PRESENT && presence("y") == BRUIT_ABSENT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -464,6 +508,9 @@ int main(void)
         TEST(test_an_accepted_change_of_a_service_arrives_whichever_allocation_fails),
         TEST(test_a_removal_is_repeated_until_there_is_memory),
         TEST(test_a_failure_that_the_disk_cannot_take_yet_leaves_nothing_passing),
+        TEST(test_a_service_that_is_put_while_the_store_may_not_write_is_written_later),
+        TEST(test_a_cluster_without_services_keeps_no_grace),
+        TEST(test_a_member_takes_graces_for_one_grace_after_its_first_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

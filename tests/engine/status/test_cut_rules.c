@@ -342,6 +342,135 @@ static void test_remembered_members_are_called_in_rounds_until_we_have_company(v
     assert_int_equal(w->connections, connections);
 }
 
+static void test_a_record_keeps_its_member_at_the_limits_of_its_fields(void **state)
+{
+    uint8_t name[BRUIT_NAME_MAX + 1] = {0}, key_bytes[BR_REMEMBERED_KEY_MAX + 1], value_bytes[BR_REMEMBERED_VALUE_MAX];
+    struct br_writer key, value;
+    (void)state;
+    begin("");
+    for (size_t size = 0; size <= sizeof name; size++)
+        for (uint64_t wall_ms = 999; wall_ms <= 1001; wall_ms++) { /* a clock that began after the failure */
+            struct br_remembered in = {.name = {name, size}, .addr = peer->addr, .has_failed = true, .age = S}, out;
+            br_writer_init(&key, key_bytes, sizeof key_bytes);
+            br_writer_init(&value, value_bytes, sizeof value_bytes);
+            br_remembered_write_key(&key, in.name);
+            br_remembered_write_value(&value, &in, wall_ms);
+            bool is_read = br_remembered_read(&out, br_writer_bytes(&key), br_writer_bytes(&value), wall_ms);
+            assert_int_equal(is_read, size >= 1 && size <= BRUIT_NAME_MAX);
+            assert_true(!is_read || (out.name.size == size && out.has_failed && out.age <= S));
+        }
+}
+
+/* ---- late news, and shortages ---- */
+
+static void say_join(const char *name, uint64_t time)
+{
+    uint8_t bytes[64];
+    struct br_writer out;
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_write_u8(&out, BR_USER);
+    br_serf_join_encode(&out, &(struct br_serf_join){.ltime = time, .node = bruit_text(name)});
+    peer_raw(peer, br_writer_bytes(&out));
+    deliver();
+}
+
+static void test_neither_a_late_join_nor_a_late_ack_brings_back_a_failed_member_that_was_pruned(void **state)
+{
+    struct br_ping ping;
+    (void)state;
+    w->config.probe_interval = S;
+    begin("a");
+    do {
+        world_run(w, 10 * MS);
+        peer_hear_at(peer, NULL);
+    } while (!peer_heard_ping(peer, "a", &ping));
+    struct bruit_status_member member;
+    assert_int_equal(bruit_status_find(engine, bruit_text("a"), &member), 0);
+    say_failed("a", 1);
+    force_leave("a", true);
+    peer->from = member.addr;
+    peer_ack(peer, ping.seq);
+    deliver();
+    assert_int_equal(status_of("a"), BRUIT_STATUS_NONE);
+    say_join("a", 100);
+    assert_int_equal(status_of("a"), BRUIT_STATUS_NONE);
+}
+
+/* Its number in the view is higher than any before, so that all tables have to grow. */
+static void test_a_forgotten_member_that_returns_is_alive_whichever_allocation_fails(void **state)
+{
+    for (uint64_t nth = 1, has_failed = true; has_failed; nth++) {
+        if (nth > 1)
+            assert_true(tear_down(state) == 0 && set_up(state) == 0);
+        w->config.probe_interval = S;
+        w->config.suspicion_mult = 30;
+        begin("a");
+        say_failed("a", 1);
+        world_run(w, 60 * S);
+        assert_int_equal(bruit_member_count(engine), 1);
+        say_alive("bcdefgh", 1);
+        struct br_alive alive = peer_other(peer, "a", 1, 2);
+        peer_add_alive(peer, &alive);
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + nth;
+        (void)peer_send(peer);
+        w->nodes[0].memory.fail_at = 0;
+        has_failed = w->nodes[0].memory.has_failed;
+        say_alive("a", 2); /* gossip repeats it */
+        world_run(w, options.reap_interval);
+        assert_true(status_of("a") == BRUIT_STATUS_ALIVE && bruit_status_count(engine) == 9);
+    }
+}
+
+/* An ack of a member that is not listed means otherwise that it was pruned, and has to refute that. */
+static void test_a_member_that_found_no_memory_is_not_told_that_it_has_left(void **state)
+{
+    for (uint64_t nth = 1, has_failed = true; has_failed; nth++) {
+        if (nth > 1)
+            assert_true(tear_down(state) == 0 && set_up(state) == 0);
+        w->config.probe_interval = 100 * MS;
+        w->config.probe_timeout = 50 * MS;
+        begin("abcdefg");
+        peer_alive(peer, 1);
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + nth;
+        (void)peer_send(peer);
+        w->nodes[0].memory.fail_at = 0;
+        has_failed = w->nodes[0].memory.has_failed;
+        for (bruit_time end = w->now + 10 * S; w->now < end && status_of("p") == BRUIT_STATUS_NONE;) {
+            struct br_ping ping;
+            world_run(w, 20 * MS);
+            peer_hear(peer);
+            if (!peer_heard_ping(peer, "p", &ping))
+                continue;
+            peer_ack(peer, ping.seq);
+            deliver();
+            peer_hear(peer);
+            assert_int_equal(peer_heard(peer, BR_USER), 0);
+        }
+    }
+}
+
+static void test_a_member_that_is_left_alone_is_not_cut_off_whichever_allocation_of_its_start_fails(void **state)
+{
+    (void)state;
+    struct test_memory *memory = &w->nodes[world_add(w)].memory;
+    peer = peer_new(w, 0, "p", 1);
+    for (uint64_t nth = 1; nth == 1 || memory->has_failed; nth++) {
+        memory->has_failed = false;
+        memory->fail_at = memory->count + nth;
+        int status = world_start(w, 0);
+        memory->fail_at = 0;
+        if (status != 0)
+            continue;
+        engine = w->nodes[0].engine;
+        say_alive("a", 1);
+        say_goodbye("a", 0);
+        assert_false(bruit_is_cut_off(engine));
+        world_run(w, options.reap_interval);
+        assert_int_equal(status_of("n0"), BRUIT_STATUS_ALIVE);
+        world_kill(w, 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -362,6 +491,11 @@ int main(void)
         TEST(test_a_member_that_finds_no_memory_at_its_load_can_be_loaded_again),
         TEST(test_a_member_that_leaves_calls_no_remembered_member_any_more),
         TEST(test_remembered_members_are_called_in_rounds_until_we_have_company),
+        TEST(test_a_record_keeps_its_member_at_the_limits_of_its_fields),
+        TEST(test_neither_a_late_join_nor_a_late_ack_brings_back_a_failed_member_that_was_pruned),
+        TEST(test_a_forgotten_member_that_returns_is_alive_whichever_allocation_fails),
+        TEST(test_a_member_that_found_no_memory_is_not_told_that_it_has_left),
+        TEST(test_a_member_that_is_left_alone_is_not_cut_off_whichever_allocation_of_its_start_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

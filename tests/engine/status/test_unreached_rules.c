@@ -286,6 +286,60 @@ static void test_a_minority_passes_on_no_witnesses_of_the_failures_of_its_cut(vo
     assert_int_equal(record_at(&list, 5, "z").fate.evidence, 0);
 }
 
+static void test_strangers_that_found_no_memory_are_listed_by_the_next_sync(void **state)
+{
+    uint8_t document[600], message[1024];
+    struct strings list = {0};
+    struct br_writer out;
+    add_string(&list, bruit_text("a"));
+    for (const char *name = "xyz"; *name != 0; name++)
+        add_record(&list, (char[]){*name, 0}, lost);
+    br_writer_init(&out, document, sizeof document);
+    write_document(&out, "Unreached", &list);
+    size_t size = peer_write_state(message, sizeof message, false, NULL, 0, br_writer_bytes(&out));
+    for (uint64_t nth = 1, has_failed = true; has_failed; nth++) {
+        if (nth > 1)
+            assert_true(tear_down(state) == 0 && set_up(state) == 0);
+        begin("a");
+        int line = world_dial(w, 0, &peer->addr);
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + nth;
+        world_line_write(w, &w->lines[line], br_bytes(message, size));
+        w->nodes[0].memory.fail_at = 0;
+        has_failed = w->nodes[0].memory.has_failed;
+        tell("a", "xyz", lost);
+        world_run(w, MS);
+        assert_true(total() == 5 && bruit_is_cut_off(engine));
+    }
+}
+
+static void test_the_members_of_our_first_second_are_those_that_we_have_come_through(void **state)
+{
+    for (bruit_time late = 0; late <= 1; late++) {
+        if (late > 0)
+            assert_true(tear_down(state) == 0 && set_up(state) == 0);
+        begin("a");
+        world_run(w, S - MS + late);
+        say_alive("b", 1);
+        tell("a", "xyz", lost);
+        tell("b", "xyz", lost);
+        assert_int_equal(total(), late ? 3 : 6);
+    }
+}
+
+static void test_a_list_counts_as_a_voice_only_for_as_long_as_a_cut_lasts(void **state)
+{
+    (void)state;
+    begin("ab");
+    world_run(w, 2 * S);
+    tell("a", "xyz", lost);
+    world_run(w, options.cut_off_timeout);
+    tell("b", "xyz", lost);
+    assert_int_equal(total(), 3);
+    world_run(w, options.cut_off_timeout - 1);
+    tell("a", "xyz", lost);
+    assert_int_equal(total(), 6);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -304,6 +358,9 @@ int main(void)
         TEST(test_members_that_a_restarted_sender_only_presumes_lost_are_in_doubt_and_not_listed),
         TEST(test_damaged_records_of_a_list_are_skipped),
         TEST(test_a_minority_passes_on_no_witnesses_of_the_failures_of_its_cut),
+        TEST(test_strangers_that_found_no_memory_are_listed_by_the_next_sync),
+        TEST(test_the_members_of_our_first_second_are_those_that_we_have_come_through),
+        TEST(test_a_list_counts_as_a_voice_only_for_as_long_as_a_cut_lasts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
