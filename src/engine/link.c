@@ -30,9 +30,11 @@ static void on_link_down(void *context, const struct br_link_report *report)
         br_links_check_all(&engine->links);
     if (report->purpose == BR_LINK_WATCH)
         br_engine_watch_link_down(engine, report);
+    /* BRUIT_ENOENT says here that another member has answered. To a module it would say that the member lacks it. */
+    int error = report->error == BRUIT_ENOENT ? BRUIT_EUNREACHABLE : report->error;
     for (unsigned i = 0; i < engine->host_count && report->purpose == BR_LINK_DATA; i++)
         if (report->channels >> i & 1 && engine->hosts[i].hooks.on_link_down != NULL)
-            engine->hosts[i].hooks.on_link_down(engine->hosts[i].state, report->slot, report->error);
+            engine->hosts[i].hooks.on_link_down(engine->hosts[i].state, report->slot, error);
 }
 
 static void on_link_message(void *context, uint32_t slot, unsigned channel, struct bruit_bytes message)

@@ -287,6 +287,20 @@ static void test_calls_that_wait_for_a_link_fail_at_once_without_a_route(void **
     assert_int_equal(result_of(number), BRUIT_EUNREACHABLE);
 }
 
+/* A host has died, and another member has got its address. Nothing is known of the first one's program. */
+static void test_a_member_at_whose_address_another_answers_is_unreachable(void **state)
+{
+    static const struct bruit_module *const module = &bruit_direct_module;
+    (void)state;
+    uint32_t node = add_member_with(&module);
+    world_kill(w, node);
+    w->nodes[node].config.name = bruit_text("another");
+    assert_int_equal(world_start(w, node), 0);
+    uint32_t number = request_of(node, 60 * S);
+    world_run(w, 20 * MS);
+    assert_int_equal(result_of(number), BRUIT_EUNREACHABLE);
+}
+
 /* ---- plain memberlist programs ---- */
 
 static int say_plain(const char *text)
@@ -415,6 +429,7 @@ int main(void)
         TEST(test_the_answers_for_all_members_together_are_bounded),
         TEST(test_a_member_with_links_but_without_the_module_refuses_each_call),
         TEST(test_calls_that_wait_for_a_link_fail_at_once_without_a_route),
+        TEST(test_a_member_at_whose_address_another_answers_is_unreachable),
         TEST(test_a_plain_message_is_taken_or_counted_as_unclaimed),
         TEST(test_a_message_reaches_a_plain_program_or_ends_soon_whichever_allocation_fails),
         TEST(test_a_stream_to_a_plain_program_ends_with_the_error_that_says_what_may_have_arrived),

@@ -111,7 +111,7 @@ static void test_a_bad_answer_ends_the_dial_with_its_reason(void **state)
     (void)time_until_dial(S);
     hello.from = bruit_text("y");
     e = answered();
-    expect_down(&e, BRUIT_ENOENT);
+    expect_down(&e, BRUIT_EUNREACHABLE);
     (void)time_until_dial(S);
     hello.from.size = 0;
     e = answered();
