@@ -119,11 +119,10 @@ void br_status_set_leaving(struct br_status *s, uint32_t entry)
 }
 
 /* Section 5.7, step 6. */
-static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
+static void apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
 {
     enum bruit_status status = (enum bruit_status)s->roll.entries[entry].status;
-    if (status == BRUIT_STATUS_NONE)
-        return false;
+    BR_ASSERT(status != BRUIT_STATUS_NONE);
     if (status == BRUIT_STATUS_ALIVE)
         br_status_set_leaving(s, entry);
     if (status == BRUIT_STATUS_FAILED) {
@@ -132,7 +131,6 @@ static bool apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
     }
     if (prune_too)
         br_status_prune(s, entry);
-    return true;
 }
 
 void br_status_dismiss_revoked(void *self)
@@ -141,7 +139,7 @@ void br_status_dismiss_revoked(void *self)
     for (uint32_t i = 0; i < s->roll.used && s->roll.count[BRUIT_STATUS_FAILED] > 0; i++)
         if (s->roll.entries[i].used && s->roll.entries[i].status == BRUIT_STATUS_FAILED &&
             br_host_is_revoked(s->host, br_roll_name(&s->roll, i)))
-            (void)apply_leave(s, i, false);
+            apply_leave(s, i, false);
 }
 
 bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life)
@@ -202,7 +200,8 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
         e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
     e->is_superseded = false;
-    return apply_leave(s, entry, prune_too);
+    apply_leave(s, entry, prune_too);
+    return true;
 }
 
 /* Then a join intent revokes no leave, and little is lost if it misses somebody until the next sync. */
@@ -276,8 +275,8 @@ static bool is_withheld(const struct br_status *s, uint32_t entry, bool join)
 {
     const struct br_roll_entry *e = &s->roll.entries[entry];
     bruit_time now = bruit_host_now(s->host);
-    return !join && s->roll.count[BRUIT_STATUS_LEFT] > LEFT_WHOLE_MAX && e->used &&
-           e->status == BRUIT_STATUS_LEFT && br_time_since(e->leave_time, now) > LEFT_RECENT &&
+    return !join && s->roll.count[BRUIT_STATUS_LEFT] > LEFT_WHOLE_MAX && e->status == BRUIT_STATUS_LEFT &&
+           br_time_since(e->leave_time, now) > LEFT_RECENT &&
            entry % LEFT_SHARES != now / BRUIT_MILLISECOND % LEFT_SHARES;
 }
 
