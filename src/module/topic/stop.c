@@ -138,10 +138,11 @@ static bool is_served(const struct br_topic_feed *feed, const struct br_topic_ed
 
 bool br_topic_stop_is_crowded(const struct br_topic *t, const struct br_topic_feed *feed)
 {
+    BR_ASSERT(t->stop.children_max > 0);
     unsigned children = 0;
     for (uint8_t i = 0; i < t->peer_end; i++)
         children += is_served(feed, &feed->edges[i]);
-    return t->stop.children_max > 0 && feed->owed > 0 && children >= t->stop.children_max;
+    return feed->owed > 0 && children >= t->stop.children_max;
 }
 
 /* The other children get the feed through the one that is most ahead. */
