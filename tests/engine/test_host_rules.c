@@ -193,6 +193,110 @@ static void test_a_rival_is_looked_at_once_and_is_a_conflict_only_if_it_answers_
     }
 }
 
+/* ---- limits of <bruit/module.h> ---- */
+
+static void test_each_limit_takes_exactly_its_size(void **state)
+{
+    struct bruit_addr to = address_of(1);
+    uint8_t *bytes = calloc(1, BRUIT_STORE_QUEUE_MAX);
+    uint64_t token;
+    (void)state;
+    w->config.has_store = true;
+    begin();
+    for (size_t more = 2; more-- > 0;) {
+        struct bruit_join_target target = {.addr = to, .name = br_bytes(bytes, BRUIT_NAME_MAX + more)};
+        assert_int_equal(bruit_join(engine, &target, 1, 0, &(uint32_t){0}, w->now), more ? BRUIT_EINVAL : 0);
+        assert_int_equal(bruit_host_send(plain_host, &to, br_bytes(bytes, BRUIT_STREAM_MESSAGE_MAX + more)),
+                         more ? BRUIT_ETOOBIG : 0);
+        struct bruit_bytes value = br_bytes(bytes, BRUIT_STORE_QUEUE_MAX - 1 + more); /* beside a key of one byte */
+        assert_int_equal(bruit_host_store(host, bruit_text("k"), value, &token), more ? BRUIT_EFULL : 0);
+    }
+    free(bytes);
+}
+
+static void test_an_order_that_does_not_exist_has_no_broadcasts(void **state)
+{
+    (void)state;
+    begin();
+    announce(1, 0);
+    for (uint32_t order = 0; order < BR_BROADCAST_QUEUES; order++) /* also those of the capabilities */
+        assert_int_equal(br_broadcast_add(&engine->broadcast, bruit_text("\xf0"), order, &(bruit_handle){0}), 0);
+    assert_int_equal(bruit_host_queued(plain_host, 0), 1);
+    assert_int_equal(bruit_host_queued(plain_host, BR_BROADCAST_ORDERS), 0);
+}
+
+static void ignore_link_message(void *self, bruit_node from, struct bruit_bytes message)
+{
+    (void)self, (void)from, (void)message;
+}
+
+static int try_hooks(void *self, struct bruit_host *given)
+{
+    struct bruit_hooks hooks = {.struct_size = offsetof(struct bruit_hooks, on_delivered)};
+    (void)self;
+    assert_int_equal(bruit_host_hooks(given, &hooks), BRUIT_EINVAL);
+    hooks.struct_size += sizeof hooks.on_delivered; /* that of release 0.3 */
+    assert_int_equal(bruit_host_hooks(given, &hooks), 0);
+    hooks.on_link_message = ignore_link_message;
+    assert_int_equal(bruit_host_hooks(given, &hooks), 0);
+    assert_int_equal(bruit_host_hooks(given, &hooks), 0);
+    hooks.on_link_message = NULL;
+    assert_int_equal(bruit_host_hooks(given, &hooks), BRUIT_EINVAL);
+    return 0;
+}
+
+static void test_hooks_need_the_size_of_a_release_and_may_be_set_again_but_keep_their_channel(void **state)
+{
+    static const struct bruit_module module = {.struct_size = sizeof module, .name = "hooked", .init = try_hooks};
+    static const struct bruit_module *const modules[] = {&module};
+    (void)state;
+    w->config.modules = modules;
+    w->config.module_count = 1;
+    begin();
+}
+
+static void test_a_module_voids_only_its_own_writes(void **state)
+{
+    uint64_t token;
+    (void)state;
+    w->has_disks = w->config.has_store = true;
+    begin();
+    assert_int_equal(bruit_host_store(host, bruit_text("ours"), bruit_text("1"), &token), 0);
+    assert_int_equal(bruit_host_store(plain_host, bruit_text("theirs"), bruit_text("2"), &token), 0);
+    br_host_void_stores(host, '-');
+    pass(0);
+    pass(S);
+    assert_int_equal(w->nodes[0].record_count, 1);
+    assert_memory_equal(w->nodes[0].records[0].bytes, "theirs2", 7);
+}
+
+static int delivery_error;
+
+static void note_delivery(void *self, uint64_t number, int error)
+{
+    (void)self, (void)number;
+    delivery_error = error;
+}
+
+static void test_a_delivery_that_gets_an_answer_was_refused(void **state)
+{
+    struct bruit_addr to = address_of(1);
+    (void)state;
+    begin();
+    host->hooks.on_delivered = note_delivery;
+    for (int is_answered = 0; is_answered <= 1; is_answered++) {
+        delivery_error = 1;
+        assert_int_equal(bruit_host_deliver(host, &to, bruit_text("\xf0"), 1), 0);
+        world_settle(w, 0);
+        struct world_line *line = newest_line();
+        world_line_opened(w, line);
+        if (is_answered)
+            world_line_write(w, line, br_bytes((const uint8_t[]){BR_ERR}, 1));
+        world_line_close(w, line, 0);
+        assert_int_equal(delivery_error, is_answered ? BRUIT_ERESET : 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -206,6 +310,11 @@ int main(void)
         TEST(test_the_veto_of_a_merge_sees_each_member_as_the_peer_lists_it),
         TEST(test_serfs_rule_for_names_has_exactly_letters_digits_hyphen_and_dot),
         TEST(test_a_rival_is_looked_at_once_and_is_a_conflict_only_if_it_answers_under_our_name),
+        TEST(test_each_limit_takes_exactly_its_size),
+        TEST(test_an_order_that_does_not_exist_has_no_broadcasts),
+        TEST(test_hooks_need_the_size_of_a_release_and_may_be_set_again_but_keep_their_channel),
+        TEST(test_a_module_voids_only_its_own_writes),
+        TEST(test_a_delivery_that_gets_an_answer_was_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

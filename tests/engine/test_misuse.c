@@ -1,9 +1,14 @@
 /* A program makes the usual mistakes of a first driver. The engine reports each once, and nothing to a correct one. */
+#include "engine/engine.h"
 #include "engine/misuse.h"
 #include "support/peer.h"
 
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -207,6 +212,22 @@ static void test_joins_plain_memberlist_only_with_its_profile(void **state)
     world_free(w);
 }
 
+static void test_aborts_if_the_program_asks_for_that(void **state)
+{
+    int status;
+    (void)state;
+    pid_t child = fork();
+    if (child == 0) {
+        if (setrlimit(RLIMIT_CORE, &(struct rlimit){0}) != 0 || start_engine(NULL, 0, 10 * S) != 0)
+            _exit(1);
+        engine->env.on_misuse = BRUIT_MISUSE_ABORT;
+        bruit_tick(engine, S);
+        _exit(0);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -219,6 +240,7 @@ int main(void)
         cmocka_unit_test(test_names_what_lacks_memory_at_the_start),
         cmocka_unit_test(test_leaves_as_left_with_the_standard_modules_and_warns_without),
         cmocka_unit_test(test_joins_plain_memberlist_only_with_its_profile),
+        cmocka_unit_test(test_aborts_if_the_program_asks_for_that),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -176,6 +176,22 @@ static void test_a_member_without_datagrams_greets_many_at_first_and_then_two(vo
 
 #define TEST(name) cmocka_unit_test_teardown(name, end)
 
+/* Else it would stay in the queue for ever, and wake the member for each round. */
+static void test_news_that_is_longer_than_the_path_allows_uses_up_its_transmissions(void **state)
+{
+    static const uint8_t meta[BRUIT_META_MAX];
+    (void)state;
+    begin(2);
+    mtu = 500;
+    note_datagram(501);
+    world_run(w, 10 * S);
+    assert_int_equal(path->size_confirmed, 500);
+    assert_int_equal(bruit_set_meta(w->nodes[0].engine, br_bytes(meta, sizeof meta), w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 10 * S);
+    assert_int_equal(br_gossip_count(&w->nodes[0].engine->gossip), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -185,6 +201,7 @@ int main(void)
         TEST(test_a_path_without_datagrams_is_silent_until_its_first_ack),
         TEST(test_a_ping_from_another_address_blames_no_firewall),
         TEST(test_a_member_without_datagrams_greets_many_at_first_and_then_two),
+        TEST(test_news_that_is_longer_than_the_path_allows_uses_up_its_transmissions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

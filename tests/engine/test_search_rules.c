@@ -372,6 +372,66 @@ static void test_a_new_address_is_advertised_with_its_port_and_told_to_the_progr
     assert_int_equal(world_events(w, 0, BRUIT_EVENT_MEMBER, "n0", BRUIT_CHANGE_UPDATED), 1);
 }
 
+static void test_each_seed_that_refuses_us_counts_once_and_only_while_it_is_an_obstacle(void **state)
+{
+    (void)state;
+    begin();
+    assert_int_equal(br_search_refusal_count(engine), 0);
+    note_lookup("a", BRUIT_LOOKUP_UNANSWERED);
+    fail_seed(1, true, BRUIT_ERESET);
+    fail_seed(1, true, BRUIT_ERESET);
+    fail_seed(2, false, BRUIT_EREFUSED);
+    pass(S);
+    fail_seed(3, true, BRUIT_ERESET);
+    assert_int_equal(br_search_refusal_count(engine), 2);
+    pass(99 * S);
+    assert_int_equal(br_search_refusal_count(engine), 1);
+}
+
+static void test_nothing_arrives_while_our_host_lacks_the_address(void **state)
+{
+    (void)state;
+    begin();
+    bruit_address_present(engine, false, w->now);
+    assert_int_equal(br_reception_of(engine), BR_RECEPTION_ADDRESS_GONE);
+    bruit_address_present(engine, true, w->now);
+    assert_int_equal(br_reception_of(engine), BR_RECEPTION_NORMAL);
+}
+
+/* A new incarnation would outbid our goodbye. */
+static void test_our_address_in_its_other_form_is_taken_over_unless_we_leave(void **state)
+{
+    uint8_t mapped[16] = {[10] = 0xff, 0xff};
+    (void)state;
+    w->config.gossip_interval = 0; /* so the leave lasts */
+    begin();
+    announce(1, 0);
+    memcpy(mapped + 12, w->nodes[0].addr.ip, 4);
+    struct br_entry listed[] = {peer_entry(peer, "m1", 1, 1, BR_ENTRY_ALIVE),
+                                peer_entry(peer, "n0", 0, 0, BR_ENTRY_ALIVE)};
+    listed[1].alive.addr = br_bytes(mapped, sizeof mapped);
+    (void)dial_seed(1);
+    answer_with(listed, 2);
+    assert_int_equal(bruit_host_config(host)->advertise.size, 16);
+    listed[1].alive.addr = br_bytes(mapped + 12, 4);
+    (void)dial_seed(1);
+    world_leave(w, 0, 5 * S);
+    answer_with(listed, 2);
+    assert_int_equal(bruit_host_config(host)->advertise.size, 16);
+    assert_int_equal(world_state(w, 0, 0), BRUIT_LEFT);
+}
+
+static void test_in_a_storm_a_message_that_fills_a_datagram_has_one_round_like_any_other(void **state)
+{
+    static const uint8_t message[2000] = {0xf0};
+    (void)state;
+    begin();
+    for (unsigned number = 1; number < 200; number++)
+        announce(number, BR_TRAIT_LINKS);
+    br_host_broadcast_join(plain_host, br_bytes(message, br_carry_room(engine)));
+    assert_true(br_broadcast_count(&engine->broadcast, 0) == 1 && !br_broadcast_has_untold(&engine->broadcast));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -389,6 +449,10 @@ int main(void)
         TEST(test_outside_a_storm_what_goes_with_a_join_is_a_plain_broadcast),
         TEST(test_a_member_whose_name_is_held_syncs_again_until_three_answers_in_a_row_show_it_free),
         TEST(test_a_new_address_is_advertised_with_its_port_and_told_to_the_program),
+        TEST(test_each_seed_that_refuses_us_counts_once_and_only_while_it_is_an_obstacle),
+        TEST(test_nothing_arrives_while_our_host_lacks_the_address),
+        TEST(test_our_address_in_its_other_form_is_taken_over_unless_we_leave),
+        TEST(test_in_a_storm_a_message_that_fills_a_datagram_has_one_round_like_any_other),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

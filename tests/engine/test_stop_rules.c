@@ -1,5 +1,7 @@
 /* How long the engine waits in a stop, and what it reports. The test decides what n0's one module says. */
+#include "member/cause.h"
 #include "support/peer.h"
+#include "support/puppet.h"
 
 #include <bruit/module.h>
 #include <bruit/seeds.h>
@@ -308,6 +310,159 @@ static void test_bruit_leave_ends_within_twice_its_timeout(void **state)
     assert_int_equal(left_at - began, 2 * S);
 }
 
+/* The seed leads to a member of a cluster that our join then fails to enter. */
+static void test_a_seed_that_has_answered_only_a_look_may_stay(void **state)
+{
+    static struct peer_answer request;
+    uint8_t bytes[256];
+    (void)state;
+    assert_int_equal(bruit_seeds_set(engine, &(struct bruit_seed){peer->addr, true}, 1, 0, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 200 * MS);
+    struct br_entry entry = peer_entry(peer, "a", 1, 1, BR_ENTRY_ALIVE);
+    size_t size = peer_write_state(bytes, sizeof bytes, false, &entry, 1, br_bytes(NULL, 0));
+    assert_true(peer_serve(peer, br_bytes(bytes, size), &request));
+    world_line_close(w, world_line_to(w, &peer->addr), BRUIT_ERESET);
+    stop(BRUIT_STOP_RESTART, S);
+    expect_end(S, BRUIT_EUNSENT);
+    assert_true(asked.has_unreached);
+}
+
+/* ---- members that have crashed ---- */
+
+static void crash(const char *name)
+{
+    uint8_t bytes[128];
+    struct br_writer out;
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_dead_encode(&out, &(struct br_dead){.incarnation = 1,
+                                           .node = bruit_text(name),
+                                           .from = bruit_text("b"),
+                                           .cause = br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_WITNESSED)});
+    peer_raw(peer, br_writer_bytes(&out));
+    assert_int_equal(peer_send(peer), 0);
+}
+
+static void start_after_crashes(uint8_t count)
+{
+    char name[8];
+    start();
+    said.is_waiting = false;
+    for (uint8_t i = 1; i <= count; i++) {
+        (void)snprintf(name, sizeof name, "m%u", i);
+        meet(name, i);
+        crash(name);
+    }
+    world_run(w, S);
+}
+
+/* Returns how many there were. */
+static unsigned refuse_open_dials(void)
+{
+    unsigned count = 0;
+    for (size_t i = 0, end = w->line_count; i < end; i++)
+        if (w->lines[i].is_open[0]) {
+            world_line_close(w, &w->lines[i], BRUIT_EREFUSED);
+            count++;
+        }
+    return count;
+}
+
+static void test_a_member_that_crashes_during_the_stop_does_not_stay(void **state)
+{
+    (void)state;
+    meet("a", 1);
+    stop(BRUIT_STOP_RESTART, S);
+    crash("a");
+    expect_end(S, 0);
+}
+
+static void test_members_that_crashed_before_the_stop_are_dialled_32_at_a_time(void **state)
+{
+    (void)state;
+    start_after_crashes(40);
+    stop(BRUIT_STOP_RESTART, 30 * S);
+    assert_int_equal(refuse_open_dials(), 32);
+    world_run(w, 10 * MS);
+    assert_int_equal(refuse_open_dials(), 8);
+    expect_end(20 * MS, 0);
+}
+
+static void test_a_crashed_member_that_cannot_be_dialled_for_lack_of_memory_may_stay(void **state)
+{
+    struct test_memory *memory = &w->nodes[0].memory;
+    (void)state;
+    for (uint64_t nth = 1; nth == 1 || memory->has_failed; nth++) {
+        start_after_crashes(2);
+        memory->has_failed = false;
+        memory->fail_at = memory->count + nth;
+        stop(BRUIT_STOP_RESTART, 30 * S);
+        memory->fail_at = 0;
+        unsigned refusals = 0;
+        for (int looks = 0; looks < 5; looks++, world_run(w, 10 * MS))
+            refusals += refuse_open_dials();
+        const struct world_event *done = world_last_event(w, 0, BRUIT_EVENT_STOP_DONE);
+        assert_non_null(done);
+        assert_int_equal(done->error, refusals == 2 ? 0 : BRUIT_EUNSENT);
+    }
+}
+
+/* ---- messages that the engine holds ---- */
+
+static void test_a_stop_waits_up_to_a_second_for_a_long_message_that_nobody_confirms(void **state)
+{
+    (void)state;
+    said = (struct bruit_handover){0};
+    for (unsigned opens = 0; opens <= 1; opens++) {
+        start();
+        bruit_host_input(host, w->now);
+        assert_int_equal(bruit_host_send(host, &peer->addr, br_bytes(filler, sizeof filler)), 0);
+        stop(BRUIT_STOP_RESTART, 30 * S);
+        world_run(w, 500 * MS - 1);
+        if (opens)
+            world_line_opened(w, world_line_to(w, &peer->addr));
+        expect_end(opens ? 500 * MS : S, 0);
+    }
+}
+
+static void ignore_link_message(void *self, bruit_node from, struct bruit_bytes message)
+{
+    (void)self, (void)from, (void)message;
+}
+
+static int init_with_channel(void *self, struct bruit_host *given)
+{
+    (void)self;
+    host = given;
+    return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
+                                                        .on_link_message = ignore_link_message});
+}
+
+static void test_the_engine_answers_for_the_links_of_a_module_without_the_hook(void **state)
+{
+    static const struct bruit_module module = {
+        .struct_size = sizeof module, .name = "mine", .state_size = 1, .init = init_with_channel};
+    static const struct bruit_module *const modules[] = {&module};
+    static const uint8_t message[60000];
+    (void)state;
+    w->nodes[0].config.modules = modules;
+    start();
+    puppets_start(w, &module, 1);
+    puppet_pause(w, 1, true);
+    bruit_node reader = bruit_member_find(engine, bruit_text("n1"));
+    for (int status = 0; status == 0; world_run(w, 5 * MS)) {
+        bruit_host_input(host, w->now);
+        status = bruit_host_link_send(host, reader, br_bytes(message, sizeof message));
+        world_settle(w, 0);
+    }
+    stop(BRUIT_STOP_RESTART, 30 * S);
+    world_run(w, 5 * S);
+    expect_remains(1, "connections with messages of the program's modules: 1");
+    puppet_pause(w, 1, false);
+    world_run(w, 4 * S);
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -323,6 +478,12 @@ int main(void)
         TEST(test_the_engine_answers_for_the_streams_of_a_module_without_the_hook),
         TEST(test_modules_and_the_goodbye_each_get_the_timeout),
         TEST(test_bruit_leave_ends_within_twice_its_timeout),
+        TEST(test_a_seed_that_has_answered_only_a_look_may_stay),
+        TEST(test_a_member_that_crashes_during_the_stop_does_not_stay),
+        TEST(test_members_that_crashed_before_the_stop_are_dialled_32_at_a_time),
+        TEST(test_a_crashed_member_that_cannot_be_dialled_for_lack_of_memory_may_stay),
+        TEST(test_a_stop_waits_up_to_a_second_for_a_long_message_that_nobody_confirms),
+        TEST(test_the_engine_answers_for_the_links_of_a_module_without_the_hook),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -395,6 +395,142 @@ static void test_a_large_message_of_a_module_is_not_compressed_and_leaves_in_chu
     }
 }
 
+/* ---- refusals ---- */
+
+/* A join with heartbeats that lists m1, and then has `junk` bytes that are no block. */
+static struct bruit_bytes heartbeat_join(uint32_t junk)
+{
+    uint8_t blocks[256];
+    struct br_writer inner;
+    br_writer_init(&inner, blocks, sizeof blocks);
+    br_heartbeat_entry_encode(&inner, &(struct br_heartbeat_entry){.id = br_heartbeat_id(bruit_text("m1")),
+                                                                   .flags = BR_HEARTBEAT_IDENTITY,
+                                                                   .generation = 1,
+                                                                   .heartbeat = 1,
+                                                                   .version = 1,
+                                                                   .identity = peer_other(peer, "m1", 1, 1)});
+    while (junk-- > 0)
+        br_write_u8(&inner, 0xff);
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_heartbeat_state_encode(
+        &out, &(struct br_heartbeat_header){.join = true, .blocks_size = (uint32_t)br_writer_size(&inner)});
+    br_write_bytes(&out, br_writer_bytes(&inner));
+    return br_writer_bytes(&out);
+}
+
+static void send_on_new_line(struct bruit_bytes message)
+{
+    int line = world_dial(w, 0, &peer->addr);
+    world_line_write(w, &w->lines[line], message);
+}
+
+static unsigned candidates;
+
+static const char *admit_all(void *context, const struct bruit_member *member, size_t index)
+{
+    (void)context, (void)index;
+    assert_true(member->meta.size <= BRUIT_META_MAX);
+    candidates++;
+    return NULL;
+}
+
+static void test_a_join_with_heartbeats_is_merged_if_it_is_whole_and_the_program_admits_it(void **state)
+{
+    (void)state;
+    w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
+    begin();
+    send_on_new_line(heartbeat_join(1));
+    assert_true(slot_of(1) == 0 && drops(BRUIT_DROP_MALFORMED) == 1);
+    engine->env.check_merge = admit_all;
+    candidates = 0;
+    send_on_new_line(heartbeat_join(0));
+    assert_true(slot_of(1) != 0 && candidates == 1 && drops(BRUIT_DROP_VETOED) == 0);
+}
+
+static void test_the_program_is_not_asked_about_a_member_with_too_much_meta_data(void **state)
+{
+    static const uint8_t meta[BRUIT_META_MAX + 1];
+    (void)state;
+    begin();
+    engine->env.check_merge = admit_all;
+    candidates = 0;
+    struct br_entry entries[] = {entry_of(1, 1, BR_ENTRY_ALIVE), entry_of(2, 1, BR_ENTRY_ALIVE)};
+    entries[0].alive.meta = br_bytes(meta, sizeof meta);
+    entries[1].alive.meta = br_bytes(meta, sizeof meta - 1);
+    peer_sync(peer, true, entries, 2, &answer);
+    assert_true(candidates == 1 && slot_of(1) == 0 && slot_of(2) != 0);
+}
+
+static void test_a_member_with_heartbeats_and_without_links_refuses_pings_and_hellos_on_streams(void **state)
+{
+    (void)state;
+    w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
+    w->config.module_count = 0;
+    begin();
+    peer_ask(peer, request_of(PING), &answer, NULL);
+    assert_true(answer.type == BR_ERR && drops(BRUIT_DROP_OTHER_DETECTOR) == 1);
+    peer_ask(peer, br_bytes((const uint8_t[]){BR_LINK, 0x80}, 2), &answer, NULL);
+    assert_true(answer.type == PEER_CLOSED && drops(BRUIT_DROP_UNKNOWN_TYPE) == 1);
+}
+
+static void test_a_refusal_of_our_join_that_cannot_be_read_has_no_text(void **state)
+{
+    static const uint8_t refusal[] = {BR_ERR, 0x82, 0xa5, 'E', 'r', 'r', 'o', 'r', 0xa2, 'n', 'o', 0xc1};
+    (void)state;
+    begin();
+    struct bruit_join_target target = {.addr = address_of(1)};
+    assert_int_equal(bruit_join(engine, &target, 1, 0, &(uint32_t){0}, w->now), 0);
+    world_settle(w, 0);
+    serve(br_bytes(refusal, sizeof refusal));
+    const struct world_event *done = world_last_event(w, 0, BRUIT_EVENT_JOIN_DONE);
+    assert_int_equal(done->error, BRUIT_EREMOTE);
+    assert_string_equal(done->text, "");
+}
+
+static void test_a_ping_whose_member_is_forgotten_while_we_dial_sends_nothing(void **state)
+{
+    (void)state;
+    w->config.probe_interval = S;
+    w->config.gossip_to_the_dead = S;
+    begin();
+    announce(1, 0);
+    assert_int_equal(br_stream_ping(engine, slot_of(1), 1, w->now + 60 * S), 0);
+    peer_dead(peer, "m1", 1, "m1");
+    say();
+    pass(10 * S);
+    assert_int_equal(slot_of(1), 0);
+    world_line_opened(w, &w->lines[0]);
+    assert_true(w->lines[0].size == 0 && !w->lines[0].is_open[0]);
+}
+
+/* The world sends all answers at once. This engine has no driver, so they wait as for peers that do not read. */
+static void test_at_most_127_syncs_wait_for_their_readers_and_none_gives_way_to_a_new_stream(void **state)
+{
+    struct bruit_env env = {.struct_size = sizeof env};
+    struct bruit_engine *undriven;
+    struct bruit_stats stats;
+    uint32_t number;
+    (void)state;
+    begin();
+    for (int has_heartbeats = 0; has_heartbeats <= 1; has_heartbeats++) {
+        struct bruit_config config = w->nodes[0].config;
+        struct bruit_bytes request = has_heartbeats ? heartbeat_join(0) : request_of(WHOLE);
+        config.detector = has_heartbeats ? BRUIT_DETECTOR_HEARTBEAT : BRUIT_DETECTOR_SWIM;
+        config.module_count = 0;
+        config.streams_max = BR_STREAM_SYNCS_MAX + 1;
+        assert_int_equal(bruit_engine_new(&undriven, &config, &env, w->now), 0);
+        for (unsigned i = 0; i <= BR_STREAM_SYNCS_MAX; i++) {
+            assert_int_equal(bruit_stream_accepted(undriven, &peer->addr, &number, w->now), 0);
+            assert_int_equal(bruit_recv_stream(undriven, number, request, w->now), 0);
+        }
+        bruit_stats_get(undriven, &stats);
+        assert_int_equal(stats.drops[BRUIT_DROP_SYNCS_FULL], 1);
+        assert_int_equal(bruit_stream_accepted(undriven, &peer->addr, &number, w->now + 2 * S), 0);
+        assert_int_equal(bruit_stream_accepted(undriven, &peer->addr, &number, w->now + 2 * S), BRUIT_EFULL);
+        bruit_engine_free(undriven);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -416,6 +552,12 @@ int main(void)
         TEST(test_a_broken_state_of_heartbeats_is_counted),
         TEST(test_a_request_gets_its_answer_or_a_close_at_once_whichever_allocation_fails),
         TEST(test_a_large_message_of_a_module_is_not_compressed_and_leaves_in_chunks),
+        TEST(test_a_join_with_heartbeats_is_merged_if_it_is_whole_and_the_program_admits_it),
+        TEST(test_the_program_is_not_asked_about_a_member_with_too_much_meta_data),
+        TEST(test_a_member_with_heartbeats_and_without_links_refuses_pings_and_hellos_on_streams),
+        TEST(test_a_refusal_of_our_join_that_cannot_be_read_has_no_text),
+        TEST(test_a_ping_whose_member_is_forgotten_while_we_dial_sends_nothing),
+        TEST(test_at_most_127_syncs_wait_for_their_readers_and_none_gives_way_to_a_new_stream),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include "codec/tls/envelope.h"
 #include "engine/tls/state.h"
 #include "engine/tls_cluster.h"
+#include "link/wire.h"
 
 #define S BRUIT_SECOND
 
@@ -143,6 +144,107 @@ static void test_a_banned_certificate_without_a_name_makes_nobody_leave(void **s
     assert_int_not_equal(world_state(w, 0, 1), BRUIT_LEFT);
 }
 
+/* n1 has a valid certificate, and says in the hello of a link that it is n2. */
+static void test_a_hello_under_another_name_than_that_of_the_certificate_is_refused(void **state)
+{
+    uint8_t bytes[256], nonce[BR_LINK_NONCE_SIZE] = {0};
+    struct br_writer out;
+    (void)state;
+    cluster(3, BRUIT_TLS_REQUIRE);
+    struct bruit_engine *liar = w->nodes[1].engine;
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_link_hello_encode(&out, &(struct br_link_hello){.from = bruit_text("n2"),
+                                                       .to = bruit_text("n0"),
+                                                       .nonce = {nonce, sizeof nonce},
+                                                       .purpose = BR_LINK_DATA});
+    assert_int_equal(br_stream_user(liar, &w->nodes[0].addr, bruit_text("")), 0);
+    struct br_stream *stream = liar->streams.items[liar->streams.count - 1];
+    br_stream_enter(liar, stream, BR_STREAM_ASKING);
+    world_settle(w, 1);
+    assert_int_equal(br_frame_write(stream->reader.wire, &liar->scratch, br_writer_bytes(&out), true, &stream->out), 0);
+    world_run(w, S);
+    assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_LINK_REFUSED], 1);
+}
+
+/* Below `require`, its datagrams still arrive. */
+static void test_no_heartbeat_and_no_new_generation_brings_a_revoked_member_back(void **state)
+{
+    (void)state;
+    w->config.watch = BRUIT_WATCH_OFF;
+    w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
+    w->config.gossip_to_the_dead = 600 * S;
+    cluster(2, BRUIT_TLS_ACCEPT);
+    struct bruit_engine *judge = w->nodes[0].engine;
+    world_kill(w, 1);
+    assert_true(world_wait_state(w, 0, 1, BRUIT_DEAD, 120 * S));
+    assert_int_equal(revoke_member(0, "ca", "n1"), 0);
+    int ended = world_state(w, 0, 1);
+    for (uint32_t is_reborn = 0; is_reborn <= 1; is_reborn++) {
+        uint8_t bytes[64];
+        struct br_writer out;
+        struct br_heartbeat_entry entry = br_digest_entry(&judge->core, bruit_member_find(judge, bruit_text("n1")));
+        uint64_t drops = world_stats(w, 0).drops[BRUIT_DROP_REVOKED];
+        entry.flags = 0;
+        entry.generation += is_reborn;
+        entry.heartbeat += 200;
+        br_writer_init(&out, bytes, sizeof bytes);
+        br_heartbeat_header_encode(&out, BR_HEARTBEAT_DELTA, &entry);
+        receive(0, w->nodes[1].addr, br_writer_bytes(&out));
+        assert_int_equal(world_state(w, 0, 1), ended);
+        assert_true(!is_reborn || world_stats(w, 0).drops[BRUIT_DROP_REVOKED] > drops);
+    }
+}
+
+static void test_a_message_that_no_longer_fits_when_tls_begins_is_counted(void **state)
+{
+    static const uint8_t message[2000] = {0xf0};
+    (void)state;
+    cluster(2, BRUIT_TLS_ACCEPT);
+    struct bruit_engine *sender = w->nodes[0].engine;
+    assert_int_equal(br_carry_send(sender, &w->nodes[1].addr, br_bytes(message, br_carry_room(sender))), 0);
+    configure(0, BRUIT_TLS_REQUIRE, PATTERN, false);
+    assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_TOO_LONG_TO_SEND], 1);
+}
+
+static void test_a_stream_without_tls_gets_its_refusal_or_a_close_at_once_whichever_allocation_fails(void **state)
+{
+    uint8_t bytes[128];
+    struct br_writer out;
+    (void)state;
+    cluster(1, BRUIT_TLS_SEND);
+    struct test_memory *memory = &w->nodes[0].memory;
+    struct bruit_addr from = world_addr(9, 9, 7946);
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_ping_encode(&out, &(struct br_ping){.seq = 1});
+    size_t answer_size = 0;
+    for (uint64_t nth = 1; nth == 1 || memory->has_failed; nth++) {
+        int line = world_dial(w, 0, &from);
+        memory->has_failed = false;
+        memory->fail_at = memory->count + nth;
+        world_line_write(w, &w->lines[line], br_writer_bytes(&out));
+        memory->fail_at = 0;
+        assert_false(w->lines[line].is_open[1]);
+        answer_size = w->lines[line].size;
+    }
+    assert_true(answer_size > 0 && world_stats(w, 0).drops[BRUIT_DROP_NOT_SEALED] > 0);
+}
+
+static void test_a_partial_sync_also_leads_to_the_notes_of_its_partner(void **state)
+{
+    (void)state;
+    w->config.push_pull_interval = w->config.early_sync_budget = 0;
+    cluster(2, BRUIT_TLS_ACCEPT);
+    struct bruit_engine *asker = w->nodes[0].engine;
+    w->nodes[0].dial_error = BRUIT_EREFUSED;
+    assert_int_equal(revoke_member(1, "ca", "gone"), 0);
+    world_run(w, S);
+    assert_int_equal(asker->tls->note_count, 0);
+    assert_int_equal(br_stream_partial(asker, bruit_member_find(asker, bruit_text("n1")), 1, br_bytes(NULL, 0)), 0);
+    world_settle(w, 0);
+    world_run(w, S);
+    assert_int_equal(asker->tls->note_count, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -151,6 +253,11 @@ int main(void)
         TEST(test_strangers_with_an_unknown_key_leave_the_visits_to_members),
         TEST(test_the_room_for_messages_shrinks_at_the_step_to_sending),
         TEST(test_a_banned_certificate_without_a_name_makes_nobody_leave),
+        TEST(test_a_hello_under_another_name_than_that_of_the_certificate_is_refused),
+        TEST(test_no_heartbeat_and_no_new_generation_brings_a_revoked_member_back),
+        TEST(test_a_message_that_no_longer_fits_when_tls_begins_is_counted),
+        TEST(test_a_stream_without_tls_gets_its_refusal_or_a_close_at_once_whichever_allocation_fails),
+        TEST(test_a_partial_sync_also_leads_to_the_notes_of_its_partner),
     };
     return cmocka_run_group_tests(tests, make_files, remove_files);
 }

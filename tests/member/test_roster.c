@@ -155,6 +155,18 @@ static void test_without_memory_nothing_is_interned(void **state)
 
 #define ROSTER_TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+static void test_the_end_frees_what_is_still_held(void **state)
+{
+    (void)state;
+    struct br_alive held = identity("a", "meta"), dropped = identity("b", "");
+    uint32_t record = br_roster_intern(&roster, &dropped);
+    assert_int_not_equal(br_roster_intern(&roster, &held), 0);
+    br_roster_drop(&roster, record);
+    br_roster_fini(&roster);
+    assert_int_equal(memory.in_use, 0);
+    br_roster_init(&roster, &alloc, 42);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -165,6 +177,7 @@ int main(void)
         ROSTER_TEST(test_the_form_of_an_address_is_part_of_the_identity),
         ROSTER_TEST(test_an_unfit_identity_leaves_nothing),
         ROSTER_TEST(test_without_memory_nothing_is_interned),
+        ROSTER_TEST(test_the_end_frees_what_is_still_held),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -385,6 +385,21 @@ static void test_a_full_order_is_named_in_the_log_every_30_seconds(void **state)
     finish(&f);
 }
 
+static void test_what_just_fits_is_not_dropped_before_what_was_told(void **state)
+{
+    (void)state;
+    struct fixture f;
+    start(&f, 5);
+    br_broadcast_set_room(&f.b, BUDGET);
+    for (uint32_t i = 1; i < BR_BROADCAST_MAX; i++)
+        add(&f, 'a', 10, 2);
+    assert_true(fill(&f, BUDGET).count > 0);
+    add(&f, 'z', BUDGET - BR_BROADCAST_OVERHEAD, 2);
+    add(&f, 'b', 10, 2);
+    assert_int_equal(fill(&f, BUDGET).firsts[0], 'z');
+    finish(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -402,6 +417,7 @@ int main(void)
         cmocka_unit_test(test_survives_failing_memory),
         cmocka_unit_test(test_a_cancel_ends_the_earlier_messages_of_one_order),
         cmocka_unit_test(test_a_full_order_is_named_in_the_log_every_30_seconds),
+        cmocka_unit_test(test_what_just_fits_is_not_dropped_before_what_was_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -429,6 +429,17 @@ static void test_with_push_alone_each_message_has_four_entries_but_none_of_a_dea
     assert_true(message_for(1, 1400).entries <= 2);
 }
 
+/* The depth follows the live members, so after a large failure one bucket may hold too many. */
+static void test_a_bucket_with_too_many_members_is_sent_without_counters(void **state)
+{
+    (void)state;
+    begin(256);
+    for (uint32_t place = 2; place < 256; place++)
+        believe(place, BRUIT_DEAD);
+    struct message m = message_for(1, 1400);
+    assert_true(m.buckets == 1 && m.first.depth == 0 && m.first.count == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -450,6 +461,7 @@ int main(void)
         TEST(test_each_message_fills_its_share_of_the_budget_and_the_next_goes_on_from_there),
         TEST(test_the_cycle_is_the_time_in_which_the_rounds_mention_all_and_a_long_one_needs_wide_residues),
         TEST(test_with_push_alone_each_message_has_four_entries_but_none_of_a_dead_member),
+        TEST(test_a_bucket_with_too_many_members_is_sent_without_counters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -398,6 +398,18 @@ static void test_a_burst_of_deliveries_gives_its_memory_back(void **state)
     assert_true(t.memory.in_use <= before + 64 * sizeof(struct br_delivery));
 }
 
+static void test_a_silent_member_that_finds_no_memory_is_noted_by_the_next_check(void **state)
+{
+    (void)state;
+    begin(4);
+    t.memory.fail_one_in = 1;
+    silence(1);
+    t.memory.fail_one_in = 0;
+    assert_false(is_silent(1));
+    silence(1);
+    assert_true(is_silent(1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -418,6 +430,7 @@ int main(void)
         TEST(test_a_broadcast_may_be_only_for_peers_or_for_the_silent),
         TEST(test_waiting_messages_take_at_most_8_mib_and_each_counts_once),
         TEST(test_a_burst_of_deliveries_gives_its_memory_back),
+        TEST(test_a_silent_member_that_finds_no_memory_is_noted_by_the_next_check),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

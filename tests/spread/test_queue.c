@@ -399,6 +399,27 @@ static void test_allocates_nothing_in_steady_state(void **state)
     finish(&f);
 }
 
+/* All other tests rely on this check. */
+static void test_the_check_finds_each_item_that_is_out_of_order_or_not_in_the_queue(void **state)
+{
+    struct fixture f;
+    (void)state;
+    start(&f, 8);
+    for (uint32_t item = 1; item <= 8; item++)
+        br_queue_insert(&f.queue, item, (uint16_t)(10 * item));
+    for (uint32_t item = 1; item <= 8; item++) {
+        struct br_queue_node *node = &f.queue.nodes[item], sound = *node;
+        node->length = item == 8 ? 1 : 100;
+        assert_false(br_queue_is_consistent(&f.queue));
+        *node = sound;
+        node->id = 0;
+        assert_false(br_queue_is_consistent(&f.queue));
+        *node = sound;
+        assert_true(br_queue_is_consistent(&f.queue));
+    }
+    finish(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -414,6 +435,7 @@ int main(void)
         cmocka_unit_test(test_agrees_with_a_plain_model),
         cmocka_unit_test(test_passes_over_what_never_fits),
         cmocka_unit_test(test_allocates_nothing_in_steady_state),
+        cmocka_unit_test(test_the_check_finds_each_item_that_is_out_of_order_or_not_in_the_queue),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

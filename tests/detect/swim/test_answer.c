@@ -148,9 +148,12 @@ static void test_keeps_the_interface_of_link_local_addresses(void **state)
     struct br_indirect_ping request = {.target = br_bytes(ip, 16), .port = 7946};
     assert_int_equal(br_answer_indirect(&f.a, &request, &from, NOW), BRUIT_DROP_NONE);
     assert_int_equal(next(&f).to.scope, 3);
-    ip[0] = 0x20;
-    assert_int_equal(br_answer_ping(&f.a, &ping, &from), BRUIT_DROP_NONE);
-    assert_int_equal(next(&f).to.scope, 0);
+    for (unsigned prefix = 0xfd80; prefix <= 0xfeff; prefix++) {
+        ip[0] = (uint8_t)(prefix >> 8);
+        ip[1] = (uint8_t)prefix;
+        assert_int_equal(br_answer_ping(&f.a, &ping, &from), BRUIT_DROP_NONE);
+        assert_int_equal(next(&f).to.scope, prefix >= 0xfe80 && prefix <= 0xfebf ? 3 : 0);
+    }
     finish(&f);
 }
 

@@ -1,4 +1,5 @@
 /* The rules of docs/internals/heartbeats.md for buckets, lists, the budget of answers, and our own rounds. */
+#include "engine/heartbeat/core.h"
 #include "engine/heartbeat/scene.h"
 
 /* What n0 has answered. */
@@ -300,6 +301,16 @@ static void test_the_items_of_other_members_outlast_one_that_is_forgotten(void *
     assert_true(has_item("p", "second") && !has_item("p", "third"));
 }
 
+static void test_a_counter_that_leaps_too_far_in_a_bucket_is_counted_as_forged(void **state)
+{
+    struct br_heartbeat_exchange exchange = {.engine = engine, .kind = DELTA};
+    (void)state;
+    br_heartbeat_claim_counter(&exchange, node_of("m"), 100 + BR_HEARTBEAT_STEP + 1);
+    assert_true(info("m").heartbeat == 100 && drops(BRUIT_DROP_HEARTBEAT_FORGED) == 1);
+    br_heartbeat_claim_counter(&exchange, node_of("m"), 100 + BR_HEARTBEAT_STEP);
+    assert_true(info("m").heartbeat == 100 + BR_HEARTBEAT_STEP && drops(BRUIT_DROP_HEARTBEAT_FORGED) == 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -316,6 +327,7 @@ int main(void)
         TEST(test_a_new_member_and_a_new_version_are_news),
         TEST(test_an_answer_is_paid_from_the_budget_of_answers),
         TEST(test_the_items_of_other_members_outlast_one_that_is_forgotten),
+        TEST(test_a_counter_that_leaps_too_far_in_a_bucket_is_counted_as_forged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -363,6 +363,78 @@ static void test_our_own_stall_is_no_silence_of_others(void **state)
     EXPECT_STATE("m", BRUIT_DEAD);
 }
 
+static int try_to_tell(struct br_heartbeat_entry e)
+{
+    uint8_t bytes[256];
+    struct br_writer out;
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_heartbeat_header_encode(&out, DELTA, &sender);
+    br_heartbeat_entry_encode(&out, &e);
+    peer_raw(peer, br_writer_bytes(&out));
+    return peer_send(peer);
+}
+
+static void test_a_new_member_that_finds_no_memory_leaves_nothing_behind(void **state)
+{
+    struct test_memory *memory = &w->nodes[0].memory;
+    char name[8];
+    (void)state;
+    engine->core.config.members_max = 100;
+    for (uint8_t place = 10; place < 40; place++) { /* so that each table has to grow */
+        (void)snprintf(name, sizeof name, "m%u", place);
+        for (uint64_t nth = 2; node_of(name) == 0; nth++) {
+            assert_int_equal(br_roster_find(engine->core.roster, bruit_text(name)), 0);
+            memory->fail_at = memory->count + nth / 2;
+            int status = try_to_tell(whole(name, 1, 1, 1, place));
+            assert_int_equal(status, node_of(name) == 0 ? BRUIT_ENOMEM : 0);
+        }
+    }
+}
+
+static void test_without_memory_for_its_grave_a_member_is_forgotten_all_the_same(void **state)
+{
+    (void)state;
+    w->nodes[0].memory.fail_one_in = 1;
+    world_run(w, 120 * S);
+    w->nodes[0].memory.fail_one_in = 0;
+    EXPECT_STATE("m", WORLD_UNKNOWN);
+    tell(whole("m", 6, 1, 1, 2));
+    EXPECT_STATE("m", BRUIT_ALIVE);
+}
+
+static void test_items_that_come_again_beside_a_new_one_change_nothing(void **state)
+{
+    uint8_t bytes[64];
+    struct br_writer out;
+    struct bruit_heartbeat_item item;
+    (void)state;
+    tell(with_item(entry("m", 5, 100, 4), "a"));
+    tell(with_item(entry("m", 5, 100, 5), "b"));
+    br_writer_init(&out, bytes, sizeof bytes);
+    for (uint32_t i = 0; i < 3; i++)
+        br_heartbeat_item_encode(&out, &(struct br_heartbeat_item){.version = 4 + i,
+                                                                   .key = br_bytes(&"abc"[i], 1),
+                                                                   .value = bruit_text("x")});
+    struct br_heartbeat_entry e = flagged(entry("m", 5, 100, 6), ITEMS);
+    e.items = br_writer_bytes(&out);
+    e.item_count = 3;
+    tell(e);
+    assert_true(has_item("m", "a") && has_item("m", "c") && info("m").version == 6);
+    assert_int_equal(bruit_heartbeat_value(engine, node_of("m"), bruit_text("b"), &item), 0);
+    assert_int_equal(item.value.size, 0);
+}
+
+/* The first part of a reset has raised our floor, and the rest follows as ordinary items. */
+static void test_a_late_reset_to_the_floor_that_we_have_takes_nothing_away(void **state)
+{
+    (void)state;
+    struct br_heartbeat_entry part = with_item(whole("new", 5, 100, 4, 3), "a");
+    part.floor = 9;
+    tell(part);
+    tell(flagged(part, RESET));
+    assert_true(has_item("new", "a") && info("new").version == 4);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -382,6 +454,10 @@ int main(void)
         TEST(test_a_young_member_gives_way_to_a_namesake_and_an_old_one_does_not),
         TEST(test_our_items_expire_and_their_deletions_are_kept_for_an_hour),
         TEST(test_our_own_stall_is_no_silence_of_others),
+        TEST(test_a_new_member_that_finds_no_memory_leaves_nothing_behind),
+        TEST(test_without_memory_for_its_grave_a_member_is_forgotten_all_the_same),
+        TEST(test_items_that_come_again_beside_a_new_one_change_nothing),
+        TEST(test_a_late_reset_to_the_floor_that_we_have_takes_nothing_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,194 @@
+/* Watching with evidence that is weak, late or malformed, and without memory. The scene is that of actors.h. */
+#include "detect/watch/parts.h"
+#include "engine/actors.h"
+
+static uint32_t slot_of(const struct actor *a)
+{
+    return bruit_member_find(engine, bruit_text(a->name));
+}
+
+static void silence_all_but_the_asker(int dial_result)
+{
+    for (struct actor *a = actors; a < actors + actor_count; a++)
+        if (a != asker)
+            silence(a, dial_result);
+}
+
+/* ---- crashes ---- */
+
+static void test_a_crash_without_icmp_needs_witnesses_that_have_been_refused_for_50_ms(void **state)
+{
+    (void)state;
+    begin(MEMBERS);
+    let_witnesses_find(BR_FOUND_REFUSED);
+    for (unsigned i = 0; i < MEMBERS; i++)
+        actors[i].silence = 49;
+    lose_subject(BRUIT_EREFUSED, 0);
+    assert_int_equal(time_until(subject, BRUIT_DEAD, S), BRUIT_NEVER);
+    for (unsigned i = 0; i < MEMBERS; i++)
+        actors[i].silence = 50;
+    assert_int_equal(time_until(subject, BRUIT_DEAD, S), STEP);
+}
+
+/* The process hangs, so its kernel accepts our connection. Then it is killed. */
+static void test_a_connection_from_before_the_close_of_the_link_does_not_delay_the_verdict(void **state)
+{
+    (void)state;
+    begin(MEMBERS);
+    let_witnesses_find(BR_FOUND_NOTHING_YET);
+    silence(subject, 0);
+    br_watch_hint(&engine->watch, slot_of(subject), 0, "a test");
+    play(3 * STEP);
+    assert_int_equal(subject->dials, 1);
+    let_witnesses_find(BR_FOUND_REFUSED);
+    lose_subject(BRUIT_EREFUSED, 0);
+    assert_in_range(time_until(subject, BRUIT_DEAD, S), 0, 300 * MS);
+    assert_int_equal(member(subject).cause, BRUIT_CAUSE_CRASHED);
+}
+
+/* A list of verdicts has room for names of 1 to 255 bytes. Gossip can bring others. */
+static void test_a_verdict_goes_into_the_lists_only_if_its_accuser_can_be_named_there(void **state)
+{
+    static const size_t sizes[] = {0, BRUIT_NAME_MAX + 1, BRUIT_NAME_MAX};
+    uint8_t accuser[BRUIT_NAME_MAX + 1], bytes[512];
+    struct br_writer out;
+    struct actor *about = actors;
+    (void)state;
+    begin(MEMBERS);
+    memset(accuser, 'x', sizeof accuser);
+    for (size_t i = 0; i < 3; i++, about++) {
+        while (is_watched(about))
+            about++;
+        br_writer_init(&out, bytes, sizeof bytes);
+        br_dead_encode(&out, &(struct br_dead){.incarnation = 1,
+                                               .life = LIFE,
+                                               .node = bruit_text(about->name),
+                                               .from = br_bytes(accuser, sizes[i]),
+                                               .cause = br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_WITNESSED)});
+        peer_raw(peer, br_writer_bytes(&out));
+        play(STEP);
+        assert_int_equal(notes_of(BR_NOTE_VERDICTS, NULL) > 0, sizes[i] == BRUIT_NAME_MAX);
+    }
+}
+
+/* ---- firewalls ---- */
+
+static void test_only_flag_1_of_a_report_tells_of_a_firewall(void **state)
+{
+    uint8_t bytes[128];
+    struct br_writer out;
+    struct br_note note;
+    (void)state;
+    begin(1);
+    for (unsigned flags = 0; flags <= UINT8_MAX; flags++) {
+        br_writer_init(&out, bytes, sizeof bytes);
+        br_note_encode(&out, &(struct br_note){.kind = BR_NOTE_REPORT,
+                                               .from = bruit_text("a"),
+                                               .subject = bruit_text("b"),
+                                               .addr = subject->addr});
+        br_write_u8(&out, (uint8_t)flags);
+        assert_int_equal(br_note_decode(&note, br_bytes(bytes + 1, br_writer_size(&out) - 1)), 0);
+        assert_int_equal(note.sees_firewall, flags & 1);
+    }
+}
+
+/* Our links were closed, so the refusals of most members passed for crashes, and left us a majority. */
+static void test_a_majority_that_rests_on_refusals_is_counted_again_when_a_witness_sees_a_firewall(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    asker->finding = BR_FOUND_NOTHING_YET;
+    silence_all_but_the_asker(BRUIT_EREFUSED);
+    for (struct actor *a = actors; a < actors + actor_count; a++)
+        if (is_watched(a))
+            world_line_close(w, &w->lines[a->link - 1], 0);
+    for (int steps = 0; engine->watch.roll.stage != BR_ROLL_CALL_MAJORITY; steps++, play(10 * MS))
+        assert_true(steps < 500);
+    br_roll_call_firewall_reported(&engine->watch);
+    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_ALL);
+    play(WINDOW + 2 * STEP);
+    assert_int_equal(count_members(BRUIT_DEAD, 0), 0);
+    assert_true(br_watch_is_absent(&engine->watch, slot_of(subject)));
+}
+
+/* ---- the roll call ---- */
+
+static void test_we_still_vouch_for_a_member_that_has_not_answered_the_recount_yet(void **state)
+{
+    (void)state;
+    begin(MEMBERS);
+    cut_off(3);
+    while (engine->watch.roll.stage != BR_ROLL_CALL_ALL)
+        play(10 * MS);
+    asker->acks = false;
+    for (int steps = 0; !engine->watch.roll.is_recount; steps++, play(10 * MS))
+        assert_true(steps < 100);
+    assert_true(br_watch_vouches_for(&engine->watch, slot_of(asker)));
+    assert_false(br_watch_vouches_for(&engine->watch, slot_of(subject)));
+}
+
+/* The queue of acts loses its memory before the shortage, so that each act fails. */
+static void test_a_minority_finds_the_absent_and_fails_them_whenever_memory_is_short(void **state)
+{
+    for (bruit_time from = 0; from < 2 * WINDOW; from += STEP) {
+        w->config.probe_interval = RARELY;
+        begin(3);
+        silence_all_but_the_asker(HANGS);
+        lose_subject(HANGS, BRUIT_ETIMEOUT);
+        play(from);
+        br_ring_trim(&engine->watch.acts, 0);
+        w->nodes[0].memory.fail_one_in = 1;
+        play(3 * STEP);
+        w->nodes[0].memory.fail_one_in = 0;
+        play(3 * WINDOW);
+        assert_int_equal(count_members(BRUIT_DEAD, BRUIT_EVIDENCE_ABSENT), 2);
+        (void)tear_down(state);
+        (void)set_up(state);
+    }
+    begin(1);
+}
+
+/* Its kernel accepts connections, and its process hangs. A majority examines it anew, so the old finding must go. */
+static void test_an_absent_member_is_stalled_only_as_long_as_the_cut_lasts(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    struct actor *hung = actors;
+    while (is_watched(hung) || hung == asker)
+        hung++;
+    for (int is_back = 0; is_back <= 1; is_back++) {
+        if (!is_back)
+            silence_all_but_the_asker(HANGS);
+        for (struct actor *a = actors; is_back && a < actors + MEMBERS; a++)
+            a->acks = a != hung;
+        hung->dial_result = 0;
+        if (is_back)
+            br_roll_call_begin(&engine->watch, true);
+        else
+            lose_subject(HANGS, BRUIT_ETIMEOUT);
+        for (int steps = 0; br_watch_is_absent(&engine->watch, slot_of(hung)) == is_back; steps++, play(STEP)) {
+            assert_true(steps < 100);
+            struct world_line *line = world_line_to(w, &hung->addr);
+            if (line != NULL)
+                world_line_close(w, line, BRUIT_ETIMEOUT);
+        }
+        assert_int_equal(br_cause_kind(cause_of(hung)), is_back ? BRUIT_CAUSE_NONE : BRUIT_CAUSE_STALLED);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_a_crash_without_icmp_needs_witnesses_that_have_been_refused_for_50_ms),
+        TEST(test_a_connection_from_before_the_close_of_the_link_does_not_delay_the_verdict),
+        TEST(test_a_verdict_goes_into_the_lists_only_if_its_accuser_can_be_named_there),
+        TEST(test_only_flag_1_of_a_report_tells_of_a_firewall),
+        TEST(test_a_majority_that_rests_on_refusals_is_counted_again_when_a_witness_sees_a_firewall),
+        TEST(test_we_still_vouch_for_a_member_that_has_not_answered_the_recount_yet),
+        TEST(test_a_minority_finds_the_absent_and_fails_them_whenever_memory_is_short),
+        TEST(test_an_absent_member_is_stalled_only_as_long_as_the_cut_lasts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
