@@ -274,6 +274,31 @@ static void test_the_items_of_another_member_all_arrive(void **state)
     fail_each_allocation(learn_items);
 }
 
+/* The owner deletes so many items at once that it drops the tombstone of b before anybody has it. */
+static void learn_items_anew(void)
+{
+    begin_with_heartbeats();
+    start_n1();
+    meet_an_owner();
+    delete_item("b");
+    for (unsigned i = 0; i < 2 * BR_ITEMS_MAX; i++) {
+        assert_int_equal(set_item(1, name_of(i), ""), 0);
+        delete_item(name_of(i));
+    }
+    assert_int_equal(set_item(1, "d", "4"), 0);
+    begin_shortage();
+    world_run(w, 10 * S);
+    if (nth >= 5) /* the further allocations are for tombstones, which are all alike */
+        nth += 20;
+    assert_string_equal(items_at(0, "n1"), "a=1 c=3 d=4 ");
+}
+
+static void test_items_that_replace_all_known_ones_all_arrive(void **state)
+{
+    (void)state;
+    fail_each_allocation(learn_items_anew);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -285,6 +310,7 @@ int main(void)
         TEST(test_the_second_stream_of_a_partial_sync_is_left_out),
         TEST(test_an_own_item_is_set_or_stays_as_it_was),
         TEST(test_the_items_of_another_member_all_arrive),
+        TEST(test_items_that_replace_all_known_ones_all_arrive),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

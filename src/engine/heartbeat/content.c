@@ -126,11 +126,14 @@ int br_heartbeat_take_items(struct bruit_engine *engine, uint32_t slot,
         br_items_reset(&core->items, owner);
     br_items_raise_floor(&core->items, owner, entry->floor);
     int status = put_items(core, owner, entry->items);
-    /* Keep none rather than some: if one item were missing, nobody would ever notice. */
-    if (status == BRUIT_EFULL) {
+    if (status == BRUIT_EFULL)
         br_core_drop(core, BRUIT_DROP_HEARTBEAT_STATE);
-        br_items_reset(&core->items, owner);
-    }
+    /*
+     * Keep none rather than some: if one item were missing, nobody would ever notice. After a reset, our version no
+     * longer says what we have. Otherwise what has found no memory is above it, and comes again.
+     */
+    if (status == BRUIT_EFULL || (status != 0 && entry->flags & BR_HEARTBEAT_RESET))
+        br_heartbeat_forget_content(engine, slot);
     return status;
 }
 
