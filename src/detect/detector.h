@@ -49,8 +49,10 @@ struct br_detector {
     /* Writes our side of a sync into `out`, which the caller frees. Returns 0, or BRUIT_ENOMEM. */
     int (*write_state)(struct bruit_engine *engine, bool join, struct br_buffer *out,
                        struct bruit_bytes *message);
-    /* A simulation has added the members from slot `from` on. Returns 0, or BRUIT_ENOMEM. */
-    int (*preload)(struct bruit_engine *engine, uint32_t from);
+    /* A simulation is about to add members, up to so many slots in all. Returns 0, or BRUIT_ENOMEM. */
+    int (*reserve)(struct bruit_engine *engine, uint32_t slots);
+    /* It has added them, from slot `from` on. */
+    void (*preload)(struct bruit_engine *engine, uint32_t from);
     /* The view is about to forget this member. */
     void (*forget)(struct bruit_engine *engine, uint32_t slot);
 };

@@ -42,13 +42,13 @@ static int add_shared_members(struct bruit_engine *engine, const uint32_t *recor
 {
     struct br_view *view = &engine->core.view;
     uint32_t from = view->used;
-    int status = br_view_add_all(view, records, incarnations, count, engine->core.now);
+    int status = engine->detector->reserve(engine, from + count);
+    if (status == 0)
+        status = br_view_add_all(view, records, incarnations, count, engine->core.now);
     if (status != 0)
         return status;
     shuffle(engine);
-    status = engine->detector->preload(engine, from);
-    if (status != 0)
-        return status;
+    engine->detector->preload(engine, from);
     br_gossip_forget(&engine->gossip);
     schedule_sync(engine);
     return 0;

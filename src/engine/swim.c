@@ -422,11 +422,17 @@ static br_ticket next_told_rumour(struct bruit_engine *engine)
 
 /* ---- members ---- */
 
-static int preload_swim(struct bruit_engine *engine, uint32_t from)
+static int reserve_swim(struct bruit_engine *engine, uint32_t slots)
+{
+    (void)engine;
+    (void)slots;
+    return 0;
+}
+
+static void preload_swim(struct bruit_engine *engine, uint32_t from)
 {
     (void)engine;
     (void)from;
-    return 0;
 }
 
 static void forget_swim(struct bruit_engine *engine, uint32_t slot)
@@ -449,6 +455,7 @@ const struct br_detector br_swim_detector = {
     .follow = follow_rumour,
     .next_told = next_told_rumour,
     .write_state = br_exchange_write,
+    .reserve = reserve_swim,
     .preload = preload_swim,
     .forget = forget_swim,
 };

@@ -3,6 +3,7 @@
  * work that the engine does by itself is repeated until it has the result of a run without any failure.
  */
 #include "engine/recorder.h"
+#include "engine/shared.h"
 #include "module/search.h"
 
 #include <bruit/heartbeat.h>
@@ -194,6 +195,43 @@ static void test_the_second_stream_of_a_partial_sync_is_left_out(void **state)
     fail_each_allocation(follow_up_a_partial_sync);
 }
 
+#define PRELOADED 40
+
+static void preload(void)
+{
+    uint32_t records[PRELOADED], incarnations[PRELOADED];
+    const uint8_t capabilities[PRELOADED] = {0};
+    begin();
+    for (unsigned i = 0; i < PRELOADED; i++) {
+        struct br_alive alive = peer_other(peer, name_of(i + 1), (uint8_t)(i + 1), 1);
+        records[i] = br_roster_intern(engine->core.roster, &alive);
+        incarnations[i] = 1;
+    }
+    begin_shortage();
+    int status = br_engine_preload(engine, records, incarnations, capabilities, PRELOADED);
+    end_shortage();
+    assert_int_equal(bruit_member_count(engine), status == 0 ? 1 + PRELOADED : 1);
+    assert_int_equal(br_engine_preload(engine, records, incarnations, capabilities, PRELOADED), 0);
+    assert_int_equal(bruit_member_count(engine), 1 + PRELOADED);
+    for (unsigned i = 0; i < PRELOADED; i++)
+        br_roster_drop(engine->core.roster, records[i]);
+}
+
+static void preload_with_heartbeats(void)
+{
+    w->config.detector = BRUIT_DETECTOR_HEARTBEAT;
+    preload();
+}
+
+static void test_a_simulation_preloads_all_members_or_none(void **state)
+{
+    (void)state;
+    fail_each_allocation(preload);
+    (void)tear_down(NULL);
+    (void)set_up(NULL);
+    fail_each_allocation(preload_with_heartbeats);
+}
+
 /* ---- heartbeats ---- */
 
 static void begin_with_heartbeats(void)
@@ -308,6 +346,7 @@ int main(void)
         TEST(test_a_new_address_is_taken_wholly_or_not_at_all),
         TEST(test_a_suspicion_whose_verdict_finds_no_memory_ends_later),
         TEST(test_the_second_stream_of_a_partial_sync_is_left_out),
+        TEST(test_a_simulation_preloads_all_members_or_none),
         TEST(test_an_own_item_is_set_or_stays_as_it_was),
         TEST(test_the_items_of_another_member_all_arrive),
         TEST(test_items_that_replace_all_known_ones_all_arrive),

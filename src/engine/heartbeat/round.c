@@ -36,10 +36,9 @@ void br_engine_heartbeat_fini(struct bruit_engine *engine)
     br_pulse_fini(&engine->core.pulse);
 }
 
-/* Room for all slots that the view has: 0, or BRUIT_ENOMEM. */
-static int reserve_round(struct bruit_engine *engine)
+/* Room for so many slots of the view: 0, or BRUIT_ENOMEM. */
+static int reserve_round(struct bruit_engine *engine, uint32_t capacity)
 {
-    uint32_t capacity = engine->core.view.capacity;
     int status = br_pulse_reserve(&engine->core.pulse, capacity);
     if (status == 0)
         status = br_heartbeat_reserve(&engine->heartbeat, capacity);
@@ -52,7 +51,7 @@ uint32_t br_heartbeat_add(struct bruit_engine *engine, uint32_t record, uint32_t
                           uint32_t heartbeat)
 {
     struct br_core *core = &engine->core;
-    if (br_view_reserve(&core->view, record) != 0 || reserve_round(engine) != 0)
+    if (br_view_reserve(&core->view, record) != 0 || reserve_round(engine, core->view.capacity) != 0)
         return 0;
     uint32_t slot = br_claim_add(engine, record);
     BR_ASSERT(slot != 0); /* reserved */
@@ -157,12 +156,10 @@ static int leave_heartbeat(struct bruit_engine *engine)
     return 0;
 }
 
-static int preload_heartbeat(struct bruit_engine *engine, uint32_t from)
+static void preload_heartbeat(struct bruit_engine *engine, uint32_t from)
 {
     struct br_core *core = &engine->core;
-    int status = reserve_round(engine);
-    if (status != 0)
-        return status;
+    BR_ASSERT(core->view.used <= core->pulse.capacity);
     core->pulse.heartbeat[core->self] = PRELOAD_HEARTBEAT;
     br_digest_sort(&engine->digest);
     measure_cluster(engine);
@@ -172,7 +169,6 @@ static int preload_heartbeat(struct bruit_engine *engine, uint32_t from)
         br_heartbeat_begin(&engine->heartbeat, slot);
     }
     br_digest_forget_news(&engine->digest);
-    return 0;
 }
 
 /* ---- the table ---- */
@@ -233,6 +229,7 @@ const struct br_detector br_heartbeat_detector = {
     .follow = follow_rounds,
     .next_told = next_told_round,
     .write_state = br_heartbeat_state_write,
+    .reserve = reserve_round,
     .preload = preload_heartbeat,
     .forget = forget_heartbeat,
 };
