@@ -34,8 +34,7 @@ static bool is_in_cidr(const struct bruit_cidr *cidr, const struct bruit_addr *a
 
 static bool is_allowed(const struct br_core *core, const struct bruit_addr *addr)
 {
-    if (core->config.cidr_count == 0)
-        return true;
+    BR_ASSERT(core->config.cidr_count > 0);
     struct bruit_addr plain = br_addr_unmapped(addr);
     for (size_t i = 0; i < core->config.cidr_count; i++)
         if (is_in_cidr(&core->config.cidrs[i], &plain))

@@ -544,8 +544,7 @@ static bool take_op(struct bruit_engine *engine, struct br_stream *stream, struc
         out->type = BRUIT_STREAM_OPEN;
         return true;
     }
-    if (!has_chunk(stream))
-        return false;
+    BR_ASSERT(has_chunk(stream)); /* the rest of is_owed_something() */
     out->type = BRUIT_STREAM_SEND;
     out->bytes = next_chunk(stream);
     engine->core.stats.stream_bytes_out += out->bytes.size;
