@@ -78,10 +78,10 @@ static void review_name(struct br_kv *kv)
 
 bruit_time br_kv_lives_wait_to_delete(struct br_kv *kv)
 {
+    if (kv->lives.reviewed_at != br_kv_now(kv)) /* also before the sync, which may come with the end of a cut */
+        review_name(kv);
     if (kv->catchup.is_awaited)
         return SYNC_REVIEW_EVERY;
-    if (kv->lives.reviewed_at != br_kv_now(kv))
-        review_name(kv);
     return kv->lives.sure_at > br_kv_now(kv) ? NAME_REVIEW_EVERY : 0;
 }
 
