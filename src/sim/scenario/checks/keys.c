@@ -182,7 +182,8 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
     bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_kv_module) &&
                  !starts_empty(run, node);
-    bool continues_without_disk = ledger->was_stopping[node] && !has_disk;
+    bool continues_without_disk =
+        ledger->was_stopping[node] && !bruit_sim_engine(run->sim, node)->core.config.has_store;
     ledger->was_stopping[node] &= has_disk;
     ledger->keeps_its_values[node] &= has_disk;
     br_follow_start(run, ledger, node, has_disk);
