@@ -27,7 +27,7 @@ static const char *plain_evidence(enum bruit_cause cause)
     switch (cause) {
     case BRUIT_CAUSE_NONE: return "";
     case BRUIT_CAUSE_STALLED: return "connections open, but no ack comes";
-    case BRUIT_CAUSE_RESTARTED: return "another process has its name";
+    case BRUIT_CAUSE_RESTARTED: return "its name has a new process or address";
     default: return "no answer in time";
     }
 }

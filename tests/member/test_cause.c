@@ -17,7 +17,7 @@ static void test_evidence_is_a_list_of_phrases_or_one_for_the_cause(void **state
         "link closed by its kernel, port unreachable");
     assert_string_equal(br_evidence_format(BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_ABSENT, text),
                         "absent from the roll call");
-    assert_string_equal(br_evidence_format(BRUIT_CAUSE_RESTARTED, 0, text), "another process has its name");
+    assert_string_equal(br_evidence_format(BRUIT_CAUSE_RESTARTED, 0, text), "its name has a new process or address");
 }
 
 static void test_a_cause_of_a_later_release_has_no_word(void **state)
