@@ -16,7 +16,7 @@ bool br_doctor_check_history(struct br_doctor *doctor)
         return br_doctor_report_check(doctor, "history", BR_CHECK_WRONG,
                                       "there were problems in the last minutes");
     return br_doctor_report_check(doctor, "history", BR_CHECK_OK,
-                                  "no name conflicts, strangers or stalls in the last minutes");
+                                  "no name conflict in the last minute, no strangers or stalls in two");
 }
 
 bool br_doctor_check_store(struct br_doctor *doctor)
