@@ -133,6 +133,18 @@ def test_an_agent_with_a_disk_stays_unready_while_its_lookup_runs(lab: Any) -> N
 
 
 @discovery(long=True)
+def test_an_agent_that_restarts_behind_a_cut_says_that_it_is_cut_off(lab: Any) -> None:
+    seed = Node(lab, "seed")
+    node = Node(lab, flags=["-data-dir=" + folder(lab), "-retry-join=" + seed.gossip_address])
+    lab.agree()
+    node.put("kv/color", "red")
+    node.kill()
+    seed.pause()
+    node.start()
+    until(lambda: "reaches 1 of 2 members" in node.get("bruit/ready").json.get("Why", ""), 28, "the reason")
+
+
+@discovery(long=True)
 def test_an_agent_with_a_disk_stays_unready_while_its_seed_refuses_it(lab: Any) -> None:
     seed = Node(lab, "seed")
     node = Node(lab, flags=["-data-dir=" + folder(lab), "-retry-join=" + seed.gossip_address, "-retry-interval=1s"])

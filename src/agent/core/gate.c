@@ -2,6 +2,7 @@
 #include "agent/core/gate.h"
 
 #include <bruit/service.h>
+#include <bruit/status.h>
 
 #include <stdio.h>
 
@@ -13,8 +14,15 @@ bool br_agent_is_synced(const struct br_agent *agent)
 const char *br_gate_why_unsynced(const struct br_agent *agent, char why[BR_WHY_MAX])
 {
     char obstacle[BRUIT_KV_WHY_MAX];
-    if (!bruit_kv_is_held_back(agent->engine, obstacle, sizeof obstacle))
-        return BR_GATE_UNSYNCED;
+    struct bruit_reach reach;
+    if (!bruit_kv_is_held_back(agent->engine, obstacle, sizeof obstacle)) {
+        if (!bruit_is_cut_off(agent->engine))
+            return BR_GATE_UNSYNCED;
+        bruit_reach_get(agent->engine, &reach);
+        (void)snprintf(obstacle, sizeof obstacle,
+                       "it is cut off, and reaches %u of %u members: check the others, and the network",
+                       (unsigned)reach.reached, (unsigned)reach.total); /* fits */
+    }
     (void)snprintf(why, BR_WHY_MAX, "this agent has not got the state of the cluster yet: %s", obstacle); /* fits */
     return why;
 }

@@ -154,7 +154,7 @@ static const char *execute_readiness(struct br_request *request)
     return NULL;
 }
 
-static struct bruit_bytes why_unready(struct br_agent *agent, char why[BRUIT_KV_WHY_MAX])
+static struct bruit_bytes why_unready(struct br_agent *agent, char why[BR_WHY_MAX])
 {
     enum br_reception reception = br_reception_of(agent->engine);
     struct br_obstacle obstacle = br_search_obstacle(agent->engine);
@@ -166,12 +166,12 @@ static struct bruit_bytes why_unready(struct br_agent *agent, char why[BRUIT_KV_
         return br_bytes_text(TOO_SMALL);
     if (br_agent_is_synced(agent) || obstacle.is_certain)
         return obstacle.why;
-    return br_bytes_string(reception != BR_RECEPTION_NORMAL ? NAME_HELD : BR_GATE_UNSYNCED);
+    return br_bytes_string(reception != BR_RECEPTION_NORMAL ? NAME_HELD : br_gate_why_unsynced(agent, why));
 }
 
 static void serve_readiness(struct br_http_request *request)
 {
-    char why[BRUIT_KV_WHY_MAX];
+    char why[BR_WHY_MAX];
     request->status = is_ready(request->agent) ? 200 : 503;
     br_json_object(&request->json, NULL);
     br_json_bool(&request->json, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
