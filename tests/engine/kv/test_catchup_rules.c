@@ -1,4 +1,5 @@
 /* How a store catches up (module/kv/replication/catchup.c): its pings, what it tells, and how long it waits. */
+#include "engine/engine.h"
 #include "engine/kv/puppets.h"
 
 #define GIVE_UP (30 * S)
@@ -343,6 +344,49 @@ static void test_the_disk_of_a_newcomer_is_marked_from_its_first_peer_until_it_i
     assert_true(w->nodes[0].record_count == 1 && w->nodes[0].records[0].bytes[0] == 'c');
 }
 
+static void test_a_store_that_has_given_up_stays_incomplete_when_its_join_ends_without_anybody(void **state)
+{
+    (void)state;
+    options.sync_interval = 1000 * S;
+    start_alone();
+    expect_join();
+    assert_gives_up_at(w->now + GIVE_UP);
+    expect_join();
+    assert_int_equal(bruit_kv_expect_join(engine, false, w->now), 0);
+    assert_true(is_synced(w) && stat_now().has_given_up);
+}
+
+static void test_a_disk_that_nobody_answers_vouches_only_for_a_prefix_with_keys(void **state)
+{
+    (void)state;
+    options.sync_interval = 1000 * S;
+    begin_with_a_disk(0);
+    kv_put(w, 0, "a/key", "value");
+    world_run(w, S);
+    world_kill(w, 0);
+    kv_restart(w, 0, 0);
+    engine = w->nodes[0].engine;
+    br_search_tell(engine, BR_SEARCH_BEGUN);
+    br_search_tell(engine, BR_SEARCH_SILENT);
+    assert_true(bruit_kv_can_answer(engine, bruit_text("a/"), true));
+    assert_false(bruit_kv_can_answer(engine, bruit_text("b/"), true));
+}
+
+static void test_only_a_ping_without_paths_is_answered_with_the_number_of_members(void **state)
+{
+    struct br_kv_leaf_head head;
+    (void)state;
+    begin_waiting(1);
+    begin_session(1, BR_KV_BRANCHES, 0, 0);
+    br_write_u64(&out, 0);
+    br_kv_write_path(&out, (struct br_kv_path){0});
+    say(1);
+    struct br_reader *r = &EXPECT_ONE(1, BR_KV_LEAVES)->body;
+    assert_int_equal(br_read_u8(r), BR_KV_IS_LEAF);
+    br_kv_read_leaf_head(r, &head);
+    assert_true(!r->failed && br_reader_left(r) == 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -365,6 +409,9 @@ int main(void)
         TEST(test_a_join_that_has_ended_makes_only_a_member_with_company_wait),
         TEST(test_an_unsynced_store_answers_only_for_a_key_that_it_has),
         TEST(test_the_disk_of_a_newcomer_is_marked_from_its_first_peer_until_it_is_complete),
+        TEST(test_a_store_that_has_given_up_stays_incomplete_when_its_join_ends_without_anybody),
+        TEST(test_a_disk_that_nobody_answers_vouches_only_for_a_prefix_with_keys),
+        TEST(test_only_a_ping_without_paths_is_answered_with_the_number_of_members),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

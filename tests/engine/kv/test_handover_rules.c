@@ -359,6 +359,21 @@ static void test_a_peer_that_stops_with_our_context_confirms_our_writes(void **s
     assert_int_equal(remains(), 5);
 }
 
+/* The cluster goes on, and the disk of a member that has left is lost to it. */
+static void test_the_only_store_reports_its_writes_when_it_leaves_members_without_one(void **state)
+{
+    (void)state;
+    begin_with_a_disk(0);
+    kv_put(w, 0, "key", "value");
+    w->config.module_count = 0;
+    assert_true(world_start(w, world_add(w)) == 0 && world_join(w, 1, 0) == 0);
+    world_run(w, 10 * S);
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_LEAVE, 60 * S, 3 * S, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 20 * S);
+    assert_true(stop_done() != NULL && stop_done()->error != 0 && remains() == 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -380,6 +395,7 @@ int main(void)
         TEST(test_an_heir_with_another_archive_is_compared_with_once),
         TEST(test_a_failed_disk_is_reported_although_a_peer_without_one_has_the_writes),
         TEST(test_a_peer_that_stops_with_our_context_confirms_our_writes),
+        TEST(test_the_only_store_reports_its_writes_when_it_leaves_members_without_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -464,6 +464,70 @@ static void test_a_write_of_our_actor_that_we_never_made_brings_a_new_actor(void
     kv_put(w, 0, "key", "again");
 }
 
+static void test_an_old_disk_from_the_future_is_stale_only_beyond_the_horizon(void **state)
+{
+    (void)state;
+    for (bruit_time more = 0; more <= MS; more += MS) {
+        (void)tear_down(NULL);
+        (void)set_up(NULL);
+        plant_old_disk(-(int64_t)(options.horizon + more));
+        restart();
+        assert_int_equal(is_recorded("o"), more > 0);
+    }
+}
+
+static void begin_stale(bool has_forgotten)
+{
+    plant_old_disk((int64_t)(2 * options.horizon));
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_write_u8(&out, BR_KV_VERSION);
+    if (has_forgotten)
+        plant_record(bruit_text("f"));
+    restart();
+    meet(1);
+}
+
+/* Its check needs the whole archive, or it would take archived actors for forgotten. */
+static void test_a_stale_store_gives_the_archive_as_long_as_it_takes(void **state)
+{
+    (void)state;
+    begin_stale(false);
+    give_turn();
+    begin_context(BR_KV_FORGOT, 0, 77, their_dot(1));
+    hand(1);
+    world_run(w, 3 * S);
+    (void)answer_archive_branch((struct br_kv_path){0});
+    assert_true(stat_now().resets == 0 && kv_get(w, 0, "old") != NULL);
+}
+
+static void test_two_stale_stores_take_each_others_pushes(void **state)
+{
+    (void)state;
+    begin_stale(true);
+    begin_session(1, BR_KV_KEYS, 0, BR_KV_PUSH | BR_KV_STALE);
+    write_their_key(1, 3);
+    say(1);
+    assert_non_null(kv_get(w, 0, key_name(1)));
+}
+
+static void test_a_fetch_from_a_stale_store_brings_only_what_it_has_announced(void **state)
+{
+    struct bruit_kv_write beside = {.struct_size = sizeof beside, .mode = BRUIT_KV_SEEN};
+    struct br_kv_dot gone[BR_KV_SIBLINGS_MAX];
+    struct br_kv_key_head head;
+    (void)state;
+    begin_stale(false);
+    assert_int_equal(bruit_kv_put(engine, bruit_text("old"), br_bytes(filler, 5000), &beside, NULL, w->now), 0);
+    world_settle(w, 0);
+    assert_int_equal(await(BR_KV_ANNOUNCE, S), 1);
+    begin_session(1, BR_KV_WANT, 0, 0);
+    br_kv_write_want(&out, &(struct br_kv_want){.key = bruit_text("old")});
+    say(1);
+    struct br_reader *r = &EXPECT_ONE(1, BR_KV_KEYS)->body;
+    br_kv_read_key_head(r, &head, gone);
+    assert_true(kv_siblings(w, 0, "old") == 2 && head.sibling_count == 1 && read_write(r, "old").value.size == 5000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -490,6 +554,10 @@ int main(void)
         TEST(test_only_a_value_in_a_state_is_looked_for_at_other_keys),
         TEST(test_a_value_of_a_forked_actor_outlives_a_delete_by_its_old_dot),
         TEST(test_a_write_of_our_actor_that_we_never_made_brings_a_new_actor),
+        TEST(test_an_old_disk_from_the_future_is_stale_only_beyond_the_horizon),
+        TEST(test_a_stale_store_gives_the_archive_as_long_as_it_takes),
+        TEST(test_two_stale_stores_take_each_others_pushes),
+        TEST(test_a_fetch_from_a_stale_store_brings_only_what_it_has_announced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -106,6 +106,62 @@ static void test_writes_that_the_driver_has_not_fetched_become_void_when_the_dis
     assert_true(!bruit_next_store_op(engine, &op) && engine->store_size == 0);
 }
 
+static void test_a_key_that_goes_during_a_recovery_leaves_the_disk_although_that_fails_again(void **state)
+{
+    (void)state;
+    begin_with_a_disk(1);
+    tell_write(1, 1, 0);
+    world_run(w, S);
+    w->nodes[0].disk_error = BRUIT_EIO;
+    kv_put_many(w, 0, 2, 80, 60000);
+    world_run(w, S);
+    w->nodes[0].disk_error = 0;
+    for (bruit_time end = w->now + 20 * S; br_kv_of(engine)->disk.state != BR_KV_DISK_RECOVERING; world_run(w, 10 * MS))
+        assert_true(w->nodes[0].record_count > 0 && w->now < end);
+    w->nodes[0].disk_error = BRUIT_EIO;
+    begin_gone(key_name(1), their_dot(1));
+    hand(1);
+    world_run(w, S);
+    w->nodes[0].disk_error = 0;
+    world_run(w, 12 * S);
+    assert_true(!stat_now().is_failed && count_records('k') == 80);
+}
+
+/* An actor stays listed until its bucket is on the disk. No comparison follows that would look again. */
+static void test_an_archived_actor_is_unlisted_when_a_busy_or_failed_disk_has_caught_up(void **state)
+{
+    (void)state;
+    options.actors_kept = 0;
+    begin_with_a_disk(1);
+    for (uint64_t round = 1; round <= 2; round++) {
+        tell_empty_delete((struct br_kv_dot){round, 1});
+        w->nodes[0].disk_error = round == 2 ? BRUIT_EIO : 0;
+        kv_put_many(w, 0, 0, 20, 60000);
+        br_kv_actors_archive(br_kv_of(engine));
+        assert_true(kv_stat(w, 0).archived == round && kv_stat(w, 0).actors == 2);
+        world_run(w, S);
+        w->nodes[0].disk_error = 0;
+        world_run(w, round == 2 ? 11 * S : 0);
+        assert_true(stat_now().actors == 1 && count_records('w') == round);
+    }
+}
+
+static void test_a_bucket_of_the_archive_is_loaded_up_to_its_last_byte(void **state)
+{
+    (void)state;
+    start_alone();
+    br_writer_init(&out, buffer, 1 + BR_KV_BUCKET_MAX);
+    br_write_u8(&out, BR_KV_VERSION);
+    for (uint64_t place = 2; br_writer_room(&out) > 0; place++) {
+        br_write_u64(&out, place);
+        br_kv_write_number(&out, 2);
+    }
+    for (int round = 0; round < 2; round++)
+        assert_int_equal(bruit_kv_load(engine, br_bytes("w\0\0", 3), br_writer_bytes(&out)), 0);
+    br_store_u64(buffer + 1, 1);
+    assert_int_equal(bruit_kv_load(engine, br_bytes("w\0\0", 3), br_bytes(buffer, 10)), BRUIT_EFORMAT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -114,6 +170,9 @@ int main(void)
         TEST(test_no_single_failed_allocation_keeps_a_change_from_the_disk),
         TEST(test_each_failed_allocation_of_a_load_is_reported_as_such),
         TEST(test_writes_that_the_driver_has_not_fetched_become_void_when_the_disk_fails),
+        TEST(test_a_key_that_goes_during_a_recovery_leaves_the_disk_although_that_fails_again),
+        TEST(test_an_archived_actor_is_unlisted_when_a_busy_or_failed_disk_has_caught_up),
+        TEST(test_a_bucket_of_the_archive_is_loaded_up_to_its_last_byte),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -208,6 +208,8 @@ static void test_malformed_and_forged_writes_are_refused(void **state)
     (void)state;
     assert_int_equal(merge(value("key", 0, 1, 1)), BR_KV_MALFORMED);
     assert_int_equal(merge(as_delete(value("key", 1, 1, 1))), BR_KV_MALFORMED);
+    struct br_kv_past many[BR_KV_PAST_MAX + 1] = {0};
+    assert_int_equal(merge(replacing(value("key", 1, 1, 1), many, BR_KV_PAST_MAX + 1)), BR_KV_MALFORMED);
     assert_false(store.is_impersonated);
     assert_int_equal(merge(replacing(value("key", 1, 1, 1), &(struct br_kv_past){{OURS, 1}, false}, 1)),
                      BR_KV_NOT_MINE);
@@ -461,11 +463,99 @@ static void test_the_whole_structure_check_finds_each_wrong_count(void **state)
     assert_check_finds(store.context.run_count, 2);
     assert_check_finds(actor->base, 4); /* its run would touch the base */
     assert_check_finds(actor->id, 1);
+    assert_check_finds(br_kv_runs_at(&actor->runs, 0)->to, 4);
     assert_check_finds(winner->hlc, 0);
     assert_check_finds(winner->key, winner->key + 1);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+static void test_keys_and_owners_have_their_largest_sizes_and_no_more(void **state)
+{
+    struct br_kv_write write = value("", 1, 0, 1);
+    (void)state;
+    write.life = BR_KV_OWNED;
+    for (size_t key = BR_KV_KEY_MAX; key <= BR_KV_KEY_MAX + 1; key++)
+        for (size_t owner = BRUIT_NAME_MAX; owner <= BRUIT_NAME_MAX + 1; owner++) {
+            write.key = br_bytes(filler, key);
+            write.owner = br_bytes(filler, owner);
+            write.dot.counter++;
+            assert_int_equal(merge(write), write.dot.counter == 1 ? BR_KV_ACCEPTED : BR_KV_MALFORMED);
+        }
+}
+
+static void test_no_write_is_taken_without_all_that_it_replaces(void **state)
+{
+    struct br_kv_past many[BR_KV_PAST_MAX];
+    (void)state;
+    take(replacing(value("key", 2, 1, 1), absent(0, 127), 127));
+    take(value("key", 1, 1, 1)); /* its dot would be the 129th */
+    assert_int_equal(put((struct br_kv_put){.replaces_all = true, .hlc = 50}), BRUIT_EFULL);
+    memcpy(many, absent(0, BR_KV_PAST_MAX), sizeof many);
+    struct br_kv_write held[] = {value("more", 3, 1, 1), value("more", 4, 1, 1)};
+    take(held[0]);
+    take(held[1]);
+    held[0] = replacing(held[0], many, BR_KV_PAST_MAX);
+    held[1] = replacing(held[1], absent(BR_KV_PAST_MAX, 1), 1);
+    struct br_kv_state key = {.key = held[0].key, .writes = held, .write_count = 2};
+    assert_int_equal(br_kv_store_merge_key(&store, &key, 0, &merged), BRUIT_EFULL);
+}
+
+static void test_a_tombstone_that_waits_for_nothing_makes_way_for_a_value_of_ours(void **state)
+{
+    (void)state;
+    store.limits.siblings_max = 2;
+    take(value("key", 1, 1, 1));
+    take(value("key", 2, 1, 1));
+    struct br_kv_dot gone = {2, 1};
+    struct br_kv_write tombstone = as_delete(value("key", 2, 2, 0));
+    struct br_kv_state key = {
+        .key = tombstone.key, .writes = &tombstone, .write_count = 1, .gone = &gone, .gone_count = 1};
+    assert_true(br_kv_store_merge_key(&store, &key, 0, &merged) == 0 && store.tombstone_count == 1);
+    assert_int_equal(put((struct br_kv_put){.hlc = 50}), 0);
+    assert_true(store.tombstone_count == 0 && store.live_siblings == 2);
+}
+
+static void test_a_value_is_found_by_its_dot_although_the_index_could_not_grow(void **state)
+{
+    char key[8];
+    (void)state;
+    for (uint64_t counter = 1; counter <= 70; counter++) {
+        (void)snprintf(key, sizeof key, "%u", (unsigned)counter);
+        uint64_t tries = 0;
+        do /* what a refused try has reserved stays, so each position fails several times */
+            memory.fail_at = memory.count + 1 + tries++ / 8;
+        while (merge(value(key, 1, counter, 1)) != BR_KV_ACCEPTED);
+        memory.fail_at = 0;
+        assert_int_not_equal(br_kv_store_find_value(&store, (struct br_kv_dot){1, counter}), BR_KV_NONE);
+    }
+}
+
+static void test_a_context_without_names_has_exactly_our_actors_and_an_empty_one_does_not_count(void **state)
+{
+    uint8_t bytes[64];
+    struct br_writer w;
+    (void)state;
+    add_dot(&store.context, 1, 1);
+    br_writer_init(&w, bytes, sizeof bytes);
+    br_kv_context_encode(&store.context, &w, false);
+    uint64_t digest = br_kv_context_digest(&store.context);
+    assert_int_equal(br_kv_context_reserve_actors(&store.context, 1), BR_KV_ACCEPTED);
+    (void)br_kv_context_add_actor(&store.context, 2);
+    assert_int_equal(br_kv_context_digest(&store.context), digest);
+    assert_int_equal(br_kv_context_decode(&other, br_writer_bytes(&w), &store.context), BRUIT_EFORMAT);
+}
+
+static void test_an_index_at_its_limit_is_not_raised_further(void **state)
+{
+    struct br_kv_past index = br_kv_index_attribute(BR_INDEX_MAX - 1, (struct br_kv_dot){1, 1});
+    (void)state;
+    take(replacing(value("key", 1, 1, 1), &index, 1));
+    assert_int_equal(br_kv_store_index(&store, sibling_of(1, 1)), BR_INDEX_MAX - 1);
+    assert_int_equal(put((struct br_kv_put){.replaces_all = true, .hlc = 50}), 0);
+    assert_in_range(br_kv_store_index(&store, sibling_of(OURS, 1)), 1, BR_INDEX_MAX - 1);
+    assert_int_equal(made.past_count, 1); /* it names no index that readers would reject */
+}
 
 int main(void)
 {
@@ -493,6 +583,12 @@ int main(void)
         TEST(test_ranges_of_an_archive_merge_when_they_touch_and_have_the_sum_of_the_wire_page),
         TEST(test_at_every_depth_a_path_of_the_archive_is_the_sum_of_its_children),
         TEST(test_the_whole_structure_check_finds_each_wrong_count),
+        TEST(test_keys_and_owners_have_their_largest_sizes_and_no_more),
+        TEST(test_no_write_is_taken_without_all_that_it_replaces),
+        TEST(test_a_tombstone_that_waits_for_nothing_makes_way_for_a_value_of_ours),
+        TEST(test_a_value_is_found_by_its_dot_although_the_index_could_not_grow),
+        TEST(test_a_context_without_names_has_exactly_our_actors_and_an_empty_one_does_not_count),
+        TEST(test_an_index_at_its_limit_is_not_raised_further),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
