@@ -179,7 +179,7 @@ const char *mirror_compare_events(struct mirror *mirror)
 {
     const struct br_kv *kv = br_kv_of(mirror->engine);
     if (kv != NULL && kv->is_started && !kv->is_loaded && !kv->is_change_notified &&
-        br_kv_store_cursor(&kv->store) != kv->change_notified)
+        br_kv_store_cursor(&kv->store) != kv->change_notified && kv->notify_at == BRUIT_NEVER)
         return "the program was not told that a key has changed";
     bool was_told_of_sync = mirror->is_synced;
     mirror->is_synced = bruit_kv_is_synced(mirror->engine);

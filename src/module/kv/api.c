@@ -12,6 +12,7 @@
 #include "module/kv_version.h"
 
 #define DOT_SIZE 16
+#define NOTIFY_AGAIN (100 * BRUIT_MILLISECOND)
 #define TTL_MAX (10 * UINT64_C(366) * 24 * 3600 * BRUIT_SECOND)
 
 /* ------------------------------------------------------------------ reading */
@@ -492,10 +493,13 @@ int bruit_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *ou
 /* Emits one event until the program reads changes. A full queue takes it too: no later change may follow. */
 void br_kv_notify_watchers(struct br_kv *kv)
 {
+    kv->notify_at = BRUIT_NEVER;
     if (kv->is_change_notified || br_kv_store_cursor(&kv->store) == kv->change_notified)
         return;
     if (br_host_conclude(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_CHANGED}) == 0)
         kv->is_change_notified = true;
+    else
+        kv->notify_at = br_time_add(br_kv_now(kv), NOTIFY_AGAIN);
 }
 
 bool bruit_kv_next_change(struct bruit_engine *engine, uint64_t cursor, struct bruit_bytes prefix,

@@ -86,6 +86,7 @@ struct br_kv {
     uint64_t change_base;     /* added to the store's cursors, so that those of an earlier life are invalid */
     uint64_t change_notified; /* the store's cursor when the program last read changes */
     bool is_change_notified;  /* BRUIT_EVENT_KV_CHANGED was emitted since then */
+    bruit_time notify_at;     /* when we try again, if that event has found no memory; else BRUIT_NEVER */
 
     uint8_t *scratch; /* owned; for messages and records, which the engine copies */
     size_t scratch_size;

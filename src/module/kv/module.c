@@ -11,6 +11,7 @@
  *   owners       the phases of owners that are away
  *   bursts       pulls, offers, and the expiry of the log
  *   silence      pings after a sign of a short cut; a digest to our successor after the last change
+ *   watchers     repeats the event of a change that has found no memory
  *   backlog      ends old broadcasts
  *   full         repeats the notice that we refuse writes
  */
@@ -152,6 +153,7 @@ static bruit_time kv_deadline(const void *self)
     next = br_time_min(next, br_time_min(kv->feeds.due_at, br_kv_log_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_owners_deadline(kv), br_kv_silence_deadline(kv)));
+    next = br_time_min(next, kv->notify_at);
     return next <= br_kv_now(kv) ? 0 : next;
 }
 
@@ -185,6 +187,8 @@ static void kv_on_time(void *self)
         br_kv_actors_archive(kv);
     if (kv->requests.due_at <= br_kv_now(kv))
         br_kv_requests_tick(kv);
+    if (kv->notify_at <= br_kv_now(kv))
+        br_kv_notify_watchers(kv);
     br_kv_owners_tick(kv);
     br_kv_expiry_tick(kv);
     br_kv_serve_tick(kv);
@@ -320,7 +324,7 @@ static int kv_init(void *self, struct bruit_host *host)
     kv->host = host;
     kv->tracer = br_host_tracer(host);
     kv->alloc = br_host_alloc(host);
-    kv->requests.due_at = kv->feeds.due_at = kv->gossip.expire_at = BRUIT_NEVER;
+    kv->requests.due_at = kv->feeds.due_at = kv->gossip.expire_at = kv->notify_at = BRUIT_NEVER;
     bruit_kv_options_default(&kv->options);
     br_kv_disk_init(&kv->disk, host, &kv->store, &kv->clock);
     br_kv_waits_init(kv);

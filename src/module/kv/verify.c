@@ -15,7 +15,7 @@ static void verify_kv_timers(const struct br_kv *kv)
     const bruit_time timers[] = {br_kv_sync_deadline(kv),    br_kv_serve_deadline(kv),  kv->requests.due_at,
                                  br_kv_expiry_deadline(kv),  br_kv_log_deadline(kv),    kv->gossip.expire_at,
                                  br_kv_catchup_deadline(kv), br_kv_health_deadline(kv), kv->feeds.due_at,
-                                 br_kv_owners_deadline(kv),  br_kv_disk_deadline(&kv->disk)};
+                                 br_kv_owners_deadline(kv),  br_kv_disk_deadline(&kv->disk), kv->notify_at};
     for (size_t i = 0; i < sizeof timers / sizeof timers[0]; i++)
         BR_ASSERT(is_kv_woken_by(kv, timers[i]));
     BR_ASSERT(kv->gossip.expiring == kv->gossip.newest || kv->gossip.expire_at != BRUIT_NEVER);
