@@ -198,6 +198,21 @@ static void test_a_comparison_removes_no_write_of_ours_whose_dot_the_peer_has_he
     }
 }
 
+static void test_a_comparison_is_complete_only_with_the_keys_that_it_has_asked_for(void **state)
+{
+    (void)state;
+    while (next_shortage()) {
+        meet(1);
+        compare_until_leaves(BR_KV_IS_LEAF, 3);
+        say(1);
+        begin_keys(ANSWER);
+        write_their_key(3, 1);
+        hand_in_shortage();
+        assert_true(kv_get(w, 0, key_name(3)) != NULL ||
+                    (stat_now().sync == BRUIT_KV_BEHIND && !has_seen(their_dot(3))));
+    }
+}
+
 static void test_a_part_of_the_archive_that_found_no_memory_is_asked_for_again(void **state)
 {
     (void)state;
@@ -348,6 +363,7 @@ int main(void)
         SHORTAGE_TEST(test_an_expired_value_of_a_forked_actor_is_removed_in_the_end),
         SHORTAGE_TEST(test_a_comparison_removes_no_value_of_an_actor_that_the_peer_knows_as_forked),
         SHORTAGE_TEST(test_a_comparison_removes_no_write_of_ours_whose_dot_the_peer_has_heard_with_another_stamp),
+        SHORTAGE_TEST(test_a_comparison_is_complete_only_with_the_keys_that_it_has_asked_for),
         SHORTAGE_TEST(test_a_part_of_the_archive_that_found_no_memory_is_asked_for_again),
         SHORTAGE_TEST(test_the_check_of_an_old_disk_ends_only_when_the_forgotten_values_are_dropped),
         SHORTAGE_TEST(test_a_delete_that_leaves_no_tombstone_reaches_the_disk_after_an_outage),

@@ -348,7 +348,7 @@ bool br_kv_read_keys(struct br_kv *kv, struct br_reader *r,
         }
         br_alloc_free(kv->alloc, past, size);
     }
-    if (!is_read)
+    if (r->failed) /* else we had no memory */
         bruit_host_drop(kv->host, BRUIT_DROP_MALFORMED);
     return is_read;
 }
