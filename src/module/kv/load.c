@@ -174,7 +174,7 @@ int bruit_kv_load(struct bruit_engine *engine, struct bruit_bytes key, struct br
     while (br_kv_context_knows(&kv->store.context, kv->store.actor)) /* the same seed as in an earlier life */
         br_kv_store_set_actor(&kv->store, br_kv_actor_draw(kv), 0);
     kv->store.context.actors_max = kv->options.actors_max;
-    return status;
+    return status != 0 ? status : br_kv_upgrade_reserve(kv);
 }
 
 void bruit_kv_load_outdated(struct bruit_engine *engine, const char *why)

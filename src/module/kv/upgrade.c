@@ -10,6 +10,7 @@
  *
  * Members of the older releases set and heed the same flags, so they also reset their stale stores against ours.
  */
+#include "base/array.h"
 #include "base/check.h"
 #include "module/kv/core.h"
 #include "module/kv/store/edit.h"
@@ -106,6 +107,19 @@ int br_kv_upgrade_load(struct br_kv *kv, uint8_t name, struct bruit_bytes value)
     return name == 'f' ? 0 : load_doubts(kv, &r);
 }
 
+int br_kv_upgrade_reserve(struct br_kv *kv)
+{
+    struct br_kv_upgrade *u = &kv->upgrade;
+    if (u->old_record == NULL)
+        return 0;
+    struct br_kv_dot *doubts =
+        br_array_reserve(kv->alloc, u->doubts, &u->doubt_capacity, kv->store.context.actor_count + 1, sizeof *doubts);
+    if (doubts == NULL)
+        return BRUIT_ENOMEM;
+    u->doubts = doubts;
+    return 0;
+}
+
 void br_kv_upgrade_save(struct br_kv *kv)
 {
     const struct br_kv_upgrade *u = &kv->upgrade;
@@ -134,7 +148,7 @@ static void doubt_actors(struct br_kv *kv, struct br_kv_dot own, struct br_reade
     const struct br_kv_context *c = &kv->store.context;
     struct br_kv_upgrade *u = &kv->upgrade;
     bool has_shared_value = false;
-    if (!reserve_doubts(kv, (size_t)c->actor_count + 1))
+    if (br_kv_upgrade_reserve(kv) != 0) /* the program has ignored a failed load */
         return;
     for (uint32_t i = 0; i < c->actor_count; i++)
         u->doubts[u->doubt_count++] = (struct br_kv_dot){c->actors[c->order[i]].id, BR_KV_COUNTER_MAX};
@@ -161,6 +175,8 @@ void br_kv_upgrade_start(struct br_kv *kv)
     br_kv_read_actor_record(&r, &record);
     if (!br_kv_is_stale(kv) && is_beyond_horizon(kv, record.synced_ms))
         doubt_actors(kv, (struct br_kv_dot){record.actor, record.counter}, &r);
+    if (!br_kv_is_stale(kv))
+        free_doubts(kv);
     br_buf_drop(kv->alloc, kv->upgrade.old_record);
     kv->upgrade.old_record = NULL;
     br_kv_upgrade_save(kv);

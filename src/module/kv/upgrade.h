@@ -23,6 +23,8 @@ struct br_kv_upgrade {
 void br_kv_upgrade_fini(struct br_kv *kv);
 /* Loads the record "a", "f" or "o". Returns 0, BRUIT_EFORMAT or BRUIT_ENOMEM. */
 int br_kv_upgrade_load(struct br_kv *kv, uint8_t name, struct bruit_bytes value);
+/* Call this after each record: the start needs memory for an old disk, and cannot fail. Returns 0 or BRUIT_ENOMEM. */
+int br_kv_upgrade_reserve(struct br_kv *kv);
 /* All records are loaded. */
 void br_kv_upgrade_start(struct br_kv *kv);
 /* Writes our records. */

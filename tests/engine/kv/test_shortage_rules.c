@@ -259,6 +259,39 @@ static void test_the_check_of_an_old_disk_ends_only_when_the_forgotten_values_ar
     }
 }
 
+/* Otherwise it would spread values that the cluster has deleted and forgotten. */
+static void test_an_old_disk_that_loads_is_stale_and_stays_so_over_a_restart(void **state)
+{
+    (void)state;
+    while (next_shortage()) {
+        struct world_node *node = &w->nodes[0];
+        plant_old_disk((int64_t)(2 * options.horizon));
+        br_writer_init(&out, buffer, sizeof buffer);
+        br_write_u8(&out, BR_KV_VERSION);
+        plant_record(bruit_text("f"));
+        world_run(w, S);
+        world_kill(w, 0);
+        kv_start(w, 0);
+        engine = node->engine;
+        int status = 0;
+        begin_shortage();
+        for (const struct world_record *r = node->records; r < node->records + node->record_count && status == 0; r++)
+            status = bruit_kv_load(engine, br_bytes(r->bytes, r->key_size),
+                                   br_bytes(r->bytes + r->key_size, r->value_size));
+        if (status == 0)
+            assert_int_equal(bruit_tick(engine, w->now), 0);
+        end_shortage();
+        if (status != 0) {
+            assert_int_equal(status, BRUIT_ENOMEM);
+            continue;
+        }
+        assert_true(br_kv_is_stale(br_kv_of(engine)));
+        restart();
+        world_run(w, MS);
+        assert_int_equal(br_kv_upgrade_flags(br_kv_of(engine)), BR_KV_STALE | BR_KV_FORGOT);
+    }
+}
+
 /* ---- the disk ---- */
 
 static void test_a_delete_that_leaves_no_tombstone_reaches_the_disk_after_an_outage(void **state)
@@ -366,6 +399,7 @@ int main(void)
         SHORTAGE_TEST(test_a_comparison_is_complete_only_with_the_keys_that_it_has_asked_for),
         SHORTAGE_TEST(test_a_part_of_the_archive_that_found_no_memory_is_asked_for_again),
         SHORTAGE_TEST(test_the_check_of_an_old_disk_ends_only_when_the_forgotten_values_are_dropped),
+        SHORTAGE_TEST(test_an_old_disk_that_loads_is_stale_and_stays_so_over_a_restart),
         SHORTAGE_TEST(test_a_delete_that_leaves_no_tombstone_reaches_the_disk_after_an_outage),
         SHORTAGE_TEST(test_a_disk_is_back_only_with_the_context),
         SHORTAGE_TEST(test_values_that_expire_are_removed_after_the_shortage),
