@@ -60,7 +60,7 @@ void *test_memory_resize(void *context, void *old, size_t old_size, size_t new_s
     }
     struct header *after = NULL;
     if (new_size > 0) {
-        if (must_fail(memory)) {
+        if (must_fail(memory) || (memory->fail_above != 0 && new_size > memory->fail_above)) {
             memory->has_failed = true;
             return NULL;
         }

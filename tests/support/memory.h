@@ -14,6 +14,7 @@ struct test_memory {
     bool fail_after;  /* and all calls after it */
     uint32_t fail_one_in; /* fail one of so many calls, at random; 0: none */
     uint64_t dice;        /* for that */
+    size_t fail_above;    /* fail each call for more bytes than this; 0: none */
     bool has_failed;      /* a call has */
 };
 

@@ -57,6 +57,7 @@ struct br_kv_disk {
     uint64_t mark;     /* when this operation is durable, */
     size_t mark_bytes; /* `bytes` shrinks by so much */
     uint32_t deltas;   /* records "d" since the last "c" */
+    bool has_lives;    /* the record BR_KV_LIVES_RECORD is that of lives.c, which no "c" replaces */
 
     struct br_kv_dirty *dirty; /* owned */
     uint32_t dirty_count;

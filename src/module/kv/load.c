@@ -111,8 +111,10 @@ static int load_gone(struct br_kv *kv, uint32_t index, struct br_reader *r)
         br_kv_read_dot(r, &dots[count++]);
     if (status != 0 || r->failed || br_reader_left(r) > 0)
         return BRUIT_EFORMAT;
-    if (index == BR_KV_LIVES_RECORD && count > 0 && dots[0].actor == BR_KV_ATTRIBUTE_ACTOR)
+    if (index == BR_KV_LIVES_RECORD && count > 0 && dots[0].actor == BR_KV_ATTRIBUTE_ACTOR) {
+        kv->disk.has_lives = true;
         return br_kv_lives_load_earlier(kv, dots, count);
+    }
     if (count == 1 && dots[0].actor == BR_KV_ATTRIBUTE_ACTOR && dots[0].counter < BRUIT_KV_LIMIT_DISK) {
         kv->disk.marked_limit = (uint8_t)dots[0].counter;
         count = 0;

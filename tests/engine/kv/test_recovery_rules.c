@@ -146,6 +146,81 @@ static void test_an_archived_actor_is_unlisted_when_a_busy_or_failed_disk_has_ca
     }
 }
 
+static struct bruit_bytes name_of_dots(uint16_t number)
+{
+    static uint8_t name[3] = {'d'};
+    br_store_u16(name + 1, number);
+    return br_bytes(name, sizeof name);
+}
+
+/* The records "d" have reached `number`, because the context finds no memory. That goes on after a restart. */
+static void begin_with_dots_up_to(uint16_t number)
+{
+    w->has_disks = w->config.has_store = true;
+    start_alone();
+    w->nodes[0].loads_other_records = true;
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_write_u8(&out, BR_KV_VERSION);
+    for (uint64_t actor = 1; actor <= BR_KV_SIBLINGS_MAX; actor++)
+        br_kv_write_dot(&out, (struct br_kv_dot){actor, 1});
+    plant_record(name_of_dots(number));
+    restart();
+    meet(1);
+    w->nodes[0].memory.fail_above = br_kv_context_size_max(&br_kv_of(engine)->store.context) - 1;
+}
+
+static void hand_empty_delete(uint64_t counter)
+{
+    begin_write((struct br_kv_write){.key = bruit_text("none"), .dot = {1, counter}, .hlc = 1, .is_delete = true}, 0);
+    hand(1);
+    world_run(w, MS);
+}
+
+static void test_records_of_dots_leave_out_the_number_of_the_lives(void **state)
+{
+    (void)state;
+    begin_with_dots_up_to(BR_KV_LIVES_RECORD - 1);
+    hand_empty_delete(2);
+    w->nodes[0].memory.fail_above = 0;
+    assert_int_equal(bruit_announce_restart(engine, w->now), 0);
+    world_settle(w, 0);
+    restart();
+    assert_true(has_seen((struct br_kv_dot){1, 2}));
+}
+
+static void test_a_context_does_not_replace_the_record_of_the_lives(void **state)
+{
+    (void)state;
+    begin_with_dots_up_to(BR_KV_LIVES_RECORD + 1);
+    br_writer_init(&out, buffer, sizeof buffer);
+    br_write_u8(&out, BR_KV_VERSION);
+    br_kv_write_dot(&out, (struct br_kv_dot){BR_KV_ATTRIBUTE_ACTOR, LIFE});
+    plant_record(name_of_dots(BR_KV_LIVES_RECORD));
+    w->nodes[0].memory.fail_above = 0;
+    restart();
+    kv_put(w, 0, "key", "value");
+    assert_true(is_recorded("c") && count_records('d') == 1 && find_record(name_of_dots(BR_KV_LIVES_RECORD)) != NULL);
+}
+
+static void test_a_disk_whose_numbers_of_dots_are_used_up_recovers(void **state)
+{
+    (void)state;
+    for (uint32_t number = UINT16_MAX - 1; number <= UINT16_MAX; number++) {
+        (void)tear_down(NULL);
+        (void)set_up(NULL);
+        begin_with_dots_up_to((uint16_t)number);
+        hand_empty_delete(2);
+        hand_empty_delete(3);
+        assert_true(stat_now().is_failed);
+        w->nodes[0].memory.fail_above = 0;
+        world_run(w, 11 * S);
+        assert_false(stat_now().is_failed);
+        assert_int_equal(count_records('d'), 0);
+        restart();
+        assert_true(has_seen((struct br_kv_dot){1, 2}) && has_seen((struct br_kv_dot){1, 3}));
+    }
+}
+
 static void test_a_bucket_of_the_archive_is_loaded_up_to_its_last_byte(void **state)
 {
     (void)state;
@@ -172,6 +247,9 @@ int main(void)
         TEST(test_writes_that_the_driver_has_not_fetched_become_void_when_the_disk_fails),
         TEST(test_a_key_that_goes_during_a_recovery_leaves_the_disk_although_that_fails_again),
         TEST(test_an_archived_actor_is_unlisted_when_a_busy_or_failed_disk_has_caught_up),
+        TEST(test_records_of_dots_leave_out_the_number_of_the_lives),
+        TEST(test_a_context_does_not_replace_the_record_of_the_lives),
+        TEST(test_a_disk_whose_numbers_of_dots_are_used_up_recovers),
         TEST(test_a_bucket_of_the_archive_is_loaded_up_to_its_last_byte),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

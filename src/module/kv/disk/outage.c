@@ -106,7 +106,8 @@ static void end_outage(struct br_kv_disk *disk)
     uint64_t last = disk->token;
     disk->state = BR_KV_DISK_WORKING;
     disk->awaited = 0;
-    disk->deltas = BR_KV_DELTAS_MAX; /* the disk may have any of them */
+    if (disk->deltas < BR_KV_DELTAS_MAX)
+        disk->deltas = BR_KV_DELTAS_MAX; /* the disk may have any of them */
     br_kv_disk_save_context(disk);
     if (disk->token == last)
         disk->has_dropped_op = true; /* no memory for the context */

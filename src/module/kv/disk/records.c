@@ -174,6 +174,12 @@ static struct bruit_bytes delta_key(uint8_t key[3], uint32_t index)
     return br_bytes(key, 3);
 }
 
+/* The numbers pass BR_KV_DELTAS_MAX while the context finds no memory. Above UINT16_MAX they are used up. */
+static uint32_t next_delta(const struct br_kv_disk *disk)
+{
+    return disk->deltas + (disk->deltas == BR_KV_LIVES_RECORD);
+}
+
 static void queue_despite_outage(struct br_kv_disk *disk, struct bruit_bytes key, struct bruit_bytes value)
 {
     if (disk->state == BR_KV_DISK_FAILED) /* if the host refuses, the end of the outage writes it */
@@ -192,6 +198,7 @@ void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint3
     for (uint32_t i = 0; i < count; i++)
         br_kv_write_dot(&w, (struct br_kv_dot){BR_KV_ATTRIBUTE_ACTOR, lives[i]});
     BR_ASSERT(!w.failed);
+    disk->has_lives = count > 0;
     queue_despite_outage(disk, delta_key(key, BR_KV_LIVES_RECORD), count > 0 ? br_writer_bytes(&w) : br_bytes(NULL, 0));
     queue_despite_outage(disk, br_bytes_text("r"), restart);
 }
@@ -224,7 +231,8 @@ void br_kv_disk_save_context(struct br_kv_disk *disk)
     if (disk->is_marked) /* before the old mark goes */
         queue_op(disk, delta_key(key, 0), write_mark(disk, mark));
     while (disk->deltas > kept)
-        queue_op(disk, delta_key(key, --disk->deltas), br_bytes(NULL, 0));
+        if (--disk->deltas != BR_KV_LIVES_RECORD || !disk->has_lives)
+            queue_op(disk, delta_key(key, disk->deltas), br_bytes(NULL, 0));
     disk->deltas = kept;
 }
 
@@ -236,10 +244,11 @@ void br_kv_disk_mark_incomplete(struct br_kv_disk *disk)
     if (disk->is_marked || disk->state == BR_KV_DISK_NONE)
         return;
     if (disk->state == BR_KV_DISK_WORKING && takes_ops(disk)) { /* else the recovery writes it */
-        if (bruit_host_store(disk->host, delta_key(key, disk->deltas), mark, &disk->token) != 0)
+        uint32_t number = next_delta(disk);
+        if (number > UINT16_MAX || bruit_host_store(disk->host, delta_key(key, number), mark, &disk->token) != 0)
             return;
         count_op(disk, 0, sizeof key + mark.size);
-        disk->deltas++;
+        disk->deltas = number + 1;
     }
     disk->is_marked = true;
 }
@@ -271,7 +280,13 @@ static void save_gone_dots(struct br_kv_disk *disk, uint32_t slot, const struct 
     BR_ASSERT(!w.failed);
     if (br_writer_size(&w) == 1)
         return;
-    queue_op(disk, delta_key(key, disk->deltas++), br_writer_bytes(&w));
+    uint32_t number = next_delta(disk);
+    if (number > UINT16_MAX) {
+        disk->has_dropped_op = true;
+        return;
+    }
+    queue_op(disk, delta_key(key, number), br_writer_bytes(&w));
+    disk->deltas = number + 1;
 }
 
 /* Room for all siblings of a key as items. */
@@ -444,6 +459,4 @@ void br_kv_disk_after_change(struct br_kv_disk *disk, struct bruit_bytes key,
     save_gone_dots(disk, slot, before->incoming, before->incoming_count);
     if (disk->deltas >= BR_KV_DELTAS_MAX)
         br_kv_disk_save_context(disk);
-    if (disk->deltas >= UINT16_MAX)
-        disk->has_dropped_op = true; /* the numbers of records "d" are used up */
 }
