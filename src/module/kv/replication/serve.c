@@ -324,7 +324,7 @@ static void answer_want(struct br_kv *kv, bruit_node from, uint32_t id, bool is_
             break;
         add_want(kv, &a, &want);
     }
-    if (is_last && !a.is_full && !a.w.failed) { /* rewrite the flags in the header */
+    if (is_last) { /* rewrite the flags in the header */
         struct br_writer head;
         br_writer_init(&head, a.w.start, begin);
         br_kv_begin_session(kv, &head, BR_KV_KEYS, id, BR_KV_ANSWER | BR_KV_LAST);
