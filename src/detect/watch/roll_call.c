@@ -5,7 +5,7 @@
  *                             -> IDLE, cut off        we accuse nobody; after a while the absent fail
  *
  * The answers of a call may come from both sides of a cut that moves meanwhile. So a majority with absent members
- * must answer a second time.
+ * must answer a second time. If it does not, the call begins anew.
  *
  * Only an answer makes a member present, because a proxy accepts connections across a cut. One that refuses has either
  * ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall closes none.
@@ -419,6 +419,17 @@ static void begin_recount(struct br_roll_call *roll)
     roll->passes = 0;
 }
 
+/* Those who have missed the recount may only pause. They get a whole window, and a connection, like the others. */
+static void review_recount(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    BR_ASSERT(roll->is_recount);
+    if (roll->passes < PASSES_MIN || br_time_mul(w->step, roll->passes) < w->window / 4)
+        return;
+    change_marks(roll, RECALLED, CALLED);
+    begin_passes(w, BR_ROLL_CALL_ALL);
+}
+
 static void become_majority(struct br_watch *w)
 {
     BR_ASSERT(is_calling(w));
@@ -470,6 +481,10 @@ static void end_pass(struct br_watch *w)
     bool is_over = roll->passes >= PASSES_MIN && br_time_since(roll->started, w->core->now) >= w->window;
     if (is_majority && !is_sample && !roll->is_recount && present < total) {
         begin_recount(roll);
+        return;
+    }
+    if (!is_majority && roll->is_recount) {
+        review_recount(w);
         return;
     }
     if (!is_sample && (is_majority || is_over))

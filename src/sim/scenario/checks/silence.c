@@ -66,10 +66,11 @@ static bruit_time silence_max(const struct br_run *run, uint32_t node)
     bruit_time suspicion = br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval);
     bool does_gossip = config->gossip_interval > 0 && config->retransmit_mult > 1;
     bruit_time by_probes = does_gossip ? br_time_since(5 * config->gossip_interval, suspicion) : 0;
-    if (may_be_examined(run, node) || (run->truth->window != BRUIT_NEVER && may_roll_be_called(run, node)))
-        return br_time_min(by_probes, run->truth->window) / 2;
     bruit_time window = run->truth->window;
-    bruit_time by_watching = br_time_since(2 * br_truth_round_trip_max(run), br_time_add(window, BEYOND_WINDOW));
+    if (may_be_examined(run, node))
+        return br_time_min(by_probes, window) / 2;
+    bruit_time beyond = window != BRUIT_NEVER && may_roll_be_called(run, node) ? 0 : BEYOND_WINDOW;
+    bruit_time by_watching = br_time_since(2 * br_truth_round_trip_max(run), br_time_add(window, beyond));
     return br_time_min(br_time_min(by_probes, by_watching), run->truth->has_fast_watch ? window : BRUIT_NEVER);
 }
 
