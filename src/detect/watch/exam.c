@@ -546,6 +546,9 @@ bruit_time br_exams_tick(struct br_watch *w)
     uint32_t kept = 0;
     for (uint32_t i = 0; i < w->exam_count; i++) {
         struct br_exam *exam = &w->exams[i];
+        /* Nothing but this examination remembers the close, so it outlasts a stall. */
+        if (exam->evidence & BRUIT_EVIDENCE_CLOSED && br_time_since(exam->step_at, w->core->now) > w->step)
+            exam->ends = br_time_add(exam->ends, w->core->now - exam->step_at);
         if (exam->slot != 0 && exam->ends <= w->core->now)
             end_exam(w, exam, BR_FOUND_NO_REPORT);
         if (exam->slot != 0 && exam->step_at <= w->core->now)
