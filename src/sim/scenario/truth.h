@@ -115,6 +115,9 @@ bool br_truth_is_fair(const struct br_run *run);
 /* Whether both run, and their settings make one refuse all messages of the other. For a run of any size. */
 bool br_truth_are_parted_by_settings(const struct br_run *run, uint32_t a, uint32_t b);
 
+/* Whether the node's store has stopped waiting for its seeds, and has a reason. For a run of any size. */
+bool br_run_has_given_up(const struct br_run *run, uint32_t node);
+
 /* What the runner tells. Each does nothing in a run without truth. */
 void br_truth_update(struct br_run *run); /* after each action, and before each look */
 void br_truth_preloaded(struct br_run *run);

@@ -11,7 +11,8 @@
  *
  * A new process owes from its first instant what all nodes of the clusters that it may join owe: any synced member may
  * be its source. The manual's exception is an agent whose "seeds stay silent". So a process that is not synced owes
- * nothing once another has ended or has started alone, since that may have been its source.
+ * nothing once another has ended or has started alone, since that may have been its source. Nor does one that a fault
+ * has made give up.
  *
  * In a run that is too large for a truth, any fault ends all debts, and a verdict ends those about its subject.
  */
@@ -271,6 +272,8 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
     if (state == NULL || (event->type != BRUIT_EVENT_KV_SYNCED && event->type != BRUIT_EVENT_CUT_OFF))
         return;
     follow_faults(run, state);
+    if (event->type == BRUIT_EVENT_KV_SYNCED && br_run_has_given_up(run, node))
+        memset(debts_of(run, state, node), 0, run->capacity * sizeof(bool));
     ask_node(run, state, node);
 }
 

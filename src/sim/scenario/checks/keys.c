@@ -323,14 +323,6 @@ static void judge_shown(struct br_run *run, const struct ledger *ledger, struct 
     }
 }
 
-/* An agent is synced "after 30 s, with a warning, if its seeds stay silent". Only a fault or an end silences them. */
-static bool has_given_up(const struct br_run *run, uint32_t node)
-{
-    struct bruit_kv_stat stat;
-    return br_run_still_since(run) > run->nodes[node].started &&
-           bruit_kv_stat(bruit_sim_engine(run->sim, node), &stat) == 0 && stat.has_given_up;
-}
-
 static bool was_written(const struct br_run *run, struct bruit_bytes key, struct bruit_bytes bytes)
 {
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
@@ -378,7 +370,7 @@ static void judge_copy(struct br_run *run, const struct ledger *ledger, struct v
     judge_bytes(run, value, node);
     if (!has_store(run, node) || run->nodes[node].is_odd || value->is_overwritten)
         return;
-    copy->is_owed_when_synced = copy->is_owed_when_synced && !has_given_up(run, node);
+    copy->is_owed_when_synced = copy->is_owed_when_synced && !br_run_has_given_up(run, node);
     if (copy->is_owed_when_synced && !copy->is_owed && !value->may_end)
         br_run_applies(run, &br_check_synced);
     count_deadlines(run, ledger, value, node);

@@ -3,6 +3,8 @@
 #include "base/time.h"
 #include "sim/scenario/truth.h"
 
+#include <bruit/kv.h>
+
 /* A little less than cut_off_timeout, which counts from a verdict. */
 #define CUT_MAX (14 * 60 * BRUIT_SECOND)
 /* An examination waits a quarter of the window for a connection, but "150 ms with -watch=fast". */
@@ -130,6 +132,14 @@ bool br_truth_is_cut_off(const struct br_run *run, uint32_t node)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
     return truth->standing == BR_STANDING_MINORITY && !br_truth_has_lasted(run, truth->cut_since, CUT_MAX);
+}
+
+/* An agent is synced "after 30 s, with a warning, if its seeds stay silent". Only a fault or an end silences them. */
+bool br_run_has_given_up(const struct br_run *run, uint32_t node)
+{
+    struct bruit_kv_stat stat;
+    return br_run_still_since(run) > run->nodes[node].started &&
+           bruit_kv_stat(bruit_sim_engine(run->sim, node), &stat) == 0 && stat.has_given_up;
 }
 
 bool br_truth_is_exposed(const struct br_run *run, uint32_t node)
