@@ -193,13 +193,16 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 
 /* ------------------------------------------------------------------ asking */
 
-/* Only the probes find a cut "if the processes of the others hang, since their hosts accept connections". */
+/*
+ * Only the probes find a cut "if the processes of the others hang, since their hosts accept connections". A verdict
+ * from that time stands until the member that has woken hears of it.
+ */
 static bool counts_member_that_hangs(const struct br_run *run, uint32_t observer)
 {
     const struct br_truth_node *nodes = run->truth->nodes;
     for (uint32_t i = 0; i < run->count; i++)
-        if (br_truth_pair(run, observer, i)->must_count && nodes[i].paused_since != BRUIT_NEVER &&
-            nodes[i].side == nodes[observer].side)
+        if (br_truth_pair(run, observer, i)->must_count && nodes[i].side == nodes[observer].side &&
+            (nodes[i].paused_since != BRUIT_NEVER || br_truth_was_silent(run, i, i, BR_TRUTH_STEADY)))
             return true;
     return false;
 }
