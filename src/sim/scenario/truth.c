@@ -40,6 +40,9 @@ static void read_clock(const struct br_run *run, uint32_t node)
     bruit_time clock = bruit_sim_clock(run->sim, node);
     if (br_run_now(run) == truth->clock_read_at)
         return;
+    bruit_time gain = br_time_since(truth->clock + (br_run_now(run) - truth->clock_read_at), clock);
+    for (uint32_t i = 0; i < run->count && truth->clock != 0; i++) /* a minority passes the age of its cut on */
+        run->truth->nodes[i].cut_lead = br_time_add(run->truth->nodes[i].cut_lead, gain);
     truth->does_clock_stand = clock == truth->clock;
     truth->clock = clock;
     truth->clock_read_at = br_run_now(run);
@@ -332,6 +335,7 @@ static void update_standing(const struct br_run *run, uint32_t node)
     if (standing != truth->standing)
         truth->standing_since = br_run_now(run);
     truth->standing = standing;
+    truth->cut_lead = standing == BR_STANDING_MAJORITY ? 0 : truth->cut_lead;
     truth->parted_since = surely_out - hanging >= maybe_in + hanging
                               ? br_time_max(br_time_min(truth->parted_since, br_run_now(run)), truth->standing_since)
                               : BRUIT_NEVER;

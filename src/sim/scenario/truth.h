@@ -42,6 +42,7 @@ struct br_truth_node {
     bruit_time standing_since;
     bruit_time sound_since;
     bruit_time cut_since;     /* in a minority: when it lost the first of those who must count */
+    bruit_time cut_lead;      /* what clocks have gained since it was last in the majority */
     bruit_time parted_since;  /* it would be in a minority even if all on its side woke; BRUIT_NEVER: it would not */
     bruit_time exposed_until; /* until then somebody may rightly say that it has failed */
     bruit_time exposed_from;  /* and after this time, if the present silence goes on; BRUIT_NEVER: there is none */

@@ -131,7 +131,8 @@ bruit_time br_truth_gone_since(const struct br_run *run, uint32_t observer, uint
 bool br_truth_is_cut_off(const struct br_run *run, uint32_t node)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
-    return truth->standing == BR_STANDING_MINORITY && !br_truth_has_lasted(run, truth->cut_since, CUT_MAX);
+    return truth->standing == BR_STANDING_MINORITY &&
+           !br_truth_has_lasted(run, truth->cut_since, br_time_since(truth->cut_lead, CUT_MAX));
 }
 
 /* An agent is synced "after 30 s, with a warning, if its seeds stay silent". Only a fault or an end silences them. */
