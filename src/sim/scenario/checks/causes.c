@@ -290,8 +290,6 @@ static void look_at_causes(struct br_run *run, void *state)
                                   &member) != 0)
                 continue;
             br_run_applies(run, &br_check_causes);
-            if (br_truth_is_sure_of_end(run, observer, subject) && !br_truth_pair(run, observer, subject)->lists)
-                br_run_applies(run, &br_check_revival);
             const char *truth = contradict(run, observer, subject, &member);
             if (truth != NULL)
                 br_run_find(run, &br_check_causes, "n%u shows n%u as %s%s%s, but it %s %.1f s ago",

@@ -29,10 +29,22 @@ static void judge_join(struct br_run *run, void *state, uint32_t node, uint32_t 
                     (unsigned)node, (unsigned)about, (double)(br_run_now(run) - run->nodes[about].stopped) / 1e9);
 }
 
+static void look_for_the_ended(struct br_run *run, void *state)
+{
+    (void)state;
+    for (uint32_t subject = 0; run->truth != NULL && subject < run->count; subject++)
+        for (uint32_t observer = 0; observer < run->count && !br_truth_runs(run, subject); observer++)
+            if (br_run_is_member(run, observer) && is_witness_of_end(run, observer, subject) &&
+                br_truth_is_sure_of_end(run, observer, subject) && !br_truth_pair(run, observer, subject)->lists &&
+                br_run_has_module(run, observer, &bruit_status_module))
+                br_run_applies(run, &br_check_revival);
+}
+
 const struct br_check br_check_revival = {
     .name = "revival",
     .sentence = "who saw a process end does not show it as alive again",
     .on_status = judge_join,
+    .look = look_for_the_ended,
 };
 
 /* ------------------------------------------------------------------ restarts */
