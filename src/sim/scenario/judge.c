@@ -6,6 +6,7 @@
  * which something happens. That would cost a large run too much, so there it is judged every 100 ms, and a belief that
  * must stay also when a node is told of a change. Prohibitions are checked at each event and trace record.
  */
+#include "base/bytes.h"
 #include "base/check.h"
 #include "base/time.h"
 #include "sim/scenario/run.h"
@@ -15,6 +16,7 @@
 #include <bruit/kv.h>
 #include <bruit/query.h>
 #include <bruit/status.h>
+#include <bruit/topic.h>
 
 #include <inttypes.h>
 
@@ -183,10 +185,13 @@ static bool holds_values(const struct br_run_statement *st, char why[WHY_MAX])
             continue;
         uint32_t count =
             bruit_kv_get(bruit_sim_engine(run->sim, o), key, 0, &entry) == 0 ? entry.sibling_count : 0;
-        if (count != st->statement->number) {
+        if (count == st->statement->number)
+            continue;
+        if (count == 0)
+            (void)snprintf(why, WHY_MAX, "n%u has no value", (unsigned)o);
+        else
             (void)snprintf(why, WHY_MAX, "the number of values at n%u is %u", (unsigned)o, (unsigned)count);
-            return false;
-        }
+        return false;
     }
     return true;
 }
@@ -249,11 +254,42 @@ static bool has_counter_risen(struct br_run_statement *st)
     return st->counter > before;
 }
 
+/* An expectation without a name is about any request of the kind. */
+static bool is_requested(const struct br_run_statement *st, enum br_verb verb, const struct bruit_module *module)
+{
+    const struct br_scenario *scenario = st->run->scenario;
+    struct bruit_bytes name = br_bytes(st->statement->text, st->statement->text_size);
+    for (uint32_t i = 0; i < scenario->statement_count && br_scenario_carries(scenario, module); i++) {
+        const struct br_statement *s = &scenario->statements[i];
+        if (s->verb == verb && s->at <= br_run_now(st->run) &&
+            (name.size == 0 ||
+             br_bytes_equal(br_bytes(s->text, verb == BR_ACT_PUT ? (size_t)s->size : s->text_size), name)))
+            return true;
+    }
+    return false;
+}
+
+/* This also keeps shrink.c from removing the request, because the expectation would then fail in other words. */
+static const char *hint_of_missing_request(const struct br_run_statement *st)
+{
+    switch (st->statement->verb) {
+    case BR_EXPECT_VALUES:
+        return is_requested(st, BR_ACT_PUT, &bruit_kv_module) ? "" : "; it needs the module kv and an earlier put";
+    case BR_EXPECT_HEARD:
+        return is_requested(st, BR_ACT_EVENT, &bruit_event_module) ? "" : "; it needs the module and an earlier event";
+    case BR_EXPECT_MESSAGES:
+    case BR_EXPECT_GAP:
+        return is_requested(st, BR_ACT_PUBLISH, &bruit_topic_module) ? "" : "; it needs an earlier publish";
+    default: return "";
+    }
+}
+
 static void disappointed(struct br_run_statement *st, const char *what, const char *why)
 {
     BR_ASSERT(!st->is_over);
     st->is_over = st->has_effect = true;
-    br_run_find_line(st->run, st->statement, BR_OUTCOME_STUCK, "what was expected %s: %s", what, why);
+    br_run_find_line(st->run, st->statement, BR_OUTCOME_STUCK, "what was expected %s: %s%s", what, why,
+                     hint_of_missing_request(st));
 }
 
 static void judge(struct br_run_statement *st, bool is_end)

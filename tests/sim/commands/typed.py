@@ -302,6 +302,10 @@ def shrinking_keeps_the_failure_that_the_run_reports(lab):
     late = "nodes 5\nat 10s kill n3\nat 10s expect n3 dead within 3s\n"
     short = lab.run("shrink", lab.write("late.scn", late)).stdout
     assert "kill n3" in short, short
+    cut = "nodes 4\nlike agent\nat 2s partition n0 for 9s\n"
+    for request, wish in ("put n3 k v", "values k 1"), ("event n3 e", "heard e"):
+        short = lab.run("shrink", lab.write("cut.scn", f"{cut}at 4s {request}\nat 4s expect {wish} within 2s\n")).stdout
+        assert "partition" in short and f"s {request.split()[0]} " in short, short
 
 
 def a_failing_scenario_is_shrunk_to_what_matters(lab):
