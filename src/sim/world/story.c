@@ -20,11 +20,19 @@ struct stage {
         uint32_t cut_lines; /* to which nodes, one bit each */
         uint32_t history;   /* for each step, one bit if it concerned the node */
     } nodes[BRUIT_SIM_STORY_NODES_MAX];
-    bool has_fault; /* that HEAL would end */
     bool has_split, has_cut_line;
 };
 
 /* ---- what makes sense; <bruit/sim.h> and the manual list these rules ---- */
+
+/* One that HEAL would end. A pause also ends with its process. */
+static bool has_fault(const struct stage *stage)
+{
+    for (uint32_t i = 0; i < BRUIT_SIM_STORY_NODES_MAX; i++)
+        if (stage->nodes[i].is_paused || stage->nodes[i].is_cut_off)
+            return true;
+    return stage->has_split || stage->has_cut_line;
+}
 
 /* Whether the set passes over a node for a later one that is alike. */
 static bool skips_a_node(const struct stage *stage, uint32_t set)
@@ -77,7 +85,7 @@ static bool makes_sense(const struct stage *stage, uint32_t nodes, const struct 
     if (skips_a_node(stage, br_story_nodes(step)))
         return false;
     switch (step->action) {
-    case BRUIT_SIM_HEAL: return stage->has_fault;
+    case BRUIT_SIM_HEAL: return has_fault(stage);
     case BRUIT_SIM_SPLIT: return !stage->has_split && !stage->has_cut_line && is_side(step->side, nodes);
     case BRUIT_SIM_CUT_LINE: return nodes > 2 && can_cut_line(stage, step->node, step->other);
     default: return can_happen_to(stage, step->node, step->action);
@@ -90,14 +98,13 @@ static void heal(struct stage *stage)
         stage->nodes[i].is_paused = stage->nodes[i].is_cut_off = false;
         stage->nodes[i].cut_lines = 0;
     }
-    stage->has_fault = stage->has_split = stage->has_cut_line = false;
+    stage->has_split = stage->has_cut_line = false;
 }
 
 static void perform(struct stage *stage, const struct bruit_sim_step *step, uint32_t index)
 {
     for (uint32_t i = 0; i < BRUIT_SIM_STORY_NODES_MAX; i++)
         stage->nodes[i].history |= (br_story_nodes(step) >> i & 1u) << index;
-    stage->has_fault = stage->has_fault || br_story_is_fault(step->action);
     switch (step->action) {
     case BRUIT_SIM_HEAL: heal(stage); break;
     case BRUIT_SIM_SPLIT: stage->has_split = true; break;
@@ -124,7 +131,7 @@ static bool next_pause(const struct stage *before, struct bruit_sim_story *story
     struct bruit_sim_step *step = &story->steps[index];
     struct stage after = *before;
     perform(&after, step, index);
-    for (size_t i = 0; i + 1 < PAUSES && (index + 1 < story->count || after.has_fault); i++)
+    for (size_t i = 0; i + 1 < PAUSES && (index + 1 < story->count || has_fault(&after)); i++)
         if (step->pause == pauses[i]) {
             step->pause = pauses[i + 1];
             return true;

@@ -44,12 +44,12 @@ static void test_nodes_that_are_alike_make_one_story(void **state)
 static void test_there_are_as_many_stories_as_the_manual_says(void **state)
 {
     (void)state;
-    assert_int_equal(count_stories(2, 2), 583);
-    assert_int_equal(count_stories(3, 2), 823);
-    assert_int_equal(count_stories(5, 2), 1090);
-    assert_int_equal(count_stories(2, 3), 20284);
-    assert_int_equal(count_stories(3, 3), 43708);
-    assert_int_equal(count_stories(5, 3), 72145);
+    assert_int_equal(count_stories(2, 2), 571);
+    assert_int_equal(count_stories(3, 2), 811);
+    assert_int_equal(count_stories(5, 2), 1078);
+    assert_int_equal(count_stories(2, 3), 19714);
+    assert_int_equal(count_stories(3, 3), 43138);
+    assert_int_equal(count_stories(5, 3), 71575);
 }
 
 static void test_a_split_puts_members_that_were_hit_on_any_side(void **state)
