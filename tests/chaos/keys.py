@@ -14,6 +14,7 @@ class Key:
     possible: set[bytes | None]  # None stands for no value; a write without a confirmation adds a possibility
     owner: Member | None = None
     run: Run | None = None
+    shown: bytes | None = None  # by one of the agents, at the last comparison
 
 
 def write(rpc: Rpc, name: str, value: bytes | None, **fields: object) -> bool:
@@ -73,6 +74,12 @@ class Keys(Workload):
             elif key.owner and (key.owner.is_touched or is_old_one_lost):
                 key.possible.add(None)
 
+    def on_settled(self) -> None:
+        """An owned key that has come through belongs to the present process. A hidden one may still show again."""
+        for key in self.keys.values():
+            if key.owner and key.shown is not None:
+                key.possible, key.run = {key.shown}, key.owner.run
+
     def unsettled(self) -> list[str]:
         self.note_ends_of_owners()
         stores = {agent: store_of(agent) for agent in self.cluster.agents}
@@ -80,6 +87,7 @@ class Keys(Workload):
         for name, key in self.keys.items():
             entries = {agent.name: store.get(name) for agent, store in stores.items()}
             shown = {agent: entry and as_bytes(entry["Value"]) for agent, entry in entries.items()}
+            key.shown = next(iter(shown.values()))
             has_siblings = any(entry and entry["Count"] > 1 for entry in entries.values())
             if len(set(shown.values())) > 1 or not set(shown.values()) <= key.possible or has_siblings:
                 found.append(f"{name} (owner: {key.owner}; siblings: {has_siblings}) should be one of "

@@ -91,6 +91,8 @@ class Trial:
             return not found
 
         until(is_settled, SETTLING_SECONDS, lambda: f"{len(found)} findings\n" + "\n".join(found[:10]))
+        for workload in self.workloads:
+            workload.on_settled()
         for member in self.cluster.members:
             member.is_touched = False
 

@@ -33,6 +33,9 @@ class Workload:
         """What is not yet as it must become once all faults are mended and the users rest."""
         raise NotImplementedError
 
+    def on_settled(self) -> None:
+        """All is as it must be, so what the faults of this round have left open is now decided."""
+
     def step_if_working(self) -> None:
         with self.lock:
             agent = self.draw.choice(self.cluster.agents)
