@@ -244,7 +244,10 @@ static bool list_settings(struct br_report *report, const struct br_run *run)
                        obstacle != NULL ? ", nor completeness, convergence and reunion" : "", why);
     if (do_rumours_stay)
         br_report_note(report, "Not checked: whether rumours end, because neither gossip nor probes carry them.");
-    return why != NULL || do_rumours_stay;
+    bool is_blind = run->weakest.probe_interval == 0 && run->weakest.detector == BRUIT_DETECTOR_SWIM;
+    if (is_blind)
+        br_report_note(report, "Not checked: completeness and minority, at nodes that do not probe.");
+    return why != NULL || do_rumours_stay || is_blind;
 }
 
 /* Returns whether there was a node or a path of which the checks could demand nothing. */
