@@ -1,4 +1,5 @@
 /* The rules of module/service for shortages, holds, cuts and sweeps, which the stories of real life seldom meet. */
+#include "member/cause.h"
 #include "module/service/core.h"
 #include "support/kv.h"
 #include "support/peer.h"
@@ -403,6 +404,98 @@ static void test_each_absence_is_found_among_many_and_goes_with_the_records(void
 
 #define TEST(name) cmocka_unit_test_teardown(name, tear_down)
 
+/* ---- arguments, and what is not written ---- */
+
+static void test_wrong_arguments_change_nothing_and_find_nothing(void **state)
+{
+    char name[BRUIT_NAME_MAX + BRUIT_SERVICE_ID_MAX + 2] = {0};
+    struct bruit_service service = {.struct_size = sizeof service, .id = "b", .name = "web", .flags = 2};
+    (void)state;
+    begin(1, BRUIT_WATCH_ON);
+    put(0, "a");
+    assert_int_equal(bruit_service_put(engine, &service, w->now), BRUIT_EINVAL);
+    assert_int_equal(try_to_put(0, "b", BRUIT_HEALTH_CRITICAL + 1), BRUIT_EINVAL);
+    memset(name, 'x', sizeof name - 1);
+    assert_false(lists(0, "", "\2n0a") || lists(0, name, "a") || lists(0, "n0", name) || lists(0, "n0", "b"));
+    assert_null(bruit_service_next(engine, bruit_text(name), NULL));
+    assert_int_equal(count_passing(), 1);
+}
+
+static void test_an_engine_without_the_module_says_so_in_each_call(void **state)
+{
+    struct bruit_bytes member;
+    (void)state;
+    w = world_new(9);
+    world_cluster(w, 1);
+    engine = w->nodes[0].engine;
+    assert_true(try_to_put(0, "a", BRUIT_HEALTH_PASSING) == BRUIT_ENOENT && count_passing() == BRUIT_ENOENT);
+    assert_int_equal(bruit_service_remove(engine, "a", w->now), BRUIT_ENOENT);
+    assert_int_equal(bruit_service_hold(engine, S, w->now), BRUIT_ENOENT);
+    assert_int_equal(bruit_service_set_grace(engine, S), BRUIT_ENOENT);
+    assert_true(!lists(0, "n0", "a") && bruit_service_next(engine, bruit_text(""), NULL) == NULL);
+    assert_true(presence(0) == BRUIT_ABSENT && bruit_service_cut_since(engine) == BRUIT_NEVER);
+    assert_true(!bruit_service_next_change(engine, &member) && bruit_service_changed_ids(engine).size == 0);
+}
+
+static void test_a_service_that_was_put_alone_is_not_written_again_for_later_peers(void **state)
+{
+    (void)state;
+    begin(1, BRUIT_WATCH_ON);
+    put(0, "a");
+    for (uint32_t node = 1; node <= 2; node++) {
+        assert_true(world_start(w, world_add(w)) == 0 && world_join(w, node, 0) == 0);
+        world_run(w, 5 * S);
+        assert_true(lists(node, "n0", "a") && services->write_count == 2);
+    }
+}
+
+static void test_a_member_that_has_lost_the_vote_on_its_name_writes_nothing(void **state)
+{
+    (void)state;
+    begin(2, BRUIT_WATCH_ON);
+    br_host_note_name_lost(services->host);
+    put(0, "a");
+    world_run(w, 500 * MS);
+    assert_false(lists(1, "n0", "a"));
+}
+
+static void test_a_member_that_crashes_on_our_side_of_a_cut_is_absent(void **state)
+{
+    uint8_t bytes[64];
+    struct br_writer out;
+    (void)state;
+    begin(7, BRUIT_WATCH_ON);
+    put_everywhere();
+    world_partition(w, 3, true);
+    world_run(w, 30 * S);
+    world_kill(w, 2);
+    struct peer *peer = peer_new(w, 0, "peer", 1); /* a minority has too few witnesses of its own */
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_dead_encode(&out, &(struct br_dead){world_incarnation_of(w, 0, "n2"), bruit_text("n2"), bruit_text("n1"),
+                                           br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_CLOSED), 0});
+    peer_raw(peer, br_writer_bytes(&out));
+    assert_int_equal(peer_send(peer), 0);
+    peer_free(peer);
+    world_run(w, 30 * S);
+    assert_true(presence(2) == BRUIT_ABSENT && presence(3) == BRUIT_OUT_OF_REACH);
+}
+
+static void test_a_put_that_fails_changes_nothing_whichever_allocation_it_was(void **state)
+{
+    (void)state;
+    begin(1, BRUIT_WATCH_ON);
+    int status = BRUIT_ENOMEM;
+    for (uint64_t nth = 1; status == BRUIT_ENOMEM; nth++) {
+        assert_int_equal(bruit_service_remove(engine, "a", w->now), BRUIT_ENOENT);
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + nth;
+        status = try_to_put(0, "a", BRUIT_HEALTH_PASSING);
+        w->nodes[0].memory.fail_at = 0;
+        world_run(w, 2 * S);
+        assert_int_equal(count_passing(), status == 0);
+    }
+    assert_int_equal(status, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -421,6 +514,12 @@ int main(void)
         TEST(test_nor_does_it_pass_there_if_a_serf_agent_tells_of_the_return),
         TEST(test_each_absence_is_found_among_many_and_goes_with_the_records),
         TEST(test_a_sweep_spares_the_new_records_of_a_member_that_had_left),
+        TEST(test_wrong_arguments_change_nothing_and_find_nothing),
+        TEST(test_an_engine_without_the_module_says_so_in_each_call),
+        TEST(test_a_service_that_was_put_alone_is_not_written_again_for_later_peers),
+        TEST(test_a_member_that_has_lost_the_vote_on_its_name_writes_nothing),
+        TEST(test_a_member_that_crashes_on_our_side_of_a_cut_is_absent),
+        TEST(test_a_put_that_fails_changes_nothing_whichever_allocation_it_was),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -89,7 +89,7 @@ static bool has_changed(const char *name)
     return has;
 }
 
-static void crash_n2(void)
+static int try_to_crash_n2(void)
 {
     uint8_t bytes[64];
     struct br_writer out;
@@ -100,7 +100,12 @@ static void crash_n2(void)
                                            .from = bruit_text("n1"),
                                            .cause = br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_CLOSED)});
     peer_raw(peer, br_writer_bytes(&out));
-    assert_int_equal(peer_send(peer), 0);
+    return peer_send(peer);
+}
+
+static void crash_n2(void)
+{
+    assert_int_equal(try_to_crash_n2(), 0);
 }
 
 /* ---- the key Grace ---- */
@@ -492,6 +497,77 @@ static void test_a_member_takes_graces_for_one_grace_after_its_first_sync(void *
     assert_true(presence("x") == BRUIT_PRESENT && presence("y") == BRUIT_ABSENT);
 }
 
+/* ---- the phases of an absence (module/service/presence.c) ---- */
+
+static void test_the_end_of_a_grace_does_not_hit_a_member_that_is_back_in_an_unknown_life(void **state)
+{
+    (void)state;
+    begin(BRUIT_SERVICE_TIED);
+    assert_int_equal(put(2, "b", BRUIT_HEALTH_PASSING, 0), 0);
+    run(S);
+    crash_n2();
+    run(GRACE - 100 * MS);
+    world_partition(w, 2, true);
+    relay_return_of_n2();
+    run(200 * MS);
+    assert_true(presence("n2") == BRUIT_PRESENT && count_passing() == 1);
+}
+
+static void test_a_member_whose_life_proves_to_be_the_old_one_waits_for_a_comparison(void **state)
+{
+    (void)state;
+    begin(0);
+    world_pause(w, 2);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 30 * S));
+    run(5 * S);
+    relay_return_of_n2();
+    run(10 * MS);
+    const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    world_resume(w, 2);
+    for (int i = 0; i < 100 && services->absences[0].phase == BR_ABSENCE_RENEWING; i++)
+        run(MS / 10);
+    assert_true(services->absence_count == 1 && services->absences[0].phase == BR_ABSENCE_STALE);
+    assert_int_equal(count_passing(), 0);
+}
+
+/* The largest record has no room for a life, like those of release 0.3. */
+static void test_an_old_record_without_a_life_counts_30_seconds_after_the_return(void **state)
+{
+    static char notes[BRUIT_SERVICE_SIZE_MAX];
+    struct bruit_service service = {.struct_size = sizeof service, .id = "a", .name = "web", .check_count = 1};
+    (void)state;
+    begin(0);
+    memset(notes, 'x', sizeof notes - 1);
+    struct bruit_check check = {.notes = notes};
+    service.checks = &check;
+    while (bruit_service_put(w->nodes[2].engine, &service, w->now) == BRUIT_ETOOBIG)
+        check.notes++;
+    run(3 * S);
+    crash_n2();
+    run(GRACE);
+    restart_n2_with_a_hold();
+    assert_true(world_join(w, 2, 0) == 0 && world_wait_state(w, 0, 2, BRUIT_ALIVE, 5 * S));
+    run(29 * S);
+    assert_int_equal(count_passing(), 0);
+    run(S);
+    assert_int_equal(count_passing(), 1);
+}
+
+static void test_the_services_of_a_crashed_member_end_whichever_allocation_fails(void **state)
+{
+    for (uint64_t nth = 1, has_failed = true; has_failed; nth++) {
+        if (nth > 1)
+            (void)tear_down(state);
+        begin(0);
+        w->nodes[0].memory.fail_at = w->nodes[0].memory.count + nth;
+        (void)try_to_crash_n2();
+        w->nodes[0].memory.fail_at = 0;
+        has_failed = w->nodes[0].memory.has_failed;
+        run(GRACE + 5 * S);
+        assert_true(presence("n2") == BRUIT_ABSENT && count_passing() == 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -511,6 +587,10 @@ int main(void)
         TEST(test_a_service_that_is_put_while_the_store_may_not_write_is_written_later),
         TEST(test_a_cluster_without_services_keeps_no_grace),
         TEST(test_a_member_takes_graces_for_one_grace_after_its_first_sync),
+        TEST(test_the_end_of_a_grace_does_not_hit_a_member_that_is_back_in_an_unknown_life),
+        TEST(test_a_member_whose_life_proves_to_be_the_old_one_waits_for_a_comparison),
+        TEST(test_an_old_record_without_a_life_counts_30_seconds_after_the_return),
+        TEST(test_the_services_of_a_crashed_member_end_whichever_allocation_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
