@@ -471,6 +471,52 @@ static void test_a_member_that_is_left_alone_is_not_cut_off_whichever_allocation
     }
 }
 
+/* ---- members that come back ---- */
+
+/* Old gossip can revive the life that has left. Another life has announced nothing. */
+static void test_a_member_that_had_left_fails_later_only_in_another_life(void **state)
+{
+    (void)state;
+    w->config.watch = BRUIT_WATCH_ON;
+    w->config.probe_interval = S;
+    begin("");
+    say_life("a", 1, LIFE);
+    say_life("b", 1, LIFE);
+    say_goodbye("a", 0);
+    say_goodbye("b", 0);
+    world_run(w, 60 * S);
+    say_life("a", 2, LIFE);
+    say_life("b", 2, LIFE + 256);
+    say_failed("ab", 2);
+    assert_true(status_of("a") == BRUIT_STATUS_LEFT && status_of("b") == BRUIT_STATUS_FAILED);
+}
+
+static void test_after_our_restart_a_name_at_a_new_address_is_contested_unless_its_holder_had_crashed(void **state)
+{
+    (void)state;
+    begin("abcde");
+    say_crashed("a");
+    restart_after(S);
+    assert_int_equal(load_members(), 0);
+    say_replaced("a", 2);
+    say_replaced("b", 2);
+    world_run(w, 10 * S);
+    assert_true(br_status_is_name_contested(engine, bruit_text("b")));
+    assert_false(br_status_is_name_contested(engine, bruit_text("a")));
+}
+
+static void test_a_member_is_remembered_only_with_a_name_and_an_address(void **state)
+{
+    static const uint8_t name[BRUIT_NAME_MAX + 1];
+    (void)state;
+    begin("a");
+    for (size_t size = 0; size <= sizeof name; size += sizeof name)
+        assert_int_equal(bruit_status_remember(engine, br_bytes(name, size), &peer->addr, S, w->now), BRUIT_EINVAL);
+    assert_int_equal(bruit_status_remember(engine, bruit_text("x"), &(struct bruit_addr){0}, S, w->now), BRUIT_EINVAL);
+    assert_int_equal(bruit_status_remember(engine, bruit_text("a"), &peer->addr, S, w->now), BRUIT_ECHANGED);
+    assert_int_equal(bruit_status_count(engine), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -496,6 +542,9 @@ int main(void)
         TEST(test_a_forgotten_member_that_returns_is_alive_whichever_allocation_fails),
         TEST(test_a_member_that_found_no_memory_is_not_told_that_it_has_left),
         TEST(test_a_member_that_is_left_alone_is_not_cut_off_whichever_allocation_of_its_start_fails),
+        TEST(test_a_member_that_had_left_fails_later_only_in_another_life),
+        TEST(test_after_our_restart_a_name_at_a_new_address_is_contested_unless_its_holder_had_crashed),
+        TEST(test_a_member_is_remembered_only_with_a_name_and_an_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
