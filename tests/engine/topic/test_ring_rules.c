@@ -1,5 +1,6 @@
 /* Whom a member dials for topics when addresses are IPv6, or others lack the module or cannot dial (wire/topics.md). */
 #include "engine/engine.h"
+#include "module/topic/state.h"
 #include "support/peer.h"
 
 #include "engine/topic/neighbours.h"
@@ -71,11 +72,43 @@ static void test_a_member_without_feeds_wants_neighbours_only_if_older_ones_may_
     assert_int_equal(stats().neighbours_due, 0);
 }
 
+static void test_behind_a_neighbour_that_has_refused_the_feed_the_next_one_is_wanted_too(void **state)
+{
+    (void)state;
+    begin_without_sessions(20);
+    publish(10);
+    uint64_t due = stats().neighbours_due;
+    HELLO(1, .is_first = true, .wants = true);
+    feed = THEIRS;
+    HAVE(1, .offer = AT(2), .is_refused = true);
+    assert_true(stats().neighbours == 1 && stats().neighbours_due >= due); /* which no longer counts n1 */
+    world_run(w, 6 * S);
+    assert_int_equal(next_read().gap, BRUIT_GAP_NONE);
+    expect_gap(BRUIT_GAP_REFUSED, 1, 2);
+    forget_heard();
+    HELLO(1, .is_first = true, .wants = true);
+    say(1, (struct br_topic_frame){.type = BR_TOPIC_WHAT});
+    assert_true(hear(1).have.is_refused);
+}
+
+static void test_a_member_that_lacks_the_module_stays_stepped_over_while_the_cluster_grows(void **state)
+{
+    (void)state;
+    begin_without_sessions(1);
+    br_topic_set_lacks(bruit_engine_module(engine, &bruit_topic_module), bruit_member_find(engine, bruit_text("n1")),
+                       true);
+    puppets_start(w, &bruit_topic_module, 20);
+    publish(10);
+    assert_true(hear(1).hellos == 0 && hear(2).hello.wants);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_ring_0_takes_bytes_2_to_7_of_an_ipv6_address_and_a_mapped_one_as_ipv4),
         TEST(test_a_member_without_feeds_wants_neighbours_only_if_older_ones_may_not_reach_it),
+        TEST(test_behind_a_neighbour_that_has_refused_the_feed_the_next_one_is_wanted_too),
+        TEST(test_a_member_that_lacks_the_module_stays_stepped_over_while_the_cluster_grows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

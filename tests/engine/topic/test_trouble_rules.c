@@ -342,6 +342,39 @@ static void test_a_stop_owes_nothing_of_a_feed_of_which_it_has_only_a_gap(void *
     assert_true(remains() == 0 && has_stopped());
 }
 
+static void test_a_message_that_has_expired_during_our_stall_is_not_sent_after_it(void **state)
+{
+    (void)state;
+    begin(1);
+    publish(2000);
+    w->now += 200 * S;
+    world_run(w, S);
+    assert_int_equal(stats().kept, 0);
+}
+
+static void test_an_engine_without_the_module_says_so_in_each_call(void **state)
+{
+    struct bruit_topic_message message;
+    struct bruit_topic_options options;
+    struct bruit_bytes name = bruit_text("news");
+    (void)state;
+    w = world_new(3);
+    world_cluster(w, 1);
+    engine = w->nodes[0].engine;
+    bruit_topic_options_default(&options);
+    assert_int_equal(bruit_topic_configure(engine, &options), BRUIT_ENOENT);
+    assert_int_equal(bruit_topic_publish(engine, name, name, w->now), BRUIT_ENOENT);
+    assert_int_equal(bruit_topic_subscribe(engine, &reader, name, 0, w->now), BRUIT_ENOENT);
+    assert_int_equal(bruit_topic_check(engine, name, true, w->now), BRUIT_ENOENT);
+    assert_int_equal(bruit_topic_judge(engine, 1, BRUIT_TOPIC_ACCEPT, w->now), BRUIT_ENOENT);
+    assert_int_equal(bruit_topic_stats_get(engine, &(struct bruit_topic_stats){0}), BRUIT_ENOENT);
+    assert_true(is_all_read() && bruit_topic_newest(engine) == 0);
+    assert_false(bruit_topic_next(engine, &(uint64_t){0}, name, &message));
+    assert_false(bruit_topic_next_unchecked(engine, &message));
+    assert_false(bruit_topic_feed_get(engine, 0, &(struct bruit_topic_feed){0}));
+    assert_false(bruit_topic_get(engine, 0, &(struct bruit_topic_info){0}));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -364,6 +397,8 @@ int main(void)
         TEST(test_an_ignored_message_is_one_gap_without_bytes_whichever_allocation_fails),
         TEST(test_an_ask_from_beyond_the_pieces_of_a_message_gets_all_of_it),
         TEST(test_a_stop_owes_nothing_of_a_feed_of_which_it_has_only_a_gap),
+        TEST(test_a_message_that_has_expired_during_our_stall_is_not_sent_after_it),
+        TEST(test_an_engine_without_the_module_says_so_in_each_call),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
