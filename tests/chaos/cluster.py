@@ -14,6 +14,8 @@ from rig.waiting import Failure
 
 DNS_PORT = 8600
 PINNED_COUNT = 3
+USUAL_CODES = {signal.SIGINT: 0, signal.SIGTERM: 1, signal.SIGKILL: -signal.SIGKILL}
+LEFT_SOMETHING_BEHIND = 69
 
 
 @dataclass(eq=False)
@@ -50,9 +52,19 @@ class Member(Agent):
                                                     "LD_PRELOAD": str(self.folder.parent / "wall_clock.so")})
         self.wait_ready(120)
 
-    def end(self, how: signal.Signals) -> int:
+    def check_process(self) -> None:
+        if not self.is_running:
+            raise Failure(f"{self} ended by itself, with {self.process.returncode}")
+
+    def end(self, how: signal.Signals) -> bool:
+        """Returns False if the agent has reported that something stayed behind."""
+        self.check_process()
         self.run.ended_by = how
-        return self.stop(how)
+        code = self.stop(how)
+        # Serf and release 0.3 also end with 1 if a leave has taken too long.
+        if code not in (USUAL_CODES[how], LEFT_SOMETHING_BEHIND) and (self.kind == "new" or code != 1):
+            raise Failure(f"{self} ended with {code} after {how.name}")
+        return code == USUAL_CODES[how]
 
     def open(self, timeout: float | None = 120) -> tuple[Rpc, Run]:
         """A new connection, and the process that is certainly behind it."""
@@ -85,8 +97,7 @@ class Cluster:
 
     def check_processes(self) -> None:
         for member in self.members:
-            if not member.is_running:
-                raise Failure(f"{member} ended by itself, with {member.process.returncode}")
+            member.check_process()
 
     def wrong_views(self) -> list[str]:
         wanted = {member.name: (member.address, "alive") for member in self.members}

@@ -41,8 +41,7 @@ def stop_on_slow_link(cluster: Cluster, victims: list[Member], how: signal.Signa
     with contextlib.contextmanager(slow_link)(cluster, [member]):
         member.is_flooded = True
         yield
-        # Any other exit code reports that something stayed behind.
-        is_quiet = member.end(how) == (0 if how == signal.SIGINT else 1)
+        is_quiet = member.end(how)
         is_alone = any(other.is_touched for other in cluster.members if other is not member)
         member.run.owes_its_messages = is_quiet and not is_alone and member.kind == "new"
     member.is_flooded = False
