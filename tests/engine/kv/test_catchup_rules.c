@@ -387,6 +387,16 @@ static void test_only_a_ping_without_paths_is_answered_with_the_number_of_member
     assert_true(!r->failed && br_reader_left(r) == 0);
 }
 
+/* These two flags of an answer share their bits with those of a stale push, which such a store ignores. */
+static void test_a_store_that_has_forgotten_actors_hears_a_peer_that_is_held_back_and_in_doubt(void **state)
+{
+    (void)state;
+    begin_waiting(1);
+    br_kv_of(engine)->upgrade.has_forgotten = true;
+    pong(1, BR_KV_UNSYNCED | BR_KV_HELD_BACK | BR_KV_IN_DOUBT, 2);
+    assert_true(br_kv_of(engine)->catchup.held_peer == member_of(1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -412,6 +422,7 @@ int main(void)
         TEST(test_a_store_that_has_given_up_stays_incomplete_when_its_join_ends_without_anybody),
         TEST(test_a_disk_that_nobody_answers_vouches_only_for_a_prefix_with_keys),
         TEST(test_only_a_ping_without_paths_is_answered_with_the_number_of_members),
+        TEST(test_a_store_that_has_forgotten_actors_hears_a_peer_that_is_held_back_and_in_doubt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -371,7 +371,8 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
 {
     struct br_kv_sync *sync = &kv->sync;
     uint32_t life = session->flags & BR_KV_ANSWER ? br_read_u32(r) : 0;
-    if ((session->flags & BR_KV_PUSH) && br_kv_upgrade_ignores_push(kv, session->flags))
+    /* In an answer, the same two bits are BR_KV_HELD_BACK and BR_KV_IN_DOUBT. */
+    if (kind == BR_KV_KEYS && (session->flags & BR_KV_PUSH) && br_kv_upgrade_ignores_push(kv, session->flags))
         return;
     if (kind == BR_KV_KEYS && ((session->flags & BR_KV_PUSH) || session->id == 0)) {
         (void)br_kv_sync_read_keys(kv, r, false, session->id == 0 && !(session->flags & BR_KV_PUSH));
