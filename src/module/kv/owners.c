@@ -365,14 +365,12 @@ void br_kv_owners_on_process(void *self, bruit_node node)
         look_for_orphans(kv, node);
 }
 
-/* Has the owner deleted what its earlier lives have owned? A full store never says that it is synced. */
-void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags)
+void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, bool is_settled)
 {
     uint32_t index;
     struct br_kv_absent_owner *owner =
         br_kv_absent_find(kv, bruit_member_name(bruit_host_engine(kv->host), from), &index);
-    bool is_synced = !(flags & BR_KV_UNSYNCED) || br_kv_health_full_peer(kv) == from;
-    if (owner == NULL || !owner->is_awaited || !is_synced || !(flags & BR_KV_LAST))
+    if (owner == NULL || !owner->is_awaited || !is_settled)
         return;
     owner->is_synced = true;
     owner->is_awaited = false;

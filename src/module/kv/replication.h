@@ -57,7 +57,6 @@ enum {
     BR_KV_IN_DOUBT = 16,    /* only in the answer to a ping: it knows of a store that it could not compare with */
     BR_KV_LOST_SOURCE = 32, /* and that store belongs to a member that has failed */
     BR_KV_ACCEPTS = 64,     /* only there too: it is incomplete, but serves, and has no obstacle */
-    /* The answer to a ping lacks BR_KV_LAST while the sender has yet to remove values of its earlier lives. */
 
     /* In the question BR_KV_DIGEST: the sender stops. If the receiver does too, its answer lacks BR_KV_LAST. */
     BR_KV_STOPPING = 2,
@@ -410,15 +409,15 @@ bool br_kv_archive_is_late(const struct br_kv *kv);
 /* ---- search.c ---- */
 
 void br_kv_ping(struct br_kv *kv, bruit_node to);
-/* The flags in our answer to a ping. */
-uint8_t br_kv_pong_flags(struct br_kv *kv);
+/* Our whole answer to a ping. */
+void br_kv_write_pong(struct br_kv *kv, struct br_writer *w, bruit_node asker);
 /* Pings an owner by way of `relay`. Only br_kv_owners_on_pong() gets the answer, which proves no path to the owner. */
 void br_kv_ping_through(struct br_kv *kv, bruit_node relay, bruit_node owner);
 void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r);
 /* Pings some random peers. The first that answers replaces the silent peer of the comparison. */
 void br_kv_search_peer(struct br_kv *kv);
 /* `members`: how many live ones the sender lists; 0 if it does not say. */
-void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members);
+void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_reader *r);
 
 /* ---- catchup.c ---- */
 
@@ -467,6 +466,8 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
 void br_kv_catchup_on_hidden(struct br_kv *kv);
 /* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
+/* Do we serve, and has our catching up ended, or at least brought what `peer` holds? */
+bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer);
 /* BR_KV_ACCEPTS or 0. */
 uint8_t br_kv_catchup_acceptance(const struct br_kv *kv);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);

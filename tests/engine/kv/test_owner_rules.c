@@ -65,6 +65,16 @@ static void pong(uint32_t node, uint8_t flags)
     br_kv_dispatch(br_kv_of(engine), member_of(node), br_writer_bytes(&out));
 }
 
+/* As from release 0.4, of a store that is not complete. */
+static void pong_incomplete(uint32_t node, bool is_settled)
+{
+    begin_session(node, BR_KV_LEAVES, 0, ANSWER | BR_KV_UNSYNCED);
+    br_write_u32(&out, 0);
+    br_write_u8(&out, is_settled);
+    bruit_host_input(br_kv_of(engine)->host, w->now);
+    br_kv_dispatch(br_kv_of(engine), member_of(node), br_writer_bytes(&out));
+}
+
 static void assert_turns_at(const char *key, bruit_time time, bool shows_then)
 {
     world_run_until(w, time - 15 * MS);
@@ -164,6 +174,40 @@ static void test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets
         assert_turns_at("job", w->now + GRACE, true);
         EXPECT_NONE(2, PING);
     }
+}
+
+static void test_each_incomplete_owner_says_for_itself_that_it_is_settled(void **state)
+{
+    (void)state;
+    begin_without_lives(4);
+    for (uint32_t node = 2; node <= 3; node++) {
+        put_for(w->nodes[node].name, w->nodes[node].name);
+        world_run_until(w, lose(node) + GRACE + S);
+        bring_back(node);
+        world_run(w, S);
+        pong_incomplete(node, false);
+    }
+    world_run(w, 40 * S);
+    for (uint32_t node = 2; node <= 3; node++) {
+        pong_incomplete(node, true);
+        assert_turns_at(w->nodes[node].name, w->now + GRACE, true);
+    }
+}
+
+static void test_a_full_store_says_that_it_is_settled(void **state)
+{
+    (void)state;
+    begin_without_lives(1);
+    assert_int_equal(bruit_kv_set_limits(engine, 1, 1 << 20), 0);
+    for (uint64_t counter = 1; counter <= 10; counter++)
+        tell_owned("n1", counter);
+    begin_session(1, BR_KV_BRANCHES, 0, 0);
+    br_write_u64(&out, 0);
+    say(1);
+    struct heard *h = EXPECT_ONE(1, BR_KV_LEAVES);
+    assert_true(stat_now().is_incomplete && (h->session.flags & BR_KV_UNSYNCED));
+    assert_int_equal(br_read_u32(&h->body), 0);
+    assert_int_equal(br_read_u8(&h->body), 1);
 }
 
 static void test_the_disk_learns_of_an_absence_whenever_it_has_doubled(void **state)
@@ -282,6 +326,8 @@ int main(void)
         TEST(test_only_a_stall_of_a_second_begins_the_grace_anew),
         TEST(test_a_value_that_comes_after_the_end_begins_another_grace),
         TEST(test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets_a_grace_to_delete),
+        TEST(test_each_incomplete_owner_says_for_itself_that_it_is_settled),
+        TEST(test_a_full_store_says_that_it_is_settled),
         TEST(test_the_disk_learns_of_an_absence_whenever_it_has_doubled),
         TEST(test_the_program_hears_of_an_absence_only_when_it_hides_a_value),
         TEST(test_one_tick_hides_256_values),

@@ -389,6 +389,13 @@ uint8_t br_kv_catchup_acceptance(const struct br_kv *kv)
     return serves && own_obstacle(kv).until <= br_kv_now(kv) ? BR_KV_ACCEPTS : 0;
 }
 
+/* An incomplete store compares with each peer that answers, so this needs no seed that may stay down for a day. */
+bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    return !c->is_active || (!c->is_awaited && peer < c->contact_count && c->contacts[peer].is_compared);
+}
+
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;

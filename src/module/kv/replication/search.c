@@ -27,23 +27,31 @@ void br_kv_ping(struct br_kv *kv, bruit_node to)
     (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* lost: the peer counts as silent */
 }
 
-uint8_t br_kv_pong_flags(struct br_kv *kv)
+/* What `asker` must know before it shows our hidden values again. Being complete is no part of that. */
+static bool is_settled_for(struct br_kv *kv, bruit_node asker)
 {
     /* Alarms renew that time. After a pause, a ping that has waited in the socket comes before them. */
     bool is_overdue = kv->lives.hides_until != 0 && br_kv_store_next_alarm(&kv->store) <= br_kv_now(kv);
     bool has_ended_values = br_kv_now(kv) < kv->lives.hides_until || is_overdue;
-    return BR_KV_ANSWER | (has_ended_values ? 0 : BR_KV_LAST) | br_kv_catchup_flags(kv) | br_kv_doubt_flags(kv) |
-           br_kv_catchup_acceptance(kv);
+    return !has_ended_values && br_kv_catchup_has_caught_up_with(kv, asker);
 }
 
-static void send_hop(struct br_kv *kv, bruit_node to, enum hop hop, uint8_t flags, struct bruit_bytes far_end)
+void br_kv_write_pong(struct br_kv *kv, struct br_writer *w, bruit_node asker)
+{
+    uint8_t flags = br_kv_catchup_flags(kv) | br_kv_doubt_flags(kv) | br_kv_catchup_acceptance(kv);
+    br_kv_begin_session(kv, w, BR_KV_LEAVES, 0, BR_KV_ANSWER | BR_KV_LAST | flags);
+    br_write_u32(w, kv->catchup.is_active ? (uint32_t)bruit_member_alive_count(bruit_host_engine(kv->host)) : 0);
+    br_write_u8(w, is_settled_for(kv, asker));
+}
+
+static void send_hop(struct br_kv *kv, bruit_node to, enum hop hop, bool is_settled, struct bruit_bytes far_end)
 {
     uint8_t bytes[BR_KV_BEGIN_MAX + 4 + BRUIT_NAME_MAX];
     struct br_writer w;
     br_writer_init(&w, bytes, sizeof bytes);
     br_kv_begin_extension(&w, BR_KV_RELAY, br_kv_own_name(kv));
     br_write_u8(&w, (uint8_t)hop);
-    br_write_u8(&w, flags);
+    br_write_u8(&w, is_settled);
     br_kv_write_from(&w, far_end);
     BR_ASSERT(!w.failed);
     (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* lost: the asker asks again */
@@ -53,28 +61,29 @@ void br_kv_ping_through(struct br_kv *kv, bruit_node relay, bruit_node owner)
 {
     BR_ASSERT(relay != 0);
     BR_ASSERT(relay != owner);
-    send_hop(kv, relay, HOP_ASKER_TO_RELAY, 0, bruit_member_name(bruit_host_engine(kv->host), owner));
+    send_hop(kv, relay, HOP_ASKER_TO_RELAY, false, bruit_member_name(bruit_host_engine(kv->host), owner));
 }
 
 void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r)
 {
-    uint8_t hop = br_read_u8(r), flags = br_read_u8(r);
+    uint8_t hop = br_read_u8(r);
+    bool is_settled = br_read_u8(r) & 1;
     struct bruit_bytes name = br_kv_read_from(r);
     if (hop > HOP_RELAY_TO_ASKER || name.size > BRUIT_NAME_MAX)
         br_reader_fail(r);
     if (r->failed)
         return;
     if (hop == HOP_RELAY_TO_OWNER) { /* we need not know the asker */
-        send_hop(kv, from, HOP_OWNER_TO_RELAY, br_kv_pong_flags(kv), name);
+        send_hop(kv, from, HOP_OWNER_TO_RELAY, is_settled_for(kv, from), name);
         return;
     }
     bruit_node far_end = br_kv_peer(kv, name);
     if (far_end == 0)
         return;
     if (hop == HOP_RELAY_TO_ASKER)
-        br_kv_owners_on_pong(kv, far_end, flags);
+        br_kv_owners_on_pong(kv, far_end, is_settled);
     else
-        send_hop(kv, far_end, (enum hop)(hop + 1), flags, bruit_member_name(bruit_host_engine(kv->host), from));
+        send_hop(kv, far_end, (enum hop)(hop + 1), is_settled, bruit_member_name(bruit_host_engine(kv->host), from));
 }
 
 void br_kv_search_peer(struct br_kv *kv)
@@ -93,9 +102,12 @@ void br_kv_search_peer(struct br_kv *kv)
         br_kv_ping(kv, chosen[i]);
 }
 
-void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)
+void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_reader *r)
 {
-    br_kv_owners_on_pong(kv, from, flags);
+    uint32_t members = br_reader_left(r) >= 4 ? br_read_u32(r) : 0;
+    /* Older releases lack the byte. But they drop the flag as soon as they serve, also when full or without a seed. */
+    bool is_settled = br_reader_left(r) > 0 ? br_read_u8(r) & 1 : !(flags & BR_KV_UNSYNCED);
+    br_kv_owners_on_pong(kv, from, is_settled);
     if (kv->catchup.is_active)
         br_kv_catchup_on_answer(kv, from, flags, members);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)

@@ -165,10 +165,12 @@ static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, bool
 {
     uint32_t leaf_keys = is_bulk ? BULK_LEAF_KEYS : LEAF_KEYS;
     size_t paths = br_reader_left(r) > 8 ? BR_KV_PATHS_MAX : 0; /* a ping has only the salt */
-    size_t size = BR_KV_BEGIN_MAX + 4 + paths * (80 + 14 * (size_t)leaf_keys);
+    size_t size = BR_KV_BEGIN_MAX + 5 + paths * (80 + 14 * (size_t)leaf_keys);
     struct br_writer w = br_kv_scratch_writer(kv, size);
-    uint8_t flags = id == 0 ? br_kv_pong_flags(kv) : BR_KV_ANSWER | BR_KV_LAST | br_kv_catchup_flags(kv);
-    br_kv_begin_session(kv, &w, BR_KV_LEAVES, id, flags);
+    if (id == 0 && paths == 0)
+        br_kv_write_pong(kv, &w, from);
+    else
+        br_kv_begin_session(kv, &w, BR_KV_LEAVES, id, BR_KV_ANSWER | BR_KV_LAST | br_kv_catchup_flags(kv));
     uint64_t salt = br_read_u64(r);
     for (uint32_t i = 0; i < BR_KV_PATHS_MAX && br_reader_left(r) > 0; i++) {
         struct br_kv_path path;
@@ -176,8 +178,6 @@ static void answer_branches(struct br_kv *kv, bruit_node from, uint32_t id, bool
         if (!r->failed)
             write_branch(kv, &w, path, salt, leaf_keys);
     }
-    if (id == 0 && paths == 0 && kv->catchup.is_active)
-        br_write_u32(&w, (uint32_t)bruit_member_alive_count(bruit_host_engine(kv->host)));
     send_answer(kv, from, &w);
 }
 

@@ -381,7 +381,7 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
     if (br_kv_handover_take_answer(kv, kind, session, from, r))
         return;
     if (kind == BR_KV_LEAVES && session->id == 0) {
-        br_kv_on_pong(kv, from, session->flags, br_reader_left(r) >= 4 ? br_read_u32(r) : 0);
+        br_kv_on_pong(kv, from, session->flags, r);
         return;
     }
     if (kind == BR_KV_KEYS && br_kv_mirrors_on_keys(kv, from, session->id, r)) {

@@ -411,9 +411,12 @@ static void look(struct br_run *run, void *state)
     br_follow_clocks(run, ledger);
     br_follow_verdicts(run, ledger);
     for (uint32_t node = 0; node < run->count; node++)
-        if (has_store(run, node))
-            note_serving(ledger, node,
-                         bruit_kv_is_synced(bruit_sim_engine(run->sim, node)) ? SERVING_STORED : SERVING_NOT);
+        if (has_store(run, node)) {
+            bool is_synced = bruit_kv_is_synced(bruit_sim_engine(run->sim, node));
+            note_serving(ledger, node, is_synced ? SERVING_STORED : SERVING_NOT);
+            if (!is_synced)
+                ledger->unsynced_at[node] = br_run_now(run);
+        }
     for (uint32_t node = 0; node < run->count; node++)
         if (br_truth_runs(run, node) && !bruit_is_stopping(bruit_sim_engine(run->sim, node)))
             br_note_running(run, ledger, node);

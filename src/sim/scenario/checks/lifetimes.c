@@ -234,7 +234,7 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
                        br_truth_has_lasted(run, relayed_since(run, node, value->owner), wait + RELAY_MAX);
         value->was_hidden |= hides;
         copy->may_hide |= hides || (value->was_hidden && !copy->has_shown && node != value->owner);
-        copy->may_hide &= !is_back;
+        copy->may_hide &= !(is_back && br_truth_has_lasted(run, ledger->unsynced_at[value->owner], RETURN_MAX));
     }
 }
 
