@@ -53,7 +53,8 @@ static void draw_settings(struct br_draw *d)
     }
 }
 
-static void draw_start(struct br_draw *d)
+/* Returns whether the agents have seeds. n0 and n1 are then among them. */
+static bool draw_start(struct br_draw *d)
 {
     static const uint32_t errors[] = {5, 20, 300, 7200};
     bool has_seeds = one_in(d, 2);
@@ -66,6 +67,18 @@ static void draw_start(struct br_draw *d)
         say(d, "at 0s seed all with n0..n%u\n", d->nodes < 3 ? 1 : between(d, 1, 2));
     if (has_seeds || one_in(d, 2))
         say(d, "begin stopped\nat 100ms start all over %ums\n", between(d, 0, 3000));
+    return has_seeds;
+}
+
+/*
+ * Stores stay incomplete only if a seed is silent from their first start on, so no later incident can bring that about.
+ * An owner is away meanwhile until its key is hidden, and then has the time to show it again.
+ */
+static void begin_without_a_seed(struct br_fleet *f)
+{
+    say(f->draw, "at 0s partition n1 for 200s\nat 45s put n0 early v owned\n");
+    say(f->draw, "at 50s stop n0\nat 110s restart n0\n");
+    f->now = 240000;
 }
 
 /* ---- what programs do ---- */
@@ -128,7 +141,8 @@ void br_draw_agents(struct br_draw *d)
     for (uint32_t place = 0; place < f.count; place++)
         f.nodes[place] = place;
     draw_settings(d);
-    draw_start(d);
+    if (draw_start(d) && d->nodes >= 4 && d->nodes <= 8 && br_rng_below(&d->distance, 6) == 0)
+        begin_without_a_seed(&f);
     for (uint32_t writes = between(d, 2, 5); writes > 0; writes--)
         br_draw_write(&f, below(d, f.count));
     f.now += between(d, 2000, 20000);
