@@ -57,7 +57,7 @@ static bool is_owed(const struct br_run *run, uint32_t observer, uint32_t subjec
            (br_truth_runs(run, subject) || could_hear_of_end(run, observer, subject));
 }
 
-/* "Every other restart is a failure and a join", however late the observer hears of it. causes.c judges the cause. */
+/* "Any other restart is a failure and a join", however late the observer hears of it. causes.c judges the cause. */
 static bool is_news_of_restart(const struct br_run *run, uint32_t observer, const struct br_told_change *told)
 {
     return run->truth != NULL && br_truth_pair(run, observer, told->about)->may_miss_restart &&
