@@ -255,3 +255,22 @@ def test_an_agent_that_waits_for_its_name_says_so(lab: Any) -> None:
     holder.kill()
     node = Node(lab, "beta", ["-watch=off", "-retry-join=" + seed.gossip_address])
     becomes(lambda: "name at another address" in node.get("bruit/ready").json.get("Why", ""), True)
+
+
+@discovery()
+def test_an_agent_at_a_new_address_publishes_nothing_until_it_has_its_name(lab: Any) -> None:
+    seed = Node(lab, "seed")
+    flags = ["-data-dir=" + folder(lab)]
+    old = Node(lab, "beta", flags, config={"service": {"name": "db", "port": 1}}, join=seed)
+    seen = set()
+
+    def has_instance(node: Node, port: int) -> bool:
+        seen.update((row["Node"]["Address"], row["Service"]["Port"]) for row in seed.read("health/service/db?stale"))
+        return (node.address, port) in seen
+
+    until(lambda: has_instance(old, 1), 30, "the instance")
+    old.process.terminate()
+    old.process.wait()
+    new = Node(lab, "beta", flags, config={"service": {"name": "db", "port": 2}})
+    until(lambda: has_instance(new, 2), 30, "the instance at its new address")
+    same((old.address, 2) in seen, False)

@@ -48,6 +48,7 @@ const struct br_feature *const br_features[] = {
     &br_feature_memory, /* lowers the limits of the loaded store */
     &br_feature_owner,
     &br_feature_catalog,
+    &br_feature_early_join, /* after the store is loaded, and before the first service is put */
     &br_feature_services,
     &br_feature_service_lists,
     &br_feature_consul,

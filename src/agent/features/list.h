@@ -60,7 +60,7 @@ extern const struct br_feature br_feature_rejoin;
 struct br_snapshot *br_agent_snapshot(const struct br_agent *agent);
 
 /* readiness.c: the options through which an agent may find its cluster. Once all are dropped, it expects no join. */
-extern const struct br_feature br_feature_readiness;
+extern const struct br_feature br_feature_readiness, br_feature_early_join;
 enum br_lead { BR_LEAD_JOIN = 1, BR_LEAD_RETRY_JOIN = 2, BR_LEAD_DISCOVER = 4 };
 void br_readiness_drop_lead(struct br_agent *agent, enum br_lead lead);
 /* Whether this agent has never been ready, reaches no majority, and has a seed that refuses it or gets no lookup. */

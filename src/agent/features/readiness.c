@@ -9,6 +9,7 @@
 
 #include "agent/core/caveat.h"
 #include "agent/core/gate.h"
+#include "agent/disk/snapshot.h"
 #include "agent/dns/feature.h"
 #include "agent/http/feature.h"
 #include "agent/http/server.h"
@@ -125,15 +126,37 @@ static void on_discovery_timer(uv_timer_t *timer)
     br_readiness_drop_lead(timer->data, BR_LEAD_DISCOVER);
 }
 
+static unsigned leads_of(const struct br_options *options)
+{
+    return (options->join.count > 0 ? BR_LEAD_JOIN : 0) | (options->retry_join.count > 0 ? BR_LEAD_RETRY_JOIN : 0) |
+           (options->discover != NULL ? BR_LEAD_DISCOVER : 0);
+}
+
+/* A snapshot lists its own member too. */
+static bool will_join(const struct br_agent *agent)
+{
+    const struct br_snapshot *file = br_agent_snapshot(agent);
+    return leads_of(&agent->options) != 0 || (file != NULL && br_snapshot_count(file) > 1);
+}
+
+/* Only a store that expects a join keeps service records back until it has its name. */
+static int expect_join_early(struct br_agent *agent)
+{
+    if (br_options_has_data(&agent->options) && will_join(agent))
+        (void)bruit_kv_expect_join(agent->engine, true, br_agent_now(agent)); /* the agent has the module */
+    return 0;
+}
+
+const struct br_feature br_feature_early_join = {.open = expect_join_early};
+
 static void start_readiness(struct br_agent *agent)
 {
     struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
     const struct br_options *options = &agent->options;
-    readiness->leads = (options->join.count > 0 ? BR_LEAD_JOIN : 0) |
-                       (options->retry_join.count > 0 ? BR_LEAD_RETRY_JOIN : 0) |
-                       (options->discover != NULL ? BR_LEAD_DISCOVER : 0);
-    if (readiness->leads != 0)
-        (void)bruit_kv_expect_join(agent->engine, true, br_agent_now(agent)); /* the agent has the module */
+    readiness->leads = leads_of(options);
+    /* The engine has the remembered members by now, and expects those joins itself. */
+    if (will_join(agent)) /* the agent has the module */
+        (void)bruit_kv_expect_join(agent->engine, readiness->leads != 0, br_agent_now(agent));
     if (options->discover != NULL)
         br_agent_start_timer(agent, &readiness->discovery_timer, on_discovery_timer, DISCOVERY_TIME);
     if (!br_agent_is_synced(agent))

@@ -136,7 +136,7 @@ struct bruit_bytes br_service_record(const struct br_services *services, struct 
 /* Whether a key of the member has several values, so that its life may decide which one is read. */
 bool br_service_has_concurrent(const struct br_services *services, struct bruit_bytes name);
 
-/* False while our name is another's. Writes then fail, and the repair that they ask for waits. */
+/* False while our name is another's, or may be. Writes then fail, and the repair that they ask for waits. */
 bool br_service_may_write(const struct br_services *services);
 
 /* Deletes a record, if it exists. Returns whether it is gone. */

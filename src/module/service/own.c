@@ -47,13 +47,17 @@ static bool find_own_service(const struct br_services *services, struct bruit_by
  * Others would take our records for those of the name's holder. After a restart at a new address, the last answer
  * still shows the old process, and the next is a second or more away. But peers reply to the address that they list,
  * so a complete comparison of stores proves sooner that we have the name. Without peers no answer may ever come.
+ *
+ * A write without peers goes nowhere, unless it waits for a disk: it is sent when it is durable, to the peers that the
+ * first answer has brought meanwhile. So it waits for that answer, as long as reads do.
  */
 bool br_service_may_write(const struct br_services *services)
 {
     if (br_host_has_lost_name(services->host))
         return false;
-    return !br_host_has_live_namesake(services->host) || br_kv_reserved_fresh_since(services->kv) != 0 ||
-           !br_kv_has_peer(services->kv);
+    if (!br_kv_has_peer(services->kv))
+        return !bruit_host_config(services->host)->has_store || bruit_kv_is_synced(bruit_host_engine(services->host));
+    return !br_host_has_live_namesake(services->host) || br_kv_reserved_fresh_since(services->kv) != 0;
 }
 
 /* An empty value deletes the record. */

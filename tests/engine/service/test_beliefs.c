@@ -28,8 +28,8 @@ static void put(uint32_t node, const char *id, enum bruit_health health)
 static int set_up(void **state)
 {
     static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module, &bruit_service_module};
-    (void)state;
     w = world_new(9);
+    w->has_disks = w->config.has_store = *state != NULL;
     w->trace_level = BRUIT_TRACE_WARN;
     w->config.modules = modules;
     w->config.module_count = 3;
@@ -169,6 +169,48 @@ static void test_a_process_that_waits_for_a_held_name_spreads_no_record(void **s
     assert_int_equal(count_passing(0), 1);
 }
 
+/* A record is sent when it is durable, and by then the process has peers. `node` has not started yet. */
+static void assert_start_from_disk_changes_nothing(uint32_t node, const struct world_node *disk, bool has_service)
+{
+    uint32_t write_count = services_of(4)->write_count;
+    w->disk_delay = 20 * MS;
+    w->nodes[node].loads_other_records = true;
+    assert_int_equal(world_start(w, node), 0);
+    struct bruit_engine *engine = w->nodes[node].engine;
+    for (size_t i = 0; i < disk->record_count; i++) {
+        const struct world_record *r = &disk->records[i];
+        assert_int_equal(
+            bruit_kv_load(engine, br_bytes(r->bytes, r->key_size), br_bytes(r->bytes + r->key_size, r->value_size)), 0);
+    }
+    assert_int_equal(bruit_kv_expect_join(engine, true, w->now), 0);
+    if (has_service)
+        put(node, "a", BRUIT_HEALTH_CRITICAL);
+    world_settle(w, node);
+    assert_int_equal(world_join(w, node, 0), 0);
+    world_run(w, 10 * S);
+    assert_int_equal(services_of(4)->write_count, write_count);
+    assert_int_equal(count_passing(0), 1);
+}
+
+static void test_a_namesake_with_a_copy_of_the_disk_publishes_nothing(void **state)
+{
+    (void)state;
+    assert_start_from_disk_changes_nothing(add_namesake(), &w->nodes[4], true);
+}
+
+static void test_a_namesake_with_a_copy_of_the_disk_deletes_nothing(void **state)
+{
+    (void)state;
+    assert_start_from_disk_changes_nothing(add_namesake(), &w->nodes[4], false);
+}
+
+static void test_a_namesake_with_an_empty_disk_publishes_nothing(void **state)
+{
+    (void)state;
+    uint32_t node = add_namesake();
+    assert_start_from_disk_changes_nothing(node, &w->nodes[node], true);
+}
+
 /* No answer will ever say that the name is free. */
 static void test_a_process_that_is_left_alone_in_its_wait_has_its_services(void **state)
 {
@@ -232,6 +274,7 @@ static void test_services_come_with_the_name_after_an_announced_restart(void **s
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+#define TEST_WITH_DISKS(name) cmocka_unit_test_prestate_setup_teardown(name, set_up, tear_down, &w)
 
 int main(void)
 {
@@ -241,6 +284,9 @@ int main(void)
         TEST(test_a_sweep_waits_anew_after_a_sleep),
         TEST(test_a_serf_agent_that_takes_a_name_in_a_minority_ends_no_service_beyond_the_cut),
         TEST(test_a_process_that_waits_for_a_held_name_spreads_no_record),
+        TEST_WITH_DISKS(test_a_namesake_with_a_copy_of_the_disk_publishes_nothing),
+        TEST_WITH_DISKS(test_a_namesake_with_a_copy_of_the_disk_deletes_nothing),
+        TEST_WITH_DISKS(test_a_namesake_with_an_empty_disk_publishes_nothing),
         TEST(test_a_process_that_is_left_alone_in_its_wait_has_its_services),
         TEST(test_services_come_with_the_name_of_a_hung_process),
         TEST(test_services_come_with_the_name_after_a_crash),
