@@ -51,6 +51,11 @@ int br_remembered_begin(struct bruit_engine *engine, uint32_t join_flags, bruit_
  * too many to keep.
  */
 int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *member);
+/*
+ * While the listing is told to modules, as BRUIT_CHANGE_EVIDENCE of our own member: has it failed a member that was
+ * alive when we stopped?
+ */
+bool br_remembered_has_just_missed(const struct bruit_engine *engine);
 
 /* ---- in a sync ---- */
 

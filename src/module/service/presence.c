@@ -340,12 +340,16 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
         remove_absence(services, absence);
 }
 
-/* A restart that finds some of the remembered members missing is like the end of a cut: they may be on their way. */
+/*
+ * A restart that finds some of the remembered members missing is like the end of a cut: they may be on their way. Above
+ * all those that have announced a restart, although they do not count as out of reach.
+ */
 static void follow_cut(struct br_services *services)
 {
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
     struct bruit_reach reach;
-    bruit_reach_get(bruit_host_engine(services->host), &reach);
-    if (services->cut_until == BRUIT_NEVER || reach.reached < reach.total)
+    bruit_reach_get(engine, &reach);
+    if (services->cut_until == BRUIT_NEVER || reach.reached < reach.total || br_remembered_has_just_missed(engine))
         begin_cut(services, reach.is_cut_off ? BRUIT_NEVER : bruit_host_now(services->host) + HEALING_TIME);
 }
 

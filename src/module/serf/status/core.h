@@ -54,6 +54,7 @@ struct br_reach {
     bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
     bool is_cut_off;
     bool has_rivals;    /* some entry of the roll may have `has_rival` */
+    bool has_just_missed; /* see br_remembered_has_just_missed() */
     bool may_miss_live; /* some live member may not be reached: it is absent from a roll call, or restarts */
 };
 

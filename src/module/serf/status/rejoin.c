@@ -207,11 +207,19 @@ static void order_previous(struct br_status *s, struct br_rejoin *rejoin)
 
 /* ------------------------------------------------------------------ the listing */
 
-static void announce_listing(struct br_status *s)
+bool br_remembered_has_just_missed(const struct bruit_engine *engine)
+{
+    const struct br_status *s = br_status_of(engine);
+    return s != NULL && s->reach.has_just_missed;
+}
+
+static void announce_listing(struct br_status *s, bool has_missed)
 {
     if (br_host_conclude(s->host, &(struct bruit_event){.type = BRUIT_EVENT_STATUS_LISTED}) != 0)
         BR_TRACE(s->tracer, event_lost, .name = br_host_self(s->host).name);
+    s->reach.has_just_missed = has_missed;
     br_host_tell_modules(s->host, bruit_member_self(s->roll.engine), BRUIT_CHANGE_EVIDENCE);
+    s->reach.has_just_missed = false;
 }
 
 static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
@@ -219,11 +227,13 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
     if (rejoin->listing_at == BRUIT_NEVER)
         return;
     rejoin->listing_at = BRUIT_NEVER;
+    bool has_missed = false;
     for (uint32_t i = 0; i < rejoin->count; i++) {
         struct br_remembered member = describe_as_failed(s, i);
         bool was_alive = !rejoin->members[i].member.has_failed;
         int status = br_status_list_failed(s, &member);
         uint32_t entry = br_roll_find(&s->roll, member.name);
+        has_missed |= status == 0 && was_alive;
         if (entry == BR_ROLL_NONE && status == BRUIT_ECHANGED) /* it has left meanwhile */
             br_stored_forget(s, member.name);
         else if (status == 0 && was_alive)
@@ -233,7 +243,7 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
     }
     br_reach_review(s);
     br_reach_settle(s);
-    announce_listing(s);
+    announce_listing(s, has_missed);
 }
 
 static bool is_in_company(const struct br_status *s)

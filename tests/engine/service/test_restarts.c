@@ -1,0 +1,139 @@
+/* What a member that starts from its disk answers about those that it finds missing. Each member has one service. */
+#include "base/bytes.h"
+#include "support/world.h"
+
+#include <bruit/kv.h>
+#include <bruit/service.h>
+#include <bruit/status.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+#define WALL (1700000000 * S)
+
+static struct world *w;
+
+static void start(uint32_t index)
+{
+    struct world_node *node = &w->nodes[index];
+    struct bruit_service service = {.struct_size = sizeof service, .id = node->name, .name = node->name};
+    assert_int_equal(world_start(w, index), 0);
+    for (int is_of_kv = 1; is_of_kv >= 0; is_of_kv--) {
+        if (!is_of_kv)
+            assert_int_equal(bruit_status_keep(node->engine, WALL + w->now, w->now), 0);
+        for (size_t i = 0; i < node->record_count; i++) {
+            const struct world_record *r = &node->records[i];
+            struct bruit_bytes key = br_bytes(r->bytes, r->key_size);
+            struct bruit_bytes value = br_bytes(r->bytes + r->key_size, r->value_size);
+            if (r->is_of_kv == is_of_kv)
+                assert_int_equal((is_of_kv ? bruit_kv_load : bruit_status_load)(node->engine, key, value), 0);
+        }
+    }
+    assert_int_equal(bruit_service_put(node->engine, &service, w->now), 0);
+    world_settle(w, index);
+}
+
+/* The members from `first` to `last` announce a restart together, and end. */
+static void stop(uint32_t first, uint32_t last)
+{
+    for (uint32_t i = first; i <= last; i++) {
+        assert_int_equal(bruit_announce_restart(w->nodes[i].engine, w->now), 0);
+        world_settle(w, i);
+    }
+    world_run(w, BRUIT_RESTART_LEAD);
+    for (uint32_t i = first; i <= last; i++)
+        world_kill(w, i);
+}
+
+static int set_up(void **state)
+{
+    static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module, &bruit_service_module};
+    (void)state;
+    w = world_new(9);
+    w->trace_level = BRUIT_TRACE_WARN;
+    w->config.modules = modules;
+    w->config.module_count = 3;
+    w->config.watch = BRUIT_WATCH_ON;
+    w->has_disks = w->config.has_store = true;
+    for (uint32_t i = 0; i < 3; i++) {
+        start(world_add(w));
+        assert_true(i == 0 || world_join(w, i, 0) == 0);
+    }
+    world_run(w, 10 * S);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    world_free(w);
+    return 0;
+}
+
+static int count_passing(uint32_t node, const char *name)
+{
+    return bruit_service_count(w->nodes[node].engine, name, BRUIT_HEALTH_PASSING);
+}
+
+/* Until `node` is synced its reads wait. Then they give `count`. */
+static void assert_count_stays(uint32_t node, const char *name, int count, bruit_time duration)
+{
+    for (bruit_time end = w->now + duration; w->now < end; world_run(w, 10 * MS))
+        if (bruit_service_is_synced(w->nodes[node].engine))
+            assert_int_equal(count_passing(node, name), count);
+    assert_int_equal(count_passing(node, name), count);
+}
+
+static void test_the_first_back_from_an_announced_restart_of_all_deny_no_service_for_5_s(void **state)
+{
+    (void)state;
+    stop(0, 2);
+    start(0);
+    start(1);
+    assert_count_stays(0, "n2", BRUIT_EUNREACHABLE, 4900 * MS);
+    assert_int_equal(count_passing(1, "n2"), BRUIT_EUNREACHABLE);
+    assert_int_equal(count_passing(0, "n1"), 1);
+    world_run(w, S);
+    assert_int_equal(count_passing(0, "n2"), 0);
+    assert_int_equal(count_passing(1, "n2"), 0);
+}
+
+/* n1 starts while n2 is away already, and has heard its announcement. */
+static void test_a_rolling_restart_fails_no_read(void **state)
+{
+    (void)state;
+    stop(1, 2);
+    start(1);
+    assert_count_stays(1, "n2", 1, S);
+    assert_int_equal(bruit_service_cut_since(w->nodes[1].engine), BRUIT_NEVER);
+    start(2);
+    assert_count_stays(1, "n2", 1, S);
+    assert_int_equal(bruit_service_cut_since(w->nodes[2].engine), BRUIT_NEVER);
+}
+
+static void test_a_restart_beside_a_member_that_has_long_been_away_fails_no_read(void **state)
+{
+    (void)state;
+    stop(2, 2);
+    world_run(w, 60 * S);
+    stop(1, 1);
+    start(1);
+    assert_count_stays(1, "n2", 0, S);
+    assert_int_equal(bruit_service_cut_since(w->nodes[1].engine), BRUIT_NEVER);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_the_first_back_from_an_announced_restart_of_all_deny_no_service_for_5_s),
+        TEST(test_a_rolling_restart_fails_no_read),
+        TEST(test_a_restart_beside_a_member_that_has_long_been_away_fails_no_read),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
