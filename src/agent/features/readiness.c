@@ -168,12 +168,14 @@ static const char *execute_readiness(struct br_request *request)
     char why[BRUIT_KV_WHY_MAX];
     enum br_caveat caveat = br_caveat_of(request->agent->engine, br_agent_now(request->agent));
     bool is_held_back = bruit_kv_is_held_back(request->agent->engine, why, sizeof why);
-    br_pack_map(request->out, NULL, 3u + is_held_back);
+    bool awaits_name =
+        !br_agent_is_synced(request->agent) && br_reception_of(request->agent->engine) == BR_RECEPTION_NAME_HELD;
+    br_pack_map(request->out, NULL, 3u + (is_held_back || awaits_name));
     br_pack_string(request->out, "Caveat", br_caveat_word(caveat));
     br_pack_bool(request->out, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
     br_pack_bool(request->out, "Synced", br_agent_is_synced(request->agent));
-    if (is_held_back)
-        br_pack_string(request->out, "Why", why);
+    if (is_held_back || awaits_name)
+        br_pack_string(request->out, "Why", is_held_back ? why : NAME_HELD);
     return NULL;
 }
 
