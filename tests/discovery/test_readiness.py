@@ -259,6 +259,20 @@ def test_an_agent_that_waits_for_its_name_says_so(lab: Any) -> None:
 
 
 @discovery()
+def test_the_survivor_of_crashes_does_not_blame_its_network(lab: Any) -> None:
+    node = Node(lab)
+    others = [Node(lab, name, join=node) for name in ("beta", "gamma")]
+    lab.agree()
+    for other in others:
+        until(lambda: node.log_since(0, f"The watch link with {other.name} is up"), 30, "the link")
+        other.kill()
+        becomes(lambda: "crashed" in run(node, "why", other.name)[1], True)
+    same([finding["id"] for finding in node.get("bruit/doctor").json["findings"]], ["failed"])
+    report = run(node, "doctor")[1]
+    same(("it failed and has not returned" in report, "The network of this host" in report), (True, False))
+
+
+@discovery()
 def test_an_agent_at_a_new_address_publishes_nothing_until_it_has_its_name(lab: Any) -> None:
     seed = Node(lab, "seed")
     flags = ["-data-dir=" + folder(lab)]

@@ -113,7 +113,7 @@ static void diagnose_failures(struct br_diagnosis *diagnosis)
     for (size_t i = 0; i < diagnosis->peer_count; i++)
         if (br_doctor_peer_is(&diagnosis->peers[i], "failed"))
             br_diagnosis_add_peer(diagnosis, BR_FAULT_FAILED, &diagnosis->peers[i]);
-    if (diagnosis->is_isolated && diagnosis->findings[BR_FAULT_FAILED].count > 1)
+    if (diagnosis->is_isolated && !diagnosis->is_only_member && diagnosis->findings[BR_FAULT_FAILED].count > 1)
         br_diagnosis_add_peer(diagnosis, BR_FAULT_CUT_OFF, diagnosis->self);
 }
 

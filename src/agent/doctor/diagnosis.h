@@ -106,6 +106,7 @@ struct br_diagnosis {
     size_t peer_count;
     struct br_doctor_peer *self; /* the asked agent */
     bool is_isolated;            /* no other member answers */
+    bool is_only_member;         /* no other counts as out of reach, so its network explains no failure */
     bool has_unreadable_input;   /* the agent recently got messages that none of its keys opens */
     bool has_tls;                /* between members, at any step */
     bool requires_tls;           /* so the gossip key is not used */

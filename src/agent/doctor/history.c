@@ -132,6 +132,7 @@ static void diagnose_watching(struct br_diagnosis *diagnosis, struct br_reply wh
         if (peer != NULL)
             br_diagnosis_add_peer(diagnosis, BR_FAULT_NO_LINK, peer);
     }
+    diagnosis->is_only_member = br_reply_bool(why, "OnlyMember");
     if (br_reply_uint(reach, "Total") > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_MINORITY, "%" PRIu64 " of %" PRIu64 " members are within reach",
                          br_reply_uint(reach, "Reached"), br_reply_uint(reach, "Total"));

@@ -52,6 +52,8 @@ static void write_reach(struct br_blob *out, const struct bruit_engine *engine)
 {
     struct bruit_reach reach;
     bruit_reach_get(engine, &reach);
+    if (reach.total == 1)
+        br_pack_bool(out, "OnlyMember", true);
     if (!reach.is_cut_off)
         return;
     br_pack_map(out, "Reach", 2);

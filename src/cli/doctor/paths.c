@@ -174,7 +174,7 @@ static bool diagnose_own_network(struct br_doctor *doctor)
         return false;
     if (doctor->diagnosis->self->paths == 0 && paths == TCP)
         br_diagnosis_add_peer(doctor->diagnosis, BR_FAULT_OWN_ADDRESS, doctor->diagnosis->self);
-    else if (others > 1)
+    else if (others > 1 && (paths == TCP || !doctor->diagnosis->is_only_member))
         br_diagnosis_add_peer(doctor->diagnosis, paths == TCP ? BR_FAULT_NO_UDP_HERE : BR_FAULT_CUT_OFF,
                               doctor->diagnosis->self);
     else
