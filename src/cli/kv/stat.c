@@ -1,13 +1,5 @@
 /* bruit kv stat: prints the state of an agent's store, in the order of the agent's answer. */
-#include "base/bytes.h"
 #include "cli/command.h"
-
-/* The agent's `complete` is only about room, because the doctor of release 0.3 reads "no" as a full store. */
-static struct bruit_bytes text_of_field(struct br_reply stat, struct br_reply field)
-{
-    bool may_lack_keys = br_bytes_equal(field.key, br_bytes_text("complete")) && br_reply_is(stat, "seeds", "silent");
-    return may_lack_keys ? br_bytes_text("no") : br_reply_text(field, NULL);
-}
 
 static int show_store_state(struct br_cli *cli)
 {
@@ -23,10 +15,9 @@ static int show_store_state(struct br_cli *cli)
             br_columns_add(&cli->table, field.key, "|%" PRIu64 "\n", br_reply_uint(field, NULL));
             br_json_uint(&cli->json, NULL, br_reply_uint(field, NULL));
         } else {
-            struct bruit_bytes text = text_of_field(reply, field);
             br_columns_add(&cli->table, field.key, "|");
-            br_columns_add(&cli->table, text, "\n");
-            br_json_text(&cli->json, NULL, text);
+            br_columns_add(&cli->table, br_reply_text(field, NULL), "\n");
+            br_json_text(&cli->json, NULL, br_reply_text(field, NULL));
         }
     }
     return 0;

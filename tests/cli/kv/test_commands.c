@@ -59,26 +59,12 @@ static void test_warning_of_a_write_does_not_change_its_result(void **state)
     assert_contains(output, "\"warning\": ");
 }
 
-static void test_a_store_with_silent_seeds_is_not_complete(void **state)
-{
-    (void)state;
-    reply("");
-    br_pack_map(&server.replies, NULL, 2);
-    pair("complete", "yes");
-    pair("seeds", "silent");
-    assert_int_equal(run_with_agent(&br_command_kv_stat, WORDS("-format=text")), 0);
-    assert_contains(output, "complete  no\n");
-    assert_int_equal(run_with_agent(&br_command_kv_stat, WORDS("-format=json")), 0);
-    assert_contains(output, "\"complete\": \"no\"");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_keys_with_control_characters_are_quoted, setup, teardown),
         cmocka_unit_test_setup_teardown(test_timeout_holds_when_the_agent_hangs, setup, teardown),
         cmocka_unit_test_setup_teardown(test_warning_of_a_write_does_not_change_its_result, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_store_with_silent_seeds_is_not_complete, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
