@@ -10,6 +10,7 @@
 #include "sim/scenario/hosts.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
+#include "sim/scenario/truth.h"
 #include "sim/world/process.h"
 
 #include <stdlib.h>
@@ -373,6 +374,7 @@ static void set_right(struct bruit_sim *sim, void *context)
 {
     struct br_run_statement *st = context;
     (void)sim;
+    br_truth_catch_up(st->run);
     st->run->acted = br_run_now(st->run);
     if (st->statement->verb == BR_ACT_RULE)
         br_run_remove_rule(st);
@@ -384,6 +386,8 @@ static void set_right(struct bruit_sim *sim, void *context)
 static void act(struct bruit_sim *sim, void *context)
 {
     struct br_run_statement *st = context;
+    if (st->statement->every == 0)
+        br_truth_catch_up(st->run);
     st->run->acted = br_run_now(st->run);
     if (!is_of_nodes(st->statement->verb)) {
         do_once(st);
@@ -411,6 +415,7 @@ static void take_down(struct bruit_sim *sim, void *context)
     struct br_run_statement *st = context;
     bruit_time now = br_run_now(st->run), after = st->statement->after;
     uint32_t i = st->undone; /* not needed otherwise: restarts are not undone */
+    br_truth_catch_up(st->run);
     for (; i < st->count && turn(st, i) - after <= now; i++)
         if (st->nodes[i] < st->run->count)
             bruit_sim_kill(sim, st->nodes[i]);

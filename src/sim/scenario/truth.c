@@ -54,7 +54,6 @@ static void update_machine(const struct br_run *run, uint32_t node)
     struct br_truth_node *truth = &run->truth->nodes[node];
     bruit_time now = br_run_now(run);
     bool is_paused = bruit_sim_condition(run->sim, node) == BRUIT_SIM_PAUSED;
-    read_clock(run, node);
     truth->is_sound = br_truth_runs(run, node) && process->well_since != BRUIT_NEVER && !process->is_odd &&
                       !is_paused && !truth->does_clock_stand;
     truth->sound_since =
@@ -346,13 +345,11 @@ static void update_standing(const struct br_run *run, uint32_t node)
             br_truth_pair(run, node, i)->must_count = false;
 }
 
-void br_truth_update(struct br_run *run)
+/* It reads no clock: one that is then set back would stand still from this reading on. */
+void br_truth_catch_up(struct br_run *run)
 {
-    br_run_tls_review(run);
-    if (run->truth == NULL) {
-        br_run_note_misunderstanding(run);
+    if (run->truth == NULL)
         return;
-    }
     for (uint32_t a = 0; a < run->count; a++) {
         update_machine(run, a);
         for (uint32_t b = 0; b < a; b++)
@@ -370,6 +367,16 @@ void br_truth_update(struct br_run *run)
     }
     for (uint32_t node = 0; node < run->count; node++)
         br_truth_update_exposure(run, node);
+}
+
+void br_truth_update(struct br_run *run)
+{
+    br_run_tls_review(run);
+    if (run->truth == NULL)
+        br_run_note_misunderstanding(run);
+    for (uint32_t node = 0; run->truth != NULL && node < run->count; node++)
+        read_clock(run, node);
+    br_truth_catch_up(run);
 }
 
 /* ------------------------------------------------------------------ what the runner tells */

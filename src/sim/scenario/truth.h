@@ -121,6 +121,8 @@ bool br_run_has_given_up(const struct br_run *run, uint32_t node);
 
 /* What the runner tells. Each does nothing in a run without truth. */
 void br_truth_update(struct br_run *run); /* after each action, and before each look */
+/* Before each action. What time alone has made true since the last look, the action may end before the next. */
+void br_truth_catch_up(struct br_run *run);
 void br_truth_preloaded(struct br_run *run);
 void br_truth_started(struct br_run *run, uint32_t node);
 void br_truth_stopped(struct br_run *run, uint32_t node, const struct bruit_engine *engine);
