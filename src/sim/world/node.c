@@ -351,6 +351,8 @@ int br_sim_start(struct br_sim_node *node, bool has_state)
     int status = make_engine(node);
     if (status != 0)
         return status;
+    if (!node->has_store) /* it has no disk, so none is there for it to read or for its successor to find */
+        br_sim_store_wipe(node);
     node->shard->stats.starts++;
     node->is_paused = false;
     node->busy_until = BRUIT_NEVER;
