@@ -239,7 +239,7 @@ static bool may_hear_of_loss(const struct br_run *run, uint32_t observer, uint32
         if (i == observer || i == subject || run->truth->nodes[i].side != run->truth->nodes[observer].side ||
             pair->must_count)
             continue;
-        if (pair->holds_verdict || (pair->lost_at != 0 && !br_run_is_member(run, subject)) ||
+        if (pair->holds_verdict || (pair->was_in_touch && !br_run_is_member(run, subject)) ||
             br_truth_is_forced_out(run, i, subject))
             return true;
     }
@@ -274,6 +274,7 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
             !br_truth_pair(run, subject, observer)->lists && holds_announcement(run, observer, subject);
         pair->must_count |= !may_find_crash && !lists_predecessor;
         pair->lost_at = br_run_now(run);
+        pair->was_in_touch = true;
     } else if (pair->must_count) {
         pair->must_count = !br_truth_is_forced_out(run, observer, subject) && !may_hear_of_loss(run, observer, subject);
     }

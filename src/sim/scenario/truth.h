@@ -69,6 +69,7 @@ struct br_truth_pair {
     enum bruit_sim_path path; /* both directions together: blocked only if both are */
     bruit_time clear_since;   /* BRUIT_NEVER while the path is not clear */
     bruit_time lost_at;       /* when they were last in touch */
+    bool was_in_touch;        /* ever */
     bruit_time away_since;    /* the subject has been paused, or on another side; BRUIT_NEVER: it is not */
     struct br_silence silence; /* between a node and itself: its pauses */
     bruit_time unbridged_until; /* until then the observer may act on a silence that no two members bridged */

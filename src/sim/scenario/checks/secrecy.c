@@ -30,7 +30,8 @@ struct key {
     uint32_t bans;                     /* that the maker knew of */
     uint32_t told[BR_TRUTH_NODES_MAX]; /* by node: the serial number under which it was first told the key, or 0 */
     uint64_t holders;                  /* the nodes whose present processes have had it */
-    bruit_time dropped_at[BR_TRUTH_NODES_MAX]; /* when such a process next dropped an authority, or 0 */
+    uint64_t droppers;                 /* those of them that have dropped an authority since */
+    bruit_time dropped_at[BR_TRUTH_NODES_MAX]; /* when they first did */
 };
 
 struct secrecy {
@@ -90,7 +91,7 @@ static void forget_keys_of(struct br_run *run, void *state, uint32_t node)
     (void)run;
     for (uint32_t i = 0; secrecy != NULL && i < secrecy->count; i++) {
         secrecy->keys[i].holders &= ~(UINT64_C(1) << node);
-        secrecy->keys[i].dropped_at[node] = 0;
+        secrecy->keys[i].droppers &= ~(UINT64_C(1) << node);
     }
 }
 
@@ -98,16 +99,18 @@ void br_tls_note_drop(struct br_run *run, uint32_t node)
 {
     struct secrecy *secrecy = secrecy_of(run);
     for (uint32_t i = 0; secrecy != NULL && i < secrecy->count; i++)
-        if (secrecy->keys[i].holders >> node & 1 && secrecy->keys[i].dropped_at[node] == 0)
+        if ((secrecy->keys[i].holders & ~secrecy->keys[i].droppers) >> node & 1) {
+            secrecy->keys[i].droppers |= UINT64_C(1) << node;
             secrecy->keys[i].dropped_at[node] = br_run_now(run);
+        }
 }
 
 static void judge_use_after_drop(struct br_run *run, uint32_t node, uint32_t number, const char *verb)
 {
     const struct secrecy *secrecy = secrecy_of(run);
-    bruit_time dropped_at = secrecy == NULL || number >= secrecy->count ? 0 : secrecy->keys[number].dropped_at[node];
-    if (dropped_at == 0)
+    if (secrecy == NULL || number >= secrecy->count || !(secrecy->keys[number].droppers >> node & 1))
         return;
+    bruit_time dropped_at = secrecy->keys[number].dropped_at[node];
     const struct br_truth_node *truth = &run->truth->nodes[node];
     br_run_applies(run, &br_check_secrecy);
     if (truth->is_sound && br_truth_has_lasted(run, br_time_max(dropped_at, truth->sound_since), DROPPING))

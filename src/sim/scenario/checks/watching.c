@@ -24,12 +24,14 @@
 
 struct subject {
     bruit_time reachable_since; /* by a majority; BRUIT_NEVER while it is not */
-    bruit_time failed_at;       /* the last verdict that was counted */
+    bruit_time counts_from;     /* an earlier verdict is the one that was counted last */
+    bool was_ever_lost;
 };
 
 /* A time in which an observer cannot reach a subject that it listed before. */
 struct outage {
-    bruit_time since; /* 0: there is none */
+    bool is_open;
+    bruit_time since;
     bruit_time known_at;
 };
 
@@ -66,16 +68,16 @@ static bool does_majority_reach(const struct br_run *run, uint32_t node)
 
 static bool was_always_reachable(const struct br_run *run, const struct subject *subject)
 {
-    return subject->reachable_since == 0 || br_truth_has_lasted(run, subject->reachable_since, run->truth->memory);
+    return !subject->was_ever_lost || br_truth_has_lasted(run, subject->reachable_since, run->truth->memory);
 }
 
 static void end_outage(struct br_run *run, struct outage *outage)
 {
-    if (outage->since != 0 && br_truth_has_lasted(run, outage->since, LASTING)) {
+    if (outage->is_open && br_truth_has_lasted(run, outage->since, LASTING)) {
         run->detection.outages++;
         run->detection.unknown_for += br_time_min(outage->known_at, outage->since + LASTING) - outage->since;
     }
-    outage->since = 0;
+    outage->is_open = false;
 }
 
 static void follow_outage(struct br_run *run, struct outage *outage, uint32_t observer, uint32_t subject)
@@ -85,8 +87,8 @@ static void follow_outage(struct br_run *run, struct outage *outage, uint32_t ob
                   (nodes[subject].side != nodes[observer].side || nodes[subject].paused_since != BRUIT_NEVER);
     if (!is_out)
         end_outage(run, outage);
-    else if (outage->since == 0 && br_truth_pair(run, observer, subject)->lists)
-        *outage = (struct outage){.since = br_run_now(run), .known_at = BRUIT_NEVER};
+    else if (!outage->is_open && br_truth_pair(run, observer, subject)->lists)
+        *outage = (struct outage){.is_open = true, .since = br_run_now(run), .known_at = BRUIT_NEVER};
 }
 
 static void follow_faults(struct br_run *run, void *state)
@@ -95,6 +97,7 @@ static void follow_faults(struct br_run *run, void *state)
     for (uint32_t node = 0; watching != NULL && node < run->count; node++) {
         bruit_time *since = &watching->subjects[node].reachable_since;
         *since = does_majority_reach(run, node) ? br_time_min(*since, br_run_now(run)) : BRUIT_NEVER;
+        watching->subjects[node].was_ever_lost |= *since == BRUIT_NEVER;
         for (uint32_t subject = 0; subject < run->count; subject++)
             follow_outage(run, outage_of(run, watching, node, subject), node, subject);
     }
@@ -105,8 +108,10 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
 {
     struct watching *watching = state;
     (void)run;
-    if (watching != NULL)
-        watching->subjects[node].reachable_since = BRUIT_NEVER;
+    if (watching == NULL)
+        return;
+    watching->subjects[node].reachable_since = BRUIT_NEVER;
+    watching->subjects[node].was_ever_lost = true;
 }
 
 static void look(struct br_run *run, void *state)
@@ -125,8 +130,8 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
     struct subject *subject = &watching->subjects[told->about];
     outage->known_at = br_time_min(outage->known_at, br_run_now(run));
     if (was_always_reachable(run, subject) && was_always_reachable(run, &watching->subjects[node]) &&
-        br_truth_has_lasted(run, subject->failed_at, SAME_VERDICT)) {
-        subject->failed_at = br_run_now(run);
+        br_run_now(run) >= subject->counts_from) {
+        subject->counts_from = br_run_now(run) + SAME_VERDICT;
         run->detection.wrong_verdicts++;
     }
 }
