@@ -288,10 +288,13 @@ static const char *limit_of_convergence(const struct br_run *run)
 static bool list_unserved(struct br_report *report, const struct br_run *run)
 {
     uint32_t node = run->coverage.checks[br_check_id_topics].found ? BRUIT_SIM_NOBODY : br_run_unserved_reader(run);
-    if (node != BRUIT_SIM_NOBODY)
+    if (node != BRUIT_SIM_NOBODY && br_run_do_streams_time_out(run))
+        br_report_note(report, "Not checked: the delivery of topics, because \"stream_timeout\" is too short.");
+    else if (node != BRUIT_SIM_NOBODY)
         br_report_note(report,
                        "Not checked: the delivery of topics. n%u lacks a message at the end, but that is due only "
-                       "after 50 s in which the running nodes agree and have no fault; add \"calm\" and \"settle 1m\".",
+                       "after 50 s in which the running nodes agree and have no fault, or later if slow links "
+                       "have much to carry; add \"calm\" and \"settle 1m\".",
                        (unsigned)node);
     return node != BRUIT_SIM_NOBODY;
 }

@@ -229,6 +229,8 @@ bruit_time br_run_calm_since(const struct br_run *run);
 /* The same, and nobody was started, stopped or asked to leave either. */
 bruit_time br_run_still_since(const struct br_run *run);
 
+/* Whether some node ends its streams before two round trips are over (checks/workable.c). */
+bool br_run_do_streams_time_out(const struct br_run *run);
 /* Why the settings let no cluster work, and why they let healthy nodes fail; or NULL (checks/workable.c). */
 const char *br_run_obstacle(const struct br_run *run);
 const char *br_run_flaw_of_timers(const struct br_run *run);

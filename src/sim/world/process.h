@@ -25,4 +25,7 @@ bool br_sim_is_stream_forgotten(struct bruit_sim *sim, uint32_t node, uint32_t s
 /* The addresses that no node has at first, numbered from 0. */
 struct bruit_addr br_sim_spare_address(uint32_t number);
 
+/* The bytes that a stream carries in one round trip. Linux lets its windows grow from 64 KiB to some MiB. */
+#define BR_SIM_STREAM_WINDOW 524288
+
 #endif

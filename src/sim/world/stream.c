@@ -26,7 +26,7 @@
 #define RETRY_FIRST (200 * BRUIT_MILLISECOND)
 #define GIVE_UP (15 * BRUIT_SECOND)
 #define GIVE_UP_UNHEARD (925 * BRUIT_SECOND) /* tcp(7): 15 retransmissions, the default of tcp_retries2 */
-#define WINDOW 524288 /* Linux lets its windows grow from 64 KiB to some MiB */
+#define WINDOW BR_SIM_STREAM_WINDOW
 #define WINDOW_STEP (WINDOW / 4)
 #define KEEPALIVE BRUIT_SECOND /* idle time and interval, with one probe */
 #define PROXY_DIAL (20 * BRUIT_MILLISECOND) /* until a proxy has found that nobody listens behind it */

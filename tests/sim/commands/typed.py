@@ -295,6 +295,12 @@ def a_recording_that_may_not_replay_says_so(lab):
     assert "Warning" not in lab.run("run", "--record", "n1=n1.rec", path).stdout
 
 
+def streams_that_time_out_owe_no_message(lab):
+    slow = "nodes 3\nlike agent\nlatency 100ms\nstream_timeout 100ms\nat 5s publish n0 t 100\nfor 3m\n"
+    done = lab.run("run", lab.write("slow.scn", slow))
+    assert done.returncode == GOOD and "Not checked: the delivery of topics" in done.stdout, done
+
+
 def shrinking_keeps_the_failure_that_the_run_reports(lab):
     both = "nodes 3\nat 1s expect n1 dead within 1s\nat 5s kill n2\nnever failed n2\nfor 30s\n"
     short = lab.run("shrink", lab.write("both.scn", both)).stdout
@@ -363,6 +369,7 @@ def main():
                a_result_that_cannot_be_written_is_no_finding, a_table_hides_no_warning,
                a_recording_that_may_not_replay_says_so,
                shrinking_keeps_the_failure_that_the_run_reports, a_failing_scenario_is_shrunk_to_what_matters,
+               streams_that_time_out_owe_no_message,
                replicated_state_is_put_through_faults,
                aggregates_are_within_two_percent_under_loss_and_churn]
     for story in stories:

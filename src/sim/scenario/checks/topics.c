@@ -15,6 +15,7 @@
 #include "base/time.h"
 #include "engine/engine.h"
 #include "sim/scenario/truth.h"
+#include "sim/world/process.h"
 
 #include <bruit/status.h>
 
@@ -295,12 +296,26 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
 
 /* ---- what must have come ---- */
 
+/*
+ * The manual names no deadline, so the links of the settings get the time that they need for all that was published.
+ * A message may pass through every node, and a node may have to send it to all others.
+ */
+static bruit_time delivery_time(const struct br_run *run, const struct br_topic_truth *topics)
+{
+    uint64_t bandwidth = run->scenario->config.bandwidth_up;
+    bruit_time one_link = br_time_mul(br_truth_round_trip_max(run), topics->bytes / BR_SIM_STREAM_WINDOW);
+    if (bandwidth > 0)
+        one_link = br_time_max(one_link, br_time_mul(BRUIT_SECOND, topics->bytes / bandwidth));
+    return br_time_add(BR_TRUTH_REPAIR_TIME, br_time_mul(one_link, run->count));
+}
+
 /* Returns the newest message up to `number` that `node` should have reached by now, and has not; or 0. */
 static uint32_t overdue(const struct br_run *run, const struct br_topic_truth *topics,
                         const struct br_true_feed *feed, uint32_t node, uint32_t number)
 {
     uint32_t passed = feed->at[node].passed;
-    while (number > passed && feed->messages[number - 1].time + BR_TRUTH_REPAIR_TIME > br_run_now(run))
+    bruit_time allowed = delivery_time(run, topics);
+    while (number > passed && !br_truth_has_lasted(run, feed->messages[number - 1].time, allowed))
         number--;
     return number <= passed || is_excused(&topics->readers[node], feed, number) ? 0 : number;
 }
@@ -412,7 +427,8 @@ static void look(struct br_run *run, void *state)
     else if (topics->healthy_since == BRUIT_NEVER)
         topics->healthy_since = now;
     bruit_time since = br_time_max(topics->healthy_since, br_time_max(calm, run->changed));
-    if (topics->count == 0 || run->is_forgeable || !br_truth_has_lasted(run, since, BR_TRUTH_REPAIR_TIME))
+    if (topics->count == 0 || run->is_forgeable || br_run_do_streams_time_out(run) ||
+        !br_truth_has_lasted(run, since, delivery_time(run, topics)))
         return;
     if (br_truth_has_lasted(run, topics->feeds[0].messages[0].time, BR_TRUTH_REPAIR_TIME))
         br_run_applies(run, &br_check_topics);

@@ -9,6 +9,11 @@
 /* "Do not set it below 4000, or healthy members will fail." */
 #define THRESHOLD_MIN 4000
 
+bool br_run_do_streams_time_out(const struct br_run *run)
+{
+    return run->weakest.stream_timeout <= 2 * br_truth_round_trip_max(run);
+}
+
 const char *br_run_obstacle(const struct br_run *run)
 {
     const struct bruit_config *config = &run->weakest;
@@ -16,7 +21,7 @@ const char *br_run_obstacle(const struct br_run *run)
         return "\"members_max\" has no room for all nodes";
     if (config->memory_max < br_run_memory_at_rest(run->capacity))
         return "\"memory_max\" is below what a member may need at rest";
-    if (config->stream_timeout <= 2 * br_truth_round_trip_max(run))
+    if (br_run_do_streams_time_out(run))
         return "a sync takes two round trips, and \"stream_timeout\" ends it before";
     return NULL;
 }
