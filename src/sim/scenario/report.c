@@ -224,12 +224,12 @@ static const char *limit_of_truth(const struct br_run *run)
         return NULL; /* list_settings() tells it */
     if (!br_truth_is_fair(run))
         return ", because the links lose more than 1 %, or lose some while gossip has no time to refute";
+    if (run->truth == NULL ? run->has_short_window : br_truth_is_window_too_short(run))
+        return ", because a round trip takes the whole window, so that healthy nodes may fail; raise \"watch_window\"";
     if (run->truth == NULL && run->misunderstood > 0)
         return ", except between faults, because the run has more than 64 nodes; other keys or labels are a fault";
     if (run->truth == NULL)
         return ", except between faults, because the run has more than 64 nodes";
-    if (br_truth_is_window_too_short(run))
-        return ", because a round trip takes the whole window, so that healthy nodes may fail; raise \"watch_window\"";
     return run->had_odd_network ? ", while \"network\" made the links worse" : NULL;
 }
 
@@ -246,7 +246,7 @@ static bool list_settings(struct br_report *report, const struct br_run *run)
         br_report_note(report, "Not checked: whether rumours end, because neither gossip nor probes carry them.");
     bool is_blind = run->weakest.probe_interval == 0 && run->weakest.detector == BRUIT_DETECTOR_SWIM;
     if (is_blind)
-        br_report_note(report, "Not checked: completeness and minority, at nodes that do not probe.");
+        br_report_note(report, "Not checked: completeness and minority, at all nodes, because one does not probe.");
     return why != NULL || do_rumours_stay || is_blind;
 }
 

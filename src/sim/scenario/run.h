@@ -147,6 +147,7 @@ struct br_run {
     bool has_news;                 /* since the last moment that was judged, a belief or a process has changed */
     bool has_events;               /* some statement sends events or queries */
     bool is_forgeable;             /* bytes may be changed, or come from outside: anything may be claimed */
+    bool has_short_window; /* without a truth: a round trip may take the whole window of some process that watched */
     bool has_fair_network; /* the links of the settings lose little, and there is no br_run_obstacle() */
     uint32_t addresses;    /* new ones given so far */
     struct bruit_config limits; /* for checks: of times and budgets, the largest that any node has */

@@ -532,8 +532,12 @@ void br_truth_revoked(struct br_run *run)
 /* The runner has not yet forgotten how the process before this one ended. */
 void br_truth_started(struct br_run *run, uint32_t node)
 {
-    if (run->truth == NULL)
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    if (run->truth == NULL) {
+        run->has_short_window |=
+            br_watch_is_on(&engine->watch) && br_truth_round_trip_max(run) >= engine->watch.window_min;
         return;
+    }
     struct br_truth_node *truth = &run->truth->nodes[node];
     struct bruit_addr addr = bruit_sim_addr(run->sim, node);
     bool remembers = bruit_sim_disk_count(run->sim, node) > 0;
@@ -543,7 +547,6 @@ void br_truth_started(struct br_run *run, uint32_t node)
     if (has_new_life)
         br_truth_expose(run, node);
     truth->addr = addr;
-    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     truth->watches = br_watch_is_on(&engine->watch);
     if (truth->watches)
         run->truth->window = br_time_min(run->truth->window, engine->watch.window_min);

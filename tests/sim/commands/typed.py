@@ -301,6 +301,12 @@ def streams_that_time_out_owe_no_message(lab):
     assert done.returncode == GOOD and "Not checked: the delivery of topics" in done.stdout, done
 
 
+def the_report_says_where_checks_are_off(lab):
+    for text, why in (("nodes 3\nnode n2 probe_interval 0\n", "at all nodes"),
+                      ("nodes 65\nwatch fast\nlatency 200ms\n", "the whole window")):
+        assert why in lab.run("run", lab.write("off.scn", text + "for 1s\n")).stdout, text
+
+
 def shrinking_keeps_the_failure_that_the_run_reports(lab):
     both = "nodes 3\nat 1s expect n1 dead within 1s\nat 5s kill n2\nnever failed n2\nfor 30s\n"
     short = lab.run("shrink", lab.write("both.scn", both)).stdout
@@ -370,6 +376,7 @@ def main():
                a_recording_that_may_not_replay_says_so,
                shrinking_keeps_the_failure_that_the_run_reports, a_failing_scenario_is_shrunk_to_what_matters,
                streams_that_time_out_owe_no_message,
+               the_report_says_where_checks_are_off,
                replicated_state_is_put_through_faults,
                aggregates_are_within_two_percent_under_loss_and_churn]
     for story in stories:

@@ -23,7 +23,7 @@ static bruit_time memory_of_trouble(const struct br_run *run)
 static bool is_long_calm(const struct br_run *run)
 {
     bruit_time calm = br_time_max(br_run_calm_since(run), run->misunderstood);
-    return br_truth_is_fair(run) && br_truth_has_lasted(run, calm, memory_of_trouble(run));
+    return br_truth_is_fair(run) && !run->has_short_window && br_truth_has_lasted(run, calm, memory_of_trouble(run));
 }
 
 static bool is_owed_without_truth(const struct br_run *run, uint32_t observer, uint32_t subject)
