@@ -16,6 +16,7 @@ struct shrink {
     char **lines; /* owned */
     uint32_t count;
     uint32_t runs;
+    uint32_t nodes; /* of the last text that failed */
     struct br_judgement wanted;
     char violated[LINE_MAX]; /* the line that was, when it was no check */
     char *buffer;            /* of a candidate */
@@ -123,21 +124,24 @@ static bool is_spent(const struct shrink *s)
     return s->runs >= s->options->runs_max || (s->options->is_stopped != NULL && s->options->is_stopped());
 }
 
-/* What cannot be read is no candidate, and costs no run. */
-static bool can_be_read(struct bruit_bytes text)
+/* Returns UINT32_MAX if the text cannot be read. */
+static uint32_t count_nodes(struct bruit_bytes text)
 {
     struct br_scenario *scenario;
     struct br_scenario_error error;
     if (br_scenario_parse(&scenario, text, &error) != 0)
-        return false;
+        return UINT32_MAX;
+    uint32_t nodes = scenario->config.nodes;
     br_scenario_free(scenario);
-    return true;
+    return nodes;
 }
 
 static bool fails(struct shrink *s, struct bruit_bytes text)
 {
     struct br_judgement verdict;
-    if (is_spent(s) || !can_be_read(text))
+    /* What cannot be read is no candidate and costs no run. Nor is a larger cluster, as without the line `nodes`. */
+    uint32_t nodes = count_nodes(text);
+    if (is_spent(s) || nodes == UINT32_MAX || nodes > s->nodes)
         return false;
     s->runs++;
     s->options->judge(text, &verdict);
@@ -146,6 +150,7 @@ static bool fails(struct shrink *s, struct bruit_bytes text)
     if (!is_same_failure(s, text, &verdict))
         return false;
     s->wanted = verdict;
+    s->nodes = nodes;
     return true;
 }
 
@@ -340,6 +345,7 @@ int br_shrink(struct bruit_bytes text, const struct br_shrink_options *options,
         struct bruit_bytes whole = assemble(&s, NOWHERE, NOWHERE, NOWHERE, "");
         own.judge(whole, &s.wanted);
         s.runs = 1;
+        s.nodes = count_nodes(whole);
         copy_line(whole, s.wanted.line, s.violated);
         if (s.wanted.outcome == BR_OUTCOME_GOOD || s.wanted.outcome == BR_OUTCOME_REFUSED)
             status = s.wanted.outcome == BR_OUTCOME_GOOD ? BRUIT_ENOENT : BRUIT_EFORMAT;

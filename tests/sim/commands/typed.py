@@ -313,7 +313,7 @@ def shrinking_keeps_the_failure_that_the_run_reports(lab):
     assert lab.run("run", lab.write("short.scn", short)).returncode == WRONG, short
     late = "nodes 5\nat 10s kill n3\nat 10s expect n3 dead within 3s\n"
     short = lab.run("shrink", lab.write("late.scn", late)).stdout
-    assert "kill n3" in short, short
+    assert "kill n3" in short and "\nnodes 4\n" in short, short
     cut = "nodes 4\nlike agent\nat 2s partition n0 for 9s\n"
     for request, wish in ("put n3 k v", "values k 1"), ("event n3 e", "heard e"):
         short = lab.run("shrink", lab.write("cut.scn", f"{cut}at 4s {request}\nat 4s expect {wish} within 2s\n")).stdout
