@@ -172,8 +172,10 @@ void br_sim_settle(struct br_sim_node *node)
         again |= pull_events(node);
     } while (again);
     node->outputs_pulled = 0;
-    if (node->sim->config.on_input != NULL)
-        note_input(node, &(struct bruit_sim_input){.type = BRUIT_SIM_IN_PULLED, .now = now});
+    const struct bruit_sim_config *config = &node->sim->config;
+    if (config->on_input != NULL) /* not into the hash, which must be the same whether or not somebody listens */
+        config->on_input(config->context, node->sim, node->index,
+                         &(struct bruit_sim_input){.type = BRUIT_SIM_IN_PULLED, .now = now});
     node->is_told = false;
     if (node->is_doomed) {
         br_sim_die(node);

@@ -307,6 +307,13 @@ def the_report_says_where_checks_are_off(lab):
         assert why in lab.run("run", lab.write("off.scn", text + "for 1s\n")).stdout, text
 
 
+def a_recording_leaves_the_trace_hash_alone(lab):
+    path = lab.write("a.scn", "nodes 3\nlike agent\nat 1s put n0 k v\nat 2s restart n1\nfor 5s\n")
+    plain, recorded = (re.search(r"Trace hash \w+", lab.run("run", *words, path).stdout).group()
+                       for words in ([], ["--record", "n1=n1.rec"]))
+    assert plain == recorded, (plain, recorded)
+
+
 def shrinking_keeps_the_failure_that_the_run_reports(lab):
     both = "nodes 3\nat 1s expect n1 dead within 1s\nat 5s kill n2\nnever failed n2\nfor 30s\n"
     short = lab.run("shrink", lab.write("both.scn", both)).stdout
@@ -377,6 +384,7 @@ def main():
                shrinking_keeps_the_failure_that_the_run_reports, a_failing_scenario_is_shrunk_to_what_matters,
                streams_that_time_out_owe_no_message,
                the_report_says_where_checks_are_off,
+               a_recording_leaves_the_trace_hash_alone,
                replicated_state_is_put_through_faults,
                aggregates_are_within_two_percent_under_loss_and_churn]
     for story in stories:
