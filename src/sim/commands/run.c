@@ -182,7 +182,7 @@ static int run_scenario(const struct options *options, const char *path, const s
     if (options->records.count > 1)
         br_report_note(report, "Warning: only the last --record counts. Run it again for each other node.");
     br_run_summarize(report, run, is_whole);
-    if (run->finding_count == 0 && options->output.table != NULL && strcmp(options->output.table, "findings") == 0)
+    if (run->finding_count == 0 && br_tool_wants_table(&options->output, "findings"))
         br_run_list_findings(report, run); /* a script gets the head of the table */
     if (run_options.recorder != NULL)
         br_report_note(report, "Recorded %" PRIu64 " inputs; the node's trace hash is %016" PRIx64 ".",

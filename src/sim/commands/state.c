@@ -245,7 +245,7 @@ static int run_seeds(struct options *options)
     }
     br_tool_progress_end();
     list_figures(report, result.figures);
-    if (result.failure_count > 0)
+    if (result.failure_count > 0 || br_tool_wants_table(&options->output, "failures"))
         list_failures(report, &result, options);
     if (result.figures[BR_STATE_EPOCHS] > 0)
         br_report_note(report, "From the end of the faults to equal stores: %.1f s in the mean.",

@@ -214,7 +214,7 @@ static int conclude(struct br_report *report, const struct br_swarm_result *resu
     bool is_enough = result->done >= SAMPLE_RUNS_MIN || (result->is_whole && options->every == 1);
     /* A run that fails ends early, and so lacks some of its figures. */
     bool is_worse = !compare_detection(report, result->figures) && is_enough && result->failed == 0;
-    if (result->failure_count > 0)
+    if (result->failure_count > 0 || br_tool_wants_table(&options->output, "failures"))
         list_failures(report, result, shelf);
     if (is_worse)
         br_report_note(report, "Warning: the table \"detection\" shows that watching is worse than probes alone.");

@@ -209,7 +209,7 @@ static int run_swarm(const struct options *options, uint64_t without)
     br_campaign_list_checks(report, &result.coverage);
     bool is_idle =
         result.failure_count == 0 && !br_tool_stopped() && report_idle_checks(report, &wanted, &result.coverage);
-    if (result.failure_count > 0)
+    if (result.failure_count > 0 || br_tool_wants_table(&options->output, "failures"))
         list_failures(report, &result, options->into);
     br_campaign_note_rest(report, &result, options->seeds, "seeds");
     br_report_note(report, "%" PRIu64 " seeds, %" PRIu64 " engine events, %" PRIu64 " failed.", result.done,

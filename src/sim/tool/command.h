@@ -138,4 +138,7 @@ bool br_tool_watch_trials(void *part, uint32_t done, uint32_t trials);
 /* Wipes the bar. */
 void br_tool_progress_end(void);
 
+/* Whether --table names this one. A table that was asked for is printed even without rows. */
+bool br_tool_wants_table(const struct br_tool_output *output, const char *name);
+
 #endif

@@ -79,6 +79,11 @@ void br_tool_begin(struct br_report *report, const struct br_tool_output *output
     br_tool_progress("starting", 0);
 }
 
+bool br_tool_wants_table(const struct br_tool_output *output, const char *name)
+{
+    return output->table != NULL && strcmp(output->table, name) == 0;
+}
+
 static void list_tables(const struct br_report *report)
 {
     const char *name;
@@ -94,7 +99,7 @@ static int print_table(const char *command, const struct br_report *report, cons
         (void)fprintf(stderr, "%s: stopped early: the table is partial.\n", command);
     if (code != BRUIT_ENOENT)
         return code;
-    /* No error: a good run has no table of failures. */
+    /* No error: which tables a run has may depend on its flags. */
     (void)fprintf(stderr, "%s: this run has no rows for \"%s\".", command, name);
     list_tables(report);
     return 0;

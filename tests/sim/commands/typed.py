@@ -314,6 +314,13 @@ def a_recording_leaves_the_trace_hash_alone(lab):
     assert plain == recorded, (plain, recorded)
 
 
+def a_clean_campaign_prints_an_empty_table_of_failures(lab):
+    for words in (["stories", "--steps", "1", "--every", "16"], ["swarm", "--seeds", "1"],
+                  ["state", "--nodes", "8", "--keys", "12", "--seeds", "1"]):
+        done = lab.run(*words, "--table", "failures")
+        assert done.returncode == GOOD and re.fullmatch(r".*,commit,command\n", done.stdout), done
+
+
 def shrinking_keeps_the_failure_that_the_run_reports(lab):
     both = "nodes 3\nat 1s expect n1 dead within 1s\nat 5s kill n2\nnever failed n2\nfor 30s\n"
     short = lab.run("shrink", lab.write("both.scn", both)).stdout
@@ -385,6 +392,7 @@ def main():
                streams_that_time_out_owe_no_message,
                the_report_says_where_checks_are_off,
                a_recording_leaves_the_trace_hash_alone,
+               a_clean_campaign_prints_an_empty_table_of_failures,
                replicated_state_is_put_through_faults,
                aggregates_are_within_two_percent_under_loss_and_churn]
     for story in stories:
