@@ -9,10 +9,12 @@
 #include "base/rng.h"
 #include "base/siphash.h"
 #include "base/time.h"
+#include "member/traits.h"
 
 #include <bruit/error.h>
 
 #define SUSPICIONS_MIN 8
+#define REFUTATION_ROUNDS 5
 
 /* k of the paper: how many others have to confirm a suspicion to shorten it to the minimum. */
 static uint32_t expected_confirmations(const struct bruit_config *config, uint32_t members)
@@ -101,6 +103,19 @@ static uint64_t *accusers_of(const struct br_suspicion *s, uint32_t index)
     return &s->accusers[(size_t)index * s->stride];
 }
 
+/*
+ * A window that the user has set promises how long a host may pause, so no suspicion may end sooner. A paused host may
+ * be suspected at once, and gossip needs some rounds for its refutation. A default window is short enough anyway.
+ */
+static bruit_time pause_allowed(const struct br_core *core, uint32_t slot, bruit_time interval)
+{
+    const struct bruit_config *config = &core->config;
+    if (config->watch_window == 0 || !br_core_watches(core) || !br_has_trait(core, slot, BRUIT_TRAIT_WATCHING))
+        return 0;
+    bruit_time refutation = br_time_mul(config->gossip_interval, REFUTATION_ROUNDS);
+    return br_time_add(config->watch_window, br_time_add(interval, refutation));
+}
+
 void br_suspicion_start(struct br_suspicion *s, uint32_t slot, struct bruit_bytes accuser, bruit_time now)
 {
     BR_ASSERT(br_view_is_known(&s->core->view, slot));
@@ -114,8 +129,9 @@ void br_suspicion_start(struct br_suspicion *s, uint32_t slot, struct bruit_byte
     entry->k = expected_confirmations(config, members);
     /* An engine that does not probe hears of suspicions, too, and must give the suspect as much time as others do. */
     bruit_time interval = config->probe_interval > 0 ? config->probe_interval : BRUIT_SECOND;
-    entry->min = br_num_suspicion_timeout(config->suspicion_mult, members, interval);
-    entry->max = br_time_mul(entry->min, config->suspicion_max_mult);
+    bruit_time shortest = br_num_suspicion_timeout(config->suspicion_mult, members, interval);
+    entry->min = br_time_max(shortest, pause_allowed(s->core, slot, interval));
+    entry->max = br_time_max(entry->min, br_time_mul(shortest, config->suspicion_max_mult));
     accusers_of(s, index)[0] = br_siphash13(s->key, accuser);
     view->suspicion[slot] = index;
     br_heap_push(&s->deadlines, index, br_time_add(now, entry->k == 0 ? entry->min : entry->max));

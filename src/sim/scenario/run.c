@@ -178,8 +178,10 @@ bruit_time br_run_suspicion_max(const struct br_run *run)
 {
     const struct bruit_config *config = &run->limits;
     bruit_time interval = config->probe_interval > 0 ? config->probe_interval : BRUIT_SECOND;
-    return br_num_suspicion_timeout(config->suspicion_mult, run->capacity, interval) *
-           (config->suspicion_max_mult > 0 ? config->suspicion_max_mult : 1);
+    bruit_time for_window =
+        config->watch_window == 0 ? 0 : config->watch_window + interval + 5 * config->gossip_interval;
+    return br_time_max(for_window, br_num_suspicion_timeout(config->suspicion_mult, run->capacity, interval) *
+                                       (config->suspicion_max_mult > 0 ? config->suspicion_max_mult : 1));
 }
 
 /* Whatever the threshold is, so many missed beats are enough at the sizes of scenarios. */
