@@ -519,7 +519,7 @@ static bool settle(struct br_run *run)
     bruit_time agreed = BRUIT_NEVER, start = br_run_now(run);
     uint64_t findings = run->finding_total;
     while (agreed == BRUIT_NEVER || br_run_now(run) < agreed + run->scenario->settle) {
-        if (run->finding_total > findings || br_run_now(run) > start + SETTLE_MAX)
+        if (run->finding_total > findings || (agreed == BRUIT_NEVER && br_run_now(run) > start + SETTLE_MAX))
             return true;
         if (!run_until(run, br_run_now(run) + BRUIT_SECOND))
             return false;

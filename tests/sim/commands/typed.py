@@ -280,6 +280,11 @@ def a_result_that_cannot_be_written_is_no_finding(lab):
         assert done.returncode == code and done.stderr.count("could not be written") == 1, (words, done)
 
 
+def settling_may_take_longer_than_an_hour(lab):
+    done = lab.run("run", "--table", "totals", lab.write("long.scn", "nodes 1\nat 1s calm\nsettle 2h\n"))
+    assert int(re.search(r"virtual milliseconds,(\d+)", done.stdout)[1]) > 7200000, done.stdout
+
+
 def a_table_hides_no_warning(lab):
     path = lab.write("idle.scn", "nodes 3\nloss 2%\nat 1s start n0\n")
     for words in (["--table", "totals"], ["--csv"]):
@@ -387,6 +392,7 @@ def main():
                stories_are_counted_shown_and_replayed, a_swarm_counts_seeds_and_events,
                a_few_seeds_do_not_fail_for_checks_that_had_nothing_to_judge,
                a_result_that_cannot_be_written_is_no_finding, a_table_hides_no_warning,
+               settling_may_take_longer_than_an_hour,
                a_recording_that_may_not_replay_says_so,
                shrinking_keeps_the_failure_that_the_run_reports, a_failing_scenario_is_shrunk_to_what_matters,
                streams_that_time_out_owe_no_message,
