@@ -81,6 +81,7 @@ static void join_as_told(struct br_run *run, uint32_t node)
 {
     uint32_t *targets = run->nodes[node].asked;
     targets[0] = targets[1] = BRUIT_SIM_NOBODY;
+    run->nodes[node].lacks_seeds = true;
     if (run->nodes[node].join == BR_JOIN_ALONE)
         return;
     br_run_look_up_seeds(run, node);

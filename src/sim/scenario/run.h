@@ -67,6 +67,7 @@ struct br_run_node {
     uint32_t target; /* BR_JOIN_WHOM: the first it was told to join */
     uint32_t asked[2]; /* whom its process has last tried to join, or BRUIT_SIM_NOBODY */
     const struct br_statement *seeds; /* the `seed` statement that applies to it, or NULL */
+    bool lacks_seeds;                 /* its process was started `alone`, and has not been given them since */
     const struct br_statement *keep;  /* likewise `keep` and `judge` */
     const struct br_statement *judge;
     const struct br_statement *woken_from; /* the last `suspend` that lay on it when it last started, or NULL */

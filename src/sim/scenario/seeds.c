@@ -101,6 +101,7 @@ static void end_lookup(struct bruit_sim *sim, void *context)
 
 void br_run_look_up_seeds(struct br_run *run, uint32_t node)
 {
+    run->nodes[node].lacks_seeds = false;
     if (run->nodes[node].seeds != NULL)
         (void)bruit_sim_at(run->sim, br_run_now(run) + LOOKUP_TIME, end_lookup, &run->nodes[node]);
 }

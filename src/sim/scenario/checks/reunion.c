@@ -21,10 +21,18 @@ static int begin(struct br_run *run, void **state)
     return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
+/* A node without its seeds is still found if it is one of them. */
+static bool takes_part(const struct br_run *run, uint32_t node)
+{
+    const struct br_run_node *process = &run->nodes[node];
+    return process->seeds != NULL && br_run_is_member(run, node) && !process->is_odd &&
+           (!process->lacks_seeds || br_run_is_seed(run, process->seeds, node));
+}
+
 static bool is_owed(const struct br_run *run, uint32_t node)
 {
     const struct br_statement *seeds = run->nodes[node].seeds;
-    if (seeds == NULL || !br_run_is_member(run, node) || run->nodes[node].is_odd)
+    if (!takes_part(run, node))
         return false;
     for (uint32_t i = 0; i < run->count; i++)
         if (br_run_is_seed(run, seeds, i) && !run->nodes[i].is_odd && !br_truth_are_parted_by_settings(run, node, i))
@@ -44,9 +52,8 @@ static bool find_apart(const struct br_run *run, uint32_t *observer, uint32_t *a
         if (!is_owed(run, *observer))
             continue;
         for (*about = 0; *about < run->count; ++*about)
-            if (run->nodes[*about].seeds == run->nodes[*observer].seeds && br_run_is_member(run, *about) &&
-                !run->nodes[*about].is_odd && !br_truth_are_parted_by_settings(run, *observer, *about) &&
-                !sees(run, *observer, *about))
+            if (run->nodes[*about].seeds == run->nodes[*observer].seeds && takes_part(run, *about) &&
+                !br_truth_are_parted_by_settings(run, *observer, *about) && !sees(run, *observer, *about))
                 return true;
     }
     return false;
