@@ -62,7 +62,8 @@ def firewall(cluster: Cluster, victims: list[Member], action: str, both_ways: bo
     others = [member for member in cluster.members if member not in victims]
     sides = [(member, others) for member in victims] + [(member, victims) for member in others if both_ways]
     table = f"table inet fault{victims[0].host.number}"
-    for member in victims:
+    is_rest_outnumbered = len(victims) >= sum(not member.is_touched for member in others)
+    for member in cluster.members if is_rest_outnumbered else victims:
         member.is_touched = True
     for member, sources in sides:
         rule = f"ip saddr {{ {', '.join(source.host.range for source in sources)} }} {action}"
