@@ -151,6 +151,7 @@ int br_kv_put_local(struct br_kv *kv, const struct br_kv_put *put, uint32_t requ
 {
     BR_ASSERT(!kv->is_leaving || br_kv_is_reserved(put->key)); /* a member that leaves removes its services */
     br_kv_start(kv);
+    br_kv_catchup_mark_disk(kv);
     if (put->owner_life.is_writer)
         br_kv_lives_on_serving(kv);
     if (!br_kv_actor_prepare_write(kv))

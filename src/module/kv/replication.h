@@ -456,6 +456,8 @@ void br_kv_catchup_init(struct br_kv *kv);
 void br_kv_catchup_fini(struct br_kv *kv);
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted);
+/* Call this before a write: it must not pass for the state of the cluster after a restart. */
+void br_kv_catchup_mark_disk(struct br_kv *kv);
 void br_kv_catchup_on_progress(struct br_kv *kv);
 void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap);
 /* A peer has answered a ping. */

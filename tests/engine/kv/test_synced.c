@@ -773,6 +773,34 @@ static void test_a_write_and_a_restart_do_not_end_the_wait_of_a_refused_store(vo
     world_free(w);
 }
 
+static void restart_expecting(struct world *w, uint32_t node)
+{
+    world_kill(w, node);
+    kv_restart(w, node, node);
+    assert_int_equal(kv_stat(w, node).keys, 1);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+}
+
+/* The same if the seed was silent at the write, and refuses only after the restart, before or after the usual wait. */
+static void test_a_write_before_the_first_refusal_does_not_end_the_wait_either(void **state)
+{
+    (void)state;
+    for (bruit_time silence = 0; silence <= 40 * S; silence += 40 * S) {
+        struct world *w = kv_cluster(11, 1);
+        w->has_disks = w->config.has_store = true;
+        world_pause(w, 0);
+        uint32_t node = start_refused(w);
+        world_run(w, silence);
+        kv_put(w, node, "beat", "1");
+        world_run(w, 100 * MS);
+        restart_expecting(w, node);
+        world_resume(w, 0);
+        retry_joins(w, node, 100 * S);
+        assert_false(is_synced(w, node));
+        world_free(w);
+    }
+}
+
 /* The same with another newcomer, which is then a member on that disk. */
 static void test_a_remembered_newcomer_does_not_end_the_wait_of_a_refused_store(void **state)
 {
@@ -812,6 +840,48 @@ static void note_lookup(struct world *w, uint32_t node, enum bruit_lookup outcom
 {
     bruit_seeds_note_lookup(w->nodes[node].engine, world_bytes("seeds.example"), outcome, w->now);
     world_settle(w, node);
+}
+
+/* Its seeds do not exist or are silent. That its store has never been complete costs it no time at a restart. */
+static void test_a_first_member_restarts_within_the_usual_wait(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(13, 1);
+    w->has_disks = w->config.has_store = true;
+    world_pause(w, 0);
+    uint32_t node = start_expecting(w);
+    kv_put(w, node, "beat", "1");
+    world_run(w, 40 * S);
+    for (int exists = 0; exists < 2; exists++) {
+        restart_expecting(w, node);
+        note_lookup(w, node, BRUIT_LOOKUP_BEGUN);
+        world_run(w, S);
+        note_lookup(w, node, BRUIT_LOOKUP_ANSWERED);
+        if (exists)
+            assert_int_equal(world_join(w, node, 0), 0);
+        world_run(w, 29 * S + 10 * MS);
+        assert_true(is_synced(w, node));
+    }
+    world_free(w);
+}
+
+/* Its only seed is itself. It has the whole state from then on, so a later refusal does not hold it back. */
+static void test_a_founder_is_no_newcomer_after_a_restart(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(13, 1);
+    w->has_disks = w->config.has_store = true;
+    w->config.label = world_bytes("other");
+    uint32_t node = start_expecting(w);
+    kv_put(w, node, "beat", "1");
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, false, w->now), 0);
+    world_settle(w, node);
+    assert_true(is_complete(w, node));
+    world_run(w, S);
+    restart_expecting(w, node);
+    retry_joins(w, node, 40 * S);
+    assert_true(is_synced(w, node));
+    world_free(w);
 }
 
 /* The first lookup hangs, and then fails. Only the report that there is no such name lets the member start. */
@@ -906,6 +976,9 @@ int main(void)
         cmocka_unit_test(test_an_empty_store_waits_while_a_lone_seed_has_its_name),
         cmocka_unit_test(test_a_write_and_a_restart_do_not_end_the_wait_of_a_refused_store),
         cmocka_unit_test(test_a_remembered_newcomer_does_not_end_the_wait_of_a_refused_store),
+        cmocka_unit_test(test_a_write_before_the_first_refusal_does_not_end_the_wait_either),
+        cmocka_unit_test(test_a_first_member_restarts_within_the_usual_wait),
+        cmocka_unit_test(test_a_founder_is_no_newcomer_after_a_restart),
         cmocka_unit_test(test_start_empty_overrides_a_refusal),
         cmocka_unit_test(test_an_empty_store_waits_for_the_resolver),
         cmocka_unit_test(test_a_restarted_member_without_seeds_joins_those_who_ping_it),

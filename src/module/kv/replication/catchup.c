@@ -11,8 +11,8 @@
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
  *     it is alone without a doubt, and all members that it knew have left
  *
- * doubt.c says what a doubt is. A newcomer that has company marks its disk until it is complete, so that a restart
- * does not make it the equal of a member that has had the whole state.
+ * doubt.c says what a doubt is. A newcomer marks its disk until it is complete, so that a restart does not make it
+ * the equal of a member that has had the whole state.
  *
  * The program waits until the store is complete, or until GIVE_UP has passed without progress, not counting the time
  * in which we were stalled, or our name was held at another address. A store that has given up still catches up, and
@@ -39,6 +39,8 @@
 #include "module/search.h"
 
 #define GIVE_UP (30 * BRUIT_SECOND)
+/* A lookup of the seeds precedes most joins. One that ends this soon leaves them enough of GIVE_UP. */
+#define USUAL_LOOKUP (2 * BRUIT_SECOND)
 #define ROUND (200 * BRUIT_MILLISECOND)
 /* A source then has 6.4 s for its first answer. With more, few sources could be tried within GIVE_UP. */
 #define DOUBLINGS_MAX 5
@@ -146,6 +148,17 @@ static void end_wait(struct br_kv *kv)
     if (kv->catchup.is_awaited) /* without memory the program finds it when it reads */
         (void)br_host_conclude(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_SYNCED});
     kv->catchup.is_awaited = false;
+}
+
+/*
+ * A store that began empty has the mark before its first write, whatever its seeds do. One that began with keys and
+ * without the mark has been complete, and lacks something only if it has company.
+ */
+void br_kv_catchup_mark_disk(struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    if (c->is_active && br_kv_is_newcomer(kv) && ((c->is_ignorant && kv->is_started) || br_kv_next_peer(kv, 0) != 0))
+        br_kv_disk_mark_incomplete(&kv->disk);
 }
 
 /* Before the start, not all records may be loaded. The first comparison then takes the mark away. */
@@ -486,7 +499,8 @@ static bruit_time given_up_at(const struct br_kv *kv)
     bruit_time until = obstacle_of(kv).until;
     if (kv->catchup.has_given_up && !kv->catchup.is_awaited)
         return BRUIT_NEVER;
-    return br_time_max(kv->catchup.give_up_at, until == 0 ? 0 : br_time_add(until, GIVE_UP));
+    bool was_delayed = until > br_time_add(kv->catchup.begun_at, USUAL_LOOKUP);
+    return br_time_max(kv->catchup.give_up_at, was_delayed ? br_time_add(until, GIVE_UP) : 0);
 }
 
 /* Could a member that seems to lack the module still turn out to have it? */
@@ -621,8 +635,7 @@ void br_kv_catchup_tick(struct br_kv *kv)
     if (br_host_is_name_held(kv->host)) /* the peers are not silent: their answers go to our former address */
         c->give_up_at = br_time_add(now, GIVE_UP);
     warn_of_obstacle(kv);
-    if (br_kv_is_newcomer(kv) && (br_kv_next_peer(kv, 0) != 0 || obstacle_told_from(kv) <= now))
-        br_kv_disk_mark_incomplete(&kv->disk);
+    br_kv_catchup_mark_disk(kv);
     if (is_only_store(kv)) {
         end_as_only_store(kv);
     } else if (given_up_at(kv) <= now) {
