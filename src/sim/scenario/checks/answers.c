@@ -207,6 +207,18 @@ static bool counts_member_that_hangs(const struct br_run *run, uint32_t observer
     return false;
 }
 
+/* By today's count: after a force-leave, the cut may date from a later loss than the one that began the minority. */
+static bool is_before_cut(const struct br_run *run, uint32_t observer, bruit_time time)
+{
+    uint32_t counted = 1, reached = 1;
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, observer, i);
+        counted += i != observer && pair->must_count;
+        reached += i != observer && pair->must_count && pair->lost_at >= time;
+    }
+    return time <= run->truth->nodes[observer].standing_since || 2 * reached > counted;
+}
+
 /*
  * "A suspicion from before the cut may end first. The suspect's services are then critical until the cut is known."
  * And with probes alone: "Until a member knows of the cut, or suspects enough members for one, it may report the
@@ -218,8 +230,7 @@ static bool may_verdict_outrun_cut(const struct br_run *run, const struct debts 
     if (!is_behind_cut(run, observer, subject) || bruit_is_cut_off(bruit_sim_engine(run->sim, observer)))
         return false;
     bruit_time suspected_at = *suspicion_of(run, debts, observer, subject);
-    return (suspected_at != 0 && suspected_at <= run->truth->nodes[observer].standing_since) ||
-           counts_member_that_hangs(run, observer);
+    return (suspected_at != 0 && is_before_cut(run, observer, suspected_at)) || counts_member_that_hangs(run, observer);
 }
 
 /* NULL if the answers are right, otherwise a sentence with the observer and the subject. */
