@@ -214,7 +214,7 @@ int br_engine_new(struct bruit_engine **out, const struct bruit_config *config, 
     engine->core.alloc = alloc;
     engine->core.now = now;
     engine->core.tracer = tracer;
-    engine->misuse.started_at = now;
+    engine->misuse.started_at = engine->search.started_at = now;
     int status = copy_config(engine, config);
     br_roster_init(&engine->own_roster, &engine->core.alloc, config->seed);
     engine->core.roster = shared != NULL ? shared : &engine->own_roster;

@@ -52,6 +52,7 @@ struct br_search {
     br_attempt_fn attempt_done;
     uint32_t attempt_looks; /* under way */
     bruit_time caller_quiet_until;
+    bruit_time started_at; /* of the engine */
 
     struct br_noted_obstacle *obstacles; /* owned; BR_OBSTACLES_MAX of them, or NULL before the first */
     bool has_looked_up;                  /* some lookup has ended */
@@ -66,7 +67,7 @@ struct br_search {
 void br_search_tell(struct bruit_engine *engine, enum br_search_news news);
 /* Is a join or an attempt under way? */
 bool br_search_is_asking(const struct bruit_engine *engine);
-/* A ping has come. A member that has been alone so far may join its sender. */
+/* A ping has come. A member that may not have found its cluster yet joins the sender, if that is a stranger. */
 void br_attempts_note_caller(struct bruit_engine *engine, const struct br_ping *ping);
 /* The look of an attempt has ended. */
 void br_attempts_looked(struct bruit_engine *engine, const struct br_stream *stream, int error);

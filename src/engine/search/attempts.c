@@ -15,6 +15,12 @@
 
 /* A ping is easy to forge, so it may cause a connection only this often. */
 #define CALLER_PAUSE (500 * BRUIT_MILLISECOND)
+/*
+ * Successors that have met only each other are few, and young: the others ping them within a round of probes. Elsewhere
+ * an unknown caller is nearly always a newcomer whose join is still being gossiped.
+ */
+#define SUCCESSORS_MAX 16
+#define SUCCESSOR_AGE_MAX (60 * BRUIT_SECOND)
 
 void br_host_follow_search(struct bruit_host *host, br_search_fn listener)
 {
@@ -69,23 +75,34 @@ int br_host_attempt_join(struct bruit_host *host, const struct bruit_join_target
     return begin_attempt(host->engine, target, flags, number);
 }
 
+static bool may_lack_its_cluster(const struct bruit_engine *engine)
+{
+    const struct br_core *core = &engine->core;
+    if (!engine->seeds.had_company && core->view.count == 1)
+        return true;
+    return core->view.count <= SUCCESSORS_MAX &&
+           br_time_since(engine->search.started_at, core->now) < SUCCESSOR_AGE_MAX;
+}
+
 /*
- * Others ping only the members that they list. So a member that has been alone so far, and is pinged by its name, is
- * the successor of a member of theirs. Without this it would wait for their next sync, and deny all that they have.
+ * Others ping only the members that they list. So a new process that a stranger pings by its name may be the successor
+ * of a member of theirs. Without this it would wait for their next sync, and deny all that they have.
  */
 void br_attempts_note_caller(struct bruit_engine *engine, const struct br_ping *ping)
 {
     const struct br_core *core = &engine->core;
     struct br_search *search = &engine->search;
     struct bruit_join_target caller = {.name = ping->source_node};
-    if (engine->seeds.had_company || core->view.count > 1 || core->config.retry_interval == 0 ||
-        engine->leave_stage != BR_LEAVE_NOT || core->now < search->caller_quiet_until || br_search_is_asking(engine))
+    if (!may_lack_its_cluster(engine) || core->config.retry_interval == 0 || engine->leave_stage != BR_LEAVE_NOT ||
+        core->now < search->caller_quiet_until || br_search_is_asking(engine))
         return;
     if (caller.name.size == 0 || !br_bytes_equal(ping->node, core->config.name) ||
+        br_view_find_text(&core->view, caller.name) != 0 ||
         br_addr_make(&caller.addr, ping->source_addr, ping->source_port) != 0 || caller.addr.port == 0)
         return;
     search->caller_quiet_until = br_time_add(core->now, CALLER_PAUSE);
-    (void)begin_attempt(engine, &caller, BRUIT_JOIN_IGNORE_OLD, ATTEMPT_OF_CALLER); /* or at the next ping */
+    uint32_t flags = engine->seeds.had_company ? 0 : BRUIT_JOIN_IGNORE_OLD; /* or we would drop those of our company */
+    (void)begin_attempt(engine, &caller, flags, ATTEMPT_OF_CALLER); /* or at the next ping */
 }
 
 /* Returns 0 if br_attempts_joined() follows. */
