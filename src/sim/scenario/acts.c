@@ -451,7 +451,8 @@ static void read_nothing(struct br_words *w, struct br_statement *s)
 
 const struct br_form br_forms_act[] = {
     {"start", "start NODES [alone | join NODES] [over D]",
-     "starts processes with empty disks (restart keeps them); unless alone, they join seeds or somebody who runs", read_start, BR_ACT_START},
+     "starts processes with empty disks (restart keeps them); unless alone, they join seeds or somebody who runs",
+     read_start, BR_ACT_START},
     {"kill", "kill NODES [over D]", "ends processes without a word", read_kill, BR_ACT_KILL},
     {"restart",
      "restart NODES [with KEY VALUE]... [without state] [after D] [at new address] [alone | join NODES] [over D]",
