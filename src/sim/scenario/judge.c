@@ -111,7 +111,7 @@ static bool holds_of_stats(const struct br_run_statement *st, char why[WHY_MAX])
     const struct br_statement *s = st->statement;
     struct bruit_stats stats;
     for (uint32_t o = 0; o < run->count; o++) {
-        if (!br_run_must_meet(st, o) || bruit_sim_engine(run->sim, o) == NULL)
+        if (!br_run_must_meet(st, o) || !br_run_is_member(run, o))
             continue;
         bruit_stats_get(bruit_sim_engine(run->sim, o), &stats);
         /* Its own birth is news that somebody alone keeps for the first who comes. */

@@ -326,6 +326,7 @@ static void test_a_query_on_its_way_is_not_quiet(void **state)
 {
     static const struct example examples[] = {
         {"nodes 5;like agent;at 5s query n0 q;at 5s expect quiet at n0", "to tell"},
+        {"nodes 3;at 20s partition n1;at 20s leave n1;at 20s expect quiet", PASSES},
     };
     (void)state;
     TRY_ALL(examples);
