@@ -93,7 +93,7 @@ static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t 
 static bool does_debt_last(const struct br_run *run, const struct debts *debts, uint32_t observer, uint32_t subject)
 {
     if (run->truth == NULL)
-        return is_sound(run, debts, observer) && is_sound(run, debts, subject);
+        return is_sound(run, debts, observer) && is_sound(run, debts, subject) && run->nodes[subject].forced_out == 0;
     const struct br_truth_node *truth = &run->truth->nodes[observer];
     if (!truth->is_sound && truth->paused_since == BRUIT_NEVER)
         return false;
