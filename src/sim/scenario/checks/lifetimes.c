@@ -24,6 +24,8 @@
 #define ROUNDING (10 * BRUIT_MILLISECOND)
 /* A member that "was suspended or stalled counts them from when it woke". It surely notices a pause this long. */
 #define SLEEP_MIN (5 * BRUIT_SECOND)
+/* Seeds that could not be asked get their whole 30 s afterwards. */
+#define SEED_WAIT (30 * BRUIT_SECOND)
 
 /* ------------------------------------------------------------------ wrong clocks */
 
@@ -270,6 +272,20 @@ static bool is_sure_of_name(const struct br_run *run, uint32_t owner)
     return run->truth->nodes[owner].standing == BR_STANDING_MAJORITY && (others == 0 || 2 * reached > others);
 }
 
+/*
+ * For that it "must be synced", and it "does not give up after 30 s while a seed refuses it". A store that stays
+ * unsynced without such a reason has no excuse.
+ */
+static void follow_holding_back(const struct br_run *run, struct ledger *ledger, uint32_t owner)
+{
+    if (!has_store(run, owner) || bruit_kv_is_synced(bruit_sim_engine(run->sim, owner)))
+        return;
+    if (bruit_kv_is_held_back(bruit_sim_engine(run->sim, owner), NULL, 0))
+        ledger->held_until[owner] = br_run_now(run) + SEED_WAIT;
+    if (br_run_now(run) < ledger->held_until[owner])
+        ledger->name_unsure_at[owner] = br_run_now(run);
+}
+
 /* A force-leave is refuted when most nodes have the owner as alive, and one of them had it as gone by that leave. */
 static void follow_force_leave(const struct br_run *run, struct ledger *ledger, uint32_t owner)
 {
@@ -324,6 +340,7 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
         if (guesses_cut(run, node))
             ledger->guessed_cut_at[node] = br_run_now(run);
         note_unlisted(run, ledger, node);
+        follow_holding_back(run, ledger, node);
     }
     for (uint32_t owner = 0; owner < run->count; owner++)
         follow_force_leave(run, ledger, owner);
