@@ -40,7 +40,7 @@ struct value {
     bool is_after_leave; /* its writer had heard the owner leave */
     bool names_no_life;  /* of its owner, which is not its writer */
     bool was_hidden; /* perhaps, by some node */
-    bool did_all_know; /* at the last look, each store that lacked it had a sign of that */
+    bool did_all_know; /* at the last look and each start since, each store that lacked it had a sign of that */
     bool is_reported; /* by the stop of a node that held it */
     bruit_time crashed_at;     /* when a process that held it last ended without a stop */
     bruit_time owner_replaced; /* when a process began that does not keep the value; BRUIT_NEVER: none has */
