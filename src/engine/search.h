@@ -83,6 +83,8 @@ void br_obstacles_fini(struct bruit_engine *engine);
 
 /* ---- search/unheard.c ---- */
 
+/* A seed is silent, or down. `addr` is unmapped. */
+void br_unheard_note(struct bruit_engine *engine, const struct bruit_addr *addr, bool is_down);
 /* A join or a look has ended. */
 void br_unheard_note_contact(struct bruit_engine *engine, const struct br_stream *stream, int error);
 /* A member has become live. */

@@ -90,6 +90,17 @@ void br_seeds_member_joined(struct bruit_engine *engine, uint32_t slot)
         note_member(engine, slot);
 }
 
+/*
+ * A seed is not asked while it is listed as live, perhaps only on the word of a Serf agent, which hides whether it has
+ * a store. The next round would find it silent too late.
+ */
+void br_seeds_member_failed(struct bruit_engine *engine, uint32_t slot)
+{
+    struct bruit_addr addr = br_core_addr(&engine->core, slot);
+    if (engine->core.view.capabilities[slot] == 0 && find_seed(&engine->seeds, &addr) != NULL)
+        br_unheard_note(engine, &addr, false);
+}
+
 static void note_members(struct bruit_engine *engine)
 {
     const struct br_view *view = &engine->core.view;

@@ -69,6 +69,18 @@ static bool is_in_our_network(const struct br_core *core, const struct bruit_add
     return own.size == addr->size && is_loopback(&own) == is_loopback(addr);
 }
 
+void br_unheard_note(struct bruit_engine *engine, const struct bruit_addr *addr, bool is_down)
+{
+    const struct br_core *core = &engine->core;
+    forget_unheard(engine, addr);
+    struct br_unheard_seed *seed = make_unheard_room(engine);
+    bruit_time round = br_time_add(core->config.stream_timeout, br_time_mul(core->config.retry_interval, 2));
+    if (seed != NULL)
+        *seed = (struct br_unheard_seed){.addr = *addr,
+                                         .until = br_time_add(core->now, br_time_add(round, UNHEARD_SLACK)),
+                                         .is_down = is_down};
+}
+
 void br_unheard_note_contact(struct bruit_engine *engine, const struct br_stream *stream, int error)
 {
     const struct br_core *core = &engine->core;
@@ -82,12 +94,7 @@ void br_unheard_note_contact(struct bruit_engine *engine, const struct br_stream
         return;
     if (error == BRUIT_EREFUSED && !is_in_our_network(core, &addr))
         return;
-    struct br_unheard_seed *seed = make_unheard_room(engine);
-    bruit_time round = br_time_add(core->config.stream_timeout, br_time_mul(core->config.retry_interval, 2));
-    if (seed != NULL)
-        *seed = (struct br_unheard_seed){.addr = addr,
-                                         .until = br_time_add(core->now, br_time_add(round, UNHEARD_SLACK)),
-                                         .is_down = error == BRUIT_EREFUSED};
+    br_unheard_note(engine, &addr, error == BRUIT_EREFUSED);
 }
 
 void br_unheard_note_member(struct bruit_engine *engine, uint32_t slot)

@@ -7,7 +7,8 @@
  *
  *     it has compared with every peer that answers, all of them are catching up, none lists more members than we do,
  *         and there is no doubt
- *     it has joined members, and each has answered that it lacks the module
+ *     it has joined members, and each has answered that it lacks the module, and there is no doubt; with one,
+ *         it gives up at once
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
  *     it is alone without a doubt, and all members that it knew have left
  *
@@ -142,12 +143,17 @@ static void await_catchup(struct br_kv *kv)
         c->round_at = br_kv_now(kv);
 }
 
-static void end_wait(struct br_kv *kv)
+static void become_synced(struct br_kv *kv)
 {
-    br_host_census_end(kv->host);
     if (kv->catchup.is_awaited) /* without memory the program finds it when it reads */
         (void)br_host_conclude(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_SYNCED});
     kv->catchup.is_awaited = false;
+}
+
+static void end_wait(struct br_kv *kv)
+{
+    br_host_census_end(kv->host);
+    become_synced(kv);
 }
 
 /*
@@ -180,13 +186,25 @@ static void end_catchup(struct br_kv *kv)
     br_kv_sync_plan_meeting(kv);
 }
 
-/* Having nobody left to ask does not make a store complete that has given up. */
+/*
+ * Members without the module say nothing about a store that is out of reach, so they end the wait but no doubt.
+ * Having nobody left to ask does not make a store complete that has given up.
+ */
 static void end_as_only_store(struct br_kv *kv)
 {
-    if (kv->catchup.has_given_up && !knows_others(kv))
+    struct br_kv_catchup *c = &kv->catchup;
+    if (br_kv_can_doubt(kv) && br_kv_doubt_flags(kv) != 0) {
+        if (!c->has_given_up)
+            BR_TRACE(kv->tracer, kv_unsynced, .waited = br_time_since(c->begun_at, br_kv_now(kv)));
+        c->has_given_up = true;
+        c->round_at = br_time_add(br_kv_now(kv), HELD_ROUND); /* no hook tells us of each end of a doubt */
+        br_kv_catchup_mark_disk(kv);
+        become_synced(kv); /* the census keeps its answers, so that it asks only members that appear */
+    } else if (c->has_given_up && !knows_others(kv)) {
         end_wait(kv);
-    else
+    } else {
         end_catchup(kv);
+    }
 }
 
 static void complete_catchup(struct br_kv *kv)
@@ -506,7 +524,8 @@ static bruit_time given_up_at(const struct br_kv *kv)
 /* Could a member that seems to lack the module still turn out to have it? */
 static bool awaits_census(const struct br_kv *kv)
 {
-    return kv->catchup.is_awaited && !br_host_census_is_complete(kv->host);
+    bool may_be_only_store = kv->catchup.has_given_up && kv->has_joined && br_kv_next_peer(kv, 0) == 0;
+    return (kv->catchup.is_awaited || may_be_only_store) && !br_host_census_is_complete(kv->host);
 }
 
 /* Do we know that no other member has a store? */
