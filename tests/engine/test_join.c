@@ -188,7 +188,7 @@ static struct world *lossy_world(uint64_t seed, uint32_t budget)
     w->config.early_sync_budget = budget;
     world_cluster(w, 10);
     assert_true(world_wait_all_alive(w, 120 * S));
-    world_run(w, 30 * S); /* savings are full again, and no sync is owed any more */
+    world_run(w, 60 * S); /* savings are full again, no sync is owed, and nobody joins a stranger for its ping */
     w->passes = no_news;
     uint32_t node = world_add(w);
     assert_int_equal(world_start(w, node), 0);
