@@ -264,9 +264,9 @@ def test_the_survivor_of_crashes_does_not_blame_its_network(lab: Any) -> None:
     others = [Node(lab, name, join=node) for name in ("beta", "gamma")]
     lab.agree()
     for other in others:
-        until(lambda: node.log_since(0, f"The watch link with {other.name} is up"), 30, "the link")
+        until(lambda other=other: node.log_since(0, f"The watch link with {other.name} is up"), 30, "the link")
         other.kill()
-        becomes(lambda: "crashed" in run(node, "why", other.name)[1], True)
+        becomes(lambda other=other: "crashed" in run(node, "why", other.name)[1], True)
     same([finding["id"] for finding in node.get("bruit/doctor").json["findings"]], ["failed"])
     report = run(node, "doctor")[1]
     same(("it failed and has not returned" in report, "The network of this host" in report), (True, False))

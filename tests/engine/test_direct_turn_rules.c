@@ -306,7 +306,7 @@ static void test_a_member_at_whose_address_another_answers_is_unreachable(void *
 static int say_plain(const char *text)
 {
     uint8_t packet[16] = {BR_USER};
-    memcpy(packet + 1, text, strlen(text));
+    memcpy(packet + 1, text, strlen(text) + 1);
     return bruit_recv_datagram(engine, &w->nodes[1].addr, br_bytes(packet, 1 + strlen(text)), w->now);
 }
 
