@@ -56,8 +56,12 @@ void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes na
 {
     uint8_t buffer[SUSPECT_SIZE_MAX];
     struct br_writer w;
+    const struct br_core *core = &engine->core;
+    /* A third member takes it for a suspicion or a confirmation, and may hear in no other way that the suspect hangs. */
+    uint32_t slot = br_view_find_text(&core->view, name);
+    uint8_t cause = slot != 0 && core->view.state[slot] == BRUIT_SUSPECT ? br_core_cause(core, slot) : 0;
     br_writer_init(&w, buffer, sizeof buffer);
-    br_suspect_encode(&w, &(struct br_suspect){incarnation, name, engine->core.config.name, 0});
+    br_suspect_encode(&w, &(struct br_suspect){incarnation, name, core->config.name, cause});
     BR_ASSERT(!w.failed);
     br_engine_send_raw(engine, to, 0, br_writer_bytes(&w));
 }
