@@ -184,6 +184,19 @@ static bool does_link_owe_offer(const struct bruit_engine *engine, const struct 
     return tls.mode != BRUIT_TLS_OFF && link->wire == &engine->wire;
 }
 
+/*
+ * An examination takes an open connection without an ack for a hang. But the ack needs two round trips, and five with
+ * TLS, which a slow link does not manage in time. So the opening, and an answer in the handshake, each allow twice the
+ * time that has passed since the dial.
+ */
+static void await_next_answer(const struct bruit_engine *engine, struct br_stream *stream)
+{
+    const struct br_core *core = &engine->core;
+    bruit_time in_all = br_time_mul(br_time_since(stream->dialled_at, core->now), 3);
+    bruit_time until = br_time_add(stream->dialled_at, br_time_min(in_all, core->config.stream_timeout));
+    stream->deadline = br_time_max(stream->deadline, until);
+}
+
 int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time now)
 {
     br_engine_input(engine, now);
@@ -201,8 +214,10 @@ int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time
     stream->has_opened = true;
     if (stream->purpose == BR_STREAM_PING && !stream->spans_stall)
         br_probe_stream_opened(&engine->probe, stream->seq);
-    if (stream->purpose == BR_STREAM_EXAM && !stream->spans_stall)
+    if (stream->purpose == BR_STREAM_EXAM && !stream->spans_stall) {
         br_watch_dial_opened(&engine->watch, stream->index, stream->seq);
+        await_next_answer(engine, stream);
+    }
     br_stream_enter(engine, stream, BR_STREAM_ASKING);
     int status = br_stream_send_request(engine, stream);
     if (status != 0)
@@ -437,6 +452,7 @@ static int open_ping(struct bruit_engine *engine, enum br_stream_purpose purpose
     stream->seq = seq;
     stream->index = slot;
     stream->deadline = until;
+    stream->dialled_at = engine->core.now;
     return 0;
 }
 
@@ -500,6 +516,15 @@ void br_streams_note_stall(struct bruit_engine *engine)
 {
     for (uint32_t i = 0; i < engine->streams.count; i++)
         engine->streams.items[i]->spans_stall |= engine->streams.items[i]->stage == BR_STREAM_OPENING;
+}
+
+void br_streams_note_handshake(struct bruit_engine *engine, uint32_t number)
+{
+    struct br_stream *stream = br_streams_find(&engine->streams, number);
+    if (stream != NULL && stream->purpose == BR_STREAM_PING)
+        br_probe_stream_answers(&engine->probe, stream->seq);
+    if (stream != NULL && stream->purpose == BR_STREAM_EXAM)
+        await_next_answer(engine, stream);
 }
 
 void br_streams_tick(struct bruit_engine *engine)

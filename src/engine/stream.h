@@ -59,6 +59,7 @@ struct br_stream {
     const struct bruit_host *sender; /* USER: the module that waits for the other side to close; or NULL */
     const struct bruit_host *origin; /* USER: the module that has opened it; NULL: the courier */
     uint64_t delivery;               /* its number for the message */
+    bruit_time dialled_at;           /* PING and EXAM */
     struct br_frame out;
     size_t out_sent;
     uint32_t number;  /* 0: it has become a link */
@@ -117,6 +118,8 @@ int br_stream_deliver(struct bruit_engine *engine, const struct bruit_addr *to, 
 bruit_time br_streams_deadline(const struct bruit_engine *engine);
 /* We were stalled. A connection that has opened meanwhile does not show that its peer hangs. */
 void br_streams_note_stall(struct bruit_engine *engine);
+/* The peer has sent a part of the TLS handshake on this connection, which need not be a stream of ours. */
+void br_streams_note_handshake(struct bruit_engine *engine, uint32_t number);
 void br_streams_tick(struct bruit_engine *engine);
 
 /* ---- stream_message.c, for stream.c ---- */

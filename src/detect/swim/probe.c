@@ -344,6 +344,11 @@ void br_probe_stream_opened(struct br_probe *p, uint32_t seq)
     p->is_stream_open |= p->seq == seq;
 }
 
+void br_probe_stream_answers(struct br_probe *p, uint32_t seq)
+{
+    p->is_stream_open &= p->seq != seq;
+}
+
 void br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, bruit_time now)
 {
     p->is_stream_open &= p->seq != seq;

@@ -110,6 +110,8 @@ void br_probe_sent(struct br_probe *p, uint32_t seq, bruit_time now);
  */
 bool br_probe_next_stream(struct br_probe *p, uint32_t *seq, uint32_t *slot, bruit_time *until);
 void br_probe_stream_opened(struct br_probe *p, uint32_t seq);
+/* A process answers on that stream, though not yet with the ack. If the probe fails, the cause is no hang. */
+void br_probe_stream_answers(struct br_probe *p, uint32_t seq);
 void br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, bruit_time now);
 
 /*

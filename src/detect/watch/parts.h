@@ -14,7 +14,7 @@ static inline void br_watch_set_timer(struct br_watch *w, bruit_time *timer, bru
     w->deadline = br_time_min(w->deadline, *timer);
 }
 
-/* A connection gets this long to open and to bring an ack. */
+/* A connection gets this long to open and to bring an ack. One that opens late gets longer (engine/stream.c). */
 static inline bruit_time br_watch_dial_time(const struct br_watch *w)
 {
     return br_time_max(3 * w->step, w->window / 4);

@@ -346,6 +346,8 @@ bool br_tunnel_received(struct br_tls *tls, uint32_t number, struct bruit_bytes 
     }
     if (tunnel == NULL || tunnel->stage == BR_TUNNEL_ENDING || tunnel->stage == BR_TUNNEL_DIALLING)
         return true;
+    if (tunnel->stage == BR_TUNNEL_HANDSHAKE && bytes.size > 0)
+        br_streams_note_handshake(tls->engine, number);
     if (tunnel->stage != BR_TUNNEL_WAITING)
         feed_tunnel(tunnel, bytes);
     else if (tunnel->held.size + bytes.size > WAITING_SIZE_MAX || add_tunnel_bytes(tls, &tunnel->held, bytes) != 0)
