@@ -148,7 +148,10 @@ static void tell_peer(struct bruit_engine *engine, uint32_t slot)
 void br_claim_own_capabilities(struct bruit_engine *engine, uint32_t slot, uint8_t capabilities)
 {
     struct br_view *view = &engine->core.view;
-    if (view->capabilities[slot] == capabilities || !br_view_is_live(view, slot) || is_self(engine, slot))
+    if (!br_view_is_live(view, slot) || is_self(engine, slot))
+        return;
+    br_unheard_note_member(engine, slot);
+    if (view->capabilities[slot] == capabilities)
         return;
     br_view_set_capabilities(view, slot, capabilities);
     tell_peer(engine, slot);

@@ -87,12 +87,17 @@ void br_obstacles_fini(struct bruit_engine *engine);
 void br_unheard_note(struct bruit_engine *engine, const struct bruit_addr *addr, bool is_down);
 /* A join or a look has ended. */
 void br_unheard_note_contact(struct bruit_engine *engine, const struct br_stream *stream, int error);
-/* A member has become live. */
+/* We know of a live member by more than hearsay. */
 void br_unheard_note_member(struct bruit_engine *engine, uint32_t slot);
 void br_unheard_fini(struct bruit_engine *engine);
 
 /* ---- search/census.c ---- */
 
+/*
+ * Do we know this member only by *hearsay*: neither has it answered us, nor has anybody told us its capabilities? Serf
+ * agents list members in that way, dead ones too until their verdict.
+ */
+bool br_census_is_hearsay(const struct bruit_engine *engine, uint32_t slot);
 bool br_census_next(struct bruit_engine *engine, struct br_send *send);
 /* The member whose ping of the census has this sequence number; 0 if there is none. */
 uint32_t br_census_target(const struct bruit_engine *engine, uint32_t seq);

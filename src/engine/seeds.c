@@ -85,7 +85,8 @@ static void note_member(struct bruit_engine *engine, uint32_t slot)
 void br_seeds_member_joined(struct bruit_engine *engine, uint32_t slot)
 {
     engine->seeds.had_company |= slot != engine->core.self;
-    br_unheard_note_member(engine, slot);
+    if (!br_census_is_hearsay(engine, slot))
+        br_unheard_note_member(engine, slot);
     if (engine->seeds.count > 0)
         note_member(engine, slot);
 }

@@ -149,7 +149,7 @@ static void test_a_seed_counts_by_its_last_result_until_it_answers_or_becomes_a_
     (void)dial_seed(2);
     answer_with(NULL, 0);
     assert_int_equal(br_host_unheard(host, is_never_given_up), BR_UNHEARD_DOWN);
-    announce(1, 0);
+    announce_as(1, 1, 0, CAPABILITY);
     assert_int_equal(br_host_unheard(host, is_never_given_up), BR_UNHEARD_NONE);
     fail_seed(1, false, BRUIT_ETIMEOUT);
     assert_int_equal(br_host_unheard(host, is_never_given_up), BR_UNHEARD_NONE);
@@ -206,6 +206,26 @@ static unsigned census_round(void)
 static void ack_census(uint8_t number, uint8_t capabilities)
 {
     ack_as(number, (struct br_ack){.seq = seqs[number], .capabilities = capabilities});
+}
+
+/* A Serf agent lists members without their capabilities, before or after our join there has failed. */
+static void test_a_seed_that_is_a_member_only_by_hearsay_counts_until_it_answers(void **state)
+{
+    (void)state;
+    begin();
+    for (uint8_t seed = 1; seed <= 2; seed++) {
+        if (seed == 1)
+            fail_seed(seed, false, BRUIT_EREFUSED);
+        announce(seed, 0);
+        if (seed == 2)
+            fail_seed(seed, false, BRUIT_EREFUSED);
+        assert_int_equal(census_round(), 1);
+        assert_int_equal(br_host_unheard(host, is_never_given_up), BR_UNHEARD_DOWN);
+        ack_census(seed, 0);
+        assert_int_equal(br_host_unheard(host, is_never_given_up), BR_UNHEARD_NONE);
+        fail_seed(seed, false, BRUIT_ETIMEOUT);
+        assert_int_equal(br_host_unheard(host, is_never_given_up), BR_UNHEARD_NONE);
+    }
 }
 
 static void test_a_round_of_the_census_pings_64_members_and_the_next_goes_on_from_there(void **state)
@@ -443,6 +463,7 @@ int main(void)
         TEST(test_a_seed_counts_by_its_last_result_until_it_answers_or_becomes_a_member),
         TEST(test_seeds_that_are_down_do_not_crowd_out_a_silent_one),
         TEST(test_a_seed_that_we_no_longer_keep_counts_for_two_rounds),
+        TEST(test_a_seed_that_is_a_member_only_by_hearsay_counts_until_it_answers),
         TEST(test_a_round_of_the_census_pings_64_members_and_the_next_goes_on_from_there),
         TEST(test_the_census_tells_when_a_round_is_answered_and_syncs_with_the_first_peer),
         TEST(test_from_32_members_on_partial_syncs_follow_joins_and_a_storm_fills_at_most_128_places),

@@ -11,13 +11,23 @@
 #define CENSUS_ROUNDS 5
 
 /* With heartbeats, the identity of each member names its modules. */
-static bool needs_census(const struct bruit_engine *engine, uint32_t slot)
+static bool has_unknown_modules(const struct bruit_engine *engine, uint32_t slot)
 {
     const struct br_core *core = &engine->core;
     const struct br_census *census = &engine->search.census;
     return core->config.detector == BRUIT_DETECTOR_SWIM && slot != core->self &&
-           br_view_is_listed(&core->view, slot) && br_view_is_live(&core->view, slot) &&
            core->view.capabilities[slot] == 0 && !(slot < census->size && census->has_answered[slot]);
+}
+
+static bool needs_census(const struct bruit_engine *engine, uint32_t slot)
+{
+    const struct br_view *view = &engine->core.view;
+    return br_view_is_listed(view, slot) && br_view_is_live(view, slot) && has_unknown_modules(engine, slot);
+}
+
+bool br_census_is_hearsay(const struct bruit_engine *engine, uint32_t slot)
+{
+    return has_unknown_modules(engine, slot) && !engine->core.view.has_answered[slot];
 }
 
 bool br_host_census_is_complete(const struct bruit_host *host)
@@ -85,6 +95,7 @@ void br_census_answered(struct bruit_engine *engine, uint32_t slot)
     if (slot >= census->size || census->has_answered[slot])
         return;
     census->has_answered[slot] = true;
+    br_unheard_note_member(engine, slot);
     /* It answers modules only once it knows us, and gossip through Serf is slower than a sync. */
     if (engine->core.view.capabilities[slot] != 0 && !census->has_found_peer)
         census->has_found_peer = br_stream_sync_with(engine, slot) == 0;

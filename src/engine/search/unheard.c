@@ -3,6 +3,9 @@
  *
  * Members that have only met each other must not take their stores for the cluster's while such a seed may hold more.
  * A seed counts until it answers, becomes a member, or has left the seeds that we keep. There is no timer.
+ *
+ * A member that we know only by hearsay (search.h) ends nothing: it may be dead, and have had a store. Once we know its
+ * capabilities, the modules wait for it themselves.
  */
 #include "base/check.h"
 #include "codec/addr.h"
@@ -42,11 +45,13 @@ static struct br_unheard_seed *make_unheard_room(struct bruit_engine *engine)
     return least;
 }
 
-static bool is_address_of_member(const struct br_core *core, const struct bruit_addr *addr)
+static bool is_address_of_member(const struct bruit_engine *engine, const struct bruit_addr *addr)
 {
+    const struct br_core *core = &engine->core;
     for (uint32_t place = 0; place < core->view.count; place++) {
-        struct bruit_addr member = br_core_addr(core, core->view.order[place]);
-        if (br_view_is_live(&core->view, core->view.order[place]) && br_addr_equal(&member, addr))
+        uint32_t slot = core->view.order[place];
+        struct bruit_addr member = br_core_addr(core, slot);
+        if (br_view_is_live(&core->view, slot) && br_addr_equal(&member, addr) && !br_census_is_hearsay(engine, slot))
             return true;
     }
     return false;
@@ -90,7 +95,7 @@ void br_unheard_note_contact(struct bruit_engine *engine, const struct br_stream
         return;
     forget_unheard(engine, &addr);
     /* After an open connection, any other error is an answer: an obstacle, or another cluster. */
-    if (error == 0 || (stream->has_opened && error != BRUIT_ETIMEOUT) || is_address_of_member(core, &addr))
+    if (error == 0 || (stream->has_opened && error != BRUIT_ETIMEOUT) || is_address_of_member(engine, &addr))
         return;
     if (error == BRUIT_EREFUSED && !is_in_our_network(core, &addr))
         return;
