@@ -89,6 +89,10 @@ void br_host_census_round(struct bruit_host *host);
 void br_host_census_ping(struct bruit_host *host, bruit_node node);
 /* Have all of them answered? Cost: a pass over the members. */
 bool br_host_census_is_complete(const struct bruit_host *host);
+/* These two are also for a member that has just failed. Is it known to have the module? */
+bool br_host_has_module(const struct bruit_host *host, bruit_node node);
+/* Has it never answered, and nobody told its capabilities? It may then have the module. */
+bool br_host_is_hearsay(const struct bruit_host *host, bruit_node node);
 /* Forgets the answers. */
 void br_host_census_end(struct bruit_host *host);
 

@@ -30,6 +30,16 @@ bool br_census_is_hearsay(const struct bruit_engine *engine, uint32_t slot)
     return has_unknown_modules(engine, slot) && !engine->core.view.has_answered[slot];
 }
 
+bool br_host_is_hearsay(const struct bruit_host *host, bruit_node node)
+{
+    return br_census_is_hearsay(host->engine, node);
+}
+
+bool br_host_has_module(const struct bruit_host *host, bruit_node node)
+{
+    return (host->engine->core.view.capabilities[node] & host->module->capability) != 0;
+}
+
 bool br_host_census_is_complete(const struct bruit_host *host)
 {
     for (uint32_t slot = 1; slot < host->engine->core.view.used; slot++)

@@ -445,7 +445,9 @@ struct br_kv_catchup {
     bruit_time round_at;
     bruit_time give_up_at;
     bruit_time begun_at;
-    struct br_buf *lost_peer; /* held; the name of a peer that failed before we had its keys, or NULL */
+    struct br_buf **lost;   /* owned; the names of members that failed before we had their keys */
+    size_t lost_count;
+    bool has_lost_unnamed;  /* there was no memory for one of them */
     bruit_node held_peer;   /* the last one that said that it is held back, */
     bruit_time held_until;  /* and until when that holds us back too */
     bruit_node acceptor;    /* a peer that we have compared with, and that says BR_KV_ACCEPTS; or 0 */
@@ -477,6 +479,9 @@ void br_kv_catchup_tick(struct br_kv *kv);
 
 /* ---- doubt.c ---- */
 
+/* The member has failed before we had its keys. */
+void br_kv_doubt_note_lost(struct br_kv *kv, bruit_node node);
+void br_kv_doubt_fini(struct br_kv *kv);
 /* Is the store empty, or is there no proof that its disk was ever complete? */
 bool br_kv_is_newcomer(const struct br_kv *kv);
 /* Do doubts, ours or those of peers, keep this store from founding the cluster? */

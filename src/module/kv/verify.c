@@ -102,7 +102,7 @@ static void verify_kv_catchup(const struct br_kv *kv)
     const struct br_kv_catchup *c = &kv->catchup;
     BR_ASSERT(c->is_active || !c->is_awaited);
     BR_ASSERT(c->is_active || !c->has_given_up);
-    BR_ASSERT(c->is_active || (c->contacts == NULL && c->lost_peer == NULL));
+    BR_ASSERT(c->is_active || (c->contacts == NULL && c->lost == NULL));
     BR_ASSERT(!c->is_active || !c->is_done);
     BR_ASSERT((c->contacts == NULL) == (c->contact_count == 0));
     BR_ASSERT(!c->is_active || c->round_at != BRUIT_NEVER || br_kv_next_peer(kv, 0) == 0);

@@ -362,6 +362,63 @@ static void test_newcomers_that_lose_their_source_stay_incomplete(void **state)
     world_free(w);
 }
 
+/* Two sources die in turn during the sync. The one that the operator has not given up still has the other keys. */
+static void test_each_lost_source_keeps_newcomers_incomplete(void **state)
+{
+    (void)state;
+    static const char *const sources[] = {"n0", "n1"};
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.sync_budget = 20000;
+    for (int first = 0; first <= 1; first++) {
+        struct world *w = kv_cluster_with(10, 2, &options, false);
+        kv_put_many(w, 0, 0, 1200, 1000);
+        world_run(w, 100 * S);
+        for (uint32_t i = 2; i <= 3; i++)
+            assert_int_equal(world_join(w, start_expecting(w), 0), 0);
+        for (uint32_t i = 0; i <= 1; i++) {
+            world_run(w, 2 * S);
+            world_kill(w, i);
+        }
+        assert_all_wait_and_give_up(w, 2, 25 * S, 100 * S);
+        force_leave(w, 2, sources[first]);
+        world_run(w, 20 * S);
+        assert_true(kv_stat(w, 2).keys < 1200);
+        assert_true(kv_stat(w, 2).has_given_up && kv_stat(w, 3).has_given_up);
+        force_leave(w, 2, sources[!first]);
+        world_run(w, 20 * S);
+        assert_true(is_complete(w, 2) && is_complete(w, 3));
+        world_free(w);
+    }
+}
+
+/* n0 has the keys on its disk, but has restarted and is not synced yet. It dies while two newcomers fetch from it. */
+static void test_a_lost_peer_counts_also_if_it_was_catching_up_itself(void **state)
+{
+    (void)state;
+    struct bruit_kv_options options;
+    bruit_kv_options_default(&options);
+    options.sync_budget = 20000;
+    struct world *w = kv_cluster_with(10, 1, &options, true);
+    kv_put_many(w, 0, 0, 600, 1000);
+    world_run(w, S);
+    world_kill(w, 0);
+    kv_restart(w, 0, 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[0].engine, true, w->now), 0);
+    for (uint32_t i = 1; i <= 2; i++)
+        assert_int_equal(world_join(w, start_expecting(w), 0), 0);
+    world_run(w, 2 * S);
+    assert_false(is_synced(w, 0));
+    world_kill(w, 0);
+    world_run(w, 100 * S);
+    assert_true(kv_stat(w, 1).keys < 600);
+    assert_true(kv_stat(w, 1).has_given_up && kv_stat(w, 2).has_given_up);
+    force_leave(w, 1, "n0");
+    world_run(w, 20 * S);
+    assert_true(is_complete(w, 1) && is_complete(w, 2));
+    world_free(w);
+}
+
 /* The seed hangs right after the joins. The newcomers reach each other, but that proves nothing. */
 static void test_newcomers_wait_for_a_slow_seed(void **state)
 {
@@ -996,6 +1053,8 @@ int main(void)
         cmocka_unit_test(test_a_complete_peer_without_the_refused_keys_proves_nothing),
         cmocka_unit_test(test_a_cluster_of_full_stores_is_complete_after_deletes),
         cmocka_unit_test(test_newcomers_that_lose_their_source_stay_incomplete),
+        cmocka_unit_test(test_each_lost_source_keeps_newcomers_incomplete),
+        cmocka_unit_test(test_a_lost_peer_counts_also_if_it_was_catching_up_itself),
         cmocka_unit_test(test_newcomers_wait_for_a_slow_seed),
         cmocka_unit_test(test_members_that_start_together_compare_with_each_other),
         cmocka_unit_test(test_silent_seeds_end_the_wait_with_a_warning),

@@ -98,8 +98,7 @@ void br_kv_catchup_fini(struct br_kv *kv)
     br_alloc_free(kv->alloc, c->contacts, c->contact_count * sizeof *c->contacts);
     c->contacts = NULL;
     c->contact_count = 0;
-    br_buf_drop(kv->alloc, c->lost_peer);
-    c->lost_peer = NULL;
+    br_kv_doubt_fini(kv);
 }
 
 /* Members write their services at each start, and newcomers exchange them. So they show no state of a cluster. */
@@ -235,23 +234,28 @@ void br_kv_catchup_init(struct br_kv *kv)
     br_host_follow_search(kv->host, on_search_news);
 }
 
-/* One name is enough to doubt, and that of a complete peer is the best. */
-static void note_lost_peer(struct br_kv *kv, bruit_node node)
+/* Without a peer, members may appear even after the wait that have a store, and do not show it. */
+static bool takes_census(const struct br_kv *kv)
 {
-    struct br_kv_catchup *c = &kv->catchup;
-    const struct br_kv_contact *contact = &c->contacts[node];
-    bool is_unheard = c->is_ignorant && contact->pings > 0 && !contact->has_answered && c->lost_peer == NULL;
-    if (!contact->is_synced && !is_unheard)
-        return;
-    br_buf_drop(kv->alloc, c->lost_peer);
-    c->lost_peer = br_buf_new(kv->alloc, bruit_member_name(bruit_host_engine(kv->host), node));
+    const struct br_kv_catchup *c = &kv->catchup;
+    return c->is_awaited || (c->has_given_up && kv->has_joined && br_kv_next_peer(kv, 0) == 0);
+}
+
+/* A complete peer has keys for every store. For an empty one, so has each member until we know better. */
+static bool may_have_keys_for_us(const struct br_kv *kv, bruit_node node)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_contact contact = node < c->contact_count ? c->contacts[node] : (struct br_kv_contact){0};
+    bool may_have_store =
+        br_host_has_module(kv->host, node) || (takes_census(kv) && br_host_is_hearsay(kv->host, node));
+    return contact.is_synced || (c->is_ignorant && may_have_store && !contact.is_compared);
 }
 
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     struct br_kv_catchup *c = &kv->catchup;
-    if (changes & BRUIT_CHANGE_FAILED && node < c->contact_count)
-        note_lost_peer(kv, node);
+    if (changes & BRUIT_CHANGE_FAILED && c->is_active && may_have_keys_for_us(kv, node))
+        br_kv_doubt_note_lost(kv, node);
     if (c->is_awaited && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED)
         c->round_at = br_kv_now(kv); /* for the census */
     if (c->is_done || !(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) ||
@@ -524,8 +528,7 @@ static bruit_time given_up_at(const struct br_kv *kv)
 /* Could a member that seems to lack the module still turn out to have it? */
 static bool awaits_census(const struct br_kv *kv)
 {
-    bool may_be_only_store = kv->catchup.has_given_up && kv->has_joined && br_kv_next_peer(kv, 0) == 0;
-    return (kv->catchup.is_awaited || may_be_only_store) && !br_host_census_is_complete(kv->host);
+    return takes_census(kv) && !br_host_census_is_complete(kv->host);
 }
 
 /* Do we know that no other member has a store? */

@@ -33,17 +33,50 @@ bool br_kv_can_doubt(const struct br_kv *kv)
            br_time_since(c->begun_at, br_kv_now(kv)) < br_kv_forgetting_time(kv);
 }
 
+/* Each name counts, because the return or force-leave of one member says nothing about the keys of another. */
+void br_kv_doubt_note_lost(struct br_kv *kv, bruit_node node)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    struct bruit_bytes name = bruit_member_name(bruit_host_engine(kv->host), node);
+    size_t size = sizeof(struct br_buf *);
+    for (size_t i = 0; i < c->lost_count; i++)
+        if (br_bytes_equal(br_buf_bytes(c->lost[i]), name))
+            return;
+    struct br_buf *copy = br_buf_new(kv->alloc, name);
+    struct br_buf **more =
+        copy == NULL ? NULL : br_alloc_resize(kv->alloc, c->lost, c->lost_count * size, (c->lost_count + 1) * size);
+    if (more == NULL) {
+        br_buf_drop(kv->alloc, copy);
+        c->has_lost_unnamed = true;
+        return;
+    }
+    c->lost = more;
+    c->lost[c->lost_count++] = copy;
+}
+
+void br_kv_doubt_fini(struct br_kv *kv)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    for (size_t i = 0; i < c->lost_count; i++)
+        br_buf_drop(kv->alloc, c->lost[i]);
+    br_alloc_free(kv->alloc, c->lost, c->lost_count * sizeof(struct br_buf *));
+    c->lost = NULL;
+    c->lost_count = 0;
+}
+
 /* The mark on a disk does not say whose keys were missing, so each failed member counts then. */
 static bool has_lost_source(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
     struct bruit_status_member lost;
     BR_ASSERT(c->is_active);
-    if (c->was_incomplete)
+    if (c->was_incomplete || c->has_lost_unnamed)
         return br_kv_has_failed_member(kv, 0);
-    return c->lost_peer != NULL &&
-           bruit_status_find(bruit_host_engine(kv->host), br_buf_bytes(c->lost_peer), &lost) == 0 &&
-           lost.status == BRUIT_STATUS_FAILED;
+    for (size_t i = 0; i < c->lost_count; i++)
+        if (bruit_status_find(bruit_host_engine(kv->host), br_buf_bytes(c->lost[i]), &lost) == 0 &&
+            lost.status == BRUIT_STATUS_FAILED)
+            return true;
+    return false;
 }
 
 static bool has_member_left_at(const struct bruit_engine *engine, const struct bruit_addr *addr)
