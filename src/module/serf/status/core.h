@@ -91,6 +91,7 @@ struct br_status {
     bool hides_leave; /* we leave without an intent, since our name may be another's */
     bool is_behind;  /* somebody whom the engine knows found no room on the roll */
     bool has_untold; /* some entry may have untold changes */
+    bool has_remembered; /* this process has started with remembered members */
 };
 
 /* The state of an engine's status module; NULL: it has none. */

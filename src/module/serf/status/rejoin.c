@@ -133,6 +133,7 @@ int br_rejoin_add(struct br_status *s, const struct br_remembered *member)
     struct br_previous *previous = &rejoin->members[rejoin->count++];
     *previous = (struct br_previous){name, *member};
     previous->member.name = br_buf_bytes(name);
+    s->has_remembered = true;
     br_host_tell_search(s->host, BR_SEARCH_BEGUN);
     return 0;
 }

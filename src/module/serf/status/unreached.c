@@ -162,17 +162,19 @@ static bool have_we_come_through(const struct br_status *s, struct bruit_bytes s
 static bool is_only_source(const struct br_status *s, uint32_t sender)
 {
     struct bruit_member member;
-    return s->rejoin == NULL && bruit_member_get(s->roll.engine, s->roll.entries[sender].node, &member) == 0 &&
+    return !s->has_remembered && bruit_member_get(s->roll.engine, s->roll.entries[sender].node, &member) == 0 &&
            member.since == bruit_host_now(s->host);
 }
 
 /*
  * Counts the sender's list, and returns whether most other live members have sent one. If not, a new voice makes us
  * sync with one more member. So a minority is heard within a few round trips, and a healthy member ends the asking.
+ * Remembered members that have had no time to answer count too, since the sender may only have been the fastest.
  */
 static bool poll_members(struct br_status *s, uint32_t sender)
 {
     struct bruit_status_member member;
+    struct br_remembered remembered;
     bool is_new_poll = bruit_host_now(s->host) >= s->reach.strangers_until;
     bool is_new_voice = is_new_poll || !s->roll.entries[sender].has_sent_unreached;
     uint32_t others = 0, unheard = 0, next = BR_ROLL_NONE;
@@ -185,7 +187,10 @@ static bool poll_members(struct br_status *s, uint32_t sender)
         if (!e->has_sent_unreached && bruit_host_random_below(s->host, ++unheard) == 0)
             next = entry;
     }
-    if (br_is_majority(others - unheard, others))
+    uint32_t awaited = 0;
+    for (size_t position = 0; br_rejoin_next_presumed(s, &position, &remembered);)
+        awaited++;
+    if (br_is_majority(others - unheard, others + awaited))
         return true;
     if (is_new_voice && next != BR_ROLL_NONE) {
         br_roll_describe(&s->roll, next, &member);
