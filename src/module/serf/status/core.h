@@ -47,6 +47,7 @@ struct br_reach {
     bruit_time company_since; /* when we first listed another member, or BRUIT_NEVER */
     bruit_time
         strangers_until;    /* until then, members that we do not know may be behind a cut (unreached.c) */
+    uint64_t disputed_names[8];    /* a Bloom filter of the names that those reports had */
     uint32_t total_with_strangers; /* how many count if they are */
     uint32_t total_max;     /* the most that have counted, here or in a minority that has told us */
     uint32_t minority_size; /* how many we reached when we last were a minority */
@@ -147,6 +148,9 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
 void br_reach_settle(struct br_status *s);
 /* Do we lack a majority if the members that others have told us of count too, and `rivals` more? */
 bool br_reach_may_strangers_win(const struct br_status *s, uint32_t rivals);
+/* A name is *disputed* if a minority that we do not believe has told of it. A few others count as such too. */
+void br_reach_note_disputed(struct br_status *s, struct bruit_bytes name);
+bool br_reach_is_disputed(const struct br_status *s, struct bruit_bytes name);
 /* Raises `total_max` to those that count now and `unknown` others. */
 void br_reach_note_total(struct br_status *s, uint32_t unknown);
 

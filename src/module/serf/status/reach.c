@@ -9,6 +9,7 @@
 #include "member/reach.h"
 
 #include "base/check.h"
+#include "base/siphash.h"
 #include "base/time.h"
 #include "module/hearsay.h"
 #include "module/search.h"
@@ -338,6 +339,33 @@ bool br_reach_may_strangers_win(const struct br_status *s, uint32_t rivals)
            !br_is_majority(count.reached, s->reach.total_with_strangers + rivals);
 }
 
+/*
+ * A host that returns late tells of its lost members for ever, so the doubt must be about those alone. The filter needs
+ * no memory, and errs only by keeping the values of some other owner too.
+ */
+static void find_disputed_bits(const struct br_status *s, struct bruit_bytes name, size_t *word, uint64_t *bits)
+{
+    uint64_t hash = br_siphash13(s->intents.key, name);
+    *word = (size_t)(hash >> 18) % (sizeof s->reach.disputed_names / sizeof s->reach.disputed_names[0]);
+    *bits = UINT64_C(1) << (hash & 63) | UINT64_C(1) << (hash >> 6 & 63) | UINT64_C(1) << (hash >> 12 & 63);
+}
+
+void br_reach_note_disputed(struct br_status *s, struct bruit_bytes name)
+{
+    size_t word;
+    uint64_t bits;
+    find_disputed_bits(s, name, &word, &bits);
+    s->reach.disputed_names[word] |= bits;
+}
+
+bool br_reach_is_disputed(const struct br_status *s, struct bruit_bytes name)
+{
+    size_t word;
+    uint64_t bits;
+    find_disputed_bits(s, name, &word, &bits);
+    return (s->reach.disputed_names[word] & bits) == bits;
+}
+
 /* Such a member is not listed, but we know that it has left. */
 static bool is_pruned(const struct br_status *s, struct bruit_bytes name)
 {
@@ -352,7 +380,9 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
     if (s == NULL)
         return false;
     if (bruit_status_find(engine, name, &member) != 0)
-        return !is_pruned(s, name) && (s->reach.is_minority || (name.size > 0 && br_reach_may_strangers_win(s, 0)));
+        return !is_pruned(s, name) &&
+               (s->reach.is_minority ||
+                (name.size > 0 && br_reach_is_disputed(s, name) && br_reach_may_strangers_win(s, 0)));
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
     if (s->reach.is_minority || !has_acks(s) || member.evidence & BRUIT_EVIDENCE_WITNESSED)

@@ -114,13 +114,20 @@ int br_status_write_unreached(const struct br_status *s, struct bruit_document *
     return status;
 }
 
-/* The next failed member of the list that is not on our roll. */
-static bool next_unknown(const struct br_status *s, struct br_mp_list *records, struct br_remembered *out)
+static bool next_record(struct br_mp_list *records, struct br_remembered *out)
 {
     struct bruit_bytes key, value;
     while (br_serf_next_name(records, &key) && br_serf_next_name(records, &value))
-        if (br_remembered_read(out, key, value, BR_REMEMBERED_NO_WALL) && out->has_failed &&
-            br_roll_find(&s->roll, out->name) == BR_ROLL_NONE)
+        if (br_remembered_read(out, key, value, BR_REMEMBERED_NO_WALL))
+            return true;
+    return false;
+}
+
+/* The next failed member of the list that is not on our roll. */
+static bool next_unknown(const struct br_status *s, struct br_mp_list *records, struct br_remembered *out)
+{
+    while (next_record(records, out))
+        if (out->has_failed && br_roll_find(&s->roll, out->name) == BR_ROLL_NONE)
             return true;
     return false;
 }
@@ -131,12 +138,9 @@ static bool next_unknown(const struct br_status *s, struct br_mp_list *records, 
  */
 static uint32_t look_for_rivals(struct br_status *s, struct br_mp_list records)
 {
-    struct bruit_bytes key, value;
     struct br_remembered member;
     uint32_t silent_count = 0;
-    while (br_serf_next_name(&records, &key) && br_serf_next_name(&records, &value)) {
-        if (!br_remembered_read(&member, key, value, BR_REMEMBERED_NO_WALL))
-            continue;
+    while (next_record(&records, &member)) {
         uint32_t entry = br_roll_find(&s->roll, member.name);
         if (br_bytes_equal(member.name, br_host_self(s->host).name))
             br_host_note_rival(s->host, member.has_failed ? &member.addr : NULL);
@@ -199,6 +203,19 @@ static bool poll_members(struct br_status *s, uint32_t sender)
     return false;
 }
 
+/* The sender may be right, so the values of the members that it names must stay. */
+static void keep_in_doubt(struct br_status *s, struct br_mp_list records, uint32_t total)
+{
+    struct br_remembered member;
+    bruit_time now = bruit_host_now(s->host);
+    if (now >= s->reach.strangers_until)
+        memset(s->reach.disputed_names, 0, sizeof s->reach.disputed_names);
+    while (next_record(&records, &member))
+        br_reach_note_disputed(s, member.name);
+    s->reach.strangers_until = br_time_add(now, s->options.cut_off_timeout);
+    s->reach.total_with_strangers = total;
+}
+
 void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, bool is_our_join)
 {
     struct bruit_bytes sender;
@@ -222,9 +239,8 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
     uint32_t entry = br_roll_find(&s->roll, sender);
     bool is_believed = !is_presumed && entry != BR_ROLL_NONE && have_we_come_through(s, sender, is_our_join) &&
                        (is_only_source(s, entry) || poll_members(s, entry));
-    if (!is_believed) { /* it may be right, so the values of those must stay */
-        s->reach.strangers_until = br_time_add(bruit_host_now(s->host), s->options.cut_off_timeout);
-        s->reach.total_with_strangers = reach.total + unknown;
+    if (!is_believed) {
+        keep_in_doubt(s, records, reach.total + unknown);
         return;
     }
     while (next_unknown(s, &records, &member))
