@@ -31,6 +31,7 @@ package engine
 // #include "module/kv/replication/log.c"
 // #include "module/kv/replication/message.c"
 // #include "module/kv/replication/mirror.c"
+// #include "module/kv/replication/obstacles.c"
 // #include "module/kv/replication/schedule.c"
 // #include "module/kv/replication/search.c"
 // #include "module/kv/replication/serve.c"

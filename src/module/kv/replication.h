@@ -10,6 +10,7 @@
  *     replication/search.c      comparison with a peer: finds one that answers
  *     replication/silence.c     repairs soon after a cut that has failed nobody (silence.h)
  *     replication/catchup.c     the first comparisons after a start; when the store is synced
+ *     replication/obstacles.c   what holds an empty store back, and how it says why
  *     replication/doubt.c       signs of a store that we could not compare with
  *     replication/sync.c        comparison with a peer: asks the questions
  *     replication/sync_reply.c  comparison with a peer: handles the answers, and pushes what the peer lacks
@@ -472,10 +473,28 @@ void br_kv_catchup_on_hidden(struct br_kv *kv);
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
 /* Do we serve, and has our catching up ended, or at least brought what `peer` holds? */
 bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer);
-/* BR_KV_ACCEPTS or 0. */
-uint8_t br_kv_catchup_acceptance(const struct br_kv *kv);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);
 void br_kv_catchup_tick(struct br_kv *kv);
+
+/* ---- obstacles.c ---- */
+
+/* A store may be held back for hours. */
+#define BR_KV_HELD_ROUND BRUIT_SECOND
+
+/* Until when the store is held back, or was; 0 if obstacles do not concern it. */
+bruit_time br_kv_obstacle_until(const struct br_kv *kv);
+/* Do we tell our peers BR_KV_HELD_BACK? */
+bool br_kv_obstacle_holds_peers(const struct br_kv *kv);
+/* BR_KV_ACCEPTS or 0. */
+uint8_t br_kv_obstacle_acceptance(const struct br_kv *kv);
+/* These two take what a peer has said in the answer to a ping. */
+void br_kv_obstacle_note_peer(struct br_kv *kv, bruit_node from, bool is_held);
+void br_kv_obstacle_note_acceptance(struct br_kv *kv, bruit_node from, bool accepts);
+/* From when the program is told that the store is held back; BRUIT_NEVER if it is not. */
+bruit_time br_kv_obstacle_told_from(const struct br_kv *kv);
+bruit_time br_kv_obstacle_next_warning(const struct br_kv *kv);
+/* Logs the reason, if that is due. */
+void br_kv_obstacle_warn(struct br_kv *kv);
 
 /* ---- doubt.c ---- */
 

@@ -19,9 +19,7 @@
  * in which we were stalled, or our name was held at another address. A store that has given up still catches up, and
  * tells its peers so.
  *
- * An empty store is *held back* while it or a peer has an obstacle (module/search.h). Neither time nor other newcomers
- * end its wait then: if it were ready, a rolling update would go on and end the members that have the state.
- * A peer that has given up and has no obstacle *accepts* it, and then the usual wait applies.
+ * An empty store does not give up while it is *held back*; obstacles.c says when that is.
  *
  * *Progress* is keys that arrive, or the first answer of a peer. For a store without a source, it is also a peer that
  * still waits for its own. Such a peer is held by nobody in turn, so waits form no circle.
@@ -35,7 +33,6 @@
  * stop because somebody joins it to another one.
  */
 #include "base/check.h"
-#include "base/text.h"
 #include "module/kv/core.h"
 #include "module/search.h"
 
@@ -45,11 +42,6 @@
 #define ROUND (200 * BRUIT_MILLISECOND)
 /* A source then has 6.4 s for its first answer. With more, few sources could be tried within GIVE_UP. */
 #define DOUBLINGS_MAX 5
-/* A store may be held back for hours. */
-#define HELD_ROUND BRUIT_SECOND
-/* A peer that is held back says so in each round. It may be restarting if it does not. */
-#define HELD_PEER_TIME (30 * BRUIT_SECOND)
-#define HELD_WARNING_INTERVAL (60 * BRUIT_SECOND)
 /* A store that has given up may stay incomplete for a day. */
 #define GIVEN_UP_ROUND (5 * BRUIT_SECOND)
 #define PINGS_A_ROUND 64
@@ -72,8 +64,6 @@ struct br_kv_contact {
     bool has_failed;  /* a comparison with it has ended incomplete */
     bool is_outdated; /* it hides its state from us (module/kv/upgrade.c) */
 };
-
-static bool is_held_back(const struct br_kv *kv);
 
 /* NULL without memory: the peer is then ignored. */
 static struct br_kv_contact *contact_of(struct br_kv *kv, bruit_node node)
@@ -196,7 +186,7 @@ static void end_as_only_store(struct br_kv *kv)
         if (!c->has_given_up)
             BR_TRACE(kv->tracer, kv_unsynced, .waited = br_time_since(c->begun_at, br_kv_now(kv)));
         c->has_given_up = true;
-        c->round_at = br_time_add(br_kv_now(kv), HELD_ROUND); /* no hook tells us of each end of a doubt */
+        c->round_at = br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND); /* no hook tells us of each end of a doubt */
         br_kv_catchup_mark_disk(kv);
         become_synced(kv); /* the census keeps its answers, so that it asks only members that appear */
     } else if (c->has_given_up && !knows_others(kv)) {
@@ -313,20 +303,6 @@ void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap)
     kv->catchup.give_up_at = br_time_add(kv->catchup.give_up_at, gap);
 }
 
-/* The acceptor may not have asked its seeds lately. A whole wait lets it do so, and take its word back. */
-static void note_acceptance(struct br_kv *kv, bruit_node from, bool accepts)
-{
-    struct br_kv_catchup *c = &kv->catchup;
-    BR_ASSERT(c->is_awaited);
-    if (!accepts && c->acceptor == from)
-        c->acceptor = 0;
-    if (!accepts || c->acceptor != 0)
-        return;
-    if (is_held_back(kv))
-        br_kv_catchup_on_progress(kv);
-    c->acceptor = from;
-}
-
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)
 {
     BR_ASSERT(kv->catchup.is_active);
@@ -343,13 +319,9 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
     contact->doubt = flags & (BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE);
-    bool is_held = !contact->is_synced && (flags & BR_KV_HELD_BACK);
-    if (is_held || kv->catchup.held_peer == from) {
-        kv->catchup.held_peer = is_held ? from : 0;
-        kv->catchup.held_until = br_time_add(br_kv_now(kv), is_held ? HELD_PEER_TIME : HELD_ROUND);
-    }
+    br_kv_obstacle_note_peer(kv, from, !contact->is_synced && (flags & BR_KV_HELD_BACK));
     if (kv->catchup.is_awaited)
-        note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
+        br_kv_obstacle_note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
     if (!contact->is_synced && kv->catchup.source == from) /* it has restarted */
         kv->catchup.source = 0;
     if (!contact->is_synced || !may_interrupt(kv, from))
@@ -401,29 +373,6 @@ void br_kv_catchup_on_hidden(struct br_kv *kv)
     kv->catchup.source = 0;
 }
 
-/* A store that serves already must not hold newcomers back for ever because of an old refusal. */
-static struct br_obstacle own_obstacle(const struct br_kv *kv)
-{
-    return kv->catchup.is_awaited ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
-}
-
-/*
- * A disk that has never been complete may have only what clients wrote meanwhile, and name only other newcomers. One
- * that has lacked room is exempt, because all stores of its cluster may be as full, and then none ends the wait.
- */
-static bool heeds_obstacles(const struct br_kv *kv)
-{
-    const struct br_kv_catchup *c = &kv->catchup;
-    return c->acceptor == 0 &&
-           (c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv)));
-}
-
-uint8_t br_kv_catchup_acceptance(const struct br_kv *kv)
-{
-    bool serves = kv->catchup.has_given_up && !kv->catchup.is_awaited;
-    return serves && own_obstacle(kv).until <= br_kv_now(kv) ? BR_KV_ACCEPTS : 0;
-}
-
 /* An incomplete store compares with each peer that answers, so this needs no seed that may stay down for a day. */
 bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer)
 {
@@ -438,67 +387,7 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
         return kv->health.limit == BRUIT_KV_LIMIT_NONE ? 0 : BR_KV_UNSYNCED;
     if (has_source(kv))
         return BR_KV_UNSYNCED | BR_KV_HAS_SOURCE;
-    /* Only our own obstacle counts, or two peers would hold each other back for ever. */
-    bool is_held = heeds_obstacles(kv) && own_obstacle(kv).until > br_kv_now(kv);
-    return is_held ? BR_KV_UNSYNCED | BR_KV_HELD_BACK : BR_KV_UNSYNCED;
-}
-
-/* ------------------------------------------------------------------ obstacles */
-
-/* The obstacle as far as it concerns this store. */
-static struct br_obstacle obstacle_of(const struct br_kv *kv)
-{
-    const struct br_kv_catchup *c = &kv->catchup;
-    if (!c->is_awaited || !heeds_obstacles(kv))
-        return (struct br_obstacle){.until = 0};
-    struct br_obstacle own = own_obstacle(kv);
-    if (own.until > br_kv_now(kv) || own.until >= c->held_until)
-        return own;
-    return (struct br_obstacle){.until = c->held_until,
-                                .why = br_bytes_text("a member that it has joined cannot ask its own seeds")};
-}
-
-static bool is_held_back(const struct br_kv *kv)
-{
-    return obstacle_of(kv).until > br_kv_now(kv);
-}
-
-/* A lookup that is under way is worth a word only when the usual wait is over. */
-static bruit_time obstacle_told_from(const struct br_kv *kv)
-{
-    return !is_held_back(kv) ? BRUIT_NEVER : obstacle_of(kv).is_certain ? 0 : kv->catchup.give_up_at;
-}
-
-bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t why_size)
-{
-    const struct br_kv *kv = br_kv_of(engine);
-    struct br_text text;
-    if (kv == NULL || obstacle_told_from(kv) > br_kv_now(kv))
-        return false;
-    struct bruit_bytes clause = obstacle_of(kv).why;
-    br_text_init(&text, why, why_size);
-    br_text_string(&text, "this member has an empty or incomplete store, and ");
-    for (size_t i = 0; i < clause.size; i++)
-        br_text_char(&text, (char)clause.data[i]);
-    br_text_string(&text, ". A cluster may exist, so it waits until that is mended. -start-empty (start_empty in a "
-                          "library) lets it into no cluster, and is only for founding one");
-    (void)br_text_end(&text); /* may be cut */
-    return true;
-}
-
-static bruit_time next_obstacle_warning(const struct br_kv *kv)
-{
-    return br_time_max(obstacle_told_from(kv), kv->catchup.warn_at);
-}
-
-static void warn_of_obstacle(struct br_kv *kv)
-{
-    char why[BRUIT_KV_WHY_MAX];
-    if (next_obstacle_warning(kv) > br_kv_now(kv) ||
-        !bruit_kv_is_held_back(bruit_host_engine(kv->host), why, sizeof why))
-        return;
-    kv->catchup.warn_at = br_time_add(br_kv_now(kv), HELD_WARNING_INTERVAL);
-    BR_TRACE(kv->tracer, kv_waiting, .why = why);
+    return br_kv_obstacle_holds_peers(kv) ? BR_KV_UNSYNCED | BR_KV_HELD_BACK : BR_KV_UNSYNCED;
 }
 
 /* ------------------------------------------------------------------ the end of the wait */
@@ -512,13 +401,13 @@ static bool has_nobody_to_ask(const struct br_kv *kv)
 /* When a store counts as synced that has nobody to ask, and no peer that knows more. */
 static bruit_time alone_synced_at(const struct br_kv *kv)
 {
-    return br_kv_doubt_flags(kv) != 0 ? BRUIT_NEVER : obstacle_of(kv).until;
+    return br_kv_doubt_flags(kv) != 0 ? BRUIT_NEVER : br_kv_obstacle_until(kv);
 }
 
 /* The seeds get their whole time after an obstacle, because they could not answer before. */
 static bruit_time given_up_at(const struct br_kv *kv)
 {
-    bruit_time until = obstacle_of(kv).until;
+    bruit_time until = br_kv_obstacle_until(kv);
     if (kv->catchup.has_given_up && !kv->catchup.is_awaited)
         return BRUIT_NEVER;
     bool was_delayed = until > br_time_add(kv->catchup.begun_at, USUAL_LOOKUP);
@@ -608,7 +497,7 @@ bruit_time br_kv_catchup_deadline(const struct br_kv *kv)
     const struct br_kv_catchup *c = &kv->catchup;
     if (!c->is_active || is_fetching(kv)) /* the comparison has time limits of its own */
         return BRUIT_NEVER;
-    bruit_time end = br_time_min(given_up_at(kv), next_obstacle_warning(kv));
+    bruit_time end = br_time_min(given_up_at(kv), br_kv_obstacle_next_warning(kv));
     if (has_nobody_to_ask(kv) && !knows_others(kv))
         end = br_time_min(end, alone_synced_at(kv));
     /* These times move with the engine's search, so one that has passed does not show a stall. */
@@ -635,7 +524,7 @@ static void review_alone(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
     bool has_lost_all = c->has_given_up && !c->is_awaited && (c->has_members || c->contacts != NULL);
-    c->round_at = has_lost_all ? br_time_add(br_kv_now(kv), HELD_ROUND) : BRUIT_NEVER;
+    c->round_at = has_lost_all ? br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND) : BRUIT_NEVER;
     if (has_lost_all && !br_kv_has_failed_member(kv, 0) && br_kv_doubt_flags(kv) == 0)
         end_catchup(kv);
 }
@@ -644,7 +533,7 @@ static bruit_time time_of_round(const struct br_kv *kv)
 {
     if (kv->catchup.has_given_up && !kv->catchup.is_awaited)
         return GIVEN_UP_ROUND;
-    return obstacle_told_from(kv) <= br_kv_now(kv) ? HELD_ROUND : ROUND;
+    return br_kv_obstacle_told_from(kv) <= br_kv_now(kv) ? BR_KV_HELD_ROUND : ROUND;
 }
 
 void br_kv_catchup_tick(struct br_kv *kv)
@@ -656,7 +545,7 @@ void br_kv_catchup_tick(struct br_kv *kv)
     c->wants_next = false;
     if (br_host_is_name_held(kv->host)) /* the peers are not silent: their answers go to our former address */
         c->give_up_at = br_time_add(now, GIVE_UP);
-    warn_of_obstacle(kv);
+    br_kv_obstacle_warn(kv);
     br_kv_catchup_mark_disk(kv);
     if (is_only_store(kv)) {
         end_as_only_store(kv);

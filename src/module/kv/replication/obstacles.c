@@ -1,0 +1,131 @@
+/*
+ * What holds back a store that catches up (catchup.c), and how it says why.
+ *
+ * An empty store is *held back* while it or a peer has an obstacle (module/search.h). Neither time nor other newcomers
+ * end its wait then: if it were ready, a rolling update would go on and end the members that have the state.
+ * A peer that has given up and has no obstacle *accepts* it, and then the usual wait applies.
+ */
+#include "base/check.h"
+#include "base/text.h"
+#include "module/kv/core.h"
+#include "module/search.h"
+
+/* A peer that is held back says so in each round. It may be restarting if it does not. */
+#define HELD_PEER_TIME (30 * BRUIT_SECOND)
+#define HELD_WARNING_INTERVAL (60 * BRUIT_SECOND)
+
+/* A store that serves already must not hold newcomers back for ever because of an old refusal. */
+static struct br_obstacle own_obstacle(const struct br_kv *kv)
+{
+    return kv->catchup.is_awaited ? br_host_lasting_obstacle(kv->host) : br_host_obstacle(kv->host);
+}
+
+/*
+ * A disk that has never been complete may have only what clients wrote meanwhile, and name only other newcomers. One
+ * that has lacked room is exempt, because all stores of its cluster may be as full, and then none ends the wait.
+ */
+static bool heeds_obstacles(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    return c->acceptor == 0 &&
+           (c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv)));
+}
+
+/* The obstacle as far as it concerns this store. */
+static struct br_obstacle obstacle_of(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    if (!c->is_awaited || !heeds_obstacles(kv))
+        return (struct br_obstacle){.until = 0};
+    struct br_obstacle own = own_obstacle(kv);
+    if (own.until > br_kv_now(kv) || own.until >= c->held_until)
+        return own;
+    return (struct br_obstacle){.until = c->held_until,
+                                .why = br_bytes_text("a member that it has joined cannot ask its own seeds")};
+}
+
+static bool is_held_back(const struct br_kv *kv)
+{
+    return obstacle_of(kv).until > br_kv_now(kv);
+}
+
+bruit_time br_kv_obstacle_until(const struct br_kv *kv)
+{
+    return obstacle_of(kv).until;
+}
+
+/* ------------------------------------------------------------------ between peers */
+
+/* Only our own obstacle counts, or two peers would hold each other back for ever. */
+bool br_kv_obstacle_holds_peers(const struct br_kv *kv)
+{
+    return heeds_obstacles(kv) && own_obstacle(kv).until > br_kv_now(kv);
+}
+
+void br_kv_obstacle_note_peer(struct br_kv *kv, bruit_node from, bool is_held)
+{
+    if (is_held || kv->catchup.held_peer == from) {
+        kv->catchup.held_peer = is_held ? from : 0;
+        kv->catchup.held_until = br_time_add(br_kv_now(kv), is_held ? HELD_PEER_TIME : BR_KV_HELD_ROUND);
+    }
+}
+
+uint8_t br_kv_obstacle_acceptance(const struct br_kv *kv)
+{
+    bool serves = kv->catchup.has_given_up && !kv->catchup.is_awaited;
+    return serves && own_obstacle(kv).until <= br_kv_now(kv) ? BR_KV_ACCEPTS : 0;
+}
+
+/* The acceptor may not have asked its seeds lately. A whole wait lets it do so, and take its word back. */
+void br_kv_obstacle_note_acceptance(struct br_kv *kv, bruit_node from, bool accepts)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    BR_ASSERT(c->is_awaited);
+    if (!accepts && c->acceptor == from)
+        c->acceptor = 0;
+    if (!accepts || c->acceptor != 0)
+        return;
+    if (is_held_back(kv))
+        br_kv_catchup_on_progress(kv);
+    c->acceptor = from;
+}
+
+/* ------------------------------------------------------------------ telling why */
+
+/* A lookup that is under way is worth a word only when the usual wait is over. */
+bruit_time br_kv_obstacle_told_from(const struct br_kv *kv)
+{
+    return !is_held_back(kv) ? BRUIT_NEVER : obstacle_of(kv).is_certain ? 0 : kv->catchup.give_up_at;
+}
+
+bool bruit_kv_is_held_back(const struct bruit_engine *engine, char *why, size_t why_size)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    struct br_text text;
+    if (kv == NULL || br_kv_obstacle_told_from(kv) > br_kv_now(kv))
+        return false;
+    struct bruit_bytes clause = obstacle_of(kv).why;
+    br_text_init(&text, why, why_size);
+    br_text_string(&text, "this member has an empty or incomplete store, and ");
+    for (size_t i = 0; i < clause.size; i++)
+        br_text_char(&text, (char)clause.data[i]);
+    br_text_string(&text, ". A cluster may exist, so it waits until that is mended. -start-empty (start_empty in a "
+                          "library) lets it into no cluster, and is only for founding one");
+    (void)br_text_end(&text); /* may be cut */
+    return true;
+}
+
+bruit_time br_kv_obstacle_next_warning(const struct br_kv *kv)
+{
+    return br_time_max(br_kv_obstacle_told_from(kv), kv->catchup.warn_at);
+}
+
+void br_kv_obstacle_warn(struct br_kv *kv)
+{
+    char why[BRUIT_KV_WHY_MAX];
+    if (br_kv_obstacle_next_warning(kv) > br_kv_now(kv) ||
+        !bruit_kv_is_held_back(bruit_host_engine(kv->host), why, sizeof why))
+        return;
+    kv->catchup.warn_at = br_time_add(br_kv_now(kv), HELD_WARNING_INTERVAL);
+    BR_TRACE(kv->tracer, kv_waiting, .why = why);
+}
