@@ -370,12 +370,18 @@ static void test_each_lost_source_keeps_newcomers_incomplete(void **state)
     struct bruit_kv_options options;
     bruit_kv_options_default(&options);
     options.sync_budget = 20000;
-    for (int first = 0; first <= 1; first++) {
+    for (int variant = 0; variant < 4; variant++) {
+        int first = variant % 2, has_own_key = variant / 2;
         struct world *w = kv_cluster_with(10, 2, &options, false);
         kv_put_many(w, 0, 0, 1200, 1000);
         world_run(w, 100 * S);
-        for (uint32_t i = 2; i <= 3; i++)
-            assert_int_equal(world_join(w, start_expecting(w), 0), 0);
+        for (uint32_t i = 2; i <= 3; i++) {
+            assert_int_equal(world_start(w, world_add(w)), 0);
+            if (has_own_key)
+                kv_put(w, i, "own", "x");
+            assert_int_equal(bruit_kv_expect_join(w->nodes[i].engine, true, w->now), 0);
+            assert_int_equal(world_join(w, i, 0), 0);
+        }
         for (uint32_t i = 0; i <= 1; i++) {
             world_run(w, 2 * S);
             world_kill(w, i);

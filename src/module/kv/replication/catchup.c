@@ -231,14 +231,18 @@ static bool takes_census(const struct br_kv *kv)
     return c->is_awaited || (c->has_given_up && kv->has_joined && br_kv_next_peer(kv, 0) == 0);
 }
 
-/* A complete peer has keys for every store. For an empty one, so has each member until we know better. */
+/*
+ * A complete peer has keys for every store. So may each member that we have not compared with, if our store is empty or
+ * has found a source. Otherwise the whole cluster may be restarting from its disks, and need not wait for its dead.
+ */
 static bool may_have_keys_for_us(const struct br_kv *kv, bruit_node node)
 {
     const struct br_kv_catchup *c = &kv->catchup;
     struct br_kv_contact contact = node < c->contact_count ? c->contacts[node] : (struct br_kv_contact){0};
     bool may_have_store =
         br_host_has_module(kv->host, node) || (takes_census(kv) && br_host_is_hearsay(kv->host, node));
-    return contact.is_synced || (c->is_ignorant && may_have_store && !contact.is_compared);
+    bool lacks_keys = c->is_ignorant || c->source != 0;
+    return contact.is_synced || (lacks_keys && may_have_store && !contact.is_compared);
 }
 
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
