@@ -16,6 +16,7 @@
 #include "codec/packet.h"
 #include "codec/tls/envelope.h"
 #include "detect/watch/message.h"
+#include "engine/engine.h"
 
 #include <stdlib.h>
 
@@ -34,7 +35,7 @@ struct budget {
     struct br_run *run;
     struct br_alloc alloc;
     struct br_scratch scratch;
-    uint32_t limit;             /* of transmissions */
+    uint32_t limit;             /* of transmissions, for the sender of the packet at hand */
     uint32_t from, to;          /* of the packet at hand */
     struct told_count counts[]; /* by sender and subject */
 };
@@ -47,7 +48,6 @@ static int begin(struct br_run *run, void **state)
     if (budget == NULL)
         return BRUIT_ENOMEM;
     budget->run = run;
-    budget->limit = br_num_retransmit_limit(run->limits.retransmit_mult, run->capacity);
     br_alloc_init(&budget->alloc, NULL, 0);
     br_scratch_init(&budget->scratch, &budget->alloc);
     return 0;
@@ -143,14 +143,16 @@ static void drop(void *context, enum bruit_drop reason)
 static void on_packet(struct br_run *run, void *state, const struct bruit_sim_packet *packet)
 {
     struct budget *budget = state;
-    uint32_t most = run->limits.packet_size_max + EXTRA;
-    if (packet->bytes.size > most)
+    const struct bruit_engine *sender = bruit_sim_engine(run->sim, packet->from);
+    const struct bruit_config *config = sender != NULL ? &sender->core.config : &run->limits;
+    if (packet->bytes.size > config->packet_size_max + EXTRA)
         br_run_find(run, &br_check_budget, "n%u sent a datagram of %zu bytes: packet_size_max is %u",
-                    (unsigned)packet->from, packet->bytes.size, (unsigned)run->limits.packet_size_max);
+                    (unsigned)packet->from, packet->bytes.size, (unsigned)config->packet_size_max);
     if (run->scenario->key_count > 0 || run->scenario->config.engine.label.size > 0)
         return;
     struct br_wire wire = {0};
     struct br_packet_sink sink = {.context = budget, .leaf = leaf, .drop = drop};
+    budget->limit = br_num_retransmit_limit(config->retransmit_mult, run->capacity);
     budget->from = packet->from;
     budget->to = packet->to;
     struct br_reader r;

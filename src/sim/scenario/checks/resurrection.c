@@ -7,6 +7,8 @@
  */
 #include "sim/scenario/checks/pairs.h"
 
+#include "engine/engine.h"
+
 /* By observer and subject: the incarnation that died, and 1; 0: none. */
 static int begin(struct br_run *run, void **state)
 {
@@ -29,7 +31,7 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
         run->nodes[told->about].has_moved)
         return;
     /* With heartbeats a verdict is one's own, and a heart that goes on is reason enough to change it. */
-    if (run->scenario->config.engine.detector == BRUIT_DETECTOR_HEARTBEAT)
+    if (bruit_sim_engine(run->sim, node)->core.config.detector == BRUIT_DETECTOR_HEARTBEAT)
         return;
     bool is_gone = told->changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT);
     uint64_t *died =

@@ -1,0 +1,83 @@
+/*
+ * The checks of membership demand what the manual says, also with unusual settings, sizes and orders of events.
+ */
+#include "sim/scenario/truth.h"
+
+#include <bruit/status.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static struct br_scenario *scenario;
+static struct br_run *run;
+
+static int end_play(void **state)
+{
+    (void)state;
+    br_run_free(run);
+    if (scenario != NULL)
+        br_scenario_free(scenario);
+    run = NULL;
+    scenario = NULL;
+    return 0;
+}
+
+static void play(const char *text)
+{
+    struct br_scenario_error error;
+    char why[BR_FINDING_TEXT_MAX];
+    struct bruit_bytes bytes = {(const uint8_t *)text, strlen(text)};
+    (void)end_play(NULL);
+    assert_int_equal(br_scenario_parse(&scenario, bytes, &error), 0);
+    assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, why, sizeof why), 0);
+    assert_true(br_run_all(run));
+}
+
+static void expect_pass(const char *text)
+{
+    play(text);
+    assert_string_equal(run->finding_count == 0 ? "" : run->findings[0].text, "");
+}
+
+static bool has_applied(enum br_check_id check)
+{
+    return run->coverage.checks[check].seconds > 0;
+}
+
+static bool has_found(enum br_check_id check)
+{
+    return run->coverage.checks[check].found != 0;
+}
+
+static void test_a_member_is_judged_by_its_own_detector(void **state)
+{
+    (void)state;
+    expect_pass("nodes 4\nnode all detector heartbeat\nat 30s partition n1 for 12s\nfor 50s\n");
+    play("nodes 5\nprobe_interval 20s\nnode n1 detector heartbeat\nat 1s unplug n0\nfor 200s\n");
+    assert_false(has_applied(br_check_id_isolation));
+}
+
+static void test_a_member_keeps_to_its_own_packet_size(void **state)
+{
+    (void)state;
+    static const uint8_t bytes[1300];
+    struct bruit_sim_packet packet = {.from = 0, .to = 2, .bytes = {bytes, sizeof bytes}};
+    expect_pass("nodes 3\nnode n1 packet_size_max 1152\nfor 1s\n");
+    br_check_budget.on_packet(run, run->check_state[br_check_id_budget], &packet);
+    assert_false(has_found(br_check_id_budget));
+    packet.from = 1;
+    br_check_budget.on_packet(run, run->check_state[br_check_id_budget], &packet);
+    assert_true(has_found(br_check_id_budget));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_member_is_judged_by_its_own_detector),
+        cmocka_unit_test(test_a_member_keeps_to_its_own_packet_size),
+    };
+    return cmocka_run_group_tests(tests, NULL, end_play);
+}
