@@ -73,11 +73,18 @@ static void test_a_member_keeps_to_its_own_packet_size(void **state)
     assert_true(has_found(br_check_id_budget));
 }
 
+static void test_a_member_without_its_address_fails_others_in_a_large_run_too(void **state)
+{
+    (void)state;
+    expect_pass("nodes 65\nat 5s move n1 to n2\nfor 215s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_member_is_judged_by_its_own_detector),
         cmocka_unit_test(test_a_member_keeps_to_its_own_packet_size),
+        cmocka_unit_test(test_a_member_without_its_address_fails_others_in_a_large_run_too),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

@@ -29,7 +29,7 @@ static bool is_long_calm(const struct br_run *run)
 static bool is_owed_without_truth(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     bruit_time started = br_time_max(run->nodes[observer].started, run->nodes[subject].started);
-    return br_run_is_member(run, subject) && !run->nodes[subject].is_odd &&
+    return br_run_is_member(run, subject) && !run->nodes[subject].is_odd && !run->nodes[observer].is_odd &&
            br_truth_has_lasted(run, started, memory_of_trouble(run)) && is_long_calm(run);
 }
 
