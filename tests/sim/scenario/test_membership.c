@@ -79,12 +79,22 @@ static void test_a_member_without_its_address_fails_others_in_a_large_run_too(vo
     expect_pass("nodes 65\nat 5s move n1 to n2\nfor 215s\n");
 }
 
+static void test_seeds_that_nobody_looks_up_unite_nobody(void **state)
+{
+    (void)state;
+    expect_pass("nodes 2\nbegin stopped\nat 0s seed all with all\nat 1s start all alone\nfor 500s\n");
+    assert_false(has_applied(br_check_id_reunion));
+    expect_pass("nodes 3\nat 0s seed n1,n2 with n1\nfor 500s\n");
+    assert_true(has_applied(br_check_id_reunion));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_member_is_judged_by_its_own_detector),
         cmocka_unit_test(test_a_member_keeps_to_its_own_packet_size),
         cmocka_unit_test(test_a_member_without_its_address_fails_others_in_a_large_run_too),
+        cmocka_unit_test(test_seeds_that_nobody_looks_up_unite_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

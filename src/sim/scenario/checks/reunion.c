@@ -1,9 +1,9 @@
 /*
  * Reunion: after the faults, nodes with a common seed are one cluster.
  *
- * It applies to each pair of running nodes that one `seed` statement names, if one of its seeds runs. Unlike
- * convergence, it needs neither that they remember each other nor that they have kept their addresses. It does not
- * apply to clones and to nodes that were moved while they ran.
+ * It applies to each pair of running nodes that one `seed` statement names, if one of its seeds runs and some
+ * node looks them up. Unlike convergence, it needs neither that they remember each other nor that they have kept their
+ * addresses. It does not apply to clones and to nodes that were moved while they ran.
  */
 #include "sim/scenario/truth.h"
 
@@ -34,8 +34,20 @@ static bool is_owed(const struct br_run *run, uint32_t node)
     const struct br_statement *seeds = run->nodes[node].seeds;
     if (!takes_part(run, node))
         return false;
-    for (uint32_t i = 0; i < run->count; i++)
-        if (br_run_is_seed(run, seeds, i) && !run->nodes[i].is_odd && !br_truth_are_parted_by_settings(run, node, i))
+    bool has_seed = false, has_seeker = false;
+    for (uint32_t i = 0; i < run->count && !(has_seed && has_seeker); i++) {
+        if (!br_run_is_member(run, i) || run->nodes[i].is_odd || br_truth_are_parted_by_settings(run, node, i))
+            continue;
+        has_seed |= br_run_is_seed(run, seeds, i);
+        has_seeker |= run->nodes[i].seeds == seeds && !run->nodes[i].lacks_seeds;
+    }
+    return has_seed && has_seeker;
+}
+
+static bool is_owed_to_anybody(const struct br_run *run)
+{
+    for (uint32_t node = 0; node < run->count; node++)
+        if (is_owed(run, node))
             return true;
     return false;
 }
@@ -67,7 +79,7 @@ static void look(struct br_run *run, void *state)
     uint32_t observer, about;
     if (still == BRUIT_NEVER || !run->has_fair_network || run->limits.retry_interval == 0)
         return;
-    if (run->nodes[0].seeds != NULL && (br_run_begins_to_settle(run) || now >= still + limit + LAPSE))
+    if ((br_run_begins_to_settle(run) || now >= still + limit + LAPSE) && is_owed_to_anybody(run))
         br_run_applies(run, &br_check_reunion);
     if (now < still + limit)
         return;
