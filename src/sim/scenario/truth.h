@@ -117,6 +117,9 @@ bool br_truth_is_fair(const struct br_run *run);
 /* Whether both run, and their settings make one refuse all messages of the other. For a run of any size. */
 bool br_truth_are_parted_by_settings(const struct br_run *run, uint32_t a, uint32_t b);
 
+/* How long a member that nobody helps may need to find all who have ended. For a run of any size. */
+bruit_time br_run_lone_detection_max(const struct br_run *run);
+
 /* Whether the node's store has stopped waiting for its seeds, and has a reason. For a run of any size. */
 bool br_run_has_given_up(const struct br_run *run, uint32_t node);
 

@@ -88,6 +88,28 @@ static void test_seeds_that_nobody_looks_up_unite_nobody(void **state)
     assert_true(has_applied(br_check_id_reunion));
 }
 
+static void test_members_without_probes_need_not_find_an_end(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\nprobe_interval 0\nat 5s kill n1\nfor 800s\n");
+}
+
+static void test_a_name_may_be_held_until_its_holder_is_forgotten(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\ndead_reclaim 0\ngossip_to_the_dead 20m\nat 5s restart n1 at new address\nfor 800s\n");
+}
+
+static void test_few_survivors_find_the_others_one_after_the_other(void **state)
+{
+    (void)state;
+    expect_pass("nodes 8\nat 0s kill n2..n7\nfor 259s\n");
+    assert_false(has_applied(br_check_id_completeness));
+    expect_pass("nodes 8\nat 0s kill n2..n7\nfor 1000s\n");
+    assert_true(has_applied(br_check_id_completeness));
+    assert_false(has_applied(br_check_id_convergence));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -95,6 +117,9 @@ int main(void)
         cmocka_unit_test(test_a_member_keeps_to_its_own_packet_size),
         cmocka_unit_test(test_a_member_without_its_address_fails_others_in_a_large_run_too),
         cmocka_unit_test(test_seeds_that_nobody_looks_up_unite_nobody),
+        cmocka_unit_test(test_members_without_probes_need_not_find_an_end),
+        cmocka_unit_test(test_a_name_may_be_held_until_its_holder_is_forgotten),
+        cmocka_unit_test(test_few_survivors_find_the_others_one_after_the_other),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

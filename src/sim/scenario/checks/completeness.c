@@ -11,6 +11,22 @@
  */
 #include "sim/scenario/truth.h"
 
+/*
+ * Without a majority that gossips its verdicts, "probes find the lost members one after the other". Each is probed up
+ * to twice before the last, and each of those probes may have the worst local health.
+ */
+bruit_time br_run_lone_detection_max(const struct br_run *run)
+{
+    uint32_t running = 0, ended = 0;
+    for (uint32_t i = 0; i < run->count; i++) {
+        running += br_truth_runs(run, i);
+        ended += !br_truth_runs(run, i) && bruit_sim_starts(run->sim, i) > 0;
+    }
+    if (ended < running || run->weakest.detector == BRUIT_DETECTOR_HEARTBEAT)
+        return br_run_detection_max(run);
+    return br_run_detection_max(run) + 2 * (bruit_time)ended * run->limits.awareness_max * run->limits.probe_interval;
+}
+
 static void look_at(struct br_run *run, uint32_t node, bruit_time since)
 {
     for (uint32_t x = 0; x < run->count; x++) {
@@ -51,7 +67,7 @@ static void look_from_majority(struct br_run *run, uint32_t node)
 
 static void look(struct br_run *run, void *state)
 {
-    bruit_time now = br_run_now(run), limit = br_run_detection_max(run), calm = br_run_calm_since(run);
+    bruit_time now = br_run_now(run), limit = br_run_lone_detection_max(run), calm = br_run_calm_since(run);
     const struct bruit_config *config = &run->weakest;
     bool detects = config->probe_interval > 0 || config->detector == BRUIT_DETECTOR_HEARTBEAT;
     (void)state;

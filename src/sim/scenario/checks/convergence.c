@@ -48,13 +48,21 @@ static bool have_other_seeds(const struct br_run *run, uint32_t a, uint32_t b)
            br_run_cluster_of(run, a) != br_run_cluster_of(run, b);
 }
 
+static bool does_everybody_detect(const struct br_run *run)
+{
+    return run->weakest.probe_interval > 0 || run->weakest.detector == BRUIT_DETECTOR_HEARTBEAT;
+}
+
 /* Without `islands`, everybody must know everybody who is not revoked. */
 static bool must_know(const struct br_run *run, const uint32_t *islands, uint32_t observer, uint32_t about)
 {
     if (run->nodes[observer].is_banned || run->nodes[about].is_banned)
         return false;
-    return islands == NULL || (!run->nodes[observer].is_odd && !run->nodes[about].is_odd &&
-                               (islands[about] == BRUIT_SIM_NOBODY || islands[about] == islands[observer]));
+    if (islands == NULL)
+        return true;
+    if (run->nodes[observer].is_odd || run->nodes[about].is_odd)
+        return false;
+    return islands[about] == BRUIT_SIM_NOBODY ? does_everybody_detect(run) : islands[about] == islands[observer];
 }
 
 /* Somebody who is wrong about somebody; false: nobody is. */
@@ -77,7 +85,7 @@ static bool knows_strangers(const struct br_run *run)
 {
     uint64_t running = 0;
     for (uint32_t i = 0; i < run->count; i++)
-        running += bruit_sim_engine(run->sim, i) != NULL || run->nodes[i].is_odd;
+        running += bruit_sim_engine(run->sim, i) != NULL || run->nodes[i].is_odd || !does_everybody_detect(run);
     for (uint32_t i = 0; i < run->count; i++) {
         const struct bruit_engine *engine = bruit_sim_engine(run->sim, i);
         if (engine != NULL && bruit_member_alive_count(engine) > running)
@@ -163,11 +171,28 @@ static void tell(struct br_run *run, const uint32_t *islands, bruit_time still)
                     name_of_belief(bruit_sim_belief(run->sim, o, x)), time);
 }
 
+/*
+ * An attempt to reconnect goes to one of the failed members, so those that have ended take their share of the attempts.
+ * A member at a new address may have to wait until its predecessor is forgotten.
+ */
+static bruit_time time_to_agree(const struct br_run *run)
+{
+    uint32_t running = 0, failed = 0;
+    bool has_moved = false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        running += br_truth_runs(run, i);
+        failed += !br_truth_runs(run, i) && !run->nodes[i].has_left && bruit_sim_starts(run->sim, i) > 0;
+        has_moved |= run->nodes[i].has_moved;
+    }
+    bruit_time reconnecting = running > 1 && failed > running ? LIMIT / running * failed : LIMIT;
+    return br_run_lone_detection_max(run) + reconnecting + (has_moved ? run->limits.gossip_to_the_dead : 0);
+}
+
 static void look(struct br_run *run, void *state)
 {
     bruit_time now = br_run_now(run), still = br_run_still_since(run);
     struct convergence *convergence = state;
-    bruit_time limit = LIMIT + br_run_detection_max(run);
+    bruit_time limit = time_to_agree(run);
     if (still == BRUIT_NEVER || !run->has_fair_network || !(run->scenario->modules & 1u))
         return;
     if (br_run_begins_to_settle(run) || now >= still + limit)
