@@ -110,6 +110,12 @@ static void test_few_survivors_find_the_others_one_after_the_other(void **state)
     assert_false(has_applied(br_check_id_convergence));
 }
 
+static void test_slow_links_make_new_rumours(void **state)
+{
+    (void)state;
+    expect_pass("seed 274\nnodes 3\nlatency 900ms\nat 3s stop n1\nat 4s restart n1\nfor 930s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -120,6 +126,7 @@ int main(void)
         cmocka_unit_test(test_members_without_probes_need_not_find_an_end),
         cmocka_unit_test(test_a_name_may_be_held_until_its_holder_is_forgotten),
         cmocka_unit_test(test_few_survivors_find_the_others_one_after_the_other),
+        cmocka_unit_test(test_slow_links_make_new_rumours),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

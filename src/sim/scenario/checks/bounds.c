@@ -11,6 +11,7 @@
 #include "module/kv/reserved.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
+#include "sim/scenario/truth.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -34,6 +35,7 @@
 
 struct bounds {
     uint64_t bytes_of_values; /* what each store may hold for the writes that were accepted */
+    bruit_time suspected;     /* the last time, on links that may fail the probe of a healthy member */
 };
 
 static int begin(struct br_run *run, void **state)
@@ -144,10 +146,31 @@ static bool is_anybody_misplaced(const struct br_run *run)
     return false;
 }
 
-/* All is told by now: nothing has changed for minutes, and no two disagree. */
-static bool is_quiet(struct br_run *run)
+static bool has_unbounded_jitter(const struct bruit_sim_link *link)
 {
-    bruit_time still = br_time_max(br_run_still_since(run), run->acted);
+    return link->jitter > 0 && link->shape == BRUIT_SIM_LOGNORMAL;
+}
+
+static bool may_links_fail_probes(const struct br_run *run)
+{
+    return !run->has_fair_network || br_truth_round_trip_max(run) >= run->weakest.probe_interval ||
+           has_unbounded_jitter(&run->scenario->config.link) ||
+           has_unbounded_jitter(br_scenario_across(run->scenario));
+}
+
+/* A suspicion and its refutation are new rumours. */
+static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
+{
+    struct bounds *bounds = state;
+    (void)node;
+    if (record->id == br_trace_id_suspected && may_links_fail_probes(run))
+        bounds->suspected = br_run_now(run);
+}
+
+/* All is told by now: nothing has changed for minutes, and no two disagree. */
+static bool is_quiet(struct br_run *run, const struct bounds *bounds)
+{
+    bruit_time still = br_time_max(br_time_max(br_run_still_since(run), run->acted), bounds->suspected);
     return br_run_now(run) > br_time_add(still, br_run_rumour_life(run)) && br_scenario_loss(run->scenario) == 0 &&
            bruit_sim_all_agree(run->sim, NULL) && !is_anybody_misplaced(run);
 }
@@ -156,7 +179,7 @@ static void look(struct br_run *run, void *state)
 {
     if (br_run_now(run) / BRUIT_SECOND % LOOK_EVERY != 0)
         return;
-    bool quiet = is_quiet(run);
+    bool quiet = is_quiet(run, state);
     for (uint32_t i = 0; i < run->count; i++)
         if (bruit_sim_engine(run->sim, i) != NULL)
             look_at(run, state, i, quiet);
@@ -166,6 +189,7 @@ const struct br_check br_check_bounds = {
     .name = "bounds",
     .sentence = "memory and queues are bounded by the number of members",
     .begin = begin,
+    .on_trace = on_trace,
     .on_put = on_put,
     .look = look,
 };
