@@ -116,6 +116,21 @@ static void test_slow_links_make_new_rumours(void **state)
     expect_pass("seed 274\nnodes 3\nlatency 900ms\nat 3s stop n1\nat 4s restart n1\nfor 930s\n");
 }
 
+static void test_a_restart_at_the_first_instant_knows_nobody(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\nat 0s partition n1\nat 0s restart n1 without state alone\nfor 1s\n");
+    br_check_events.on_status(run, run->check_state[br_check_id_events], 1, 0, BRUIT_MEMBER_UPDATE);
+    assert_true(has_found(br_check_id_events));
+}
+
+static void test_departure_needs_the_status_module(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\nmodules none\nat 1s leave n1\nfor 10s\n");
+    assert_false(has_applied(br_check_id_departure));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -127,6 +142,8 @@ int main(void)
         cmocka_unit_test(test_a_name_may_be_held_until_its_holder_is_forgotten),
         cmocka_unit_test(test_few_survivors_find_the_others_one_after_the_other),
         cmocka_unit_test(test_slow_links_make_new_rumours),
+        cmocka_unit_test(test_a_restart_at_the_first_instant_knows_nobody),
+        cmocka_unit_test(test_departure_needs_the_status_module),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

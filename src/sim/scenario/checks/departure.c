@@ -35,7 +35,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 static void note_leave(struct br_run *run, void *state, uint32_t node, struct bruit_bytes name)
 {
     uint32_t about = bruit_sim_named(run->sim, name);
-    if (about == BRUIT_SIM_NOBODY || !run->nodes[about].has_left)
+    if (about == BRUIT_SIM_NOBODY || !run->nodes[about].has_left || !br_run_has_module(run, node, &bruit_status_module))
         return;
     *has_heard(run, state, node, about) = true;
     br_run_applies(run, &br_check_departure);

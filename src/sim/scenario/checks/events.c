@@ -31,7 +31,8 @@ static uint8_t *lists_of(const struct br_run *run, void *state, uint32_t node)
 
 static void on_start(struct br_run *run, void *state, uint32_t node)
 {
-    bool is_preloaded = run->scenario->begin == BR_BEGIN_KNOWN && br_run_now(run) == 0;
+    bool is_preloaded = run->scenario->begin == BR_BEGIN_KNOWN && node < run->scenario->config.nodes &&
+                        bruit_sim_starts(run->sim, node) == 1;
     memset(lists_of(run, state, node), is_preloaded ? MEMBER_LIST | STATUS_LIST : 0, run->capacity);
 }
 
