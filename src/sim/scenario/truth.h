@@ -49,6 +49,7 @@ struct br_truth_node {
     bruit_time doubted_until; /* until then somebody may rightly suspect it */
     bruit_time whole_since;   /* nothing that could be a cut has kept it from a majority; BRUIT_NEVER: something does */
     bruit_time accused_at;    /* when a fault of another node, or of a path, last exposed it */
+    bruit_time suspicion;     /* the shortest that anybody has had since it announced a restart */
     bruit_time slow_until;    /* until then it may be too slow to hear a refutation */
     bruit_time paused_since;  /* BRUIT_NEVER if it is not paused */
     bruit_time clock, clock_read_at;

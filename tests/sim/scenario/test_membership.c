@@ -131,6 +131,15 @@ static void test_departure_needs_the_status_module(void **state)
     assert_false(has_applied(br_check_id_departure));
 }
 
+static void test_a_larger_cluster_waits_longer_for_an_announced_restart(void **state)
+{
+    (void)state;
+    expect_pass("nodes 32\nwatch on\nhas_store yes\nat 6s stop n1\nat 12s restart n1\nfor 14s\n");
+    assert_true(run->truth->nodes[1].is_quiet_restart);
+    expect_pass("nodes 32\nwatch on\nhas_store yes\nat 6s stop n1\nat 12500ms restart n1\nfor 14s\n");
+    assert_false(run->truth->nodes[1].is_quiet_restart);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -144,6 +153,7 @@ int main(void)
         cmocka_unit_test(test_slow_links_make_new_rumours),
         cmocka_unit_test(test_a_restart_at_the_first_instant_knows_nobody),
         cmocka_unit_test(test_departure_needs_the_status_module),
+        cmocka_unit_test(test_a_larger_cluster_waits_longer_for_an_announced_restart),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

@@ -110,11 +110,27 @@ static bool does_accusation_arrive(const struct br_run *run, uint32_t accuser, u
     return did_accuse && !pair->accuses_from_afar && br_truth_was_silent(run, accuser, subject, 1);
 }
 
-/* "If the new process comes within the suspicion, the others notice no change." */
-static bruit_time quiet_restart_max(const struct br_run *run)
+/* The suspicion "is longer in a larger cluster", so the member that lists the fewest has the shortest. */
+static bruit_time shortest_suspicion(const struct br_run *run, uint32_t node)
 {
     const struct bruit_config *config = &run->weakest;
-    return br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval);
+    size_t members = run->count;
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct bruit_engine *engine = bruit_sim_engine(run->sim, i);
+        if (i != node && engine != NULL && bruit_member_alive_count(engine) < members)
+            members = bruit_member_alive_count(engine);
+    }
+    return br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)members, config->probe_interval);
+}
+
+/* "If the new process comes within the suspicion, the others notice no change." */
+static void follow_suspicion(const struct br_run *run, uint32_t node)
+{
+    struct br_truth_node *truth = &run->truth->nodes[node];
+    if (run->nodes[node].has_announced)
+        truth->suspicion = br_time_min(truth->suspicion, shortest_suspicion(run, node));
+    else
+        truth->suspicion = BRUIT_NEVER;
 }
 
 /* "An announcement that reaches nobody has no effect." */
@@ -133,10 +149,11 @@ static bool was_announcement_heard(const struct br_run *run, uint32_t node)
 bool br_truth_is_in_quiet_restart(const struct br_run *run, uint32_t node)
 {
     const struct br_run_node *process = &run->nodes[node];
-    if (!process->has_announced || !run->truth->nodes[node].watches || process->well_since == BRUIT_NEVER)
+    const struct br_truth_node *truth = &run->truth->nodes[node];
+    if (!process->has_announced || !truth->watches || process->well_since == BRUIT_NEVER)
         return false;
     return br_truth_runs(run, node) || (process->has_ended_in_order && was_announcement_heard(run, node) &&
-                                        !br_truth_has_lasted(run, process->stopped, quiet_restart_max(run)));
+                                        !br_truth_has_lasted(run, process->stopped, truth->suspicion));
 }
 
 void br_truth_expose(const struct br_run *run, uint32_t node)
@@ -158,6 +175,7 @@ void br_truth_update_exposure(const struct br_run *run, uint32_t node)
 {
     struct br_truth_node *truth = &run->truth->nodes[node];
     bruit_time now = br_run_now(run), from = BRUIT_NEVER;
+    follow_suspicion(run, node);
     bool is_well = br_truth_is_awake(run, node) && br_run_is_member(run, node);
     bool is_exposed = !is_well && bruit_sim_starts(run->sim, node) > 0 && !br_truth_is_in_quiet_restart(run, node);
     is_exposed = is_exposed || (run->nodes[node].forced_out != 0 && run->nodes[node].forced_out >= now);
@@ -171,7 +189,7 @@ void br_truth_update_exposure(const struct br_run *run, uint32_t node)
         truth->accused_at = now;
     truth->exposed_from = from = br_time_min(from, br_truth_pair(run, node, node)->silence.due);
     if (!br_truth_runs(run, node) && br_truth_is_in_quiet_restart(run, node)) /* which may end between two updates */
-        truth->exposed_from = br_time_min(from, run->nodes[node].stopped + quiet_restart_max(run));
+        truth->exposed_from = br_time_min(from, run->nodes[node].stopped + truth->suspicion);
     if (from != BRUIT_NEVER)
         truth->doubted_until = now + run->truth->memory;
     if (from == 0 || now > from)
