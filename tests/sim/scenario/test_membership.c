@@ -140,6 +140,15 @@ static void test_a_larger_cluster_waits_longer_for_an_announced_restart(void **s
     assert_false(run->truth->nodes[1].is_quiet_restart);
 }
 
+static void test_a_restart_excuses_no_verdict_once_all_know_the_new_process(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\nlike agent\nat 0s restart all\nfor 10s\n");
+    assert_false(has_applied(br_check_id_accuracy));
+    expect_pass("nodes 3\nlike agent\nat 0s restart all\nfor 15s\n");
+    assert_true(has_applied(br_check_id_accuracy));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -154,6 +163,7 @@ int main(void)
         cmocka_unit_test(test_a_restart_at_the_first_instant_knows_nobody),
         cmocka_unit_test(test_departure_needs_the_status_module),
         cmocka_unit_test(test_a_larger_cluster_waits_longer_for_an_announced_restart),
+        cmocka_unit_test(test_a_restart_excuses_no_verdict_once_all_know_the_new_process),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

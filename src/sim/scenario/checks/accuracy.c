@@ -13,6 +13,21 @@
 #include "base/time.h"
 #include "sim/scenario/truth.h"
 
+#include <stdlib.h>
+
+struct arrivals {
+    bruit_time known_since[BR_TRUTH_NODES_MAX]; /* all have known the present process of the node; or BRUIT_NEVER */
+};
+
+static int begin(struct br_run *run, void **state)
+{
+    struct arrivals *arrivals = *state = malloc(sizeof *arrivals);
+    (void)run;
+    for (size_t i = 0; arrivals != NULL && i < BR_TRUTH_NODES_MAX; i++)
+        arrivals->known_since[i] = BRUIT_NEVER;
+    return arrivals == NULL ? BRUIT_ENOMEM : 0;
+}
+
 /* Old news has expired by then, and the last accused member has refuted. */
 static bruit_time memory_of_trouble(const struct br_run *run)
 {
@@ -50,9 +65,53 @@ static bool had_no_way_to(const struct br_run *run, uint32_t observer, uint32_t 
            br_run_now(run) < br_truth_pair(run, observer, subject)->unbridged_until;
 }
 
-static bool is_owed(const struct br_run *run, uint32_t observer, uint32_t subject)
+/* Whether nothing but its own restart has exposed the member lately. */
+static bool has_only_restarted(const struct br_run *run, uint32_t node)
 {
-    return observer != subject && run->truth->nodes[observer].is_sound && !br_truth_is_exposed(run, subject) &&
+    const struct br_truth *truth = run->truth;
+    bruit_time disturbed = br_time_max(br_run_calm_since(run), truth->nodes[node].accused_at);
+    return br_run_is_member(run, node) && truth->nodes[node].is_sound && truth->is_lossless &&
+           run->limits.detector == BRUIT_DETECTOR_SWIM && br_truth_do_refutations_arrive(run) &&
+           (disturbed == 0 || br_truth_has_lasted(run, disturbed, truth->memory));
+}
+
+static bool does_know_process(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    const struct bruit_engine *own = bruit_sim_engine(run->sim, subject);
+    struct bruit_member member, self;
+    return br_truth_known_since(run, observer, subject) != BRUIT_NEVER &&
+           bruit_member_get(engine, bruit_sim_find(run->sim, observer, subject), &member) == 0 &&
+           bruit_member_get(own, bruit_member_self(own), &self) == 0 && member.state == BRUIT_ALIVE &&
+           member.incarnation == self.incarnation && member.life == self.life;
+}
+
+/* Suspicions and verdicts about the old process have ended when all know the new one, and gossip has run out. */
+static bool has_outlived_restart(const struct br_run *run, const struct arrivals *arrivals, uint32_t node)
+{
+    bruit_time since = arrivals->known_since[node];
+    return since >= run->nodes[node].started && has_only_restarted(run, node) &&
+           br_truth_has_lasted(run, since, BR_TRUTH_STEADY + 25 * run->limits.gossip_interval);
+}
+
+static void follow_arrival(const struct br_run *run, struct arrivals *arrivals, uint32_t node)
+{
+    bruit_time *since = &arrivals->known_since[node];
+    if (has_outlived_restart(run, arrivals, node))
+        return; /* a suspicion from now on is a new one, and must be refuted */
+    bool is_known = br_truth_is_exposed(run, node) && has_only_restarted(run, node);
+    for (uint32_t i = 0; i < run->count && is_known; i++)
+        is_known = i == node || !br_truth_runs(run, i) || does_know_process(run, i, node);
+    if (!is_known)
+        *since = BRUIT_NEVER;
+    else if (*since == BRUIT_NEVER || *since < run->nodes[node].started)
+        *since = br_run_now(run);
+}
+
+static bool is_owed(const struct br_run *run, const struct arrivals *arrivals, uint32_t observer, uint32_t subject)
+{
+    return observer != subject && run->truth->nodes[observer].is_sound &&
+           (!br_truth_is_exposed(run, subject) || has_outlived_restart(run, arrivals, subject)) &&
            !had_no_way_to(run, observer, subject) &&
            (br_truth_runs(run, subject) || could_hear_of_end(run, observer, subject));
 }
@@ -66,9 +125,9 @@ static bool is_news_of_restart(const struct br_run *run, uint32_t observer, cons
 
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
-    (void)state;
     if (!(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY ||
-        !(run->truth != NULL ? is_owed : is_owed_without_truth)(run, node, told->about) ||
+        !(run->truth != NULL ? is_owed(run, state, node, told->about)
+                             : is_owed_without_truth(run, node, told->about)) ||
         is_news_of_restart(run, node, told))
         return;
     bool has_announced = run->nodes[told->about].has_announced ||
@@ -80,12 +139,13 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
 
 static void look(struct br_run *run, void *state)
 {
-    (void)state;
+    for (uint32_t node = 0; run->truth != NULL && node < run->count; node++)
+        follow_arrival(run, state, node);
     if (run->truth == NULL && is_long_calm(run))
         br_run_applies(run, &br_check_accuracy);
     for (uint32_t observer = 0; run->truth != NULL && observer < run->count; observer++)
         for (uint32_t subject = 0; subject < run->count; subject++)
-            if (br_truth_pair(run, observer, subject)->lists && is_owed(run, observer, subject)) {
+            if (br_truth_pair(run, observer, subject)->lists && is_owed(run, state, observer, subject)) {
                 br_run_applies(run, &br_check_accuracy);
                 return;
             }
@@ -94,6 +154,7 @@ static void look(struct br_run *run, void *state)
 const struct br_check br_check_accuracy = {
     .name = "accuracy",
     .sentence = "a member that runs is not declared dead, unless a majority has lost it",
+    .begin = begin,
     .on_told = on_told,
     .look = look,
 };
