@@ -149,6 +149,13 @@ static void test_a_restart_excuses_no_verdict_once_all_know_the_new_process(void
     assert_true(has_applied(br_check_id_accuracy));
 }
 
+static void test_a_window_lengthens_the_suspicion_of_an_announced_restart(void **state)
+{
+    (void)state;
+    play("nodes 3\nlike agent\nwatch_window 10s\nat 6s stop n1\nat 15s restart n1\nfor 16s\n");
+    assert_true(run->truth->nodes[1].is_quiet_restart);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -164,6 +171,7 @@ int main(void)
         cmocka_unit_test(test_departure_needs_the_status_module),
         cmocka_unit_test(test_a_larger_cluster_waits_longer_for_an_announced_restart),
         cmocka_unit_test(test_a_restart_excuses_no_verdict_once_all_know_the_new_process),
+        cmocka_unit_test(test_a_window_lengthens_the_suspicion_of_an_announced_restart),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

@@ -110,7 +110,10 @@ static bool does_accusation_arrive(const struct br_run *run, uint32_t accuser, u
     return did_accuse && !pair->accuses_from_afar && br_truth_was_silent(run, accuser, subject, 1);
 }
 
-/* The suspicion "is longer in a larger cluster", so the member that lists the fewest has the shortest. */
+/*
+ * The suspicion "is longer in a larger cluster", so the member that lists the fewest has the shortest. It also outlasts
+ * a window that all have set.
+ */
 static bruit_time shortest_suspicion(const struct br_run *run, uint32_t node)
 {
     const struct bruit_config *config = &run->weakest;
@@ -120,7 +123,8 @@ static bruit_time shortest_suspicion(const struct br_run *run, uint32_t node)
         if (i != node && engine != NULL && bruit_member_alive_count(engine) < members)
             members = bruit_member_alive_count(engine);
     }
-    return br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)members, config->probe_interval);
+    bruit_time shortest = br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)members, config->probe_interval);
+    return run->truth->do_all_watch ? br_time_max(shortest, config->watch_window) : shortest;
 }
 
 /* "If the new process comes within the suspicion, the others notice no change." */
