@@ -22,6 +22,8 @@
 #define FAIR_LOSS 10000u
 /* The watchers of a process that has ended have examined it by then. */
 #define EXAMINATION (10 * BRUIT_SECOND)
+/* "With heartbeats, a majority must instead outlast it by 15 to 30 s." */
+#define OUTLASTING (30 * BRUIT_SECOND)
 /* Among so few, each member watches all others. */
 #define ALL_WATCH_ALL 5
 
@@ -187,9 +189,10 @@ static bool is_written_off(const struct br_run *run, uint32_t observer, uint32_t
 {
     const struct br_truth_node *truth = &run->truth->nodes[observer];
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
-    bruit_time round = br_truth_two_rounds(run);
-    return run->limits.detector == BRUIT_DETECTOR_SWIM && round > 0 && !pair->lists &&
-           truth->standing == BR_STANDING_MAJORITY &&
+    bruit_time round = run->weakest.detector == BRUIT_DETECTOR_SWIM ? br_truth_two_rounds(run) : 0;
+    if (run->limits.detector == BRUIT_DETECTOR_HEARTBEAT)
+        round = br_time_max(round, OUTLASTING + BR_TRUTH_STEADY);
+    return round > 0 && !pair->lists && truth->standing == BR_STANDING_MAJORITY &&
            br_truth_has_lasted(run, br_time_max(pair->lists_since, truth->standing_since), round);
 }
 

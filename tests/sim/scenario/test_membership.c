@@ -156,6 +156,13 @@ static void test_a_window_lengthens_the_suspicion_of_an_announced_restart(void *
     assert_true(run->truth->nodes[1].is_quiet_restart);
 }
 
+static void test_a_majority_with_heartbeats_writes_the_failed_off(void **state)
+{
+    (void)state;
+    expect_pass("nodes 5\ndetector heartbeat\nat 10s kill n4\nat 70s kill n3\nat 130s kill n2\nfor 150s\n");
+    assert_int_equal(run->truth->nodes[0].standing, BR_STANDING_MAJORITY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +179,7 @@ int main(void)
         cmocka_unit_test(test_a_larger_cluster_waits_longer_for_an_announced_restart),
         cmocka_unit_test(test_a_restart_excuses_no_verdict_once_all_know_the_new_process),
         cmocka_unit_test(test_a_window_lengthens_the_suspicion_of_an_announced_restart),
+        cmocka_unit_test(test_a_majority_with_heartbeats_writes_the_failed_off),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }
