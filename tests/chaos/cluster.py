@@ -2,6 +2,7 @@
 import base64
 import json
 import os
+import shutil
 import signal
 import subprocess
 from dataclasses import dataclass
@@ -10,7 +11,7 @@ from pathlib import Path
 from network import SEED_NAME, Host, Network
 from rig.agent import RPC_PORT, Agent
 from rig.rpc import Rpc
-from rig.waiting import Failure
+from rig.waiting import Failure, Skip
 
 DNS_PORT = 8600
 PINNED_COUNT = 3
@@ -84,6 +85,8 @@ class Cluster:
     """`members` are all agents, and `agents` those of bruit. The last three of these run the service `pin`."""
 
     def __init__(self, root: Path, programs: list[tuple[str, str]]) -> None:
+        if not shutil.which("cc"):
+            raise Skip("needs a C compiler with the name cc")
         subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).parents[1] / "rig/wall_clock.c",
                         "-o", root / "wall_clock.so"], check=True)
         self.network, self.key = Network(root), new_key()

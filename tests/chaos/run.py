@@ -135,15 +135,15 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("bruit", type=Path, help="the program")
     parser.add_argument("plans", nargs="*", metavar="ROUND", help="such as 'cut:1,2 crash:3 20'. Default: the short "
                         "set. The faults are " + ", ".join(FAULTS))
-    parser.add_argument("--rounds", type=int, default=0, help="draw this many rounds at random instead")
+    parser.add_argument("--rounds", type=int, help="draw this many rounds at random instead")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--agents", type=int, default=5, choices=range(4, 50), metavar="4..49", help="of the program")
     parser.add_argument("--old", action="store_true", help="add an agent of the last release")
     parser.add_argument("--serf", action="store_true", help="add an agent of Serf")
     options = parser.parse_intermixed_args()
-    if options.plans and options.rounds:
+    if options.plans and options.rounds is not None:
         parser.error("name the rounds, or draw them with --rounds, but not both")
-    if options.rounds < 0:
+    if options.rounds is not None and options.rounds < 1:
         parser.error("--rounds takes a number from 1 on")
     for plan in options.plans:
         if mistake := mistake_in(plan, options.agents + options.old + options.serf):
@@ -176,7 +176,7 @@ def main() -> int:
         shutil.rmtree(folder)
         print(reason)
         return CANNOT_RUN
-    plans = options.plans or [draw_round(draw, len(cluster.members)) for _ in range(options.rounds)]
+    plans = options.plans or [draw_round(draw, len(cluster.members)) for _ in range(options.rounds or 0)]
     plans = plans or short_set(len(cluster.members))
     try:
         trial = Trial(cluster, options.seed)
@@ -195,7 +195,7 @@ def main() -> int:
     for workload in trial.workloads:
         say(f"{type(workload).__name__}: {dict(workload.counts)}")
     shutil.rmtree(folder)
-    print(f"{len(plans)} rounds")
+    print(f"{len(plans)} round{'' if len(plans) == 1 else 's'}")
     return 0
 
 

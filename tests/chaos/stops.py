@@ -36,6 +36,7 @@ ALL_AT_ONCE_EVERY = 7  # shares no factor with the numbers of rates and ways, so
 ALL_AT_ONCE_SECONDS = 25  # below -stop-timeout, for which agents that wait for each other would run
 PATIENCE_SECONDS = 120
 CANNOT_RUN = 77
+INTERRUPTED = 130
 
 
 class Load:
@@ -247,7 +248,10 @@ def main() -> int:
                         help="of one, two or all agents (default 100)")
     parser.add_argument("--first", type=int, default=1, help="the number of the first round, which decides its kind")
     parser.add_argument("--seed", type=int, default=1)
-    options, folder = parser.parse_args(), Path(tempfile.mkdtemp(prefix="bruit-stops-"))
+    options = parser.parse_args()
+    if not shutil.which(options.bruit.resolve()):
+        parser.error(f"{options.bruit} is not a program: give the path of bruit, such as build/release/bruit")
+    folder = Path(tempfile.mkdtemp(prefix="bruit-stops-"))
     os.environ["PATH"] += ":/usr/sbin:/sbin"  # Debian has nft and tc where only root's PATH looks
     try:
         cluster = Cluster(folder, [("new", str(options.bruit.resolve()))] * AGENTS)
@@ -262,6 +266,9 @@ def main() -> int:
     except Failure as failure:
         print(f"FAILED: {failure}\nThe logs and files of the agents are in {folder}")
         return 1
+    except KeyboardInterrupt:
+        print(f"Interrupted. The logs and files of the agents are in {folder}")
+        return INTERRUPTED
     finally:
         for member in cluster.members:
             if member.is_running:

@@ -12,6 +12,7 @@ from unittest import mock
 sys.dont_write_bytecode = True
 
 from run import SHORT, draw_round, main, parse_options, short_set  # noqa: E402
+from stops import main as main_of_stops  # noqa: E402
 
 
 def plans_of(*words: str) -> list[str]:
@@ -44,7 +45,7 @@ class Options(unittest.TestCase):
                 self.assertIn(f"the round '{plan}'", said.getvalue())
 
     def test_rounds_that_would_not_be_drawn_are_refused(self) -> None:
-        for words in (["--rounds=2", "crash:1 1"], ["--rounds=-1"]):
+        for words in (["--rounds=2", "crash:1 1"], ["--rounds=-1"], ["--rounds=0"]):
             with self.subTest(words), contextlib.redirect_stderr(io.StringIO()):
                 self.assertRaises(SystemExit, plans_of, "bruit", *words)
 
@@ -54,7 +55,17 @@ class Options(unittest.TestCase):
                   mock.patch("tempfile.mkdtemp", side_effect=AssertionError("a folder was made")),
                   contextlib.redirect_stderr(io.StringIO()) as said):
                 self.assertEqual(main(), 2)
-                self.assertIn("is not a program", said.getvalue())
+                self.assertRaises(SystemExit, main_of_stops)
+                self.assertEqual(said.getvalue().count("is not a program"), 2)
+
+    def test_a_machine_without_a_compiler_is_told_so(self) -> None:
+        for each in (main, main_of_stops):
+            with (self.subTest(each), mock.patch("sys.argv", ["run.py", sys.executable]),
+                  mock.patch("shutil.which", lambda name: name != "cc"),
+                  mock.patch("subprocess.run", side_effect=FileNotFoundError),
+                  contextlib.redirect_stdout(io.StringIO()) as said):
+                self.assertEqual(each(), 77)
+                self.assertIn("C compiler", said.getvalue())
 
 
 if __name__ == "__main__":
