@@ -57,9 +57,18 @@ bool br_campaign_save(const char *command, const char *path, const char *title,
 void br_campaign_note_rest(struct br_report *report, const struct br_swarm_result *result, uint64_t count,
                            const char *unit)
 {
+    uint64_t left = count - result->done;
+    if (result->failed > result->failure_count)
+        br_report_note(report, "Failures that are neither listed nor written to a file: %" PRIu64 ".",
+                       result->failed - result->failure_count);
     if (result->is_whole)
         return;
-    br_report_note(report, "Ended early: %" PRIu64 " %s were not run.", count - result->done, unit);
+    if (result->killed_by != 0)
+        br_report_note(report,
+                       "Warning: a worker was killed from outside by signal %d, perhaps for lack of memory. Its %s "
+                       "is not judged.",
+                       result->killed_by, unit);
+    br_report_note(report, "Ended early: %" PRIu64 " %s%s left.", left, unit, left == 1 ? " was" : "s were");
     br_report_mark_partial(report);
 }
 

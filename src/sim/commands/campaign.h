@@ -15,9 +15,18 @@ void br_campaign_list_checks(struct br_report *report, const struct br_coverage 
 bool br_campaign_save(const char *command, const char *path, const char *title,
                       const struct br_judgement *verdict, const char *text);
 
-/* If some of the `count` runs were left, for any reason, says so and marks the report as partial. */
+/*
+ * If some of the `count` runs were left, for any reason, says so and marks the report as partial. It also tells of
+ * failures that are not listed. `unit` is in the singular.
+ */
 void br_campaign_note_rest(struct br_report *report, const struct br_swarm_result *result, uint64_t count,
                            const char *unit);
+
+/* The ending of a noun behind this number. */
+static inline const char *br_campaign_s(uint64_t count)
+{
+    return count == 1 ? "" : "s";
+}
 
 /* As br_tool_end(), but a report that cannot be written gives BR_OUTCOME_REFUSED: here 1 means a finding. */
 int br_campaign_end(const char *command, struct br_report *report, const struct br_tool_output *output);

@@ -37,7 +37,7 @@ static const struct br_flag flags[] = {
      "How much memory it may use. Default: what the machine has free."},
     {.name = "What to show", .kind = BR_FLAG_HEADING},
     {"trace", BR_FLAG_SWITCH, offsetof(struct options, trace), NULL, NULL,
-     "Print all trace records of all engines."},
+     "Print all trace records of all engines, as text, also before JSON or CSV."},
     {"record", BR_FLAG_LIST, offsetof(struct options, records), "nX=FILE", NULL,
      "Record the inputs of node X in a file, for bruit-sim replay."},
     {"language", BR_FLAG_SWITCH, offsetof(struct options, language), NULL, NULL,
@@ -52,7 +52,7 @@ static const struct br_tool_usage usage = {
         "  Runs a scenario: a cluster, its faults, and what you expect of it. FILE may be \"-\" for standard input.\n\n"
         "  The exit code is 0 if nothing is wrong, 1 if something happened that must not (correctness), 2 if\n"
         "  something did not happen that must (liveness), 3 if the program crashed, 4 if the scenario was refused,\n"
-        "  and 130 after Ctrl-C.\n",
+        "  and 130 after Ctrl-C if nothing was found.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .tables = "totals|findings",

@@ -33,9 +33,10 @@ static const struct br_tool_usage usage = {
     .synopsis = "[FLAGS] [FILE.scn]",
     .about =
         "  Removes lines, words and nodes from a failing scenario as long as the same check, or the same\n"
-        "  line, still fails. The result is short enough to understand, and to keep as a test.\n\n"
+        "  line, still fails. The result is short enough to understand, and to keep as a test. A run that takes a\n"
+        "  minute of CPU time counts as a crash.\n\n"
         "  The exit code is 0 if there is a result, 1 if the scenario does not fail or the result cannot be\n"
-        "  written, 4 if the scenario was refused, and 130 after Ctrl-C.\n",
+        "  written, 4 if the scenario or a flag was refused, and 130 after Ctrl-C.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .examples = "  bruit sim shrink swarm-4711.scn > short.scn\n"
@@ -86,8 +87,24 @@ static int shrink(const struct options *options, const char *source, struct brui
         return BR_OUTCOME_REFUSED;
     }
     int code = write_result(options, source, &result);
+    if (result.runs >= wanted.runs_max)
+        (void)fprintf(stderr, COMMAND ": --runs %" PRIu64 " is used up; more may give a shorter result.\n",
+                      options->runs);
     free(result.text);
     return code != 0 ? code : br_tool_stopped() ? BR_TOOL_INTERRUPTED : 0;
+}
+
+/* The shrinker drops comments and empty lines, and so could not name the line of a mistake. */
+static bool is_readable(const char *path, struct bruit_bytes text)
+{
+    struct br_scenario *scenario = NULL;
+    struct br_scenario_error error;
+    if (br_scenario_parse(&scenario, text, &error) != 0 && error.line > 0) {
+        (void)fprintf(stderr, "%s:%u: %s.\n", path, (unsigned)error.line, error.text);
+        return false;
+    }
+    br_scenario_free(scenario);
+    return true;
 }
 
 static int shrink_seed(const struct options *options)
@@ -106,7 +123,7 @@ static int run_command(int argc, char **argv)
     int words = br_tool_parse(&usage, &options, argc, argv);
     if (words < 0)
         return words == -1 ? 0 : BR_OUTCOME_REFUSED;
-    if ((argc - words == 1) == (options.seed != NONE)) {
+    if (argc - words != (options.seed == NONE)) {
         (void)br_tool_fail(COMMAND, "give it one file, or --seed; see \"bruit-sim shrink --help\".");
         return BR_OUTCOME_REFUSED;
     }
@@ -117,7 +134,8 @@ static int run_command(int argc, char **argv)
         (void)br_tool_fail(COMMAND, "%s: %s.", argv[words], error.text);
         return BR_OUTCOME_REFUSED;
     }
-    int code = shrink(&options, argv[words], (struct bruit_bytes){(const uint8_t *)text, size});
+    struct bruit_bytes bytes = {(const uint8_t *)text, size};
+    int code = is_readable(argv[words], bytes) ? shrink(&options, argv[words], bytes) : BR_OUTCOME_REFUSED;
     free(text);
     return code;
 }

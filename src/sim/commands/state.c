@@ -251,15 +251,18 @@ static int run_seeds(struct options *options)
         br_report_note(report, "From the end of the faults to equal stores: %.1f s in the mean.",
                        (double)result.figures[BR_STATE_QUIET_MS] / 1000 /
                            (double)result.figures[BR_STATE_EPOCHS]);
-    br_campaign_note_rest(report, &result, options->seeds, "seeds");
+    br_campaign_note_rest(report, &result, options->seeds, "seed");
     br_report_note(report,
-                   "%" PRIu64 " seeds, %" PRIu64 " writes, %" PRIu64 " engine events, %" PRIu64 " failed.",
-                   result.done, result.figures[BR_STATE_WRITES], result.events, result.failed);
+                   "%" PRIu64 " seed%s, %" PRIu64 " writes, %" PRIu64 " engine events, %" PRIu64 " failed.",
+                   result.done, br_campaign_s(result.done), result.figures[BR_STATE_WRITES], result.events,
+                   result.failed);
     br_report_mark_verdict(report);
     int code = br_campaign_end(COMMAND, report, &options->output);
     br_report_free(report);
     if (result.failure_count > 0)
         return (int)result.outcome;
+    if (result.killed_by != 0)
+        return BR_OUTCOME_REFUSED;
     if (br_tool_stopped())
         return BR_TOOL_INTERRUPTED;
     if (result.done > 0)

@@ -44,9 +44,9 @@ static const struct br_flag flags[] = {
     {"without", BR_FLAG_TEXT, offsetof(struct options, without), "CHECK,...", NULL,
      "Count the findings of these checks, but let no story fail by them."},
     {"minutes", BR_FLAG_MINUTES, offsetof(struct options, time_max), "M", NULL,
-     "End after this long, whatever is left."},
+     "Begin no story after this long, whatever is left."},
     {"jobs", BR_FLAG_POSITIVE, offsetof(struct options, jobs), "J", NULL,
-     "Processes at once. Default: one for each core."},
+     "Processes at once, up to 64. Default: one for each core."},
     {"keep-going", BR_FLAG_SWITCH, offsetof(struct options, keep_going), NULL, NULL,
      "Do not end at the first failure."},
     {.name = "What to show", .kind = BR_FLAG_HEADING},
@@ -221,14 +221,17 @@ static int conclude(struct br_report *report, const struct br_swarm_result *resu
     else if (!is_enough && result->failed == 0)
         br_report_note(report, "Not checked: whether watching is worse than probes alone. A sample needs %d runs.",
                        SAMPLE_RUNS_MIN);
-    br_campaign_note_rest(report, result, runs, "of the runs");
-    br_report_note(report, "%" PRIu64 " stories in %" PRIu64 " runs, %" PRIu64 " failed%s.",
-                   result->done / 2 / options->seeds, result->done, result->failed,
+    br_campaign_note_rest(report, result, runs, "run");
+    uint64_t stories = (result->done + 2 * options->seeds - 1) / (2 * options->seeds); /* the last may be begun */
+    br_report_note(report, "%" PRIu64 " %s in %" PRIu64 " run%s, %" PRIu64 " failed%s.", stories,
+                   stories == 1 ? "story" : "stories", result->done, br_campaign_s(result->done), result->failed,
                    is_worse ? ", but watching is worse than probes alone" : "");
     br_report_mark_verdict(report);
     int code = br_campaign_end(COMMAND, report, &options->output);
     if (result->failure_count > 0)
         return (int)result->outcome;
+    if (result->killed_by != 0)
+        return BR_OUTCOME_REFUSED;
     if (br_tool_stopped())
         return BR_TOOL_INTERRUPTED;
     return is_worse && !(shelf->without >> br_check_id_watching & 1u) ? BR_OUTCOME_WRONG : code;
@@ -243,12 +246,25 @@ static void show_progress(double share, uint64_t done)
     br_tool_progress(what, share);
 }
 
-static int run_stories(struct shelf *shelf, uint64_t stories)
+/* Of --minutes, after what has passed since `began`. Never 0, which would be no limit. */
+static bruit_time time_left(const struct options *options, bruit_time began)
+{
+    bruit_time spent = br_swarm_real_time() - began;
+    return options->time_max == 0 ? 0 : spent < options->time_max ? options->time_max - spent : 1;
+}
+
+static int run_stories(struct shelf *shelf)
 {
     const struct options *options = shelf->options;
+    bruit_time began = br_swarm_real_time();
+    uint64_t stories = count_stories(*shelf); /* which may take seconds */
+    if (stories < options->every) {
+        (void)br_tool_fail(COMMAND, "there are fewer stories than --every: lower it.");
+        return BR_OUTCOME_REFUSED;
+    }
     struct br_swarm_options wanted = {.count = stories / options->every * options->seeds * 2,
                                       .jobs = (uint32_t)options->jobs,
-                                      .most = options->time_max,
+                                      .most = time_left(options, began),
                                       .in_pairs = true,
                                       .keep_going = options->keep_going,
                                       .judge = judge_run,
@@ -315,10 +331,8 @@ static int run_command(int argc, char **argv)
         return BR_OUTCOME_REFUSED;
     else if (options.show != 0)
         return show(&shelf);
-    else if (count_stories(shelf) < options.every)
-        (void)br_tool_fail(COMMAND, "there are fewer stories than --every: lower it.");
     else
-        return run_stories(&shelf, count_stories(shelf));
+        return run_stories(&shelf);
     return BR_OUTCOME_REFUSED;
 }
 

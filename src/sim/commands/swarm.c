@@ -39,9 +39,9 @@ static const struct br_flag flags[] = {
     {"without", BR_FLAG_TEXT, offsetof(struct options, without), "CHECK,...", NULL,
      "Count the findings of these checks, but let no seed fail by them."},
     {"minutes", BR_FLAG_MINUTES, offsetof(struct options, time_max), "M", NULL,
-     "End after this long, whatever is left."},
+     "Begin no run after this long, whatever is left."},
     {"jobs", BR_FLAG_POSITIVE, offsetof(struct options, jobs), "J", NULL,
-     "Processes at once. Default: one for each core."},
+     "Processes at once, up to 64. Default: one for each core."},
     {"keep-going", BR_FLAG_SWITCH, offsetof(struct options, keep_going), NULL, NULL,
      "Do not end at the first failure."},
     {.name = "What to show", .kind = BR_FLAG_HEADING},
@@ -211,14 +211,16 @@ static int run_swarm(const struct options *options, uint64_t without)
         result.failure_count == 0 && !br_tool_stopped() && report_idle_checks(report, &wanted, &result.coverage);
     if (result.failure_count > 0 || br_tool_wants_table(&options->output, "failures"))
         list_failures(report, &result, options->into);
-    br_campaign_note_rest(report, &result, options->seeds, "seeds");
-    br_report_note(report, "%" PRIu64 " seeds, %" PRIu64 " engine events, %" PRIu64 " failed.", result.done,
-                   result.events, result.failed);
+    br_campaign_note_rest(report, &result, options->seeds, "seed");
+    br_report_note(report, "%" PRIu64 " seed%s, %" PRIu64 " engine events, %" PRIu64 " failed.", result.done,
+                   br_campaign_s(result.done), result.events, result.failed);
     br_report_mark_verdict(report);
     int code = br_campaign_end(COMMAND, report, &options->output);
     br_report_free(report);
     if (result.failure_count > 0)
         return (int)result.outcome;
+    if (result.killed_by != 0)
+        return BR_OUTCOME_REFUSED;
     return is_idle ? BR_OUTCOME_STUCK : br_tool_stopped() ? BR_TOOL_INTERRUPTED : code;
 }
 

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LINES_MAX 4096
 #define LINE_MAX 4096
 #define WORDS_MAX 64
 /* Candidates are judged apart for this long. */
@@ -37,7 +36,7 @@ static bool is_worth(const char *line, size_t size)
 static int cut(struct shrink *s, struct bruit_bytes text)
 {
     const char *at = (const char *)text.data, *end = at + text.size;
-    while (at < end && s->count < LINES_MAX) {
+    while (at < end) {
         const char *stop = memchr(at, '\n', (size_t)(end - at));
         size_t size = (size_t)((stop == NULL ? end : stop) - at);
         if (is_worth(at, size)) {
@@ -328,7 +327,7 @@ static void reduce(struct shrink *s)
 static int begin(struct shrink *s, struct bruit_bytes text)
 {
     s->buffer_size = text.size + LINE_MAX + 2;
-    s->lines = calloc(LINES_MAX, sizeof *s->lines);
+    s->lines = calloc(text.size / 2 + 1, sizeof *s->lines); /* a line that counts has a byte and an end */
     s->buffer = malloc(s->buffer_size);
     return s->lines == NULL || s->buffer == NULL ? BRUIT_ENOMEM : cut(s, text);
 }

@@ -92,6 +92,13 @@ static void limit_time(unsigned seconds)
     (void)setitimer(ITIMER_VIRTUAL, &(struct itimerval){.it_value.tv_sec = seconds}, NULL);
 }
 
+/* No run sends these to itself: they come from a user, or from a kernel that is short of memory. */
+static bool was_killed(int status)
+{
+    return WIFSIGNALED(status) &&
+           (WTERMSIG(status) == SIGKILL || WTERMSIG(status) == SIGTERM || WTERMSIG(status) == SIGHUP);
+}
+
 /* What a status of waitpid() says in words; the outcome is a crash. */
 static void note_death(struct br_judgement *verdict, int status)
 {
@@ -145,7 +152,9 @@ void br_swarm_judge_apart(struct bruit_bytes text, unsigned seconds, struct br_j
     (void)close(ends[0]);
     while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
         ;
-    if (child > 0 && !is_told)
+    if (child > 0 && !is_told && was_killed(status))
+        refuse(verdict, 0, "its process was killed from outside, perhaps for lack of memory");
+    else if (child > 0 && !is_told)
         note_death(verdict, status);
 }
 
@@ -160,6 +169,7 @@ struct board {
     atomic_uint outcomes; /* bits of enum br_outcome */
     atomic_uint failures; /* places taken; those beyond the array are counted only */
     atomic_bool stop;
+    int killed_by; /* only the parent touches it */
     pid_t parent; /* a worker that has lost it has nobody to report to */
     struct {
         atomic_ullong seed; /* and 1; 0: none */
@@ -277,15 +287,19 @@ static bool bury(struct board *board, const struct br_swarm_options *options, ui
     uint64_t at = atomic_exchange(&board->at[job].seed, 0);
     if (at == 0)
         return false;
-    note_death(&verdict, status);
-    note_failure(board, at - 1, &verdict);
-    (void)atomic_fetch_add(&board->done, 1);
+    if (was_killed(status)) {
+        board->killed_by = WTERMSIG(status);
+    } else {
+        note_death(&verdict, status);
+        note_failure(board, at - 1, &verdict);
+        (void)atomic_fetch_add(&board->done, 1);
+    }
     if (!options->keep_going)
         atomic_store(&board->stop, true);
     return !atomic_load(&board->stop);
 }
 
-static bruit_time real_time(void)
+bruit_time br_swarm_real_time(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_MONOTONIC, &now);
@@ -308,15 +322,15 @@ static uint32_t reap(struct board *board, const struct br_swarm_options *options
 static void supervise(struct board *board, const struct br_swarm_options *options, pid_t *workers,
                       uint32_t jobs)
 {
-    bruit_time end = options->most == 0 ? BRUIT_NEVER : real_time() + options->most;
+    bruit_time end = options->most == 0 ? BRUIT_NEVER : br_swarm_real_time() + options->most;
     while (reap(board, options, workers, jobs) > 0) {
-        if (real_time() >= end || (options->is_stopped != NULL && options->is_stopped()))
+        if (br_swarm_real_time() >= end || (options->is_stopped != NULL && options->is_stopped()))
             atomic_store(&board->stop, true);
         if (options->on_progress != NULL) {
             uint64_t done = atomic_load(&board->done);
             double share = (double)done / (double)options->count;
             if (end != BRUIT_NEVER) {
-                double spent = 1 - (double)(end - real_time()) / (double)options->most;
+                double spent = 1 - (double)(end - br_swarm_real_time()) / (double)options->most;
                 share = spent > share ? spent : share;
             }
             options->on_progress(share > 1 ? 1 : share, done);
@@ -348,6 +362,7 @@ static void collect(struct board *board, const struct br_swarm_options *options,
                                        .failed = atomic_load(&board->failed)};
     result->outcome = worst_of(atomic_load(&board->outcomes));
     result->is_whole = result->done >= options->count;
+    result->killed_by = board->killed_by;
     for (size_t i = 0; i < BR_FIGURES_MAX; i++)
         result->figures[i] = atomic_load(&board->figures[i]);
     for (uint32_t job = 0; job < JOBS_MAX; job++)

@@ -81,10 +81,13 @@ struct br_swarm_result {
     uint32_t failure_count;
     enum br_outcome outcome; /* the worst of all: correctness, then a crash, a refusal, liveness */
     bool is_whole; /* all seeds were run */
+    int killed_by; /* a signal from outside that has ended a worker, or 0. Its run is neither done nor failed */
 };
 
 /* 0, or BRUIT_ENOMEM when no process could be started. */
 int br_swarm(const struct br_swarm_options *options, struct br_swarm_result *result);
+/* The clock of `most`. */
+bruit_time br_swarm_real_time(void);
 /* For a judge whose runs are long: the time is up, or somebody said stop. What is cut then does not count. */
 bool br_swarm_is_over(void);
 

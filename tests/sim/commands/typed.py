@@ -376,6 +376,31 @@ def aggregates_are_within_two_percent_under_loss_and_churn(lab):
     assert wrong.returncode == 1 and "--mode: exact, estimate or both." in wrong.stderr, wrong.stderr
 
 
+def a_worker_that_is_killed_is_no_crash_of_its_seed(lab):
+    child = subprocess.Popen([lab.program, "swarm", "--seeds", "1M", "--jobs", "1"], stdout=subprocess.PIPE,
+                             stderr=subprocess.PIPE, text=True, cwd=lab.folder.name)
+    assert "this takes" in child.stderr.readline()  # so the worker is at work
+    with open(f"/proc/{child.pid}/task/{child.pid}/children", encoding="ascii") as workers:
+        os.kill(int(workers.read()), signal.SIGKILL)
+    said, _ = child.communicate(timeout=120)
+    assert child.returncode == REFUSED and "killed from outside" in said and " 0 failed" in said, said
+    assert not os.listdir(lab.folder.name)
+
+
+def one_is_counted_in_the_singular(lab):
+    assert "1 story in 2 runs" in lab.run("stories", "--steps", "1", "--every", "16").stdout
+    assert " 1 seed, " in lab.run("swarm", "--seeds", "1").stdout
+
+
+def shrinking_reads_the_whole_file_and_says_where_it_gave_up(lab):
+    wrong = "nodes 3\nat 1s expect n1 dead\n"
+    assert "--runs 0 is used up" in lab.run("shrink", "--runs", "0", lab.write("wrong.scn", wrong)).stderr
+    assert "used up" not in lab.run("shrink", "wrong.scn").stderr
+    assert lab.run("shrink", "--runs", "1", lab.write("long.scn", "loss 0%\n" * 5000 + wrong)).returncode == GOOD
+    assert "mistake.scn:3: " in lab.run("shrink", lab.write("mistake.scn", "# one\n\nat 1s kil n1\n")).stderr
+    assert lab.run("shrink", "--seed", "1", "wrong.scn", "long.scn").returncode == REFUSED
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--bruit-sim", required=True)
@@ -399,6 +424,8 @@ def main():
                the_report_says_where_checks_are_off,
                a_recording_leaves_the_trace_hash_alone,
                a_clean_campaign_prints_an_empty_table_of_failures,
+               a_worker_that_is_killed_is_no_crash_of_its_seed, one_is_counted_in_the_singular,
+               shrinking_reads_the_whole_file_and_says_where_it_gave_up,
                replicated_state_is_put_through_faults,
                aggregates_are_within_two_percent_under_loss_and_churn]
     for story in stories:
