@@ -434,8 +434,7 @@ static void read_network(struct br_words *w, struct br_statement *s)
 {
     const char *names[16];
     size_t count = br_link_names(names, 16);
-    while (s->number < count && !br_words_peek(w, names[s->number]))
-        s->number++;
+    s->number = br_link_peek(w);
     if (!br_read_link(w, &s->link))
         br_words_expected(w, "what of the network changes", names, count);
     br_words_end(w, NULL, 0);
@@ -451,7 +450,7 @@ static void read_nothing(struct br_words *w, struct br_statement *s)
 
 const struct br_form br_forms_act[] = {
     {"start", "start NODES [alone | join NODES] [over D]",
-     "starts processes with empty disks (restart keeps them); unless alone, they join seeds or somebody who runs",
+     "starts processes with empty disks (restart keeps them); they join seeds or somebody who runs; alone: nobody",
      read_start, BR_ACT_START},
     {"kill", "kill NODES [over D]", "ends processes without a word", read_kill, BR_ACT_KILL},
     {"restart",
@@ -534,7 +533,8 @@ const struct br_form br_forms_act[] = {
      read_nothing, BR_ACT_HEAL},
     {"network", "network SETTING", "this setting of all links is another from now on: latency, loss, ... as above",
      read_network, BR_ACT_NETWORK},
-    {"calm", "calm", "ends all faults; the links are again as in the settings", read_nothing, BR_ACT_CALM},
+    {"calm", "calm", "ends the faults that last, but starts no process, and undoes no move and no jump of a clock",
+     read_nothing, BR_ACT_CALM},
 };
 const size_t br_forms_act_count = sizeof br_forms_act / sizeof br_forms_act[0];
 

@@ -5,6 +5,7 @@
  */
 #include "sim/scenario/run.h"
 
+#include "base/bytes.h"
 #include "base/check.h"
 
 #include <bruit/bruit.h>
@@ -51,6 +52,23 @@ static bool replaces_fault(const struct br_run_statement *st, uint32_t node)
     return verb == BR_ACT_BANDWIDTH && scenario->config.bandwidth_up != 0;
 }
 
+static bool names_other(const struct br_run_statement *st, uint32_t node)
+{
+    return br_run_first(st->run, &st->statement->whom, node) != BRUIT_SIM_NOBODY;
+}
+
+/* These also apply to later processes, so they ask nothing of the present one. But no older member knows them. */
+static bool needs_current_release(enum br_verb verb)
+{
+    return verb == BR_ACT_KEEP || verb == BR_ACT_JUDGE || verb == BR_ACT_TLS || verb == BR_ACT_CERTIFY ||
+           verb == BR_ACT_TRUST;
+}
+
+static bool is_request(enum br_verb verb)
+{
+    return module_of(verb) != NULL || verb == BR_ACT_META || verb == BR_ACT_THROW;
+}
+
 static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
 {
     const struct br_run *run = st->run;
@@ -61,7 +79,6 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     case BR_ACT_START: return !runs;
     case BR_ACT_KILL:
     case BR_ACT_PAUSE:
-    case BR_ACT_SUSPEND:
     case BR_ACT_FLUSH: return runs;
     case BR_ACT_RESUME:
         return br_run_fault_of(run, BR_ACT_PAUSE, node) != NULL || br_run_fault_of(run, BR_ACT_SUSPEND, node) != NULL;
@@ -75,9 +92,10 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     case BR_ACT_PUT:
         return takes_requests && (!st->statement->has_whom ||
                                   br_run_first(run, &st->statement->whom, BRUIT_SIM_NOBODY) != BRUIT_SIM_NOBODY);
-    case BR_ACT_JOIN:
-    case BR_ACT_FORGET:
-        return takes_requests && br_run_first(run, &st->statement->whom, node) != BRUIT_SIM_NOBODY;
+    case BR_ACT_JOIN: return br_run_is_member(run, node) && names_other(st, node); /* if paused, when it goes on */
+    case BR_ACT_FORGET: return takes_requests && names_other(st, node);
+    case BR_ACT_REPLACE:
+        return names_other(st, node) && !run->nodes[br_run_first(run, &st->statement->whom, node)].is_retired;
     case BR_ACT_KEY:
     case BR_ACT_REVOKE:
     case BR_ACT_UNREVOKE: return false; /* until a member has taken it */
@@ -92,8 +110,13 @@ void br_run_note_act(struct br_run_statement *st, uint32_t node)
     const struct bruit_module *module = module_of(st->statement->verb);
     if (st->has_effect)
         return;
+    if (needs_current_release(st->statement->verb) &&
+        br_scenario_release(st->run->scenario, node) != BR_RELEASE_CURRENT) {
+        st->hindrance = "its nodes are like Serf or 0.2, which have neither topics nor TLS";
+        return;
+    }
     if (!act_has_effect(st, node)) {
-        if (module != NULL && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED)
+        if (is_request(st->statement->verb) && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED)
             st->hindrance = "its node is paused at that time, and takes no request";
         return;
     }
@@ -107,10 +130,15 @@ void br_run_note_refusal(struct br_run_statement *st, uint32_t node)
     if (br_run_fault_of(st->run, BR_ACT_MEMORY, node) != NULL)
         return; /* the scenario has asked for that */
     for (uint32_t i = 0; i < scenario->statement_count; i++)
-        if (scenario->statements[i].verb == BR_EXPECT_REFUSED)
+        if (scenario->statements[i].verb == BR_EXPECT_REFUSED && st->run->statements[i].observers[node])
             return;
+    bool names_owner = st->statement->verb == BR_ACT_PUT && st->statement->has_whom;
+    uint32_t owner = names_owner ? br_run_first(st->run, &st->statement->whom, BRUIT_SIM_NOBODY) : node;
     st->has_effect = false;
-    st->hindrance = "the engines refused it, for example for its size; if that is meant, write \"expect refused\"";
+    if (owner != node && bruit_sim_belief(st->run->sim, node, owner) < 0)
+        st->hindrance = "its node does not know the owner, and refused it; if that is meant, write \"expect refused\"";
+    else
+        st->hindrance = "the engines refused it, for example for its size; if that is meant, write \"expect refused\"";
 }
 
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule)
@@ -139,8 +167,11 @@ static bool has_subject(const struct br_run_statement *st, uint32_t observer)
         return bruit_member_alive_count(bruit_sim_engine(st->run->sim, observer)) > 1;
     if (!names_subjects && verb != BR_EXPECT_ONE_VIEW)
         return true;
+    /* Nobody is told anything of a node that has never run, unless it is forged. */
+    bool needs_start = verb == BR_NEVER_CHANGE && !st->run->is_forgeable;
     for (uint32_t i = 0; i < st->run->count; i++)
-        if (i != observer && (!names_subjects || st->subjects[i]))
+        if (i != observer && (!names_subjects || st->subjects[i]) &&
+            (!needs_start || bruit_sim_starts(st->run->sim, i) > 0))
             return true;
     return false;
 }
@@ -157,8 +188,8 @@ static bool is_witness(const struct br_run_statement *st, uint32_t node)
 
 bool br_run_has_witness(const struct br_run_statement *st)
 {
-    if (st->is_seen)
-        return true; /* its writer may have ended since */
+    if (st->is_seen || st->statement->verb == BR_EXPECT_DROP)
+        return true; /* it is asked only after a record or a drop, whose process may have ended since */
     for (uint32_t i = 0; i < st->run->count; i++)
         if (is_witness(st, i))
             return true;
@@ -178,23 +209,45 @@ static bool has_turns_left(const struct br_run_statement *st)
     return st->statement->verb < BR_ACT_RULE && st->statement->every == 0 && st->next < st->count;
 }
 
+/* It expects that there is nothing, and no line could bring anything about: a typing error would pass. */
+static bool expects_what_nobody_writes(const struct br_run_statement *st)
+{
+    const struct br_statement *s = st->statement;
+    bool is_of_key = s->verb == BR_EXPECT_VALUES && s->number == 0;
+    if (!is_of_key && (s->verb != BR_EXPECT_MESSAGES || s->size > 0))
+        return false;
+    for (uint32_t i = 0; i < st->run->scenario->statement_count; i++) {
+        const struct br_statement *other = &st->run->scenario->statements[i];
+        if (other->verb == (is_of_key ? BR_ACT_PUT : BR_ACT_PUBLISH) &&
+            (!is_of_key || br_bytes_equal(br_bytes(other->text, (size_t)other->size), br_bytes(s->text, s->text_size))))
+            return false;
+    }
+    return true;
+}
+
 const char *br_run_warning(const struct br_run_statement *st)
 {
     const struct br_statement *s = st->statement;
     bool is_prohibition = s->verb >= BR_NEVER_CHANGE;
     bool is_expectation = s->verb >= BR_EXPECT_ONE_VIEW && !is_prohibition;
-    if (s->at >= br_run_now(st->run) && !st->is_over)
-        return "the run ends before its time; make \"for\" longer";
+    if (s->at >= br_run_now(st->run) && !st->is_over && !(is_prohibition && st->has_effect))
+        return "the run ends before its time, or at that instant; make \"for\" longer";
     if (is_expectation && !st->is_over)
         return "the run ends before \"stays\" is over; make \"for\" longer";
     if (is_prohibition && s->until <= s->at)
         return "\"until\" is not after \"from\", so it never applies";
+    if (st->has_effect && expects_what_nobody_writes(st))
+        return s->verb == BR_EXPECT_VALUES ? "no line writes that key" : "no line publishes a message";
+    if (s->if_absent && st->has_effect && !st->has_written)
+        return "the key has a value already, or the engines refused it";
     if (st->has_effect || has_turns_left(st))
         return NULL;
     if (st->hindrance != NULL)
         return st->hindrance;
     if (is_expectation && module_of(s->verb) != NULL)
         return "none of its observers runs and has the module for it; a paused one does not count";
+    if (s->verb == BR_NEVER_CHANGE)
+        return "it is about no other node that has run, or none of its observers runs; a paused one does not count";
     if (is_expectation || is_prohibition)
         return "it is about no other node, or none of its observers runs; a paused one does not count";
     if (s->verb == BR_ACT_RULE)
@@ -207,6 +260,8 @@ const char *br_run_warning(const struct br_run_statement *st)
         return "a fault of the size 0 changes nothing";
     if (s->verb == BR_ACT_REVOKE || s->verb == BR_ACT_UNREVOKE)
         return "no node has taken a note: one behind \"by\" must run with TLS, and only a revocation can be undone";
+    if (s->verb == BR_ACT_REPLACE)
+        return "it names no other node behind \"by\" that exists at that time";
     if (s->verb == BR_ACT_LEAVE || s->verb == BR_ACT_STOP)
         return "none of its nodes runs at that time; one that is paused or stops already does not take it";
     return s->verb == BR_ACT_START    ? "all of its nodes run already, or were replaced for good"
@@ -214,15 +269,23 @@ const char *br_run_warning(const struct br_run_statement *st)
                                       : "none of its nodes runs at that time, or it names no other node";
 }
 
-static bool names_several_contacts(const struct br_run_statement *st)
+/* The other side of these is one node. */
+static bool takes_first(const struct br_statement *s)
+{
+    return s->has_whom && (s->verb == BR_ACT_REPLACE || s->verb == BR_ACT_MOVE || s->verb == BR_ACT_THROW ||
+                           s->verb == BR_ACT_PUT);
+}
+
+static bool names_several_others(const struct br_run_statement *st)
 {
     const struct br_scenario *scenario = st->run->scenario;
     const struct br_statement *s = st->statement;
     uint32_t count = 0;
-    if (s->verb != BR_ACT_JOIN && s->join != BR_JOIN_WHOM)
+    bool counts_itself = st->count > 1 || s->verb == BR_ACT_THROW || s->verb == BR_ACT_PUT;
+    if (s->verb != BR_ACT_JOIN && s->join != BR_JOIN_WHOM && !takes_first(s))
         return false;
     for (uint32_t i = 0; i < st->run->count; i++)
-        count += br_scenario_has(scenario, &s->whom, scenario->config.seed, i) && (st->count > 1 || i != st->nodes[0]);
+        count += br_scenario_has(scenario, &s->whom, scenario->config.seed, i) && (counts_itself || i != st->nodes[0]);
     return count > 1;
 }
 
@@ -242,7 +305,11 @@ const char *br_run_shortfall(const struct br_run_statement *st)
         return "the run ends before all its nodes have had their turn; make \"for\" longer";
     if (s->verb == BR_ACT_CLONE && st->count > 1)
         return "it copies only its first node; write a line for each";
-    if (st->count > 0 && names_several_contacts(st))
-        return "each node asks only the first of the others to let it join; write a line for each, or use \"seed\"";
-    return NULL;
+    if (s->every > 0 && st->rounds * s->every < s->length)
+        return "the run ends before its last repetition; make \"for\" longer";
+    if (st->count == 0 || !names_several_others(st))
+        return NULL;
+    if (takes_first(s))
+        return "it takes only the first of the nodes behind \"by\", \"to\" or \"from\"; write a line for each";
+    return "each node asks only the first of the others to let it join; write a line for each, or use \"seed\"";
 }

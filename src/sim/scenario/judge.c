@@ -151,7 +151,18 @@ static const char *hint_for_request(const struct br_run_statement *st, uint32_t 
         return ", which heard it only before the time of this line; use the time of the event, and \"within\"";
     if (st->statement->verb == BR_EXPECT_ANSWERED && !st->run->nodes[node].is_asking)
         return ", whose present process has started no query, or was refused the last";
+    if (st->statement->verb == BR_EXPECT_REFUSED)
+        return ", whose engine has refused no request";
     return "";
+}
+
+/* The first node that owes an answer to the last query of `node`, or BRUIT_SIM_NOBODY. */
+static uint32_t first_awaited(const struct br_run *run, uint32_t node)
+{
+    for (uint32_t i = 0; i < run->count && run->nodes[node].is_asking; i++)
+        if (run->nodes[node].awaited[i])
+            return i;
+    return BRUIT_SIM_NOBODY;
 }
 
 /* Each of the nodes has heard the event, has its answers, was refused something. */
@@ -167,7 +178,11 @@ static bool holds_of_requests(const struct br_run_statement *st, char why[WHY_MA
                                                                  : node->refused > 0;
         if (is_so)
             continue;
-        (void)snprintf(why, WHY_MAX, "not at n%u%s", (unsigned)o, hint_for_request(st, o));
+        uint32_t silent = st->statement->verb == BR_EXPECT_ANSWERED ? first_awaited(run, o) : BRUIT_SIM_NOBODY;
+        if (silent != BRUIT_SIM_NOBODY)
+            (void)snprintf(why, WHY_MAX, "not at n%u, which lacks the answer of n%u", (unsigned)o, (unsigned)silent);
+        else
+            (void)snprintf(why, WHY_MAX, "not at n%u%s", (unsigned)o, hint_for_request(st, o));
         return false;
     }
     return true;
@@ -437,10 +452,11 @@ void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_c
             judge(st, false);
         if (s->verb != BR_NEVER_CHANGE || !(told->changes & s->number) || told->about == BRUIT_SIM_NOBODY)
             continue;
-        if (st->subjects[told->about] && is_observer(st, node) && node != told->about && is_in_time(run, s))
-            br_run_find_line(run, s, BR_OUTCOME_WRONG, "n%u was told: n%u %s (incarnation %u)",
-                             (unsigned)node, (unsigned)told->about, s->word,
-                             (unsigned)told->member.incarnation);
+        if (!st->subjects[told->about] || !is_observer(st, node) || node == told->about || !is_in_time(run, s))
+            continue;
+        st->has_effect = true; /* also at a process that is leaving */
+        br_run_find_line(run, s, BR_OUTCOME_WRONG, "n%u was told: n%u %s (incarnation %u)", (unsigned)node,
+                         (unsigned)told->about, s->word, (unsigned)told->member.incarnation);
     }
 }
 
@@ -456,6 +472,7 @@ void br_run_judge_trace(struct br_run *run, uint32_t node, const struct bruit_tr
             st->is_seen = st->is_seen || br_run_now(run) >= s->at;
         } else if (is_in_time(run, s)) {
             char text[200];
+            st->has_effect = true;
             (void)bruit_trace_text(record, text, sizeof text);
             br_run_find_line(run, s, BR_OUTCOME_WRONG, "n%u wrote: %s", (unsigned)node, text);
         }

@@ -1,4 +1,4 @@
-/* The engine's configuration and the links in a scenario: names and values. */
+/* The engine's configuration and the links in a scenario: names and values, and which line has set each. */
 #include "sim/scenario/parts.h"
 
 #include <stddef.h>
@@ -321,6 +321,15 @@ size_t br_link_names(const char **names, size_t most)
     return count;
 }
 
+uint32_t br_link_peek(const struct br_words *w)
+{
+    _Static_assert(LINK_WORDS < BR_SCENARIO_LINK_KEYS_MAX, "the count is an index too");
+    uint32_t index = 0;
+    while (index < LINK_WORDS && !br_words_peek(w, link_names[index]))
+        index++;
+    return index;
+}
+
 /* bursts 80% every 30s for 2s; bursts 0% */
 static void read_bursts(struct br_words *w, struct bruit_sim_link *link)
 {
@@ -395,4 +404,56 @@ bool br_read_link(struct br_words *w, struct bruit_sim_link *link)
             return true;
         }
     return false;
+}
+
+/* ------------------------------------------------------------------ settings that a later line takes back */
+
+/* These are no errors, because earlier releases ran such files. */
+static void add_idle(struct br_scenario *scenario, struct br_idle_setting setting)
+{
+    if (setting.line != 0 && scenario->idle_count++ < BR_SCENARIO_IDLE_MAX)
+        scenario->idle_settings[scenario->idle_count - 1] = setting;
+}
+
+void br_note_idle(struct br_scenario *scenario, uint32_t line, const char *why)
+{
+    add_idle(scenario, (struct br_idle_setting){line, why, false});
+}
+
+void br_note_set(struct br_words *w, uint32_t *last)
+{
+    br_note_idle(w->scenario, *last, "a later line sets the same again, and replaces it");
+    *last = w->line;
+}
+
+static void note_replaced(struct br_words *w, uint32_t *last)
+{
+    br_note_idle(w->scenario, *last, "a later \"profile\" or \"like agent\" replaces it; write that one first");
+    *last = 0;
+}
+
+void br_note_profile(struct br_words *w, bool has_modules)
+{
+    for (size_t i = 0; i < BR_SCENARIO_KEYS_MAX; i++)
+        note_replaced(w, &w->set_by.keys[i]);
+    note_replaced(w, &w->set_by.profile);
+    if (has_modules)
+        note_replaced(w, &w->set_by.modules);
+}
+
+/* The first `across` copies the links as they are then, so what was set before it stays in force between the zones. */
+void br_note_link(struct br_words *w, uint32_t index, bool is_across)
+{
+    struct br_setting_lines *set_by = &w->set_by;
+    if (is_across && !w->scenario->has_across)
+        memset(set_by->link, 0, sizeof set_by->link);
+    br_note_set(w, is_across ? &set_by->across[index] : &set_by->link[index]);
+}
+
+void br_note_late_links(struct br_words *w)
+{
+    static const char why[] = "it stands behind \"across\", so it applies only within the zones; move it up";
+    for (size_t i = 0; i < BR_SCENARIO_LINK_KEYS_MAX && w->scenario->has_across; i++)
+        if (w->set_by.across[i] == 0)
+            add_idle(w->scenario, (struct br_idle_setting){w->set_by.link[i], why, true});
 }

@@ -71,19 +71,6 @@ static struct br_statement *new_statement(struct br_words *w)
 
 /* ------------------------------------------------------------------ settings */
 
-/* These are no errors, because earlier releases ran such files. Line 0 is none. */
-static void note_idle(struct br_scenario *scenario, uint32_t line, const char *why)
-{
-    if (line != 0 && scenario->idle_count < BR_SCENARIO_IDLE_MAX)
-        scenario->idle_settings[scenario->idle_count++] = (struct br_idle_setting){line, why};
-}
-
-static void note_replaced(struct br_scenario *scenario, uint32_t *line)
-{
-    note_idle(scenario, *line, "a later \"profile\" or \"like agent\" replaces it; write that one first");
-    *line = 0;
-}
-
 static void set_nodes(struct br_words *w)
 {
     w->scenario->config.nodes = (uint32_t)br_words_number(w, "nodes", 1, BRUIT_SIM_NODES_MAX);
@@ -110,6 +97,7 @@ static void set_until(struct br_words *w)
 static void set_settle(struct br_words *w)
 {
     w->scenario->settle = br_words_duration(w, "settle");
+    w->scenario->settle_line = w->line;
 }
 
 static void set_begin(struct br_words *w)
@@ -126,8 +114,6 @@ static void finish_profile(struct br_scenario *scenario)
         engine->watch = BRUIT_WATCH_ON;
         engine->has_store = true;
     }
-    note_replaced(scenario, &scenario->key_line);
-    note_replaced(scenario, &scenario->profile_line);
 }
 
 /* A profile replaces the whole engine: it stands before single keys. */
@@ -142,7 +128,8 @@ static void set_profile(struct br_words *w)
     default: return;
     }
     finish_profile(w->scenario);
-    w->scenario->profile_line = w->line;
+    br_note_profile(w, false);
+    w->set_by.profile = w->line;
 }
 
 /* As a profile does, this replaces the whole engine. */
@@ -152,7 +139,7 @@ static void set_like(struct br_words *w)
     bruit_config_lan(&w->scenario->config.engine);
     w->scenario->is_like_agent = true;
     finish_profile(w->scenario);
-    note_replaced(w->scenario, &w->scenario->modules_line);
+    br_note_profile(w, true);
     w->scenario->modules = (1u << br_scenario_module_count) - 1;
 }
 
@@ -164,6 +151,7 @@ static void set_zones(struct br_words *w)
 static void set_across(struct br_words *w)
 {
     const char *names[16];
+    br_note_link(w, br_link_peek(w), true);
     if (!w->scenario->has_across)
         w->scenario->across = w->scenario->config.link;
     w->scenario->has_across = true;
@@ -216,7 +204,7 @@ static void set_modules(struct br_words *w)
         modules |= choice > 0 && choice <= br_scenario_module_count ? 1u << (choice - 1) : 0;
     } while (br_words_more(w));
     w->scenario->modules = modules;
-    w->scenario->modules_line = w->line;
+    br_note_set(w, &w->set_by.modules);
     if (!w->failed && br_scenario_carries(w->scenario, &bruit_service_module) &&
         !(br_scenario_carries(w->scenario, &bruit_status_module) &&
           br_scenario_carries(w->scenario, &bruit_kv_module)))
@@ -293,8 +281,9 @@ static void set_group(struct br_words *w)
     while (twin < scenario->group_count && !is_same_share(&scenario->groups[twin].set, &group->set))
         twin++;
     if (twin < scenario->group_count)
-        note_idle(scenario, w->line, "equal shares are the same nodes; for others write one like \"20% but GROUP\"");
+        br_note_idle(scenario, w->line, "equal shares are the same nodes; for others write \"20% but GROUP\"");
     memcpy(group->name, name, size);
+    group->line = w->line;
     scenario->group_count++;
 }
 
@@ -376,7 +365,8 @@ static const struct setting settings[] = {
     {"tls", "tls off|accept|send|require [lifetime D]",
      "each node has a certificate of ca1, and begins in this mode; D is of the datagram key", br_read_tls_setting},
     {"zones", "zones N", "the nodes are shared out to so many, in order", set_zones},
-    {"across", "across LINK-SETTING", "the links between different zones", set_across},
+    {"across", "across LINK-SETTING", "the links between different zones; stands behind the settings of all links",
+     set_across},
     {"bandwidth", "bandwidth BYTES", "what each node can send, and take, in a second", set_bandwidth},
     {"queue", "queue BYTES", "what waits at most where bandwidth is short", set_queue},
     {"socket", "socket BYTES", "what waits at most for a node that is paused or slow", set_socket},
@@ -388,20 +378,34 @@ static const struct setting settings[] = {
 };
 #define SETTINGS (sizeof settings / sizeof settings[0])
 
+_Static_assert(SETTINGS <= sizeof((struct br_setting_lines *)0)->named / sizeof(uint32_t), "each needs its line");
+
+/* The others add to what earlier lines have said, or note by themselves what they replace. */
+static bool replaces_its_like(const struct setting *setting)
+{
+    void (*read)(struct br_words *w) = setting->read;
+    return read != set_group && read != set_node && read != set_keys && read != set_without && read != set_across &&
+           read != set_profile && read != set_modules;
+}
+
 static bool read_setting(struct br_words *w)
 {
     static const char *const none[] = {"known"};
-    uint32_t key;
+    uint32_t key, link_key = br_link_peek(w);
     for (size_t i = 0; i < SETTINGS; i++)
         if (br_words_accept(w, settings[i].name)) {
+            if (replaces_its_like(&settings[i]))
+                br_note_set(w, &w->set_by.named[i]);
             settings[i].read(w);
             w->scenario->settings_line = w->line;
             br_words_end(w, none, 0);
             return true;
         }
     if (br_read_key(w, &w->scenario->config.engine, &key))
-        w->scenario->key_line = w->line;
-    else if (!br_read_link(w, &w->scenario->config.link))
+        br_note_set(w, &w->set_by.keys[key]);
+    else if (br_read_link(w, &w->scenario->config.link))
+        br_note_link(w, link_key, false);
+    else
         return false;
     w->scenario->settings_line = w->line;
     br_words_end(w, none, 0);
@@ -477,7 +481,7 @@ static bool check_set(struct br_scenario *scenario, const struct br_node_set *se
 static bool check_sets(struct br_scenario *scenario, struct br_scenario_error *error)
 {
     for (uint32_t i = 0; i < scenario->group_count; i++)
-        if (!check_set(scenario, &scenario->groups[i].set, 0, error))
+        if (!check_set(scenario, &scenario->groups[i].set, scenario->groups[i].line, error))
             return false;
     for (uint32_t i = 0; i < scenario->node_setting_count; i++)
         if (!check_set(scenario, &scenario->node_settings[i].who, scenario->node_settings[i].line, error))
@@ -493,15 +497,21 @@ static bool check_sets(struct br_scenario *scenario, struct br_scenario_error *e
     return true;
 }
 
-static void find_idle_settings(struct br_scenario *scenario)
+static void find_idle_settings(struct br_words *w)
 {
+    struct br_scenario *scenario = w->scenario;
     struct br_scenario_error error;
     if (!br_scenario_carries(scenario, &bruit_service_module))
-        note_idle(scenario, scenario->tied_line, "there are no services without \"modules status kv service\"");
+        br_note_idle(scenario, scenario->tied_line, "there are no services without \"modules status kv service\"");
     else if (!check_set(scenario, &scenario->tied, 0, &error))
-        note_idle(scenario, scenario->tied_line, "it names a node that does not exist");
-    if (scenario->config.zones < 2)
-        note_idle(scenario, scenario->across_line, "there is only one zone; \"zones N\" sets how many");
+        br_note_idle(scenario, scenario->tied_line, "it names a node that does not exist");
+    if (scenario->config.zones < 2) {
+        br_note_idle(scenario, scenario->across_line, "there is only one zone; \"zones N\" sets how many");
+        scenario->has_across = false; /* a link that does not exist must excuse nothing */
+    }
+    br_note_late_links(w);
+    if (scenario->settle == 0)
+        br_note_idle(scenario, scenario->settle_line, "\"settle 0\" does not wait for agreement; write \"settle 1s\"");
 }
 
 /* The whole of it, as the world will see it. What the engine says of names and addresses is the world's to fill in. */
@@ -582,13 +592,14 @@ int br_scenario_parse(struct br_scenario **out, struct bruit_bytes text, struct 
         ok = !w->failed;
         at += size + 1;
     }
-    free(w);
     ok = ok && check_sets(scenario, error) && check_config(scenario, error) && br_place_added_nodes(scenario);
+    if (ok)
+        find_idle_settings(w);
+    free(w);
     if (!ok) {
         br_scenario_free(scenario);
         return error->text[0] == 0 ? BRUIT_ENOMEM : BRUIT_EFORMAT;
     }
-    find_idle_settings(scenario);
     *out = scenario;
     return 0;
 }

@@ -49,6 +49,8 @@ void br_read_node_setting(struct br_words *w, struct br_node_setting setting);
 
 /* A setting of a link; false when the word is none. */
 bool br_read_link(struct br_words *w, struct bruit_sim_link *link);
+/* The index of the next word among br_link_names(), or their count. */
+uint32_t br_link_peek(const struct br_words *w);
 size_t br_link_names(const char **names, size_t most);
 /* One form of setting and what it means; NULL past the last. */
 const char *br_link_usage(size_t index, const char **meaning);
@@ -58,6 +60,17 @@ void br_read_end_for(struct br_words *w, struct br_statement *s);
 
 /* Reads what stands behind `node NODES like`. */
 void br_read_older(struct br_words *w, const struct br_node_set *who);
+
+/* Notes a setting that has no effect. Line 0 is none. */
+void br_note_idle(struct br_scenario *scenario, uint32_t line, const char *why);
+/* This line sets what the line in `*last` has set, and takes its place there. */
+void br_note_set(struct br_words *w, uint32_t *last);
+/* This line replaces the whole configuration of the engine, and with `has_modules` its modules too. */
+void br_note_profile(struct br_words *w, bool has_modules);
+/* This line sets number `index` of br_link_names(), between the zones or for all links. */
+void br_note_link(struct br_words *w, uint32_t index, bool is_across);
+/* After the last line: the settings of links that came too late for the links between the zones. */
+void br_note_late_links(struct br_words *w);
 
 /* Gives each added node the zone of the one that it copies or replaces. False: out of memory. */
 bool br_place_added_nodes(struct br_scenario *scenario);

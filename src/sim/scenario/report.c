@@ -15,7 +15,7 @@
 #define BRUIT_REVISION BRUIT_VERSION
 #endif
 
-#define WARNINGS_MAX 8
+#define WARNINGS_MAX BR_SCENARIO_IDLE_MAX
 
 static void set_time(struct br_report *report, const char *key, bruit_time time)
 {
@@ -166,23 +166,29 @@ static void list_totals(struct br_report *report, const struct br_run *run)
     add_total(sheet, "bytes of memory at most", stats.memory_held_peak);
 }
 
+static void warn(struct br_report *report, uint32_t line, bool is_partial, const char *why)
+{
+    br_report_note(report, "Warning: line %u %s: %s.", (unsigned)line,
+                   is_partial ? "counts only in part" : "proves nothing", why);
+}
+
 static void list_warnings(struct br_report *report, const struct br_run *run)
 {
-    uint32_t count = 0;
+    uint32_t count = run->scenario->idle_count;
     if (run->scenario->statement_count == 0)
         br_report_note(report, "Warning: the scenario has no fault and no expectation.");
-    for (uint32_t i = 0; i < run->scenario->idle_count; i++)
-        br_report_note(report, "Warning: line %u proves nothing: %s.", (unsigned)run->scenario->idle_settings[i].line,
-                       run->scenario->idle_settings[i].why);
+    for (uint32_t i = 0; i < count && i < BR_SCENARIO_IDLE_MAX; i++) {
+        const struct br_idle_setting *idle = &run->scenario->idle_settings[i];
+        warn(report, idle->line, idle->is_partial, idle->why);
+    }
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         const char *warning = br_run_warning(&run->statements[i]);
         const char *why = warning != NULL ? warning : br_run_shortfall(&run->statements[i]);
         if (why != NULL && count++ < WARNINGS_MAX)
-            br_report_note(report, "Warning: line %u %s: %s.", (unsigned)run->statements[i].statement->line,
-                           warning != NULL ? "proves nothing" : "counts only in part", why);
+            warn(report, run->statements[i].statement->line, warning == NULL, why);
     }
     if (count > WARNINGS_MAX)
-        br_report_note(report, "%u more warnings are not listed.", (unsigned)(count - WARNINGS_MAX));
+        br_report_note(report, "Warnings that are not listed: %u.", (unsigned)(count - WARNINGS_MAX));
 }
 
 /* ------------------------------------------------------------------ what was not checked */
@@ -299,6 +305,18 @@ static bool list_unserved(struct br_report *report, const struct br_run *run)
     return node != BRUIT_SIM_NOBODY;
 }
 
+/* Returns whether a key was written twice. Larger runs judge no values, and say so. */
+static bool list_overwrites(struct br_report *report, const struct br_run *run)
+{
+    const struct br_statement *put = run->truth == NULL ? NULL : run->first_overwrite;
+    if (put != NULL)
+        br_report_note(report,
+                       "Not checked: the values of keys from their second write on. The first such write is that of "
+                       "line %u; \"bruit sim state\" judges overwrites.",
+                       (unsigned)put->line);
+    return put != NULL;
+}
+
 /* Returns whether the scenario itself has kept a check from judging. */
 static bool list_limits(struct br_report *report, const struct br_run *run)
 {
@@ -313,8 +331,9 @@ static bool list_limits(struct br_report *report, const struct br_run *run)
     if (of_convergence != NULL)
         br_report_note(report, "Not checked: convergence. The nodes do not agree at the end, but %s.", of_convergence);
     bool is_unserved = list_unserved(report, run);
-    return of_truth != NULL || has_bad_settings || has_doubt || is_unserved || of_convergence != NULL ||
-           run->scenario->checks_off != 0;
+    bool has_overwrites = list_overwrites(report, run);
+    return of_truth != NULL || has_bad_settings || has_doubt || is_unserved || has_overwrites ||
+           of_convergence != NULL || run->scenario->checks_off != 0;
 }
 
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole)

@@ -99,6 +99,7 @@ struct br_run_statement {
     uint32_t rule;   /* RULE: its number */
     uint32_t rounds; /* of what is done again and again */
     bool has_rule;
+    bool has_written; /* put: an engine has taken it */
     uint8_t *observers; /* by node; NULL: all */
     uint8_t *subjects;
     bruit_time held_since; /* expect; BRUIT_NEVER: it does not hold */
@@ -146,6 +147,7 @@ struct br_run {
     bruit_time acted;              /* the last time an action of any kind was carried out, or ended */
     bruit_time misunderstood;      /* without a truth: the last time that keys or settings parted two nodes, or 0 */
     bool has_news;                 /* since the last moment that was judged, a belief or a process has changed */
+    const struct br_statement *first_overwrite; /* the first `put` of a key that had been written, or NULL */
     bool has_events;               /* some statement sends events or queries */
     bool is_forgeable;             /* bytes may be changed, or come from outside: anything may be claimed */
     bool has_short_window; /* without a truth: a round trip may take the whole window of some process that watched */

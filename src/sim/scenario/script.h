@@ -28,6 +28,7 @@
 #define BR_SCENARIO_IDLE_MAX 8
 #define BR_SET_ITEMS_MAX 12
 #define BR_SCENARIO_KEYS_MAX 64 /* of the engine's configuration */
+#define BR_SCENARIO_LINK_KEYS_MAX 16
 
 /* ------------------------------------------------------------------ which nodes */
 
@@ -55,6 +56,7 @@ struct br_node_set {
 struct br_group {
     char name[BR_SCENARIO_NAME_MAX];
     struct br_node_set set;
+    uint32_t line;
     uint32_t depth; /* of groups that are made of groups: at most 3 */
 };
 
@@ -190,10 +192,11 @@ enum br_begin {
     BR_BEGIN_STOPPED,
 };
 
-/* A setting that can have no effect. */
+/* A setting that can have no effect, or only a part of it. */
 struct br_idle_setting {
     uint32_t line;
     const char *why; /* static */
+    bool is_partial;
 };
 
 struct br_scenario {
@@ -226,10 +229,10 @@ struct br_scenario {
     uint32_t statement_count;
     uint32_t statement_capacity;
     uint32_t settings_line; /* the last one with a setting */
-    uint32_t key_line, profile_line, modules_line, tied_line, across_line; /* the last of each; 0: none */
+    uint32_t tied_line, across_line, settle_line; /* the last of each; 0: none */
     bool is_like_agent;
     struct br_idle_setting idle_settings[BR_SCENARIO_IDLE_MAX]; /* the first ones */
-    uint32_t idle_count;
+    uint32_t idle_count;                                        /* of all */
     bool is_unwatched; /* overrides the setting `watch` of each node, for a comparison with probes alone */
     struct br_node_setting *node_settings;
     uint32_t node_setting_count;

@@ -10,6 +10,7 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
+#include <string.h>
 
 struct writer {
     char *text;
@@ -50,7 +51,7 @@ static void write_tls(struct writer *w, const struct bruit_sim_story *story, uin
     unsigned thief = story->nodes, last = in_ms(story->steps[story->count - 1].at);
     const unsigned moments[] = {9000, in_ms(story->steps[0].at) - 1, last + 1};
     unsigned revoked = moments[seed % 3], end = in_ms(story->end);
-    write_line(w, "nodes %u\ntls require lifetime 1m\n", thief + 1);
+    write_line(w, "tls require lifetime 1m\n");
     write_line(w, "at %ums revoke n%u by all but n%u\n", revoked, thief, thief);
     write_line(w, "at %ums put n%u secret x\n", revoked + 1000, thief - 1);
     write_line(w, "at %ums certify all\n", last);
@@ -85,7 +86,7 @@ size_t br_swarm_story_text(const struct bruit_sim_story *story, uint64_t seed, b
                        (unsigned)step->node, i, in_ms(step->at), (unsigned)step->node);
     }
     (void)bruit_sim_story_text(story, actions);
-    write_line(&w, "\n%s\n", actions);
+    write_line(&w, "\nnodes %u%s\n", (unsigned)story->nodes + has_tls, strchr(actions, '\n')); /* but its own `nodes` */
     for (unsigned i = 0; i < story->count; i++) {
         const struct bruit_sim_step *step = &story->steps[i];
         if (step->action >= BRUIT_SIM_START && step->action <= BRUIT_SIM_START_ELSEWHERE)

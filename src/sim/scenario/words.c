@@ -36,6 +36,7 @@ void br_words_cut(struct br_words *w, struct bruit_bytes line)
     const char *text = (const char *)line.data;
     size_t i = 0;
     w->count = w->next = 0;
+    w->has_zero_byte = false;
     while (i < line.size && !w->failed) {
         if (is_blank(text[i])) {
             i++;
@@ -51,6 +52,7 @@ void br_words_cut(struct br_words *w, struct bruit_bytes line)
         i += is_quoted;
         size_t size = is_quoted ? quoted_size(text + i, line.size - i) : word_size(text + i, line.size - i);
         w->words[w->count++] = (struct br_word){text + i, size, is_quoted};
+        w->has_zero_byte |= !is_quoted && memchr(text + i, 0, size) != NULL;
         i += size;
         if (is_quoted && i++ >= line.size)
             br_words_fail(w, "a text that begins with \" ends with one, on the same line");
@@ -67,6 +69,9 @@ void br_words_fail(struct br_words *w, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(w->error->text, sizeof w->error->text, format, arguments);
     va_end(arguments);
+    if (w->has_zero_byte) /* the word would be shown only up to that byte, and look right */
+        (void)snprintf(w->error->text, sizeof w->error->text,
+                       "the line has a NUL byte; remove it, or save the file as UTF-8 if it is UTF-16");
     w->error->line = w->line;
     w->failed = true;
 }

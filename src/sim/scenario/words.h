@@ -17,6 +17,14 @@ struct br_word {
     bool is_quoted;
 };
 
+/* For each thing that a setting can set, the line that has set it last, or 0. */
+struct br_setting_lines {
+    uint32_t named[32]; /* in the order of the table in parse.c */
+    uint32_t keys[BR_SCENARIO_KEYS_MAX];
+    uint32_t link[BR_SCENARIO_LINK_KEYS_MAX], across[BR_SCENARIO_LINK_KEYS_MAX];
+    uint32_t profile, modules;
+};
+
 struct br_words {
     struct br_scenario *scenario;
     struct br_scenario_error *error;
@@ -24,6 +32,8 @@ struct br_words {
     uint32_t count;
     uint32_t next;
     uint32_t line;
+    struct br_setting_lines set_by;
+    bool has_zero_byte; /* in a word of this line */
     bool failed;
 };
 

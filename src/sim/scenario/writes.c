@@ -1,4 +1,5 @@
 /* Writes of replicated keys in a scenario: the action `put`. */
+#include "base/bytes.h"
 #include "sim/scenario/hosts.h"
 #include "sim/scenario/parts.h"
 #include "sim/scenario/record.h"
@@ -32,6 +33,16 @@ void br_read_put(struct br_words *w, struct br_statement *s)
     br_words_end(w, options, 3);
 }
 
+static bool was_written(const struct br_run *run, struct bruit_bytes key)
+{
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        const struct br_statement *s = &run->scenario->statements[i];
+        if (run->statements[i].has_written && br_bytes_equal(br_bytes(s->text, (size_t)s->size), key))
+            return true;
+    }
+    return false;
+}
+
 void br_run_put(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
@@ -51,9 +62,13 @@ void br_run_put(struct br_run_statement *st, uint32_t node)
     br_run_tell_wall_time(run, node);
     if (run->recorder != NULL)
         br_recorder_put(run->recorder, node, key, value, &how, now);
-    if (bruit_kv_put(engine, key, value, &how, NULL, now) == 0)
+    if (bruit_kv_put(engine, key, value, &how, NULL, now) == 0) {
+        if (run->first_overwrite == NULL && was_written(run, key))
+            run->first_overwrite = s;
+        st->has_written = true;
         br_run_note_put(run, node, owner, s);
-    else
+    } else {
         run->nodes[node].refused++;
+    }
     bruit_sim_kick(run->sim, node);
 }

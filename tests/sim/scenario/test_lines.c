@@ -461,6 +461,89 @@ static void test_a_word_out_of_its_place_is_not_its_own_correction(void **state)
     assert_non_null(strstr(error.text, "a second time"));
 }
 
+static void test_a_setting_that_a_later_line_takes_back_gets_a_warning(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 5;nodes 3;at 1s calm", "line 1 proves nothing: a later line sets the same"},
+        {"nodes 3;loss 1%;latency 1ms;loss 0%;at 1s calm", "line 2 proves nothing: a later line sets the same"},
+        {"nodes 3;probe_interval 2s;probe_interval 3s;at 1s calm", "line 2 proves nothing: a later line sets the same"},
+        {"nodes 3;modules kv;modules status;at 1s calm", "line 2 proves nothing: a later line sets the same"},
+        {"nodes 3;probe_interval 2s;gossip_nodes 2;profile wan;at 1s calm", "line 2 proves nothing: a later"},
+        {"nodes 3;zones 2;across loss 1%;across loss 0%;at 1s calm", "line 3 proves nothing: a later line"},
+        {"nodes 3;zones 2;across latency 9ms;loss 1%;at 1s calm", "line 4 counts only in part: it stands behind"},
+        {"nodes 3;zones 2;loss 1%;across latency 9ms;latency 1ms;at 1s calm", PASSES},
+        {"nodes 3;like agent;profile wan;modules kv;group a n1;group b n2;without keys;without bounds;at 1s calm",
+         PASSES},
+        {"nodes 3;settle 0s;at 1s calm", "line 2 proves nothing: \"settle 0\""},
+        {"nodes 3;across loss 50%;at 1s calm",
+         "nothing: there is only one zone; \"zones N\" sets how many.\n" PASSES "."},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_warning_comes_exactly_where_a_line_has_done_less_than_it_says(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;like agent;at 1s put n0 k v;at 2s expect values kk 0", "line 4 proves nothing: no line writes"},
+        {"nodes 3;like agent;at 3s put n0 k v;at 2s expect values k 0", PASSES},
+        {"nodes 3;like agent;at 2s expect messages 0", "line 3 proves nothing: no line publishes"},
+        {"nodes 3;like agent;at 1s put n0 k v;at 2s put n1 k w if absent", "nothing: the key has a value"},
+        {"nodes 3;like agent;begin alone;at 1s put n0 k v owned by n1", "nothing: its node does not know the owner"},
+        {"nodes 3;like agent;at 1s event n0,n1 x 100kB;at 2s event n2 x 100kB;at 1s expect refused at n1",
+         "line 4 proves nothing: the engines refused"},
+        {"nodes 3;like agent;node n2 like 0.2;at 1s keep n2 1m 1MB", "line 4 proves nothing: its nodes are like Serf"},
+        {"nodes 3;like agent;tls off;node n2 like serf;at 1s certify n2", "line 5 proves nothing: its nodes are like"},
+        {"nodes 3;at 1s pause n1 for 2s;at 2s meta n1 x", "line 3 proves nothing: its node is paused"},
+        {"nodes 3;at 1s replace n1 by n1", "line 2 proves nothing: it names no other node"},
+        {"nodes 3;begin stopped;at 1s start n0,n1;never failed n2", "nothing: it is about no other node that has run"},
+        {"nodes 3;begin stopped;at 1s start n0,n1;at 5s start n2;never failed n2", PASSES},
+        {"nodes 3;like agent;for 5s;at 1s publish n0 t every 1s for 9s", "part: the run ends before its last"},
+        {"nodes 3;like agent;for 5s;at 1s publish n0 t every 1s for 4s", PASSES},
+        {"nodes 3;like agent;at 1s put n0 k v owned by n1,n2", "part: it takes only the first"},
+        {"nodes 3;at 1s replace n0 by n1,n2", "part: it takes only the first"},
+        {"nodes 3;at 1s kill n1;at 1s suspend n1 for 5s", PASSES},
+        {"nodes 2;begin alone;at 1s pause n1 for 2s;at 2s join n1 to n0;at 4s expect n1 alive at n0", PASSES},
+        {"nodes 3;at 1s leave n1,n2;never left n2 at n1 from 1001ms", "Verdict: correctness"},
+        {"nodes 3;at 1s throw \"GET / HTTP/1.1\" at n1;at 2s kill n1;at 3s expect drop FOREIGN_HTTP at n1", PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_key_that_is_written_twice_is_not_checked(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;like agent;at 1s put n0 k v;at 2s put n1 k w", "first such write is that of line 4"},
+        {"nodes 3;like agent;at 1s put all k v", LIMITED},
+        {"nodes 3;like agent;at 1s put n0 k v;at 2s put n1 kk v", PASSES "."},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_query_without_an_answer_names_who_owes_it(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;like agent;at 1s pause n2 for 1s;at 1s query n0 q;at 1500ms expect answered at n0",
+         "not at n0, which lacks the answer of n2"},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_mistake_names_its_line_and_what_cannot_be_seen(void **state)
+{
+    static const char text[] = "nodes 3\nat 1s kill n1\0";
+    struct br_scenario *scenario;
+    struct br_scenario_error error;
+    (void)state;
+    assert_int_not_equal(br_scenario_parse(&scenario, br_bytes(text, sizeof text - 1), &error), 0);
+    assert_non_null(strstr(error.text, "NUL byte"));
+    assert_int_not_equal(br_scenario_parse(&scenario, br_bytes_text("nodes 3\ngroup far n7"), &error), 0);
+    assert_int_equal(error.line, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -490,6 +573,11 @@ int main(void)
         cmocka_unit_test(test_a_paused_node_observes_nothing),
         cmocka_unit_test(test_a_warning_names_the_real_reason),
         cmocka_unit_test(test_a_word_out_of_its_place_is_not_its_own_correction),
+        cmocka_unit_test(test_a_setting_that_a_later_line_takes_back_gets_a_warning),
+        cmocka_unit_test(test_a_warning_comes_exactly_where_a_line_has_done_less_than_it_says),
+        cmocka_unit_test(test_a_key_that_is_written_twice_is_not_checked),
+        cmocka_unit_test(test_a_query_without_an_answer_names_who_owes_it),
+        cmocka_unit_test(test_a_mistake_names_its_line_and_what_cannot_be_seen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
