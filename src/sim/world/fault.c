@@ -1,5 +1,6 @@
 /* Faults of nodes: crash and restart, pause, slow CPU, clock, memory. */
 #include "base/time.h"
+#include "engine/engine.h"
 #include "module/remembered.h"
 #include "sim/world/clock.h"
 
@@ -81,9 +82,11 @@ void br_sim_disk_write(struct br_sim_node *node)
     struct br_remembered remembered;
     free(disk->remembered);
     *disk = (struct br_sim_disk){0};
-    for (size_t position = 0; br_remembered_next(engine, &position, &remembered);)
+    /* An agent forgets its members when it begins to leave, so that its next start does not rejoin. */
+    bool has_left = bruit_is_stopping(engine) && engine->stop.kind == BRUIT_STOP_LEAVE;
+    for (size_t position = 0; !has_left && br_remembered_next(engine, &position, &remembered);)
         append_remembered(disk, &remembered, wall_ms_at(node));
-    for (bruit_node n = 0; (n = bruit_member_next(engine, n)) != 0 && disk->count < BR_SIM_DISK_MAX;)
+    for (bruit_node n = 0; !has_left && (n = bruit_member_next(engine, n)) != 0 && disk->count < BR_SIM_DISK_MAX;)
         if (bruit_member_get(engine, n, &member) == 0 && member.state == BRUIT_ALIVE && !member.is_self) {
             disk->nodes[disk->count] = bruit_sim_named(node->sim, member.name);
             disk->members[disk->count++] = member.addr;

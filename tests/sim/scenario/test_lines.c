@@ -544,6 +544,17 @@ static void test_a_mistake_names_its_line_and_what_cannot_be_seen(void **state)
     assert_int_equal(error.line, 2);
 }
 
+static void test_a_node_that_has_left_forgets_its_members(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;like agent;at 1s leave n2;at 5s restart n2 alone;never joined n0 at n2 from 5s", PASSES},
+        {"nodes 3;modules none;at 1s leave n2;at 5s restart n2 alone;never joined n0 at n2 from 5s", PASSES},
+        {"nodes 3;like agent;at 1s stop n2;at 5s restart n2 alone;at 5s expect one view within 5s", PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -578,6 +589,7 @@ int main(void)
         cmocka_unit_test(test_a_key_that_is_written_twice_is_not_checked),
         cmocka_unit_test(test_a_query_without_an_answer_names_who_owes_it),
         cmocka_unit_test(test_a_mistake_names_its_line_and_what_cannot_be_seen),
+        cmocka_unit_test(test_a_node_that_has_left_forgets_its_members),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
