@@ -57,7 +57,7 @@ void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes na
     uint8_t buffer[SUSPECT_SIZE_MAX];
     struct br_writer w;
     const struct br_core *core = &engine->core;
-    /* A third member takes it for a suspicion or a confirmation, and may hear in no other way that the suspect hangs. */
+    /* A third member takes it for a suspicion, and may hear in no other way that the suspect hangs. */
     uint32_t slot = br_view_find_text(&core->view, name);
     uint8_t cause = slot != 0 && core->view.state[slot] == BRUIT_SUSPECT ? br_core_cause(core, slot) : 0;
     br_writer_init(&w, buffer, sizeof buffer);
