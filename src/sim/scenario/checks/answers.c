@@ -90,6 +90,22 @@ static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t 
            !has_neighbour_in_majority(run, observer);
 }
 
+/*
+ * Whoever has heard of a force-leave and has lost its subject may delete the records "after a minute or more", and the
+ * others on its side get that delete. A prune leaves nothing in the list that would show the force-leave.
+ */
+static bool is_forced_out_on_side(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    for (uint32_t i = 0; i < run->count && run->nodes[subject].forced_out != 0; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, i, subject);
+        bool is_neighbour = i != subject && run->truth->nodes[i].side == run->truth->nodes[observer].side;
+        if ((i == observer || (is_neighbour && !pair->lists)) &&
+            (pair->is_erased || br_truth_is_forced_out(run, i, subject)))
+            return true;
+    }
+    return false;
+}
+
 static bool does_debt_last(const struct br_run *run, const struct debts *debts, uint32_t observer, uint32_t subject)
 {
     if (run->truth == NULL)
@@ -100,7 +116,7 @@ static bool does_debt_last(const struct br_run *run, const struct debts *debts, 
     if (br_run_is_tied(run, subject) && !br_offer_is_established(run, subject))
         return false;
     /* A force-leave may wait out a cut on one side, and so arrive long after its subject was exposed. */
-    if (br_truth_is_forced_out(run, observer, subject))
+    if (is_forced_out_on_side(run, observer, subject))
         return false;
     return is_behind_cut(run, observer, subject) ||
            (!br_truth_is_exposed(run, subject) &&
