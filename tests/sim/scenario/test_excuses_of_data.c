@@ -29,10 +29,18 @@ static void test_a_neighbour_that_has_pruned_a_member_may_delete_its_services(vo
                 "at 140605ms partition n0 for 70s\nat 149605ms restart n2\n");
 }
 
+static void test_a_newcomer_goes_by_its_own_grace(void **state)
+{
+    (void)state;
+    expect_pass("nodes 4\nlike agent\nnode n0..n2 suspicion_mult 10\nat 10s stop n1\nat 24s restart n3\nfor 30s\n");
+    expect_pass("nodes 4\nlike agent\nnode n3 like 0.2\nat 15s stop n1\nat 19s restart n3 without state\nfor 25s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_neighbour_that_has_pruned_a_member_may_delete_its_services),
+        cmocka_unit_test(test_a_newcomer_goes_by_its_own_grace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

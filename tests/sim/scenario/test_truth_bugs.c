@@ -393,6 +393,8 @@ static const struct proof proofs[] = {
     {HIDES_EARLY, "keys", "for 50s\nat 5s put n1 lease x owned\nat 12s kill n1"},
     {HIDES_LATE, "lifetimes", "for 50s\nat 5s put n1 lease x owned\nat 12s kill n1"},
     {SERVES_THE_DEAD, "outage", "at 12s kill n0"},
+    /* Without watching a restart has no grace, so the second after the verdict is too late. */
+    {SERVES_THE_DEAD, "outage", "watch off\nfor 20s\nat 12s stop n0"},
     {NEVER_RENEWS, "renewal", "at 12s restart n0 after 10s"},
     {DOUBTS_NOTHING, "keys", "at 5s put n1 lease x owned\nat 12s partition n0 for 70s"},
     {CLAIMS_THE_NAME, "keys", "nodes 5\nfor 130s\nat 5s put n1 lease x owned\nat 9s clone n1\nat 70s kill n5\n"

@@ -10,6 +10,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "codec/addr.h"
+#include "engine/engine.h"
 #include "sim/scenario/checks/offers.h"
 
 #include <bruit/kv.h>
@@ -39,7 +40,10 @@ static bool shows_crash(const struct br_run *run, uint32_t observer, uint32_t su
            (member.cause == BRUIT_CAUSE_CRASHED || member.cause == BRUIT_CAUSE_RESTARTED);
 }
 
-/* Only "after a crash, and after an announced restart that takes longer", do services keep their state. */
+/*
+ * Only "after a crash, and after an announced restart that takes longer", do services keep their state. "An agent with
+ * heartbeats or -watch=off gets no grace".
+ */
 static bruit_time grace_of(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     bool has_crashed = shows_crash(run, observer, subject);
@@ -47,8 +51,10 @@ static bruit_time grace_of(const struct br_run *run, uint32_t observer, uint32_t
     for (uint32_t other = 0; other < run->count && !br_truth_pair(run, observer, subject)->is_witness; other++)
         has_crashed |= shows_crash(run, other, subject);
     /* An observer that has not got to know the last process goes by the announcement of an earlier one. */
-    bool has_announced = run->nodes[subject].has_announced || (run->truth->nodes[subject].has_ever_announced &&
-                                                               !br_truth_pair(run, observer, subject)->is_witness);
+    const struct br_truth_node *truth = &run->truth->nodes[subject];
+    bool has_announced = br_truth_pair(run, observer, subject)->is_witness
+                             ? run->nodes[subject].has_announced && truth->watches
+                             : run->nodes[subject].has_announced || truth->has_ever_announced;
     if (br_run_is_tied(run, subject) || !(has_crashed || has_announced))
         return 0;
     return br_num_suspicion_timeout(run->limits.suspicion_mult, run->count, run->limits.probe_interval);
@@ -158,24 +164,34 @@ static bool has_all_it_needs(const struct br_run *run, uint32_t observer, uint32
            root_of(run, observer) == root_of(run, subject);
 }
 
-/* The default grace grows with the members that a node knows, and a newcomer knows none that have failed before. */
+/*
+ * "Each reader applies its own grace". The default one grows with the members that a node knows, and a newcomer knows
+ * none that have failed before.
+ */
 static bool is_own_grace_over(const struct br_run *run, uint32_t observer, const struct br_truth_pair *keeper)
 {
-    uint32_t count = (uint32_t)bruit_member_count(bruit_sim_engine(run->sim, observer));
-    bruit_time grace = br_num_suspicion_timeout(run->limits.suspicion_mult, count, run->limits.probe_interval);
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    bruit_time grace = br_num_suspicion_timeout(engine->core.config.suspicion_mult,
+                                                (uint32_t)bruit_member_count(engine),
+                                                engine->core.config.probe_interval);
     return !keeper->lists && br_truth_has_lasted(run, keeper->lists_since, grace);
 }
 
-/* Whether the observer has started during the subject's restart, among nodes that all let its service pass. */
+/*
+ * Whether the observer has started during the subject's restart, among nodes that all let its service pass. Older
+ * releases neither pass a grace on nor take one over.
+ */
 static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     uint32_t keepers = 0;
     if (br_truth_runs(run, subject) || !run->nodes[subject].has_announced || !run->truth->is_lossless ||
         !br_offers_are_read_by(run, observer) || run->nodes[observer].started < run->nodes[subject].stopped ||
-        !bruit_service_is_synced(bruit_sim_engine(run->sim, observer)))
+        !bruit_service_is_synced(bruit_sim_engine(run->sim, observer)) ||
+        br_scenario_release(run->scenario, observer) != BR_RELEASE_CURRENT)
         return false;
     /* Later it may have seen the failure itself, and earlier than the others, so that its grace ends first. */
-    if (br_truth_has_lasted(run, run->nodes[observer].started, run->limits.suspicion_mult * run->limits.probe_interval))
+    const struct bruit_config *config = &bruit_sim_engine(run->sim, observer)->core.config;
+    if (br_truth_has_lasted(run, run->nodes[observer].started, config->suspicion_mult * config->probe_interval))
         return false;
     for (uint32_t other = 0; other < run->count; other++) {
         if (other == observer || !br_truth_runs(run, other))
@@ -185,7 +201,7 @@ static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, u
             br_truth_touch_since(run, observer, other) > run->nodes[observer].started + BRUIT_SECOND ||
             is_own_grace_over(run, observer, br_truth_pair(run, other, subject)))
             return false;
-        keepers++;
+        keepers += br_scenario_release(run->scenario, other) == BR_RELEASE_CURRENT;
     }
     return keepers > 0;
 }
