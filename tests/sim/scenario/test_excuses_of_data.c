@@ -36,11 +36,56 @@ static void test_a_newcomer_goes_by_its_own_grace(void **state)
     expect_pass("nodes 4\nlike agent\nnode n3 like 0.2\nat 15s stop n1\nat 19s restart n3 without state\nfor 25s\n");
 }
 
+#define WAITING                                                                     \
+    THREE "at 0s seed all with all\nat 5s put n0 colour red\nat 10s partition n0\n" \
+          "at 12s restart n1,n2 without state\nfor 55s\n"
+
+static void test_a_store_may_stop_waiting_for_a_seed(void **state)
+{
+    (void)state;
+    expect_pass(WAITING "at 50s restart n1,n2 with start_empty yes\n");
+    expect_pass(WAITING "at 50s clock n1,n2 forward 2d\n");
+}
+
+static void test_a_stop_measures_its_minute_on_its_own_clock(void **state)
+{
+    (void)state;
+    expect_pass(THREE "at 10s partition n2\nat 10100ms put n0 k v\nat 10500ms clock n0,n1 forward 5m\n"
+                      "at 21s leave n0\nat 35s leave n1\n");
+}
+
+static void test_a_member_without_the_status_module_deletes_after_a_day(void **state)
+{
+    (void)state;
+    expect_pass("nodes 2\nmodules kv\nprobe_interval 1m\ngossip_interval 30s\nat 0s seed all with all\n"
+                "at 5s put n1 k v owned\nat 12s partition n1 for 1450m\nfor 1460m\n");
+}
+
+static void test_a_value_that_gossip_brings_to_a_new_owner_may_stay(void **state)
+{
+    (void)state;
+    expect_pass("nodes 2\nlike agent\nat 0s restart n0 with watch off\nat 70500ms put n1 k v owned by n0\n"
+                "at 70500ms restart n0\nfor 165s\n");
+}
+
+/* With these timers the others need more than a minute to fail the old address. */
+static void test_a_new_owner_removes_nothing_while_it_hears_of_its_old_address(void **state)
+{
+    (void)state;
+    expect_pass("nodes 5\nmodules status kv\nprofile wan\nat 0s put n1 k v owned\nat 0s restart n0 after 1s\n"
+                "at 1s restart n1 at new address\nfor 400s\nat 399s expect values k 0\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_neighbour_that_has_pruned_a_member_may_delete_its_services),
         cmocka_unit_test(test_a_newcomer_goes_by_its_own_grace),
+        cmocka_unit_test(test_a_store_may_stop_waiting_for_a_seed),
+        cmocka_unit_test(test_a_stop_measures_its_minute_on_its_own_clock),
+        cmocka_unit_test(test_a_member_without_the_status_module_deletes_after_a_day),
+        cmocka_unit_test(test_a_value_that_gossip_brings_to_a_new_owner_may_stay),
+        cmocka_unit_test(test_a_new_owner_removes_nothing_while_it_hears_of_its_old_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -424,6 +424,8 @@ static const struct proof proofs[] = {
     {STALE_IS_CRITICAL, "answers", "at 12s partition n0 for 30s"},
     {TRUSTS_OLD_RECORDS, "outage", "at 12s kill n0\nat 30s partition n1 for 30s"},
     {VERDICT_DELETES, "keys", "at 5s put n1 lease x owned\nat 12s partition n1 for 140s"},
+    /* A force-leave deletes only what is hidden already. */
+    {NEVER_REVEALS, "keys", "at 5s put n1 lease x owned\nat 12s partition n1 for 60s\nat 20s force-leave n1 by n0"},
     {STOPS_AT_ONCE, "handover", "at 11s bandwidth n0 10kB\nat 12s publish n0 rules 50kB\n"
                                     "at 12200ms put n0 colour red\nat 12200ms stop n0"},
     {FORGETS_ITS_DUTY, "handover",

@@ -2,12 +2,12 @@
  * A store that has refused a value, or has waited for it in vain, does not call itself complete without it, as long as
  * it has a sign of a member that holds the value. A restart from its disk changes nothing about that.
  */
+#include "base/time.h"
 #include "sim/scenario/checks/values.h"
 
 #include <bruit/status.h>
 
 #define FORMER_SEED_TIME (30 * BRUIT_SECOND)
-#define DOUBT_WITHOUT_STATUS (BRUIT_SECOND * 24 * 3600)
 
 static bool is_holder(const struct br_run *run, const struct value *value, uint32_t node)
 {
@@ -26,7 +26,8 @@ static bool knows_of_holder(const struct br_run *run, const struct value *value,
                member.status != BRUIT_STATUS_LEFT;
     if (process->join == BR_JOIN_WHOM) /* kept seeds take the place of that one after a while */
         return process->target == holder &&
-               (process->seeds == NULL || !br_truth_has_lasted(run, process->started, FORMER_SEED_TIME));
+               (process->seeds == NULL ||
+                !br_truth_has_lasted(run, process->started, br_time_since(value->lead, FORMER_SEED_TIME)));
     return process->join == BR_JOIN_ANY && process->seeds != NULL && br_run_is_seed(run, process->seeds, holder) &&
            run->nodes[holder].started < process->started;
 }
@@ -65,8 +66,8 @@ void br_judge_completeness(struct br_run *run, struct value *value)
             continue;
         for (uint32_t holder = 0; holder < run->count; holder++)
             has_sign |= is_holder(run, value, holder) && knows_of_holder(run, value, node, holder);
-        bruit_time timeout = bruit_status_reconnect_timeout(engine);
-        has_sign &= is_judged && br_run_now(run) < value->written + (timeout != 0 ? timeout : DOUBT_WITHOUT_STATUS);
+        bruit_time timeout = br_time_since(value->lead, reconnect_timeout_of(run, node));
+        has_sign &= is_judged && !br_truth_has_lasted(run, value->written, timeout);
         if (has_sign)
             br_run_applies(run, &br_check_complete);
         if (!bruit_kv_is_synced(engine) || stat.has_given_up || stat.is_incomplete)

@@ -10,6 +10,12 @@
 /* A stop need not report what "came more than a minute before" it. The ledger's times are up to a look late. */
 #define RECENT (55 * BRUIT_SECOND)
 
+/* A member measures that minute on its own clock. */
+static bruit_time recent_until(const struct value *value)
+{
+    return value->written + br_time_since(value->lead, RECENT);
+}
+
 /* ------------------------------------------------------------------ the writer */
 
 /* If "the stop says that it could not" hand over, that excuses no member with which it was in touch without a fault. */
@@ -135,7 +141,7 @@ static bool has_stayed(const struct br_run *run, const struct ledger *ledger, co
         process->started > ledger->stop_began[node] || !knows_of(run, ledger, node, other))
         return false;
     /* "It came more than a minute before the stop, and before the first such failure." */
-    if (value->written + RECENT < (pair->lists ? ledger->stop_began[node] : pair->lists_since))
+    if (recent_until(value) < (pair->lists ? ledger->stop_began[node] : pair->lists_since))
         return false;
     /* After the end of an earlier process, it is "down only if its address refuses a connection during this stop". */
     return process->last_stopped == BRUIT_NEVER || !ledger->has_rejections ||
@@ -154,7 +160,7 @@ static bool will_miss(const struct br_run *run, const struct ledger *ledger, con
     if (br_time_max(ledger->clear_at_stop[other][node], run->nodes[node].started) > ledger->stop_began[other])
         return false;
     if (ledger->had_disk[other])
-        return value->written + RECENT > ledger->stop_began[other];
+        return recent_until(value) > ledger->stop_began[other];
     /* It returns empty, so a leave takes writes of any age from it. A restart may be the end of a shutdown. */
     if (run->nodes[node].has_left && process->last_stopped < ledger->stop_began[node])
         return true;

@@ -26,6 +26,8 @@
 
 /* The 30 s for which a new process waits for its seeds, less what a clock may gain. */
 #define SYNC_WAIT_MIN (29 * BRUIT_SECOND)
+/* With the default retransmit_mult, the gossip of a write is over by then. */
+#define GOSSIP_ROUNDS 10
 
 /* ------------------------------------------------------------------ the ledger */
 
@@ -195,7 +197,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
                               .is_owed = is_kept,
                               .is_durable = is_kept,
                               .has_shown = is_kept && copy->has_shown && !copy->may_hide,
-                              .is_awaited = has_disk ? copy->is_awaited : waits,
+                              .is_awaited = has_disk ? copy->is_awaited && !starts_empty(run, node) : waits,
                               .is_refused = has_disk && copy->is_refused};
         /* A store without a sign of the value may sync another and get the value, all before the next look. */
         if (br_run_has_module(run, node, &bruit_kv_module))
@@ -211,7 +213,9 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
          * continues the life". It then ends "if a new process of the owner finds it on its disk or in its first sync".
          */
         bool fits_any_process = value->names_no_life || (continues_without_disk && value->writer != node);
-        bool may_stay = fits_any_process && !is_kept && !copy->is_owed_when_synced;
+        /* It also stays if "gossip brings before the first sync does, which takes a write in the last moment". */
+        bool is_gossiped = !br_truth_has_lasted(run, value->written, GOSSIP_ROUNDS * run->limits.gossip_interval);
+        bool may_stay = fits_any_process && !is_kept && (!copy->is_owed_when_synced || is_gossiped);
         if ((!value->may_end || value->is_after_leave) && !ledger->was_stopping[node] && !may_stay)
             value->owner_replaced = br_run_now(run);
         /* A predecessor may have found it, and have lost its disk before it could remove it. */
@@ -383,6 +387,12 @@ static void judge_copy(struct br_run *run, const struct ledger *ledger, struct v
         judge_missing(run, value, node);
 }
 
+static void follow_end(const struct br_run *run, const struct ledger *ledger, struct value *value)
+{
+    br_follow_hiding(run, ledger, value);
+    value->may_end |= br_may_have_ended(run, ledger, value);
+}
+
 static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
 {
     struct ledger *ledger = state;
@@ -393,8 +403,7 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
     if (ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED)
         note_serving(ledger, node, SERVING_BEGUN);
     for (uint32_t i = 0; ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED && i < ledger->count; i++) {
-        ledger->values[i]->may_end |= br_may_have_ended(run, ledger, ledger->values[i]);
-        br_follow_hiding(run, ledger, ledger->values[i]);
+        follow_end(run, ledger, ledger->values[i]);
         judge_copy(run, ledger, ledger->values[i], node);
     }
 }
@@ -425,8 +434,7 @@ static void look(struct br_run *run, void *state)
             br_note_running(run, ledger, node);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
-        value->may_end |= br_may_have_ended(run, ledger, value);
-        br_follow_hiding(run, ledger, value);
+        follow_end(run, ledger, value);
         for (uint32_t node = 0; node < run->count; node++)
             judge_copy(run, ledger, value, node);
         if (is_stored_by_its_owner(run, value))

@@ -148,18 +148,21 @@ static bool may_lose_identity(const struct br_run *run, const struct ledger *led
     return false;
 }
 
-static bool is_given_up(const struct br_run *run, const struct ledger *ledger, uint32_t owner)
+/* Only a "force-leave of an owner whose values are hidden" deletes them. */
+static bool is_given_up(const struct br_run *run, const struct ledger *ledger, const struct value *value)
 {
+    uint32_t owner = value->owner;
     const struct br_run_node *process = &run->nodes[owner];
     bruit_time grace = grace_min(ledger, owner);
     if (may_lose_identity(run, ledger, owner) ||
         (process->has_left && br_truth_has_lasted(run, process->stopped, grace)))
         return true;
     for (uint32_t i = 0; i < run->count; i++) {
-        if (!has_store(run, i) || !br_run_has_module(run, i, &bruit_status_module))
+        if (!has_store(run, i))
             continue;
-        bruit_time timeout = bruit_status_reconnect_timeout(bruit_sim_engine(run->sim, i));
-        bool has_left = process->has_left || does_force_leave_stand(run, ledger, i, owner);
+        bruit_time timeout = reconnect_timeout_of(run, i);
+        bool is_forced_out = value->was_hidden_when_forced_out && does_force_leave_stand(run, ledger, i, owner);
+        bool has_left = br_run_has_module(run, i, &bruit_status_module) && (process->has_left || is_forced_out);
         if (has_missed_for(run, ledger, i, owner, has_left ? grace : timeout - timeout / 8))
             return true;
     }
@@ -238,6 +241,8 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
         copy->may_hide |= hides || (value->was_hidden && !copy->has_shown && node != value->owner);
         copy->may_hide &= !(is_back && br_truth_has_lasted(run, ledger->unsynced_at[value->owner], RETURN_MAX));
     }
+    if (run->nodes[value->owner].forced_out >= br_time_max(ledger->looked_at, 1))
+        value->was_hidden_when_forced_out |= value->was_hidden;
 }
 
 static bool is_missed(const struct br_run *run, const struct ledger *ledger, uint32_t subject)
@@ -261,11 +266,17 @@ static bool may_count_for(const struct br_run *run, uint32_t observer, uint32_t 
             member.status == BRUIT_STATUS_FAILED);
 }
 
-/* A new process removes old values "only when it knows that the name is its own". */
+/*
+ * A new process removes old values "only when it knows that the name is its own". It hears of its old address for as
+ * long as a member that it reaches lists it there.
+ */
 static bool is_sure_of_name(const struct br_run *run, uint32_t owner)
 {
     uint32_t reached = 0, others = 0;
     for (uint32_t i = 0; i < run->count && run->nodes[owner].has_moved; i++) {
+        bool is_in_reach = run->truth->nodes[i].side == run->truth->nodes[owner].side;
+        if (is_in_reach && br_truth_pair(run, i, owner)->lists_old_address)
+            return false;
         others += i != owner && may_count_for(run, owner, i);
         reached += i != owner && br_run_is_member(run, i) && br_truth_pair(run, owner, i)->lists;
     }
@@ -404,7 +415,7 @@ bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, co
     switch (lifetime_of(value)) {
     case BRUIT_KV_PERMANENT: return false;
     case BRUIT_KV_OWNED:
-        return is_given_up(run, ledger, value->owner) || is_forced_out_while_hidden(run, ledger, value);
+        return is_given_up(run, ledger, value) || is_forced_out_while_hidden(run, ledger, value);
     case BRUIT_KV_EXPIRES: break;
     }
     /* "Each member measures these times on its own monotonic clock." */

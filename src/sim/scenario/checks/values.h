@@ -6,10 +6,13 @@
 #include "sim/scenario/truth.h"
 
 #include <bruit/kv.h>
+#include <bruit/status.h>
 
 /* Stores are compared every ten seconds, with a random peer. */
 #define REPAIR_MAX (90 * BRUIT_SECOND)
 #define IN_FLIGHT (2 * BRUIT_SECOND)
+/* What stands for reconnect_timeout in a member without the status module. */
+#define TIMEOUT_WITHOUT_STATUS (BRUIT_SECOND * 24 * 3600)
 
 /* One value at one node. */
 struct copy {
@@ -40,6 +43,7 @@ struct value {
     bool is_after_leave; /* its writer had heard the owner leave */
     bool names_no_life;  /* of its owner, which is not its writer */
     bool was_hidden; /* perhaps, by some node */
+    bool was_hidden_when_forced_out; /* likewise, by the first look after a force-leave of its owner */
     bool did_all_know; /* at the last look and each start since, each store that lacked it had a sign of that */
     bool is_reported; /* by the stop of a node that held it */
     bruit_time crashed_at;     /* when a process that held it last ended without a stop */
@@ -128,6 +132,12 @@ static inline enum bruit_kv_lifetime lifetime_of(const struct value *value)
 static inline bool has_store(const struct br_run *run, uint32_t node)
 {
     return br_run_is_member(run, node) && br_run_has_module(run, node, &bruit_kv_module);
+}
+
+static inline bruit_time reconnect_timeout_of(const struct br_run *run, uint32_t node)
+{
+    bruit_time timeout = bruit_status_reconnect_timeout(bruit_sim_engine(run->sim, node));
+    return timeout != 0 ? timeout : TIMEOUT_WITHOUT_STATUS;
 }
 
 static inline void find(struct br_run *run, const struct br_check *check, const struct value *value,
