@@ -76,6 +76,34 @@ static void test_a_new_owner_removes_nothing_while_it_hears_of_its_old_address(v
                 "at 1s restart n1 at new address\nfor 400s\nat 399s expect values k 0\n");
 }
 
+static void test_the_reason_of_a_gap_goes_by_the_clock_of_a_member(void **state)
+{
+    (void)state;
+    expect_pass("nodes 4\nlike agent\nat 5100ms publish n0 t\nat 5500ms clock n3 forward 20m\n");
+    expect_pass(THREE "at 1s judge n1 t after 5s\nat 5s publish n0 t\nat 7s clock n1 forward 20m\n");
+    expect_pass(THREE "at 1s keep n1 20s 1MB\nat 1s judge n1 t after 15s\nat 1s clock n1 drift 50%\n"
+                      "at 5s publish n0 t\nfor 25s\n");
+    expect_pass(THREE "at 1s clock n2 forward 2h\nat 5s publish n0 t\nat 10s partition n2 for 100s\n"
+                      "at 12s publish n0 u\nat 20s clock n0,n1 forward 61m\nfor 115s\n");
+}
+
+static void test_a_machine_that_is_paused_with_its_clocks_may_miss_messages(void **state)
+{
+    (void)state;
+    expect_pass(THREE "at 5s publish n0 t\nat 10s clock n2 back 200s\nat 10s freeze n2 for 200s\n"
+                      "at 20s publish n0 u\nat 270s publish n0 u\n");
+}
+
+static void test_a_member_that_has_lost_its_place_in_a_feed_may_read_again(void **state)
+{
+    static char text[40000] = THREE "at 0s keep all 1m 8MB feeds 2000\nat 30s clock n2 forward 2h\n"
+                                    "at 60s publish n0 t0\nat 60s publish n0 t1099\nfor 61s\n";
+    (void)state;
+    for (size_t i = 0, size = strlen(text); i < 1100; i++)
+        size += (size_t)snprintf(text + size, sizeof text - size, "at %zums publish n0 t%zu\n", 5000 + 10 * i, i);
+    expect_pass(text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -86,6 +114,9 @@ int main(void)
         cmocka_unit_test(test_a_member_without_the_status_module_deletes_after_a_day),
         cmocka_unit_test(test_a_value_that_gossip_brings_to_a_new_owner_may_stay),
         cmocka_unit_test(test_a_new_owner_removes_nothing_while_it_hears_of_its_old_address),
+        cmocka_unit_test(test_the_reason_of_a_gap_goes_by_the_clock_of_a_member),
+        cmocka_unit_test(test_a_machine_that_is_paused_with_its_clocks_may_miss_messages),
+        cmocka_unit_test(test_a_member_that_has_lost_its_place_in_a_feed_may_read_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

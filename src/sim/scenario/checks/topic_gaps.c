@@ -15,11 +15,64 @@
 #define FEED_LIFE (3600 * BRUIT_SECOND)
 /* "The numbers of more than some 500 feeds may not all arrive" */
 #define FEEDS_TOLD_MIN 450
+/* A member remembers how far it had come "for the last 1,024 such feeds". */
+#define PLACES_MAX 1024
+/* Its list is full, at the earliest, with so many feeds beyond twice its feeds_max. */
+#define LIST_MARGIN 512
 
-/* The clocks of members drift, and ages lack the time on the wire. */
-static bool has_lasted(const struct br_run *run, bruit_time since, bruit_time length)
+static bool is_clock_of(const struct br_run *run, const struct br_statement *s, uint32_t node)
 {
-    return br_run_now(run) - since + length / 8 >= length;
+    return s->verb == BR_ACT_CLOCK && s->at <= br_run_now(run) &&
+           br_scenario_has(run->scenario, &s->who, run->scenario->config.seed, node);
+}
+
+/* What the clock of the node has gained since then, at most. To read the clock instead would change the run. */
+static bruit_time gain_since(const struct br_run *run, uint32_t node, bruit_time since)
+{
+    bruit_time gain = 0;
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        const struct br_statement *s = &run->scenario->statements[i];
+        if (!is_clock_of(run, s, node))
+            continue;
+        if (s->jump > 0 && s->at >= since)
+            gain = br_time_add(gain, (bruit_time)s->jump);
+        if (s->drift > 0)
+            gain = br_time_add(gain, br_time_mul((br_run_now(run) - br_time_max(since, s->at)) / BRUIT_SIM_MILLION,
+                                                 (uint64_t)s->drift));
+    }
+    return gain;
+}
+
+bruit_time br_truth_unfelt_time(const struct br_run *run, uint32_t node)
+{
+    bruit_time unfelt = 0;
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        const struct br_statement *s = &run->scenario->statements[i];
+        if (!is_clock_of(run, s, node) || s->jump >= 0)
+            continue;
+        bruit_time until = br_time_min(br_time_add(s->at, (bruit_time)-s->jump), br_run_now(run));
+        unfelt = br_time_add(unfelt, br_time_since(br_time_max(s->at, run->nodes[node].started), until));
+    }
+    return unfelt;
+}
+
+/* By the clock of the node. Right clocks drift too, and ages lack the time on the wire. */
+static bool has_lasted(const struct br_run *run, uint32_t node, bruit_time since, bruit_time length)
+{
+    return br_time_add(br_run_now(run) - since + length / 8, gain_since(run, node, since)) >= length;
+}
+
+/*
+ * "If a feed goes on after the member has lost its place, a gap may also count messages that the reader has had. If the
+ * member's clock has jumped ahead, the reader may get those again that the others still keep."
+ */
+bool br_truth_may_repeat(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
+                         const struct br_true_feed *feed, const struct bruit_topic_message *m)
+{
+    bruit_time published = feed->messages[m->number - 1].time;
+    bool has_lost_place = (truth->count > PLACES_MAX && has_lasted(run, node, published, FEED_LIFE)) ||
+                          truth->count >= 2 * (uint64_t)truth->readers[node].least.feeds_max + LIST_MARGIN;
+    return has_lost_place && (m->gap != BRUIT_GAP_NONE || gain_since(run, node, published) > 0);
 }
 
 static bool was_path_clear_since(const struct br_run *run, uint32_t a, uint32_t b, bruit_time time)
@@ -97,11 +150,12 @@ static bool is_kept_by_neighbour(const struct br_run *run, uint32_t node, const 
 }
 
 /* Can a member be too slow for what this one keeps? Not if all that was ever published fits, for as long as it is. */
-static bool keeps_too_little(const struct br_run *run, const struct br_topic_truth *truth,
-                             const struct bruit_topic_options *options, const struct br_true_message *message)
+static bool keeps_too_little(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
+                             const struct br_true_message *message)
 {
+    const struct bruit_topic_options *options = &truth->readers[node].least;
     return options->keep_bytes < truth->bytes || options->feeds_max < truth->count ||
-           has_lasted(run, message->time, options->keep_time);
+           has_lasted(run, node, message->time, options->keep_time);
 }
 
 static const char *judge_expired(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
@@ -117,8 +171,8 @@ static const char *judge_expired(const struct br_run *run, const struct br_topic
     bool was_cut_off = !was_well_since(run, node, since) || !was_well_since(run, feed->publisher, since) ||
                        !was_path_clear_since(run, node, feed->publisher, since);
     bool was_stopped = run->nodes[node].started > since || !br_run_is_member(run, node);
-    bool was_too_slow = keeps_too_little(run, truth, &truth->readers[node].least, message) ||
-                        keeps_too_little(run, truth, &truth->readers[feed->publisher].least, message);
+    bool was_too_slow =
+        keeps_too_little(run, truth, node, message) || keeps_too_little(run, truth, feed->publisher, message);
     /* "The last messages of a publisher that crashes may vanish with it." */
     bool may_vanish = feed->is_ended && (!feed->is_handed_over || last <= feed->vanished);
     return was_cut_off || was_stopped || was_too_slow || may_vanish
@@ -136,7 +190,7 @@ static const char *judge_ignored(const struct br_run *run, const struct br_topic
         return "as ignored, together with others";
     for (uint32_t judge = 0; judge < run->count; judge++)
         if (run->nodes[judge].judge != NULL && judge != feed->publisher &&
-            has_lasted(run, message->time, truth->readers[judge].least.keep_time))
+            has_lasted(run, judge, message->time, truth->readers[judge].least.keep_time))
             return NULL;
     return message->is_condemned ? NULL : "as ignored, but no verdict was against it";
 }
@@ -173,7 +227,7 @@ const char *br_truth_judge_overrun(const struct br_run *run, const struct br_top
                                    uint32_t node, uint64_t bytes)
 {
     const struct br_true_reader *reader = &truth->readers[node];
-    bool is_too_old = has_lasted(run, reader->looked_at, br_time_min(reader->least.keep_time, STAY_MIN));
+    bool is_too_old = has_lasted(run, node, reader->looked_at, br_time_min(reader->least.keep_time, STAY_MIN));
     return is_too_old || bytes > reader->least.keep_bytes ? NULL
                                                           : "but it has room and time for all that has come";
 }
@@ -207,8 +261,9 @@ const char *br_truth_judge_unknown(const struct br_run *run, const struct br_top
             return NULL;
     for (uint32_t i = 0; i < truth->count; i++) {
         bruit_time began = truth->feeds[i].messages[0].time;
-        if (has_lasted(run, began, FEED_LIFE) && br_run_still_since(run) > began)
-            return NULL;
+        for (uint32_t node = 0; node < run->count && br_run_still_since(run) > began; node++)
+            if (has_lasted(run, node, began, FEED_LIFE))
+                return NULL;
     }
     return truth->has_lacked_memory ? NULL : "but all members have room for all feeds, and have forgotten none";
 }

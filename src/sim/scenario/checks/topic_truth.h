@@ -76,6 +76,13 @@ bool br_truth_has_lacked_memory(const struct br_run *run, uint32_t node);
 /* Whether the process of `node` has begun a stop, with more feeds than it can tell the numbers of. */
 bool br_truth_stops_with_many_feeds(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node);
 
+/* For how long the clock of `node` has stood while its present process ran. */
+bruit_time br_truth_unfelt_time(const struct br_run *run, uint32_t node);
+
+/* Whether `node` may read this message, or a gap that begins with it, although it has had that message. */
+bool br_truth_may_repeat(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
+                         const struct br_true_feed *feed, const struct bruit_topic_message *m);
+
 /* What `node` lists of a feed; all zero if it does not. */
 struct bruit_topic_feed br_truth_listed(const struct br_run *run, uint32_t node, uint64_t id);
 

@@ -147,9 +147,12 @@ void br_run_note_condemned(struct br_run *run, const struct bruit_topic_message 
 
 /* ---- what is read ---- */
 
-static bool is_excused(const struct br_true_reader *reader, const struct br_true_feed *feed, uint64_t number)
+/* A machine that is paused with all its clocks "may take them for older than itself". */
+static bool is_excused(const struct br_run *run, const struct br_topic_truth *topics, uint32_t node,
+                       const struct br_true_message *message)
 {
-    return feed->messages[number - 1].time <= reader->excused_at;
+    return message->time <= topics->readers[node].excused_at ||
+           message->time <= br_time_add(run->nodes[node].started, br_truth_unfelt_time(run, node));
 }
 
 /* Moves a reader to the message `last`, and returns the size of what it has passed. */
@@ -178,13 +181,13 @@ static const char *judge_read(const struct br_run *run, const struct br_topic_tr
     struct br_true_progress before = feed->at[node];
     *bytes += pass_to(run, feed, node, last, m->gap == BRUIT_GAP_EXPIRED);
     if (m->number - 1 > before.passed && !before.is_overrun &&
-        !is_excused(&topics->readers[node], feed, m->number - 1))
+        !is_excused(run, topics, node, &feed->messages[m->number - 2]))
         return "but neither the message before it nor a gap";
-    if (m->number <= before.passed)
+    if (m->number <= before.passed && !br_truth_may_repeat(run, topics, node, feed, m))
         return m->gap == BRUIT_GAP_NONE ? "a second time, or after a later one"
                                         : "as a gap, but it has had that message or its gap";
     if (m->gap != BRUIT_GAP_NONE)
-        return br_truth_judge_gap(run, topics, node, feed, m);
+        return m->number <= before.passed ? NULL : br_truth_judge_gap(run, topics, node, feed, m);
     return feed->messages[last - 1].hash == hash_of(m) ? NULL : "with other bytes than were published";
 }
 
@@ -317,7 +320,7 @@ static uint32_t overdue(const struct br_run *run, const struct br_topic_truth *t
     bruit_time allowed = delivery_time(run, topics);
     while (number > passed && !br_truth_has_lasted(run, feed->messages[number - 1].time, allowed))
         number--;
-    return number <= passed || is_excused(&topics->readers[node], feed, number) ? 0 : number;
+    return number <= passed || is_excused(run, topics, node, &feed->messages[number - 1]) ? 0 : number;
 }
 
 static void expect_held(struct br_run *run, struct br_topic_truth *topics, const struct br_true_feed *feed,
@@ -407,7 +410,8 @@ uint32_t br_run_unserved_reader(const struct br_run *run)
         for (uint32_t node = 0; node < run->count; node++) {
             uint32_t owed = feed->at[node].is_heir && feed->count > feed->vanished ? feed->count : held;
             if (is_owed_messages(run, node) && owed > feed->at[node].passed &&
-                owed > br_truth_listed(run, node, feed->id).head && !is_excused(&topics->readers[node], feed, owed))
+                owed > br_truth_listed(run, node, feed->id).head &&
+                !is_excused(run, topics, node, &feed->messages[owed - 1]))
                 return node;
         }
     }
