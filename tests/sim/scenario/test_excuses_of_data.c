@@ -104,6 +104,16 @@ static void test_a_member_that_has_lost_its_place_in_a_feed_may_read_again(void 
     expect_pass(text);
 }
 
+#define REVOKED THREE "tls require\nat 0s seed n2 with n0\nat 10s revoke n2 by n0\nat 60s unrevoke n2 by n0\nfor 380s\n"
+
+static void test_a_member_that_cannot_ask_its_seeds_is_not_readmitted(void **state)
+{
+    (void)state;
+    expect_pass(REVOKED "at 50s restart n2 without state alone\n");
+    expect_pass(REVOKED "node n2 retry_interval 0\nat 50s restart n2 without state\n");
+    expect_pass(REVOKED "at 50s restart n2 with label \"other\"\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +127,7 @@ int main(void)
         cmocka_unit_test(test_the_reason_of_a_gap_goes_by_the_clock_of_a_member),
         cmocka_unit_test(test_a_machine_that_is_paused_with_its_clocks_may_miss_messages),
         cmocka_unit_test(test_a_member_that_has_lost_its_place_in_a_feed_may_read_again),
+        cmocka_unit_test(test_a_member_that_cannot_ask_its_seeds_is_not_readmitted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

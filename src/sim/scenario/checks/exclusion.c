@@ -204,11 +204,20 @@ static bool is_listed_by(const struct br_run *run, uint32_t observer, uint32_t a
     return state == BRUIT_ALIVE || state == BRUIT_SUSPECT;
 }
 
+/* Whether the node asks its seeds again and again. */
+static bool asks_seeds(const struct br_run *run, uint32_t node)
+{
+    const struct br_run_node *process = &run->nodes[node];
+    return br_run_is_member(run, node) && process->seeds != NULL && !process->lacks_seeds &&
+           bruit_sim_engine(run->sim, node)->core.config.retry_interval > 0;
+}
+
 /* One of its seeds that it is still apart from, or BRUIT_SIM_NOBODY. */
 static uint32_t find_estranged(const struct br_run *run, uint32_t node)
 {
     for (uint32_t other = 0; other < run->count; other++)
         if (br_run_is_seed(run, run->nodes[node].seeds, other) && !run->nodes[other].is_odd &&
+            br_truth_understand_each_other(run, node, other) &&
             !(is_listed_by(run, node, other) && is_listed_by(run, other, node)))
             return other;
     return BRUIT_SIM_NOBODY;
@@ -219,10 +228,8 @@ static void look_at_readmission(struct br_run *run, void *state)
     bruit_time *excused = state, still = br_run_still_since(run);
     bruit_time limit = br_run_detection_max(run) + ROUNDS * run->limits.retry_interval + run->limits.gossip_to_the_dead;
     for (uint32_t node = 0; state != NULL && node < run->count; node++) {
-        const struct br_run_node *process = &run->nodes[node];
-        bool is_owed = run->tls->hosts[node].revoked_at != BRUIT_NEVER && !process->is_banned &&
-                       br_run_is_member(run, node) && process->seeds != NULL && run->limits.retry_interval > 0 &&
-                       run->has_fair_network && still != BRUIT_NEVER;
+        bool is_owed = run->tls->hosts[node].revoked_at != BRUIT_NEVER && !run->nodes[node].is_banned &&
+                       asks_seeds(run, node) && run->has_fair_network && still != BRUIT_NEVER;
         uint32_t other = is_owed ? find_estranged(run, node) : BRUIT_SIM_NOBODY;
         if (is_owed && (br_run_begins_to_settle(run) || br_truth_has_lasted(run, still, limit)))
             br_run_applies(run, &br_check_readmission);
@@ -230,7 +237,7 @@ static void look_at_readmission(struct br_run *run, void *state)
             excused[node] = br_run_now(run);
         else if (br_truth_has_lasted(run, br_time_max(still, excused[node]), limit))
             br_run_find(run, &br_check_readmission, "nobody has banned n%u for %.0f s, and it is still apart from n%u",
-                        (unsigned)node, (double)(br_run_now(run) - excused[node]) / 1e9, (unsigned)other);
+                        (unsigned)node, (double)limit / 1e9, (unsigned)other);
     }
 }
 

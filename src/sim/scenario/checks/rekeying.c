@@ -56,7 +56,7 @@ static void look_at_pair(struct br_run *run, bruit_time *agreed, uint32_t a, uin
         *agreed = br_run_now(run);
     else if (br_truth_has_lasted(run, *agreed, limit))
         br_run_find(run, &br_check_rekeying, "n%u and n%u are in touch, and have had different %s for %.0f s",
-                    (unsigned)a, (unsigned)b, difference, (double)(br_run_now(run) - *agreed) / 1e9);
+                    (unsigned)a, (unsigned)b, difference, (double)limit / 1e9);
 }
 
 /* Anybody replaces a key after two lifetimes, and looks once in a lifetime whether it has to. */
@@ -65,10 +65,10 @@ static void look_at_age(struct br_run *run, uint32_t node)
     bruit_time lifetime = run->scenario->key_lifetime;
     if (!takes_part(run, node) || !br_truth_has_lasted(run, run->truth->nodes[node].sound_since, lifetime + SETTLING))
         return;
-    bruit_time age = status_of(run, node).key_age;
-    if (age > 3 * lifetime + SETTLING)
-        br_run_find(run, &br_check_rekeying, "the key of n%u is %.0f s old, and its lifetime is %.0f s", (unsigned)node,
-                    (double)age / 1e9, (double)lifetime / 1e9);
+    bruit_time age_max = 3 * lifetime + SETTLING;
+    if (status_of(run, node).key_age > age_max)
+        br_run_find(run, &br_check_rekeying, "the key of n%u is over %.0f s old, and its lifetime is %.0f s",
+                    (unsigned)node, (double)age_max / 1e9, (double)lifetime / 1e9);
 }
 
 static void look(struct br_run *run, void *state)
