@@ -9,6 +9,7 @@
 #include "base/rng.h"
 #include "base/siphash.h"
 #include "base/time.h"
+#include "member/process.h"
 #include "member/traits.h"
 
 #include <bruit/error.h>
@@ -110,7 +111,8 @@ static uint64_t *accusers_of(const struct br_suspicion *s, uint32_t index)
 static bruit_time pause_allowed(const struct br_core *core, uint32_t slot, bruit_time interval)
 {
     const struct bruit_config *config = &core->config;
-    if (config->watch_window == 0 || !br_core_watches(core) || !br_has_trait(core, slot, BRUIT_TRAIT_WATCHING))
+    if (config->watch_window == 0 || !br_core_watches(core) ||
+        !(br_has_trait(core, slot, BRUIT_TRAIT_WATCHING) || br_process_is_restarting(core, slot)))
         return 0;
     bruit_time refutation = br_time_mul(config->gossip_interval, REFUTATION_ROUNDS);
     return br_time_add(config->watch_window, br_time_add(interval, refutation));
