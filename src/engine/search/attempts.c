@@ -15,6 +15,8 @@
 
 /* A ping is easy to forge, so it may cause a connection only this often. */
 #define CALLER_PAUSE (500 * BRUIT_MILLISECOND)
+/* A join that has not ended this long after our start is likely one with a dead host, which takes stream_timeout. */
+#define OWN_JOIN_TIME BRUIT_SECOND
 /*
  * Successors that have met only each other are few, and young: the others ping them within a round of probes. Elsewhere
  * an unknown caller is nearly always a newcomer whose join is still being gossiped.
@@ -84,6 +86,15 @@ static bool may_lack_its_cluster(const struct bruit_engine *engine)
            br_time_since(engine->search.started_at, core->now) < SUCCESSOR_AGE_MAX;
 }
 
+/* Our own joins go first, because they have the flags that the program wants. */
+static bool must_caller_wait(const struct bruit_engine *engine)
+{
+    const struct br_search *search = &engine->search;
+    bool is_starting = br_time_since(search->started_at, engine->core.now) < OWN_JOIN_TIME;
+    return engine->core.now < search->caller_quiet_until || search->attempt_looks > 0 ||
+           (is_starting && br_search_is_asking(engine));
+}
+
 /*
  * Others ping only the members that they list. So a new process that a stranger pings by its name may be the successor
  * of a member of theirs. Without this it would wait for their next sync, and deny all that they have.
@@ -94,7 +105,7 @@ void br_attempts_note_caller(struct bruit_engine *engine, const struct br_ping *
     struct br_search *search = &engine->search;
     struct bruit_join_target caller = {.name = ping->source_node};
     if (!may_lack_its_cluster(engine) || core->config.retry_interval == 0 || engine->leave_stage != BR_LEAVE_NOT ||
-        core->now < search->caller_quiet_until || br_search_is_asking(engine))
+        must_caller_wait(engine))
         return;
     if (caller.name.size == 0 || !br_bytes_equal(ping->node, core->config.name) ||
         br_view_find_text(&core->view, caller.name) != 0 ||
