@@ -208,7 +208,7 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
         return br_request_error(request, "the key has version %016" PRIx64 " by now: read it again", version);
     if (error == BRUIT_ENOENT)
         return is_delete ? explain_missing_key(request->agent->engine)
-                         : "the owner is not a member that this agent knows: \"bruit members\" lists them";
+                         : "the owner is not a member that this agent knows: \"bruit members\" must list it as alive";
     if (error == BRUIT_ENOMEM)
         return "this agent is out of memory: allow it more (ulimit -v, its container), or set a lower -kv-memory";
     if (error == BRUIT_ECLOSED)

@@ -271,7 +271,7 @@ static void test_refusals_say_why(void **state)
     expect_header(&client, 4, "there is no such key");
     ASK(&client, "kv-put", 5, TEXT("Key", "k"), TEXT("Lifetime", "owned"), TEXT("Owner", "nobody"));
     expect_header(&client, 5,
-                  "the owner is not a member that this agent knows: \"bruit members\" lists them");
+                  "the owner is not a member that this agent knows: \"bruit members\" must list it as alive");
     ASK(&client, "kv-put", 6, TEXT("Key", "k"), TEXT("Lifetime", "expires"), NUMBER("TTL", 1));
     expect_header(&client, 6, "a value lives from 1ms to 10 years, or for ever");
     ASK(&client, "kv-put", 7, TEXT("Key", "k"), TEXT("Mode", "maybe"));
