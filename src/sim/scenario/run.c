@@ -194,10 +194,12 @@ bruit_time br_run_suspicion_max(const struct br_run *run)
 bruit_time br_run_detection_max(const struct br_run *run)
 {
     const struct bruit_config *config = &run->limits;
-    if (config->detector == BRUIT_DETECTOR_HEARTBEAT)
-        return HEARTBEATS * config->heartbeat.interval + 2 * config->push_pull_interval + 30 * BRUIT_SECOND;
-    return (2 * (bruit_time)run->capacity + config->awareness_max + 2) * config->probe_interval +
-           2 * br_run_suspicion_max(run) + 2 * config->push_pull_interval + 30 * BRUIT_SECOND;
+    bruit_time beats = HEARTBEATS + (config->heartbeat.rule == BRUIT_HEARTBEAT_ROUNDS ? config->heartbeat.rounds : 0);
+    bruit_time by_beats = config->detector == BRUIT_DETECTOR_HEARTBEAT ? beats * config->heartbeat.interval : 0;
+    bruit_time by_probes = (2 * (bruit_time)run->capacity + config->awareness_max + 2) * config->probe_interval +
+                           2 * br_run_suspicion_max(run);
+    return br_time_max(by_beats, run->weakest.detector == BRUIT_DETECTOR_SWIM ? by_probes : 0) +
+           2 * config->push_pull_interval + 30 * BRUIT_SECOND;
 }
 
 uint32_t *br_run_nodes_of(const struct br_run *run, const struct br_node_set *set, uint32_t *count)

@@ -163,6 +163,31 @@ static void test_a_majority_with_heartbeats_writes_the_failed_off(void **state)
     assert_int_equal(run->truth->nodes[0].standing, BR_STANDING_MAJORITY);
 }
 
+static void test_heartbeats_are_judged_by_their_own_timers(void **state)
+{
+    (void)state;
+    expect_pass("nodes 5\ndetector heartbeat\nheartbeat_rule rounds\nheartbeat_rounds 500\nat 5s kill n1\nfor 900s\n");
+    expect_pass("seed 1\nnodes 13\ndetector heartbeat\nheartbeat_interval 3s\nbegin stopped\nat 0s start all\n");
+    assert_non_null(br_run_flaw_of_timers(run));
+    expect_pass("seed 1\nnodes 13\ndetector heartbeat\nheartbeat_interval 3s\nheartbeat_deviation_min 3s\n"
+                "heartbeat_first_interval 6s\nbegin stopped\nat 0s start all\nfor 200s\n");
+    assert_null(br_run_flaw_of_timers(run));
+}
+
+static void test_a_crash_without_witnesses_waits_for_a_part_of_the_window(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\nlike agent\nwatch_window 30s\nat 20s kill n0,n1\nfor 60s\n");
+}
+
+static void test_a_cut_may_fall_between_a_connection_and_its_answer(void **state)
+{
+    (void)state;
+    expect_pass("nodes 5\nseed 1029\nlike agent\nmodules none\njitter 80ms lognormal\ngossip_nodes 1\n"
+                "push_pull_interval 10m\nat 52s restart n0 without state\n"
+                "at 52s restart n4 without state at new address\nat 53100ms unplug all but n4\nfor 70s\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -180,6 +205,9 @@ int main(void)
         cmocka_unit_test(test_a_restart_excuses_no_verdict_once_all_know_the_new_process),
         cmocka_unit_test(test_a_window_lengthens_the_suspicion_of_an_announced_restart),
         cmocka_unit_test(test_a_majority_with_heartbeats_writes_the_failed_off),
+        cmocka_unit_test(test_heartbeats_are_judged_by_their_own_timers),
+        cmocka_unit_test(test_a_crash_without_witnesses_waits_for_a_part_of_the_window),
+        cmocka_unit_test(test_a_cut_may_fall_between_a_connection_and_its_answer),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

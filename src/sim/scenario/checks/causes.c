@@ -134,8 +134,13 @@ static const char *refute(const struct br_run *run, enum bruit_cause cause, uint
     case BRUIT_CAUSE_CRASHED: return facts & (ENDED | PROXY_DEAD) ? NULL : "its process has not ended";
     case BRUIT_CAUSE_RESTARTED: return facts & STARTED ? NULL : "no other process has its name";
     case BRUIT_CAUSE_STALLED:
-        /* "An address that another process has taken looks like a hung process from outside" */
-        return facts & (HUNG | HALF_HEARD | USURPED) ? NULL : "its process has not hung";
+        /*
+         * "An address that another process has taken looks like a hung process from outside", and "so does a cut that
+         * begins between the opening of a connection and its answer". Only an earlier doubt opens one.
+         */
+        return facts & (HUNG | HALF_HEARD | USURPED) || (facts & CUT_OFF && facts & STARTED)
+                   ? NULL
+                   : "its process has not hung";
     case BRUIT_CAUSE_UNREACHABLE:
         return facts & (CUT_OFF | ENDED | HALF_HEARD) ? NULL : "its host has accepted connections all the time";
     case BRUIT_CAUSE_SILENT:
@@ -235,7 +240,12 @@ static bruit_time time_to_learn(const struct br_run *run, uint32_t observer, uin
 {
     bool is_watcher = br_truth_pair(run, observer, subject)->was_linked && !run->nodes[subject].has_left;
     bool is_calm = br_run_calm_since(run) <= run->nodes[subject].stopped;
-    return ROUND_TRIPS * br_truth_round_trip_max(run) + (is_watcher && is_calm ? WATCHER_WAITS : GOSSIP_WAITS);
+    bruit_time waits = is_watcher && is_calm ? WATCHER_WAITS : GOSSIP_WAITS;
+    /* "If no witness answers, the watcher waits a quarter of the window." */
+    for (uint32_t i = 0; i < run->count && run->limits.watch_window / 2 > waits; i++)
+        if (i != subject && (!is_calm || !br_truth_runs(run, i)))
+            waits = run->limits.watch_window / 2;
+    return ROUND_TRIPS * br_truth_round_trip_max(run) + waits;
 }
 
 /* NULL if the status is right, otherwise what really happened. */

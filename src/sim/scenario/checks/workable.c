@@ -32,6 +32,15 @@ static bool is_phi_too_eager(const struct br_run *run)
     return config->heartbeat.rule == BRUIT_HEARTBEAT_PHI && config->heartbeat.threshold < THRESHOLD_MIN;
 }
 
+/* "With a longer `interval`, raise `deviation_min` and `first_interval` by the same factor." */
+static bool are_beats_too_rare(const struct br_run *run)
+{
+    const struct bruit_heartbeat_config *config = &run->weakest.heartbeat;
+    bruit_time interval = run->limits.heartbeat.interval;
+    return config->rule == BRUIT_HEARTBEAT_PHI && interval > BRUIT_SECOND &&
+           (config->deviation_min < interval || config->first_interval < 2 * interval);
+}
+
 /* "Where a round trip takes longer than a probe, the suspicion must last that round trip more." */
 static bool is_refutation_too_late(const struct br_run *run)
 {
@@ -46,6 +55,8 @@ static bool is_refutation_too_late(const struct br_run *run)
 
 const char *br_run_flaw_of_timers(const struct br_run *run)
 {
+    if (run->weakest.detector == BRUIT_DETECTOR_HEARTBEAT && are_beats_too_rare(run))
+        return "\"heartbeat_deviation_min\" and \"heartbeat_first_interval\" have not grown with the interval";
     if (run->weakest.detector == BRUIT_DETECTOR_HEARTBEAT)
         return is_phi_too_eager(run) ? "\"heartbeat_threshold\" is below 4000" : NULL;
     return is_refutation_too_late(run) ? "a round trip takes longer than a probe, and gossip has no time to refute"
