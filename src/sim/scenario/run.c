@@ -79,17 +79,33 @@ void br_run_applies(struct br_run *run, const struct br_check *check)
     run->checks_applying |= UINT64_C(1) << id_of(check);
 }
 
+/* Notes that the check has found something, and returns whether that is to be reported. */
+static bool note_found(struct br_run *run, const struct br_check *check)
+{
+    size_t id = id_of(check);
+    run->coverage.checks[id].found = br_run_is_checking(run, id);
+    return br_run_is_checking(run, id) && !(run->checks_muted >> id & 1u);
+}
+
 void br_run_find(struct br_run *run, const struct br_check *check, const char *format, ...)
 {
     va_list arguments;
-    size_t id = id_of(check);
-    run->coverage.checks[id].found = br_run_is_checking(run, id);
-    if (!br_run_is_checking(run, id) || (run->checks_muted >> id & 1u))
+    if (!note_found(run, check))
         return;
     va_start(arguments, format);
     struct br_finding finding = {.kind = check->is_liveness ? BR_OUTCOME_STUCK : BR_OUTCOME_WRONG,
                                  .check = check->name};
     add_finding(run, finding, format, arguments);
+    va_end(arguments);
+}
+
+void br_run_find_as(struct br_run *run, const struct br_check *check, enum br_outcome kind, const char *format, ...)
+{
+    va_list arguments;
+    if (!note_found(run, check))
+        return;
+    va_start(arguments, format);
+    add_finding(run, (struct br_finding){.kind = kind, .check = check->name}, format, arguments);
     va_end(arguments);
 }
 

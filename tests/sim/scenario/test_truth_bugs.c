@@ -414,6 +414,7 @@ static const struct proof proofs[] = {
     {ONLY_SYNC_USES_UP, "lifetimes", "at 5s put n1 lease x owned\nat 12s stop n1\nat 13s partition n1 for 6s\n"
                                      "at 14s restart n1\nat 15s put n1 other y owned\nat 17s restart n1 after 4s"},
     {KEEPS_EARLIER_LIFE, "lifetimes", "at 5s put n1 lease x owned\nat 12s restart n1"},
+    {KEEPS_EARLIER_LIFE, "lifetimes", "at 5s put n1 lease x owned\nat 12s restart n1 after 40s"},
     /* A value that names no life must end too, if the disk or the first sync brings it. */
     {KEEPS_EARLIER_LIFE, "lifetimes", "node n2 like 0.2\nat 5s put n2 lease x owned by n1\nat 12s restart n1 alone"},
     {KEEPS_EARLIER_LIFE, "lifetimes", "node n2 like 0.2\nat 5s put n2 lease x owned by n1\n"
@@ -460,6 +461,10 @@ static bool is_found(const struct proof *proof, enum bug bug)
         return false;
     printf("%s\n", verdict.text);
     assert_string_equal(verdict.check, proof->check);
+    if (bug == SERVES_THE_DEAD || bug == NEVER_EXPIRES || bug == NEVER_RENEWS) /* these only fail to act */
+        assert_int_equal(verdict.outcome, BR_OUTCOME_STUCK);
+    if (bug == TRUSTS_OLD_RECORDS || strstr(verdict.text, " again") != NULL)
+        assert_int_equal(verdict.outcome, BR_OUTCOME_WRONG);
     return true;
 }
 

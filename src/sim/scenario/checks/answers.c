@@ -249,6 +249,8 @@ static bool may_verdict_outrun_cut(const struct br_run *run, const struct debts 
     return (suspected_at != 0 && is_before_cut(run, observer, suspected_at)) || counts_member_that_hangs(run, observer);
 }
 
+static const char still_unknown[] = "is still unknown, but it runs and is reachable";
+
 /* NULL if the answers are right, otherwise a sentence with the observer and the subject. */
 static const char *find_fault(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
@@ -264,7 +266,7 @@ static const char *find_fault(const struct br_run *run, uint32_t observer, uint3
     if (count == BRUIT_EUNREACHABLE && (stale == NULL || stale->last_health != BRUIT_HEALTH_PASSING))
         return "is out of reach, and a stale read does not show it as passing";
     if (count == BRUIT_EBUSY && br_run_now(run) > br_time_add(br_run_still_since(run), doubt_max))
-        return "is still unknown, but it runs and is reachable";
+        return still_unknown;
     return NULL;
 }
 
@@ -283,8 +285,8 @@ static void ask(struct br_run *run, void *state, uint32_t observer, uint32_t sub
         *owes && !may_verdict_outrun_cut(run, state, observer, subject) ? find_fault(run, observer, subject) : NULL;
     if (fault == NULL)
         return;
-    br_run_find(run, &br_check_answers, "n%u answers that the service of n%u %s", (unsigned)observer,
-                (unsigned)subject, fault);
+    br_run_find_as(run, &br_check_answers, fault == still_unknown ? BR_OUTCOME_STUCK : BR_OUTCOME_WRONG,
+                   "n%u answers that the service of n%u %s", (unsigned)observer, (unsigned)subject, fault);
     *owes = false;
 }
 

@@ -155,8 +155,8 @@ static void look_at_list(struct br_run *run, struct keeper *keeper, uint32_t nod
     else if (keeper->listed_since == 0)
         keeper->listed_since = br_run_now(run);
     else if (br_truth_has_lasted(run, keeper->listed_since, LISTING))
-        br_run_find(run, &br_check_exclusion, "n%u knows that n%u is revoked, and shows it as %s", (unsigned)node,
-                    (unsigned)listed, bruit_status_text(member.status));
+        br_run_find_as(run, &br_check_exclusion, BR_OUTCOME_STUCK, "n%u knows that n%u is revoked, and shows it as %s",
+                       (unsigned)node, (unsigned)listed, bruit_status_text(member.status));
 }
 
 static void look_at_exclusion(struct br_run *run, void *state)

@@ -106,8 +106,9 @@ static void judge_outage(struct br_run *run, bool *was_critical, uint32_t observ
     if (is_due || *was_critical)
         br_run_applies(run, &br_check_outage);
     if (passes && is_due)
-        br_run_find(run, &br_check_outage, "at n%u the service of n%u passes, which is gone and is known to be",
-                    (unsigned)observer, (unsigned)subject);
+        br_run_find_as(run, &br_check_outage, *was_critical ? BR_OUTCOME_WRONG : BR_OUTCOME_STUCK,
+                       "at n%u the service of n%u passes, which is gone and is known to be", (unsigned)observer,
+                       (unsigned)subject);
     else if (*was_critical && (passes || (passes_stale && br_truth_saw_end(run, observer, subject))))
         br_run_find(run, &br_check_outage, "at n%u the service of n%u passes again%s, but its process has ended",
                     (unsigned)observer, (unsigned)subject, passes ? "" : " for stale reads");
@@ -214,8 +215,9 @@ static void judge_newcomer(struct br_run *run, bruit_time *late_since, uint32_t 
     else if (*late_since == 0)
         *late_since = br_run_now(run);
     else if (br_truth_has_lasted(run, *late_since, BRUIT_SECOND))
-        br_run_find(run, &br_check_renewal, "n%u has started while n%u restarts, and alone denies its service",
-                    (unsigned)observer, (unsigned)subject);
+        br_run_find_as(run, &br_check_renewal, BR_OUTCOME_WRONG,
+                       "n%u has started while n%u restarts, and alone denies its service", (unsigned)observer,
+                       (unsigned)subject);
 }
 
 static void judge_renewal(struct br_run *run, bruit_time *late_since, uint32_t observer, uint32_t subject)

@@ -325,7 +325,7 @@ static void judge_shown(struct br_run *run, const struct ledger *ledger, struct 
     const char *overstay = is_revived ? "shows a value of an earlier life of its owner again"
                                       : br_find_overstay(run, ledger, value, node, copy->shown_since);
     if (overstay != NULL) {
-        find(run, &br_check_lifetimes, value, node, overstay);
+        find_as(run, &br_check_lifetimes, is_revived ? BR_OUTCOME_WRONG : BR_OUTCOME_STUCK, value, node, overstay);
         value->is_overwritten = true; /* one finding for one value */
     }
 }

@@ -333,8 +333,9 @@ static void expect_held(struct br_run *run, struct br_topic_truth *topics, const
             bruit_sim_belief(run->sim, node, holder) != BRUIT_ALIVE)
             continue;
         reader->is_reported = true;
-        br_run_find(run, &br_check_topics, "n%u has had neither message %u of n%u nor a gap, but n%u has",
-                    (unsigned)node, (unsigned)number, (unsigned)feed->publisher, (unsigned)holder);
+        br_run_find_as(run, &br_check_topics, BR_OUTCOME_STUCK,
+                       "n%u has had neither message %u of n%u nor a gap, but n%u has", (unsigned)node,
+                       (unsigned)number, (unsigned)feed->publisher, (unsigned)holder);
     }
 }
 
