@@ -461,6 +461,8 @@ void br_truth_preloaded(struct br_run *run)
             if (about != node)
                 read_belief(run, node, about);
     br_truth_update(run);
+    for (uint32_t node = 0; run->truth != NULL && br_truth_is_first_key_late(run) && node < run->count; node++)
+        br_truth_expose(run, node);
 }
 
 /* An engine still believes in a link that a firewall has forgotten. */

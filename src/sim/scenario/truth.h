@@ -206,6 +206,12 @@ bruit_time br_truth_round_trip_max(const struct br_run *run);
 bool br_truth_does_dial_end_in_time(const struct br_run *run);
 /* Whether an answer on those links may take the whole window, so that watching fails healthy members. */
 bool br_truth_is_window_too_short(const struct br_run *run);
+/* A run that begins joined has no datagram key yet. Do the five round trips that bring it outlast the window? */
+bool br_truth_is_first_key_late(const struct br_run *run);
+/* Whether the process of `node` has been refused any memory. */
+bool br_truth_has_lacked_memory(const struct br_run *run, uint32_t node);
+/* Whether the node has just had too little memory, so that its links and events may still wait for a repetition. */
+bool br_truth_recovers_from_no_memory(const struct br_run *run, uint32_t node);
 /* How long a member may need to hear from the others again. */
 bruit_time br_truth_two_rounds(const struct br_run *run);
 /* Whether somebody may rightly say now that the node has failed. */

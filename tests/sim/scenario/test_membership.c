@@ -188,6 +188,47 @@ static void test_a_cut_may_fall_between_a_connection_and_its_answer(void **state
                 "at 52s restart n4 without state at new address\nat 53100ms unplug all but n4\nfor 70s\n");
 }
 
+static void test_a_member_without_memory_tells_late(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\nlike agent\nat 11s partition n2\nat 12s memory n2 96% for 10s\n");
+    expect_pass("nodes 3\nlike agent\nat 0s memory n1 50% for 34s\nat 3s restart n2\nfor 49s\n");
+    expect_pass("nodes 2\nlike agent\nat 45030ms cut refusing of n1 for 3500ms\nat 47s memory n0 87% for 32s\n"
+                "for 94s\n");
+}
+
+static void test_very_slow_links_open_late(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\nlike agent\nlatency 500ms\nsuspicion_mult 9\nat 5s restart n2 after 11s\n");
+    expect_pass("nodes 2\nlike agent\ntls require\nlatency 557ms\n");
+}
+
+static void test_members_with_different_keys_stay_apart(void **state)
+{
+    (void)state;
+    expect_pass("nodes 2\nkeys 00112233445566778899aabbccddeeff\nat 0s seed all with all\n"
+                "at 0s key add n1 00112233445566778899aabbccddeef0\n"
+                "at 0s key use n1 00112233445566778899aabbccddeef0\nfor 482s\n");
+}
+
+static void test_settings_may_hide_a_pause_or_a_store(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\nlike agent\nprobe_interval 0\nat 0s put n2 o2 x owned\nat 1s partition n2\n"
+                "at 5s pause n1 for 20s\n");
+    expect_pass("nodes 3\nlike agent\nmembers_max 2\nnode n2 like serf\nat 0s seed all with all\n"
+                "at 0s put n0 p x\nat 1s restart n1 without state\n");
+}
+
+static void test_a_newcomer_need_not_keep_what_only_a_sleeper_keeps(void **state)
+{
+    (void)state;
+    expect_pass("like agent\nwatch off\nnodes 8\nseed 671\nbegin stopped\nat 0s start n0\nat 1s start n1..n4\n"
+                "at 2s seed all with all\nat 95050ms stop n0\nat 159050ms cut between n2,n1 and all\n"
+                "at 163050ms suspend n4\nat 183s stop n3\nat 4s kill n2\nat 306s calm\nat 308s restart n0\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -208,6 +249,11 @@ int main(void)
         cmocka_unit_test(test_heartbeats_are_judged_by_their_own_timers),
         cmocka_unit_test(test_a_crash_without_witnesses_waits_for_a_part_of_the_window),
         cmocka_unit_test(test_a_cut_may_fall_between_a_connection_and_its_answer),
+        cmocka_unit_test(test_a_member_without_memory_tells_late),
+        cmocka_unit_test(test_very_slow_links_open_late),
+        cmocka_unit_test(test_members_with_different_keys_stay_apart),
+        cmocka_unit_test(test_settings_may_hide_a_pause_or_a_store),
+        cmocka_unit_test(test_a_newcomer_need_not_keep_what_only_a_sleeper_keeps),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

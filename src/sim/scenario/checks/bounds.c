@@ -109,7 +109,9 @@ static void look_at(struct br_run *run, const struct bounds *bounds, uint32_t no
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     struct bruit_stats stats;
     bruit_stats_get(engine, &stats);
-    uint64_t members = bruit_member_count(engine), limit = br_run_memory_at_rest(members);
+    /* A restarted process holds the members of its disk, and its joins, before it lists them. */
+    bool is_rejoining = br_time_since(run->nodes[node].started, br_run_now(run)) < run->limits.stream_timeout;
+    uint64_t members = is_rejoining ? run->count : bruit_member_count(engine), limit = br_run_memory_at_rest(members);
     if (br_kv_of(engine) != NULL)
         limit += bounds->bytes_of_values;
     if (run->has_events)

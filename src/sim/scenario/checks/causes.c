@@ -103,7 +103,8 @@ static void follow_facts(struct br_run *run, void *state)
             if (br_truth_runs(run, observer))
                 *life_of(run, state, observer, subject) = life_in_view(run, observer, subject);
             uint8_t *facts = facts_of(run, state, observer, subject);
-            bool is_well = br_run_is_member(run, subject) && br_truth_pair(run, observer, subject)->is_witness;
+            bool is_well = br_run_is_member(run, subject) && br_truth_pair(run, observer, subject)->is_witness &&
+                           !br_truth_recovers_from_no_memory(run, observer);
             *facts = (uint8_t)((is_well ? 0 : *facts) | present);
         }
     }

@@ -54,8 +54,8 @@ void br_judge_completeness(struct br_run *run, struct value *value)
     /* Since the last look, such a store may have synced another, and got the value only then. */
     bool did_all_know = value->did_all_know;
     value->did_all_know = note_who_lacks(run, value);
-    bool is_judged =
-        did_all_know && value->did_all_know && lifetime_of(value) == BRUIT_KV_PERMANENT && !value->may_end;
+    bool is_judged = did_all_know && value->did_all_know && lifetime_of(value) == BRUIT_KV_PERMANENT &&
+                     !value->may_end && run->weakest.members_max >= run->capacity;
     for (uint32_t node = 0; node < run->count; node++) {
         const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
         struct copy *copy = &value->copies[node];

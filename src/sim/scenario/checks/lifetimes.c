@@ -373,7 +373,8 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
             bool is_minority = run->truth->nodes[observer].standing == BR_STANDING_MINORITY &&
                                br_run_has_module(run, observer, &bruit_status_module);
             bool is_asleep = br_truth_has_lasted(run, run->truth->nodes[observer].paused_since, SLEEP_MIN) &&
-                             bruit_sim_engine(run->sim, observer)->core.config.stall_guard;
+                             bruit_sim_engine(run->sim, observer)->core.config.stall_guard &&
+                             bruit_sim_engine(run->sim, observer)->stall_threshold != BRUIT_NEVER;
             if (is_asleep && *since != BRUIT_NEVER)
                 *stored = *since;
             if (is_minority && pair->must_count)

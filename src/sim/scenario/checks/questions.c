@@ -48,6 +48,12 @@ static bool was_link_closed(const struct br_run *run, uint32_t observer, uint32_
     return false;
 }
 
+/* The first dials of a link get one second. On slower links a member may go without links for some more. */
+static bool do_links_open_at_once(const struct br_run *run)
+{
+    return run->truth->is_lossless && br_truth_round_trip_max(run) < BRUIT_SECOND;
+}
+
 static bool has_two_probes_answered(const struct br_run *run, uint32_t node)
 {
     for (uint32_t i = 0; i < run->count; i++)
@@ -109,7 +115,7 @@ bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subj
         return is_orderly && do_both_watch;
     return do_both_watch && !nodes[subject].has_proxy && nodes[subject].is_crash_alone &&
            !br_truth_pair(run, observer, subject)->was_beyond_watchers && nodes[subject].is_refusal_in_time &&
-           (run->truth->is_lossless || was_link_closed(run, observer, subject));
+           (do_links_open_at_once(run) || was_link_closed(run, observer, subject));
 }
 
 bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
@@ -164,6 +170,16 @@ bruit_time br_truth_round_trip_max(const struct br_run *run)
 {
     const struct br_scenario *scenario = run->scenario;
     return 2 * br_time_max(trip_max(&scenario->config.link), scenario->has_across ? trip_max(&scenario->across) : 0);
+}
+
+bool br_truth_recovers_from_no_memory(const struct br_run *run, uint32_t node)
+{
+    return br_truth_has_lacked_memory(run, node) && run->truth->nodes[node].slow_until > br_run_now(run);
+}
+
+bool br_truth_is_first_key_late(const struct br_run *run)
+{
+    return run->tls != NULL && 5 * br_truth_round_trip_max(run) > run->truth->window;
 }
 
 bool br_truth_is_window_too_short(const struct br_run *run)

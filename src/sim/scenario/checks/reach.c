@@ -32,7 +32,8 @@ static const struct bruit_engine *judged_engine(const struct br_run *run, uint32
 static bool may_be_recovering(const struct br_run *run, uint32_t node)
 {
     bruit_time whole_since = run->truth->nodes[node].whole_since;
-    return whole_since > 0 && !br_truth_has_lasted(run, whole_since, br_truth_two_rounds(run));
+    return (whole_since > 0 || br_truth_is_first_key_late(run)) &&
+           !br_truth_has_lasted(run, whole_since, br_truth_two_rounds(run));
 }
 
 static void judge_majority(struct br_run *run, uint32_t node)
@@ -145,6 +146,7 @@ static bool must_have_noticed(const struct br_run *run, uint32_t node, bruit_tim
     const struct br_truth_node *truth = &run->truth->nodes[node];
     bruit_time linked_from = br_time_max(run->nodes[node].started, past->nameless_at);
     bool is_watched = run->truth->is_lossless && !has_slow_neighbour(run, node) &&
+                      !br_truth_recovers_from_no_memory(run, node) &&
                       br_time_since(linked_from, truth->cut_since) >= BR_TRUTH_STEADY;
     for (uint32_t i = 0; i < run->count; i++)
         if (i == node || br_truth_pair(run, node, i)->must_count)

@@ -36,7 +36,7 @@ static bool is_owed(const struct br_run *run, uint32_t node)
         return false;
     bool has_seed = false, has_seeker = false;
     for (uint32_t i = 0; i < run->count && !(has_seed && has_seeker); i++) {
-        if (!br_run_is_member(run, i) || run->nodes[i].is_odd || br_truth_are_parted_by_settings(run, node, i))
+        if (!br_run_is_member(run, i) || run->nodes[i].is_odd || !br_truth_understand_each_other(run, node, i))
             continue;
         has_seed |= br_run_is_seed(run, seeds, i);
         has_seeker |= run->nodes[i].seeds == seeds && !run->nodes[i].lacks_seeds;
@@ -65,7 +65,7 @@ static bool find_apart(const struct br_run *run, uint32_t *observer, uint32_t *a
             continue;
         for (*about = 0; *about < run->count; ++*about)
             if (run->nodes[*about].seeds == run->nodes[*observer].seeds && takes_part(run, *about) &&
-                !br_truth_are_parted_by_settings(run, *observer, *about) && !sees(run, *observer, *about))
+                br_truth_understand_each_other(run, *observer, *about) && !sees(run, *observer, *about))
                 return true;
     }
     return false;

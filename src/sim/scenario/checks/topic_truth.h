@@ -70,8 +70,6 @@ struct br_topic_truth {
 /* What a kept message or gap costs beyond its payload, at most. */
 #define BR_TRUTH_ENTRY_COST 128
 
-/* Whether the process of `node` has been refused any memory. */
-bool br_truth_has_lacked_memory(const struct br_run *run, uint32_t node);
 
 /* Whether the process of `node` has begun a stop, with more feeds than it can tell the numbers of. */
 bool br_truth_stops_with_many_feeds(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node);
