@@ -401,12 +401,14 @@ static bool read_setting(struct br_words *w)
             br_words_end(w, none, 0);
             return true;
         }
-    if (br_read_key(w, &w->scenario->config.engine, &key))
+    if (br_read_key(w, &w->scenario->config.engine, &key)) {
         br_note_set(w, &w->set_by.keys[key]);
-    else if (br_read_link(w, &w->scenario->config.link))
+        w->scenario->keys_set |= UINT64_C(1) << key;
+    } else if (br_read_link(w, &w->scenario->config.link)) {
         br_note_link(w, link_key, false);
-    else
+    } else {
         return false;
+    }
     w->scenario->settings_line = w->line;
     br_words_end(w, none, 0);
     return true;

@@ -336,12 +336,35 @@ static bool list_limits(struct br_report *report, const struct br_run *run)
            of_convergence != NULL || run->scenario->checks_off != 0;
 }
 
+/* The checks know only some of the ways in which a setting takes a promise away. */
+static void name_own_settings(struct br_report *report, const struct br_run *run)
+{
+    const struct br_scenario *scenario = run->scenario;
+    char names[256] = "", value[64];
+    const char *name;
+    uint64_t keys = scenario->keys_set;
+    bool has_check_failed = false;
+    for (uint32_t i = 0; i < run->finding_count && i < BR_FINDINGS_MAX; i++)
+        has_check_failed |= run->findings[i].check != NULL;
+    for (uint32_t i = 0; i < scenario->node_setting_count; i++)
+        keys |= UINT64_C(1) << scenario->node_settings[i].key;
+    for (size_t i = 0; br_scenario_key(&scenario->config.engine, i, &name, value, sizeof value); i++)
+        if (keys >> i & 1 && strcmp(name, "watch") != 0 && strcmp(name, "has_store") != 0)
+            (void)snprintf(names + strlen(names), sizeof names - strlen(names), "%s%s", names[0] ? ", " : "", name);
+    if (has_check_failed && names[0] != 0)
+        br_report_note(report,
+                       "The scenario sets %s. The manual's promises are for the defaults, so see whether "
+                       "\"bruit-sim shrink\" keeps such a line.",
+                       names);
+}
+
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole)
 {
     if (run->finding_count > 0)
         br_run_list_findings(report, run);
     list_totals(report, run);
     br_report_note(report, "Trace hash %016" PRIx64 ".", bruit_sim_hash(run->sim));
+    name_own_settings(report, run);
     bool is_limited = (!is_whole || list_limits(report, run)) && run->finding_count == 0;
     if (is_whole)
         list_warnings(report, run);

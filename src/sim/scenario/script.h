@@ -228,6 +228,7 @@ struct br_scenario {
     struct br_statement *statements; /* in the order of the file */
     uint32_t statement_count;
     uint32_t statement_capacity;
+    uint64_t keys_set;      /* a bit for each key of the engine that a line sets for all nodes */
     uint32_t settings_line; /* the last one with a setting */
     uint32_t tied_line, across_line, settle_line; /* the last of each; 0: none */
     bool is_like_agent;
