@@ -175,6 +175,8 @@ static uint64_t magnitude_of(const struct bruit_config *config, const struct key
         return *(const bruit_time *)at;
     if (key->kind == SIZE)
         return *(const size_t *)at;
+    if (key->kind == NUMBER8)
+        return *(const uint8_t *)at;
     return key->kind == NUMBER32 || key->kind == SIZE32 ? *(const uint32_t *)at : 0;
 }
 

@@ -273,7 +273,7 @@ static bool is_forgeable(const struct br_scenario *scenario)
         is = is || s->verb == BR_ACT_THROW || (s->verb == BR_ACT_NETWORK && s->link.corrupt > 0) ||
              (s->verb == BR_ACT_RULE && s->rule.corrupt > 0);
     }
-    return is && scenario->key_count == 0;
+    return is && (scenario->key_count == 0 || !br_scenario_weakest(scenario).verify_incoming);
 }
 
 /* The scenario's configuration, and the runner's ears. Module pointers and keys live in the run's frame. */

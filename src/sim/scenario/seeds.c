@@ -2,6 +2,7 @@
  * Seeds in a scenario: what a driver does for <bruit/seeds.h>, with a name that lists the running nodes of a set. Also
  * the record of which nodes were told to be one cluster.
  */
+#include "engine/engine.h"
 #include "sim/scenario/record.h"
 #include "sim/scenario/truth.h"
 
@@ -80,7 +81,8 @@ static void end_lookup(struct bruit_sim *sim, void *context)
     struct br_run *run = entry->run;
     uint32_t node = (uint32_t)(entry - run->nodes);
     struct bruit_seed found[ADDRESSES_MAX];
-    size_t count = 0;
+    uint32_t others[ADDRESSES_MAX];
+    size_t count = 0, other_count = 0;
     if (!br_run_is_member(run, node))
         return;
     if (bruit_sim_condition(sim, node) == BRUIT_SIM_PAUSED) {
@@ -91,7 +93,15 @@ static void end_lookup(struct bruit_sim *sim, void *context)
         if (br_run_is_seed(run, entry->seeds, i)) {
             found[count++] = (struct bruit_seed){.addr = bruit_sim_addr(sim, i)};
             br_run_note_contact(run, node, i);
+            if (i != node)
+                others[other_count++] = i;
         }
+    /* Such an engine keeps no seeds, so its program joins them once. */
+    if (bruit_sim_engine(sim, node)->core.config.retry_interval == 0) {
+        if (other_count > 0)
+            (void)bruit_sim_join(sim, node, others, other_count, NULL);
+        return;
+    }
     bruit_time now = bruit_sim_clock(sim, node);
     if (run->recorder != NULL)
         br_recorder_seeds(run->recorder, sim, node, found, count);

@@ -50,14 +50,23 @@ static void read_clock(const struct br_run *run, uint32_t node)
     truth->clock_read_at = br_run_now(run);
 }
 
+/* A process that meets its own `memory_max` is no better off than one whose memory a fault takes. */
+static bool is_short_of_memory(const struct br_run *run, uint32_t node)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    uint64_t *seen = &run->truth->nodes[node].refused_allocations, before = *seen;
+    *seen = engine == NULL ? 0 : engine->core.alloc.refused;
+    return *seen > before;
+}
+
 static void update_machine(const struct br_run *run, uint32_t node)
 {
     const struct br_run_node *process = &run->nodes[node];
     struct br_truth_node *truth = &run->truth->nodes[node];
     bruit_time now = br_run_now(run);
     bool is_paused = bruit_sim_condition(run->sim, node) == BRUIT_SIM_PAUSED;
-    truth->is_sound = br_truth_runs(run, node) && process->well_since != BRUIT_NEVER && !process->is_odd &&
-                      !is_paused && !truth->does_clock_stand;
+    truth->is_sound = !is_short_of_memory(run, node) && br_truth_runs(run, node) &&
+                      process->well_since != BRUIT_NEVER && !process->is_odd && !is_paused && !truth->does_clock_stand;
     truth->sound_since =
         truth->is_sound ? br_time_max(br_time_min(truth->sound_since, now), process->well_since) : BRUIT_NEVER;
     truth->paused_since = is_paused ? br_time_min(truth->paused_since, now) : BRUIT_NEVER;

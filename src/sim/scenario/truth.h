@@ -53,6 +53,7 @@ struct br_truth_node {
     bruit_time slow_until;    /* until then it may be too slow to hear a refutation */
     bruit_time paused_since;  /* BRUIT_NEVER if it is not paused */
     bruit_time clock, clock_read_at;
+    uint64_t refused_allocations; /* of its process, at the last update */
     bool does_clock_stand;
     struct bruit_addr addr; /* of its last process */
 };

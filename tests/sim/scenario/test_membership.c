@@ -229,6 +229,32 @@ static void test_a_newcomer_need_not_keep_what_only_a_sleeper_keeps(void **state
                 "at 163050ms suspend n4\nat 183s stop n3\nat 4s kill n2\nat 306s calm\nat 308s restart n0\n");
 }
 
+static void test_a_member_without_retries_joins_its_seeds_once(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\nbegin stopped\nnode n1,n2 retry_interval 0\nretry_join 0\nat 0s seed n1,n2 with n0\n"
+                "at 1s start n1\nat 2s start n2\nat 60s start n0 alone\nfor 20m\n");
+    expect_pass("nodes 3\nbegin stopped\nretry_interval 0\nat 0s seed all with n0\nat 1s start n0\n"
+                "at 2s start n1,n2\nat 3s expect one view within 5m\n");
+}
+
+static void test_plain_messages_are_forgeable_if_a_member_takes_them(void **state)
+{
+    (void)state;
+    expect_pass("nodes 5\nkeys 00112233445566778899aabbccddeeff\nverify_incoming no\n"
+                "at 10s throw \"\\x05\\x83\\xabIncarnation\\x09\\xa4Node\\xa2n1\\xa4From\\xa2n2\" at n0\nfor 2m\n");
+    expect_pass("nodes 5\nat 10s throw \"\\x05\\x83\\xabIncarnation\\x09\\xa4Node\\xa2n1\\xa4From\\xa2n2\" at n0\n"
+                "for 2m\n");
+}
+
+static void test_versions_or_a_limit_of_memory_excuse_the_engine(void **state)
+{
+    (void)state;
+    expect_pass("nodes 4\nnode n1 delegate_max 3\nnode n1 delegate_current 3\nat 10s restart n1\nsettle 10s\n");
+    expect_pass("nodes 4\nlike agent\nmemory_max 212992\nat 1s publish all t 4000 every 100ms for 10s\n"
+                "at 2s put n0 a b\nat 20s restart n1 without state\nfor 4m\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -254,6 +280,9 @@ int main(void)
         cmocka_unit_test(test_members_with_different_keys_stay_apart),
         cmocka_unit_test(test_settings_may_hide_a_pause_or_a_store),
         cmocka_unit_test(test_a_newcomer_need_not_keep_what_only_a_sleeper_keeps),
+        cmocka_unit_test(test_a_member_without_retries_joins_its_seeds_once),
+        cmocka_unit_test(test_plain_messages_are_forgeable_if_a_member_takes_them),
+        cmocka_unit_test(test_versions_or_a_limit_of_memory_excuse_the_engine),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

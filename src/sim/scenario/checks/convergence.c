@@ -157,9 +157,9 @@ static const char *name_of_belief(int state)
     }
 }
 
-static void tell(struct br_run *run, const uint32_t *islands, bruit_time still)
+static void tell(struct br_run *run, const uint32_t *islands, bruit_time limit)
 {
-    double time = (double)(br_run_now(run) - still) / 1e9;
+    double time = (double)limit / 1e9; /* not the real time, or the report would list the finding each second */
     uint32_t o, x;
     if (!find_dissent(run, islands, &o, &x))
         br_run_find(run, &br_check_convergence,
@@ -202,7 +202,7 @@ static void look(struct br_run *run, void *state)
     if (br_run_agrees(run) || do_islands_agree(run, convergence->islands))
         convergence->agreed = now;
     else if (now >= still + limit && now >= convergence->agreed + LAPSE)
-        tell(run, convergence->islands, still);
+        tell(run, convergence->islands, limit);
 }
 
 const struct br_check br_check_convergence = {

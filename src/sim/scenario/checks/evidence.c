@@ -138,7 +138,7 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
 {
     struct evidence *evidence = state;
     bruit_time now = br_run_now(run);
-    if (!(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY)
+    if (!(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY || run->is_forgeable)
         return;
     const struct cell *cell = br_pairs_make(evidence->cells, node, told->about);
     if (cell == NULL)
@@ -148,8 +148,8 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
     const char *missing = cell->declared != now + 1                ? "who declared it"
                           : needs_suspicion && !cell->is_expired   ? "that its suspicion ended"
                           : needs_suspicion && !cell->is_suspected ? "that it was suspected"
-                          : !evidence->is_probed[told->about] && !run->is_forgeable ? "whose probe failed"
-                                                                                    : NULL;
+                          : !evidence->is_probed[told->about]      ? "whose probe failed"
+                                                                   : NULL;
     if (missing != NULL)
         br_run_find(run, &br_check_evidence, "n%u was told that n%u failed, and the trace does not say %s",
                     (unsigned)node, (unsigned)told->about, missing);

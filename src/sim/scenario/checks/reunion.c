@@ -77,7 +77,7 @@ static void look(struct br_run *run, void *state)
     bruit_time limit = br_run_detection_max(run) + ROUNDS * run->limits.retry_interval +
                        run->limits.gossip_to_the_dead + 4 * run->limits.push_pull_interval;
     uint32_t observer, about;
-    if (still == BRUIT_NEVER || !run->has_fair_network || run->limits.retry_interval == 0)
+    if (still == BRUIT_NEVER || !run->has_fair_network || run->weakest.retry_interval == 0)
         return;
     if ((br_run_begins_to_settle(run) || now >= still + limit + LAPSE) && is_owed_to_anybody(run))
         br_run_applies(run, &br_check_reunion);
@@ -88,7 +88,7 @@ static void look(struct br_run *run, void *state)
     else if (now >= still + limit + LAPSE && now >= *united + LAPSE)
         br_run_find(run, &br_check_reunion,
                     "n%u and n%u have a common seed, and are still apart after %.0f s", (unsigned)observer,
-                    (unsigned)about, (double)(now - still) / 1e9);
+                    (unsigned)about, (double)(limit + LAPSE) / 1e9);
 }
 
 const struct br_check br_check_reunion = {

@@ -21,6 +21,8 @@ const char *br_run_obstacle(const struct br_run *run)
         return "\"members_max\" has no room for all nodes";
     if (config->memory_max < br_run_memory_at_rest(run->capacity))
         return "\"memory_max\" is below what a member may need at rest";
+    if (config->delegate_max < run->limits.delegate_current || config->delegate_current < run->limits.delegate_min)
+        return "the nodes have no version of the application protocol in common, so they refuse each other's syncs";
     if (br_run_do_streams_time_out(run))
         return "a sync takes two round trips, and \"stream_timeout\" ends it before";
     return NULL;
