@@ -68,8 +68,7 @@ class Trial:
                 victims = [self.cluster.members[int(number) - 1] for number in numbers.split(",")]
                 mending.enter_context(contextlib.contextmanager(FAULTS[name])(self.cluster, victims))
                 if name == "disk" and victims[0] in self.cluster.agents:
-                    with self.services.lock:
-                        self.services.forget(victims[0])
+                    self.services.forget(victims[0])
             time.sleep(float(seconds))
         time.sleep(1)  # users also meet the agents that have just returned
         for workload in self.workloads:

@@ -73,7 +73,11 @@ class Services(Workload):
 
     def forget(self, agent: Member) -> None:
         """Its registrations were on the disk that it has lost."""
+        # A step that is under way must not undo this. One that takes longer waits at another agent, which is paused.
+        is_locked = self.lock.acquire(timeout=5)
         self.ports[agent].add(None)
+        if is_locked:
+            self.lock.release()
 
     def unsettled(self) -> list[str]:
         agents = self.cluster.agents
