@@ -255,6 +255,13 @@ static void test_versions_or_a_limit_of_memory_excuse_the_engine(void **state)
                 "at 2s put n0 a b\nat 20s restart n1 without state\nfor 4m\n");
 }
 
+static void test_a_host_without_its_address_has_a_lasting_fault(void **state)
+{
+    (void)state;
+    expect_pass("nodes 4\nlike agent\nat 10s move n2\nat 11s proxy n3 dies\n");
+    expect_pass("nodes 3\nlike agent\nat 10s kill n0\nat 11s move n0 to n2\nat 12s kill n2\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -283,6 +290,7 @@ int main(void)
         cmocka_unit_test(test_a_member_without_retries_joins_its_seeds_once),
         cmocka_unit_test(test_plain_messages_are_forgeable_if_a_member_takes_them),
         cmocka_unit_test(test_versions_or_a_limit_of_memory_excuse_the_engine),
+        cmocka_unit_test(test_a_host_without_its_address_has_a_lasting_fault),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

@@ -31,7 +31,7 @@ static bool looks_crashed(const struct br_run *run, uint32_t accuser, uint32_t n
     bool has_bad_path = is_recent(run, run->network_well_since) &&
                         (run->truth == NULL || is_recent(run, br_truth_pair(run, accuser, node)->clear_since));
     bool has_second_fault = has_bad_path || is_recent(run, run->nodes[node].well_since) ||
-                            is_recent(run, run->nodes[accuser].well_since);
+                            is_recent(run, run->nodes[accuser].well_since) || run->nodes[accuser].is_odd;
     return is_recent(run, run->nodes[node].proxy_dead_until) && has_second_fault;
 }
 
