@@ -502,6 +502,30 @@ static void test_neither_does_it_pass_at_the_member_that_was_cut_off(void **stat
     assert_int_equal(find("n3", "ended")->health, CRITICAL);
 }
 
+static bool is_cut_off(const struct world *world)
+{
+    return bruit_is_cut_off(world->nodes[0].engine);
+}
+
+static void test_nor_does_it_pass_after_a_cut_that_has_failed_nobody(void **state)
+{
+    (void)state;
+    w->latency = 20 * MS; /* so that the acks are back before a comparison of stores has ended */
+    for (bruit_time longer = 0; longer < 4 * S; longer += S) {
+        put(3, "ended", PASSING);
+        world_run(w, 40 * S);
+        world_partition(w, 1, true);
+        put(3, "ended", CRITICAL);
+        assert_true(world_wait(w, is_cut_off, 20 * S));
+        world_run(w, longer);
+        assert_int_not_equal(world_state(w, 0, 3), BRUIT_DEAD);
+        world_partition(w, 1, false);
+        for (bruit_time end = w->now + 5 * S; w->now < end; world_run(w, 5 * MS))
+            assert_int_equal(find("n3", "ended")->health, CRITICAL);
+        assert_int_equal(presence("n3"), BRUIT_PRESENT);
+    }
+}
+
 static uint64_t writes_of(uint32_t node)
 {
     struct bruit_kv_stat stat;
@@ -616,6 +640,7 @@ int main(void)
         TEST(test_members_with_tied_services_all_stop_without_a_report),
         TEST(test_a_cut_changes_all_and_ends_some_seconds_after_the_healing),
         TEST(test_a_service_that_ended_behind_a_cut_does_not_pass_at_the_healing),
+        TEST(test_nor_does_it_pass_after_a_cut_that_has_failed_nobody),
         TEST(test_neither_does_it_pass_at_the_member_that_was_cut_off),
         TEST(test_a_service_is_written_once_and_a_settled_module_has_no_timer),
         TEST(test_a_service_that_was_put_alone_is_written_again_for_the_first_peer),

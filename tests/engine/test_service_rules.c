@@ -253,8 +253,8 @@ static void test_a_suspect_that_refutes_during_a_cut_is_a_change(void **state)
     alive.addr = br_bytes(w->nodes[1].addr.ip, 4);
     peer_add_alive(peer, &alive);
     assert_int_equal(peer_send(peer), 0);
-    assert_int_equal(presence(1), BRUIT_PRESENT);
-    assert_true(has_changed("n1"));
+    assert_true(has_changed("n1") && is_n1_out_of_reach(w)); /* until we have had time to fetch its records */
+    assert_false(bruit_status_is_out_of_reach(engine, bruit_text("n1")));
     peer_free(peer);
 }
 

@@ -71,7 +71,8 @@ enum br_absence_phase {
     BR_ABSENCE_RENEWING,
     BR_ABSENCE_STALE,
     BR_ABSENCE_DOWN,
-    BR_ABSENCE_UNKNOWN
+    BR_ABSENCE_UNKNOWN,
+    BR_ABSENCE_UNREACHED /* only remembers that, and changes no answer */
 };
 
 struct br_absence {

@@ -12,6 +12,8 @@
  *     GRACE       DOWN        the grace is over; to (none) if it has no records
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
+ *     (none)      UNREACHED   we are cut off from it, and it has not failed yet
+ *     UNREACHED   STALE       we reach it again
  *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
  *     RENEWING    (none)      all its records name its life
  *     DOWN        STALE       it returns in the same life. Its services may have ended meanwhile, so they stay critical
@@ -194,6 +196,10 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
 {
     uint32_t index;
     struct br_absence *absence = find_absence(services, member->name, &index);
+    if (absence != NULL && absence->phase == BR_ABSENCE_UNREACHED) {
+        remove_absence(services, absence);
+        absence = NULL;
+    }
     bool was_critical = absence != NULL && absence->phase != BR_ABSENCE_RETURNED;
     bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED ||
                       (member->state == BRUIT_DEAD && br_host_is_restarting(services->host, member->node));
@@ -353,6 +359,23 @@ static void follow_cut(struct br_services *services)
         begin_cut(services, reach.is_cut_off ? BRUIT_NEVER : bruit_host_now(services->host) + HEALING_TIME);
 }
 
+/* A cut that ends before its verdicts has hidden as much as one that has failed the member. */
+static void follow_reach(struct br_services *services, const struct bruit_member *member)
+{
+    uint32_t index;
+    struct br_absence *absence = find_absence(services, member->name, &index);
+    bool is_out_of_reach = bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name);
+    BR_ASSERT(member->state == BRUIT_ALIVE || member->state == BRUIT_SUSPECT);
+    if (is_out_of_reach && absence == NULL && has_records(services, member->name) &&
+        (absence = add_absence(services, member->name, index)) != NULL) {
+        absence->life = member->life;
+        enter_phase(services, absence, BR_ABSENCE_UNREACHED, BRUIT_NEVER);
+    } else if (!is_out_of_reach && absence != NULL && absence->phase == BR_ABSENCE_UNREACHED) {
+        absence->is_back_from_cut = true;
+        await_fresh_records(services, absence);
+    }
+}
+
 void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes)
 {
     struct bruit_member member;
@@ -364,6 +387,9 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
         on_member_gone(services, &member);
     else if (!member.is_self && changes & BRUIT_CHANGE_JOINED)
         on_member_back(services, &member);
+    else if (!member.is_self && changes & (BRUIT_CHANGE_EVIDENCE | BRUIT_CHANGE_CLEARED) &&
+             (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT))
+        follow_reach(services, &member);
     /* During a cut a suspect can be out of reach, and is back when it refutes. */
     bool is_back = services->cut_since != BRUIT_NEVER && changes & BRUIT_CHANGE_CLEARED;
     if (is_back || changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT | BRUIT_CHANGE_EVIDENCE))
@@ -427,7 +453,9 @@ void br_service_review_presence(struct br_services *services)
             absence->horizon = 0;
             absence->until = BRUIT_NEVER;
         }
-        if (absence->phase == BR_ABSENCE_GRACE && is_due) {
+        if (absence->phase == BR_ABSENCE_UNREACHED && services->cut_since == BRUIT_NEVER) {
+            remove_absence(services, absence);
+        } else if (absence->phase == BR_ABSENCE_GRACE && is_due) {
             br_service_note_change(services, name);
             if (may_have_records(services, name))
                 enter_phase(services, absence, BR_ABSENCE_DOWN, BRUIT_NEVER);
