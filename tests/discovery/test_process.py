@@ -607,6 +607,22 @@ def test_the_deadline_of_a_process_check_outlasts_a_restart(lab: Any) -> None:
 
 
 @discovery()
+def test_a_clock_that_was_set_ahead_brings_no_deregistration_nearer(lab: Any) -> None:
+    data, process = folder(lab), sleeper(lab)
+    node = Node(lab, flags=["-data-dir=" + data])
+    node.register("web", Check={"Pid": process.pid, "DeregisterCriticalServiceAfter": "1h"})
+    end(process)
+    becomes(lambda: states(node), {"process": "critical"})
+    for jump_ms in (7_200_000, 0):      # the second round reads what the start after the jump has made of it
+        node.agent.stop(signal.SIGTERM)
+        with open(data + "/checks.state", encoding="utf-8") as file:
+            saved = json.load(file)
+        write(data + "/checks.state", json.dumps({**saved, "wall_ms": saved["wall_ms"] - jump_ms}))
+        node.start()
+    same(saved["checks"]["service:web"]["deregister_ms"] > 3_000_000, True)
+
+
+@discovery()
 def test_a_process_that_its_file_has_replaced_does_not_return(lab: Any) -> None:
     node, first, second = Node(lab), sleeper(lab), sleeper(lab)
     path = write_file(lab, "web.pid", str(first.pid))

@@ -266,6 +266,17 @@ static bruit_time time_since_save(const json_t *root)
     return wall > saved_wall ? br_time_max(wall - saved_wall, uptime) : BRUIT_NEVER;
 }
 
+/*
+ * At most the time since the save, for a decision that cannot be undone. The wall clock may have been set ahead, and the
+ * uptime may be that of another host, so the smaller result counts.
+ */
+static bruit_time proven_time_since_save(const json_t *root)
+{
+    bruit_time uptime = uv_hrtime(), saved_uptime = read_duration(root, "uptime_ms");
+    return br_time_min(br_time_since(read_duration(root, "wall_ms"), wall_time()),
+                       uptime >= saved_uptime ? uptime - saved_uptime : uptime);
+}
+
 static enum bruit_health read_health(const json_t *saved)
 {
     enum bruit_health health = BRUIT_HEALTH_PASSING;
@@ -275,7 +286,8 @@ static enum bruit_health read_health(const json_t *saved)
     return health;
 }
 
-static void restore_check_state(struct br_local_check *check, const json_t *saved, bruit_time age)
+static void restore_check_state(struct br_local_check *check, const json_t *saved, bruit_time age,
+                                bruit_time proven_age)
 {
     if (strcmp(br_schema_text(saved, "service"), check->service->view.id) != 0 ||
         strcmp(br_schema_text(saved, "type"), br_local_check_view(check)->type) != 0)
@@ -308,7 +320,7 @@ static void restore_check_state(struct br_local_check *check, const json_t *save
             check->reported_at = read_duration(saved, "reported_ms");
     }
     if (json_object_get(saved, "deregister_ms") != NULL && check->deregister_at != BRUIT_NEVER) {
-        bruit_time delay = br_time_since(age, read_duration(saved, "deregister_ms"));
+        bruit_time delay = br_time_since(proven_age, read_duration(saved, "deregister_ms"));
         check->deregister_at = br_time_min(check->deregister_at, now + br_time_max(delay, DEREGISTER_DELAY));
     }
 }
@@ -349,7 +361,8 @@ static json_t *restore_saved_states(struct br_local *local, const char *path)
         recall_process(local->checks[i], file.root);
     for (size_t i = 0; error == 0 && i < local->check_count; i++) {
         struct br_local_check *check = local->checks[i];
-        restore_check_state(check, json_object_get(json_object_get(file.root, "checks"), check->id), age);
+        restore_check_state(check, json_object_get(json_object_get(file.root, "checks"), check->id), age,
+                            proven_time_since_save(file.root));
         if (br_local_is_wrapped(check))
             check->service->is_starting = br_schema_has(json_object_get(file.root, "starting"), check->id);
     }
