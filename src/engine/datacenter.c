@@ -12,6 +12,8 @@
 /* Syncs spread the freshest adoption in log(n) intervals of 30 s and more. */
 #define ADOPTION_SECONDS 900
 
+#define REFUSAL_BEGINS "datacenter '"
+
 struct datacenter_mark {
     struct bruit_bytes name; /* empty: none */
     uint16_t seconds;        /* 0: it was given */
@@ -104,13 +106,19 @@ bool br_datacenter_admits(const struct bruit_engine *engine, const struct br_the
         return true;
     struct br_text t;
     br_text_init(&t, why, BR_DATACENTER_WHY_MAX);
-    br_text_string(&t, "datacenter '");
+    br_text_string(&t, REFUSAL_BEGINS);
     br_text_escaped(&t, ours.name);
     br_text_string(&t, "' does not merge with datacenter '");
     br_text_escaped(&t, theirs.name);
     br_text_string(&t, "': give both the same datacenter, or other seeds");
     (void)br_text_end(&t); /* may be cut */
     return false;
+}
+
+bool br_datacenter_is_refusal(struct bruit_bytes why)
+{
+    const size_t size = sizeof REFUSAL_BEGINS - 1;
+    return why.size > size && memcmp(why.data, REFUSAL_BEGINS, size) == 0;
 }
 
 void br_datacenter_adopt(struct bruit_engine *engine, const struct br_their_state *state)

@@ -107,6 +107,8 @@ struct bruit_bytes br_datacenter_mark(const struct bruit_engine *engine,
 #define BR_DATACENTER_WHY_MAX 256
 bool br_datacenter_admits(const struct bruit_engine *engine, const struct br_their_state *state,
                           char why[BR_DATACENTER_WHY_MAX]);
+/* Is this a sentence of br_datacenter_admits(), ours or a peer's? */
+bool br_datacenter_is_refusal(struct bruit_bytes why);
 /* A member that was given no datacenter takes that of a state which it has merged. */
 void br_datacenter_adopt(struct bruit_engine *engine, const struct br_their_state *state);
 

@@ -53,6 +53,7 @@ struct br_search {
     uint32_t attempt_looks; /* under way */
     bruit_time caller_quiet_until;
     bruit_time started_at; /* of the engine */
+    bool is_shut_out;      /* see br_search_is_shut_out() */
 
     struct br_noted_obstacle *obstacles; /* owned; BR_OBSTACLES_MAX of them, or NULL before the first */
     bool has_looked_up;                  /* some lookup has ended */
@@ -67,6 +68,12 @@ struct br_search {
 void br_search_tell(struct bruit_engine *engine, enum br_search_news news);
 /* Is a join or an attempt under way? */
 bool br_search_is_asking(const struct bruit_engine *engine);
+/*
+ * Have we met nobody yet, and cannot join those who ping us: they are of another datacenter, or no connection reaches
+ * them? We then take no datagram and answer no ping. Our acks would keep the member alive whose name and address we
+ * have, and with it the services and values of a process that is gone.
+ */
+bool br_search_is_shut_out(const struct bruit_engine *engine);
 /* A ping has come. A member that may not have found its cluster yet joins the sender, if that is a stranger. */
 void br_attempts_note_caller(struct bruit_engine *engine, const struct br_ping *ping);
 /* The look of an attempt has ended. */

@@ -122,6 +122,7 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
                    struct bruit_bytes text)
 {
     if (stream->purpose == BR_STREAM_JOIN || stream->purpose == BR_STREAM_LOOK) {
+        engine->search.is_shut_out |= br_datacenter_is_refusal(text);
         br_obstacles_note_contact(engine, stream, error, text);
         br_unheard_note_contact(engine, stream, error);
     }

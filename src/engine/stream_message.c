@@ -215,7 +215,7 @@ static uint32_t find_pinger(const struct br_core *core, const struct br_ping *pi
 static void answer_ping(struct bruit_engine *engine, struct br_stream *stream, const struct br_ping *ping)
 {
     struct bruit_bytes name = br_core_name(&engine->core, engine->core.self);
-    if (ping->node.size > 0 && !br_bytes_equal(ping->node, name)) {
+    if ((ping->node.size > 0 && !br_bytes_equal(ping->node, name)) || br_search_is_shut_out(engine)) {
         br_stream_drop(engine, stream, BRUIT_DROP_NOT_FOR_US, BRUIT_EREFUSED);
         return;
     }
@@ -333,6 +333,7 @@ static void refuse_datacenter(struct bruit_engine *engine, struct br_stream *str
     struct br_writer w;
     BR_TRACE(&engine->core.tracer, datacenter_differs, .addr = stream->peer, .why = why);
     br_core_drop(&engine->core, BRUIT_DROP_VETOED);
+    engine->search.is_shut_out = true;
     if (stream->purpose != BR_STREAM_THEIRS) {
         br_stream_end_with(engine, stream, BRUIT_EREFUSED, why);
         return;

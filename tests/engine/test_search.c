@@ -411,6 +411,21 @@ static void test_datacenters_do_not_merge_with_heartbeats(void **state)
     check_datacenters();
 }
 
+static void test_a_process_of_another_datacenter_keeps_no_member_alive(void **state)
+{
+    (void)state;
+    w->config.watch = BRUIT_WATCH_ON;
+    uint32_t first = start_in("prod"), second = start_in("prod"), mistyped = start_in("prod");
+    assert_int_equal(join_result(second, first) | join_result(mistyped, first), 0);
+    world_run(w, 10 * S);
+    world_kill(w, mistyped);
+    w->nodes[mistyped].config.datacenter = bruit_text("prd");
+    assert_int_equal(world_start(w, mistyped), 0);
+    world_run(w, 20 * S);
+    for (bruit_time end = w->now + 60 * S; w->now < end; world_run(w, 100 * MS))
+        assert_int_equal(bruit_member_alive_count(w->nodes[first].engine), 2);
+}
+
 /* Syncs with a mark, and returns the seconds of the mark in the answer: 0 without one, -1 for a refusal. */
 static int sync_marked(uint16_t seconds, size_t name_size, char letter)
 {
@@ -542,6 +557,7 @@ int main(void)
         TEST(test_after_a_join_only_members_that_were_alive_and_are_unknown_are_tried),
         TEST(test_datacenters_do_not_merge_also_through_a_member_without_one),
         TEST(test_datacenters_do_not_merge_with_heartbeats),
+        TEST(test_a_process_of_another_datacenter_keeps_no_member_alive),
         TEST(test_an_adopted_datacenter_lasts_at_most_900_seconds_and_not_alone),
         TEST(test_each_join_brings_one_early_sync_and_they_keep_their_distance),
         TEST(test_the_end_of_a_request_is_told_also_without_memory),

@@ -17,6 +17,8 @@
 #define CALLER_PAUSE (500 * BRUIT_MILLISECOND)
 /* A join that has not ended this long after our start is likely one with a dead host, which takes stream_timeout. */
 #define OWN_JOIN_TIME BRUIT_SECOND
+/* If at this age we still cannot connect to the members that ping us, it is no accident. */
+#define SHUT_OUT_AGE (20 * BRUIT_SECOND)
 /*
  * Successors that have met only each other are few, and young: the others ping them within a round of probes. Elsewhere
  * an unknown caller is nearly always a newcomer whose join is still being gossiped.
@@ -86,6 +88,11 @@ static bool may_lack_its_cluster(const struct bruit_engine *engine)
            br_time_since(engine->search.started_at, core->now) < SUCCESSOR_AGE_MAX;
 }
 
+bool br_search_is_shut_out(const struct bruit_engine *engine)
+{
+    return engine->search.is_shut_out && !engine->seeds.had_company;
+}
+
 /* Our own joins go first, because they have the flags that the program wants. */
 static bool must_caller_wait(const struct bruit_engine *engine)
 {
@@ -139,6 +146,8 @@ void br_attempts_looked(struct bruit_engine *engine, const struct br_stream *str
     bool is_caller = look->index == ATTEMPT_OF_CALLER;
     BR_ASSERT(engine->search.attempt_looks > 0);
     engine->search.attempt_looks--;
+    engine->search.is_shut_out |=
+        is_caller && error != 0 && br_time_since(engine->search.started_at, engine->core.now) >= SHUT_OUT_AGE;
     if (error == 0 && engine->leave_stage != BR_LEAVE_NOT)
         error = BRUIT_ECLOSED;
     if (error == 0 && is_caller && !look->lists_us)
