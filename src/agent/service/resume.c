@@ -267,7 +267,7 @@ static bruit_time time_since_save(const json_t *root)
 }
 
 /*
- * At most the time since the save, for a decision that cannot be undone. The wall clock may have been set ahead, and the
+ * At most the time since the save, for a decision that cannot be undone. The wall clock may be set ahead, and the
  * uptime may be that of another host, so the smaller result counts.
  */
 static bruit_time proven_time_since_save(const json_t *root)
