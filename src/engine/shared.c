@@ -87,6 +87,7 @@ int br_engine_preload(struct bruit_engine *engine, const uint32_t *records, cons
     int status = add_shared_members(engine, fresh, fresh + count, count - known);
     if (status == 0) {
         set_all_capabilities(engine, records, capabilities, count);
+        engine->seeds.had_company |= br_view_live_count(&core->view) > 1;
         tell_modules(engine, from);
     }
     br_alloc_free(alloc, fresh, (2 * (size_t)count + 1) * sizeof *fresh);
