@@ -526,6 +526,18 @@ static void test_nor_does_it_pass_after_a_cut_that_has_failed_nobody(void **stat
     }
 }
 
+static void test_a_crash_behind_such_a_cut_gets_no_grace(void **state)
+{
+    (void)state;
+    put(1, "a", PASSING);
+    world_run(w, S);
+    world_partition(w, 1, true);
+    assert_true(world_wait(w, is_cut_off, 20 * S));
+    crash(1);
+    assert_int_equal(world_state(w, 0, 1), BRUIT_DEAD);
+    assert_int_equal(find("n1", "a")->health, CRITICAL);
+}
+
 static uint64_t writes_of(uint32_t node)
 {
     struct bruit_kv_stat stat;
@@ -641,6 +653,7 @@ int main(void)
         TEST(test_a_cut_changes_all_and_ends_some_seconds_after_the_healing),
         TEST(test_a_service_that_ended_behind_a_cut_does_not_pass_at_the_healing),
         TEST(test_nor_does_it_pass_after_a_cut_that_has_failed_nobody),
+        TEST(test_a_crash_behind_such_a_cut_gets_no_grace),
         TEST(test_neither_does_it_pass_at_the_member_that_was_cut_off),
         TEST(test_a_service_is_written_once_and_a_settled_module_has_no_timer),
         TEST(test_a_service_that_was_put_alone_is_written_again_for_the_first_peer),

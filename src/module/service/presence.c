@@ -13,6 +13,7 @@
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
  *     (none)      UNREACHED   we are cut off from it, and it has not failed yet
+ *     UNREACHED   DOWN        it fails, for any cause: a grace keeps a state, and must not bring one back
  *     UNREACHED   STALE       we reach it again
  *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
  *     RENEWING    (none)      all its records name its life
@@ -196,10 +197,6 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
 {
     uint32_t index;
     struct br_absence *absence = find_absence(services, member->name, &index);
-    if (absence != NULL && absence->phase == BR_ABSENCE_UNREACHED) {
-        remove_absence(services, absence);
-        absence = NULL;
-    }
     bool was_critical = absence != NULL && absence->phase != BR_ABSENCE_RETURNED;
     bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED ||
                       (member->state == BRUIT_DEAD && br_host_is_restarting(services->host, member->node));
@@ -373,6 +370,7 @@ static void follow_reach(struct br_services *services, const struct bruit_member
     } else if (!is_out_of_reach && absence != NULL && absence->phase == BR_ABSENCE_UNREACHED) {
         absence->is_back_from_cut = true;
         await_fresh_records(services, absence);
+        br_service_note_change(services, member->name);
     }
 }
 
