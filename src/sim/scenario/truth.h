@@ -132,6 +132,7 @@ void br_truth_catch_up(struct br_run *run);
 void br_truth_preloaded(struct br_run *run);
 void br_truth_started(struct br_run *run, uint32_t node);
 void br_truth_stopped(struct br_run *run, uint32_t node, const struct bruit_engine *engine);
+void br_truth_clock_jumped(struct br_run *run, bruit_time ahead);
 void br_truth_revoked(struct br_run *run);
 void br_truth_recount(struct br_run *run, uint32_t node); /* it says that a cut has begun or ended */
 void br_truth_forced_out(struct br_run *run, uint32_t node, uint32_t about); /* by a request to `node` */

@@ -262,6 +262,33 @@ static void test_a_host_without_its_address_has_a_lasting_fault(void **state)
     expect_pass("nodes 3\nlike agent\nat 10s kill n0\nat 11s move n0 to n2\nat 12s kill n2\n");
 }
 
+static void test_nodes_that_begin_known_have_had_company(void **state)
+{
+    (void)state;
+    expect_pass("nodes 5\nat 8s leave n1\nat 8050ms pause n1 for 40s\nfor 100s\n");
+}
+
+static void test_a_clog_ends_with_a_burst_of_connections(void **state)
+{
+    (void)state;
+    expect_pass("nodes 4\nlike agent\nat 15s clog between n2 and n1 for 5m\n");
+}
+
+static void test_a_jump_of_a_clock_shortens_a_suspicion(void **state)
+{
+    (void)state;
+    expect_pass("nodes 5\nlike agent\nstall_guard no\nat 13s stop n4\nat 15s clock n3 forward 2s\n");
+}
+
+static void test_a_node_that_has_left_remembers_nobody(void **state)
+{
+    (void)state;
+    expect_pass("nodes 3\nlike agent\nat 0s seed all with all\nat 10s leave n2\nat 39s partition n2\n"
+                "at 40s restart n2\nfor 6m\n");
+    expect_pass("nodes 3\nlike agent\nat 10s leave n2\nat 39s partition n2 for 30s\nat 40s restart n2 alone\n"
+                "for 6m\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -291,6 +318,10 @@ int main(void)
         cmocka_unit_test(test_plain_messages_are_forgeable_if_a_member_takes_them),
         cmocka_unit_test(test_versions_or_a_limit_of_memory_excuse_the_engine),
         cmocka_unit_test(test_a_host_without_its_address_has_a_lasting_fault),
+        cmocka_unit_test(test_nodes_that_begin_known_have_had_company),
+        cmocka_unit_test(test_a_clog_ends_with_a_burst_of_connections),
+        cmocka_unit_test(test_a_jump_of_a_clock_shortens_a_suspicion),
+        cmocka_unit_test(test_a_node_that_has_left_remembers_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);
 }

@@ -104,6 +104,12 @@ static uint64_t bytes_of_module_streams(const struct br_run *run, const struct b
     return count * (sizeof(struct br_stream) + engine->core.config.packet_size_max);
 }
 
+/* Connections that a clog has held back arrive at once, and each has its buffers until it is answered. */
+static uint64_t bytes_of_their_streams(const struct bruit_engine *engine)
+{
+    return engine->streams.theirs * (sizeof(struct br_stream) + (uint64_t)4096);
+}
+
 static void look_at(struct br_run *run, const struct bounds *bounds, uint32_t node, bool is_quiet)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
@@ -119,7 +125,7 @@ static void look_at(struct br_run *run, const struct bounds *bounds, uint32_t no
     if (engine->core.config.compression)
         limit += sizeof(struct br_lzw_encoder);
     limit += br_run_topic_memory_max(run, node) + bytes_of_comparison(engine) + bytes_of_tls(engine->tls);
-    limit += bytes_of_module_streams(run, engine);
+    limit += bytes_of_module_streams(run, engine) + bytes_of_their_streams(engine);
     br_run_applies(run, &br_check_bounds);
     if (stats.memory > limit)
         br_run_find(run, &br_check_bounds,

@@ -137,6 +137,14 @@ static void follow_suspicion(const struct br_run *run, uint32_t node)
         truth->suspicion = BRUIT_NEVER;
 }
 
+/* Each member measures a suspicion on its own clock. */
+void br_truth_clock_jumped(struct br_run *run, bruit_time ahead)
+{
+    for (uint32_t i = 0; run->truth != NULL && i < run->count; i++)
+        if (run->truth->nodes[i].suspicion != BRUIT_NEVER)
+            run->truth->nodes[i].suspicion = br_time_since(ahead, run->truth->nodes[i].suspicion);
+}
+
 /* "An announcement that reaches nobody has no effect." */
 static bool was_announcement_heard(const struct br_run *run, uint32_t node)
 {

@@ -210,8 +210,8 @@ static void look_at_minority(struct br_run *run, void *state)
         br_run_applies(run, &br_check_minority);
         if (!bruit_is_cut_off(engine))
             br_run_find(run, &br_check_minority,
-                        "n%u has been without a majority for %.1f s, and does not say that it is cut off",
-                        (unsigned)node, (double)(br_run_now(run) - since) / 1e9);
+                        "n%u has been without a majority since %.1f s, and does not say that it is cut off",
+                        (unsigned)node, (double)since / 1e9);
     }
 }
 
