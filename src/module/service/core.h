@@ -81,6 +81,7 @@ struct br_absence {
     uint64_t horizon;    /* records that name no life are old up to this stamp, until `until` */
     uint32_t life;       /* then; 0: unknown */
     uint8_t phase;       /* enum br_absence_phase */
+    bool was_out_of_reach; /* during the present cut, and it has not returned since */
     bool is_back_from_cut; /* while RENEWING or STALE: it returned during a cut, so we saw no end of its services */
 };
 

@@ -182,6 +182,9 @@ static void begin_cut(struct br_services *services, bruit_time until)
     services->cut_since = br_time_min(services->cut_since, bruit_host_now(services->host));
     services->cut_until = until;
     services->review_at = br_time_min(services->review_at, until);
+    for (uint32_t i = 0; i < services->absence_count; i++)
+        services->absences[i].was_out_of_reach |=
+            bruit_status_is_out_of_reach(bruit_host_engine(services->host), br_buf_bytes(services->absences[i].name));
     br_service_note_all_changed(services);
 }
 
@@ -310,6 +313,7 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
     if (is_life_unknown(services, absence, member->node))
         services->review_at = 0; /* for ask_for_lives() */
     absence->is_back_from_cut = services->cut_since != BRUIT_NEVER;
+    absence->was_out_of_reach = false;
     if (absence->phase == BR_ABSENCE_DOWN && may_be_new_life(services, absence, member) &&
         has_old_records(services, absence))
         enter_phase(services, absence, BR_ABSENCE_RENEWING, UNNAMED_RENEWAL_MAX);
@@ -447,6 +451,7 @@ void br_service_review_presence(struct br_services *services)
         struct br_absence *absence = &services->absences[i];
         struct bruit_bytes name = br_buf_bytes(absence->name);
         bool is_due = absence->until <= now;
+        absence->was_out_of_reach &= services->cut_since != BRUIT_NEVER;
         if (absence->phase == BR_ABSENCE_RENEWING && is_due) {
             absence->horizon = 0;
             absence->until = BRUIT_NEVER;
@@ -504,15 +509,18 @@ void br_service_prune_absences(struct br_services *services)
 
 /*
  * A member that witnesses had found dead before the cut is not merely out of reach. One that restarts or refuses during
- * the cut does not count for a majority, but may well run on the other side.
+ * the cut does not count for a majority, but may well run on the other side. Nobody tells us when a failure stops
+ * counting, so it goes on to count here until the cut is over.
  */
-static bool is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member)
+static bool is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member,
+                             const struct br_absence *absence)
 {
     if (services->cut_since == BRUIT_NEVER)
         return false;
     bool has_failed = member->status == BRUIT_STATUS_FAILED;
     bool is_old = has_failed && br_time_since(member->leave_time, services->cut_since) > HEALING_TIME;
-    if (bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name))
+    if (bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name) ||
+        (has_failed && member->cause != BRUIT_CAUSE_CRASHED && absence != NULL && absence->was_out_of_reach))
         return !(is_old && member->evidence & BRUIT_EVIDENCE_WITNESSED);
     return has_failed && member->leave_time >= services->cut_since && member->cause != BRUIT_CAUSE_CRASHED;
 }
@@ -535,7 +543,7 @@ enum bruit_presence br_service_presence(const struct br_services *services,
         return BRUIT_OUT_OF_REACH;
     if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
         return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;
-    if (is_hidden_by_cut(services, member) || is_replaced_without_module(services, member->name))
+    if (is_hidden_by_cut(services, member, absence) || is_replaced_without_module(services, member->name))
         return BRUIT_OUT_OF_REACH;
     return member->status >= BRUIT_STATUS_LEFT ? BRUIT_ABSENT : BRUIT_PRESENT;
 }
