@@ -125,6 +125,7 @@ void br_kv_disk_mark_deleted(struct br_kv_disk *disk, struct bruit_bytes key);
 struct br_kv_disk_news {
     int error;    /* not 0: an outage begins, and no operation after `stored` is durable */
     bool is_back; /* an outage ends. The store is written again, but not the notes */
+    bool is_down; /* an outage begins, or its recovery fails. The notes that were on their way may be lost */
 };
 
 /* Gives a working disk an operation without effect, and returns its token. A removed file shows only at a write. */

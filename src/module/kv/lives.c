@@ -15,8 +15,9 @@
  * synced, or writes a value that it owns. A leave deletes it too, but a start that fails leaves "r" to the next one. A
  * write names no life if its writer is of an older release or knew none, or if it has come through an older store.
  *
- * A failed disk must not turn an announced restart into a crash. So "r" is written during an outage too, with a mark,
- * because a full disk mostly takes so small a record. Only "r" keeps values. The cluster's word does not, because a
+ * A failed disk must not turn an announced restart into a crash, nor the reverse. So "r" is written, with a mark, and
+ * deleted during an outage too, because a full disk mostly takes so small a change. Both are repeated whenever larger
+ * writes have failed, which may have taken them along. Only "r" keeps values. The cluster's word does not, because a
  * member that has slept may repeat the announcement of a life that has since crashed or said goodbye. For the same
  * reason a process with a disk takes over only a life whose values it keeps. It still waits for the cluster's word,
  * because the disk may be a copy. A process without a disk has only that word, and takes over the first life it hears.
@@ -180,7 +181,8 @@ void br_kv_lives_save(struct br_kv *kv)
     uint8_t bytes[9] = {BR_KV_VERSION};
     uint32_t kept[KEPT_LIVES_MAX], word = restart_word(kv);
     uint32_t marks = word & (WRITTEN_IN_OUTAGE | WRITTEN_UNSYNCED);
-    if (lives->is_unused || (br_kv_disk_is_failed(&kv->disk) && !lives->is_restarting))
+    bool involves_record = lives->is_continued || lives->is_restarting;
+    if (lives->is_unused || (br_kv_disk_is_failed(&kv->disk) && !involves_record))
         return;
     uint32_t count = list_kept_lives(lives, word ^ marks, kept);
     bool is_known = !keeps_any_life(lives) && count <= BR_KV_LIVES_MAX;

@@ -124,8 +124,9 @@ static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
     if (news.is_back) {
         kv->waits.durable = kv->store.counter;
         br_kv_upgrade_save(kv);
-        br_kv_lives_save(kv);
     }
+    if (news.is_back || news.is_down)
+        br_kv_lives_save(kv);
     br_kv_waits_settle(kv, news.error);
 }
 
@@ -181,7 +182,7 @@ static void kv_on_time(void *self)
     if (!kv->catchup.is_awaited)
         br_kv_lives_on_serving(kv);
     struct br_kv_disk_news news = br_kv_disk_tick(&kv->disk);
-    if (news.error != 0)
+    if (news.is_down)
         on_disk_news(kv, news);
     if (br_kv_actors_have_grown(kv))
         br_kv_actors_archive(kv);

@@ -445,6 +445,86 @@ static void test_a_write_from_an_outage_outlasts_a_row_of_restarts(void **state)
     world_free(w);
 }
 
+/* n1 has announced a restart. Its next process is not synced, and has not noticed yet that its disk is full. */
+static struct world *continue_on_a_full_disk(void)
+{
+    struct world *w = start_cluster(1, true, true);
+    put_for(w, 1, 1, "job");
+    world_run(w, S);
+    stop(w, 1);
+    start_in_vain(w);
+    w->nodes[1].disk_error = BRUIT_EFULL;
+    return w;
+}
+
+/* The disk takes the small writes from now on. n1 ends long before the next test of its disk would end the outage. */
+static void expect_used_up(struct world *w)
+{
+    w->nodes[1].disk_error = 0;
+    world_run(w, S);
+    assert_true(br_kv_disk_is_failed(&br_kv_of(w->nodes[1].engine)->disk));
+    world_kill(w, 1);
+    for (size_t i = 0; i < w->nodes[1].record_count; i++)
+        assert_int_not_equal(w->nodes[1].records[i].bytes[0], 'r');
+    expect_after_start(w, "job", false);
+    world_free(w);
+}
+
+static void test_a_write_or_a_leave_during_an_outage_uses_an_announcement_up(void **state)
+{
+    (void)state;
+    for (int leaves = 0; leaves <= 1; leaves++) {
+        struct world *w = continue_on_a_full_disk();
+        kv_put(w, 1, "plain", "x");
+        world_run(w, S);
+        w->nodes[1].disk_error = 0;
+        if (leaves)
+            assert_int_equal(bruit_leave(w->nodes[1].engine, 5 * S, w->now), 0);
+        else
+            put_for(w, 1, 1, "other");
+        world_settle(w, 1);
+        expect_used_up(w);
+    }
+}
+
+/* The delete of "r" shares its batch with the write that does not fit. */
+static void test_an_announcement_is_used_up_by_the_write_that_begins_an_outage(void **state)
+{
+    (void)state;
+    struct world *w = continue_on_a_full_disk();
+    put_for(w, 1, 1, "other");
+    world_settle(w, 1);
+    expect_used_up(w);
+}
+
+/* The disk refuses the delete of "r". Later it passes a test, but has no room for the whole store. */
+static void test_an_announcement_is_used_up_after_a_recovery_that_fails(void **state)
+{
+    (void)state;
+    struct world *w = continue_on_a_full_disk();
+    const struct br_kv_disk *disk = &br_kv_of(w->nodes[1].engine)->disk;
+    put_for(w, 1, 1, "other");
+    world_run(w, S);
+    w->nodes[1].disk_error = 0;
+    world_run(w, disk->try_at - w->now);
+    assert_true(disk->state == BR_KV_DISK_FAILED && disk->awaited != 0);
+    w->nodes[1].disk_error = BRUIT_EFULL;
+    world_run(w, w->disk_delay);
+    expect_used_up(w);
+}
+
+static void test_an_orderly_restart_keeps_the_values_on_a_disk_that_has_taken_nothing_since_the_last(void **state)
+{
+    (void)state;
+    struct world *w = continue_on_a_full_disk();
+    put_for(w, 1, 1, "other");
+    world_run(w, 25 * S);
+    stop(w, 1);
+    w->nodes[1].disk_error = 0;
+    expect_after_start(w, "job", true);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -462,6 +542,10 @@ int main(void)
         cmocka_unit_test(test_a_failed_disk_keeps_the_values_if_it_takes_the_announcement),
         cmocka_unit_test(test_a_crash_that_the_cluster_has_missed_uses_an_announcement_up),
         cmocka_unit_test(test_a_write_from_an_outage_outlasts_a_row_of_restarts),
+        cmocka_unit_test(test_a_write_or_a_leave_during_an_outage_uses_an_announcement_up),
+        cmocka_unit_test(test_an_announcement_is_used_up_by_the_write_that_begins_an_outage),
+        cmocka_unit_test(test_an_announcement_is_used_up_after_a_recovery_that_fails),
+        cmocka_unit_test(test_an_orderly_restart_keeps_the_values_on_a_disk_that_has_taken_nothing_since_the_last),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -77,7 +77,7 @@ static struct br_kv_disk_news begin_outage(struct br_kv_disk *disk, int error)
     BR_TRACE(br_host_tracer(disk->host), kv_disk_failed, .why = why_it_failed(error));
     end_removals(disk, UINT64_MAX, true);
     enter_failed(disk);
-    return (struct br_kv_disk_news){.error = error};
+    return (struct br_kv_disk_news){.error = error, .is_down = true};
 }
 
 uint64_t br_kv_disk_test(struct br_kv_disk *disk)
@@ -168,11 +168,19 @@ static void on_outage_result(struct br_kv_disk *disk, uint64_t token, int status
 
 /* ------------------------------------------------------------------ results and time */
 
+/* A disk that stays FAILED is no news, or a note that it refuses would be repeated without a pause. */
+static struct br_kv_disk_news news_of_outage(enum br_kv_disk_state before, enum br_kv_disk_state after)
+{
+    return (struct br_kv_disk_news){.is_back = before != after && after == BR_KV_DISK_WORKING,
+                                    .is_down = before != after && after == BR_KV_DISK_FAILED};
+}
+
 struct br_kv_disk_news br_kv_disk_stored(struct br_kv_disk *disk, uint64_t token, int status)
 {
+    enum br_kv_disk_state before = disk->state;
     if (br_kv_disk_is_failed(disk)) {
         on_outage_result(disk, token, status);
-        return (struct br_kv_disk_news){.is_back = disk->state == BR_KV_DISK_WORKING};
+        return news_of_outage(before, disk->state);
     }
     if (status != 0 || disk->has_dropped_op) /* after a dropped operation, success makes nothing durable */
         return begin_outage(disk, status != 0 ? status : BRUIT_ENOMEM);
@@ -187,6 +195,7 @@ bruit_time br_kv_disk_deadline(const struct br_kv_disk *disk)
 
 struct br_kv_disk_news br_kv_disk_tick(struct br_kv_disk *disk)
 {
+    enum br_kv_disk_state before = disk->state;
     if (disk->state == BR_KV_DISK_WORKING && disk->has_dropped_op)
         return begin_outage(disk, BRUIT_ENOMEM);
     if (disk->has_dropped_op)
@@ -194,5 +203,5 @@ struct br_kv_disk_news br_kv_disk_tick(struct br_kv_disk *disk)
     else if (disk->state != BR_KV_DISK_WORKING && disk->try_at <= bruit_host_now(disk->host))
         test_disk(disk);
     br_ring_trim(&disk->removals, REMOVALS_KEPT);
-    return (struct br_kv_disk_news){0};
+    return news_of_outage(before, disk->state);
 }
