@@ -56,6 +56,8 @@ int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *m
  * alive when we stopped?
  */
 bool br_remembered_has_just_missed(const struct bruit_engine *engine);
+/* Has this process started with remembered members? */
+bool br_remembered_has_any(const struct bruit_engine *engine);
 
 /* ---- in a sync ---- */
 

@@ -12,7 +12,7 @@
 #include "codec/addr.h"
 #include "engine/engine.h"
 #include "member/process.h"
-#include "module/serf/status/core.h"
+#include "module/remembered.h"
 #include "sim/world/process.h"
 
 #include <bruit/status.h>
@@ -557,8 +557,8 @@ void br_truth_started(struct br_run *run, uint32_t node)
     }
     struct br_truth_node *truth = &run->truth->nodes[node];
     struct bruit_addr addr = bruit_sim_addr(run->sim, node);
-    const struct br_status *status = br_status_of(engine); /* a leave takes the members off the disk */
-    bool remembers = bruit_sim_disk_count(run->sim, node) > 0 && (status == NULL || status->has_remembered);
+    bool has_status = bruit_engine_module(engine, &bruit_status_module) != NULL;
+    bool remembers = has_status ? br_remembered_has_any(engine) : bruit_sim_disk_count(run->sim, node) > 0;
     bool can_return = br_addr_equal(&addr, &truth->addr) && (remembers || run->nodes[node].join != BR_JOIN_ALONE);
     truth->is_quiet_restart = br_truth_is_in_quiet_restart(run, node) && can_return;
     bool has_new_life = !truth->is_quiet_restart && bruit_sim_starts(run->sim, node) > 1;

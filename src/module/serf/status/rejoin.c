@@ -214,6 +214,12 @@ bool br_remembered_has_just_missed(const struct bruit_engine *engine)
     return s != NULL && s->reach.has_just_missed;
 }
 
+bool br_remembered_has_any(const struct bruit_engine *engine)
+{
+    const struct br_status *s = br_status_of(engine);
+    return s != NULL && s->has_remembered;
+}
+
 static void announce_listing(struct br_status *s, bool has_missed)
 {
     if (br_host_conclude(s->host, &(struct bruit_event){.type = BRUIT_EVENT_STATUS_LISTED}) != 0)
