@@ -215,7 +215,8 @@ int br_life_announce_restart(struct bruit_engine *engine)
      * The announcement is an alive, and the others would await a return at our address. For the loser of a name they
      * would meanwhile refuse the winner, and a member without its address they would list as alive again.
      */
-    if (!br_has_own_trait(&engine->core, BRUIT_TRAIT_WATCHING) || engine->name_wait.is_lost || engine->is_address_lost)
+    bool lacks_address = engine->is_address_lost || engine->core.is_address_gone;
+    if (!br_has_own_trait(&engine->core, BRUIT_TRAIT_WATCHING) || engine->name_wait.is_lost || lacks_address)
         return 0;
     int status = br_life_announce(engine, br_process_restarting(&engine->core));
     if (status == 0)

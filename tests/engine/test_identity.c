@@ -261,6 +261,26 @@ static void test_a_member_without_its_address_does_not_blame_the_network(void **
     }
 }
 
+static void test_a_member_without_its_address_announces_no_restart(void **state)
+{
+    (void)state;
+    struct world *w = world_with_status(5);
+    w->config.watch = BRUIT_WATCH_ON;
+    world_cluster(w, 3);
+    assert_true(world_wait_all_alive(w, 30 * S));
+    bruit_address_present(w->nodes[2].engine, false, w->now);
+    world_settle(w, 2);
+    world_partition(w, 2, true);
+    world_run(w, 8 * S);
+    assert_int_equal(status_at(w, 0, "n2"), BRUIT_STATUS_FAILED);
+    world_partition(w, 2, false);
+    assert_int_equal(bruit_announce_restart(w->nodes[2].engine, w->now), 0);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    world_run(w, S);
+    assert_int_equal(status_at(w, 0, "n2"), BRUIT_STATUS_FAILED);
+    world_free(w);
+}
+
 /* Its own connections still open, from another address of the host, so it hears that it has failed. */
 static void test_a_member_stays_failed_until_its_address_is_back(void **state)
 {
@@ -363,6 +383,7 @@ int main(void)
         cmocka_unit_test(test_a_restart_at_a_new_address_logs_no_conflict),
         cmocka_unit_test(test_a_member_is_cut_off_while_its_address_is_gone),
         cmocka_unit_test(test_a_member_stays_failed_until_its_address_is_back),
+        cmocka_unit_test(test_a_member_without_its_address_announces_no_restart),
         cmocka_unit_test(test_a_member_without_its_address_does_not_blame_the_network),
         cmocka_unit_test(test_a_leave_forgets_all_members),
         cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),
