@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
 )
@@ -48,6 +49,25 @@ func confirmAbsence(ctx context.Context, name string, err error, questions ...qu
 		}
 	}
 	return err
+}
+
+func isUnanswered(err error) bool {
+	var dns *net.DNSError
+	return errors.As(err, &dns) && !dns.IsNotFound
+}
+
+// confirmNoIPv4 returns an error if a name with only IPv6 addresses may have others. With the addresses of one family,
+// the resolver drops the failure of the other. Many name servers fail for IPv6 alone, so that is not asked again.
+func confirmNoIPv4(ctx context.Context, name string, addrs []netip.AddrPort) error {
+	for _, addr := range addrs {
+		if addr.Addr().Is4() {
+			return nil
+		}
+	}
+	if err := askIPv4(ctx, name); err != nil && !isUnanswered(err) {
+		return nil
+	}
+	return &net.DNSError{Err: "temporary failure", Name: name, IsTemporary: true}
 }
 
 // absoluteForms returns the name under each search domain, and as it is.

@@ -51,7 +51,7 @@ func (r Resolver) IsLiteral(seed string) bool {
 	return err == nil && !strings.Contains(seed, "://")
 }
 
-// Lookup returns the addresses of a seed: at least one, or an error.
+// Lookup returns the addresses of a seed: at least one, or an error. With both, there may be more addresses.
 func (r Resolver) Lookup(ctx context.Context, seed string) ([]netip.AddrPort, error) {
 	if err := r.Check(seed); err != nil {
 		return nil, err
@@ -66,7 +66,11 @@ func (r Resolver) Lookup(ctx context.Context, seed string) ([]netip.AddrPort, er
 		return r.lookupList(ctx, runCommand, command)
 	}
 	host, port, _ := r.split(seed)
-	return LookupHost(ctx, host, port)
+	addrs, err := LookupHost(ctx, host, port)
+	if err == nil && !r.IsLiteral(seed) {
+		err = confirmNoIPv4(ctx, host, addrs)
+	}
+	return addrs, err
 }
 
 var errNoAddress = errors.New("it lists no address")
@@ -158,7 +162,7 @@ func (r Resolver) lookupList(ctx context.Context, read func(context.Context, str
 	return r.lookupAll(ctx, words)
 }
 
-// lookupAll fails only if no name has an address.
+// lookupAll fails if no name has an address, and beside the addresses if one has got no answer.
 func (r Resolver) lookupAll(ctx context.Context, names []string) ([]netip.AddrPort, error) {
 	var addrs []netip.AddrPort
 	failure := errNoAddress
@@ -169,8 +173,8 @@ func (r Resolver) lookupAll(ctx context.Context, names []string) ([]netip.AddrPo
 		}
 		addrs = append(addrs, found...)
 	}
-	if len(addrs) == 0 {
-		return nil, failure
+	if len(addrs) == 0 || isUnanswered(failure) {
+		return addrs, failure
 	}
 	return addrs, nil
 }

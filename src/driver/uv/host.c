@@ -141,6 +141,23 @@ static bool may_be_cut(int status, const struct addrinfo *found)
     return status == 0 ? count > UNCUT_ADDRESSES_MAX : status != EAI_AGAIN;
 }
 
+/*
+ * With the addresses of one family, glibc drops the failure of the other. Many name servers fail for IPv6 alone, so
+ * only a name that seems to lack IPv4 addresses is asked again.
+ */
+static bool may_hide_ipv4(const char *host, const struct addrinfo *found)
+{
+    const struct addrinfo hints = {.ai_family = AF_INET, .ai_socktype = SOCK_STREAM};
+    struct addrinfo *more;
+    for (; found != NULL; found = found->ai_next)
+        if (found->ai_family == AF_INET)
+            return false;
+    int status = getaddrinfo(host, NULL, &hints, &more);
+    if (status == 0)
+        freeaddrinfo(more);
+    return status == 0 || status == EAI_AGAIN || status == EAI_FAIL;
+}
+
 void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *target)
 {
     char host[BR_JOIN_NAME_SIZE_MAX + 1];
@@ -165,6 +182,7 @@ void br_uv_host_resolve(struct br_uv_lookup *lookup, const struct br_uv_target *
     for (const struct addrinfo *at = found; at != NULL && !is_done; at = at->ai_next)
         if (read_found(&addr, at))
             br_uv_lookup_add(lookup, addr, target->port);
+    lookup->is_unanswered |= !is_done && may_hide_ipv4(host, found);
     freeaddrinfo(found);
 }
 

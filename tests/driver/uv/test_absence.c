@@ -32,12 +32,18 @@ enum { HEADER_SIZE = 12, TYPE_AAAA = 28 };
 static const struct {
     const char *name; /* as on the wire */
     uint8_t rcode, rcode_aaaa;
+    bool has_aaaa;
 } zone[] = {
-    {"\5empty\3one\4test", EMPTY, EMPTY},
-    {"\7refused\3one\4test", REFUSED, REFUSED},
-    {"\2v4\4test", SERVFAIL, EMPTY},
-    {"\2v6\4test", EMPTY, SERVFAIL},
+    {"\5empty\3one\4test", EMPTY, EMPTY, false},
+    {"\7refused\3one\4test", REFUSED, REFUSED, false},
+    {"\2v4\4test", SERVFAIL, EMPTY, false},
+    {"\2v6\4test", EMPTY, SERVFAIL, false},
+    {"\4half\4test", SERVFAIL, EMPTY, true},
+    {"\3six\4test", EMPTY, EMPTY, true},
 };
+
+/* The asked name has the address fd00::1. */
+static const uint8_t aaaa_record[28] = {0xc0, HEADER_SIZE, 0, TYPE_AAAA, 0, 1, 0, 0, 0, 1, 0, 16, 0xfd, [27] = 1};
 
 static bool has_name_server;
 
@@ -53,9 +59,16 @@ static void serve_names(int fd)
         const char *name = (const char *)message + HEADER_SIZE;
         bool is_aaaa = name[strlen(name) + 2] == TYPE_AAAA;
         uint8_t rcode = NXDOMAIN;
-        for (size_t i = 0; i < sizeof zone / sizeof zone[0]; i++)
-            if (strcmp(name, zone[i].name) == 0)
-                rcode = is_aaaa ? zone[i].rcode_aaaa : zone[i].rcode;
+        for (size_t i = 0; i < sizeof zone / sizeof zone[0]; i++) {
+            if (strcmp(name, zone[i].name) != 0)
+                continue;
+            rcode = is_aaaa ? zone[i].rcode_aaaa : zone[i].rcode;
+            if (is_aaaa && zone[i].has_aaaa) {
+                memcpy(message + size, aaaa_record, sizeof aaaa_record);
+                size += (ssize_t)sizeof aaaa_record;
+                message[7] = 1;
+            }
+        }
         message[2] = 0x81; /* an answer, with recursion */
         message[3] = (uint8_t)(0x80 | rcode);
         (void)sendto(fd, message, (size_t)size, 0, (struct sockaddr *)&from, from_size); /* a loss fails the test */
@@ -90,17 +103,23 @@ static bool start_name_server(void)
     return child > 0;
 }
 
-static bool is_unanswered(const char *seed)
+static bool is_unanswered_with(const char *seed, size_t count)
 {
     if (!has_name_server)
         skip();
     struct br_uv_lookups *list = br_uv_lookups_new(&seed, 1, 7946);
     assert_non_null(list);
     br_uv_lookup_word(&list->items[0], seed);
-    assert_int_equal(list->items[0].error, BRUIT_ENOENT);
+    assert_int_equal(list->items[0].count, count);
+    assert_int_equal(list->items[0].error, count == 0 ? BRUIT_ENOENT : 0);
     bool result = list->items[0].is_unanswered;
     br_uv_lookups_free(list);
     return result;
+}
+
+static bool is_unanswered(const char *seed)
+{
+    return is_unanswered_with(seed, 0);
 }
 
 /* The first agent of a cluster: its headless service has no ready pod. */
@@ -131,6 +150,8 @@ static void test_a_failing_family_is_no_answer(void **state)
     (void)state;
     assert_true(is_unanswered("v4.test."));
     assert_true(is_unanswered("v6.test."));
+    assert_true(is_unanswered_with("half.test.", 1));
+    assert_false(is_unanswered_with("six.test.", 1));
 }
 
 int main(void)
