@@ -47,6 +47,7 @@ void br_kv_absent_enter_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
     owner->phase = phase;
     owner->since = br_kv_now(kv);
     owner->carried = owner->noted = 0;
+    owner->has_waiting_value = owner->is_asked_again = false;
     if (phase < OWNER_RETURNED)
         owner->is_synced = owner->is_awaited = false;
     kv->owners.review_at = 0;

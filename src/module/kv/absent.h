@@ -28,6 +28,8 @@ struct br_kv_absent_owner {
     bool is_synced;  /* it has told us so since its return */
     bool is_awaited; /* a value is in question until then, or until it answers without a store */
     bool has_values; /* the present walk has met one */
+    bool has_waiting_value; /* one that the end of RETURNED would show, since we last asked */
+    bool is_asked_again;    /* in this phase, because of such a value */
 };
 
 /* Sets `index` to the place that the name has or would have. */

@@ -211,6 +211,11 @@ static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
         owner->is_awaited = true;
         kv->owners.review_at = 0;
     }
+    if (owner->phase == OWNER_RETURNED && owner->is_synced && absence == BR_KV_HIDDEN &&
+        !seems_orphaned(kv, sibling)) {
+        owner->has_waiting_value = true;
+        br_kv_owners_walk_by(kv, ASK_EVERY);
+    }
     if (changes && !br_kv_set_absence(kv, sibling, absence))
         br_kv_owners_walk_by(kv, WALK_AGAIN);
     if (is_value_given_up(kv, owner, sibling))
@@ -218,11 +223,24 @@ static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
     return changes;
 }
 
+/* The owner's answer was about the values that it had. It may have got ours since, and be unable to delete it yet. */
+static void ask_again(struct br_kv *kv, struct br_kv_absent_owner *owner)
+{
+    bool is_due = owner->has_waiting_value && br_kv_absent_time(kv, owner) >= ASK_EVERY;
+    bruit_node node = is_due ? br_kv_peer(kv, br_buf_bytes(owner->name)) : 0;
+    owner->has_waiting_value = false;
+    if (node == 0)
+        return;
+    owner->is_asked_again = true;
+    br_kv_ping(kv, node);
+}
+
 static void end_walk(struct br_kv *kv)
 {
     struct br_kv_owners *o = &kv->owners;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < o->count; i++) {
+        ask_again(kv, &o->absent[i]);
         if (o->absent[i].has_values)
             o->absent[kept++] = o->absent[i];
         else
@@ -370,6 +388,10 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, bool is_settled)
     uint32_t index;
     struct br_kv_absent_owner *owner =
         br_kv_absent_find(kv, bruit_member_name(bruit_host_engine(kv->host), from), &index);
+    if (owner != NULL && owner->is_asked_again && !is_settled) {
+        owner->is_synced = false;
+        br_kv_absent_enter_phase(kv, owner, OWNER_RETURNED);
+    }
     if (owner == NULL || !owner->is_awaited || !is_settled)
         return;
     owner->is_synced = true;

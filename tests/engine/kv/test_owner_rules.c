@@ -172,8 +172,28 @@ static void test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets
         assert_true(count_of(2, PING) == 4 && !shows("job"));
         pong(2, 0);
         assert_turns_at("job", w->now + GRACE, true);
+        assert_int_equal(count_of(2, PING), 5); /* in case it has got the value since */
+        forget_heard();
+        world_run(w, 20 * S);
         EXPECT_NONE(2, PING);
     }
+}
+
+static void test_an_owner_that_finds_an_old_value_late_takes_its_answer_back(void **state)
+{
+    (void)state;
+    begin_without_lives(2);
+    put_for("n2", "job");
+    world_run_until(w, lose(2) + GRACE + S);
+    bring_back(2);
+    world_run(w, S);
+    pong(2, 0);
+    world_run(w, 6 * S);
+    pong_incomplete(2, false);
+    world_run(w, 2 * GRACE);
+    assert_false(shows("job"));
+    pong(2, 0);
+    assert_turns_at("job", w->now + GRACE, true);
 }
 
 static void test_each_incomplete_owner_says_for_itself_that_it_is_settled(void **state)
@@ -326,6 +346,7 @@ int main(void)
         TEST(test_only_a_stall_of_a_second_begins_the_grace_anew),
         TEST(test_a_value_that_comes_after_the_end_begins_another_grace),
         TEST(test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets_a_grace_to_delete),
+        TEST(test_an_owner_that_finds_an_old_value_late_takes_its_answer_back),
         TEST(test_each_incomplete_owner_says_for_itself_that_it_is_settled),
         TEST(test_a_full_store_says_that_it_is_settled),
         TEST(test_the_disk_learns_of_an_absence_whenever_it_has_doubled),
