@@ -38,6 +38,8 @@ static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
     bool is_settled = state == BRUIT_ALIVE
                           ? !member.is_self && br_host_is_restarting(s->host, s->roll.entries[entry].node)
                           : s->roll.entries[entry].is_settled;
+    if (s->roll.entries[entry].is_refusal_void)
+        member.evidence &= ~(uint32_t)BRUIT_EVIDENCE_REFUSED;
     enum br_standing standing = br_standing_of(state, br_cause_make(member.cause, member.evidence), is_settled);
     /* Our own probes may still be answered, by TCP or at another address. But gossip goes to the one that is gone. */
     return standing == BR_REACHED && !member.is_self && br_host_is_address_gone(s->host) ? BR_OUT_OF_REACH : standing;
@@ -92,11 +94,33 @@ static bool settle_failures(struct br_status *s, bruit_time until)
     return has_later;
 }
 
+/*
+ * A refusal may be a firewall, so only that of a majority settles a failure. But the roll call counts the view, which
+ * lacks the lost members that we know from our disk or from a minority. Did it find a majority only for that reason?
+ */
+static bool is_refusal_of_false_majority(const struct br_status *s, uint32_t entry)
+{
+    struct bruit_status_member member;
+    struct bruit_reach count;
+    uint32_t unseen = 0;
+    br_roll_describe(&s->roll, entry, &member);
+    if (s->reach.is_minority || br_roll_kept(&s->roll) == 0 || s->roll.entries[entry].is_settled ||
+        !(member.evidence & BRUIT_EVIDENCE_REFUSED) || member.cause == BRUIT_CAUSE_CRASHED ||
+        member.cause == BRUIT_CAUSE_RESTARTED)
+        return false;
+    for (uint32_t other = 0; other < s->roll.used; other++)
+        unseen += standing_of(s, other) == BR_OUT_OF_REACH && br_roll_is_kept(&s->roll, other);
+    (void)count_reach(s, &count);
+    return !br_is_majority(count.reached, count.total + 1) && br_is_majority(count.reached, count.total + 1 - unseen);
+}
+
 void br_reach_member_failed(struct br_status *s, uint32_t entry)
 {
     struct br_roll_entry *e = &s->roll.entries[entry];
     BR_ASSERT(e->status == BRUIT_STATUS_FAILED);
     e->is_settled = e->has_announced = br_host_is_restarting(s->host, e->node);
+    e->is_refusal_void = false;
+    e->is_refusal_void = is_refusal_of_false_majority(s, entry);
     if (s->reach.answers_owed == 0 && standing_of(s, entry) == BR_OUT_OF_REACH)
         begin_tally(s);
 }

@@ -76,6 +76,8 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
     out->fate = (struct br_fate){.cause = (uint8_t)member.cause,
                                  .evidence = (uint8_t)member.evidence,
                                  .is_discounted = !bruit_status_is_out_of_reach(s->roll.engine, member.name)};
+    if (e->is_refusal_void)
+        out->fate.evidence &= (uint8_t)~BRUIT_EVIDENCE_REFUSED;
     /* A later process does not know when the cut began, and would take a minority's witnesses for the majority's. */
     if (s->reach.is_minority && member.leave_time >= s->reach.since && !out->fate.is_discounted)
         out->fate.evidence &= (uint8_t)~BRUIT_EVIDENCE_WITNESSED;
