@@ -20,6 +20,8 @@
 
 /* For the round trip that tells a node which process it is talking to, also if gossip has to bring that news. */
 #define RENEWAL_MAX (5 * BRUIT_SECOND)
+/* The wait for a member's records ends "after 3 s at the latest". */
+#define RECORDS_WAIT_MAX (3 * BRUIT_SECOND)
 
 /* ------------------------------------------------------------------ outage */
 
@@ -140,13 +142,25 @@ const struct br_check br_check_outage = {
 
 /* ------------------------------------------------------------------ renewal */
 
-/* By observer and subject: since when the observer has had all that it needs and shows the service as critical. */
+struct renewals {
+    bruit_time synced_at[BR_TRUTH_NODES_MAX]; /* when a process of the node last said so */
+    /* By observer and subject: since when the observer has had all that it needs and shows the service as critical. */
+    bruit_time late_since[];
+};
+
 static int begin_renewal(struct br_run *run, void **state)
 {
     if (run->truth == NULL || !br_scenario_carries(run->scenario, &bruit_service_module))
         return 0;
-    *state = calloc((size_t)run->capacity * run->capacity, sizeof(bruit_time));
+    *state = calloc(1, sizeof(struct renewals) + (size_t)run->capacity * run->capacity * sizeof(bruit_time));
     return *state == NULL ? BRUIT_ENOMEM : 0;
+}
+
+static void note_sync(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
+{
+    struct renewals *renewals = state;
+    if (renewals != NULL && event->type == BRUIT_EVENT_KV_SYNCED)
+        renewals->synced_at[node] = br_run_now(run);
 }
 
 static uint64_t root_of(const struct br_run *run, uint32_t node)
@@ -210,6 +224,16 @@ static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, u
     return keepers > 0;
 }
 
+/* "The services of a new node wait in the same way at an agent that gets their records before the node's join." */
+static bool may_await_records(const struct br_run *run, const struct renewals *renewals, uint32_t observer,
+                              uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    bruit_time synced_at = renewals->synced_at[observer];
+    return pair->lists && synced_at >= run->nodes[observer].started && pair->lists_since > synced_at &&
+           !br_truth_has_lasted(run, pair->lists_since, RECORDS_WAIT_MAX);
+}
+
 static void judge_newcomer(struct br_run *run, bruit_time *late_since, uint32_t observer, uint32_t subject)
 {
     br_run_applies(run, &br_check_renewal);
@@ -223,9 +247,10 @@ static void judge_newcomer(struct br_run *run, bruit_time *late_since, uint32_t 
                        (unsigned)subject);
 }
 
-static void judge_renewal(struct br_run *run, bruit_time *late_since, uint32_t observer, uint32_t subject)
+static void judge_renewal(struct br_run *run, struct renewals *renewals, uint32_t observer, uint32_t subject)
 {
-    if (is_kept_by_the_others(run, observer, subject)) {
+    bruit_time *late_since = &renewals->late_since[(size_t)observer * run->capacity + subject];
+    if (is_kept_by_the_others(run, observer, subject) && !may_await_records(run, renewals, observer, subject)) {
         judge_newcomer(run, late_since, observer, subject);
         return;
     }
@@ -250,7 +275,7 @@ static void look_at_renewals(struct br_run *run, void *state)
 {
     for (uint32_t observer = 0; state != NULL && observer < run->count; observer++)
         for (uint32_t subject = 0; subject < run->count; subject++)
-            judge_renewal(run, (bruit_time *)state + (size_t)observer * run->capacity + subject, observer, subject);
+            judge_renewal(run, state, observer, subject);
 }
 
 const struct br_check br_check_renewal = {
@@ -258,5 +283,6 @@ const struct br_check br_check_renewal = {
     .sentence = "the service of a member that is back passes within seconds",
     .is_liveness = true,
     .begin = begin_renewal,
+    .on_event = note_sync,
     .look = look_at_renewals,
 };
