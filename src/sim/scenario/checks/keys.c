@@ -270,6 +270,18 @@ static bool has_any_given_up(const struct br_run *run, const struct value *value
     return false;
 }
 
+/* Whether the store still has a value that it does not show. Only the words of a finding depend on this. */
+static bool is_hidden(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    struct br_kv *kv = br_kv_of(bruit_sim_engine(run->sim, node));
+    struct bruit_bytes owner = bruit_sim_name(run->sim, value->owner);
+    uint32_t cursor = 0;
+    for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, owner)) != BR_KV_NONE;)
+        if (br_bytes_equal(br_kv_store_name(&kv->store, br_kv_store_sibling(&kv->store, at)->key), key_of(value)))
+            return true;
+    return false;
+}
+
 static void judge_missing(struct br_run *run, struct value *value, uint32_t node)
 {
     struct copy *copy = &value->copies[node];
@@ -282,7 +294,8 @@ static void judge_missing(struct br_run *run, struct value *value, uint32_t node
         for (uint32_t other = 0; other < run->count; other++)
             value->copies[other].is_owed_when_synced = false;
     if (copy->is_owed)
-        find(run, &br_check_keys, value, node, "has lost a value");
+        find(run, &br_check_keys, value, node,
+             is_hidden(run, value, node) ? "hides a value that it must show" : "has lost a value");
     else if (copy->is_owed_when_synced && is_synced)
         find(run, &br_check_synced, value, node, "says that it is synced, and lacks a value that all others had");
     else if (is_shown_by_neighbour(run, value, node))
