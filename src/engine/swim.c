@@ -142,6 +142,7 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
         return 0;
     }
     time_probe_ack(engine, slot);
+    br_watch_probe_reached(&engine->watch, slot);
     if (cares_for_peers(engine))
         learn_from_sender(engine, slot, ack.capabilities, (struct br_life){ack.life, ack.more});
     br_life_reached(engine, slot);

@@ -76,6 +76,17 @@ void br_minority_review_cut(struct br_watch *w)
     br_roll_call_begin(w, true);
 }
 
+/* The pings to the absent are drawn by chance, and may miss one until it fails. Probes are too rare to need a rest. */
+void br_watch_probe_reached(struct br_watch *w, uint32_t slot)
+{
+    const struct br_view *view = &w->core->view;
+    if (!br_watch_is_on(w) || !br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||
+        !br_watch_is_absent(w, slot) || w->roll.marks != NULL)
+        return;
+    w->roll.rest_until = 0;
+    br_roll_call_begin(w, true);
+}
+
 /* The absent may have returned unheard, so they are called again, and get the time to answer. */
 void br_watch_delay(struct br_watch *w, bruit_time gap)
 {
