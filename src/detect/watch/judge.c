@@ -4,7 +4,7 @@
  *     an ack to anybody                                      alive: nothing is told
  *     a connection stays open for anybody, without an ack    stalled: SWIM decides
  *     FIN, a refusal and ICMP; a witness is refused too      crashed
- *     the same, and no witness answers                       crashed
+ *     the same, and no witness answers or still lists it     crashed
  *     the same without ICMP, for 200 ms at most witnesses    crashed
  *     silence or refusals for the window, at most witnesses  unreachable, if we are in the majority
  *
@@ -71,12 +71,26 @@ static bool is_without_witnesses(const struct br_watch *w, const struct br_exam 
                                         br_time_since(exam->asked_at, w->core->now) >= w->window / 4);
 }
 
+/*
+ * A witness that had lost the member a window before answers from its view, and tries no connection. Its silence says
+ * nothing against a crash, so a watcher that has only such witnesses waits as if it had none.
+ */
+static bool are_witnesses_blind(const struct br_watch *w, const struct br_exam *exam)
+{
+    bruit_time due = br_exam_reports_due(w);
+    bruit_time old = br_time_max(w->window_min, br_time_since(exam->started, w->core->now) + w->step);
+    return br_time_since(exam->asked_at, w->core->now) >= w->window / 4 &&
+           br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) == 0 &&
+           count_recent(exam, due, BR_FOUND_NOTHING_YET, 0) == count_recent(exam, due, BR_FOUND_SILENT, old);
+}
+
 static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
 {
     if (!(exam->evidence & BRUIT_EVIDENCE_CLOSED) || exam->refused_at == 0)
         return false;
     if (exam->evidence & BRUIT_EVIDENCE_NO_PORT)
-        return br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0 || is_without_witnesses(w, exam);
+        return br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0 || is_without_witnesses(w, exam) ||
+               are_witnesses_blind(w, exam);
     return br_time_since(br_time_max(exam->refused_at, exam->silent_since), w->core->now) >= WITHOUT_ICMP &&
            do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
 }
@@ -135,7 +149,8 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
     bool is_crash = has_crashed(w, exam);
     if (!is_crash && !is_unreachable(w, exam))
         return;
-    uint32_t evidence = exam->evidence | (is_without_witnesses(w, exam) ? 0 : BRUIT_EVIDENCE_WITNESSED);
+    bool is_alone = is_without_witnesses(w, exam) || (is_crash && are_witnesses_blind(w, exam));
+    uint32_t evidence = exam->evidence | (is_alone ? 0 : BRUIT_EVIDENCE_WITNESSED);
     uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
     (void)br_watch_act(w,
                        (struct br_watch_act){.kind = BR_WATCH_DECLARE, .slot = exam->slot, .cause = cause});
