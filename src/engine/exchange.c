@@ -142,6 +142,17 @@ static bool is_worth_adding(const struct bruit_engine *engine, bool is_introduct
     return entry->state == BR_ENTRY_SUSPECT && is_introduction && !is_plain;
 }
 
+/*
+ * A sync meant for our predecessor may overtake our join, and the partner of that join may be as new as we are. So all
+ * syncs introduce us for about one suspicion.
+ */
+static bool is_newcomer(const struct bruit_engine *engine)
+{
+    const struct br_core *core = &engine->core;
+    bruit_time youth = br_time_mul(core->config.probe_interval, core->config.suspicion_mult);
+    return core->view.count == 1 || br_time_since(engine->misuse.started_at, core->now) < youth;
+}
+
 static uint8_t capabilities_at(const struct br_pushpull_header *header, uint32_t index)
 {
     return index < header->capabilities.size ? header->capabilities.data[index] : 0;
@@ -217,7 +228,7 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
     struct br_reader r;
     uint32_t slot = 0;
     bool is_run = false;
-    bool knew_nobody = engine->core.view.count == 1; /* a sync meant for our predecessor may overtake our join */
+    bool is_new = is_newcomer(engine);
     br_pushpull_reader_init(&reader);
     br_reader_init(&r, body);
     for (;;) {
@@ -236,7 +247,7 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         entry.alive.life = life.word;
         entry.alive.more = life.more;
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
-        bool is_added = known == 0 && is_worth_adding(engine, reader.header.join || knew_nobody, &entry);
+        bool is_added = known == 0 && is_worth_adding(engine, reader.header.join || is_new, &entry);
         if ((is_added || entry.state == BR_ENTRY_ALIVE) && !is_senders_entry(&reader.header, index, &entry, peer) &&
             is_old_news(engine, known, &entry.alive, is_our_sync ? peer : NULL))
             continue;
