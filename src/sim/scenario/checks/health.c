@@ -143,7 +143,7 @@ const struct br_check br_check_outage = {
 /* ------------------------------------------------------------------ renewal */
 
 struct renewals {
-    bruit_time synced_at[BR_TRUTH_NODES_MAX]; /* when a process of the node last said so */
+    bruit_time synced_at[BR_TRUTH_NODES_MAX]; /* when a process last said so; one that starts alone never does */
     /* By observer and subject: since when the observer has had all that it needs and shows the service as critical. */
     bruit_time late_since[];
 };
@@ -193,8 +193,8 @@ static bool is_own_grace_over(const struct br_run *run, uint32_t observer, const
 }
 
 /*
- * Whether the observer has started during the subject's restart, among nodes that all let its service pass. Older
- * releases neither pass a grace on nor take one over.
+ * Whether the observer has started during the subject's restart, among nodes that all let its service pass, and has the
+ * same records as one of them. Older releases neither pass a grace on nor take one over.
  */
 static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
@@ -219,7 +219,8 @@ static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, u
             br_truth_touch_since(run, observer, other) > run->nodes[observer].started + BRUIT_SECOND ||
             is_own_grace_over(run, observer, br_truth_pair(run, other, subject)))
             return false;
-        keepers += br_scenario_release(run->scenario, other) == BR_RELEASE_CURRENT;
+        keepers += br_scenario_release(run->scenario, other) == BR_RELEASE_CURRENT &&
+                   root_of(run, other) == root_of(run, observer);
     }
     return keepers > 0;
 }
@@ -229,8 +230,7 @@ static bool may_await_records(const struct br_run *run, const struct renewals *r
                               uint32_t subject)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
-    bruit_time synced_at = renewals->synced_at[observer];
-    return pair->lists && synced_at >= run->nodes[observer].started && pair->lists_since > synced_at &&
+    return pair->lists && pair->lists_since > renewals->synced_at[observer] &&
            !br_truth_has_lasted(run, pair->lists_since, RECORDS_WAIT_MAX);
 }
 
