@@ -322,6 +322,18 @@ static bool awaits_successor(const struct br_run *run, uint32_t observer, uint32
            holds_announcement(run, observer, subject);
 }
 
+/* A minority "does let a new process join under a failed member's name", and then reaches that member again. */
+static bool is_name_on_side(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    bool may_be_taken = run->nodes[subject].is_odd && br_truth_pair(run, observer, subject)->lists_old_address;
+    for (uint32_t i = 0; i < run->count && may_be_taken; i++)
+        if (nodes[i].side == nodes[observer].side &&
+            br_bytes_equal(bruit_sim_name(run->sim, i), bruit_sim_name(run->sim, subject)))
+            return true;
+    return nodes[subject].side == nodes[observer].side;
+}
+
 static void update_standing(const struct br_run *run, uint32_t node)
 {
     struct br_truth_node *truth = &run->truth->nodes[node];
@@ -337,7 +349,7 @@ static void update_standing(const struct br_run *run, uint32_t node)
             maybe_out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
         bool hangs = pair->must_count && run->truth->nodes[i].paused_since != BRUIT_NEVER;
         hanging += hangs && run->truth->nodes[i].side == truth->side;
-        if (pair->lists && run->truth->nodes[i].side == truth->side && !hangs) {
+        if (pair->lists && is_name_on_side(run, node, i) && !hangs) {
             maybe_in++;
         } else if (pair->must_count) {
             surely_out++;
