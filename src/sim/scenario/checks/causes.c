@@ -89,6 +89,9 @@ static uint8_t present_facts(const struct br_run *run, uint32_t subject)
         facts |= i != subject && br_addr_equal(&addr, &nodes[subject].addr) ? USURPED : 0;
         facts |= i == subject && is_paused ? HUNG : 0;
         facts |= path == BRUIT_SIM_PATH_BLOCKED ? CUT_OFF : 0;
+        /* "If a firewall rejects the member's own traffic just then, it takes the others for crashed". */
+        if (path != BRUIT_SIM_PATH_CLEAR && run->nodes[i].proxy_dead_until >= br_run_now(run) && has_firewall(run))
+            facts |= PROXY_DEAD;
         facts |= path == BRUIT_SIM_PATH_IMPAIRED || (!nodes[i].is_sound && !is_paused) ? HALF_HEARD : 0;
         facts |= nodes[i].watches ? 0 : UNWATCHED;
     }

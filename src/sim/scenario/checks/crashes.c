@@ -3,10 +3,11 @@
  *
  * Each verdict "crashed" about a node needs a process of that node which has ended, and the accuser must not mean the
  * life that runs. One case cannot be told from a crash by any observer: the node's proxy has died, so its connections
- * are closed and refused, and a fault of the node, the accuser or the path between them holds up a ping.
+ * are closed and refused, and a fault of the node, the accuser or the path between them holds up a ping. The same
+ * goes for an accuser whose own proxy dies while a firewall rejects its traffic.
  */
 #include "base/time.h"
-#include "sim/scenario/truth.h"
+#include "sim/scenario/checks/ends.h"
 
 #include <string.h>
 
@@ -32,7 +33,8 @@ static bool looks_crashed(const struct br_run *run, uint32_t accuser, uint32_t n
                         (run->truth == NULL || is_recent(run, br_truth_pair(run, accuser, node)->clear_since));
     bool has_second_fault = has_bad_path || is_recent(run, run->nodes[node].well_since) ||
                             is_recent(run, run->nodes[accuser].well_since) || run->nodes[accuser].is_odd;
-    return is_recent(run, run->nodes[node].proxy_dead_until) && has_second_fault;
+    return (is_recent(run, run->nodes[node].proxy_dead_until) && has_second_fault) ||
+           (is_recent(run, run->nodes[accuser].proxy_dead_until) && has_bad_path && has_firewall(run));
 }
 
 static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)

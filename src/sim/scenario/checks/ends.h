@@ -1,4 +1,4 @@
-/* Whose word about the end of a process the checks in status.c and causes.c judge. */
+/* Whose word about the end of a process the checks in status.c, causes.c and crashes.c judge. */
 #ifndef BR_SIM_SCENARIO_CHECKS_ENDS_H
 #define BR_SIM_SCENARIO_CHECKS_ENDS_H
 
@@ -14,6 +14,15 @@ static inline bool is_witness_of_end(const struct br_run *run, uint32_t observer
 {
     return is_judged(run, observer, subject) && !br_truth_runs(run, subject) &&
            br_truth_pair(run, observer, subject)->is_witness;
+}
+
+/* Whether a rule of the scenario rejects traffic. */
+static inline bool has_firewall(const struct br_run *run)
+{
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
+        if (run->scenario->statements[i].rule.refuse)
+            return true;
+    return false;
 }
 
 #endif
