@@ -173,6 +173,7 @@ static void see_stamp(struct br_kv *kv, uint64_t hlc)
 /* Our context does not cover a refused write, so a later comparison requests it again. */
 static int commit_remote(struct br_kv *kv, struct change *change, struct br_kv_merged *merged)
 {
+    br_kv_catchup_mark_disk(kv); /* gossip may come before the first tick */
     int status = commit_change(kv, change, merged);
     if (status == 0) {
         kv->merged += merged->added > 0 || merged->removed > 0;
