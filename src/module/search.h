@@ -24,6 +24,8 @@ void br_host_tell_search(struct bruit_host *host, enum br_search_news news);
 
 /* Is a join under way, or the look that precedes one? */
 bool br_host_is_asking(const struct bruit_host *host);
+/* The same, or is a kept seed being asked, or about to be? */
+bool br_host_is_asking_anybody(const struct bruit_host *host);
 
 /* ---- attempts ---- */
 

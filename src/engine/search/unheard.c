@@ -122,6 +122,11 @@ static bool is_asking_seeds(const struct bruit_engine *engine)
     return false;
 }
 
+bool br_host_is_asking_anybody(const struct bruit_host *host)
+{
+    return br_search_is_asking(host->engine) || is_asking_seeds(host->engine);
+}
+
 enum br_unheard br_host_unheard(const struct bruit_host *host, br_seed_test_fn is_given_up)
 {
     const struct bruit_engine *engine = host->engine;

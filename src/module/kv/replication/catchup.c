@@ -39,6 +39,8 @@
 #define GIVE_UP (30 * BRUIT_SECOND)
 /* A lookup of the seeds precedes most joins. One that ends this soon leaves them enough of GIVE_UP. */
 #define USUAL_LOOKUP (2 * BRUIT_SECOND)
+/* Members that run answer a join well within this. A dead host would take stream_timeout. */
+#define FIRST_ANSWERS BRUIT_SECOND
 #define ROUND (200 * BRUIT_MILLISECOND)
 /* A source then has 6.4 s for its first answer. With more, few sources could be tried within GIVE_UP. */
 #define DOUBLINGS_MAX 5
@@ -424,12 +426,19 @@ static bool awaits_census(const struct br_kv *kv)
     return takes_census(kv) && !br_host_census_is_complete(kv->host);
 }
 
+/* A member without a store may just be the first to answer. */
+static bool awaits_first_answers(const struct br_kv *kv)
+{
+    return br_time_since(kv->catchup.begun_at, br_kv_now(kv)) < FIRST_ANSWERS && br_host_is_asking_anybody(kv->host);
+}
+
 /* Do we know that no other member has a store? */
 static bool is_only_store(const struct br_kv *kv)
 {
     if (br_kv_next_peer(kv, 0) != 0 || awaits_census(kv))
         return false;
-    return (kv->has_joined && knows_others(kv)) || (has_nobody_to_ask(kv) && alone_synced_at(kv) <= br_kv_now(kv));
+    return (kv->has_joined && knows_others(kv) && !awaits_first_answers(kv)) ||
+           (has_nobody_to_ask(kv) && alone_synced_at(kv) <= br_kv_now(kv));
 }
 
 /* ------------------------------------------------------------------ rounds */
