@@ -270,6 +270,39 @@ static bool has_any_given_up(const struct br_run *run, const struct value *value
     return false;
 }
 
+static bool has_asked(const struct br_run *run, uint32_t node, uint32_t other)
+{
+    const struct br_run_node *process = &run->nodes[node];
+    return process->asked[0] == other || process->asked[1] == other ||
+           (process->seeds != NULL &&
+            br_scenario_has(run->scenario, &process->seeds->whom, run->scenario->config.seed, other));
+}
+
+/*
+ * A member without a disk "takes itself for a new cluster" until another finds it. "So do all seeds if they restart
+ * together without disks." Has the node, by way of those that it has asked, asked only such members, and met no holder?
+ */
+static bool has_asked_only_successors(const struct br_run *run, const struct value *value, uint32_t node)
+{
+    bool is_reached[BR_TRUTH_NODES_MAX] = {false};
+    uint32_t reached[BR_TRUTH_NODES_MAX], count = 1;
+    reached[0] = node;
+    is_reached[node] = true;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!has_store(run, reached[i]) || value->copies[reached[i]].is_owed)
+            return false;
+        for (uint32_t other = 0; other < run->count; other++)
+            if (!is_reached[other] && has_asked(run, reached[i], other)) {
+                is_reached[other] = true;
+                reached[count++] = other;
+            }
+    }
+    for (uint32_t other = 0; other < run->count; other++)
+        if (value->copies[other].is_owed && br_truth_pair(run, node, other)->lists && other != node)
+            return false;
+    return count > 1;
+}
+
 /* Whether the store still has a value that it does not show. Only the words of a finding depend on this. */
 static bool is_hidden(const struct br_run *run, const struct value *value, uint32_t node)
 {
@@ -290,7 +323,8 @@ static void judge_missing(struct br_run *run, struct value *value, uint32_t node
     copy->shown_since = BRUIT_NEVER;
     if (value->may_end || copy->may_hide)
         return;
-    if (copy->is_owed_when_synced && is_synced && has_any_given_up(run, value))
+    if (copy->is_owed_when_synced && is_synced &&
+        (has_any_given_up(run, value) || has_asked_only_successors(run, value, node)))
         for (uint32_t other = 0; other < run->count; other++)
             value->copies[other].is_owed_when_synced = false;
     if (copy->is_owed)
