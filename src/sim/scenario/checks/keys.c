@@ -199,9 +199,12 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
                               .has_shown = is_kept && copy->has_shown && !copy->may_hide,
                               .is_awaited = has_disk ? copy->is_awaited && !starts_empty(run, node) : waits,
                               .is_refused = has_disk && copy->is_refused};
-        /* A store without a sign of the value may sync another and get the value, all before the next look. */
+        /*
+         * A store without a sign of the value may sync another and get the value, all before the next look. A seed is
+         * such a sign until it "is removed from the seeds".
+         */
         if (br_run_has_module(run, node, &bruit_kv_module))
-            value->did_all_know &= is_kept || copy->is_awaited || copy->is_refused;
+            value->did_all_know &= is_kept || (copy->is_awaited && waits) || copy->is_refused;
         copy->is_owed_when_synced = has_contact && do_all_sources_owe(run, value, node);
         /* A process that is "synced at once if it has nobody to join" may be the source of the others. */
         for (uint32_t other = 0; other < run->count && !copy->is_owed && !copy->is_owed_when_synced; other++)
