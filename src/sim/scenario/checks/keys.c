@@ -446,8 +446,12 @@ static void follow_end(const struct br_run *run, const struct ledger *ledger, st
 static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
 {
     struct ledger *ledger = state;
-    if (ledger != NULL && event->type == BRUIT_EVENT_LEAVE_DONE)
+    if (ledger != NULL && event->type == BRUIT_EVENT_LEAVE_DONE) {
+        br_follow_clocks(run, ledger); /* a value may have ended since the last look */
+        for (uint32_t i = 0; i < ledger->count; i++)
+            follow_end(run, ledger, ledger->values[i]);
         br_judge_stop(run, ledger, node, event->error);
+    }
     if (ledger != NULL && event->type == BRUIT_EVENT_CUT_OFF && !event->changes)
         ledger->rejoined_at[node] = br_run_now(run);
     if (ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED)
