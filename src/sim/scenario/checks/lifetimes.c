@@ -345,6 +345,17 @@ static void note_unlisted(const struct br_run *run, struct ledger *ledger, uint3
             ledger->unlisted_at[node][i] = br_run_now(run);
 }
 
+/* The truth does not follow the view of a node that stops, which may still see an end, and counts until it is down. */
+static bool misses_in_its_stop(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    struct bruit_member member;
+    if (!br_run_is_member(run, subject))
+        return true;
+    return bruit_member_get(engine, bruit_member_find(engine, bruit_sim_name(run->sim, subject)), &member) == 0 &&
+           member.state != BRUIT_ALIVE && member.state != BRUIT_SUSPECT && !bruit_is_cut_off(engine);
+}
+
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
 {
     for (uint32_t node = 0; node < run->count; node++) {
@@ -364,8 +375,7 @@ void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
             bruit_time *since = &ledger->gone_since[(size_t)observer * run->capacity + subject];
             bruit_time *stored = &ledger->stored_since[(size_t)observer * run->capacity + subject];
             if (!br_run_is_member(run, observer) && *since != 0) {
-                /* The truth does not follow the view of a node that stops, which may still see an end. */
-                if (br_truth_runs(run, observer) && observer != subject && !br_run_is_member(run, subject))
+                if (br_truth_runs(run, observer) && observer != subject && misses_in_its_stop(run, observer, subject))
                     *since = br_time_min(*since, br_run_now(run));
                 continue;
             }
