@@ -54,6 +54,23 @@ static void test_a_member_that_watches_ends_a_cut_only_when_a_majority_has_answe
     assert_false(bruit_is_cut_off(engine));
 }
 
+/* The witnesses were of our minority, and the refusal may be the firewall of the cut. */
+static void test_a_refusal_takes_nobody_out_of_the_count_of_a_minority(void **state)
+{
+    uint8_t bytes[64], cause = br_cause_make(BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_REFUSED);
+    struct br_writer out;
+    (void)state;
+    begin("abcdex");
+    say_failed("abcd", 1);
+    world_run(w, 10 * MS);
+    assert_true(bruit_is_cut_off(engine));
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_dead_encode(&out, &(struct br_dead){1, bruit_text("e"), bruit_text("x"), cause, 0});
+    peer_raw(peer, br_writer_bytes(&out));
+    deliver();
+    assert_true(status_of("e") == BRUIT_STATUS_FAILED && total() == 7);
+}
+
 static void test_a_cut_ends_without_answers_after_a_round_of_probes(void **state)
 {
     (void)state;
@@ -521,6 +538,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_member_that_watches_ends_a_cut_only_when_a_majority_has_answered),
+        TEST(test_a_refusal_takes_nobody_out_of_the_count_of_a_minority),
         TEST(test_a_cut_ends_without_answers_after_a_round_of_probes),
         TEST(test_those_still_away_at_the_end_of_a_cut_count_for_two_more_seconds_and_a_tally),
         TEST(test_the_members_of_a_large_minority_share_the_calls_at_the_end_of_its_cut),

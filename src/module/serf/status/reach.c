@@ -95,8 +95,8 @@ static bool settle_failures(struct br_status *s, bruit_time until)
 }
 
 /*
- * A refusal may be a firewall, so only that of a majority settles a failure. But the roll call counts the view, which
- * lacks the lost members that we know from our disk or from a minority. Did it find a majority only for that reason?
+ * A refusal may be a firewall, so only that of a majority settles a failure. Are we none? Or did the roll call find one
+ * only because it counts the view, which lacks the lost members that we know from our disk or from a minority?
  */
 static bool is_refusal_of_false_majority(const struct br_status *s, uint32_t entry)
 {
@@ -104,10 +104,11 @@ static bool is_refusal_of_false_majority(const struct br_status *s, uint32_t ent
     struct bruit_reach count;
     uint32_t unseen = 0;
     br_roll_describe(&s->roll, entry, &member);
-    if (s->reach.is_minority || br_roll_kept(&s->roll) == 0 || s->roll.entries[entry].is_settled ||
-        !(member.evidence & BRUIT_EVIDENCE_REFUSED) || member.cause == BRUIT_CAUSE_CRASHED ||
-        member.cause == BRUIT_CAUSE_RESTARTED)
+    if (s->roll.entries[entry].is_settled || !(member.evidence & BRUIT_EVIDENCE_REFUSED) ||
+        member.cause == BRUIT_CAUSE_CRASHED || member.cause == BRUIT_CAUSE_RESTARTED)
         return false;
+    if (s->reach.is_minority || br_roll_kept(&s->roll) == 0)
+        return s->reach.is_minority;
     for (uint32_t other = 0; other < s->roll.used; other++)
         unseen += standing_of(s, other) == BR_OUT_OF_REACH && br_roll_is_kept(&s->roll, other);
     (void)count_reach(s, &count);
