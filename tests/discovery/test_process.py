@@ -588,13 +588,18 @@ def test_a_predecessor_is_known_as_one_after(lab: Any, is_removed: bool) -> None
     becomes(lambda: states(node), {"process": "passing", "ttl": "critical"})
 
 
-@discovery()
-def test_the_deadline_of_a_process_check_outlasts_a_restart(lab: Any) -> None:
+def an_hour_before_deregistration(lab: Any) -> tuple[Node, str]:
     data, process = folder(lab), sleeper(lab)
     node = Node(lab, flags=["-data-dir=" + data])
     node.register("web", Check={"Pid": process.pid, "DeregisterCriticalServiceAfter": "1h"})
     end(process)
     becomes(lambda: states(node), {"process": "critical"})
+    return node, data
+
+
+@discovery()
+def test_the_deadline_of_a_process_check_outlasts_a_restart(lab: Any) -> None:
+    node, data = an_hour_before_deregistration(lab)
     for left in (60000, None):      # the first round moves the deadline near
         node.agent.stop(signal.SIGTERM)
         with open(data + "/checks.state", encoding="utf-8") as file:
@@ -608,11 +613,7 @@ def test_the_deadline_of_a_process_check_outlasts_a_restart(lab: Any) -> None:
 
 @discovery()
 def test_a_clock_that_was_set_ahead_brings_no_deregistration_nearer(lab: Any) -> None:
-    data, process = folder(lab), sleeper(lab)
-    node = Node(lab, flags=["-data-dir=" + data])
-    node.register("web", Check={"Pid": process.pid, "DeregisterCriticalServiceAfter": "1h"})
-    end(process)
-    becomes(lambda: states(node), {"process": "critical"})
+    node, data = an_hour_before_deregistration(lab)
     for jump_ms in (7_200_000, 0):      # the second round reads what the start after the jump has made of it
         node.agent.stop(signal.SIGTERM)
         with open(data + "/checks.state", encoding="utf-8") as file:
