@@ -76,6 +76,14 @@ static void test_a_new_owner_removes_nothing_while_it_hears_of_its_old_address(v
                 "at 1s restart n1 at new address\nfor 400s\nat 399s expect values k 0\n");
 }
 
+static void test_a_hidden_value_waits_until_its_moved_owner_has_removed_an_old_one(void **state)
+{
+    (void)state;
+    expect_pass("like agent\nnodes 2\nat 0s put n0 o0 x owned\nat 86s restart n0 at new address\n"
+                "at 106s put n0 w1 x owned\nat 111s stop n0\nat 147s restart n0 at new address\n"
+                "at 178s put n1 k3 x\nfor 230s\nat 220s expect values w1 1\n");
+}
+
 static void test_the_reason_of_a_gap_goes_by_the_clock_of_a_member(void **state)
 {
     (void)state;
@@ -124,6 +132,7 @@ int main(void)
         cmocka_unit_test(test_a_member_without_the_status_module_deletes_after_a_day),
         cmocka_unit_test(test_a_value_that_gossip_brings_to_a_new_owner_may_stay),
         cmocka_unit_test(test_a_new_owner_removes_nothing_while_it_hears_of_its_old_address),
+        cmocka_unit_test(test_a_hidden_value_waits_until_its_moved_owner_has_removed_an_old_one),
         cmocka_unit_test(test_the_reason_of_a_gap_goes_by_the_clock_of_a_member),
         cmocka_unit_test(test_a_machine_that_is_paused_with_its_clocks_may_miss_messages),
         cmocka_unit_test(test_a_member_that_has_lost_its_place_in_a_feed_may_read_again),

@@ -28,6 +28,8 @@
 #define SYNC_WAIT_MIN (29 * BRUIT_SECOND)
 /* With the default retransmit_mult, the gossip of a write is over by then. */
 #define GOSSIP_ROUNDS 10
+/* A process with a rival must "have heard nothing of that address for 30 s". The ledger may be a look behind. */
+#define RIVAL_WAIT_MAX (31 * BRUIT_SECOND)
 
 /* ------------------------------------------------------------------ the ledger */
 
@@ -306,7 +308,7 @@ static bool has_asked_only_successors(const struct br_run *run, const struct val
     return count > 1;
 }
 
-/* Whether the store still has a value that it does not show. Only the words of a finding depend on this. */
+/* Whether the store still has a value that it does not show. */
 static bool is_hidden(const struct br_run *run, const struct value *value, uint32_t node)
 {
     struct br_kv *kv = br_kv_of(bruit_sim_engine(run->sim, node));
@@ -469,6 +471,16 @@ static bool is_stored_by_its_owner(const struct br_run *run, const struct value 
            value->writer_starts == bruit_sim_starts(run->sim, value->owner) && value->copies[value->owner].is_durable;
 }
 
+/* An owner that has moved keeps a value of an earlier life until it knows that the name is its own, and no longer. */
+static bool awaits_end_of_rival(const struct br_run *run, const struct ledger *ledger, const struct value *value)
+{
+    uint32_t owner = value->owner;
+    if (value->owner_replaced == BRUIT_NEVER || !has_store(run, owner) || !run->nodes[owner].has_moved)
+        return false;
+    bruit_time unsure_at = br_time_max(run->nodes[owner].started, ledger->name_unsure_at[owner]);
+    return !br_truth_has_lasted(run, unsure_at, RIVAL_WAIT_MAX) && is_hidden(run, value, owner);
+}
+
 static void look(struct br_run *run, void *state)
 {
     struct ledger *ledger = state;
@@ -488,6 +500,8 @@ static void look(struct br_run *run, void *state)
             br_note_running(run, ledger, node);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
+        if (awaits_end_of_rival(run, ledger, value))
+            ledger->outwaits_rival_at[value->owner] = br_run_now(run);
         follow_end(run, ledger, value);
         for (uint32_t node = 0; node < run->count; node++)
             judge_copy(run, ledger, value, node);

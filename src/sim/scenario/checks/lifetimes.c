@@ -239,7 +239,9 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
                        br_truth_has_lasted(run, relayed_since(run, node, value->owner), wait + RELAY_MAX);
         value->was_hidden |= hides;
         copy->may_hide |= hides || (value->was_hidden && !copy->has_shown && node != value->owner);
-        copy->may_hide &= !(is_back && br_truth_has_lasted(run, ledger->unsynced_at[value->owner], RETURN_MAX));
+        /* The owner must also have "no such value left to remove". */
+        bruit_time busy_at = br_time_max(ledger->unsynced_at[value->owner], ledger->outwaits_rival_at[value->owner]);
+        copy->may_hide &= !(is_back && br_truth_has_lasted(run, busy_at, RETURN_MAX));
     }
     if (run->nodes[value->owner].forced_out >= br_time_max(ledger->looked_at, 1))
         value->was_hidden_when_forced_out |= value->was_hidden;

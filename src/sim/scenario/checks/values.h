@@ -85,6 +85,7 @@ struct ledger {
     bruit_time unsynced_at[BR_TRUTH_NODES_MAX]; /* the last look at which its store was not synced */
     bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
     bruit_time name_unsure_at[BR_TRUTH_NODES_MAX]; /* when it last could not know that its name is its own */
+    bruit_time outwaits_rival_at[BR_TRUTH_NODES_MAX]; /* when a rival last kept it from removing an old value */
     bruit_time held_until[BR_TRUTH_NODES_MAX];  /* how long its store may stay unsynced because it could not ask */
     bruit_time rejoined_at[BR_TRUTH_NODES_MAX]; /* when it last said that it is no longer cut off */
     bruit_time guessed_cut_at[BR_TRUTH_NODES_MAX]; /* when it last doubted a failure for its local health */
