@@ -29,6 +29,13 @@ static void test_a_neighbour_that_has_pruned_a_member_may_delete_its_services(vo
                 "at 140605ms partition n0 for 70s\nat 149605ms restart n2\n");
 }
 
+static void test_the_suspicion_of_a_hung_member_may_end_just_after_a_cut(void **state)
+{
+    (void)state;
+    expect_pass("seed 441\nlike agent\nnodes 3\nat 16s cut between n0 and n1\nat 25s suspend n0\nat 25s pause n2\n"
+                "at 29s partition n1\n");
+}
+
 static void test_a_newcomer_goes_by_its_own_grace(void **state)
 {
     (void)state;
@@ -126,6 +133,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_neighbour_that_has_pruned_a_member_may_delete_its_services),
+        cmocka_unit_test(test_the_suspicion_of_a_hung_member_may_end_just_after_a_cut),
         cmocka_unit_test(test_a_newcomer_goes_by_its_own_grace),
         cmocka_unit_test(test_a_store_may_stop_waiting_for_a_seed),
         cmocka_unit_test(test_a_stop_measures_its_minute_on_its_own_clock),

@@ -29,6 +29,7 @@
 struct debts {
     bool is_calm;             /* there is no fault now; only for a run without truth */
     bruit_time *suspected_at; /* like `owes`; 0: no suspicion since the subject was last alive. NULL without truth */
+    bruit_time suspected_in_hang_at[BR_TRUTH_NODES_MAX]; /* by observer: its last suspicion while a member hung */
     bool owes[];              /* by observer, then by subject */
 };
 
@@ -139,6 +140,20 @@ static void follow_faults(struct br_run *run, void *state)
     }
 }
 
+/*
+ * Only the probes find a cut "if the processes of the others hang, since their hosts accept connections". A verdict
+ * from that time stands until the member that has woken hears of it.
+ */
+static bool counts_member_that_hangs(const struct br_run *run, uint32_t observer)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (br_truth_pair(run, observer, i)->must_count && nodes[i].side == nodes[observer].side &&
+            (nodes[i].paused_since != BRUIT_NEVER || br_truth_was_silent(run, i, i, BR_TRUTH_STEADY)))
+            return true;
+    return false;
+}
+
 /* The check "accuracy" judges the verdict. */
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
@@ -146,6 +161,8 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
         return;
     if (run->truth != NULL && told->changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_CLEARED | BRUIT_CHANGE_SUSPECTED))
         *suspicion_of(run, state, node, told->about) = told->member.state == BRUIT_ALIVE ? 0 : br_run_now(run);
+    if (run->truth != NULL && told->changes & BRUIT_CHANGE_SUSPECTED && counts_member_that_hangs(run, node))
+        ((struct debts *)state)->suspected_in_hang_at[node] = br_run_now(run);
     if (run->truth != NULL || !(told->changes & BRUIT_CHANGE_FAILED))
         return;
     for (uint32_t observer = 0; observer < run->count; observer++)
@@ -209,20 +226,6 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 
 /* ------------------------------------------------------------------ asking */
 
-/*
- * Only the probes find a cut "if the processes of the others hang, since their hosts accept connections". A verdict
- * from that time stands until the member that has woken hears of it.
- */
-static bool counts_member_that_hangs(const struct br_run *run, uint32_t observer)
-{
-    const struct br_truth_node *nodes = run->truth->nodes;
-    for (uint32_t i = 0; i < run->count; i++)
-        if (br_truth_pair(run, observer, i)->must_count && nodes[i].side == nodes[observer].side &&
-            (nodes[i].paused_since != BRUIT_NEVER || br_truth_was_silent(run, i, i, BR_TRUTH_STEADY)))
-            return true;
-    return false;
-}
-
 /* By today's count: after a force-leave, the cut may date from a later loss than the one that began the minority. */
 static bool is_before_cut(const struct br_run *run, uint32_t observer, bruit_time time)
 {
@@ -246,7 +249,9 @@ static bool may_verdict_outrun_cut(const struct br_run *run, const struct debts 
     if (!is_behind_cut(run, observer, subject) || bruit_is_cut_off(bruit_sim_engine(run->sim, observer)))
         return false;
     bruit_time suspected_at = *suspicion_of(run, debts, observer, subject);
-    return (suspected_at != 0 && is_before_cut(run, observer, suspected_at)) || counts_member_that_hangs(run, observer);
+    /* While members hang, no roll call holds a suspicion back. A cut that then takes them away comes after it. */
+    bool is_older = suspected_at <= debts->suspected_in_hang_at[observer] || is_before_cut(run, observer, suspected_at);
+    return (suspected_at != 0 && is_older) || counts_member_that_hangs(run, observer);
 }
 
 static const char still_unknown[] = "is still unknown, but it runs and is reachable";
