@@ -241,7 +241,9 @@ uint8_t br_process_version_with(struct br_life life, uint8_t plain)
 
 bool br_process_is_mistaken(const struct br_core *core, uint32_t known)
 {
-    return br_life_number(known) != 0 && br_life_number(known) != br_life_number(core->life);
+    /* A word that has links and no number was not stripped on its way. It is that of a process that does not watch. */
+    bool is_complete = br_life_number(known) != 0 || known & BR_TRAIT_LINKS;
+    return is_complete && br_life_number(known) != br_life_number(core->life);
 }
 
 uint32_t br_process_offered_number(uint32_t known)

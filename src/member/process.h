@@ -84,7 +84,7 @@ struct br_life br_process_restarting(const struct br_core *core);
 uint8_t br_process_version(const struct br_core *core, uint8_t plain);
 /* The same with SWIM, for an alive that tells `life`. */
 uint8_t br_process_version_with(struct br_life life, uint8_t plain);
-/* Does `known`, the life that another member has for us, have another number than ours? */
+/* Does `known`, the life that another member has for us, have another number than ours, or none where we have one? */
 bool br_process_is_mistaken(const struct br_core *core, uint32_t known);
 /* The number that we could take over from `known`; 0 if it announces no restart, or Serf has relayed no number. */
 uint32_t br_process_offered_number(uint32_t known);
