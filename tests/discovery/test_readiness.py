@@ -116,6 +116,9 @@ def test_an_empty_agent_says_which_seed_refuses_it(lab: Any) -> None:
     ready = node.get("bruit/ready")
     same((ready.status, f"the seed {seed.address}:7946 refuses it" in ready.json["Why"]), (503, True))
     fails(run(node, "wait", "-synced", "-timeout=0s"), "-start-empty")
+    Node(lab, "other", flags=["-retry-join=" + seed.gossip_address, "-retry-join=" + node.gossip_address])
+    becomes(lambda: "held-back" in [found["id"] for found in node.read("bruit/doctor")["findings"]], True)
+    same(run(node, "doctor")[0], 2)
 
 
 @discovery(long=True)

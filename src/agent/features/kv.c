@@ -476,11 +476,14 @@ static const char *execute_kv_watch(struct br_request *request)
 static void write_faults(struct br_blob *out, struct br_agent *agent, const struct bruit_kv_stat *stat)
 {
     const struct bruit_engine *engine = agent->engine;
+    char why[BRUIT_KV_WHY_MAX];
     const char *unpublished = br_local_first_unpublished(br_agent_local(agent));
     if (unpublished != NULL)
         br_pack_string(out, "unpublished", BR_ESCAPED(br_bytes_string(unpublished)));
     if (stat->has_given_up)
         br_pack_string(out, "seeds", "silent");
+    if (bruit_kv_is_held_back(engine, why, sizeof why))
+        br_pack_string(out, "held_back", why);
     if (stat->limit != BRUIT_KV_LIMIT_NONE)
         br_pack_string(out, "limit", limits[stat->limit]);
     if (stat->full_member != 0) {

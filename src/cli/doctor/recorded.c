@@ -33,7 +33,7 @@ bool br_doctor_check_store(struct br_doctor *doctor)
     br_diagnose_store(doctor->diagnosis, stat);
     if (br_diagnosis_count(doctor->diagnosis) > faults_before)
         return br_doctor_report_check(doctor, "store", BR_CHECK_WRONG,
-                                      "a disk, a limit or a clock needs attention");
+                                      "a disk, a limit, a clock or the sync needs attention");
     return br_doctor_report_check(doctor, "store", BR_CHECK_OK,
                                   "no disk error, full store or wrong clock is known");
 }
