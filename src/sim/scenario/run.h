@@ -224,7 +224,7 @@ void br_run_applies(struct br_run *run, const struct br_check *check);
 /* Safety is broken, or liveness overdue. The time is now. */
 void br_run_find(struct br_run *run, const struct br_check *check, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* The same for a check that finds both kinds: BR_OUTCOME_WRONG or BR_OUTCOME_STUCK, whatever its is_liveness says. */
+/* Records a finding of this kind: BR_OUTCOME_WRONG or BR_OUTCOME_STUCK. The check's is_liveness does not count. */
 void br_run_find_as(struct br_run *run, const struct br_check *check, enum br_outcome kind, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 
