@@ -22,10 +22,11 @@ def blocking_member(name, **options):
 
 @contextlib.asynccontextmanager
 async def cluster(*names, **options):
+    """All join the first. If it got a ping from a stranger, it would join that one, and be unsynced meanwhile."""
     async with contextlib.AsyncExitStack() as stack:
         members = []
         for name in names:
-            members.append(await member(name, join=[each.addr for each in members], **options).start())
+            members.append(await member(name, join=[each.addr for each in members[:1]], **options).start())
             stack.push_async_callback(members[-1].close)
         for each in members:
             await each.wait(len(names))
