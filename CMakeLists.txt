@@ -103,6 +103,8 @@ endif()
 if(BRUIT_SANITIZE)
     target_compile_options(bruit-flags INTERFACE -fsanitize=${BRUIT_SANITIZE} -fno-omit-frame-pointer
         -fno-sanitize-recover=all)
+    # A report needs only the lines. With all debug information, linking the tests takes twice as long.
+    target_compile_options(bruit-flags INTERFACE -g1)
     target_link_options(bruit-flags INTERFACE -fsanitize=${BRUIT_SANITIZE})
 elseif(NOT BRUIT_FUZZ)
     if(APPLE)
