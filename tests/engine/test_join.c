@@ -400,35 +400,37 @@ static void test_who_comes_back_through_a_newcomer_is_soon_alive(void **state)
     }
 }
 
-/* A firewall before the last member lets in what comes within half a second from where it has sent something. */
-static bruit_time asked[WORLD_NODES_MAX];
-
-static bool is_let_in(const struct world *w, uint32_t from, uint32_t to, struct bruit_bytes packet)
+static bool is_ack_accusing(struct peer *p)
 {
-    uint32_t inside = w->count - 1;
-    (void)packet;
-    if (from == inside && to < WORLD_NODES_MAX)
-        asked[to] = w->now;
-    return to != inside || w->now - asked[from] < 500 * MS;
+    struct br_suspect suspect;
+    peer_hear(p);
+    peer_ping(p, ++p->seq, "n0");
+    assert_int_equal(peer_send(p), 0);
+    world_run(p->world, MS);
+    peer_hear(p);
+    assert_true(peer_heard_ack(p, p->seq));
+    return peer_heard_suspect(p, p->name, &suspect);
 }
 
 /*
- * Only answers reach n29, so it is declared dead, and each ack can tell it so. It must not come back at once each time:
- * that would be 13 deaths in five minutes, and more than twice the traffic.
+ * A member that only answers reach, as behind a firewall, is declared dead, and each ack can tell it so. It must not
+ * come back at once each time, so the acks wait a probe interval for each incarnation.
  */
 static void test_whom_only_answers_reach_comes_back_rarely(void **state)
 {
     (void)state;
     struct world *w = world_new(7);
-    w->trace_level = BRUIT_TRACE_WARN;
-    w->config.stream_pings = false;
-    w->config.early_sync_budget = 0;
-    w->config.push_pull_interval = 600 * S;
-    world_cluster(w, 30);
-    assert_true(world_wait_all_alive(w, 10 * S));
-    w->passes = is_let_in;
-    world_run(w, 300 * S);
-    assert_in_range(world_events(w, 0, BRUIT_EVENT_MEMBER, "n29", BRUIT_CHANGE_FAILED), 1, 6);
+    (void)world_add(w);
+    assert_int_equal(world_start(w, 0), 0);
+    struct peer *p = peer_new(w, 0, "p", 1);
+    peer_alive(p, 5);
+    peer_dead(p, "p", 5, "q");
+    assert_int_equal(peer_send(p), 0);
+    world_run(w, 4900 * MS);
+    assert_false(is_ack_accusing(p));
+    world_run(w, 200 * MS);
+    assert_true(is_ack_accusing(p));
+    peer_free(p);
     world_free(w);
 }
 
