@@ -242,6 +242,23 @@ static size_t finish_packet(struct bruit_engine *engine, struct br_packet_builde
     return size;
 }
 
+/*
+ * News is sent a few times only. A burst of late pings from a member that we have forgotten would use all of those up,
+ * and with them our refutation of the suspicions that came with the pings. So an answer to a stranger carries none.
+ */
+static bool carries_news(const struct br_send *send)
+{
+    switch (send->kind) {
+    case BR_SEND_ACK:
+    case BR_SEND_NACK: return send->slot != 0;
+    case BR_SEND_WATCH_PING:
+    case BR_SEND_WATCH_NOTE:
+    case BR_SEND_INVITATION:
+    case BR_SEND_REFUTATION: return false;
+    default: return true;
+    }
+}
+
 /* Pings, acks, nacks: the message first, then news. */
 static size_t encode_message(struct bruit_engine *engine, const struct br_send *send, uint8_t *buffer,
                              size_t capacity, struct bruit_datagram *out)
@@ -257,8 +274,7 @@ static size_t encode_message(struct bruit_engine *engine, const struct br_send *
     size_t budget = budget_of(engine);
     if (is_accused)
         add_accusation(engine, send, &builder);
-    else if (budget > builder.used && send->kind != BR_SEND_WATCH_PING && send->kind != BR_SEND_WATCH_NOTE &&
-             send->kind != BR_SEND_INVITATION && send->kind != BR_SEND_REFUTATION)
+    else if (budget > builder.used && carries_news(send))
         fill(engine, send, &builder, budget - builder.used);
     return finish_packet(engine, &builder, send, out);
 }
