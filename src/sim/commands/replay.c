@@ -27,8 +27,8 @@ static const struct br_tool_usage usage = {
     .about =
         "  Repeats the recording of one engine, made by \"bruit sim run --record\", without a network and other\n"
         "  nodes. It checks that the engine decides the same: its trace must have the recorded hash.\n\n"
-        "  The exit code is 0 if it has, 1 if it has not or the recording was cut short, and 4 if the recording or\n"
-        "  a flag was refused.\n",
+        "  The exit code is 0 if it has, and 1 if it has not, or the recording ends early after a whole entry.\n"
+        "  It is 4 if a flag was refused, or the recording is damaged or ends within an entry.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .examples = "  bruit sim run --record n5=n5.rec FILE.scn\n"
