@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
+#include "sim/scenario/truth.h"
 
 #include <bruit/event.h>
 #include <bruit/kv.h>
@@ -383,6 +384,34 @@ void br_run_judge_moment(struct br_run *run)
     run->has_news = false;
 }
 
+static bool is_staying_belief(const struct br_run_statement *st)
+{
+    return is_about_beliefs(st) && is_pending(st) && st->held_since != BRUIT_NEVER;
+}
+
+static void judge_staying_beliefs(struct bruit_sim *sim, void *context)
+{
+    struct br_run *run = context;
+    (void)sim;
+    for (uint32_t i = 0; i < run->scenario->statement_count && run->has_news; i++)
+        if (is_staying_belief(&run->statements[i]))
+            judge(&run->statements[i], false);
+    run->has_news = false;
+}
+
+void br_run_judge_process(struct br_run *run)
+{
+    run->has_news = true;
+    if (run->capacity <= BR_TRUTH_NODES_MAX) /* each moment is judged anyway */
+        return;
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
+        if (is_staying_belief(&run->statements[i])) {
+            /* After the other actions of this moment. Without memory, the next tick judges. */
+            (void)bruit_sim_at(run->sim, br_run_now(run), judge_staying_beliefs, run);
+            return;
+        }
+}
+
 bool br_run_is_decided(const struct br_run *run)
 {
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
@@ -426,8 +455,7 @@ bruit_time br_run_next_judging(const struct br_run *run)
 /* One look-up tells whether this change may end a belief that must stay. */
 static bool may_end_belief(const struct br_run_statement *st, uint32_t node, uint32_t about)
 {
-    if (!is_about_beliefs(st) || !is_pending(st) || st->held_since == BRUIT_NEVER || about == BRUIT_SIM_NOBODY ||
-        about == node || !is_observer(st, node))
+    if (!is_staying_belief(st) || about == BRUIT_SIM_NOBODY || about == node || !is_observer(st, node))
         return false;
     int state = bruit_sim_belief(st->run->sim, node, about);
     if (st->statement->verb == BR_EXPECT_STATE)

@@ -44,6 +44,7 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
     br_run_tell_wall_time(run, node);
     br_truth_started(run, node);
     br_run_note_start(run, node);
+    br_run_judge_process(run);
     br_truth_update(run);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->on_start != NULL)
@@ -65,7 +66,7 @@ static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct 
     if (run->recorder != NULL)
         br_recorder_stopped(run->recorder, node, engine);
     (void)br_run_incarnation(run, node);
-    run->has_news = true;
+    br_run_judge_process(run);
     br_run_note_stop(run, node);
     keep_drops(&run->nodes[node], engine);
     br_run_tls_stopped(run, node);

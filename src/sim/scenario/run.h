@@ -385,6 +385,8 @@ bool br_run_must_meet(const struct br_run_statement *st, uint32_t node);
 void br_run_judge(struct br_run *run, bool is_end);
 /* The same after one moment of the world, for what may have changed in it. */
 void br_run_judge_moment(struct br_run *run);
+/* A process has started or ended, which may end a state or a view that must stay. */
+void br_run_judge_process(struct br_run *run);
 /* Whether an expectation has begun and is not decided. */
 bool br_run_has_pending(const struct br_run *run);
 /* When br_run_judge() is due at the latest, which may be now; or BRUIT_NEVER. */
