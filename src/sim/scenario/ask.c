@@ -65,8 +65,10 @@ static void throw_at(struct br_run_statement *st, uint32_t node)
     bruit_sim_kick(run->sim, node);
 }
 
-static void force_leave(struct br_run *run, uint32_t node, uint32_t subject, bool prunes)
+static void force_leave(struct br_run_statement *st, uint32_t node, uint32_t subject)
 {
+    struct br_run *run = st->run;
+    bool prunes = st->statement->prunes;
     struct bruit_bytes name = bruit_sim_name(run->sim, subject);
     bruit_time now = bruit_sim_clock(run->sim, node);
     uint32_t request;
@@ -77,7 +79,9 @@ static void force_leave(struct br_run *run, uint32_t node, uint32_t subject, boo
     run->nodes[node].forced_other = run->nodes[subject].forced_out;
     if (bruit_sim_engine(run->sim, subject) != NULL)
         br_run_shock(run, subject); /* It has to refute. */
-    if (bruit_force_leave(bruit_sim_engine(run->sim, node), name, prunes, &request, now) == 0)
+    int status = bruit_force_leave(bruit_sim_engine(run->sim, node), name, prunes, &request, now);
+    st->was_too_much |= status == BRUIT_EBUSY;
+    if (status == 0)
         br_truth_forced_out(run, node, subject);
 }
 
@@ -88,7 +92,7 @@ static void forget(struct br_run_statement *st, uint32_t node)
         return;
     for (uint32_t i = 0; i < run->count; i++)
         if (i != node && br_scenario_has(run->scenario, &st->statement->whom, run->scenario->config.seed, i))
-            force_leave(run, node, i, st->statement->prunes);
+            force_leave(st, node, i);
     bruit_sim_kick(run->sim, node);
 }
 

@@ -12,6 +12,7 @@
 #include "sim/scenario/topics.h"
 #include "sim/scenario/truth.h"
 #include "sim/world/process.h"
+#include "sim/world/script.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -407,7 +408,7 @@ static void act(struct bruit_sim *sim, void *context)
             return;
     }
     if (st->next < st->count)
-        (void)bruit_sim_at(sim, turn(st, st->next), act, st);
+        (void)br_sim_repeat_act(sim, turn(st, st->next));
 }
 
 /* The first half of a restart with a pause between. */
@@ -422,7 +423,7 @@ static void take_down(struct bruit_sim *sim, void *context)
             bruit_sim_kill(sim, st->nodes[i]);
     st->undone = i;
     if (i < st->count)
-        (void)bruit_sim_at(sim, turn(st, i) - after, take_down, st);
+        (void)br_sim_repeat_act(sim, turn(st, i) - after);
 }
 
 /* ------------------------------------------------------------------ the timetable */

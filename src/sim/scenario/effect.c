@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "sim/world/script.h"
 
 #include <bruit/bruit.h>
 
@@ -156,6 +157,10 @@ void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *
         st->has_effect = to->count < st->run->count;
     else
         st->has_effect = from->count > 1 || to->count > 1 || from->nodes[0] != to->nodes[0];
+    if (st->has_effect && rule->pairs < BRUIT_SIM_MILLION && !br_sim_rule_hits_link(st->run->sim, st->rule)) {
+        st->has_effect = false;
+        st->hindrance = "it hits no link; the share of \"pairs\" is drawn from the seed and may be empty";
+    }
 }
 
 /* Some statements are about other nodes than the observer: is there one? */
@@ -294,6 +299,8 @@ const char *br_run_shortfall(const struct br_run_statement *st)
     const struct br_statement *s = st->statement;
     if (st->was_unobserved)
         return "for some of \"stays\", none of its observers runs";
+    if (st->was_too_much)
+        return "an engine takes 16 such requests at a time, and refused some; spread them over several lines and times";
     if (st->has_spared_paused)
         return "an observer that does not meet it is paused, and does not count";
     if (s->verb >= BR_NEVER_CHANGE && s->until == BRUIT_NEVER && st->run->was_decided_early &&

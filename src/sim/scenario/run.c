@@ -284,7 +284,7 @@ static void fill_config(struct br_run *run, struct bruit_sim_config *config,
     *config = scenario->config;
     br_run_listen(run, config);
     config->shards = 1;
-    config->trace_level = BRUIT_TRACE_DEBUG;
+    config->trace_level = BRUIT_TRACE_TRACE;
     config->engine.modules = modules;
     config->engine.module_count = 0;
     for (size_t i = 0; i < br_scenario_module_count; i++)

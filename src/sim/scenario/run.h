@@ -111,6 +111,7 @@ struct br_run_statement {
     bool was_unobserved; /* expect: for a part of `stays` */
     bool spares_paused;  /* expect: while it is asked whether only paused observers disappoint it */
     bool has_spared_paused;
+    bool was_too_much; /* force-leave: an engine was busy with earlier ones */
     uint64_t counter;    /* expect drop: the sum of its observers, when it was last read */
 };
 

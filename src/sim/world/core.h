@@ -289,6 +289,7 @@ struct bruit_sim {
     size_t act_count;
     size_t act_capacity;
     uint64_t act_order;
+    struct br_sim_act running_act;
     struct br_rng rng; /* the embedder's */
     struct bruit_sim_event *events;
     uint64_t *event_orders;

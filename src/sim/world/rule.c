@@ -4,6 +4,7 @@
  */
 #include "base/time.h"
 #include "sim/world/core.h"
+#include "sim/world/script.h"
 
 #include <stdlib.h>
 
@@ -47,6 +48,16 @@ bool br_sim_rule_applies(const struct bruit_sim *sim, const struct br_sim_rule *
 {
     bool is_joined = joins(rule, from, to) || (rule->rule.both_ways && joins(rule, to, from));
     return is_joined && hits_pair(sim, rule, from, to);
+}
+
+bool br_sim_rule_hits_link(const struct bruit_sim *sim, uint32_t id)
+{
+    for (const struct br_sim_rule *rule = sim->rules; rule != NULL; rule = rule->next)
+        for (uint32_t from = 0; from < sim->count && rule->id == id; from++)
+            for (uint32_t to = 0; to < sim->count; to++)
+                if (from != to && br_sim_rule_applies(sim, rule, from, to))
+                    return true;
+    return false;
 }
 
 static void add_effect(struct br_sim_node *from, const struct bruit_sim_rule *rule,

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "sim/world/core.h"
+#include "sim/world/script.h"
 
 #include <stdlib.h>
 
@@ -185,7 +186,7 @@ static bool is_before(const struct br_sim_act *a, const struct br_sim_act *b)
 }
 
 /* Few and far between: a list in order, the first at the end. */
-int bruit_sim_at(struct bruit_sim *sim, bruit_time time, bruit_sim_act act, void *context)
+static int insert_act(struct bruit_sim *sim, struct br_sim_act new)
 {
     if (sim->act_count == sim->act_capacity) {
         size_t wanted = sim->act_capacity == 0 ? 16 : 2 * sim->act_capacity;
@@ -195,7 +196,7 @@ int bruit_sim_at(struct bruit_sim *sim, bruit_time time, bruit_sim_act act, void
         sim->acts = acts;
         sim->act_capacity = wanted;
     }
-    struct br_sim_act new = {br_time_max(time, bruit_sim_now(sim)), sim->act_order++, act, context};
+    new.time = br_time_max(new.time, bruit_sim_now(sim));
     size_t at = sim->act_count++;
     for (; at > 0 && is_before(&sim->acts[at - 1], &new); at--)
         sim->acts[at] = sim->acts[at - 1];
@@ -203,11 +204,25 @@ int bruit_sim_at(struct bruit_sim *sim, bruit_time time, bruit_sim_act act, void
     return 0;
 }
 
+int bruit_sim_at(struct bruit_sim *sim, bruit_time time, bruit_sim_act act, void *context)
+{
+    return insert_act(sim, (struct br_sim_act){time, sim->act_order++, act, context});
+}
+
+int br_sim_repeat_act(struct bruit_sim *sim, bruit_time time)
+{
+    BR_ASSERT(sim->running_act.act != NULL);
+    struct br_sim_act again = sim->running_act;
+    again.time = time;
+    return insert_act(sim, again);
+}
+
 static void do_acts(struct bruit_sim *sim)
 {
     while (next_act(sim) <= sim->now && !is_interrupted(sim)) {
-        struct br_sim_act act = sim->acts[--sim->act_count];
-        act.act(sim, act.context);
+        sim->running_act = sim->acts[--sim->act_count];
+        sim->running_act.act(sim, sim->running_act.context);
+        sim->running_act.act = NULL;
     }
 }
 

@@ -227,6 +227,32 @@ static void test_a_line_that_is_carried_out_in_part_gets_a_warning(void **state)
         {"nodes 3;at 1s kill n0;at 2s start n0 join n1,n2", "line 3 counts only in part: each node asks"},
         {"nodes 3;begin alone;at 1s join all to n0;at 2s join n0 to n0,n1", PASSES},
         {"nodes 3;at 1s clone n0,n1;at 2s replace n2", "line 2 counts only in part: it copies"},
+        {"nodes 18;at 1s force-leave n1..n17 by n0;for 2s", "line 2 counts only in part: an engine takes 16"},
+        {"nodes 3;at 1s cut between n0 and n1 pairs 1%;for 2s", "nothing: it hits no link; the share"},
+        {"nodes 3;at 1s cut between all and all pairs 99%;for 2s", PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_a_later_turn_of_a_line_keeps_its_place_among_the_lines(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 4;at 1s kill n1,n2 over 1s;at 2s restart n2;at 12s expect n2 alive;for 13s", PASSES},
+        {"nodes 3;modules status topic;at 1s publish n0 a 10 every 1s for 3s;at 3s pause n0 for 1s;"
+         "at 8s expect messages 3",
+         PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_records_of_every_level_are_seen(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 2;modules status coord;probe_interval 30s;probe_timeout 25s;latency 6s;"
+         "at 0s expect trace coordinate_rejected within 2m",
+         PASSES},
     };
     (void)state;
     TRY_ALL(examples);
@@ -574,6 +600,8 @@ int main(void)
         cmocka_unit_test(test_a_network_line_changes_one_thing_and_heal_ends_it),
         cmocka_unit_test(test_an_expectation_is_judged_between_the_looks_too),
         cmocka_unit_test(test_an_expectation_needs_somebody_who_could_disappoint_it),
+        cmocka_unit_test(test_a_later_turn_of_a_line_keeps_its_place_among_the_lines),
+        cmocka_unit_test(test_records_of_every_level_are_seen),
         cmocka_unit_test(test_the_verdict_is_that_of_the_worst_finding),
         cmocka_unit_test(test_what_came_before_its_time_meets_an_expectation_only_with_a_warning),
         cmocka_unit_test(test_a_line_that_is_carried_out_in_part_gets_a_warning),

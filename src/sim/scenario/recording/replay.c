@@ -192,7 +192,7 @@ static void start(struct replay *p, bruit_time now)
                             .entropy = entropy,
                             .cipher = p->has_cipher ? &p->cipher : NULL,
                             .trace = trace,
-                            .trace_level = BRUIT_TRACE_DEBUG};
+                            .trace_level = BRUIT_TRACE_TRACE};
     p->result->lives++;
     if (bruit_engine_new(&p->engine, &config, &env, now) != 0)
         p->mistake = "the engine does not take its configuration";
