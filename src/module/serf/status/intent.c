@@ -82,7 +82,7 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
     }
     e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
-    e->is_superseded = e->status == BRUIT_STATUS_LEFT;
+    e->is_superseded = true;
     if (e->status == BRUIT_STATUS_LEAVING) {
         e->is_unconfirmed = route == BY_SYNC; /* the time may be that of the leave, raised by left lists */
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
@@ -123,6 +123,7 @@ static void apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
 {
     enum bruit_status status = (enum bruit_status)s->roll.entries[entry].status;
     BR_ASSERT(status != BRUIT_STATUS_NONE);
+    s->roll.entries[entry].is_superseded = false;
     if (status == BRUIT_STATUS_ALIVE)
         br_status_set_leaving(s, entry);
     if (status == BRUIT_STATUS_FAILED) {
@@ -199,7 +200,6 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
     if (time > e->status_time)
         e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
-    e->is_superseded = false;
     apply_leave(s, entry, prune_too);
     return true;
 }

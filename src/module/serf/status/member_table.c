@@ -231,7 +231,6 @@ void br_roll_set_status(struct br_roll *roll, uint32_t entry, enum bruit_status 
     roll->count[e->status]--;
     roll->count[status]++;
     e->status = (uint8_t)status;
-    e->is_superseded = false;
 }
 
 static void describe_known(const struct br_roll *roll, const struct br_roll_entry *e,

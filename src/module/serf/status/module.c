@@ -287,6 +287,7 @@ static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
     struct br_roll_entry *e = &s->roll.entries[entry];
     if (e->status != BRUIT_STATUS_LEAVING && e->status != BRUIT_STATUS_ALIVE)
         return;
+    e->is_superseded &= !said_goodbye;
     bool announced = said_goodbye || is_still_left(s, e) || e->status == BRUIT_STATUS_LEAVING;
     br_roll_set_status(&s->roll, entry, announced ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
     e->leave_time = bruit_host_now(s->host);
