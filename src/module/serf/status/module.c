@@ -277,6 +277,13 @@ static bool is_still_left(const struct br_status *s, const struct br_roll_entry 
            (bruit_member_get(s->roll.engine, e->node, &member) != 0 || member.cause != BRUIT_CAUSE_CRASHED);
 }
 
+/* The leave was that of the process that has been replaced, so it says nothing about how its successor ends. */
+static bool is_replaced(const struct br_status *s, const struct br_roll_entry *e)
+{
+    struct bruit_member member;
+    return bruit_member_get(s->roll.engine, e->node, &member) == 0 && member.cause == BRUIT_CAUSE_RESTARTED;
+}
+
 /*
  * Section 5.4: what was announced decides between left and failed. Unlike Serf we also count the member's own goodbye
  * in membership, because it can overtake the leave intent. And a member that left stays left if only the sync of a
@@ -291,6 +298,7 @@ static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
     bool announced = said_goodbye || is_still_left(s, e) || e->status == BRUIT_STATUS_LEAVING;
     br_roll_set_status(&s->roll, entry, announced ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
     e->leave_time = bruit_host_now(s->host);
+    e->is_unconfirmed &= !is_replaced(s, e);
     if (!announced)
         br_reach_member_failed(s, entry);
     if (announced)
