@@ -136,6 +136,13 @@ static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner
     return lacks_answer || owner->phase == OWNER_RETURNED;
 }
 
+/* Without watching we cannot tell a successor from old news of the life that the value names. */
+static bool has_successor(const struct br_kv *kv, uint32_t sibling)
+{
+    return kv->lives.first != 0 && bruit_member_succession(bruit_host_engine(kv->host), owner_node(kv, sibling),
+                                                           br_kv_named_life(kv, sibling).number) != BRUIT_PROCESS_SAME;
+}
+
 /* The absence that the value must have in the phase of its owner, if it has had `held`. */
 static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling,
                                  uint32_t held)
@@ -149,8 +156,7 @@ static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_abse
     case OWNER_RETURNED:
     case OWNER_BACK: break;
     }
-    if (left != 0 && bruit_member_succession(bruit_host_engine(kv->host), owner_node(kv, sibling),
-                                             br_kv_named_life(kv, sibling).number) != BRUIT_PROCESS_SAME)
+    if (left != 0 && has_successor(kv, sibling))
         return left | BR_KV_HIDDEN; /* a successor takes no goodbye back */
     if (seems_orphaned(kv, sibling))
         return hidden != 0 || br_host_lacks_module(kv->host, owner_node(kv, sibling)) ? BR_KV_HIDDEN : 0;
