@@ -99,6 +99,8 @@ struct br_kv {
 uint8_t *br_kv_scratch(struct br_kv *kv, size_t size);
 /* A writer over `size` bytes of scratch. Without memory its first write fails. */
 struct br_writer br_kv_scratch_writer(struct br_kv *kv, size_t size);
+/* Frees the scratch, so no writer over it may be used afterwards. */
+void br_kv_scratch_release(struct br_kv *kv);
 
 /* Call this before the first change or message. Afterwards nothing can be configured or loaded. */
 void br_kv_start(struct br_kv *kv);

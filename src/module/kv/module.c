@@ -57,6 +57,12 @@ struct br_writer br_kv_scratch_writer(struct br_kv *kv, size_t size)
     return w;
 }
 
+void br_kv_scratch_release(struct br_kv *kv)
+{
+    kv->scratch = bruit_host_resize(kv->host, kv->scratch, kv->scratch_size, 0);
+    kv->scratch_size = 0;
+}
+
 void br_kv_start(struct br_kv *kv)
 {
     if (BR_LIKELY(kv->is_started))
@@ -167,10 +173,8 @@ static void release_burst_memory(struct br_kv *kv)
     if (kv->store.has_index && br_time_since(kv->sync.differed_at, br_kv_now(kv)) >= INDEX_KEPT)
         br_kv_store_drop_index(&kv->store);
     br_ring_trim(&kv->log.segments, RING_ITEMS_KEPT);
-    if (kv->scratch_size <= SCRATCH_KEPT)
-        return;
-    kv->scratch = bruit_host_resize(kv->host, kv->scratch, kv->scratch_size, 0);
-    kv->scratch_size = 0;
+    if (kv->scratch_size > SCRATCH_KEPT)
+        br_kv_scratch_release(kv);
 }
 
 static void kv_on_time(void *self)

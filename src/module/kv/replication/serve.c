@@ -47,6 +47,9 @@ static void send_answer(struct br_kv *kv, bruit_node to, const struct br_writer 
         return; /* without memory: asked again */
     br_kv_budget_take(&kv->budget, br_writer_size(w));
     (void)br_kv_send(kv, to, br_writer_bytes(w));
+    /* The room for a bulk answer was not needed, and the next timer may be minutes away. */
+    if (kv->scratch_size >= BR_KV_BULK_MAX && br_writer_size(w) <= BR_KV_CHUNK && kv->feeds.count == 0)
+        br_kv_scratch_release(kv);
 }
 
 /* ------------------------------------------------------------------ digests and contexts */
