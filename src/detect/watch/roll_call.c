@@ -465,7 +465,16 @@ static bool call_unheard(struct br_watch *w, uint32_t present, uint32_t total)
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
         if (is_unheard(w, slot))
             w->roll.marks[slot] = CALLED;
+    w->roll.unheard_at = w->core->now;
     return true;
+}
+
+/* A member that was called late gets the time for an answer too, also for one through a relay. */
+static bool is_call_over(const struct br_watch *w)
+{
+    const struct br_roll_call *roll = &w->roll;
+    return roll->passes >= PASSES_MIN && br_time_since(roll->started, w->core->now) >= w->window &&
+           br_time_since(roll->unheard_at, w->core->now) >= br_time_min(2 * br_watch_round_trip(w), w->window);
 }
 
 static void end_pass(struct br_watch *w)
@@ -478,7 +487,7 @@ static void end_pass(struct br_watch *w)
         return;
     bool is_sample = roll->stage == BR_ROLL_CALL_SAMPLE;
     bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : br_is_majority(present, total);
-    bool is_over = roll->passes >= PASSES_MIN && br_time_since(roll->started, w->core->now) >= w->window;
+    bool is_over = is_call_over(w);
     if (is_majority && !is_sample && !roll->is_recount && present < total) {
         begin_recount(roll);
         return;
