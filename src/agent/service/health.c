@@ -16,9 +16,6 @@
 
 #define INTERVAL_MIN BRUIT_SECOND
 
-/* Aliases look at the catalogue after this delay. It also bounds the traffic of a cycle across nodes. */
-#define ALIAS_DELAY (100 * BRUIT_MILLISECOND)
-
 size_t br_local_cut_output(struct bruit_bytes text, size_t max)
 {
     if (text.size <= max)
@@ -46,7 +43,7 @@ static bool replace_output(struct br_local_check *check, struct bruit_check *vie
     return is_new;
 }
 
-static void schedule_deregistration(struct br_local_check *check, enum bruit_health health)
+void br_local_schedule_deregistration(struct br_local_check *check, enum bruit_health health)
 {
     struct br_agent *agent = check->local->agent;
     bruit_time after = br_schema_duration(check->definition, "deregister_critical_service_after");
@@ -60,7 +57,7 @@ static void schedule_deregistration(struct br_local_check *check, enum bruit_hea
 void br_local_delay_deregistration(struct br_local *local, const struct br_local_service *service)
 {
     for (size_t i = 0; i < service->view.check_count; i++)
-        schedule_deregistration(br_local_check(local, service->checks[i].id), service->checks[i].health);
+        br_local_schedule_deregistration(br_local_check(local, service->checks[i].id), service->checks[i].health);
 }
 
 void br_local_set_health(struct br_local_check *check, enum bruit_health health, struct bruit_bytes output)
@@ -78,7 +75,7 @@ void br_local_set_health(struct br_local_check *check, enum bruit_health health,
                output.size > 0 ? ": " : "", BR_ESCAPED(br_bytes_string(view->output)));
         view->health = health;
         service->publish_at = 0;
-        schedule_deregistration(check, health);
+        br_local_schedule_deregistration(check, health);
         br_local_note_state(check->local, true);
     }
     br_local_wake(check->local, service->publish_at);
@@ -90,7 +87,7 @@ void br_local_resume_check(struct br_local_check *check, enum bruit_health healt
     (void)replace_output(check, view, br_bytes_string(output)); /* nothing is published yet */
     check->reported_at = 0;
     if (health != view->health)
-        schedule_deregistration(check, health);
+        br_local_schedule_deregistration(check, health);
     view->health = health;
 }
 
@@ -233,7 +230,7 @@ void br_local_start_check(struct br_local_check *check)
     if (check->wrapper == NULL || !br_local_is_wrapped(check))
         br_local_end_process(check);
     restart_ttl(check);
-    schedule_deregistration(check, br_local_check_view(check)->health);
+    br_local_schedule_deregistration(check, br_local_check_view(check)->health);
     br_local_review_aliases(check->local);
     if (br_local_is_process(check)) {
         br_local_start_process(check);
@@ -256,64 +253,6 @@ void br_local_renew_check(struct br_local_check *check, enum bruit_health health
     br_local_set_health(check, health, br_bytes_string(output));
 }
 
-/* ------------------------------------------------------------------ aliases */
-
-/* Returns the worst of `worst` and those checks that do not pass. With `skips_aliases`, aliases do not count. */
-static const struct bruit_check *find_worst_check(const struct bruit_check *checks, size_t count,
-                                                  bool skips_aliases, const struct bruit_check *worst)
-{
-    for (size_t i = 0; i < count; i++)
-        if (checks[i].health > (worst == NULL ? BRUIT_HEALTH_PASSING : worst->health) &&
-            !(skips_aliases && strcmp(checks[i].type, "alias") == 0))
-            worst = &checks[i];
-    return worst;
-}
-
-/* The aliases of our node and of the check's own service are left out, or they would keep themselves critical. */
-static void review_alias(struct br_local_check *check, const struct br_catalog *catalog)
-{
-    const char *name = br_schema_text(check->definition, "alias_node"),
-               *id = br_schema_text(check->definition, "alias_service");
-    const struct br_catalog_node *node = name[0] == 0 ? catalog->self : br_catalog_find_node(catalog, name);
-    const struct bruit_service *service = NULL;
-    char output[BR_LOCAL_GOSSIPED_OUTPUT_MAX] = "All checks passing.";
-    BR_ASSERT(check->is_alias);
-    if (name[0] != 0 && node != catalog->self && !bruit_kv_is_synced(check->local->agent->engine))
-        return;
-    for (size_t i = 0; node != NULL && i < node->instance_count; i++)
-        if (strcmp(node->instances[i]->service.id, id) == 0)
-            service = &node->instances[i]->service;
-    if (check->streak == 0) /* the first result */
-        check->service->publish_at = 0;
-    check->streak = 1;
-    check->is_pending = false;
-    if (node == NULL || (id[0] != 0 && service == NULL)) {
-        if (node == catalog->self && check->local->agent->state >= BR_AGENT_LEAVING)
-            return; /* our own leave has withdrawn it */
-        (void)snprintf(output, sizeof output, "There is no %s %.200s",
-                       node == NULL ? "node" : "service with the ID", node == NULL ? name : id);
-        br_local_set_health(check, BRUIT_HEALTH_CRITICAL, br_bytes_string(output));
-        return;
-    }
-    const struct bruit_check *worst =
-        find_worst_check(node->checks, node->check_count, node == catalog->self, NULL);
-    if (service != NULL)
-        worst = find_worst_check(service->checks, service->check_count,
-                                 node == catalog->self && strcmp(id, check->service->view.id) == 0, worst);
-    if (worst != NULL)
-        (void)snprintf(output, sizeof output, "Aliased check \"%.200s\" is %s", worst->id,
-                       bruit_health_text(worst->health));
-    br_local_set_health(check, worst == NULL ? BRUIT_HEALTH_PASSING : worst->health, br_bytes_string(output));
-}
-
-void br_local_review_aliases(struct br_local *local)
-{
-    if (local->alias_count == 0)
-        return;
-    local->aliases_at = br_time_min(local->aliases_at, br_agent_now(local->agent) + ALIAS_DELAY);
-    br_local_wake(local, local->aliases_at);
-}
-
 /* ------------------------------------------------------------------ the timer */
 
 static void handle_due_checks(struct br_local *local, bruit_time now)
@@ -323,8 +262,8 @@ static void handle_due_checks(struct br_local *local, bruit_time now)
         local->aliases_at = BRUIT_NEVER;
     for (size_t i = 0; i < local->check_count;) {
         struct br_local_check *check = local->checks[i++];
-        if (check->is_alias && are_aliases_due) {
-            review_alias(check, local->catalog(local->agent));
+        if (check->is_alias && (are_aliases_due || check->deregister_at <= now)) {
+            br_local_review_alias(check, local->catalog(local->agent));
             /* Publish at once, or two aliases of each other would swap their states for ever. */
             if (check->service->publish_at == 0)
                 br_local_publish(local);
@@ -338,7 +277,7 @@ static void handle_due_checks(struct br_local *local, bruit_time now)
         }
         if (check->deregister_at <= now &&
             (check->wrapper != NULL || br_local_wrapper_keeps(local, check->service)))
-            schedule_deregistration(check, BRUIT_HEALTH_CRITICAL);
+            br_local_schedule_deregistration(check, BRUIT_HEALTH_CRITICAL);
         if (check->deregister_at <= now) {
             BR_LOG(local->agent, WARN,
                    "Check %s was critical for longer than deregister_critical_service_after",

@@ -4,7 +4,8 @@
  *     local.c    registrations and reloads: validates a set of definitions, and then applies it
  *     update.c   deregistrations, reports and maintenance
  *     entry.c    adds, removes and publishes services and checks
- *     health.c   results, thresholds, TTLs, aliases, and the one timer
+ *     health.c   results, thresholds, TTLs, and the one timer
+ *     alias.c    checks that copy the state of a node or service
  *     process.c  checks that tie a service to its process
  *     wrapper.c  who owns the service of a wrapper
  *     saved.c    the definitions of clients in -data-dir
@@ -183,20 +184,28 @@ void br_local_set_health(struct br_local_check *check, enum bruit_health health,
 /* Takes the report of a TTL check. */
 void br_local_renew_check(struct br_local_check *check, enum bruit_health health, const char *output);
 
+/* Lets the check's deregister_critical_service_after count from now if `health` is critical, and else stops it. */
+void br_local_schedule_deregistration(struct br_local_check *check, enum bruit_health health);
+
 /* Lets deregister_critical_service_after count from now, for each critical check of the service. */
 void br_local_delay_deregistration(struct br_local *local, const struct br_local_service *service);
 
 /* Gives a check the state that it had before a restart. */
 void br_local_resume_check(struct br_local_check *check, enum bruit_health health, const char *output);
 
-/* Has the aliases look at the catalogue again. */
-void br_local_review_aliases(struct br_local *local);
-
 /* Makes the timer fire at `time` at the latest. */
 void br_local_wake(struct br_local *local, bruit_time time);
 
 /* The size of the longest start of `text` that has at most `max` bytes and splits no character. */
 size_t br_local_cut_output(struct bruit_bytes text, size_t max);
+
+/* ------------------------------------------------------------------ alias.c */
+
+/* Has the aliases look at the catalogue again. */
+void br_local_review_aliases(struct br_local *local);
+
+/* Gives an alias the state of its target, and puts off its deregistration while that is in doubt. */
+void br_local_review_alias(struct br_local_check *check, const struct br_catalog *catalog);
 
 /* ------------------------------------------------------------------ process.c */
 

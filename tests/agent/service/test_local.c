@@ -200,6 +200,85 @@ static void test_aliases_of_each_other_come_to_rest(void **state)
     assert_int_equal(local->timer_at, BRUIT_NEVER);
 }
 
+/* Like pass_time(), but the engine has its ticks. Nobody answers what it sends. */
+static void pass_seconds(unsigned count)
+{
+    while (count-- > 0) {
+        (void)bruit_tick(f.engine, f.now);
+        pass_time(BRUIT_SECOND);
+    }
+}
+
+/* One of two is a minority. */
+static void lose_member_rb(void)
+{
+    assert_int_equal(bruit_status_remember(f.engine, f.members[1].name, &f.members[1].addr, 0, f.now), 0);
+    f.member_count = 2;
+    br_agent_refresh_catalog(&f.agent);
+}
+
+#define ALIAS_OF(name, target) \
+    REGISTER("{'Name':'" name "','Check':{" target ",'DeregisterCriticalServiceAfter':'1m'}}")
+
+static void test_alias_of_a_node_beyond_a_cut_has_its_last_known_state(void **state)
+{
+    lose_member_rb();
+    pass_seconds(2);
+    assert_true(bruit_is_cut_off(f.engine));
+    ALIAS_OF("web", "'AliasNode':'rb'");
+    pass_seconds(2);
+    assert_int_equal(listed("web")->health, BRUIT_HEALTH_PASSING);
+}
+
+/* The node is listed as failed, but the engine has not counted yet. */
+static void test_alias_takes_back_a_verdict_from_before_the_cut_was_known(void **state)
+{
+    ALIAS_OF("web", "'AliasNode':'rb'");
+    lose_member_rb();
+    pass_time(BRUIT_SECOND);
+    assert_false(bruit_is_cut_off(f.engine));
+    assert_int_equal(listed("web")->health, BRUIT_HEALTH_CRITICAL);
+    pass_seconds(2);
+    assert_int_equal(listed("web")->health, BRUIT_HEALTH_PASSING);
+}
+
+/* After cut_off_timeout the aliases are critical, also the alias of an alias. Only the agent's own facts remove one. */
+static void test_alias_deregisters_nothing_in_a_minority(void **state)
+{
+    uint32_t request;
+    lose_member_rb();
+    ALIAS_OF("web", "'AliasNode':'rb'");
+    ALIAS_OF("chained", "'AliasService':'web'");
+    ALIAS_OF("unknown", "'AliasNode':'rc'");
+    ALIAS_OF("own", "'AliasService':'none'");
+    pass_seconds(900 + 110);
+    assert_null(listed("own"));
+    assert_non_null(listed("web"));
+    assert_non_null(listed("chained"));
+    assert_non_null(listed("unknown"));
+    assert_int_equal(listed("chained")->health, BRUIT_HEALTH_CRITICAL);
+
+    assert_int_equal(bruit_force_leave(f.engine, bruit_text("rb"), false, &request, f.now), 0);
+    pass_seconds(58);
+    assert_non_null(listed("web"));
+    pass_seconds(5);
+    assert_null(listed("web"));
+    assert_null(listed("unknown"));
+}
+
+/* The seeds stay silent, so the agent is unsynced for 30 s, and then serves without the cluster's state. */
+static void test_alias_deregisters_nothing_without_the_state_of_the_cluster(void **state)
+{
+    bruit_kv_expect_join(f.engine, true, f.now);
+    ALIAS_OF("web", "'AliasNode':'rb'");
+    pass_time(120 * BRUIT_SECOND);
+    assert_false(bruit_kv_is_synced(f.engine));
+    assert_non_null(listed("web"));
+    pass_seconds(120);
+    assert_true(bruit_kv_is_synced(f.engine));
+    assert_non_null(listed("web"));
+}
+
 static void test_largest_service_still_takes_output_and_maintenance(void **state)
 {
     char id[16], text[5000] = "";
@@ -288,6 +367,10 @@ int main(void)
         TEST(test_new_output_alone_waits_five_minutes),
         TEST(test_aliases_follow_chains_and_do_not_hold_themselves),
         TEST(test_aliases_of_each_other_come_to_rest),
+        TEST(test_alias_of_a_node_beyond_a_cut_has_its_last_known_state),
+        TEST(test_alias_takes_back_a_verdict_from_before_the_cut_was_known),
+        TEST(test_alias_deregisters_nothing_in_a_minority),
+        TEST(test_alias_deregisters_nothing_without_the_state_of_the_cluster),
         TEST(test_largest_service_still_takes_output_and_maintenance),
         TEST(test_refused_registration_changes_nothing),
         TEST(test_nearly_full_store_accepts_only_a_service_that_it_lists),
