@@ -282,6 +282,15 @@ static bool is_writable(struct bruit_bytes name)
     return name.size > 0 && memchr(name.data, '\n', name.size) == NULL;
 }
 
+/*
+ * A crash must not hide a running member from us, or the next process misses a cut. Lines that come during a write go
+ * into the next one together, so thousands of them cost a few writes.
+ */
+static void write_at_once(struct br_snapshot *s, unsigned further_steps, bruit_time now)
+{
+    request_steps(s, (s->waiting.size > 0 ? STEP_APPEND : 0) | further_steps, now);
+}
+
 static void append_member(struct br_snapshot *s, struct bruit_bytes name, const struct bruit_addr *addr,
                           uint64_t failed_at_s, bruit_time now)
 {
@@ -290,16 +299,18 @@ static void append_member(struct br_snapshot *s, struct bruit_bytes name, const 
     char text[BRUIT_ADDR_TEXT_MAX];
     if (s->content.has_left || !is_writable(name))
         return;
-    bool is_new = br_known_find(&s->content.known, name) == NULL;
+    const struct br_known_member *known = br_known_find(&s->content.known, name);
+    bool is_new = known == NULL;
+    bool is_back = !is_new && failed_at_s == 0 && (known->failed_at_s != 0 || known->fate.is_discounted);
     br_addr_format(&shown, text);
     br_known_put(&s->content.known, name, text, failed_at_s);
     if (failed_at_s != 0)
         br_lines_add_not_alive(&line, name);
     br_lines_add_member(&line, name, text, failed_at_s);
     append(s, &line, now);
-    /* A crash must not hide a member from us. Without the first peer we would come back as a cluster of one. */
-    if (is_new)
-        request_steps(s, (s->waiting.size > 0 ? STEP_APPEND : 0) | (s->content.known.count == 2 ? STEP_SYNC : 0), now);
+    /* Without the first peer we would come back as a cluster of one. */
+    if (is_new || is_back)
+        write_at_once(s, is_new && s->content.known.count == 2 ? STEP_SYNC : 0, now);
 }
 
 void br_snapshot_alive(struct br_snapshot *s, struct bruit_bytes name, const struct bruit_addr *addr,
@@ -323,6 +334,8 @@ void br_snapshot_set_fate(struct br_snapshot *s, struct bruit_bytes name, struct
     member->fate = fate;
     br_lines_add_fate(&line, member);
     append(s, &line, now);
+    if (member->failed_at_s == 0 && !fate.is_discounted) /* it is back from a restart that it had announced */
+        write_at_once(s, 0, now);
 }
 
 void br_snapshot_forget(struct br_snapshot *s, struct bruit_bytes name, bruit_time now)

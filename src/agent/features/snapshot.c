@@ -109,7 +109,16 @@ static void save_listing(struct br_agent *agent, struct br_snapshot *file)
     save_fates(agent);
 }
 
-/* Writes the buffered lines. The timer slows down when there are none. */
+/* The return of a member from an announced restart is no event, unless it has failed meanwhile. */
+static bool awaits_return(const struct br_snapshot *file)
+{
+    for (size_t i = 0; i < br_snapshot_count(file); i++)
+        if (br_snapshot_failed_at(file, i) == 0 && br_snapshot_fate(file, i).is_discounted)
+            return true;
+    return false;
+}
+
+/* Writes the buffered lines. The timer slows down when there are none, and no return is to be expected. */
 static void on_snapshot_timer(uv_timer_t *timer)
 {
     struct snapshot *snapshot = br_feature_state(timer->data, &br_feature_snapshot);
@@ -119,8 +128,8 @@ static void on_snapshot_timer(uv_timer_t *timer)
     bruit_time compaction = br_snapshot_take_compaction_time(snapshot->file);
     if (compaction > 0)
         br_measure(timer->data, BR_COUNTED_SNAPSHOT_COMPACT, br_bytes_text(""), compaction);
-    bool has_written = br_snapshot_flush(snapshot->file, br_agent_now(timer->data));
-    br_agent_start_timer(timer->data, timer, on_snapshot_timer, has_written ? BR_SNAPSHOT_FLUSH : IDLE_FLUSH);
+    bool is_busy = br_snapshot_flush(snapshot->file, br_agent_now(timer->data)) || awaits_return(snapshot->file);
+    br_agent_start_timer(timer->data, timer, on_snapshot_timer, is_busy ? BR_SNAPSHOT_FLUSH : IDLE_FLUSH);
 }
 
 /* Appends a change of a member, or the clock of a user event or query, to the snapshot. */

@@ -348,6 +348,32 @@ static void test_a_new_member_does_not_wait(void **state)
     br_snapshot_close(s);
 }
 
+static void assert_file_ends_with(const char *end)
+{
+    char *text = text_of_file();
+    assert_true(strlen(text) >= strlen(end));
+    assert_string_equal(text + strlen(text) - strlen(end), end);
+    free(text);
+}
+
+/* After a crash, an agent without these lines would not count the member, and so would miss a cut. */
+static void test_a_return_does_not_wait(void **state)
+{
+    (void)state;
+    const struct bruit_addr addr = {.ip = {10, 0, 0, 2}, .port = 7946, .size = 4};
+    struct br_snapshot *s = open_it(false);
+    alive(s, "peer", "10.0.0.2", BRUIT_SECOND);
+    br_snapshot_failed(s, br_bytes_text("peer"), &addr, BRUIT_SECOND);
+    assert_file_ends_with("alive: peer 10.0.0.2:7946\n");
+    alive(s, "peer", "10.0.0.3", BRUIT_SECOND);
+    assert_file_ends_with("alive: peer 10.0.0.3:7946\n");
+    br_snapshot_set_fate(s, br_bytes_text("peer"), (struct br_fate){.is_discounted = true}, BRUIT_SECOND);
+    assert_file_ends_with("alive: peer 10.0.0.3:7946\n");
+    br_snapshot_set_fate(s, br_bytes_text("peer"), (struct br_fate){0}, BRUIT_SECOND);
+    assert_file_ends_with("#fate: 0 0 0 peer\n");
+    br_snapshot_close(s);
+}
+
 /* Members come and go for ever: the file stays small, and knows at the end whom it knew. */
 static void test_a_long_life_stays_small(void **state)
 {
@@ -545,6 +571,7 @@ int main(void)
         TEST(test_a_name_cannot_write_lines),
         TEST(test_lines_wait_for_half_a_second),
         TEST(test_a_new_member_does_not_wait),
+        TEST(test_a_return_does_not_wait),
         TEST(test_a_long_life_stays_small),
         TEST(test_a_file_that_cannot_be_replaced_stays_small),
         TEST(test_a_disk_that_was_full_has_everything_later),
