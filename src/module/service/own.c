@@ -172,7 +172,9 @@ static int validate_own_service(const struct bruit_service *service)
     for (size_t i = 0; i < service->check_count; i++)
         if ((unsigned)service->checks[i].health > BRUIT_HEALTH_CRITICAL)
             return BRUIT_EINVAL;
-    if (BR_SERVICE_HEAD_SIZE + br_service_encode(service, NULL) > BRUIT_SERVICE_SIZE_MAX)
+    /* Only the life in its record shows that the process of a tied service has been replaced. */
+    size_t life_size = service->flags & BRUIT_SERVICE_TIED ? BR_SERVICE_LIFE_SIZE : 0;
+    if (BR_SERVICE_HEAD_SIZE + br_service_encode(service, NULL) + life_size > BRUIT_SERVICE_SIZE_MAX)
         return BRUIT_ETOOBIG;
     return (id_size == 0) == (name_size == 0) ? 0 : BRUIT_EINVAL;
 }

@@ -553,6 +553,26 @@ static void test_an_old_record_without_a_life_counts_30_seconds_after_the_return
     assert_int_equal(count_passing(), 1);
 }
 
+static void test_the_largest_tied_service_stays_critical_after_a_quick_restart(void **state)
+{
+    static char notes[BRUIT_SERVICE_SIZE_MAX];
+    struct bruit_check check = {.notes = notes};
+    struct bruit_service service = {sizeof service, "a", "web", .checks = &check, .check_count = 1};
+    (void)state;
+    begin(0);
+    service.flags = BRUIT_SERVICE_TIED;
+    memset(notes, 'x', sizeof notes - 1);
+    while (bruit_service_put(w->nodes[2].engine, &service, w->now) == BRUIT_ETOOBIG)
+        check.notes++;
+    run(3 * S);
+    assert_int_equal(count_passing(), 1);
+    crash_n2();
+    restart_n2_with_a_hold();
+    assert_true(world_join(w, 2, 0) == 0 && world_wait_state(w, 0, 2, BRUIT_ALIVE, 5 * S));
+    run(S);
+    assert_int_equal(count_passing(), 0);
+}
+
 static void test_the_services_of_a_crashed_member_end_whichever_allocation_fails(void **state)
 {
     for (uint64_t nth = 1, has_failed = true; has_failed; nth++) {
@@ -590,6 +610,7 @@ int main(void)
         TEST(test_the_end_of_a_grace_does_not_hit_a_member_that_is_back_in_an_unknown_life),
         TEST(test_a_member_whose_life_proves_to_be_the_old_one_waits_for_a_comparison),
         TEST(test_an_old_record_without_a_life_counts_30_seconds_after_the_return),
+        TEST(test_the_largest_tied_service_stays_critical_after_a_quick_restart),
         TEST(test_the_services_of_a_crashed_member_end_whichever_allocation_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
