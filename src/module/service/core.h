@@ -10,7 +10,7 @@
  *     own.c      our services, and the repair of our records
  *     read.c     the services of all members, and which of them changed
  *     presence.c whether the services of a member count: failures, restarts, and cuts
- *     grace.c    tells newcomers whose services are in their grace
+ *     grace.c    tells newcomers whose services are in their grace, and whose are critical
  *     tied.c     services that end with the process of their member
  *     module.c   hooks, and the removal of records whose member is gone
  *     verify.c   the whole-structure check
@@ -75,11 +75,17 @@ enum br_absence_phase {
     BR_ABSENCE_UNREACHED /* only remembers that, and changes no answer */
 };
 
+/* What we knew of a member's process when it failed. That tells its records from those of a successor. */
+struct br_ended_process {
+    uint64_t horizon;   /* where the life does not tell, records are old up to this stamp, until the phase's `until` */
+    uint32_t life;      /* 0: unknown */
+    bool has_announced; /* a restart, so its successor may continue its life */
+};
+
 struct br_absence {
     struct br_buf *name; /* owned */
     bruit_time until;    /* the end of the phase, or BRUIT_NEVER */
-    uint64_t horizon;    /* records that name no life are old up to this stamp, until `until` */
-    uint32_t life;       /* then; 0: unknown */
+    struct br_ended_process ended;
     uint8_t phase;       /* enum br_absence_phase */
     bool was_out_of_reach; /* during the present cut, and it has not returned since */
     bool is_back_from_cut; /* while RENEWING or STALE: it returned during a cut, so we saw no end of its services */
@@ -103,6 +109,7 @@ struct br_services {
     bruit_time stale_since; /* no STALE absence began earlier; BRUIT_NEVER: there is none */
     bruit_time hold_until; /* of bruit_service_hold(), or 0 */
     uint32_t write_count;  /* may wrap */
+    bool awaits_sync;      /* a RENEWING absence waits for our first records, so a review must follow them */
     bool is_leaving;
     bool is_ending;        /* our process stops, so it takes no tied services */
     bool is_unannounced;   /* we wrote while no peer could hear it */
@@ -170,9 +177,15 @@ enum bruit_presence br_service_presence(const struct br_services *services,
 /* Whether the member's process has crashed, and we know of no other yet. Only for a member that is present. */
 bool br_service_is_between_processes(const struct br_services *services, struct bruit_bytes name);
 
-/* A peer keeps the services of this failed member for the time `left`. `life` and `horizon` are its absence's. */
+/* A peer keeps the services of this failed member for the time `left`. */
 void br_service_adopt_grace(struct br_services *services, const struct br_remembered *member, bruit_time left,
-                            uint32_t life, uint64_t horizon);
+                            struct br_ended_process ended);
+
+/* A peer shows the services of this member as critical since that process has ended. */
+void br_service_adopt_outage(struct br_services *services, struct bruit_bytes name, struct br_ended_process ended);
+
+/* Whether we can tell a newcomer the same. */
+bool br_service_knows_outage(const struct br_services *services, const struct br_absence *absence);
 
 /* grace.c: hooks of the module. */
 int br_service_export_graces(void *self, struct bruit_document *document, const char *key, bool join);

@@ -1,15 +1,21 @@
 /*
- * Tells newcomers whose services are in their grace (docs/internals/wire/watch.md, "The key Grace").
+ * Tells newcomers whose services are in their grace, and whose are critical (docs/internals/wire/watch.md, "The key
+ * Grace").
  *
  * A sync brings only the live members, and a disk does not say how the others have fared since. So a member that starts
  * would deny the services of one that restarts, while all others keep them in rotation. Each sync therefore carries
  * the absences in the phase GRACE. A newcomer takes those of which it has seen nothing itself.
+ *
+ * Nor does a sync say how long a member was away that is back, and holds the records of its predecessor. So the sync of
+ * a join also carries the *outages*: the members whose services are critical, each with the process that has ended.
  */
 #include "codec/serf.h"
 #include "module/remembered.h"
 #include "module/service/core.h"
 
-#define GRACE_SIZE 20
+#define GRACE_SIZE 21
+#define GRACE_ANNOUNCED 1u
+#define GRACE_OUTAGE 2u
 
 static bool describe_grace(const struct br_services *services, const struct br_absence *absence,
                            struct br_remembered *out)
@@ -18,16 +24,47 @@ static bool describe_grace(const struct br_services *services, const struct br_a
            br_remembered_find(bruit_host_engine(services->host), br_buf_bytes(absence->name), out) && out->has_failed;
 }
 
+static int export_string(struct bruit_document *document, struct bruit_bytes string)
+{
+    uint8_t piece[BRUIT_NAME_MAX + 8];
+    struct br_writer w;
+    br_writer_init(&w, piece, sizeof piece);
+    br_mp_write_str(&w, string);
+    BR_ASSERT(!w.failed);
+    return bruit_document_write(document, br_writer_bytes(&w));
+}
+
+static int export_end(struct bruit_document *document, struct br_ended_process ended, bruit_time left, uint8_t flags)
+{
+    uint8_t grace[GRACE_SIZE];
+    struct br_writer w;
+    br_writer_init(&w, grace, sizeof grace);
+    br_write_u64(&w, left);
+    br_write_u32(&w, ended.life);
+    br_write_u64(&w, ended.horizon);
+    br_write_u8(&w, flags | (ended.has_announced ? GRACE_ANNOUNCED : 0));
+    return export_string(document, br_writer_bytes(&w));
+}
+
+static int export_outage(struct bruit_document *document, const struct br_absence *absence)
+{
+    int status = export_string(document, br_buf_bytes(absence->name));
+    if (status == 0)
+        status = export_string(document, br_bytes_text(""));
+    return status != 0 ? status : export_end(document, absence->ended, 0, GRACE_OUTAGE);
+}
+
 int br_service_export_graces(void *self, struct bruit_document *document, const char *key, bool join)
 {
     const struct br_services *services = self;
     struct br_remembered member;
-    uint8_t piece[GRACE_SIZE + 8], grace[GRACE_SIZE];
+    uint8_t piece[8];
     struct br_writer w;
     uint32_t count = 0;
-    (void)key, (void)join;
+    (void)key;
     for (uint32_t i = 0; i < services->absence_count; i++)
-        count += describe_grace(services, &services->absences[i], &member);
+        count += describe_grace(services, &services->absences[i], &member) ||
+                 (join && br_service_knows_outage(services, &services->absences[i]));
     if (count == 0)
         return 0;
     br_writer_init(&w, piece, sizeof piece);
@@ -35,18 +72,11 @@ int br_service_export_graces(void *self, struct bruit_document *document, const 
     int status = bruit_document_write(document, br_writer_bytes(&w));
     for (uint32_t i = 0; i < services->absence_count && status == 0; i++) {
         const struct br_absence *absence = &services->absences[i];
-        if (!describe_grace(services, absence, &member))
-            continue;
-        br_writer_init(&w, grace, sizeof grace);
-        br_write_u64(&w, br_time_since(bruit_host_now(services->host), absence->until));
-        br_write_u32(&w, absence->life);
-        br_write_u64(&w, absence->horizon);
-        br_writer_init(&w, piece, sizeof piece);
-        br_mp_write_str(&w, br_bytes(grace, sizeof grace));
-        BR_ASSERT(!w.failed);
-        status = br_remembered_export(document, &member);
-        if (status == 0)
-            status = bruit_document_write(document, br_writer_bytes(&w));
+        if (join && br_service_knows_outage(services, absence))
+            status = export_outage(document, absence);
+        else if (describe_grace(services, absence, &member) && (status = br_remembered_export(document, &member)) == 0)
+            status = export_end(document, absence->ended,
+                                br_time_since(bruit_host_now(services->host), absence->until), 0);
     }
     return status;
 }
@@ -67,9 +97,16 @@ void br_service_merge_graces(void *self, const struct bruit_document *document, 
     while (br_serf_next_name(&list, &key) && br_serf_next_name(&list, &value) && br_serf_next_name(&list, &grace)) {
         br_reader_init(&r, grace);
         bruit_time left = br_read_u64(&r);
-        uint32_t life = br_read_u32(&r);
-        uint64_t horizon = br_read_u64(&r);
-        if (!r.failed && br_remembered_read(&member, key, value, BR_REMEMBERED_NO_WALL) && member.has_failed)
-            br_service_adopt_grace(services, &member, left, life, horizon);
+        struct br_ended_process ended;
+        ended.life = br_read_u32(&r);
+        ended.horizon = br_read_u64(&r);
+        uint8_t flags = br_reader_left(&r) > 0 ? br_read_u8(&r) : 0;
+        ended.has_announced = flags & GRACE_ANNOUNCED;
+        if (r.failed)
+            continue;
+        if (flags & GRACE_OUTAGE && key.size > 0 && key.size <= BRUIT_NAME_MAX)
+            br_service_adopt_outage(services, key, ended);
+        else if (br_remembered_read(&member, key, value, BR_REMEMBERED_NO_WALL) && member.has_failed)
+            br_service_adopt_grace(services, &member, left, ended);
     }
 }

@@ -3,22 +3,27 @@
  * that we keep for a member with records, from its failure until its records can be trusted again. A member without
  * records has one only for its grace.
  *
+ * Services that have turned critical stay so while a record of the ended process is left. A record alone does not show
+ * that, because a quick restart leaves the same ones, which pass. So a newcomer takes the word of its peers (grace.c).
+ *
  *     from        to          when
  *     (none)      GRACE       it has crashed or announced a restart, so its host runs: the services keep their state
  *     (none)      GRACE       an early sync says so, and we have not seen the failure (grace.c); also from UNKNOWN
  *     (none)      DOWN        any other failure, or a leave
  *     (none)      DOWN        it joins a synced store that has its records, and so returns at once; also from UNKNOWN
  *     (none)      UNKNOWN     a sweep finds records of a member whose end we have not seen
+ *     (none)      UNKNOWN     an early sync says that its services are critical, and we do not list it as live
+ *     (none)      RENEWING    the same, and we list another process than the one that has ended; also from UNKNOWN
  *     GRACE       DOWN        the grace is over; to (none) if it has no records
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
  *     (none)      UNREACHED   we are cut off from it, and it has not failed yet
  *     UNREACHED   DOWN        it fails, for any cause: a grace keeps a state, and must not bring one back
  *     UNREACHED   STALE       we reach it again
- *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
- *     RENEWING    (none)      all its records name its life
- *     DOWN        STALE       it returns in the same life. Its services may have ended meanwhile, so they stay critical
- *     RENEWING    STALE       its life proves to be no new one
+ *     DOWN        RENEWING    it returns as a new process, or one that we do not know yet: its services stay critical
+ *     RENEWING    (none)      we are synced, and the new process has written all its records
+ *     DOWN        STALE       the same process returns. Its services may have ended meanwhile, so they stay critical
+ *     RENEWING    STALE       its process proves to be no new one
  *     STALE       (none)      a comparison of stores has brought its records, or BR_SERVICE_STALE_MAX is over
  *     any other   (none)      it returns, or its records are gone
  */
@@ -28,8 +33,8 @@
 #include "module/service/core.h"
 
 /*
- * The records of release 0.3 name no life, so their stamps must tell old from new. That can err either way, so they
- * count after this time in any case.
+ * The records of release 0.3 name no life, and a successor that continues a life names the same one. Then the stamps
+ * must tell old from new. That can err either way, so such records count after this time in any case.
  */
 #define UNNAMED_RENEWAL_MAX (30 * BRUIT_SECOND)
 
@@ -114,6 +119,14 @@ static bool may_have_records(const struct br_services *services, struct bruit_by
            (name.size == 0 ? br_kv_reserved_exists(services->kv) : has_records(services, name));
 }
 
+/* A store that expected no join is synced at once, and gets the records of its cluster only when it meets that. */
+static bool awaits_first_records(const struct br_services *services)
+{
+    return !bruit_kv_is_synced(bruit_host_engine(services->host)) ||
+           (br_kv_reserved_fresh_since(services->kv) == 0 && services->met_at != BRUIT_NEVER &&
+            br_time_since(services->met_at, bruit_host_now(services->host)) < BR_SERVICE_STALE_MAX);
+}
+
 static uint64_t newest_stamp(const struct br_services *services, struct bruit_bytes name)
 {
     struct br_service_key key = {.size = 0};
@@ -125,18 +138,22 @@ static uint64_t newest_stamp(const struct br_services *services, struct bruit_by
     return newest;
 }
 
-/* May an earlier life of the member have written one of its records? */
+/* May an earlier process of the member have written one of its records? That includes those that we still lack. */
 static bool has_old_records(const struct br_services *services, const struct br_absence *absence)
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
     struct bruit_bytes name = br_buf_bytes(absence->name);
     struct br_service_key key = {.size = 0};
+    if (awaits_first_records(services))
+        return true;
     while (br_service_key_next(services, name, &key)) {
         uint32_t named = br_service_decode_life(br_service_record(services, br_service_key_bytes(&key)));
         enum bruit_succession succession =
             bruit_member_succession(engine, bruit_member_find(engine, name), named);
-        if (named == 0 ? br_kv_reserved_stamp(services->kv, br_service_key_bytes(&key)) <= absence->horizon
-                       : succession == BRUIT_PROCESS_REPLACED || succession == BRUIT_PROCESS_UNKNOWN)
+        bool may_be_its_life = named == 0 || (named == absence->ended.life && absence->ended.has_announced);
+        if (succession == BRUIT_PROCESS_REPLACED || (named != 0 && succession == BRUIT_PROCESS_UNKNOWN) ||
+            (may_be_its_life &&
+             br_kv_reserved_stamp(services->kv, br_service_key_bytes(&key)) <= absence->ended.horizon))
             return true;
     }
     return false;
@@ -216,35 +233,37 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
         absence = add_absence(services, member->name, index);
     if (absence == NULL)
         return;
-    if (!was_critical ||
-        absence->phase != BR_ABSENCE_RENEWING) /* else an earlier life wrote the old records */
-        absence->life = member->life;
-    absence->horizon = newest_stamp(services, member->name);
+    if (absence->phase != BR_ABSENCE_RENEWING) { /* else an earlier process wrote the old records */
+        absence->ended.life = member->life;
+        absence->ended.has_announced = br_host_is_restarting(services->host, member->node);
+    }
+    absence->ended.horizon = newest_stamp(services, member->name);
     bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                 grace > 0 ? grace : BRUIT_NEVER);
     anticipate_cut(services, member->name);
 }
 
-/*
- * Our own grace holds too. The age alone would not do: no failure is dated before the start of the sender's clock.
- * All that we have missed is over one grace after our first sync. Later ones are those of a member that has slept.
- */
+/* All that we have missed is over one grace after our first sync. Later news is that of a member that has slept. */
+static bool is_newcomer(const struct br_services *services)
+{
+    return br_time_since(services->met_at, bruit_host_now(services->host)) <= grace_of(services);
+}
+
+/* Our own grace holds too. The age alone would not do: no failure is dated before the start of the sender's clock. */
 void br_service_adopt_grace(struct br_services *services, const struct br_remembered *member, bruit_time left,
-                            uint32_t life, uint64_t horizon)
+                            struct br_ended_process ended)
 {
     uint32_t index;
     struct br_absence *absence = find_absence(services, member->name, &index);
     BR_ASSERT(member->has_failed);
     left = br_time_min(left, br_time_since(member->age, grace_of(services)));
-    bool is_newcomer = br_time_since(services->met_at, bruit_host_now(services->host)) <= grace_of(services);
-    if (left == 0 || !is_newcomer || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
+    if (left == 0 || !is_newcomer(services) || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
         !br_remembered_adopt(bruit_host_engine(services->host), member))
         return;
     if (absence == NULL && (absence = add_absence(services, member->name, index)) == NULL)
         return;
-    absence->life = life;
-    absence->horizon = horizon;
+    absence->ended = ended;
     enter_phase(services, absence, BR_ABSENCE_GRACE, left);
     br_service_note_change(services, member->name);
 }
@@ -254,13 +273,68 @@ static bool may_be_new_life(const struct br_services *services, const struct br_
                             const struct bruit_member *member)
 {
     enum bruit_succession succession =
-        bruit_member_succession(bruit_host_engine(services->host), member->node, absence->life);
+        bruit_member_succession(bruit_host_engine(services->host), member->node, absence->ended.life);
     return succession == BRUIT_PROCESS_UNKNOWN || succession == BRUIT_PROCESS_REPLACED;
+}
+
+/* A process that has announced a restart never takes that back. So whoever has its life without that is another. */
+static bool may_be_new_process(const struct br_services *services, const struct br_absence *absence,
+                               const struct bruit_member *member)
+{
+    return may_be_new_life(services, absence, member) ||
+           (absence->ended.has_announced && br_host_is_continued(services->host, member->node) &&
+            !br_host_is_restarting(services->host, member->node));
+}
+
+static bool needs_renewal(const struct br_services *services, const struct br_absence *absence,
+                          const struct bruit_member *member)
+{
+    return may_be_new_process(services, absence, member) && has_old_records(services, absence);
+}
+
+static void await_renewal(struct br_services *services, struct br_absence *absence)
+{
+    enter_phase(services, absence, BR_ABSENCE_RENEWING, UNNAMED_RENEWAL_MAX);
+    services->awaits_sync |= awaits_first_records(services);
+}
+
+/* The member may be ourselves. We then keep the word only to pass it on, since others may join through us. */
+void br_service_adopt_outage(struct br_services *services, struct bruit_bytes name, struct br_ended_process ended)
+{
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    uint32_t index;
+    struct br_absence *absence = find_absence(services, name, &index);
+    struct bruit_member member;
+    BR_ASSERT(name.size > 0 && name.size <= BRUIT_NAME_MAX);
+    bool is_news = awaits_first_records(services) || (is_newcomer(services) && has_records(services, name));
+    if (!is_news || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
+        (absence == NULL && (absence = add_absence(services, name, index)) == NULL))
+        return;
+    absence->ended = ended;
+    if (bruit_member_get(engine, bruit_member_find(engine, name), &member) != 0 ||
+        (member.state != BRUIT_ALIVE && member.state != BRUIT_SUSPECT)) {
+        absence->phase = BR_ABSENCE_UNKNOWN; /* its time begins with a sweep */
+    } else if (needs_renewal(services, absence, &member)) {
+        await_renewal(services, absence);
+        services->review_at = 0; /* for ask_for_lives() */
+        br_service_note_change(services, name);
+    } else {
+        remove_absence(services, absence);
+    }
+}
+
+bool br_service_knows_outage(const struct br_services *services, const struct br_absence *absence)
+{
+    bool is_critical = absence->phase == BR_ABSENCE_DOWN || absence->phase == BR_ABSENCE_RENEWING ||
+                       absence->phase == BR_ABSENCE_UNKNOWN;
+    return is_critical && absence->ended.life != 0 &&
+           (awaits_first_records(services) || has_records(services, br_buf_bytes(absence->name)));
 }
 
 static bool is_life_unknown(const struct br_services *services, const struct br_absence *absence, bruit_node node)
 {
-    return bruit_member_succession(bruit_host_engine(services->host), node, absence->life) == BRUIT_PROCESS_UNKNOWN;
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    return bruit_member_succession(engine, node, absence->ended.life) == BRUIT_PROCESS_UNKNOWN;
 }
 
 static void await_fresh_records(struct br_services *services, struct br_absence *absence)
@@ -294,14 +368,21 @@ static struct br_absence *absence_at_return(struct br_services *services, const 
     uint32_t index;
     struct br_absence *absence = find_absence(services, member->name, &index);
     const struct bruit_engine *engine = bruit_host_engine(services->host);
-    if (absence != NULL && (absence->phase < BR_ABSENCE_DOWN ||
-                            bruit_member_succession(engine, member->node, absence->life) != BRUIT_PROCESS_UNNUMBERED))
+    if (absence != NULL && absence->phase == BR_ABSENCE_UNKNOWN) {
+        if (needs_renewal(services, absence, member))
+            absence->phase = BR_ABSENCE_DOWN;
+        else /* what a peer has told us is outdated */
+            absence->ended = (struct br_ended_process){0};
+    }
+    if (absence != NULL &&
+        (absence->phase < BR_ABSENCE_DOWN ||
+         bruit_member_succession(engine, member->node, absence->ended.life) != BRUIT_PROCESS_UNNUMBERED))
         return absence;
     if (!bruit_kv_is_synced(engine) || !has_records(services, member->name) ||
         (absence == NULL && (absence = add_absence(services, member->name, index)) == NULL))
         return absence;
     absence->phase = BR_ABSENCE_DOWN;
-    absence->life = recorded_life(services, member);
+    absence->ended.life = recorded_life(services, member);
     return absence;
 }
 
@@ -314,9 +395,8 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
         services->review_at = 0; /* for ask_for_lives() */
     absence->is_back_from_cut = services->cut_since != BRUIT_NEVER;
     absence->was_out_of_reach = false;
-    if (absence->phase == BR_ABSENCE_DOWN && may_be_new_life(services, absence, member) &&
-        has_old_records(services, absence))
-        enter_phase(services, absence, BR_ABSENCE_RENEWING, UNNAMED_RENEWAL_MAX);
+    if (absence->phase == BR_ABSENCE_DOWN && needs_renewal(services, absence, member))
+        await_renewal(services, absence);
     else if (absence->phase <= BR_ABSENCE_RETURNED && is_life_unknown(services, absence, member->node) &&
              br_service_has_tied(services, member->name))
         enter_phase(services, absence, BR_ABSENCE_RETURNED, BRUIT_NEVER);
@@ -341,10 +421,12 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
     if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return;
     br_service_note_change(services, member.name);
-    if (!may_be_new_life(services, absence, &member))
+    if (!may_be_new_process(services, absence, &member))
         await_fresh_records(services, absence);
     else if (!has_old_records(services, absence))
         remove_absence(services, absence);
+    else
+        services->awaits_sync |= awaits_first_records(services);
 }
 
 /*
@@ -369,7 +451,7 @@ static void follow_reach(struct br_services *services, const struct bruit_member
     BR_ASSERT(member->state == BRUIT_ALIVE || member->state == BRUIT_SUSPECT);
     if (is_out_of_reach && absence == NULL && has_records(services, member->name) &&
         (absence = add_absence(services, member->name, index)) != NULL) {
-        absence->life = member->life;
+        absence->ended.life = member->life;
         enter_phase(services, absence, BR_ABSENCE_UNREACHED, BRUIT_NEVER);
     } else if (!is_out_of_reach && absence != NULL && absence->phase == BR_ABSENCE_UNREACHED) {
         absence->is_back_from_cut = true;
@@ -407,7 +489,12 @@ void br_service_follow_record(struct br_services *services, struct bruit_bytes n
 
 bruit_time br_service_review_deadline(const struct br_services *services)
 {
-    return br_kv_reserved_fresh_since(services->kv) >= services->stale_since ? 0 : services->review_at;
+    if (br_kv_reserved_fresh_since(services->kv) >= services->stale_since ||
+        (services->awaits_sync && !awaits_first_records(services)))
+        return 0;
+    if (services->awaits_sync && bruit_kv_is_synced(bruit_host_engine(services->host)))
+        return br_time_min(services->review_at, br_time_add(services->met_at, BR_SERVICE_STALE_MAX));
+    return services->review_at;
 }
 
 /* Whether the records of a member that is back can be trusted. */
@@ -447,13 +534,14 @@ void br_service_review_presence(struct br_services *services)
     }
     services->review_at = services->cut_since == BRUIT_NEVER ? BRUIT_NEVER : services->cut_until;
     services->stale_since = BRUIT_NEVER;
+    services->awaits_sync = false;
     for (uint32_t i = services->absence_count; i-- > 0;) {
         struct br_absence *absence = &services->absences[i];
         struct bruit_bytes name = br_buf_bytes(absence->name);
         bool is_due = absence->until <= now;
         absence->was_out_of_reach &= services->cut_since != BRUIT_NEVER;
         if (absence->phase == BR_ABSENCE_RENEWING && is_due) {
-            absence->horizon = 0;
+            absence->ended.horizon = 0;
             absence->until = BRUIT_NEVER;
         }
         if (absence->phase == BR_ABSENCE_UNREACHED && services->cut_since == BRUIT_NEVER) {
@@ -469,6 +557,7 @@ void br_service_review_presence(struct br_services *services)
             remove_absence(services, absence);
         } else if (absence->phase != BR_ABSENCE_UNKNOWN) {
             services->review_at = br_time_min(services->review_at, absence->until);
+            services->awaits_sync |= absence->phase == BR_ABSENCE_RENEWING && awaits_first_records(services);
             if (absence->phase == BR_ABSENCE_STALE)
                 services->stale_since = br_time_min(services->stale_since, absence->until - BR_SERVICE_STALE_MAX);
         }
@@ -484,13 +573,13 @@ bool br_service_is_given_up(struct br_services *services, struct bruit_bytes nam
     struct br_absence *absence = find_absence(services, name, &index);
     bruit_time now = bruit_host_now(services->host);
     BR_ASSERT(status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED);
-    if (absence != NULL && bruit_status_is_in_doubt(bruit_host_engine(services->host), name))
+    bool is_timed = absence != NULL && (absence->phase != BR_ABSENCE_UNKNOWN || absence->until != BRUIT_NEVER);
+    if (is_timed && bruit_status_is_in_doubt(bruit_host_engine(services->host), name))
         return false;
-    if (absence != NULL) /* one that we saw fail has been removed, after reconnect_timeout or by force */
+    if (is_timed) /* one that we saw fail has been removed, after reconnect_timeout or by force */
         return status == BRUIT_STATUS_NONE && (absence->phase != BR_ABSENCE_UNKNOWN || absence->until <= now);
     /* We have not seen it fail. A disk may say when it did, but by the wall clock, so we count the time ourselves. */
-    absence = add_absence(services, name, index);
-    if (absence != NULL) {
+    if (absence != NULL || (absence = add_absence(services, name, index)) != NULL) {
         absence->phase = BR_ABSENCE_UNKNOWN;
         absence->until = br_time_add(now, bruit_status_reconnect_timeout(bruit_host_engine(services->host)));
     }
@@ -533,11 +622,21 @@ static bool is_replaced_without_module(const struct br_services *services, struc
            br_host_lacks_module(services->host, bruit_member_find(engine, name)) && has_records(services, name);
 }
 
+/* The absence that decides, or NULL. The reads that have waited for our first sync may come before its review. */
+static const struct br_absence *absence_for_reads(const struct br_services *services, struct bruit_bytes name)
+{
+    const struct br_absence *absence = find_absence(services, name, NULL);
+    if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
+        return absence;
+    bool is_over = services->awaits_sync && !has_old_records(services, absence);
+    return is_over || br_bytes_equal(name, br_service_own_name(services)) ? NULL : absence;
+}
+
 enum bruit_presence br_service_presence(const struct br_services *services,
                                         const struct bruit_status_member *member)
 {
     BR_ASSERT(member->status != BRUIT_STATUS_LEFT);
-    const struct br_absence *absence = find_absence(services, member->name, NULL);
+    const struct br_absence *absence = absence_for_reads(services, member->name);
     if (absence != NULL && absence->is_back_from_cut &&
         (absence->phase == BR_ABSENCE_RENEWING || absence->phase == BR_ABSENCE_STALE))
         return BRUIT_OUT_OF_REACH;

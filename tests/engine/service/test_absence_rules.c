@@ -112,7 +112,7 @@ static void crash_n2(void)
 
 static void add_grace(struct strings *list, const char *name, struct br_remembered member, bruit_time left)
 {
-    uint8_t bytes[21] = {0}; /* with one byte of a later release */
+    uint8_t bytes[22] = {0}; /* with one byte of a later release */
     br_store_u64(bytes, left);
     br_store_u32(bytes + 8, 0x12345600);
     br_store_u64(bytes + 12, 77);
@@ -149,7 +149,7 @@ static void test_a_sync_tells_the_rest_of_each_grace_with_life_and_stamp(void **
     run(3 * S);
     bruit_time left = end - w->now;
     struct strings list = sync_key(peer, "Grace", NULL);
-    assert_true(list.count == 3 && list.sizes[2] == 20 && record_at(&list, 0, "n2").has_failed);
+    assert_true(list.count == 3 && list.sizes[2] == 21 && record_at(&list, 0, "n2").has_failed);
     assert_int_equal(br_load_u64(list.bytes[2]), left);
     assert_int_equal(br_load_u32(list.bytes[2] + 8), member.life);
     assert_true(br_load_u64(list.bytes[2] + 12) > 0);

@@ -1,0 +1,263 @@
+/*
+ * A new process holds the records of its predecessor. If they were critical they stay so, and otherwise they pass, also
+ * at a reader that starts meanwhile. n2 has the only service.
+ */
+#include "support/world.h"
+
+#include <bruit/kv.h>
+#include <bruit/service.h>
+#include <bruit/status.h>
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+static struct world *w;
+
+static void put(void)
+{
+    struct bruit_service service = {.struct_size = sizeof service, .id = "web", .name = "web"};
+    assert_int_equal(bruit_service_put(w->nodes[2].engine, &service, w->now), 0);
+    world_settle(w, 2);
+}
+
+static int set_up(void **state)
+{
+    static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module, &bruit_service_module};
+    (void)state;
+    w = world_new(9);
+    w->trace_level = BRUIT_TRACE_WARN;
+    w->config.modules = modules;
+    w->config.module_count = 3;
+    w->config.watch = BRUIT_WATCH_ON;
+    world_cluster(w, 5);
+    assert_true(world_wait_all_alive(w, 10 * S));
+    world_run(w, 10 * S);
+    put();
+    world_run(w, S);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    world_free(w);
+    return 0;
+}
+
+static int count_passing(uint32_t node)
+{
+    return bruit_service_count(w->nodes[node].engine, "web", BRUIT_HEALTH_PASSING);
+}
+
+/* Until `node` is synced its reads wait. Then they give `count`. */
+static void assert_count_stays(uint32_t node, int count, bruit_time duration)
+{
+    for (bruit_time end = w->now + duration; w->now < end; world_run(w, 10 * MS))
+        if (bruit_service_is_synced(w->nodes[node].engine))
+            assert_int_equal(count_passing(node), count);
+    assert_int_equal(count_passing(node), count);
+}
+
+static uint32_t life_of_n2_at(uint32_t node)
+{
+    const struct bruit_engine *engine = w->nodes[node].engine;
+    struct bruit_member member;
+    assert_int_equal(bruit_member_get(engine, bruit_member_find(engine, bruit_text("n2")), &member), 0);
+    return member.life;
+}
+
+static void stop_n2_for_a_restart(void)
+{
+    assert_int_equal(bruit_announce_restart(w->nodes[2].engine, w->now), 0);
+    world_settle(w, 2);
+    world_run(w, BRUIT_RESTART_LEAD);
+    world_kill(w, 2);
+}
+
+static bool is_critical_at_n0(const struct world *world)
+{
+    (void)world;
+    return count_passing(0) == 0;
+}
+
+static void await_outage(void)
+{
+    assert_true(world_wait(w, is_critical_at_n0, 60 * S));
+    world_run(w, 5 * S);
+}
+
+static void start_n2_with_a_hold(uint32_t seed)
+{
+    assert_int_equal(world_start(w, 2), 0);
+    assert_int_equal(bruit_service_hold(w->nodes[2].engine, 600 * S, w->now), 0);
+    assert_int_equal(world_join(w, 2, seed), 0);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_ALIVE, 5 * S));
+}
+
+static uint32_t start_reader(uint32_t seed)
+{
+    uint32_t node = world_add(w);
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+    assert_int_equal(world_join(w, node, seed), 0);
+    return node;
+}
+
+static void expect_all_to_pass_after_a_put(void)
+{
+    put();
+    world_run(w, S);
+    for (uint32_t node = 0; node < w->count; node++)
+        assert_true(node == 2 || count_passing(node) == 1);
+}
+
+/* The first reader joins a witness, the second the first, and the third the holder itself. */
+static void expect_at_new_readers(int count)
+{
+    world_run(w, S);
+    assert_int_equal(count_passing(0), count);
+    assert_count_stays(start_reader(0), count, 2 * S);
+    assert_count_stays(start_reader(w->count - 1), count, 2 * S);
+    assert_count_stays(start_reader(2), count, 2 * S);
+    expect_all_to_pass_after_a_put();
+}
+
+static void test_what_was_critical_after_a_crash_stays_so_at_new_readers(void **state)
+{
+    (void)state;
+    world_kill(w, 2);
+    await_outage();
+    start_n2_with_a_hold(0);
+    expect_at_new_readers(0);
+}
+
+static void test_what_was_critical_after_a_slow_restart_stays_so_at_new_readers(void **state)
+{
+    (void)state;
+    stop_n2_for_a_restart();
+    await_outage();
+    start_n2_with_a_hold(0);
+    expect_at_new_readers(0);
+}
+
+static void test_a_quick_restart_after_a_crash_takes_nothing_out_at_new_readers(void **state)
+{
+    (void)state;
+    world_kill(w, 2);
+    start_n2_with_a_hold(0);
+    expect_at_new_readers(1);
+}
+
+static void test_an_announced_restart_takes_nothing_out_at_new_readers(void **state)
+{
+    (void)state;
+    stop_n2_for_a_restart();
+    start_n2_with_a_hold(0);
+    expect_at_new_readers(1);
+}
+
+static void test_it_stays_critical_at_a_reader_that_has_expected_no_join(void **state)
+{
+    (void)state;
+    world_kill(w, 2);
+    await_outage();
+    start_n2_with_a_hold(0);
+    uint32_t reader = world_add(w);
+    assert_int_equal(world_start(w, reader), 0);
+    world_run(w, S);
+    assert_true(bruit_service_is_synced(w->nodes[reader].engine) && world_join(w, reader, 0) == 0);
+    assert_count_stays(reader, 0, 5 * S);
+    expect_all_to_pass_after_a_put();
+}
+
+/* The reader's seed does not list n2 yet, which returns before the reader has any record. */
+static void test_it_stays_critical_at_a_reader_that_starts_with_the_holder(void **state)
+{
+    (void)state;
+    world_kill(w, 2);
+    await_outage();
+    w->latency = 20 * MS;
+    uint32_t reader = start_reader(0);
+    assert_true(world_wait_state(w, reader, 0, BRUIT_ALIVE, S));
+    assert_int_equal(world_start(w, 2), 0);
+    assert_int_equal(bruit_service_hold(w->nodes[2].engine, 600 * S, w->now), 0);
+    assert_int_equal(world_join(w, 2, reader), 0);
+    assert_true(world_wait_state(w, reader, 2, BRUIT_ALIVE, S));
+    assert_false(bruit_service_is_synced(w->nodes[reader].engine));
+    assert_count_stays(reader, 0, 5 * S);
+    expect_all_to_pass_after_a_put();
+}
+
+/* n1 sleeps through the failure, and so offers the successor the life that has ended. */
+static void let_n2_continue_its_life_after_an_outage(void)
+{
+    uint32_t life = life_of_n2_at(0);
+    stop_n2_for_a_restart();
+    world_pause(w, 1);
+    for (uint32_t node = 0; node < w->count; node++)
+        world_cut(w, 1, node, node != 1);
+    await_outage();
+    for (uint32_t node = 0; node < w->count; node++)
+        world_cut(w, 1, node, false);
+    world_resume(w, 1);
+    start_n2_with_a_hold(1);
+    assert_int_equal(life_of_n2_at(0), life);
+}
+
+/* n0 has failed n2 behind a cut, so its word is outdated when it reaches the reader. */
+static void test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_out(void **state)
+{
+    (void)state;
+    world_partition(w, 1, true);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 60 * S));
+    world_kill(w, 2);
+    assert_true(world_start(w, 2) == 0 && world_join(w, 2, 1) == 0);
+    put();
+    world_run(w, 2 * S);
+    uint32_t reader = start_reader(1);
+    assert_count_stays(reader, 1, S);
+    assert_int_equal(world_join(w, reader, 0), 0);
+    assert_count_stays(reader, 1, 2 * S);
+}
+
+static void test_it_stays_critical_if_the_successor_continues_the_life(void **state)
+{
+    (void)state;
+    let_n2_continue_its_life_after_an_outage();
+    assert_count_stays(0, 0, 10 * S);
+    assert_count_stays(start_reader(0), 0, 5 * S);
+    expect_all_to_pass_after_a_put();
+}
+
+static void test_the_held_records_of_a_continued_life_count_after_30_seconds(void **state)
+{
+    (void)state;
+    let_n2_continue_its_life_after_an_outage();
+    world_run(w, 29 * S);
+    assert_int_equal(count_passing(0), 0);
+    world_run(w, S);
+    assert_int_equal(count_passing(0), 1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_what_was_critical_after_a_crash_stays_so_at_new_readers),
+        TEST(test_what_was_critical_after_a_slow_restart_stays_so_at_new_readers),
+        TEST(test_a_quick_restart_after_a_crash_takes_nothing_out_at_new_readers),
+        TEST(test_an_announced_restart_takes_nothing_out_at_new_readers),
+        TEST(test_it_stays_critical_at_a_reader_that_has_expected_no_join),
+        TEST(test_it_stays_critical_at_a_reader_that_starts_with_the_holder),
+        TEST(test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_out),
+        TEST(test_it_stays_critical_if_the_successor_continues_the_life),
+        TEST(test_the_held_records_of_a_continued_life_count_after_30_seconds),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
