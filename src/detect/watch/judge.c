@@ -4,7 +4,7 @@
  *     an ack to anybody                                      alive: nothing is told
  *     a connection stays open for anybody, without an ack    stalled: SWIM decides
  *     FIN, a refusal and ICMP; a witness is refused too      crashed
- *     the same, and no witness answers or still lists it     crashed
+ *     the same, and no witness answers or reaches its host   crashed
  *     the same without ICMP, for 200 ms at most witnesses    crashed
  *     silence or refusals for the window, at most witnesses  unreachable, if we are in the majority
  *
@@ -72,16 +72,16 @@ static bool is_without_witnesses(const struct br_watch *w, const struct br_exam 
 }
 
 /*
- * A witness that had lost the member a window before answers from its view, and tries no connection. Its silence says
- * nothing against a crash, so a watcher that has only such witnesses waits as if it had none.
+ * A witness whose own line to the member is broken finds silence, and so does one that had lost the member before and
+ * answers from its view. That says nothing against a crash: a firewall would not have closed our link. So once all
+ * witnesses have found only silence for as long as a connection may take, the watcher judges as if it had none.
  */
 static bool are_witnesses_blind(const struct br_watch *w, const struct br_exam *exam)
 {
     bruit_time due = br_exam_reports_due(w);
-    bruit_time old = br_time_max(w->window_min, br_time_since(exam->started, w->core->now) + w->step);
     return br_time_since(exam->asked_at, w->core->now) >= w->window / 4 &&
            br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) == 0 &&
-           count_recent(exam, due, BR_FOUND_NOTHING_YET, 0) == count_recent(exam, due, BR_FOUND_SILENT, old);
+           count_recent(exam, due, BR_FOUND_NOTHING_YET, 0) == count_recent(exam, due, BR_FOUND_SILENT, w->window / 4);
 }
 
 static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)

@@ -184,8 +184,7 @@ static void update_witness(const struct br_run *run, uint32_t observer, uint32_t
     if (br_run_is_member(run, subject))
         pair->is_witness =
             br_truth_has_lasted(run, br_truth_known_since(run, observer, subject), BR_TRUTH_STEADY) &&
-            br_truth_known_since(run, subject, observer) != BRUIT_NEVER && !br_truth_is_exposed(run, subject) &&
-            br_truth_has_lasted(run, run->truth->nodes[subject].accused_at, BR_TRUTH_STEADY);
+            br_truth_known_since(run, subject, observer) != BRUIT_NEVER && !br_truth_is_exposed(run, subject);
     else if (br_truth_runs(run, subject))
         pair->is_witness &= is_in_touch(run, observer, subject);
     else if (!br_truth_has_lasted(run, run->nodes[subject].stopped, EXAMINATION))
@@ -507,27 +506,6 @@ static void note_links(const struct br_run *run, uint32_t node, const struct bru
     }
 }
 
-/*
- * If "the network loses packets", a crash "may be found only as silence". A watcher needs a witness that is refused
- * too, unless none answers. Here the witnesses answer, and a fault lies between each of them and the subject.
- */
-static bool has_only_blind_witnesses(const struct br_run *run, uint32_t subject, uint32_t ended)
-{
-    uint32_t watcher = BRUIT_SIM_NOBODY;
-    for (uint32_t i = 0; i < run->count; i++) {
-        if (i == ended || !br_truth_runs(run, i) || br_truth_pair(run, i, subject)->path != BRUIT_SIM_PATH_CLEAR)
-            continue;
-        if (watcher != BRUIT_SIM_NOBODY)
-            return false;
-        watcher = i;
-    }
-    for (uint32_t i = 0; i < run->count && watcher != BRUIT_SIM_NOBODY; i++)
-        if (i != ended && i != watcher && br_truth_runs(run, i) &&
-            br_truth_pair(run, i, watcher)->path != BRUIT_SIM_PATH_BLOCKED)
-            return true;
-    return false;
-}
-
 void br_truth_stopped(struct br_run *run, uint32_t node, const struct bruit_engine *engine)
 {
     if (run->truth == NULL)
@@ -543,11 +521,6 @@ void br_truth_stopped(struct br_run *run, uint32_t node, const struct bruit_engi
         if (i != node && bruit_sim_starts(run->sim, i) > 0 && run->nodes[i].last_stopped != BRUIT_NEVER &&
             !br_truth_has_lasted(run, run->nodes[i].last_stopped, EXAMINATION))
             nodes[i].is_crash_alone = nodes[node].is_crash_alone = false;
-    for (uint32_t i = 0; i < run->count; i++) { /* this process may have been the last good witness of another */
-        bool is_examined = !br_truth_runs(run, i) && !br_truth_has_lasted(run, run->nodes[i].stopped, BRUIT_SECOND);
-        if ((i == node || is_examined) && has_only_blind_witnesses(run, i, node))
-            nodes[i].is_crash_alone = false;
-    }
 }
 
 /* Of a crash that is being examined: "A watcher that is revoked at that moment has ended too." */

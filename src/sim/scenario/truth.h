@@ -34,7 +34,7 @@ struct br_truth_node {
     bool watches;
     bool has_proxy;
     bool has_ever_left, has_ever_announced;
-    bool is_crash_alone; /* its watchers lived to see its last process end, and no fault blinded all their witnesses */
+    bool is_crash_alone; /* its watchers lived to see its last process end */
     bool is_refusal_in_time; /* br_truth_does_dial_end_in_time() held when that process ended */
     bool is_quiet_restart; /* it is between SIGTERM and a successor that comes in time, or is that successor */
     uint32_t side;         /* the first node of its side */

@@ -77,7 +77,7 @@ static void test_a_short_pause_or_cut_excuses_nothing(void **state)
     expect_blame(br_check_id_accuracy, "nodes 5\nlatency 2s\nfor 30s\nat 0s partition n0..n1 for 1ms\n");
 }
 
-static void test_a_witness_behind_a_new_cut_may_find_a_crash_as_silence(void **state)
+static void test_a_witness_behind_a_new_cut_hides_no_crash(void **state)
 {
     (void)state;
     expect_finding("", "seed 687\nnodes 3\nlike agent\nfor 20s\nat 12s cut between n0 and n1 for 5050ms\n"
@@ -554,7 +554,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_slow_node_excuses_no_verdict_of_others),
         cmocka_unit_test(test_a_short_pause_or_cut_excuses_nothing),
-        cmocka_unit_test(test_a_witness_behind_a_new_cut_may_find_a_crash_as_silence),
+        cmocka_unit_test(test_a_witness_behind_a_new_cut_hides_no_crash),
         cmocka_unit_test(test_pauses_add_up),
         cmocka_unit_test(test_a_minority_without_watching_may_mislead_when_the_cut_ends),
         cmocka_unit_test(test_a_minority_excuses_no_verdict_while_the_cut_lasts),
