@@ -150,6 +150,8 @@ static bool takes_broadcasts(const struct bruit_engine *engine, const struct br_
 static void fill(struct bruit_engine *engine, const struct br_send *send, struct br_packet_builder *builder,
                  size_t room)
 {
+    if (send->slot != 0 && br_gossip_passes_over(&engine->gossip, send->slot))
+        return;
     bool peers_only = send->kind == BR_SEND_GOSSIP && br_gossip_is_for_peers(&engine->gossip);
     size_t used = peers_only ? 0 : br_gossip_fill(&engine->gossip, builder, room);
     BR_ASSERT_SLOW(used <= room);

@@ -255,6 +255,7 @@ void br_view_set_life(struct br_view *view, uint32_t slot, uint32_t life)
 {
     BR_ASSERT_SLOW(br_view_is_known(view, slot));
     count_peer(view, slot, UINT32_MAX);
+    view->restart_changes += ((view->life[slot] ^ life) & BR_TRAIT_RESTARTING) != 0;
     view->life[slot] = life;
     count_peer(view, slot, 1);
 }

@@ -50,6 +50,7 @@ struct br_view {
     uint32_t dirty_first;
     uint32_t dirty_last;
     uint64_t checksum;
+    uint32_t restart_changes; /* how often a restart was announced or has ended, which the checksum does not show */
 };
 
 void br_view_init(struct br_view *view, struct br_alloc *alloc, struct br_roster *roster);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "member/process.h"
 
 #include <string.h>
 
@@ -458,7 +459,15 @@ int br_gossip_dead(struct br_gossip *g, uint32_t name, uint32_t incarnation, str
 
 /* ---- rounds ---- */
 
+bool br_gossip_passes_over(struct br_gossip *g, uint32_t slot)
+{
+    BR_ASSERT_SLOW(br_view_is_known(&g->core->view, slot));
+    return br_view_is_live(&g->core->view, slot) && br_process_is_restarting(g->core, slot) &&
+           br_successors_first(&g->successors) != 0;
+}
+
 struct round {
+    struct br_gossip *gossip;
     const struct br_core *core;
     bruit_time now;
     uint8_t capabilities;     /* 0, or targets have some of these capabilities and are alive */
@@ -484,7 +493,8 @@ static bool fits_gossip(const void *context, uint32_t slot)
 {
     const struct round *round = context;
     const struct br_view *view = &round->core->view;
-    if (slot == round->core->self || is_among(round->excluded, round->excluded_count, slot))
+    if (slot == round->core->self || is_among(round->excluded, round->excluded_count, slot) ||
+        br_gossip_passes_over(round->gossip, slot))
         return false;
     if (round->capabilities != 0)
         return br_view_is_live(view, slot) && (view->capabilities[slot] & round->capabilities) != 0;
@@ -538,7 +548,8 @@ static uint32_t choose_gossip_targets(struct br_gossip *g, uint32_t fan_out, bru
     uint32_t count = choose_successors(g, slots, fan_out);
     const struct br_gossip_told *told = &g->told[g->round_peers];
     memcpy(slots + count, told->slots, told->count * sizeof slots[0]);
-    struct round round = {.core = g->core,
+    struct round round = {.gossip = g,
+                          .core = g->core,
                           .now = now,
                           .capabilities = g->round_peers ? g->peers_wait : 0,
                           .has_rumours = br_queue_count(&g->queue) != 0,

@@ -181,6 +181,13 @@ void br_gossip_wake_peers(struct br_gossip *g, uint8_t peers, bool fresh, bruit_
 /* A round is over and a burst is not: the next round comes as soon as BR_GOSSIP_BURST_RATE allows. */
 void br_gossip_hurry(struct br_gossip *g, bruit_time now);
 
+/*
+ * Is no news to be spent on this member? News is sent a few times only, and those that have announced a restart would
+ * use all of them up. If all others have announced one, they are told after all: nobody is left to miss the news, and a
+ * leave waits until its goodbye has been sent.
+ */
+bool br_gossip_passes_over(struct br_gossip *g, uint32_t slot);
+
 /* Is this round for peers only? Then nothing else goes into its packets. */
 static inline bool br_gossip_is_for_peers(const struct br_gossip *g);
 

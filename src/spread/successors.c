@@ -4,6 +4,7 @@
 #include "spread/successors.h"
 
 #include "base/check.h"
+#include "member/process.h"
 
 #include <string.h>
 
@@ -14,11 +15,15 @@ uint64_t br_successors_distance(const struct br_core *core, uint32_t slot)
     return records[view->record[slot]].identity - records[view->record[core->self]].identity;
 }
 
+static bool is_other_on_ring(const struct br_core *core, uint32_t slot)
+{
+    return slot != core->self && br_view_is_live(&core->view, slot) && !br_process_is_restarting(core, slot);
+}
+
 /* Puts `slot` in its place among the `nearest`, if it is one of them. */
 static void offer(const struct br_core *core, uint32_t *nearest, uint32_t slot)
 {
-    BR_ASSERT_SLOW(slot != core->self);
-    BR_ASSERT_SLOW(br_view_is_live(&core->view, slot));
+    BR_ASSERT_SLOW(is_other_on_ring(core, slot));
     for (unsigned i = 0; i < BR_SUCCESSORS_MAX; i++) {
         uint32_t held = nearest[i];
         if (held != 0 && br_successors_distance(core, held) <= br_successors_distance(core, slot))
@@ -30,17 +35,23 @@ static void offer(const struct br_core *core, uint32_t *nearest, uint32_t slot)
     }
 }
 
+bool br_successors_are_current(const struct br_successors *s)
+{
+    return s->checksum == s->core->view.checksum && s->restart_changes == s->core->view.restart_changes;
+}
+
 const uint32_t *br_successors_find(struct br_successors *s)
 {
     const struct br_view *view = &s->core->view;
-    if (s->checksum == view->checksum)
+    if (br_successors_are_current(s))
         return s->nearest;
     s->checksum = view->checksum;
+    s->restart_changes = view->restart_changes;
     s->capabilities = 0;
     memset(s->nearest, 0, sizeof s->nearest);
     for (uint32_t place = 0; place < view->count; place++) {
         uint32_t slot = view->order[place];
-        if (slot != s->core->self && br_view_is_live(view, slot))
+        if (is_other_on_ring(s->core, slot))
             offer(s->core, s->nearest, slot);
     }
     return s->nearest;
@@ -56,7 +67,7 @@ const uint32_t *br_successors_find_peers(struct br_successors *s, uint8_t capabi
     memset(s->peers, 0, sizeof s->peers);
     for (uint32_t place = 0; place < view->count; place++) {
         uint32_t slot = view->order[place];
-        if (slot != s->core->self && br_view_is_live(view, slot) && view->capabilities[slot] & capabilities)
+        if (is_other_on_ring(s->core, slot) && view->capabilities[slot] & capabilities)
             offer(s->core, s->peers, slot);
     }
     return s->peers;
@@ -94,7 +105,7 @@ void br_successors_follow(struct br_successors *s, uint32_t slot, uint64_t check
     for (unsigned i = 0; i < BR_SUCCESSORS_MAX; i++)
         if (s->nearest[i] == slot)
             return; /* it may have died, or moved on the ring: the next search finds out */
-    if (br_view_is_live(view, slot))
+    if (is_other_on_ring(s->core, slot))
         offer(s->core, s->nearest, slot);
     s->checksum = view->checksum;
     s->capabilities = 0;

@@ -5,6 +5,9 @@
  * their identity hashes, which are the same on every machine, and everybody tells news to the next one on it. A member
  * that cannot be counted on to do so leaves its successor to us as well: one that is suspect, and may be dead, or one
  * that does not run bruit, and knows nothing of the ring.
+ *
+ * A member that has announced a restart is listed as live, but no process is there to listen. It is off the ring until
+ * its next process has spoken.
  */
 #ifndef BR_SPREAD_SUCCESSORS_H
 #define BR_SPREAD_SUCCESSORS_H
@@ -19,20 +22,24 @@
 
 struct br_successors {
     struct br_core *core;
-    uint32_t nearest[BR_SUCCESSORS_MAX]; /* slots of the next live members on the ring; 0: no more */
+    uint32_t nearest[BR_SUCCESSORS_MAX]; /* slots of the next members on the ring; 0: no more */
     uint32_t peers[BR_SUCCESSORS_MAX];   /* the same among the members that have some of `capabilities` */
     uint64_t checksum;                   /* of the view from which `nearest` was taken */
+    uint32_t restart_changes;            /* of the same view */
     uint8_t capabilities;                /* 0: `peers` has to be found anew */
 };
 
 /* How far a member is ahead of us on the ring, which has 2^64 places. */
 uint64_t br_successors_distance(const struct br_core *core, uint32_t slot);
 
-/* The next live members on the ring, nearest first: BR_SUCCESSORS_MAX slots, 0 from the last one on. */
+/* Does the cache still hold for the view? */
+bool br_successors_are_current(const struct br_successors *s);
+
+/* The next members on the ring, nearest first: BR_SUCCESSORS_MAX slots, 0 from the last one on. */
 const uint32_t *br_successors_find(struct br_successors *s);
 /* The same among the members that have some of `capabilities`. */
 const uint32_t *br_successors_find_peers(struct br_successors *s, uint8_t capabilities);
-/* The very next one, or 0 when we are alone. */
+/* The very next one, or 0 when we are alone on the ring. */
 uint32_t br_successors_first(struct br_successors *s);
 
 /* How many of `nearest` are ours to tell: `least`, and then on to the first one behind a member that tells it. */

@@ -22,6 +22,38 @@ static void test_each_member_is_told_of_our_restart(void **state)
         assert_true(actors[i].alives > 0);
 }
 
+/* There is always news, so each probe could carry some. */
+static void tell_news_for_two_probes(void)
+{
+    for (unsigned i = 0; i < actor_count; i++)
+        actors[i].alives = 0;
+    for (uint8_t round = 0; round < 40; round++) {
+        assert_int_equal(bruit_set_meta(engine, br_bytes(&round, 1), w->now), 0);
+        play(50 * MS);
+    }
+}
+
+static void test_no_news_is_spent_on_members_that_restart_unless_all_do(void **state)
+{
+    (void)state;
+    w->config.probe_interval = S;
+    w->config.gossip_interval = 200 * MS;
+    begin(4);
+    for (unsigned i = 1; i < 4; i++) {
+        announce(&actors[i], 2, RESTARTING);
+        silence(&actors[i], BRUIT_EREFUSED);
+    }
+    play(0);
+    tell_news_for_two_probes();
+    assert_true(actors[0].alives > 0);
+    for (unsigned i = 1; i < 4; i++)
+        assert_int_equal(actors[i].alives, 0);
+    announce(&actors[0], 2, RESTARTING);
+    play(0);
+    tell_news_for_two_probes();
+    assert_true(actors[1].alives > 0);
+}
+
 static void test_a_witness_answers_with_the_announcement_that_the_asker_has_missed(void **state)
 {
     (void)state;
@@ -97,6 +129,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_each_member_is_told_of_our_restart),
+        TEST(test_no_news_is_spent_on_members_that_restart_unless_all_do),
         TEST(test_a_witness_answers_with_the_announcement_that_the_asker_has_missed),
         TEST(test_an_announcement_ends_the_examination_although_its_suspicion_came_first),
         TEST(test_another_life_in_a_sync_counts_only_when_the_member_tells_it),

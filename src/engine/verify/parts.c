@@ -22,7 +22,7 @@ static void verify_random_streams(const struct bruit_engine *e)
 static void verify_successors(const struct br_successors *cached)
 {
     struct br_successors fresh = {.core = cached->core, .checksum = ~cached->checksum};
-    if (cached->checksum != cached->core->view.checksum)
+    if (!br_successors_are_current(cached))
         return;
     BR_ASSERT(memcmp(br_successors_find(&fresh), cached->nearest, sizeof fresh.nearest) == 0);
     if (cached->capabilities != 0)
