@@ -176,6 +176,21 @@ static void crash_many(struct br_fleet *f)
         restart_in_order(f);
 }
 
+/* Most agents restart at once. While they are away, one of the last two has news that only the other can take. */
+static void restart_most(struct br_fleet *f)
+{
+    static const char *const ends[] = {"leave", "leave", "stop", "kill"};
+    uint32_t first = pick(f), count = f->count > 2 ? f->count - 2 : 0;
+    for (uint32_t i = 0; i < count; i++)
+        end_process(f, "stop", (first + 2 + i) % f->count);
+    f->now += between(f->draw, 200, 3000);
+    end_process(f, ends[below(f->draw, 4)], first);
+    f->now += 1000 + draw_length(f->draw);
+    for (uint32_t i = 0; i < count; i++)
+        restart(f, (first + 2 + i) % f->count, "");
+    br_draw_return(f, first);
+}
+
 /* The last words of a process are still on its narrow line when it is told to end. */
 static void end_on_slow_link(struct br_fleet *f)
 {
@@ -409,7 +424,7 @@ void br_draw_incident(struct br_fleet *f)
         replace_hosts,      lose_power,         force_leave,        stand_still,
         forget_connections, dial_out_only,      reject_near_crash,  cut_one_line,
         split_in_halves,    isolate_briefly,    isolate_for_long,   meet_any_fault,
-        meet_any_fault,     sleep_through_return, restart_in_a_row,
+        meet_any_fault,     sleep_through_return, restart_in_a_row, restart_most,
     };
     /* Large clusters are rare, and only in them can all five witnesses miss the third zone. */
     if (f->count > 8 && one_in(f->draw, 6))
