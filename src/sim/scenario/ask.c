@@ -80,7 +80,8 @@ static void force_leave(struct br_run_statement *st, uint32_t node, uint32_t sub
     if (bruit_sim_engine(run->sim, subject) != NULL)
         br_run_shock(run, subject); /* It has to refute. */
     int status = bruit_force_leave(bruit_sim_engine(run->sim, node), name, prunes, &request, now);
-    st->was_too_much |= status == BRUIT_EBUSY;
+    if (status == BRUIT_EBUSY)
+        st->shortfall = "an engine takes 16 such requests at a time, and refused some; spread them over several times";
     if (status == 0)
         br_truth_forced_out(run, node, subject);
 }

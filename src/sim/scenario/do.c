@@ -154,12 +154,20 @@ static void note_join(struct br_run_statement *run_statement, uint32_t node)
     run->nodes[node].target = s->join == BR_JOIN_WHOM ? br_run_first(run, &s->whom, node) : BRUIT_SIM_NOBODY;
 }
 
+static void note_failed_start(struct br_run_statement *st, uint32_t node)
+{
+    if (bruit_sim_addr(st->run->sim, node).size == 0)
+        st->shortfall = "a node did not start, because another has taken its address; restart it \"at new address\"";
+}
+
 void br_run_start(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
     note_join(st, node);
     if (bruit_sim_start(run->sim, node) == 0)
         begin_program(run, node);
+    else
+        note_failed_start(st, node);
 }
 
 struct bruit_addr br_run_new_address(struct br_run *run)
@@ -198,6 +206,8 @@ static void restart(struct br_run_statement *st, uint32_t node)
              bruit_sim_addr(run->sim, node).size != 0)
         br_run_find_line(run, s, BR_OUTCOME_REFUSED, "n%u cannot start: its own settings do not go together",
                          (unsigned)node);
+    else
+        note_failed_start(st, node);
 }
 
 /* A running process keeps its open files, as after rm(1), so only its successor finds the disk empty. */

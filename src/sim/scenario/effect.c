@@ -299,8 +299,8 @@ const char *br_run_shortfall(const struct br_run_statement *st)
     const struct br_statement *s = st->statement;
     if (st->was_unobserved)
         return "for some of \"stays\", none of its observers runs";
-    if (st->was_too_much)
-        return "an engine takes 16 such requests at a time, and refused some; spread them over several lines and times";
+    if (st->shortfall != NULL)
+        return st->shortfall;
     if (st->has_spared_paused)
         return "an observer that does not meet it is paused, and does not count";
     if (s->verb >= BR_NEVER_CHANGE && s->until == BRUIT_NEVER && st->run->was_decided_early &&

@@ -322,7 +322,7 @@ static void judge(struct br_run_statement *st, bool is_end)
     st->has_begun = true;
     bool is_held = st->is_seen || holds(st, why), is_due = is_end || now >= s->at + s->within;
     /* An expectation waits for a paused observer as long as it may, and does not fail for it, except by its size. */
-    if (!is_held && (held_before || is_due) && s->verb != BR_EXPECT_MEMORY) {
+    if (!is_held && (held_before || now >= s->at + s->within) && s->verb != BR_EXPECT_MEMORY) {
         st->spares_paused = true;
         is_held = holds(st, why);
         st->spares_paused = false;

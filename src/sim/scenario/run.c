@@ -48,13 +48,16 @@ static void add_finding(struct br_run *run, struct br_finding finding, const cha
     if (listed != NULL && listed->last_time == finding.time)
         return;
     run->finding_total++;
-    run->has_wrong |= finding.kind == BR_OUTCOME_WRONG;
+    bool is_first_wrong = finding.kind == BR_OUTCOME_WRONG && !run->has_wrong;
+    run->has_wrong |= is_first_wrong;
     run->is_stopping = run->is_stopping || (run->wants_stop && !(is_expectation && run->outlasts_expectations));
     if (listed != NULL) {
         listed->repeats++;
         listed->last_time = finding.time;
     } else if (run->finding_count < BR_FINDINGS_MAX) {
         run->findings[run->finding_count++] = finding;
+    } else if (is_first_wrong) { /* it decides the verdict, so the list must show it */
+        run->findings[BR_FINDINGS_MAX - 1] = finding;
     }
     if (run->is_stopping)
         bruit_sim_interrupt(run->sim);
@@ -475,15 +478,15 @@ static bruit_time end_of(const struct br_scenario *scenario)
     return end;
 }
 
-/* Adds the second that has just ended. */
-static void count_coverage(struct br_run *run)
+/* Adds the time since the last look: a second, or 0 for the part of one at the end of the run. */
+static void count_coverage(struct br_run *run, unsigned seconds)
 {
     run->coverage.runs = 1;
-    run->coverage.seconds++;
+    run->coverage.seconds += seconds;
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (br_run_is_checking(run, i) && (run->checks_applying >> i & 1u)) {
             run->coverage.checks[i].runs = 1;
-            run->coverage.checks[i].seconds++;
+            run->coverage.checks[i].seconds += seconds;
         }
     run->checks_applying = 0;
 }
@@ -496,7 +499,7 @@ static void look(struct br_run *run)
     for (size_t i = 0; i < BR_CHECK_COUNT && !run->is_stopping; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->look != NULL)
             br_checks[i]->look(run, run->check_state[i]);
-    count_coverage(run);
+    count_coverage(run, 1);
 }
 
 /* To `until`, stopping to look. False: interrupted. */
@@ -573,6 +576,7 @@ bool br_run_all(struct br_run *run)
     for (size_t i = 0; i < BR_CHECK_COUNT && is_whole; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->finish != NULL)
             br_checks[i]->finish(run, run->check_state[i]);
+    count_coverage(run, 0);
     (void)bruit_sim_interrupted(run->sim);
     return is_whole || run->is_stopping;
 }

@@ -111,7 +111,7 @@ struct br_run_statement {
     bool was_unobserved; /* expect: for a part of `stays` */
     bool spares_paused;  /* expect: while it is asked whether only paused observers disappoint it */
     bool has_spared_paused;
-    bool was_too_much; /* force-leave: an engine was busy with earlier ones */
+    const char *shortfall; /* why the action has failed for some of its nodes; or NULL */
     uint64_t counter;    /* expect drop: the sum of its observers, when it was last read */
 };
 
@@ -147,6 +147,7 @@ struct br_run {
     bruit_time changed;            /* the last time a process was started, ended, or asked to leave */
     bruit_time acted;              /* the last time an action of any kind was carried out, or ended */
     bruit_time misunderstood;      /* without a truth: the last time that keys or settings parted two nodes, or 0 */
+    bruit_time slow_verdict_at;    /* when the last verdict of a slow `judge` is due; 0: never */
     bool has_news;                 /* since the last moment that was judged, a belief or a process has changed */
     const struct br_statement *first_overwrite; /* the first `put` of a key that had been written, or NULL */
     bool has_events;               /* some statement sends events or queries */

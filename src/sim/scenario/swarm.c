@@ -259,7 +259,8 @@ static void work(struct board *board, const struct br_swarm_options *options, ui
             break;
         if (verdict.outcome != BR_OUTCOME_GOOD) {
             note_failure(board, seed, &verdict);
-            atomic_store(&board->stop, !options->keep_going);
+            if (!options->keep_going)
+                atomic_store(&board->stop, true);
         }
         add_coverage(&board->at[job].coverage, &verdict.coverage);
         (void)atomic_fetch_add(&board->events, verdict.events);

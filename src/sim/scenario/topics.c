@@ -156,6 +156,9 @@ void br_run_topic_act(struct br_run_statement *st, uint32_t node)
 
 /* ---- verdicts ---- */
 
+/* Quicker ones fit into the time that the check `topics` allows for a delivery. */
+#define SLOW_VERDICT BRUIT_SECOND
+
 /* All nodes refuse the same messages, every other one by a rejection. */
 static enum bruit_topic_verdict verdict_on(const struct br_statement *judge,
                                            const struct bruit_topic_message *m)
@@ -185,8 +188,10 @@ static void judge_all(struct bruit_sim *sim, void *context)
 
 void br_run_topic_unchecked(struct br_run *run, uint32_t node)
 {
-    if (bruit_sim_at(run->sim, br_run_now(run) + run->nodes[node].judge->time, judge_all,
-                     &run->nodes[node]) != 0)
+    bruit_time due = br_run_now(run) + run->nodes[node].judge->time;
+    if (run->nodes[node].judge->time >= SLOW_VERDICT && due > run->slow_verdict_at)
+        run->slow_verdict_at = due;
+    if (bruit_sim_at(run->sim, due, judge_all, &run->nodes[node]) != 0)
         br_run_stop_for_memory(run);
 }
 

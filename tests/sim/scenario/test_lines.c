@@ -228,6 +228,8 @@ static void test_a_line_that_is_carried_out_in_part_gets_a_warning(void **state)
         {"nodes 3;begin alone;at 1s join all to n0;at 2s join n0 to n0,n1", PASSES},
         {"nodes 3;at 1s clone n0,n1;at 2s replace n2", "line 2 counts only in part: it copies"},
         {"nodes 18;at 1s force-leave n1..n17 by n0;for 2s", "line 2 counts only in part: an engine takes 16"},
+        {"nodes 3;at 1s kill n2;at 2s move n1 to n2;at 3s start n2;for 4s", "line 4 counts only in part: a node did"},
+        {"nodes 3;at 1s kill n2;at 2s move n1 to n2;at 3s restart n2;for 4s", "only in part: a node did not start"},
         {"nodes 3;at 1s cut between n0 and n1 pairs 1%;for 2s", "nothing: it hits no link; the share"},
         {"nodes 3;at 1s cut between all and all pairs 99%;for 2s", PASSES},
     };
@@ -242,6 +244,39 @@ static void test_a_later_turn_of_a_line_keeps_its_place_among_the_lines(void **s
         {"nodes 3;modules status topic;at 1s publish n0 a 10 every 1s for 3s;at 3s pause n0 for 1s;"
          "at 8s expect messages 3",
          PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
+static void test_the_end_of_the_run_is_no_deadline_and_hides_nothing(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;at 1s pause n0 for 20s;at 2s expect n2 dead at n0 within 5m;for 5s", "is not so yet"},
+    };
+    char told[16384];
+    (void)state;
+    TRY_ALL(examples);
+    tell("nodes 3;like agent;at 10s kill n1;for 10500ms", told, sizeof told);
+    assert_non_null(strstr(told, "Nothing to judge"));
+    assert_null(strstr(told, "crashes"));
+}
+
+static void test_a_finding_of_correctness_is_listed_behind_many_others(void **state)
+{
+    char lines[600] = "nodes 3;never failed n2;at 30s kill n2;for 50s", told[16384];
+    (void)state;
+    for (unsigned i = 0; i < BR_FINDINGS_MAX; i++)
+        strcat(lines, ";at 1s expect n1 dead");
+    tell(lines, told, sizeof told);
+    assert_non_null(strstr(told, "was told: n2 failed"));
+}
+
+static void test_slow_verdicts_and_failed_members_are_no_fault_of_the_engine(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;like agent;at 1s judge n1 t after 50s;at 60s publish n0 t 10;for 3m", PASSES},
+        {"nodes 120;like agent;at 1s kill all but n0..n2;for 50s", PASSES},
     };
     (void)state;
     TRY_ALL(examples);
@@ -601,6 +636,9 @@ int main(void)
         cmocka_unit_test(test_an_expectation_is_judged_between_the_looks_too),
         cmocka_unit_test(test_an_expectation_needs_somebody_who_could_disappoint_it),
         cmocka_unit_test(test_a_later_turn_of_a_line_keeps_its_place_among_the_lines),
+        cmocka_unit_test(test_the_end_of_the_run_is_no_deadline_and_hides_nothing),
+        cmocka_unit_test(test_a_finding_of_correctness_is_listed_behind_many_others),
+        cmocka_unit_test(test_slow_verdicts_and_failed_members_are_no_fault_of_the_engine),
         cmocka_unit_test(test_records_of_every_level_are_seen),
         cmocka_unit_test(test_the_verdict_is_that_of_the_worst_finding),
         cmocka_unit_test(test_what_came_before_its_time_meets_an_expectation_only_with_a_warning),

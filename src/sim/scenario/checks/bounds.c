@@ -13,6 +13,8 @@
 #include "sim/scenario/topics.h"
 #include "sim/scenario/truth.h"
 
+#include <bruit/status.h>
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -110,6 +112,14 @@ static uint64_t bytes_of_their_streams(const struct bruit_engine *engine)
     return engine->streams.theirs * (sizeof(struct br_stream) + (uint64_t)4096);
 }
 
+/* The status module goes on listing failed members after the view has forgotten them. */
+static uint64_t members_listed(const struct bruit_engine *engine)
+{
+    struct bruit_status_counts counts;
+    bruit_status_counts(engine, &counts);
+    return counts.members > bruit_member_count(engine) ? counts.members : bruit_member_count(engine);
+}
+
 static void look_at(struct br_run *run, const struct bounds *bounds, uint32_t node, bool is_quiet)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
@@ -117,7 +127,7 @@ static void look_at(struct br_run *run, const struct bounds *bounds, uint32_t no
     bruit_stats_get(engine, &stats);
     /* A restarted process holds the members of its disk, and its joins, before it lists them. */
     bool is_rejoining = br_time_since(run->nodes[node].started, br_run_now(run)) < run->limits.stream_timeout;
-    uint64_t members = is_rejoining ? run->count : bruit_member_count(engine), limit = br_run_memory_at_rest(members);
+    uint64_t members = is_rejoining ? run->count : members_listed(engine), limit = br_run_memory_at_rest(members);
     if (br_kv_of(engine) != NULL)
         limit += bounds->bytes_of_values;
     if (run->has_events)

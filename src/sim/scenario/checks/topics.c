@@ -432,6 +432,8 @@ static void look(struct br_run *run, void *state)
     else if (topics->healthy_since == BRUIT_NEVER)
         topics->healthy_since = now;
     bruit_time since = br_time_max(topics->healthy_since, br_time_max(calm, run->changed));
+    /* A message waits for each verdict on its way, also those of other members. */
+    since = br_time_max(since, br_time_min(run->slow_verdict_at, now));
     if (topics->count == 0 || run->is_forgeable || br_run_do_streams_time_out(run) ||
         !br_truth_has_lasted(run, since, delivery_time(run, topics)))
         return;
