@@ -229,6 +229,9 @@ def a_recording_is_replayed_with_the_same_hash(lab):
     assert "decided the same" in replay.stdout
     assert lab.run("run", "--record", "n9=" + lab.path("x"), path).returncode == REFUSED
     assert lab.run("replay", path).returncode == REFUSED
+    beats = lab.write("beats.scn", "nodes 2\ndetector heartbeat\nat 5s restart n1\n")
+    assert lab.run("run", "--record", "n1=" + lab.path("n1.rec"), beats).returncode == GOOD
+    assert lab.run("replay", lab.path("n1.rec")).returncode == GOOD
 
 
 def stories_are_counted_shown_and_replayed(lab):

@@ -9,7 +9,8 @@
  *     KNOWN      u32, and for each member: incarnation u32, port u16, carries u8, name, address, metadata,
  *                versions: bytes; and life u32, if the recorded node watches
  *     KNOWN_LIVES  the same, always with the life; since 0.4 it is written in the place of KNOWN
- *     PRELUDE    comes before START: the counter of the node's entropy u64; profile_suspicion u64, which is no key
+ *     PRELUDE    comes before START: the counter of the node's entropy u64; then what is no key:
+ *                profile_suspicion u64, and the generation of heartbeats u64
  *     PULLING    u32: the next entry came in the middle of a pull, after so many outputs
  *     OLDER      nothing: the process acts as an older release
  *     WALL       the wall clock u64                FORCE_LEAVE  bytes: FORGET without pruning

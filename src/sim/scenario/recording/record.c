@@ -179,6 +179,7 @@ void br_recorder_started(struct br_recorder *r, uint32_t node, bruit_time now)
     put_head(r, BR_RECORD_PRELUDE, now);
     put_u64(r, r->entropy_counter);
     put_u64(r, r->config.profile_suspicion);
+    put_u64(r, r->config.heartbeat.generation);
     put_head(r, BR_RECORD_START, now);
     put_u64(r, r->config.seed);
     put_u16(r, r->config.bind_port);

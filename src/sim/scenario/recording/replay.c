@@ -42,6 +42,7 @@ struct replay {
     void *context;
     uint64_t entropy_counter;
     bruit_time profile_suspicion; /* 0: the recording does not say */
+    uint64_t generation;
     struct pull pull;
     bool has_lives; /* the entry that is being read gives the life of each member */
     uint8_t buffer[65600];
@@ -159,6 +160,7 @@ static void start(struct replay *p, bruit_time now)
     bruit_config_lan(&config);
     if (p->profile_suspicion != 0)
         config.profile_suspicion = p->profile_suspicion;
+    config.heartbeat.generation = p->generation;
     config.seed = br_read_u64(r);
     config.bind_port = br_read_u16(r);
     config.name = get_bytes(r);
@@ -453,6 +455,7 @@ static void replay_entry(struct replay *p)
     } else if (type == BR_RECORD_PRELUDE) {
         p->entropy_counter = br_read_u64(r);
         p->profile_suspicion = br_read_u64(r);
+        p->generation = br_read_u64(r);
     } else if (type == BR_RECORD_END) {
         end(p);
     } else if (p->engine == NULL || now < p->engine->core.now * (type != BR_RECORD_STOP)) {
