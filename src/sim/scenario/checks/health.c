@@ -176,7 +176,7 @@ static bool has_all_it_needs(const struct br_run *run, uint32_t observer, uint32
     return bruit_member_get(bruit_sim_engine(run->sim, observer), bruit_sim_find(run->sim, observer, subject),
                             &member) == 0 &&
            br_addr_equal(&member.addr, &addr) && br_offer_passes(run, subject, subject) &&
-           root_of(run, observer) == root_of(run, subject);
+           root_of(run, observer) == root_of(run, subject) && bruit_kv_is_synced(bruit_sim_engine(run->sim, observer));
 }
 
 /*
