@@ -181,7 +181,7 @@ void br_kv_lives_save(struct br_kv *kv)
     uint8_t bytes[9] = {BR_KV_VERSION};
     uint32_t kept[KEPT_LIVES_MAX], word = restart_word(kv);
     uint32_t marks = word & (WRITTEN_IN_OUTAGE | WRITTEN_UNSYNCED);
-    bool involves_record = lives->is_continued || lives->is_restarting;
+    bool involves_record = lives->is_continued || lives->is_restarting || lives->saved_word != 0;
     if (lives->is_unused || (br_kv_disk_is_failed(&kv->disk) && !involves_record))
         return;
     uint32_t count = list_kept_lives(lives, word ^ marks, kept);
@@ -200,6 +200,15 @@ void br_kv_lives_on_serving(struct br_kv *kv)
         return;
     kv->lives.is_unused = false;
     br_kv_lives_save(kv);
+}
+
+void br_kv_lives_on_leave(struct br_kv *kv)
+{
+    struct br_kv_lives *lives = &kv->lives;
+    bool has_record = lives->is_unused || lives->is_restarting;
+    lives->is_unused = lives->is_restarting = lives->has_announced = false;
+    if (has_record)
+        br_kv_lives_save(kv);
 }
 
 /* Release 0.3 keeps all values if it finds "r". So a new life writes that only once a value may be its own. */

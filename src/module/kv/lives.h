@@ -36,8 +36,10 @@ int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value);
 int br_kv_lives_load_earlier(struct br_kv *kv, const struct br_kv_dot *dots, uint32_t count);
 /* All records are loaded. */
 void br_kv_lives_start(struct br_kv *kv);
-/* This process is synced, leaves, or is about to write a value that it owns. So its end ends those it has continued. */
+/* This process is synced, or is about to write a value that it owns. So its end ends those it has continued. */
 void br_kv_lives_on_serving(struct br_kv *kv);
+/* A leave ends our values, so it uses up any announcement: that of a predecessor, and our own. */
+void br_kv_lives_on_leave(struct br_kv *kv);
 /* Call this at each tick, and after each comparison; `has_compared`: that has gone through all keys. */
 void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared);
 /* May this process take over the life `number`, which the cluster says has announced a restart? */

@@ -117,11 +117,10 @@ static void kv_on_restart(void *self)
     br_kv_lives_on_restart(kv);
 }
 
-/* A leave ends our values, so it uses up the announcement of a predecessor even before the first sync. */
 static void kv_on_stop(void *self, enum bruit_stop_kind kind)
 {
     if (kind == BRUIT_STOP_LEAVE)
-        br_kv_lives_on_serving(self);
+        br_kv_lives_on_leave(self);
     br_kv_on_stop(self, kind);
 }
 

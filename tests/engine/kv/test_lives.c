@@ -252,6 +252,20 @@ static void expect_after_start(struct world *w, const char *key, bool is_kept)
         assert_int_equal(kv_has(w, node, key, "x"), is_kept);
 }
 
+static void test_a_leave_takes_back_the_announcement_of_its_own_process(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, false, true);
+    put_for(w, 1, 1, "job");
+    world_run(w, S);
+    assert_int_equal(bruit_announce_restart(w->nodes[1].engine, w->now), 0);
+    assert_int_equal(bruit_leave(w->nodes[1].engine, 5 * S, w->now), 0);
+    world_run(w, 5 * S);
+    world_kill(w, 1);
+    expect_after_start(w, "job", false);
+    world_free(w);
+}
+
 static void test_only_a_process_that_has_served_uses_an_announcement_up(void **state)
 {
     (void)state;
@@ -534,6 +548,7 @@ int main(void)
         cmocka_unit_test(test_a_twin_ends_no_value_of_the_holder_of_its_name),
         cmocka_unit_test(test_a_restart_before_the_first_sync_continues_no_earlier_life),
         cmocka_unit_test(test_an_upgrade_keeps_a_value_that_release_0_3_has_stored_as_hidden),
+        cmocka_unit_test(test_a_leave_takes_back_the_announcement_of_its_own_process),
         cmocka_unit_test(test_only_a_process_that_has_served_uses_an_announcement_up),
         cmocka_unit_test(test_a_process_that_never_met_its_cluster_passes_no_crashed_life_on),
         cmocka_unit_test(test_an_unsynced_process_passes_on_what_it_has_written),
