@@ -283,8 +283,9 @@ static bool is_writable(struct bruit_bytes name)
 }
 
 /*
- * A crash must not hide a running member from us, or the next process misses a cut. Lines that come during a write go
- * into the next one together, so thousands of them cost a few writes.
+ * A crash must not hide a running member from us, or the next process misses a cut. Nor may it bring back one that has
+ * left, or that process sees a cut where there is none. Lines that come during a write go into the next one together,
+ * so thousands of them cost a few writes.
  */
 static void write_at_once(struct br_snapshot *s, unsigned further_steps, bruit_time now)
 {
@@ -352,6 +353,7 @@ void br_snapshot_not_alive(struct br_snapshot *s, struct bruit_bytes name, bruit
     br_known_forget(&s->content.known, name);
     br_lines_add_not_alive(&line, name);
     append(s, &line, now);
+    write_at_once(s, 0, now);
 }
 
 static void append_clock(struct br_snapshot *s, const char *prefix, uint64_t *clock, uint64_t time,

@@ -4,9 +4,9 @@
  *
  * It is text in Serf's format, so either program can continue with the file of the other: `alive: NAME ADDR`,
  * `not-alive: NAME`, three clocks, `leave`. Lines are appended. The first is written at once, and later ones half a
- * second after it, with the next line or with br_snapshot_flush. The line of a member that is new or has returned
- * never waits. When the file has become too large for its members, it is written again under another name and renamed,
- * or in place where it cannot be replaced.
+ * second after it, with the next line or with br_snapshot_flush. The line of a member that is new, has returned or
+ * has left never waits. When the file has become too large for its members, it is written again under another name and
+ * renamed, or in place where it cannot be replaced.
  *
  * There are three differences from Serf. A failed member stays known through `#failed: UNIX-SECONDS NAME ADDR`, which
  * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,

@@ -327,11 +327,11 @@ static void test_lines_wait_for_half_a_second(void **state)
     assert_string_equal(text, "alive: a 10.0.0.1:7946\nevent-clock: 7\nquery-clock: 3\n");
     free(text);
     assert_false(br_snapshot_flush(s, 2 * BRUIT_SECOND));
-    br_snapshot_not_alive(s, br_bytes_text("a"), BRUIT_SECOND + 502 * BRUIT_MILLISECOND);
+    br_snapshot_event_clock(s, 8, BRUIT_SECOND + 502 * BRUIT_MILLISECOND);
     assert_true(br_snapshot_flush(s, 2 * BRUIT_SECOND));
     br_snapshot_close(s);
     text = text_of_file();
-    assert_non_null(strstr(text, "\nnot-alive: a\n"));
+    assert_non_null(strstr(text, "\nevent-clock: 8\n"));
     free(text);
 }
 
@@ -371,6 +371,21 @@ static void test_a_return_does_not_wait(void **state)
     assert_file_ends_with("alive: peer 10.0.0.3:7946\n");
     br_snapshot_set_fate(s, br_bytes_text("peer"), (struct br_fate){0}, BRUIT_SECOND);
     assert_file_ends_with("#fate: 0 0 0 peer\n");
+    br_snapshot_close(s);
+}
+
+/* After a crash, an agent without these lines would count both members as lost, and take itself for cut off. */
+static void test_a_removal_does_not_wait(void **state)
+{
+    (void)state;
+    const struct bruit_addr addr = {.ip = {10, 0, 0, 2}, .port = 7946, .size = 4};
+    struct br_snapshot *s = open_it(false);
+    br_snapshot_failed(s, br_bytes_text("lost"), &addr, BRUIT_SECOND);
+    alive(s, "leaver", "10.0.0.3", BRUIT_SECOND);
+    br_snapshot_not_alive(s, br_bytes_text("leaver"), BRUIT_SECOND);
+    assert_file_ends_with("not-alive: leaver\n");
+    br_snapshot_forget(s, br_bytes_text("lost"), BRUIT_SECOND);
+    assert_file_ends_with("not-alive: lost\n");
     br_snapshot_close(s);
 }
 
@@ -572,6 +587,7 @@ int main(void)
         TEST(test_lines_wait_for_half_a_second),
         TEST(test_a_new_member_does_not_wait),
         TEST(test_a_return_does_not_wait),
+        TEST(test_a_removal_does_not_wait),
         TEST(test_a_long_life_stays_small),
         TEST(test_a_file_that_cannot_be_replaced_stays_small),
         TEST(test_a_disk_that_was_full_has_everything_later),
