@@ -77,9 +77,8 @@ enum br_absence_phase {
 
 /* What we knew of a member's process when it failed. That tells its records from those of a successor. */
 struct br_ended_process {
-    uint64_t horizon;   /* where the life does not tell, records are old up to this stamp, until the phase's `until` */
-    uint32_t life;      /* 0: unknown */
-    bool has_announced; /* a restart, so its successor may continue its life */
+    uint64_t horizon; /* records that name no life are old up to this stamp, until the phase's `until` */
+    uint32_t life;    /* 0: unknown */
 };
 
 struct br_absence {

@@ -14,7 +14,6 @@
 #include "module/service/core.h"
 
 #define GRACE_SIZE 21
-#define GRACE_ANNOUNCED 1u
 #define GRACE_OUTAGE 2u
 
 static bool describe_grace(const struct br_services *services, const struct br_absence *absence,
@@ -42,7 +41,7 @@ static int export_end(struct bruit_document *document, struct br_ended_process e
     br_write_u64(&w, left);
     br_write_u32(&w, ended.life);
     br_write_u64(&w, ended.horizon);
-    br_write_u8(&w, flags | (ended.has_announced ? GRACE_ANNOUNCED : 0));
+    br_write_u8(&w, flags);
     return export_string(document, br_writer_bytes(&w));
 }
 
@@ -101,7 +100,6 @@ void br_service_merge_graces(void *self, const struct bruit_document *document, 
         ended.life = br_read_u32(&r);
         ended.horizon = br_read_u64(&r);
         uint8_t flags = br_reader_left(&r) > 0 ? br_read_u8(&r) : 0;
-        ended.has_announced = flags & GRACE_ANNOUNCED;
         if (r.failed)
             continue;
         if (flags & GRACE_OUTAGE && key.size > 0 && key.size <= BRUIT_NAME_MAX)

@@ -5,6 +5,8 @@
  *
  * Services that have turned critical stay so while a record of the ended process is left. A record alone does not show
  * that, because a quick restart leaves the same ones, which pass. So a newcomer takes the word of its peers (grace.c).
+ * A successor that continues a life counts as the same process. Stamps cannot tell its records from the old ones,
+ * because we may have its new ones before we fail its predecessor.
  *
  *     from        to          when
  *     (none)      GRACE       it has crashed or announced a restart, so its host runs: the services keep their state
@@ -13,17 +15,17 @@
  *     (none)      DOWN        it joins a synced store that has its records, and so returns at once; also from UNKNOWN
  *     (none)      UNKNOWN     a sweep finds records of a member whose end we have not seen
  *     (none)      UNKNOWN     an early sync says that its services are critical, and we do not list it as live
- *     (none)      RENEWING    the same, and we list another process than the one that has ended; also from UNKNOWN
+ *     (none)      RENEWING    the same, and we list another life than the one that has ended; also from UNKNOWN
  *     GRACE       DOWN        the grace is over; to (none) if it has no records
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
  *     (none)      UNREACHED   we are cut off from it, and it has not failed yet
  *     UNREACHED   DOWN        it fails, for any cause: a grace keeps a state, and must not bring one back
  *     UNREACHED   STALE       we reach it again
- *     DOWN        RENEWING    it returns as a new process, or one that we do not know yet: its services stay critical
+ *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
  *     RENEWING    (none)      we are synced, and the new process has written all its records
- *     DOWN        STALE       the same process returns. Its services may have ended meanwhile, so they stay critical
- *     RENEWING    STALE       its process proves to be no new one
+ *     DOWN        STALE       it returns in the same life. Its services may have ended meanwhile, so they stay critical
+ *     RENEWING    STALE       its life proves to be no new one
  *     STALE       (none)      a comparison of stores has brought its records, or BR_SERVICE_STALE_MAX is over
  *     any other   (none)      it returns, or its records are gone
  */
@@ -33,8 +35,8 @@
 #include "module/service/core.h"
 
 /*
- * The records of release 0.3 name no life, and a successor that continues a life names the same one. Then the stamps
- * must tell old from new. That can err either way, so such records count after this time in any case.
+ * The records of release 0.3 name no life, so their stamps must tell old from new. That can err either way, so they
+ * count after this time in any case.
  */
 #define UNNAMED_RENEWAL_MAX (30 * BRUIT_SECOND)
 
@@ -150,10 +152,8 @@ static bool has_old_records(const struct br_services *services, const struct br_
         uint32_t named = br_service_decode_life(br_service_record(services, br_service_key_bytes(&key)));
         enum bruit_succession succession =
             bruit_member_succession(engine, bruit_member_find(engine, name), named);
-        bool may_be_its_life = named == 0 || (named == absence->ended.life && absence->ended.has_announced);
-        if (succession == BRUIT_PROCESS_REPLACED || (named != 0 && succession == BRUIT_PROCESS_UNKNOWN) ||
-            (may_be_its_life &&
-             br_kv_reserved_stamp(services->kv, br_service_key_bytes(&key)) <= absence->ended.horizon))
+        if (named == 0 ? br_kv_reserved_stamp(services->kv, br_service_key_bytes(&key)) <= absence->ended.horizon
+                       : succession == BRUIT_PROCESS_REPLACED || succession == BRUIT_PROCESS_UNKNOWN)
             return true;
     }
     return false;
@@ -233,10 +233,8 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
         absence = add_absence(services, member->name, index);
     if (absence == NULL)
         return;
-    if (absence->phase != BR_ABSENCE_RENEWING) { /* else an earlier process wrote the old records */
+    if (absence->phase != BR_ABSENCE_RENEWING) /* else an earlier process wrote the old records */
         absence->ended.life = member->life;
-        absence->ended.has_announced = br_host_is_restarting(services->host, member->node);
-    }
     absence->ended.horizon = newest_stamp(services, member->name);
     bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
@@ -277,19 +275,10 @@ static bool may_be_new_life(const struct br_services *services, const struct br_
     return succession == BRUIT_PROCESS_UNKNOWN || succession == BRUIT_PROCESS_REPLACED;
 }
 
-/* A process that has announced a restart never takes that back. So whoever has its life without that is another. */
-static bool may_be_new_process(const struct br_services *services, const struct br_absence *absence,
-                               const struct bruit_member *member)
-{
-    return may_be_new_life(services, absence, member) ||
-           (absence->ended.has_announced && br_host_is_continued(services->host, member->node) &&
-            !br_host_is_restarting(services->host, member->node));
-}
-
 static bool needs_renewal(const struct br_services *services, const struct br_absence *absence,
                           const struct bruit_member *member)
 {
-    return may_be_new_process(services, absence, member) && has_old_records(services, absence);
+    return may_be_new_life(services, absence, member) && has_old_records(services, absence);
 }
 
 static void await_renewal(struct br_services *services, struct br_absence *absence)
@@ -421,7 +410,7 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
     if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return;
     br_service_note_change(services, member.name);
-    if (!may_be_new_process(services, absence, &member))
+    if (!may_be_new_life(services, absence, &member))
         await_fresh_records(services, absence);
     else if (!has_old_records(services, absence))
         remove_absence(services, absence);

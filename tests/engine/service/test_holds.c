@@ -225,23 +225,13 @@ static void test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_ou
     assert_count_stays(reader, 1, 2 * S);
 }
 
-static void test_it_stays_critical_if_the_successor_continues_the_life(void **state)
+static void test_the_held_records_of_a_continued_life_count_within_3_seconds(void **state)
 {
     (void)state;
     let_n2_continue_its_life_after_an_outage();
-    assert_count_stays(0, 0, 10 * S);
-    assert_count_stays(start_reader(0), 0, 5 * S);
-    expect_all_to_pass_after_a_put();
-}
-
-static void test_the_held_records_of_a_continued_life_count_after_30_seconds(void **state)
-{
-    (void)state;
-    let_n2_continue_its_life_after_an_outage();
-    world_run(w, 29 * S);
-    assert_int_equal(count_passing(0), 0);
-    world_run(w, S);
+    world_run(w, 3 * S);
     assert_int_equal(count_passing(0), 1);
+    expect_at_new_readers(1);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -256,8 +246,7 @@ int main(void)
         TEST(test_it_stays_critical_at_a_reader_that_has_expected_no_join),
         TEST(test_it_stays_critical_at_a_reader_that_starts_with_the_holder),
         TEST(test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_out),
-        TEST(test_it_stays_critical_if_the_successor_continues_the_life),
-        TEST(test_the_held_records_of_a_continued_life_count_after_30_seconds),
+        TEST(test_the_held_records_of_a_continued_life_count_within_3_seconds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
