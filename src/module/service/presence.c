@@ -234,8 +234,8 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     if (absence == NULL)
         return;
     if (absence->phase != BR_ABSENCE_RENEWING) /* else an earlier process wrote the old records */
-        absence->ended.life = member->life;
-    absence->ended.horizon = newest_stamp(services, member->name);
+        absence->ended =
+            (struct br_ended_process){.horizon = newest_stamp(services, member->name), .life = member->life};
     bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                 grace > 0 ? grace : BRUIT_NEVER);

@@ -10,6 +10,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -234,6 +235,41 @@ static void test_the_held_records_of_a_continued_life_count_within_3_seconds(voi
     expect_at_new_readers(1);
 }
 
+/* The largest service that fits has no room for the life. */
+static void put_without_a_life(void)
+{
+    static char notes[BRUIT_SERVICE_SIZE_MAX];
+    struct bruit_check check = {.notes = notes};
+    struct bruit_service service = {
+        .struct_size = sizeof service, .id = "big", .name = "big", .checks = &check, .check_count = 1};
+    memset(notes, 'x', sizeof notes - 1);
+    while (bruit_service_put(w->nodes[2].engine, &service, w->now) == BRUIT_ETOOBIG)
+        check.notes++;
+    world_settle(w, 2);
+}
+
+/* n0 fails n2 behind a cut, where n2 then renews the record that it has held. Its other record was new all along. */
+static void test_a_failure_during_a_hold_does_not_make_new_records_old(void **state)
+{
+    (void)state;
+    world_kill(w, 2);
+    await_outage();
+    start_n2_with_a_hold(0);
+    world_run(w, S); /* Its stamps follow the old ones only when it has fetched those. */
+    put_without_a_life();
+    world_run(w, 3 * S);
+    assert_int_equal(bruit_service_count(w->nodes[0].engine, "big", BRUIT_HEALTH_CRITICAL), 1);
+    assert_int_equal(count_passing(0), 0);
+    world_partition(w, 1, true);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 60 * S));
+    put();
+    world_partition(w, 1, false);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_ALIVE, 15 * S));
+    world_run(w, 3 * S);
+    assert_int_equal(count_passing(0), 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -247,6 +283,7 @@ int main(void)
         TEST(test_it_stays_critical_at_a_reader_that_starts_with_the_holder),
         TEST(test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_out),
         TEST(test_the_held_records_of_a_continued_life_count_within_3_seconds),
+        TEST(test_a_failure_during_a_hold_does_not_make_new_records_old),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
