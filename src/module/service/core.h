@@ -10,6 +10,9 @@
  *     own.c      our services, and the repair of our records
  *     read.c     the services of all members, and which of them changed
  *     presence.c whether the services of a member count: failures, restarts, and cuts
+ *     absences.c the table that presence.c keeps
+ *     renewal.c  which records of a member an earlier process has written
+ *     cut.c      when a cut begins and ends, and whom it hides
  *     grace.c    tells newcomers whose services are in their grace, and whose are critical
  *     tied.c     services that end with the process of their member
  *     module.c   hooks, and the removal of records whose member is gone

@@ -30,9 +30,8 @@
  *     any other   (none)      it returns, or its records are gone
  */
 #include "base/num.h"
-#include "member/reach.h"
 #include "module/hearsay.h"
-#include "module/service/core.h"
+#include "module/service/presence.h"
 
 /*
  * The records of release 0.3 name no life, so their stamps must tell old from new. That can err either way, so they
@@ -43,120 +42,11 @@
 /* A member whose life is unknown is pinged this often. Its probe may be a whole round away. */
 #define ASK_INTERVAL BRUIT_SECOND
 
-/* Members return one by one. So a cut still counts for this time after half of them are back. */
-#define HEALING_TIME (5 * BRUIT_SECOND)
-
-/* ------------------------------------------------------------------ the table */
-
-/* Sets `index`, which may be NULL, to the place that the name has or would have. */
-static struct br_absence *find_absence(const struct br_services *services, struct bruit_bytes name,
-                                       uint32_t *index)
-{
-    uint32_t low = 0, high = services->absence_count;
-    while (low < high) {
-        uint32_t middle = low + (high - low) / 2;
-        if (br_bytes_compare(br_buf_bytes(services->absences[middle].name), name) < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    if (index != NULL)
-        *index = low;
-    bool is_found =
-        low < services->absence_count && br_bytes_equal(br_buf_bytes(services->absences[low].name), name);
-    return is_found ? &services->absences[low] : NULL;
-}
-
-/* NULL without memory: the member's status alone then decides, and its records stay. */
-static struct br_absence *add_absence(struct br_services *services, struct bruit_bytes name, uint32_t index)
-{
-    BR_ASSERT(index <= services->absence_count);
-    const size_t item = sizeof *services->absences;
-    if (services->absence_count == services->absence_capacity) {
-        uint32_t capacity = 2 * services->absence_capacity + 4;
-        void *more = bruit_host_resize(services->host, services->absences, services->absence_capacity * item,
-                                       capacity * item);
-        if (more == NULL)
-            return NULL;
-        services->absences = more;
-        services->absence_capacity = capacity;
-    }
-    struct br_buf *copy = br_buf_new(br_host_alloc(services->host), name);
-    if (copy == NULL)
-        return NULL;
-    struct br_absence *absence = &services->absences[index];
-    memmove(absence + 1, absence, (services->absence_count++ - index) * item);
-    *absence = (struct br_absence){.name = copy, .until = BRUIT_NEVER, .phase = BR_ABSENCE_DOWN};
-    return absence;
-}
-
-static void remove_absence(struct br_services *services, struct br_absence *absence)
-{
-    BR_ASSERT(absence < services->absences + services->absence_count);
-    br_buf_drop(br_host_alloc(services->host), absence->name);
-    services->absence_count--;
-    memmove(absence, absence + 1,
-            (size_t)(services->absences + services->absence_count - absence) * sizeof *absence);
-}
-
-void br_service_absences_fini(struct br_services *services)
-{
-    while (services->absence_count > 0)
-        remove_absence(services, &services->absences[services->absence_count - 1]);
-    br_alloc_free(br_host_alloc(services->host), services->absences,
-                  services->absence_capacity * sizeof *services->absences);
-}
-
-static bool has_records(const struct br_services *services, struct bruit_bytes name)
-{
-    struct br_service_key key;
-    key.size = 0;
-    return name.size > 0 && br_service_key_next(services, name, &key);
-}
-
 /* An empty name stands for all members. */
 static bool may_have_records(const struct br_services *services, struct bruit_bytes name)
 {
     return !bruit_kv_is_synced(bruit_host_engine(services->host)) ||
-           (name.size == 0 ? br_kv_reserved_exists(services->kv) : has_records(services, name));
-}
-
-/* A store that expected no join is synced at once, and gets the records of its cluster only when it meets that. */
-static bool awaits_first_records(const struct br_services *services)
-{
-    return !bruit_kv_is_synced(bruit_host_engine(services->host)) ||
-           (br_kv_reserved_fresh_since(services->kv) == 0 && services->met_at != BRUIT_NEVER &&
-            br_time_since(services->met_at, bruit_host_now(services->host)) < BR_SERVICE_STALE_MAX);
-}
-
-static uint64_t newest_stamp(const struct br_services *services, struct bruit_bytes name)
-{
-    struct br_service_key key = {.size = 0};
-    uint64_t newest = 0;
-    while (br_service_key_next(services, name, &key)) {
-        uint64_t stamp = br_kv_reserved_stamp(services->kv, br_service_key_bytes(&key));
-        newest = stamp > newest ? stamp : newest;
-    }
-    return newest;
-}
-
-/* May an earlier process of the member have written one of its records? That includes those that we still lack. */
-static bool has_old_records(const struct br_services *services, const struct br_absence *absence)
-{
-    const struct bruit_engine *engine = bruit_host_engine(services->host);
-    struct bruit_bytes name = br_buf_bytes(absence->name);
-    struct br_service_key key = {.size = 0};
-    if (awaits_first_records(services))
-        return true;
-    while (br_service_key_next(services, name, &key)) {
-        uint32_t named = br_service_decode_life(br_service_record(services, br_service_key_bytes(&key)));
-        enum bruit_succession succession =
-            bruit_member_succession(engine, bruit_member_find(engine, name), named);
-        if (named == 0 ? br_kv_reserved_stamp(services->kv, br_service_key_bytes(&key)) <= absence->ended.horizon
-                       : succession == BRUIT_PROCESS_REPLACED || succession == BRUIT_PROCESS_UNKNOWN)
-            return true;
-    }
-    return false;
+           (name.size == 0 ? br_kv_reserved_exists(services->kv) : br_service_has_records(services, name));
 }
 
 /* ------------------------------------------------------------------ members go and return */
@@ -178,68 +68,33 @@ static bruit_time grace_of(const struct br_services *services)
     return br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)count, config->probe_interval);
 }
 
-/* Would we be cut off if all suspects failed too? The status module knows that only when the last one has. */
-static bool is_cut_suspected(const struct br_services *services)
-{
-    const struct bruit_engine *engine = bruit_host_engine(services->host);
-    struct bruit_member member;
-    struct bruit_reach reach;
-    uint32_t suspects = 0;
-    bruit_reach_get(engine, &reach);
-    if (reach.reached == reach.total || !br_is_majority(reach.reached, reach.total))
-        return false;
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
-        suspects += bruit_member_get(engine, node, &member) == 0 && member.state == BRUIT_SUSPECT &&
-                    !br_host_is_restarting(services->host, node) && !bruit_status_is_out_of_reach(engine, member.name);
-    return suspects >= reach.reached || !br_is_majority(reach.reached - suspects, reach.total);
-}
-
-static void begin_cut(struct br_services *services, bruit_time until)
-{
-    services->cut_since = br_time_min(services->cut_since, bruit_host_now(services->host));
-    services->cut_until = until;
-    services->review_at = br_time_min(services->review_at, until);
-    for (uint32_t i = 0; i < services->absence_count; i++)
-        services->absences[i].was_out_of_reach |=
-            bruit_status_is_out_of_reach(bruit_host_engine(services->host), br_buf_bytes(services->absences[i].name));
-    br_service_note_all_changed(services);
-}
-
-/* Without a roll call, the members behind a cut fail one by one, and the first must not pass for gone meanwhile. */
-static void anticipate_cut(struct br_services *services, struct bruit_bytes failed)
-{
-    if (services->cut_since == BRUIT_NEVER && bruit_status_is_in_doubt(bruit_host_engine(services->host), failed) &&
-        is_cut_suspected(services))
-        begin_cut(services, bruit_host_now(services->host) + HEALING_TIME);
-}
-
 static void on_member_gone(struct br_services *services, const struct bruit_member *member)
 {
     uint32_t index;
-    struct br_absence *absence = find_absence(services, member->name, &index);
+    struct br_absence *absence = br_service_find_absence(services, member->name, &index);
     bool was_critical = absence != NULL && absence->phase != BR_ABSENCE_RETURNED;
     bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED ||
                       (member->state == BRUIT_DEAD && br_host_is_restarting(services->host, member->node));
     /* Its successor joins in this same input. The records of that may be here already, so no stamp marks old ones. */
     if (member->cause == BRUIT_CAUSE_RESTARTED && !was_critical) {
-        if (absence == NULL && has_records(services, member->name) &&
-            (absence = add_absence(services, member->name, index)) != NULL)
+        if (absence == NULL && br_service_has_records(services, member->name) &&
+            (absence = br_service_add_absence(services, member->name, index)) != NULL)
             enter_phase(services, absence, BR_ABSENCE_GRACE, grace_of(services));
         return;
     }
     /* The check of any service may be an alias of this member. A cluster without services needs no grace. */
     bool needs_grace = is_host_up && may_have_records(services, br_bytes(NULL, 0));
-    if (absence == NULL && (needs_grace || has_records(services, member->name)))
-        absence = add_absence(services, member->name, index);
+    if (absence == NULL && (needs_grace || br_service_has_records(services, member->name)))
+        absence = br_service_add_absence(services, member->name, index);
     if (absence == NULL)
         return;
     if (absence->phase != BR_ABSENCE_RENEWING) /* else an earlier process wrote the old records */
         absence->ended =
-            (struct br_ended_process){.horizon = newest_stamp(services, member->name), .life = member->life};
+            (struct br_ended_process){.horizon = br_service_newest_stamp(services, member->name), .life = member->life};
     bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                 grace > 0 ? grace : BRUIT_NEVER);
-    anticipate_cut(services, member->name);
+    br_service_anticipate_cut(services, member->name);
 }
 
 /* All that we have missed is over one grace after our first sync. Later news is that of a member that has slept. */
@@ -253,38 +108,23 @@ void br_service_adopt_grace(struct br_services *services, const struct br_rememb
                             struct br_ended_process ended)
 {
     uint32_t index;
-    struct br_absence *absence = find_absence(services, member->name, &index);
+    struct br_absence *absence = br_service_find_absence(services, member->name, &index);
     BR_ASSERT(member->has_failed);
     left = br_time_min(left, br_time_since(member->age, grace_of(services)));
     if (left == 0 || !is_newcomer(services) || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
         !br_remembered_adopt(bruit_host_engine(services->host), member))
         return;
-    if (absence == NULL && (absence = add_absence(services, member->name, index)) == NULL)
+    if (absence == NULL && (absence = br_service_add_absence(services, member->name, index)) == NULL)
         return;
     absence->ended = ended;
     enter_phase(services, absence, BR_ABSENCE_GRACE, left);
     br_service_note_change(services, member->name);
 }
 
-/* Only members that have a life know that they must rewrite equal records. Serf relays a return without the life. */
-static bool may_be_new_life(const struct br_services *services, const struct br_absence *absence,
-                            const struct bruit_member *member)
-{
-    enum bruit_succession succession =
-        bruit_member_succession(bruit_host_engine(services->host), member->node, absence->ended.life);
-    return succession == BRUIT_PROCESS_UNKNOWN || succession == BRUIT_PROCESS_REPLACED;
-}
-
-static bool needs_renewal(const struct br_services *services, const struct br_absence *absence,
-                          const struct bruit_member *member)
-{
-    return may_be_new_life(services, absence, member) && has_old_records(services, absence);
-}
-
 static void await_renewal(struct br_services *services, struct br_absence *absence)
 {
     enter_phase(services, absence, BR_ABSENCE_RENEWING, UNNAMED_RENEWAL_MAX);
-    services->awaits_sync |= awaits_first_records(services);
+    services->awaits_sync |= br_service_awaits_first_records(services);
 }
 
 /* The member may be ourselves. We then keep the word only to pass it on, since others may join through us. */
@@ -292,23 +132,24 @@ void br_service_adopt_outage(struct br_services *services, struct bruit_bytes na
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
     uint32_t index;
-    struct br_absence *absence = find_absence(services, name, &index);
+    struct br_absence *absence = br_service_find_absence(services, name, &index);
     struct bruit_member member;
     BR_ASSERT(name.size > 0 && name.size <= BRUIT_NAME_MAX);
-    bool is_news = awaits_first_records(services) || (is_newcomer(services) && has_records(services, name));
+    bool is_news = br_service_awaits_first_records(services) ||
+                   (is_newcomer(services) && br_service_has_records(services, name));
     if (!is_news || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
-        (absence == NULL && (absence = add_absence(services, name, index)) == NULL))
+        (absence == NULL && (absence = br_service_add_absence(services, name, index)) == NULL))
         return;
     absence->ended = ended;
     if (bruit_member_get(engine, bruit_member_find(engine, name), &member) != 0 ||
         (member.state != BRUIT_ALIVE && member.state != BRUIT_SUSPECT)) {
         absence->phase = BR_ABSENCE_UNKNOWN; /* its time begins with a sweep */
-    } else if (needs_renewal(services, absence, &member)) {
+    } else if (br_service_needs_renewal(services, absence, &member)) {
         await_renewal(services, absence);
         services->review_at = 0; /* for ask_for_lives() */
         br_service_note_change(services, name);
     } else {
-        remove_absence(services, absence);
+        br_service_remove_absence(services, absence);
     }
 }
 
@@ -317,7 +158,7 @@ bool br_service_knows_outage(const struct br_services *services, const struct br
     bool is_critical = absence->phase == BR_ABSENCE_DOWN || absence->phase == BR_ABSENCE_RENEWING ||
                        absence->phase == BR_ABSENCE_UNKNOWN;
     return is_critical && absence->ended.life != 0 &&
-           (awaits_first_records(services) || has_records(services, br_buf_bytes(absence->name)));
+           (br_service_awaits_first_records(services) || br_service_has_records(services, br_buf_bytes(absence->name)));
 }
 
 static bool is_life_unknown(const struct br_services *services, const struct br_absence *absence, bruit_node node)
@@ -332,21 +173,6 @@ static void await_fresh_records(struct br_services *services, struct br_absence 
     services->stale_since = br_time_min(services->stale_since, bruit_host_now(services->host));
 }
 
-/* The life that the member's records name, or 0. Of several, one that another is known to have replaced. */
-static uint32_t recorded_life(const struct br_services *services, const struct bruit_member *member)
-{
-    struct br_service_key key;
-    uint32_t life = 0;
-    key.size = 0;
-    while (br_service_key_next(services, member->name, &key)) {
-        uint32_t named = br_service_decode_life(br_service_record(services, br_service_key_bytes(&key)));
-        if (bruit_member_succession(bruit_host_engine(services->host), member->node, named) == BRUIT_PROCESS_REPLACED)
-            return named;
-        life = named != 0 ? named : life;
-    }
-    return life;
-}
-
 /*
  * The absence of a member that joins, or NULL. If we have its records, it has been away, even if we have not seen it
  * go; they tell in which life. They have not passed until now, so nothing drops out. A store that is not synced meets
@@ -355,10 +181,10 @@ static uint32_t recorded_life(const struct br_services *services, const struct b
 static struct br_absence *absence_at_return(struct br_services *services, const struct bruit_member *member)
 {
     uint32_t index;
-    struct br_absence *absence = find_absence(services, member->name, &index);
+    struct br_absence *absence = br_service_find_absence(services, member->name, &index);
     const struct bruit_engine *engine = bruit_host_engine(services->host);
     if (absence != NULL && absence->phase == BR_ABSENCE_UNKNOWN) {
-        if (needs_renewal(services, absence, member))
+        if (br_service_needs_renewal(services, absence, member))
             absence->phase = BR_ABSENCE_DOWN;
         else /* what a peer has told us is outdated */
             absence->ended = (struct br_ended_process){0};
@@ -367,11 +193,11 @@ static struct br_absence *absence_at_return(struct br_services *services, const 
         (absence->phase < BR_ABSENCE_DOWN ||
          bruit_member_succession(engine, member->node, absence->ended.life) != BRUIT_PROCESS_UNNUMBERED))
         return absence;
-    if (!bruit_kv_is_synced(engine) || !has_records(services, member->name) ||
-        (absence == NULL && (absence = add_absence(services, member->name, index)) == NULL))
+    if (!bruit_kv_is_synced(engine) || !br_service_has_records(services, member->name) ||
+        (absence == NULL && (absence = br_service_add_absence(services, member->name, index)) == NULL))
         return absence;
     absence->phase = BR_ABSENCE_DOWN;
-    absence->ended.life = recorded_life(services, member);
+    absence->ended.life = br_service_recorded_life(services, member);
     return absence;
 }
 
@@ -384,15 +210,15 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
         services->review_at = 0; /* for ask_for_lives() */
     absence->is_back_from_cut = services->cut_since != BRUIT_NEVER;
     absence->was_out_of_reach = false;
-    if (absence->phase == BR_ABSENCE_DOWN && needs_renewal(services, absence, member))
+    if (absence->phase == BR_ABSENCE_DOWN && br_service_needs_renewal(services, absence, member))
         await_renewal(services, absence);
     else if (absence->phase <= BR_ABSENCE_RETURNED && is_life_unknown(services, absence, member->node) &&
              br_service_has_tied(services, member->name))
         enter_phase(services, absence, BR_ABSENCE_RETURNED, BRUIT_NEVER);
-    else if (absence->phase == BR_ABSENCE_DOWN && !may_be_new_life(services, absence, member))
+    else if (absence->phase == BR_ABSENCE_DOWN && !br_service_may_be_new_life(services, absence, member))
         await_fresh_records(services, absence);
     else
-        remove_absence(services, absence);
+        br_service_remove_absence(services, absence);
 }
 
 void br_service_follow_process(struct br_services *services, bruit_node node)
@@ -401,45 +227,32 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
     if (services->absence_count == 0 ||
         bruit_member_get(bruit_host_engine(services->host), node, &member) != 0)
         return;
-    struct br_absence *absence = find_absence(services, member.name, NULL);
+    struct br_absence *absence = br_service_find_absence(services, member.name, NULL);
     if (absence != NULL && absence->phase == BR_ABSENCE_RETURNED && !is_life_unknown(services, absence, node)) {
         br_service_note_change(services, member.name);
-        remove_absence(services, absence);
+        br_service_remove_absence(services, absence);
         return;
     }
     if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return;
     br_service_note_change(services, member.name);
-    if (!may_be_new_life(services, absence, &member))
+    if (!br_service_may_be_new_life(services, absence, &member))
         await_fresh_records(services, absence);
-    else if (!has_old_records(services, absence))
-        remove_absence(services, absence);
+    else if (!br_service_has_old_records(services, absence))
+        br_service_remove_absence(services, absence);
     else
-        services->awaits_sync |= awaits_first_records(services);
-}
-
-/*
- * A restart that finds some of the remembered members missing is like the end of a cut: they may be on their way. Above
- * all those that have announced a restart, although they do not count as out of reach.
- */
-static void follow_cut(struct br_services *services)
-{
-    const struct bruit_engine *engine = bruit_host_engine(services->host);
-    struct bruit_reach reach;
-    bruit_reach_get(engine, &reach);
-    if (services->cut_until == BRUIT_NEVER || reach.reached < reach.total || br_remembered_has_just_missed(engine))
-        begin_cut(services, reach.is_cut_off ? BRUIT_NEVER : bruit_host_now(services->host) + HEALING_TIME);
+        services->awaits_sync |= br_service_awaits_first_records(services);
 }
 
 /* A cut that ends before its verdicts has hidden as much as one that has failed the member. */
 static void follow_reach(struct br_services *services, const struct bruit_member *member)
 {
     uint32_t index;
-    struct br_absence *absence = find_absence(services, member->name, &index);
+    struct br_absence *absence = br_service_find_absence(services, member->name, &index);
     bool is_out_of_reach = bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name);
     BR_ASSERT(member->state == BRUIT_ALIVE || member->state == BRUIT_SUSPECT);
-    if (is_out_of_reach && absence == NULL && has_records(services, member->name) &&
-        (absence = add_absence(services, member->name, index)) != NULL) {
+    if (is_out_of_reach && absence == NULL && br_service_has_records(services, member->name) &&
+        (absence = br_service_add_absence(services, member->name, index)) != NULL) {
         absence->ended.life = member->life;
         enter_phase(services, absence, BR_ABSENCE_UNREACHED, BRUIT_NEVER);
     } else if (!is_out_of_reach && absence != NULL && absence->phase == BR_ABSENCE_UNREACHED) {
@@ -455,7 +268,7 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
     if (bruit_member_get(bruit_host_engine(services->host), node, &member) != 0)
         return;
     if (member.is_self && changes & BRUIT_CHANGE_EVIDENCE)
-        follow_cut(services);
+        br_service_follow_cut(services);
     else if (!member.is_self && changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
         on_member_gone(services, &member);
     else if (!member.is_self && changes & BRUIT_CHANGE_JOINED)
@@ -471,7 +284,7 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
 
 void br_service_follow_record(struct br_services *services, struct bruit_bytes name)
 {
-    const struct br_absence *absence = find_absence(services, name, NULL);
+    const struct br_absence *absence = br_service_find_absence(services, name, NULL);
     if (absence != NULL && absence->phase == BR_ABSENCE_RENEWING)
         services->review_at = 0; /* one review for all records of a message */
 }
@@ -479,7 +292,7 @@ void br_service_follow_record(struct br_services *services, struct bruit_bytes n
 bruit_time br_service_review_deadline(const struct br_services *services)
 {
     if (br_kv_reserved_fresh_since(services->kv) >= services->stale_since ||
-        (services->awaits_sync && !awaits_first_records(services)))
+        (services->awaits_sync && !br_service_awaits_first_records(services)))
         return 0;
     if (services->awaits_sync && bruit_kv_is_synced(bruit_host_engine(services->host)))
         return br_time_min(services->review_at, br_time_add(services->met_at, BR_SERVICE_STALE_MAX));
@@ -490,7 +303,7 @@ bruit_time br_service_review_deadline(const struct br_services *services)
 static bool are_records_current(const struct br_services *services, const struct br_absence *absence)
 {
     if (absence->phase != BR_ABSENCE_STALE)
-        return absence->phase == BR_ABSENCE_RENEWING && !has_old_records(services, absence);
+        return absence->phase == BR_ABSENCE_RENEWING && !br_service_has_old_records(services, absence);
     return absence->until <= bruit_host_now(services->host) ||
            absence->until - BR_SERVICE_STALE_MAX <= br_kv_reserved_fresh_since(services->kv);
 }
@@ -515,12 +328,7 @@ static void ask_for_lives(struct br_services *services)
 void br_service_review_presence(struct br_services *services)
 {
     bruit_time now = bruit_host_now(services->host);
-    if (services->cut_since != BRUIT_NEVER && services->cut_until <= now && is_cut_suspected(services))
-        services->cut_until = now + HEALING_TIME;
-    if (services->cut_since != BRUIT_NEVER && services->cut_until <= now) {
-        services->cut_since = BRUIT_NEVER;
-        br_service_note_all_changed(services);
-    }
+    br_service_review_cut(services);
     services->review_at = services->cut_since == BRUIT_NEVER ? BRUIT_NEVER : services->cut_until;
     services->stale_since = BRUIT_NEVER;
     services->awaits_sync = false;
@@ -534,19 +342,19 @@ void br_service_review_presence(struct br_services *services)
             absence->until = BRUIT_NEVER;
         }
         if (absence->phase == BR_ABSENCE_UNREACHED && services->cut_since == BRUIT_NEVER) {
-            remove_absence(services, absence);
+            br_service_remove_absence(services, absence);
         } else if (absence->phase == BR_ABSENCE_GRACE && is_due) {
             br_service_note_change(services, name);
             if (may_have_records(services, name))
                 enter_phase(services, absence, BR_ABSENCE_DOWN, BRUIT_NEVER);
             else
-                remove_absence(services, absence);
+                br_service_remove_absence(services, absence);
         } else if (are_records_current(services, absence)) {
             br_service_note_change(services, name);
-            remove_absence(services, absence);
+            br_service_remove_absence(services, absence);
         } else if (absence->phase != BR_ABSENCE_UNKNOWN) {
             services->review_at = br_time_min(services->review_at, absence->until);
-            services->awaits_sync |= absence->phase == BR_ABSENCE_RENEWING && awaits_first_records(services);
+            services->awaits_sync |= absence->phase == BR_ABSENCE_RENEWING && br_service_awaits_first_records(services);
             if (absence->phase == BR_ABSENCE_STALE)
                 services->stale_since = br_time_min(services->stale_since, absence->until - BR_SERVICE_STALE_MAX);
         }
@@ -559,7 +367,7 @@ void br_service_review_presence(struct br_services *services)
 bool br_service_is_given_up(struct br_services *services, struct bruit_bytes name, enum bruit_status status)
 {
     uint32_t index;
-    struct br_absence *absence = find_absence(services, name, &index);
+    struct br_absence *absence = br_service_find_absence(services, name, &index);
     bruit_time now = bruit_host_now(services->host);
     BR_ASSERT(status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED);
     bool is_timed = absence != NULL && (absence->phase != BR_ABSENCE_UNKNOWN || absence->until != BRUIT_NEVER);
@@ -568,7 +376,7 @@ bool br_service_is_given_up(struct br_services *services, struct bruit_bytes nam
     if (is_timed) /* one that we saw fail has been removed, after reconnect_timeout or by force */
         return status == BRUIT_STATUS_NONE && (absence->phase != BR_ABSENCE_UNKNOWN || absence->until <= now);
     /* We have not seen it fail. A disk may say when it did, but by the wall clock, so we count the time ourselves. */
-    if (absence != NULL || (absence = add_absence(services, name, index)) != NULL) {
+    if (absence != NULL || (absence = br_service_add_absence(services, name, index)) != NULL) {
         absence->phase = BR_ABSENCE_UNKNOWN;
         absence->until = br_time_add(now, bruit_status_reconnect_timeout(bruit_host_engine(services->host)));
     }
@@ -579,45 +387,28 @@ void br_service_prune_absences(struct br_services *services)
 {
     for (uint32_t i = services->absence_count; i-- > 0;)
         if (services->absences[i].phase >= BR_ABSENCE_DOWN &&
-            !has_records(services, br_buf_bytes(services->absences[i].name)))
-            remove_absence(services, &services->absences[i]);
+            !br_service_has_records(services, br_buf_bytes(services->absences[i].name)))
+            br_service_remove_absence(services, &services->absences[i]);
 }
 
 /* ------------------------------------------------------------------ reading */
-
-/*
- * A member that witnesses had found dead before the cut is not merely out of reach. One that restarts or refuses during
- * the cut does not count for a majority, but may well run on the other side. Nobody tells us when a failure stops
- * counting, so it goes on to count here until the cut is over.
- */
-static bool is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member,
-                             const struct br_absence *absence)
-{
-    if (services->cut_since == BRUIT_NEVER)
-        return false;
-    bool has_failed = member->status == BRUIT_STATUS_FAILED;
-    bool is_old = has_failed && br_time_since(member->leave_time, services->cut_since) > HEALING_TIME;
-    if (bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name) ||
-        (has_failed && member->cause != BRUIT_CAUSE_CRASHED && absence != NULL && absence->was_out_of_reach))
-        return !(is_old && member->evidence & BRUIT_EVIDENCE_WITNESSED);
-    return has_failed && member->leave_time >= services->cut_since && member->cause != BRUIT_CAUSE_CRASHED;
-}
 
 /* Its records are not those of the process that we list, and stay because their writer may run beyond a cut. */
 static bool is_replaced_without_module(const struct br_services *services, struct bruit_bytes name)
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
     return br_status_is_name_contested(engine, name) &&
-           br_host_lacks_module(services->host, bruit_member_find(engine, name)) && has_records(services, name);
+           br_host_lacks_module(services->host, bruit_member_find(engine, name)) &&
+           br_service_has_records(services, name);
 }
 
 /* The absence that decides, or NULL. The reads that have waited for our first sync may come before its review. */
 static const struct br_absence *absence_for_reads(const struct br_services *services, struct bruit_bytes name)
 {
-    const struct br_absence *absence = find_absence(services, name, NULL);
+    const struct br_absence *absence = br_service_find_absence(services, name, NULL);
     if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return absence;
-    bool is_over = services->awaits_sync && !has_old_records(services, absence);
+    bool is_over = services->awaits_sync && !br_service_has_old_records(services, absence);
     return is_over || br_bytes_equal(name, br_service_own_name(services)) ? NULL : absence;
 }
 
@@ -631,14 +422,14 @@ enum bruit_presence br_service_presence(const struct br_services *services,
         return BRUIT_OUT_OF_REACH;
     if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
         return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;
-    if (is_hidden_by_cut(services, member, absence) || is_replaced_without_module(services, member->name))
+    if (br_service_is_hidden_by_cut(services, member, absence) || is_replaced_without_module(services, member->name))
         return BRUIT_OUT_OF_REACH;
     return member->status >= BRUIT_STATUS_LEFT ? BRUIT_ABSENT : BRUIT_PRESENT;
 }
 
 bool br_service_is_between_processes(const struct br_services *services, struct bruit_bytes name)
 {
-    const struct br_absence *absence = find_absence(services, name, NULL);
+    const struct br_absence *absence = br_service_find_absence(services, name, NULL);
     return absence != NULL && absence->phase <= BR_ABSENCE_RETURNED;
 }
 
@@ -650,12 +441,6 @@ enum bruit_presence bruit_service_presence(const struct bruit_engine *engine, st
         found.status == BRUIT_STATUS_LEFT)
         return BRUIT_ABSENT;
     return br_service_presence(services, &found);
-}
-
-bruit_time bruit_service_cut_since(const struct bruit_engine *engine)
-{
-    const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    return services == NULL ? BRUIT_NEVER : services->cut_since;
 }
 
 int bruit_service_set_grace(struct bruit_engine *engine, bruit_time grace)

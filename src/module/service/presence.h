@@ -1,0 +1,51 @@
+/* What presence.c builds on. The other files of the module need only core.h. */
+#ifndef BR_MODULE_SERVICE_PRESENCE_H
+#define BR_MODULE_SERVICE_PRESENCE_H
+
+#include "module/service/core.h"
+
+/* ------------------------------------------------------------------ absences.c */
+
+/* Sets `index`, which may be NULL, to the place that the name has or would have. */
+struct br_absence *br_service_find_absence(const struct br_services *services, struct bruit_bytes name,
+                                           uint32_t *index);
+
+/* NULL without memory: the member's status alone then decides, and its records stay. */
+struct br_absence *br_service_add_absence(struct br_services *services, struct bruit_bytes name, uint32_t index);
+
+void br_service_remove_absence(struct br_services *services, struct br_absence *absence);
+
+/* ------------------------------------------------------------------ renewal.c */
+
+bool br_service_has_records(const struct br_services *services, struct bruit_bytes name);
+
+/* A store that expected no join is synced at once, and gets the records of its cluster only when it meets that. */
+bool br_service_awaits_first_records(const struct br_services *services);
+
+uint64_t br_service_newest_stamp(const struct br_services *services, struct bruit_bytes name);
+
+/* May an earlier process of the member have written one of its records? That includes those that we still lack. */
+bool br_service_has_old_records(const struct br_services *services, const struct br_absence *absence);
+
+/* Only members that have a life know that they must rewrite equal records. Serf relays a return without the life. */
+bool br_service_may_be_new_life(const struct br_services *services, const struct br_absence *absence,
+                                const struct bruit_member *member);
+
+bool br_service_needs_renewal(const struct br_services *services, const struct br_absence *absence,
+                              const struct bruit_member *member);
+
+/* The life that the member's records name, or 0. Of several, one that another is known to have replaced. */
+uint32_t br_service_recorded_life(const struct br_services *services, const struct bruit_member *member);
+
+/* ------------------------------------------------------------------ cut.c */
+
+void br_service_anticipate_cut(struct br_services *services, struct bruit_bytes failed);
+void br_service_follow_cut(struct br_services *services);
+
+/* Ends a cut whose time is over. */
+void br_service_review_cut(struct br_services *services);
+
+bool br_service_is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member,
+                                 const struct br_absence *absence);
+
+#endif
