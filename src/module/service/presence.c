@@ -98,7 +98,7 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
 }
 
 /* All that we have missed is over one grace after our first sync. Later news is that of a member that has slept. */
-static bool is_newcomer(const struct br_services *services)
+static bool has_just_met(const struct br_services *services)
 {
     return br_time_since(services->met_at, bruit_host_now(services->host)) <= grace_of(services);
 }
@@ -111,7 +111,7 @@ void br_service_adopt_grace(struct br_services *services, const struct br_rememb
     struct br_absence *absence = br_service_find_absence(services, member->name, &index);
     BR_ASSERT(member->has_failed);
     left = br_time_min(left, br_time_since(member->age, grace_of(services)));
-    if (left == 0 || !is_newcomer(services) || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
+    if (left == 0 || !has_just_met(services) || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
         !br_remembered_adopt(bruit_host_engine(services->host), member))
         return;
     if (absence == NULL && (absence = br_service_add_absence(services, member->name, index)) == NULL)
@@ -136,7 +136,7 @@ void br_service_adopt_outage(struct br_services *services, struct bruit_bytes na
     struct bruit_member member;
     BR_ASSERT(name.size > 0 && name.size <= BRUIT_NAME_MAX);
     bool is_news = br_service_awaits_first_records(services) ||
-                   (is_newcomer(services) && br_service_has_records(services, name));
+                   (has_just_met(services) && br_service_has_records(services, name));
     if (!is_news || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
         (absence == NULL && (absence = br_service_add_absence(services, name, index)) == NULL))
         return;
