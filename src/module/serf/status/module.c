@@ -278,7 +278,7 @@ static bool is_still_left(const struct br_status *s, const struct br_roll_entry 
 }
 
 /* The leave was that of the process that has been replaced, so it says nothing about how its successor ends. */
-static bool is_replaced(const struct br_status *s, const struct br_roll_entry *e)
+static bool has_been_replaced(const struct br_status *s, const struct br_roll_entry *e)
 {
     struct bruit_member member;
     return bruit_member_get(s->roll.engine, e->node, &member) == 0 && member.cause == BRUIT_CAUSE_RESTARTED;
@@ -298,7 +298,7 @@ static void member_gone(struct br_status *s, uint32_t entry, bool said_goodbye)
     bool announced = said_goodbye || is_still_left(s, e) || e->status == BRUIT_STATUS_LEAVING;
     br_roll_set_status(&s->roll, entry, announced ? BRUIT_STATUS_LEFT : BRUIT_STATUS_FAILED);
     e->leave_time = bruit_host_now(s->host);
-    e->is_unconfirmed &= !is_replaced(s, e);
+    e->is_unconfirmed &= !has_been_replaced(s, e);
     if (!announced)
         br_reach_member_failed(s, entry);
     if (announced)
