@@ -32,7 +32,7 @@
 
 static void note_doubt(const struct br_run *run, uint32_t node, uint32_t peer)
 {
-    if (run->truth->first_doubt.time == BRUIT_NEVER && br_truth_runs(run, node) && br_truth_runs(run, peer))
+    if (run->truth->first_doubt.time == BRUIT_NEVER)
         run->truth->first_doubt = (struct br_doubt){br_run_now(run), node, peer};
 }
 
@@ -73,6 +73,8 @@ static void update_machine(const struct br_run *run, uint32_t node)
     truth->paused_since = is_paused ? br_time_min(truth->paused_since, now) : BRUIT_NEVER;
     if (br_truth_runs(run, node) && !truth->is_sound && !is_paused) {
         truth->slow_until = now + run->truth->memory;
+        note_doubt(run, node, node);
+    } else if (process->is_odd) { /* its end is not judged either */
         note_doubt(run, node, node);
     }
     truth->has_ever_left |= process->has_left;
@@ -125,13 +127,15 @@ static void update_path(const struct br_run *run, uint32_t a, uint32_t b)
 {
     enum bruit_sim_path there = bruit_sim_path(run->sim, a, b, BRUIT_SIM_ALL);
     enum bruit_sim_path path = there == bruit_sim_path(run->sim, b, a, BRUIT_SIM_ALL) ? there : BRUIT_SIM_PATH_IMPAIRED;
+    /* A fault on the way to a process that has ended hides the evidence of that. */
+    int ends = br_truth_runs(run, a) + br_truth_runs(run, b), ends_needed = path == BRUIT_SIM_PATH_IMPAIRED ? 1 : 2;
     if (path == BRUIT_SIM_PATH_CLEAR &&
         (!run->truth->is_fair || run->has_odd_network || !br_truth_understand_each_other(run, a, b) ||
          is_gone_from_its_address(run, a) || is_gone_from_its_address(run, b)))
         path = BRUIT_SIM_PATH_IMPAIRED;
     if (path != BRUIT_SIM_PATH_BLOCKED && br_run_tls_path(run, a, b) != BRUIT_SIM_PATH_CLEAR)
         path = br_run_tls_path(run, a, b);
-    if (path == BRUIT_SIM_PATH_IMPAIRED && run->truth->is_fair && !run->has_odd_network)
+    if (path == BRUIT_SIM_PATH_IMPAIRED && ends >= ends_needed && run->truth->is_fair && !run->has_odd_network)
         note_doubt(run, b, a);
     struct br_truth_pair *forth = br_truth_pair(run, a, b), *back = br_truth_pair(run, b, a);
     forth->path = back->path = path;

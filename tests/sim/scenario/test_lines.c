@@ -459,6 +459,9 @@ static void test_a_check_that_cannot_judge_says_so(void **state)
     static const struct example examples[] = {
         {"nodes 3;at 1s calm", "Verdict: nothing wrong."},
         {"nodes 3;at 1s calm", "Nothing to judge for: "},
+        {"nodes 3;at 1s kill n1;for 30s", "Verdict: nothing wrong."},
+        {"nodes 3;at 1s kill n1;at 1s move n1;for 5s", "neither sound nor down"},
+        {"nodes 3;at 1s kill n1;at 1s delay 1ms of n1;for 5s", "neither sound nor down"},
         {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;loss 2%", "nothing wrong, but not all was checked"},
         {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;loss 2%", "lose more than 1 %"},
         {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;loss 11%", "convergence and reunion, because"},
