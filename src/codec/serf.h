@@ -61,6 +61,7 @@ enum br_serf_state_key {
     BR_SERF_STATE_UNREACHED,     /* bruit's own, and left out when empty: array of a key and a value for each record */
     BR_SERF_STATE_STOPPING,      /* likewise: the name of a sender that stops */
     BR_SERF_STATE_GRACE,         /* likewise: three strings for each member whose services are in their grace */
+    BR_SERF_STATE_PRUNED,        /* likewise: array of names */
     BR_SERF_STATE_KEYS,
 };
 

@@ -18,6 +18,7 @@ static const char *const document_keys[BR_SERF_STATE_KEYS] = {
     [BR_SERF_STATE_UNREACHED] = "Unreached",
     [BR_SERF_STATE_STOPPING] = "Stopping",
     [BR_SERF_STATE_GRACE] = "Grace",
+    [BR_SERF_STATE_PRUNED] = "Pruned",
 };
 
 enum br_serf_state_key br_document_key(const char *key)
@@ -56,6 +57,7 @@ static void write_default(struct br_writer *w, enum br_serf_state_key key)
     case BR_SERF_STATE_UNREACHED:
     case BR_SERF_STATE_STOPPING:
     case BR_SERF_STATE_GRACE:
+    case BR_SERF_STATE_PRUNED:
     case BR_SERF_STATE_KEYS: break;
     }
 }

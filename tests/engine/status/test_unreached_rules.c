@@ -340,6 +340,24 @@ static void test_a_list_counts_as_a_voice_only_for_as_long_as_a_cut_lasts(void *
     assert_int_equal(total(), 6);
 }
 
+static void test_a_list_of_pruned_members_removes_only_those_that_we_have_not_seen(void **state)
+{
+    struct strings list = {0};
+    (void)state;
+    begin("a");
+    tell("a", "xyz", lost);
+    say_alive("b", 1);
+    say_failed("b", 1);
+    assert_int_equal(total(), 6);
+    for (const char *name = "abqxy"; *name != 0; name++)
+        add_string(&list, br_bytes(name, 1));
+    (void)sync_key(peer, "Pruned", &list);
+    assert_true(status_of("a") == BRUIT_STATUS_ALIVE && status_of("b") == BRUIT_STATUS_FAILED);
+    assert_true(status_of("x") == BRUIT_STATUS_NONE && status_of("z") == BRUIT_STATUS_FAILED);
+    tell("a", "qxy", lost);
+    assert_true(status_of("x") == BRUIT_STATUS_NONE && status_of("q") == BRUIT_STATUS_FAILED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -361,6 +379,7 @@ int main(void)
         TEST(test_strangers_that_found_no_memory_are_listed_by_the_next_sync),
         TEST(test_the_members_of_our_first_second_are_those_that_we_have_come_through),
         TEST(test_a_list_counts_as_a_voice_only_for_as_long_as_a_cut_lasts),
+        TEST(test_a_list_of_pruned_members_removes_only_those_that_we_have_not_seen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

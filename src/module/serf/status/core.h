@@ -175,6 +175,13 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
 /* False if this entry is not worth remembering. */
 bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, struct br_remembered *out);
 
+/* ---- pruned.c ---- */
+
+/* The value of the key "Pruned" in a sync; nothing unless it is a join. 0 or BRUIT_ENOMEM. */
+int br_pruned_write(const struct br_status *s, struct bruit_document *document, bool join);
+/* Takes a peer's list, and empties it. */
+void br_pruned_merge(struct br_status *s, struct br_namelist *names);
+
 /* ---- unreached.c ---- */
 
 /* The value of the key "Unreached" in a sync; nothing without a minority or a contested name. 0 or BRUIT_ENOMEM. */
@@ -237,6 +244,8 @@ struct bruit_bytes br_status_encode_leave(uint8_t *buffer, uint64_t time, struct
 /* Broadcasts our own intent with a new time: a join, or a leave after bruit_leave(). */
 void br_status_announce(struct br_status *s);
 void br_status_set_leaving(struct br_status *s, uint32_t entry);
+/* Does to the entry what a new leave intent would. */
+void br_status_apply_leave(struct br_status *s, uint32_t entry, bool prune);
 /* For br_host_set_on_revocation(): failed members whose names are revoked have left. The engine ends the live ones. */
 void br_status_dismiss_revoked(void *self);
 /*

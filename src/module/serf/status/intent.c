@@ -119,7 +119,7 @@ void br_status_set_leaving(struct br_status *s, uint32_t entry)
 }
 
 /* Section 5.7, step 6. */
-static void apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
+void br_status_apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
 {
     enum bruit_status status = (enum bruit_status)s->roll.entries[entry].status;
     BR_ASSERT(status != BRUIT_STATUS_NONE);
@@ -140,7 +140,7 @@ void br_status_dismiss_revoked(void *self)
     for (uint32_t i = 0; i < s->roll.used && s->roll.count[BRUIT_STATUS_FAILED] > 0; i++)
         if (s->roll.entries[i].used && s->roll.entries[i].status == BRUIT_STATUS_FAILED &&
             br_host_is_revoked(s->host, br_roll_name(&s->roll, i)))
-            apply_leave(s, i, false);
+            br_status_apply_leave(s, i, false);
 }
 
 bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life)
@@ -200,7 +200,7 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
     if (time > e->status_time)
         e->status_time = time;
     e->is_time_synced = route == BY_SYNC;
-    apply_leave(s, entry, prune_too);
+    br_status_apply_leave(s, entry, prune_too);
     return true;
 }
 
@@ -349,6 +349,8 @@ int br_status_export_section(void *self, struct bruit_document *document, const 
         return write_left_members(s, document, join);
     if (strcmp(key, "Unreached") == 0)
         return br_status_write_unreached(s, document);
+    if (strcmp(key, "Pruned") == 0)
+        return br_pruned_write(s, document, join);
     return write_status_times(s, document, join);
 }
 
@@ -412,6 +414,10 @@ void br_status_merge_sections(void *self, const struct bruit_document *document,
     (void)br_lamport_merge(&s->clock, document, "LTime");
     if (load_left(s, list_of(document, "LeftMembers", false)) == 0)
         merge_intents(s, list_of(document, "StatusLTimes", true));
+    br_namelist_end(&s->left);
+    struct br_mp_list pruned = list_of(document, "Pruned", false);
+    if (pruned.count > 0 && load_left(s, pruned) == 0)
+        br_pruned_merge(s, &s->left);
     br_namelist_end(&s->left);
     br_status_merge_unreached(s, list_of(document, "Unreached", false), join && active);
     br_rejoin_note_sync(s);

@@ -687,7 +687,7 @@ static void status_fini(void *self)
 }
 
 static const uint8_t status_message_types[] = {BR_SERF_LEAVE, BR_SERF_JOIN};
-static const char *const status_section_keys[] = {"LTime", "LeftMembers", "StatusLTimes", "Unreached"};
+static const char *const status_section_keys[] = {"LTime", "LeftMembers", "StatusLTimes", "Unreached", "Pruned"};
 
 const struct bruit_module bruit_status_module = {
     .struct_size = sizeof bruit_status_module,

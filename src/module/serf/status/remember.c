@@ -13,7 +13,7 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     const struct br_intent *intent = br_intents_find(&s->intents, remembered->name);
     if (br_roll_find(&s->roll, remembered->name) != BR_ROLL_NONE ||
         bruit_member_find(s->roll.engine, remembered->name) != 0 || (intent != NULL && intent->is_leave) ||
-        br_host_is_revoked(s->host, remembered->name))
+        br_intents_find(&s->pruned, remembered->name) != NULL || br_host_is_revoked(s->host, remembered->name))
         return BRUIT_ECHANGED;
     if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max)
         return BRUIT_EFULL;
@@ -41,7 +41,7 @@ bool br_remembered_adopt(const struct bruit_engine *engine, const struct br_reme
 {
     struct br_status *s = br_status_of(engine);
     BR_ASSERT(s != NULL);
-    if (br_intents_find(&s->pruned, member->name) == NULL && br_status_list_failed(s, member) == 0)
+    if (br_status_list_failed(s, member) == 0)
         br_stored_note(s, br_roll_find(&s->roll, member->name));
     uint32_t entry = br_roll_find(&s->roll, member->name);
     return entry != BR_ROLL_NONE && s->roll.entries[entry].status == BRUIT_STATUS_FAILED;

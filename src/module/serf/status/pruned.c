@@ -1,0 +1,69 @@
+/*
+ * Tells a member that was down during a prune who is gone (docs/internals/wire/watch.md, "The key Pruned").
+ *
+ * A join names the members that have left, so the receiver does not list them from its disk. A pruned member is not
+ * among those. The receiver would count it as lost, and enough of them would cut it off in a healthy cluster.
+ *
+ * The list has no times, so it only overrides the word of a disk or a minority, and nothing that this process has seen.
+ */
+#include "base/check.h"
+#include "codec/serf.h"
+#include "module/serf/status/core.h"
+
+static bool describe_pruned(const struct br_status *s, uint32_t index, struct bruit_bytes *name)
+{
+    const struct br_intent *pruned = &s->pruned.items[index];
+    if (pruned->name == NULL)
+        return false;
+    *name = br_bytes(pruned->name, pruned->name_size);
+    return br_roll_find(&s->roll, *name) == BR_ROLL_NONE; /* else it has returned */
+}
+
+int br_pruned_write(const struct br_status *s, struct bruit_document *document, bool join)
+{
+    uint8_t piece[BRUIT_NAME_MAX + 8];
+    struct bruit_bytes name;
+    struct br_writer w;
+    uint32_t count = 0;
+    /* An engine that carries only Serf's modules writes what Serf does. */
+    if (!join || !br_host_has_capabilities(s->host))
+        return 0;
+    for (uint32_t i = 0; i < s->pruned.used; i++)
+        count += describe_pruned(s, i, &name);
+    if (count == 0)
+        return 0;
+    br_writer_init(&w, piece, sizeof piece);
+    br_mp_write_array(&w, count);
+    int status = bruit_document_write(document, br_writer_bytes(&w));
+    for (uint32_t i = 0; i < s->pruned.used && status == 0; i++) {
+        if (!describe_pruned(s, i, &name))
+            continue;
+        br_writer_init(&w, piece, sizeof piece);
+        br_mp_write_str(&w, name);
+        BR_ASSERT(!w.failed);
+        status = bruit_document_write(document, br_writer_bytes(&w));
+    }
+    return status;
+}
+
+/* br_status_list_failed() gives a member no incarnation. */
+static bool is_only_heard_of(const struct br_roll_entry *e)
+{
+    return e->used && e->status == BRUIT_STATUS_FAILED && e->copy != NULL && e->copy->incarnation == 0;
+}
+
+/* We keep only the names that we had, so a list does not go from member to member for ever. */
+void br_pruned_merge(struct br_status *s, struct br_namelist *names)
+{
+    struct br_remembered member;
+    struct bruit_bytes other;
+    for (uint32_t entry = 0; entry < s->roll.used; entry++)
+        if (is_only_heard_of(&s->roll.entries[entry]) && br_namelist_take(names, br_roll_name(&s->roll, entry)))
+            br_status_apply_leave(s, entry, true);
+    for (size_t i = 0; br_rejoin_describe_unlisted(s, i, &member); i++)
+        if (br_roll_find(&s->roll, member.name) == BR_ROLL_NONE && br_namelist_take(names, member.name))
+            (void)br_intents_put(&s->pruned, member.name, true, 0, bruit_host_now(s->host)); /* else it is listed */
+    while (br_namelist_take_any(names, &other))
+        continue;
+    br_status_arm_timers(s);
+}
