@@ -172,6 +172,22 @@ def test_a_failed_member_is_remembered_by(lab: Any, flag: str, name: str) -> Non
     await_saved(data, "#failed: ", name)
 
 
+@discovery()
+def test_a_newcomer_remembers_whom_its_minority_has_lost(lab: Any) -> None:
+    old, new = folder(lab), folder(lab)
+    lines = "".join(f"alive: lost{i} {lab.block.address(i)}:7946\n" for i in (7, 8))
+    os.replace(write_file(lab, "members.state", lines), old + "/members.state")
+    teller = Node(lab, "teller", flags=["-data-dir=" + old])
+    lost = {"lost7": "failed", "lost8": "failed"}
+    becomes(lambda: statuses(teller), {"teller": "alive", **lost})
+    newcomer = Node(lab, "newcomer", flags=["-data-dir=" + new], join=teller)
+    becomes(lambda: statuses(newcomer), {"teller": "alive", "newcomer": "alive", **lost})
+    stop(teller, signal.SIGKILL)
+    stop(newcomer)
+    newcomer.start()
+    becomes(lambda: statuses(newcomer), {"teller": "failed", "newcomer": "alive", **lost})
+
+
 # Each agent could stop at a partner that knows nobody else.
 @discovery()
 def test_a_restarted_agent_unites_the_islands_that_it_remembers(lab: Any) -> None:

@@ -326,6 +326,14 @@ void br_snapshot_failed(struct br_snapshot *s, struct bruit_bytes name, const st
     append_member(s, name, addr, wall_seconds(), now);
 }
 
+void br_snapshot_add_failed(struct br_snapshot *s, struct bruit_bytes name, const struct bruit_addr *addr,
+                            bruit_time age, bruit_time now)
+{
+    uint64_t now_s = wall_seconds(), age_s = age / BRUIT_SECOND;
+    if (br_known_find(&s->content.known, name) == NULL)
+        append_member(s, name, addr, now_s > age_s ? now_s - age_s : 1, now);
+}
+
 void br_snapshot_set_fate(struct br_snapshot *s, struct bruit_bytes name, struct br_fate fate, bruit_time now)
 {
     struct br_blob line = BR_BLOB_EMPTY;

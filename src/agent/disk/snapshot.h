@@ -74,6 +74,9 @@ void br_snapshot_alive(struct br_snapshot *snapshot, struct bruit_bytes name, co
 void br_snapshot_not_alive(struct br_snapshot *snapshot, struct bruit_bytes name, bruit_time now);
 void br_snapshot_failed(struct br_snapshot *snapshot, struct bruit_bytes name, const struct bruit_addr *addr,
                         bruit_time now);
+/* Adds a member that failed `age` ago, unless it is known. */
+void br_snapshot_add_failed(struct br_snapshot *snapshot, struct bruit_bytes name, const struct bruit_addr *addr,
+                            bruit_time age, bruit_time now);
 /* Writes nothing unless the member is known as failed, and has another fate. */
 void br_snapshot_set_fate(struct br_snapshot *snapshot, struct bruit_bytes name, struct br_fate fate, bruit_time now);
 /* As br_snapshot_not_alive(), but writes nothing about an unknown member. */

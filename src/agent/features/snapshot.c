@@ -90,7 +90,10 @@ static void save_fates(struct br_agent *agent)
         save_fate(agent, br_snapshot_name(file, i));
 }
 
-/* The engine has found out which of the remembered members have failed or left while we were down. */
+/*
+ * The engine has found out which of the remembered members have failed or left while we were down, or a
+ * peer has named failed members that we have never met.
+ */
 static void save_listing(struct br_agent *agent, struct br_snapshot *file)
 {
     uint8_t copy[BRUIT_NAME_MAX];
@@ -106,7 +109,11 @@ static void save_listing(struct br_agent *agent, struct br_snapshot *file)
         else if (member.has_failed && br_snapshot_failed_at(file, i) == 0)
             br_snapshot_failed(file, name, &member.addr, br_agent_now(agent));
     }
+    for (size_t position = 0; br_remembered_next(agent->engine, &position, &member);)
+        if (member.has_failed)
+            br_snapshot_add_failed(file, member.name, &member.addr, member.age, br_agent_now(agent));
     save_fates(agent);
+    (void)br_snapshot_flush(file, br_agent_now(agent)); /* the fates decide who counts after a crash */
 }
 
 /* The return of a member from an announced restart is no event, unless it has failed meanwhile. */

@@ -358,6 +358,19 @@ static void test_a_list_of_pruned_members_removes_only_those_that_we_have_not_se
     assert_true(status_of("x") == BRUIT_STATUS_NONE && status_of("q") == BRUIT_STATUS_FAILED);
 }
 
+/* An agent writes its file after that event. Without it, the next process would not know of the cut. */
+static void test_strangers_that_are_listed_are_announced_once(void **state)
+{
+    (void)state;
+    begin("a");
+    tell("a", "xyz", lost);
+    world_run(w, MS);
+    assert_int_equal(world_events(w, 0, BRUIT_EVENT_STATUS_LISTED, NULL, 0), 1);
+    tell("a", "xyz", lost);
+    world_run(w, MS);
+    assert_int_equal(world_events(w, 0, BRUIT_EVENT_STATUS_LISTED, NULL, 0), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -380,6 +393,7 @@ int main(void)
         TEST(test_the_members_of_our_first_second_are_those_that_we_have_come_through),
         TEST(test_a_list_counts_as_a_voice_only_for_as_long_as_a_cut_lasts),
         TEST(test_a_list_of_pruned_members_removes_only_those_that_we_have_not_seen),
+        TEST(test_strangers_that_are_listed_are_announced_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

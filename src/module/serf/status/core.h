@@ -92,6 +92,7 @@ struct br_status {
     bool hides_leave; /* we leave without an intent, since our name may be another's */
     bool is_behind;  /* somebody whom the engine knows found no room on the roll */
     bool has_untold; /* some entry may have untold changes */
+    bool has_unannounced; /* members were listed since the last BRUIT_EVENT_STATUS_LISTED */
     bool has_remembered; /* this process has started with remembered members */
 };
 
@@ -172,6 +173,11 @@ void br_contested_review(struct br_status *s);
 
 /* Puts a member that the engine does not know onto the roll as failed. Returns as bruit_status_remember(). */
 int br_status_list_failed(struct br_status *s, const struct br_remembered *remembered);
+/* The same for a member that a peer names, which our disk does not have yet. */
+int br_status_list_heard(struct br_status *s, const struct br_remembered *remembered);
+/* When br_status_announce_listing() is due for such members. One BRUIT_EVENT_STATUS_LISTED serves a whole sync. */
+bruit_time br_status_listing_deadline(const struct br_status *s);
+void br_status_announce_listing(struct br_status *s);
 /* False if this entry is not worth remembering. */
 bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, struct br_remembered *out);
 

@@ -515,6 +515,7 @@ static bruit_time status_deadline(const void *self)
     bruit_time next = br_time_min(s->goodbye_deadline, br_time_min(s->reap_at, s->reconnect_at));
     next = br_time_min(next, br_time_min(s->reach.review_at, s->remind_at));
     next = br_time_min(next, br_time_min(br_rejoin_deadline(s), s->stored.save_at));
+    next = br_time_min(next, br_status_listing_deadline(s));
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
         next = br_time_min(next, s->removals[i].deadline);
     for (uint32_t i = 0; i < s->roll.used && s->prune_count > 0; i++)
@@ -623,6 +624,8 @@ static void status_on_time(void *self)
     if (is_due(&s->reconnect_at, now))
         reconnect(s);
     br_rejoin_tick(s);
+    if (br_status_listing_deadline(s) <= now)
+        br_status_announce_listing(s);
     if (s->reach.review_at <= now) {
         br_reach_review(s);
         br_stored_review_soon(s);

@@ -222,8 +222,7 @@ bool br_remembered_has_any(const struct bruit_engine *engine)
 
 static void announce_listing(struct br_status *s, bool has_missed)
 {
-    if (br_host_conclude(s->host, &(struct bruit_event){.type = BRUIT_EVENT_STATUS_LISTED}) != 0)
-        BR_TRACE(s->tracer, event_lost, .name = br_host_self(s->host).name);
+    br_status_announce_listing(s);
     s->reach.has_just_missed = has_missed;
     br_host_tell_modules(s->host, bruit_member_self(s->roll.engine), BRUIT_CHANGE_EVIDENCE);
     s->reach.has_just_missed = false;

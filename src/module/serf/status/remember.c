@@ -1,6 +1,9 @@
 /*
  * Moves members between the roll and what is remembered across a restart (module/remembered.h). The engine never hears
  * of members that died before it started, so they come onto the roll as failed.
+ *
+ * Whoever counts must be on the disk, also if we know it only from a peer. Such members have no events of their own, so
+ * BRUIT_EVENT_STATUS_LISTED tells a program that keeps its own file.
  */
 #include "base/bytes.h"
 #include "base/check.h"
@@ -37,12 +40,35 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     return 0;
 }
 
+int br_status_list_heard(struct br_status *s, const struct br_remembered *remembered)
+{
+    int status = br_status_list_failed(s, remembered);
+    if (status != 0)
+        return status;
+    br_stored_note(s, br_roll_find(&s->roll, remembered->name));
+    s->has_unannounced = true;
+    return 0;
+}
+
+/* The event also says that the disk's members are listed, so it waits for them. */
+bruit_time br_status_listing_deadline(const struct br_status *s)
+{
+    struct br_remembered unlisted;
+    return s->has_unannounced && !br_rejoin_describe_unlisted(s, 0, &unlisted) ? 0 : BRUIT_NEVER;
+}
+
+void br_status_announce_listing(struct br_status *s)
+{
+    s->has_unannounced = false;
+    if (br_host_conclude(s->host, &(struct bruit_event){.type = BRUIT_EVENT_STATUS_LISTED}) != 0)
+        BR_TRACE(s->tracer, event_lost, .name = br_host_self(s->host).name);
+}
+
 bool br_remembered_adopt(const struct bruit_engine *engine, const struct br_remembered *member)
 {
     struct br_status *s = br_status_of(engine);
     BR_ASSERT(s != NULL);
-    if (br_status_list_failed(s, member) == 0)
-        br_stored_note(s, br_roll_find(&s->roll, member->name));
+    (void)br_status_list_heard(s, member); /* the roll has the result */
     uint32_t entry = br_roll_find(&s->roll, member->name);
     return entry != BR_ROLL_NONE && s->roll.entries[entry].status == BRUIT_STATUS_FAILED;
 }

@@ -244,6 +244,5 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
         return;
     }
     while (next_unknown(s, &records, &member))
-        if (br_status_list_failed(s, &member) == 0) /* else the next sync brings it again */
-            br_stored_note(s, br_roll_find(&s->roll, member.name));
+        (void)br_status_list_heard(s, &member); /* else the next sync brings it again */
 }
