@@ -471,6 +471,16 @@ static bool is_in_time(const struct br_run *run, const struct br_statement *s)
     return now >= s->at && now < s->until;
 }
 
+/* Events name a member, and `first` is the first node with that name. Its clones have it too. */
+static bool is_name_of_subject(const struct br_run_statement *st, uint32_t first)
+{
+    const struct br_run *run = st->run;
+    for (uint32_t i = run->scenario->config.nodes; i < run->count; i++)
+        if (st->subjects[i] && bruit_sim_named(run->sim, bruit_sim_name(run->sim, i)) == first)
+            return true;
+    return st->subjects[first];
+}
+
 void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_change *told)
 {
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
@@ -480,7 +490,8 @@ void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_c
             judge(st, false);
         if (s->verb != BR_NEVER_CHANGE || !(told->changes & s->number) || told->about == BRUIT_SIM_NOBODY)
             continue;
-        if (!st->subjects[told->about] || !is_observer(st, node) || node == told->about || !is_in_time(run, s))
+        if (!is_name_of_subject(st, told->about) || !is_observer(st, node) || node == told->about ||
+            !is_in_time(run, s))
             continue;
         st->has_effect = true; /* also at a process that is leaving */
         br_run_find_line(run, s, BR_OUTCOME_WRONG, "n%u was told: n%u %s (incarnation %u)", (unsigned)node,

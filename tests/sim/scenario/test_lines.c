@@ -143,6 +143,7 @@ static void test_a_lasting_finding_is_listed_once(void **state)
 static void test_a_new_host_is_a_host_like_the_others(void **state)
 {
     static const struct example examples[] = {
+        {"nodes 3;at 1s clone n2;at 2s kill n2,n3;never failed n3;for 20s", "was told: n2 failed"},
         {"nodes 3;at 1s replace n2;at 20s freeze n3;never trace suspected at n3 from 19s;for 40s", PASSES},
         {"nodes 4;zones 2;at 1s replace n3;at 20s kill zone1;at 20s expect n4 gone within 30s", PASSES},
         {"nodes 4;zones 2;at 2s replace n4;at 1s replace n0;at 20s kill zone0;at 20s expect n5 gone within 30s",
