@@ -213,6 +213,8 @@ void br_rejoin_note_sync(struct br_status *s);
 int br_rejoin_add(struct br_status *s, const struct br_remembered *member);
 /* One of the remembered members, as long as they wait for their listing; false after the last. */
 bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct br_remembered *out);
+/* Lists the one with this name now, if there is one. Modules and the disk see a leave only on the roll. */
+void br_rejoin_list_early(struct br_status *s, struct bruit_bytes name);
 /* Iterates over those of them that count as out of reach unless they turn up at their address. Start with 0. */
 bool br_rejoin_next_presumed(const struct br_status *s, size_t *position, struct br_remembered *out);
 bruit_time br_rejoin_deadline(const struct br_status *s);

@@ -473,6 +473,7 @@ int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool
     uint8_t copy[BRUIT_NAME_MAX]; /* the program may have the name from an owned value, which is deleted now */
     name.data = memcpy(copy, name.data, name.size);
     br_host_tell_force_leave(s->host, name);
+    br_rejoin_list_early(s, name);
     struct bruit_bytes message = br_status_make_leave(s, buffer, name, prune_too);
     *request = ++s->request_last == 0 ? ++s->request_last : s->request_last;
     /* The view decides, not the roll: the member that is leaving now may be the only one to tell. */

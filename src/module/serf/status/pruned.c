@@ -61,8 +61,10 @@ void br_pruned_merge(struct br_status *s, struct br_namelist *names)
         if (is_only_heard_of(&s->roll.entries[entry]) && br_namelist_take(names, br_roll_name(&s->roll, entry)))
             br_status_apply_leave(s, entry, true);
     for (size_t i = 0; br_rejoin_describe_unlisted(s, i, &member); i++)
-        if (br_roll_find(&s->roll, member.name) == BR_ROLL_NONE && br_namelist_take(names, member.name))
+        if (br_roll_find(&s->roll, member.name) == BR_ROLL_NONE && br_namelist_take(names, member.name)) {
             (void)br_intents_put(&s->pruned, member.name, true, 0, bruit_host_now(s->host)); /* else it is listed */
+            br_stored_forget(s, member.name);
+        }
     while (br_namelist_take_any(names, &other))
         continue;
     br_status_arm_timers(s);

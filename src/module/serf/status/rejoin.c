@@ -252,6 +252,17 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
     announce_listing(s, has_missed);
 }
 
+void br_rejoin_list_early(struct br_status *s, struct bruit_bytes name)
+{
+    struct br_remembered member;
+    BR_ASSERT(name.size > 0);
+    for (size_t i = 0; br_rejoin_describe_unlisted(s, i, &member); i++)
+        if (br_bytes_equal(member.name, name)) {
+            member = describe_as_failed(s, i);
+            (void)br_status_list_failed(s, &member); /* else it is known, or the kept intent keeps it off the roll */
+        }
+}
+
 static bool is_in_company(const struct br_status *s)
 {
     return bruit_member_alive_count(s->roll.engine) > 1;

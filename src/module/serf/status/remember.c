@@ -127,7 +127,7 @@ bool br_remembered_next(const struct bruit_engine *engine, size_t *position, str
         if (br_status_describe_remembered(s, (uint32_t)(*position)++, out))
             return true;
     while (br_rejoin_describe_unlisted(s, (*position)++ - s->roll.used, out))
-        if (br_roll_find(&s->roll, out->name) == BR_ROLL_NONE)
+        if (br_roll_find(&s->roll, out->name) == BR_ROLL_NONE && br_intents_find(&s->pruned, out->name) == NULL)
             return true;
     return false;
 }
