@@ -28,10 +28,11 @@ static inline bool br_fate_counts(struct br_fate fate)
 struct br_remembered {
     struct bruit_bytes name;
     struct bruit_addr addr;
-    bool has_failed; /* else it was alive; the rest is zero, but an announced restart sets fate.is_discounted */
+    bool has_failed; /* else it was alive; age and fate are zero, but an announced restart sets fate.is_discounted */
     bruit_time age;  /* of the failure */
     struct br_fate fate;
     bool is_presumed; /* only in a sync: the sender has it from its disk, and has not yet found it silent */
+    uint64_t status_time; /* only on a disk: the Lamport time of its last join, which outdates older leaves; or 0 */
 };
 
 /* ---- before a restart; names are valid until the next input ---- */
@@ -71,7 +72,7 @@ bool br_remembered_adopt(const struct bruit_engine *engine, const struct br_reme
 /* ---- records; `wall_ms` is the present time since 1970 ---- */
 
 #define BR_REMEMBERED_KEY_MAX (1 + BRUIT_NAME_MAX)
-#define BR_REMEMBERED_VALUE_MAX 32
+#define BR_REMEMBERED_VALUE_MAX 40
 
 void br_remembered_write_key(struct br_writer *w, struct bruit_bytes name);
 void br_remembered_write_value(struct br_writer *w, const struct br_remembered *member, uint64_t wall_ms);

@@ -694,6 +694,26 @@ static void test_remembered_members_that_stay_away_are_listed_with_their_fate(vo
     assert_int_equal(world_traced(w, 0, "known node: e"), 1);
 }
 
+static void test_only_a_leave_after_the_remembered_join_counts(void **state)
+{
+    uint32_t request;
+    (void)state;
+    start();
+    for (const char *name = "abcd"; *name != 0; name++)
+        assert_int_equal(load((char[]){*name, 0}, (struct br_remembered){.status_time = *name == 'd' ? 50 : 7}), 0);
+    world_settle(w, 0);
+    (void)say_intent(LEAVE, "a", 6);
+    (void)say_intent(LEAVE, "b", 8);
+    world_run(w, 10 * S);
+    assert_true(find("a").status == BRUIT_STATUS_FAILED && find("b").status == BRUIT_STATUS_NONE);
+    (void)say_intent(LEAVE, "c", 6);
+    assert_int_equal(find("c").status, BRUIT_STATUS_FAILED);
+    (void)say_intent(LEAVE, "c", 8);
+    assert_int_equal(find("c").status, BRUIT_STATUS_LEFT);
+    assert_int_equal(bruit_force_leave(engine, bruit_text("d"), false, &request, w->now), 0);
+    assert_int_equal(find("d").status, BRUIT_STATUS_LEFT);
+}
+
 static void test_the_first_sync_lists_the_remembered_members_that_it_lacks(void **state)
 {
     (void)state;
@@ -781,6 +801,7 @@ int main(void)
         TEST(test_a_witnessed_failure_is_in_doubt_only_in_a_minority),
         TEST(test_a_remembered_failure_is_settled_by_answers_after_the_next_reap),
         TEST(test_remembered_members_that_stay_away_are_listed_with_their_fate),
+        TEST(test_only_a_leave_after_the_remembered_join_counts),
         TEST(test_the_first_sync_lists_the_remembered_members_that_it_lacks),
         TEST(test_a_record_is_written_only_when_its_member_changes),
         TEST(test_the_program_may_choose_how_long_a_member_is_kept),

@@ -114,16 +114,31 @@ static void take_member(struct reader *r, struct bruit_bytes line, struct bruit_
     br_known_put(&r->content->known, br_bytes(line.data, name_size), addr, failed_at_s);
 }
 
+/* A decimal of up to 18 digits, and the space after it. */
+static bool take_time(struct bruit_bytes *line, uint64_t *out)
+{
+    size_t size = 0;
+    for (*out = 0; size < line->size && size < 18 && line->data[size] >= '0' && line->data[size] <= '9'; size++)
+        *out = *out * 10 + (uint64_t)(line->data[size] - '0');
+    *line = br_bytes(line->data + size, line->size - size);
+    return size > 0 && take_prefix(line, " ");
+}
+
 /* Without a time, the line is somebody's comment. */
 static void take_failed(struct reader *r, struct bruit_bytes line, struct bruit_bytes whole)
 {
-    uint64_t seconds = 0;
-    size_t size = 0;
-    for (; size < line.size && size < 18 && line.data[size] >= '0' && line.data[size] <= '9'; size++)
-        seconds = seconds * 10 + (uint64_t)(line.data[size] - '0');
-    line = br_bytes(line.data + size, line.size - size);
-    if (seconds != 0 && take_prefix(&line, " "))
+    uint64_t seconds;
+    if (take_time(&line, &seconds) && seconds != 0)
         take_member(r, line, whole, seconds);
+}
+
+/* Anything else than a time and the name of a known member is somebody's comment. */
+static void take_status_time(struct reader *r, struct bruit_bytes line)
+{
+    uint64_t time;
+    struct br_known_member *member = take_time(&line, &time) ? br_known_find(&r->content->known, line) : NULL;
+    if (member != NULL)
+        member->status_time = time;
 }
 
 /* A decimal up to 255, and the space after it. */
@@ -159,6 +174,8 @@ static void take_line(struct reader *r, struct bruit_bytes line)
         take_failed(r, line, whole);
     } else if (take_prefix(&line, "#fate: ")) {
         take_fate(r, line);
+    } else if (take_prefix(&line, "#joined: ")) {
+        take_status_time(r, line);
     } else if (take_prefix(&line, "not-alive: ")) {
         br_known_forget(&r->content->known, line);
     } else if (take_prefix(&line, "clock: ")) {
@@ -207,6 +224,13 @@ void br_lines_add_fate(struct br_blob *out, const struct br_known_member *member
     br_blob_text(out, "\n");
 }
 
+void br_lines_add_status_time(struct br_blob *out, const struct br_known_member *member)
+{
+    br_blob_printf(out, "#joined: %llu ", (unsigned long long)member->status_time);
+    br_blob_add(out, br_known_name(member));
+    br_blob_text(out, "\n");
+}
+
 void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_content *content)
 {
     for (uint32_t i = 0; i < content->known.count; i++) {
@@ -214,6 +238,8 @@ void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_conte
         br_lines_add_member(out, br_known_name(member), member->addr, member->failed_at_s);
         if (!br_fate_equal(member->fate, (struct br_fate){0}))
             br_lines_add_fate(out, member);
+        if (member->status_time != 0)
+            br_lines_add_status_time(out, member);
     }
     if (content->has_left)
         br_blob_text(out, "leave\n"); /* Serf forgets it here, and would come back as if it had not left */

@@ -162,6 +162,11 @@ struct br_fate br_snapshot_fate(const struct br_snapshot *s, size_t index)
     return member_at(s, index)->fate;
 }
 
+uint64_t br_snapshot_status_time(const struct br_snapshot *s, size_t index)
+{
+    return member_at(s, index)->status_time;
+}
+
 /* Never 0, which would mean alive. */
 static uint64_t wall_seconds(void)
 {
@@ -345,6 +350,17 @@ void br_snapshot_set_fate(struct br_snapshot *s, struct bruit_bytes name, struct
     append(s, &line, now);
     if (member->failed_at_s == 0 && !fate.is_discounted) /* it is back from a restart that it had announced */
         write_at_once(s, 0, now);
+}
+
+void br_snapshot_set_status_time(struct br_snapshot *s, struct bruit_bytes name, uint64_t time, bruit_time now)
+{
+    struct br_blob line = BR_BLOB_EMPTY;
+    struct br_known_member *member = s->content.has_left ? NULL : br_known_find(&s->content.known, name);
+    if (member == NULL || member->status_time == time)
+        return;
+    member->status_time = time;
+    br_lines_add_status_time(&line, member);
+    append(s, &line, now);
 }
 
 void br_snapshot_forget(struct br_snapshot *s, struct bruit_bytes name, bruit_time now)

@@ -10,7 +10,8 @@
  *
  * There are three differences from Serf. A failed member stays known through `#failed: UNIX-SECONDS NAME ADDR`, which
  * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,
- * with the three numbers of struct br_fate. An incomplete last line is removed before new lines are appended.
+ * with the three numbers of struct br_fate, and so may `#joined: LAMPORT-TIME NAME`.
+ * An incomplete last line is removed before new lines are appended.
  * Names with a line break are omitted, because the format cannot represent them.
  *
  * There is no timer here: the caller passes the time, and calls br_snapshot_flush when lines may be waiting.
@@ -61,6 +62,7 @@ struct bruit_bytes br_snapshot_name(const struct br_snapshot *snapshot, size_t i
 const char *br_snapshot_addr(const struct br_snapshot *snapshot, size_t index);
 uint64_t br_snapshot_failed_at(const struct br_snapshot *snapshot, size_t index); /* 0: it is alive */
 struct br_fate br_snapshot_fate(const struct br_snapshot *snapshot, size_t index); /* zero if it has none */
+uint64_t br_snapshot_status_time(const struct br_snapshot *snapshot, size_t index); /* likewise */
 
 /* The time since such a failure, by the wall clock. */
 bruit_time br_snapshot_age(uint64_t failed_at_s);
@@ -79,6 +81,8 @@ void br_snapshot_add_failed(struct br_snapshot *snapshot, struct bruit_bytes nam
                             bruit_time age, bruit_time now);
 /* Writes nothing unless the member is known as failed, and has another fate. */
 void br_snapshot_set_fate(struct br_snapshot *snapshot, struct bruit_bytes name, struct br_fate fate, bruit_time now);
+/* Writes nothing unless the member is known, and has another time. */
+void br_snapshot_set_status_time(struct br_snapshot *snapshot, struct bruit_bytes name, uint64_t time, bruit_time now);
 /* As br_snapshot_not_alive(), but writes nothing about an unknown member. */
 void br_snapshot_forget(struct br_snapshot *snapshot, struct bruit_bytes name, bruit_time now);
 void br_snapshot_member_clock(struct br_snapshot *snapshot, uint64_t time, bruit_time now);

@@ -41,7 +41,8 @@ static int add_previous_member(struct br_agent *agent, const struct br_snapshot 
     struct br_remembered member = {.name = br_snapshot_name(file, index),
                                    .has_failed = failed_at_s != 0,
                                    .age = failed_at_s == 0 ? 0 : br_snapshot_age(failed_at_s),
-                                   .fate = br_snapshot_fate(file, index)};
+                                   .fate = br_snapshot_fate(file, index),
+                                   .status_time = br_snapshot_status_time(file, index)};
     if (member.name.size == 0)
         return 0;
     if (br_addr_parse(&member.addr, br_snapshot_addr(file, index), bruit_uv_bound(agent->uv).port) == 0)

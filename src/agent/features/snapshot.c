@@ -78,8 +78,10 @@ static void save_member_clock(struct br_agent *agent)
 static void save_fate(struct br_agent *agent, struct bruit_bytes name)
 {
     struct br_remembered member;
-    if (br_remembered_find(agent->engine, name, &member))
-        br_snapshot_set_fate(br_agent_snapshot(agent), name, member.fate, br_agent_now(agent));
+    if (!br_remembered_find(agent->engine, name, &member))
+        return;
+    br_snapshot_set_fate(br_agent_snapshot(agent), name, member.fate, br_agent_now(agent));
+    br_snapshot_set_status_time(br_agent_snapshot(agent), name, member.status_time, br_agent_now(agent));
 }
 
 /* The cause of a failure may come later than the failure, and a member stops counting without an event. */

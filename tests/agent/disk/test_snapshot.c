@@ -577,6 +577,20 @@ static void test_an_announced_restart_is_kept_until_the_member_is_back(void **st
     br_snapshot_close(s);
 }
 
+static void test_the_time_of_a_join_is_kept_in_a_comment(void **state)
+{
+    (void)state;
+    struct br_snapshot *s = open_it(false);
+    alive(s, "a peer", "10.0.0.3", BRUIT_SECOND);
+    br_snapshot_set_status_time(s, br_bytes_text("a peer"), 17, BRUIT_SECOND);
+    br_snapshot_set_status_time(s, br_bytes_text("stranger"), 18, BRUIT_SECOND);
+    br_snapshot_close(s);
+    assert_file_ends_with("#joined: 17 a peer\n");
+    s = open_it(false);
+    assert_int_equal(br_snapshot_status_time(s, 0), 17);
+    br_snapshot_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -593,6 +607,7 @@ int main(void)
         TEST(test_a_disk_that_was_full_has_everything_later),
         TEST(test_failed_members_stay_until_they_are_reaped),
         TEST(test_an_announced_restart_is_kept_until_the_member_is_back),
+        TEST(test_the_time_of_a_join_is_kept_in_a_comment),
         TEST(test_hostile_files_are_bounded),
         TEST(test_what_is_no_file_is_refused),
         TEST(test_changes_during_a_slow_write_are_written_later),

@@ -223,7 +223,7 @@ void br_rejoin_fini(struct br_status *s);
 
 /* ---- stored.c; all but br_stored_save() do nothing without bruit_status_keep() ---- */
 
-/* The status, the address or the cause of this entry may have changed. */
+/* The status, its time, the address or the cause of this entry may have changed. */
 void br_stored_note(struct br_status *s, uint32_t entry);
 /* Some failure may have stopped counting. */
 void br_stored_review_soon(struct br_status *s);

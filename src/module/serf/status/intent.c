@@ -88,6 +88,8 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
         br_reach_review_soon(s);
     }
+    if (e->status != BRUIT_STATUS_LEFT)
+        br_stored_note(s, entry);
     return true;
 }
 

@@ -10,12 +10,19 @@
 #include "base/time.h"
 #include "module/serf/status/core.h"
 
+/* A leave from before the member's last join is that of an earlier life, which a sleeper may still tell. */
+static bool has_left_since(const struct br_intent *intent, const struct br_remembered *remembered)
+{
+    return intent != NULL && intent->is_leave &&
+           (remembered->status_time == 0 || intent->time > remembered->status_time);
+}
+
 int br_status_list_failed(struct br_status *s, const struct br_remembered *remembered)
 {
     BR_ASSERT(remembered->has_failed);
     const struct br_intent *intent = br_intents_find(&s->intents, remembered->name);
     if (br_roll_find(&s->roll, remembered->name) != BR_ROLL_NONE ||
-        bruit_member_find(s->roll.engine, remembered->name) != 0 || (intent != NULL && intent->is_leave) ||
+        bruit_member_find(s->roll.engine, remembered->name) != 0 || has_left_since(intent, remembered) ||
         br_intents_find(&s->pruned, remembered->name) != NULL || br_host_is_revoked(s->host, remembered->name))
         return BRUIT_ECHANGED;
     if (br_roll_kept(&s->roll) >= bruit_host_config(s->host)->members_max)
@@ -32,6 +39,8 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
         return BRUIT_ENOMEM;
     br_roll_set_status(&s->roll, entry, BRUIT_STATUS_FAILED);
     s->roll.entries[entry].leave_time = br_time_max(br_time_since(remembered->age, bruit_host_now(s->host)), 1);
+    s->roll.entries[entry].status_time = remembered->status_time;
+    br_lamport_witness(&s->clock, remembered->status_time); /* or our own force-leave would be too old */
     s->roll.entries[entry].is_settled = remembered->fate.is_discounted;
     if (bruit_is_stopping(s->roll.engine)) /* a minority that we join may name it only now */
         br_status_tell_stop(s, entry);
@@ -95,6 +104,7 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
     br_roll_describe(&s->roll, entry, &member);
     *out = (struct br_remembered){.name = member.name, .addr = member.addr};
     out->fate.is_discounted = e->has_announced;
+    out->status_time = e->status == BRUIT_STATUS_LEAVING ? 0 : e->status_time; /* a leave must not return as a join */
     if (e->status != BRUIT_STATUS_FAILED)
         return true;
     out->has_failed = true;

@@ -5,7 +5,8 @@
  *     key     'm', name
  *     value   u8 version (1), u8 size of the IP address, the address, u16 port,
  *             u64 time of the failure in milliseconds since 1970 (0: it is alive),
- *             u8 cause, u8 evidence, u8 flags (1: it did not count as out of reach, or had announced a restart)
+ *             u8 cause, u8 evidence, u8 flags (1: it did not count as out of reach, or had announced a restart),
+ *             u64 Lamport time of its last join (left out if it is 0)
  *
  * Readers ignore further bytes and flags. Timer: the next save, at once after a change, so that a list of verdicts
  * costs one pass over the roll.
@@ -43,6 +44,8 @@ void br_remembered_write_value(struct br_writer *w, const struct br_remembered *
     br_write_u8(w, member->fate.evidence);
     br_write_u8(w, (uint8_t)((member->fate.is_discounted ? MEMBER_IS_DISCOUNTED : 0) |
                              (member->is_presumed ? MEMBER_IS_PRESUMED : 0)));
+    if (member->status_time != 0)
+        br_write_u64(w, member->status_time);
 }
 
 bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struct bruit_bytes value,
@@ -62,6 +65,8 @@ bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struc
     uint8_t flags = br_read_u8(&r);
     fate.is_discounted = (flags & MEMBER_IS_DISCOUNTED) != 0;
     out->is_presumed = (flags & MEMBER_IS_PRESUMED) != 0;
+    if (br_reader_left(&r) >= sizeof out->status_time)
+        out->status_time = br_read_u64(&r);
     if (r.failed || version != MEMBER_VERSION || port == 0 || br_addr_make(&out->addr, ip, port) != 0)
         return false;
     out->has_failed = failed_ms != 0;

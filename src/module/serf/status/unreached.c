@@ -73,7 +73,9 @@ int br_remembered_export(struct bruit_document *document, const struct br_rememb
     br_writer_init(&value, value_bytes, sizeof value_bytes);
     br_writer_init(&w, piece, sizeof piece);
     br_remembered_write_key(&key, member->name);
-    br_remembered_write_value(&value, member, BR_REMEMBERED_NO_WALL);
+    struct br_remembered told = *member;
+    told.status_time = 0; /* the key StatusLTimes has it */
+    br_remembered_write_value(&value, &told, BR_REMEMBERED_NO_WALL);
     br_mp_write_str(&w, br_writer_bytes(&key));
     br_mp_write_str(&w, br_writer_bytes(&value));
     BR_ASSERT(!w.failed);
