@@ -37,6 +37,7 @@ struct br_snapshot {
     struct br_log *log;
     struct br_snapshot_content content;
     uint64_t size;       /* of the file and of the waiting lines */
+    uint64_t rewritten_size; /* of the file after the last rewrite */
     bruit_time now;      /* of the latest request */
     bruit_time flush_at; /* before this time, new lines wait for more */
     bruit_time retry_at; /* before this time, a failed disk gets no rewrite */
@@ -245,7 +246,7 @@ static void request_steps(struct br_snapshot *s, unsigned steps, bruit_time now)
     s->batch = (struct batch){.steps = s->steps, .lines = s->waiting};
     if ((s->steps & STEP_REWRITE) != 0) {
         br_lines_add_everything(&s->batch.everything, &s->content);
-        s->size = s->batch.everything.size;
+        s->size = s->rewritten_size = s->batch.everything.size;
     }
     s->steps = 0;
     s->waiting = BR_BLOB_EMPTY;
@@ -270,7 +271,9 @@ static void append(struct br_snapshot *s, struct br_blob *line, bruit_time now)
     s->size += line->size;
     s->waiting.failed = false; /* without memory the line is lost: the next life learns it from its peers */
     br_blob_release(line);
-    size_t room = s->content.known.count * BR_SNAPSHOT_NODE_SIZE;
+    uint64_t room = s->content.known.count * BR_SNAPSHOT_NODE_SIZE;
+    if (room < 2 * s->rewritten_size) /* long names need more, and each line would cause a rewrite */
+        room = 2 * s->rewritten_size;
     if (s->waiting.size > BR_SNAPSHOT_SIZE_MIN) { /* the disk hangs; a rewrite does not need these lines */
         br_blob_release(&s->waiting);
         s->lacks_lines = true;

@@ -389,6 +389,22 @@ static void test_a_removal_does_not_wait(void **state)
     br_snapshot_close(s);
 }
 
+/* These members need more than the room that Serf's rule allows for each. */
+static void test_long_names_do_not_cause_a_rewrite_for_each_line(void **state)
+{
+    char name[256];
+    unsigned rewrites = 0;
+    (void)state;
+    struct br_snapshot *s = open_it(true);
+    for (unsigned i = 0; i < 600; i++) {
+        (void)snprintf(name, sizeof name, "%0250u", i);
+        alive(s, name, "10.1.2.3", BRUIT_SECOND);
+        rewrites += br_snapshot_take_compaction_time(s) > 0;
+    }
+    br_snapshot_close(s);
+    assert_int_equal(rewrites, 1);
+}
+
 /* Members come and go for ever: the file stays small, and knows at the end whom it knew. */
 static void test_a_long_life_stays_small(void **state)
 {
@@ -602,6 +618,7 @@ int main(void)
         TEST(test_a_new_member_does_not_wait),
         TEST(test_a_return_does_not_wait),
         TEST(test_a_removal_does_not_wait),
+        TEST(test_long_names_do_not_cause_a_rewrite_for_each_line),
         TEST(test_a_long_life_stays_small),
         TEST(test_a_file_that_cannot_be_replaced_stays_small),
         TEST(test_a_disk_that_was_full_has_everything_later),
