@@ -89,6 +89,8 @@ static void report_to_askers(struct br_watch *w, const struct br_exam *exam, enu
 static void end_exam(struct br_watch *w, struct br_exam *exam, enum br_testimony finding)
 {
     BR_ASSERT(exam->slot != 0);
+    if (finding == BR_FOUND_ALIVE && exam->evidence & BRUIT_EVIDENCE_CLOSED)
+        br_closes_withdraw(w, exam->slot);
     if (finding >= BR_FOUND_HELD)
         report_to_askers(w, exam, finding);
     if (exam->is_ours && br_view_is_live(&w->core->view, exam->slot))

@@ -109,6 +109,16 @@ bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot);
 void br_roll_call_stop(struct br_watch *w);
 bruit_time br_roll_call_tick(struct br_watch *w);
 
+/* ---- closes.c ---- */
+
+void br_closes_add(struct br_watch *w, uint32_t slot);
+/* The member has answered since its link was closed. */
+void br_closes_withdraw(struct br_watch *w, uint32_t slot);
+void br_closes_member_changed(struct br_watch *w, uint32_t slot);
+void br_closes_clear(struct br_watch *w);
+/* Has a link been closed lately, whose member has not come back? */
+bool br_closes_show_crash(const struct br_watch *w);
+
 /* ---- minority.c ---- */
 
 /* How long after a call without a majority the absent fail. */

@@ -198,6 +198,7 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
         return;
     br_exam_member_changed(w, slot);
     br_roll_call_forget(w, slot);
+    br_closes_member_changed(w, slot);
     if (is_listed_as_crashed(w, slot))
         w->core->view.has_answered[slot] = false;
     if (br_view_is_live(&w->core->view, slot) || is_listed_as_crashed(w, slot))

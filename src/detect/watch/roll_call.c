@@ -46,8 +46,6 @@ enum mark {
 /* The acks of a batch fit into a socket's default buffer. */
 #define CALL_BATCH 128
 #define CALL_BATCH_PAUSE (10 * BRUIT_MILLISECOND)
-/* A closed link explains refusals for this long. In a large crash, our turn to call may come after several others'. */
-#define CRASH_MEMORY (30 * BRUIT_SECOND)
 /* A process that dies before it has read our hello resets the new link. Keepalive needs a second to break one. */
 #define YOUNG_LINK (500 * BRUIT_MILLISECOND)
 
@@ -301,13 +299,13 @@ void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool 
 void br_watch_link_closed(struct br_watch *w, uint32_t slot)
 {
     if (w->core->now >= w->roll.firewall_until)
-        w->roll.crashes_until = br_time_add(w->core->now, CRASH_MEMORY);
+        br_closes_add(w, slot);
     br_watch_hint(w, slot, BRUIT_EVIDENCE_CLOSED, "its link was closed");
 }
 
 static void expect_firewall(struct br_watch *w)
 {
-    w->roll.crashes_until = 0;
+    br_closes_clear(w);
     w->roll.firewall_until = br_time_add(w->core->now, 3 * w->window);
 }
 
@@ -339,7 +337,7 @@ static void explain_refusals(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     BR_ASSERT(is_calling(w));
-    if (roll->stage != BR_ROLL_CALL_ALL || w->core->now >= roll->crashes_until)
+    if (roll->stage != BR_ROLL_CALL_ALL || !br_closes_show_crash(w))
         return;
     for (uint32_t slot = 1; slot < roll->mark_capacity; slot++)
         if (roll->marks[slot] == REFUSED && br_links_find_up(w->links, slot, BR_LINK_WATCH) != NULL)

@@ -10,6 +10,7 @@
  *     judge.c     what the evidence of an examination proves
  *     verdicts.c  passes verdicts on until they are received     message.c    the bytes
  *     verify.c    the whole-structure check                      minority.c   what a member does without a majority
+ *     closes.c    which closed links still show a crash
  *
  * Nothing here changes the state of a member. After each input, the engine carries out br_watch_next_act().
  * At rest there is no timer, except for the ping of BRUIT_WATCH_FAST.
@@ -66,6 +67,16 @@ struct br_exam {
     bool doubts_old_word; /* we or an asker have a sign of a crash: only the ack of a later ping shows life */
 };
 
+/* A member has four watch links. A close that finds no room replaces the oldest. */
+#define BR_CLOSES_KEPT 4
+
+/* The kernel of this member has closed our link. */
+struct br_close {
+    bruit_time until; /* members that refuse before this have ended too */
+    uint32_t slot;    /* 0: unused */
+    bool has_failed;  /* the member has not been live at some time since */
+};
+
 enum br_roll_call_stage { BR_ROLL_CALL_IDLE, BR_ROLL_CALL_SAMPLE, BR_ROLL_CALL_ALL, BR_ROLL_CALL_MAJORITY };
 
 struct br_roll_call {
@@ -76,10 +87,10 @@ struct br_roll_call {
     bruit_time deferred_until; /* another member is calling */
     bruit_time rest_until;     /* no new call before this */
     bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
-    bruit_time crashes_until;  /* a link was closed: until then, members that refuse have ended too */
     bruit_time firewall_until; /* a link broke: until then, a closed one explains no refusal */
     bruit_time rejected_until; /* its member refuses, too: until then, our reports say that we see a firewall */
-    uint8_t *marks;            /* by slot: roll_call.c */
+    struct br_close closes[BR_CLOSES_KEPT];
+    uint8_t *marks; /* by slot: roll_call.c */
     uint32_t mark_capacity;
     uint32_t caller; /* the member that we defer to; 0 if there are several */
     uint32_t number;

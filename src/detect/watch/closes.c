@@ -1,0 +1,71 @@
+/*
+ * The closed links that let a roll call take refusals for crashes (roll_call.c).
+ *
+ * A close shows that one process has ended, and others may have ended with it. Once its member runs again, or turns out
+ * to have run all along, the close says nothing of those who refuse.
+ */
+#include "base/check.h"
+#include "detect/watch/parts.h"
+
+#include <string.h>
+
+/* A closed link explains refusals for this long. In a large crash, our turn to call may come after several others'. */
+#define CRASH_MEMORY (30 * BRUIT_SECOND)
+
+static struct br_close *find_close(struct br_watch *w, uint32_t slot)
+{
+    BR_ASSERT(slot != 0);
+    for (unsigned i = 0; i < BR_CLOSES_KEPT; i++)
+        if (w->roll.closes[i].slot == slot)
+            return &w->roll.closes[i];
+    return NULL;
+}
+
+static struct br_close *oldest_close(struct br_watch *w)
+{
+    struct br_close *oldest = &w->roll.closes[0];
+    for (unsigned i = 1; i < BR_CLOSES_KEPT; i++)
+        if (w->roll.closes[i].until < oldest->until)
+            oldest = &w->roll.closes[i];
+    return oldest;
+}
+
+void br_closes_add(struct br_watch *w, uint32_t slot)
+{
+    struct br_close *place = find_close(w, slot);
+    if (place == NULL)
+        place = oldest_close(w);
+    *place = (struct br_close){.until = br_time_add(w->core->now, CRASH_MEMORY), .slot = slot};
+}
+
+void br_closes_withdraw(struct br_watch *w, uint32_t slot)
+{
+    struct br_close *kept = find_close(w, slot);
+    if (kept != NULL)
+        *kept = (struct br_close){0};
+}
+
+/* A change of a member that has not failed yet may be the last word of the process, so only a return counts. */
+void br_closes_member_changed(struct br_watch *w, uint32_t slot)
+{
+    struct br_close *kept = find_close(w, slot);
+    if (kept == NULL)
+        return;
+    if (!br_view_is_live(&w->core->view, slot))
+        kept->has_failed = true;
+    else if (kept->has_failed)
+        br_closes_withdraw(w, slot);
+}
+
+void br_closes_clear(struct br_watch *w)
+{
+    memset(w->roll.closes, 0, sizeof w->roll.closes);
+}
+
+bool br_closes_show_crash(const struct br_watch *w)
+{
+    for (unsigned i = 0; i < BR_CLOSES_KEPT; i++)
+        if (w->core->now < w->roll.closes[i].until)
+            return true;
+    return false;
+}
