@@ -1,6 +1,6 @@
 /* What only a minority or a sleeper believes writes no record of a service, nor does a process without its name. */
 #include "module/service/core.h"
-#include "support/world.h"
+#include "engine/service/scene.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -27,13 +27,8 @@ static void put(uint32_t node, const char *id, enum bruit_health health)
 /* Of five members, n4 has the service "a". */
 static int set_up(void **state)
 {
-    static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module, &bruit_service_module};
-    w = world_new(9);
+    w = service_world();
     w->has_disks = w->config.has_store = *state != NULL;
-    w->trace_level = BRUIT_TRACE_WARN;
-    w->config.modules = modules;
-    w->config.module_count = 3;
-    w->config.watch = BRUIT_WATCH_ON;
     world_cluster(w, 5);
     assert_true(world_wait_all_alive(w, 10 * S));
     put(4, "a", BRUIT_HEALTH_PASSING);

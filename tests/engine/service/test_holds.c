@@ -2,7 +2,7 @@
  * A new process holds the records of its predecessor. If they were critical they stay so, and otherwise they pass, also
  * at a reader that starts meanwhile. n2 has the only service.
  */
-#include "support/world.h"
+#include "engine/service/scene.h"
 
 #include <bruit/kv.h>
 #include <bruit/service.h>
@@ -28,13 +28,8 @@ static void put(void)
 
 static int set_up(void **state)
 {
-    static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module, &bruit_service_module};
     (void)state;
-    w = world_new(9);
-    w->trace_level = BRUIT_TRACE_WARN;
-    w->config.modules = modules;
-    w->config.module_count = 3;
-    w->config.watch = BRUIT_WATCH_ON;
+    w = service_world();
     world_cluster(w, 5);
     assert_true(world_wait_all_alive(w, 10 * S));
     world_run(w, 10 * S);

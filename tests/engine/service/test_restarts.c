@@ -1,6 +1,6 @@
 /* What a member that starts from its disk answers about those that it finds missing. Each member has one service. */
 #include "base/bytes.h"
-#include "support/world.h"
+#include "engine/service/scene.h"
 
 #include <bruit/kv.h>
 #include <bruit/service.h>
@@ -51,13 +51,8 @@ static void stop(uint32_t first, uint32_t last)
 
 static int set_up(void **state)
 {
-    static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module, &bruit_service_module};
     (void)state;
-    w = world_new(9);
-    w->trace_level = BRUIT_TRACE_WARN;
-    w->config.modules = modules;
-    w->config.module_count = 3;
-    w->config.watch = BRUIT_WATCH_ON;
+    w = service_world();
     w->has_disks = w->config.has_store = true;
     for (uint32_t i = 0; i < 3; i++) {
         start(world_add(w));
