@@ -1,4 +1,5 @@
 /* When a cut begins and ends for the readers of services, and which members it hides. */
+#include "base/bytes.h"
 #include "member/reach.h"
 #include "module/hearsay.h"
 #include "module/service/presence.h"
@@ -24,6 +25,7 @@ static bool is_cut_suspected(const struct br_services *services)
 
 static void begin_cut(struct br_services *services, bruit_time until)
 {
+    BR_ASSERT(until > bruit_host_now(services->host));
     services->cut_since = br_time_min(services->cut_since, bruit_host_now(services->host));
     services->cut_until = until;
     services->review_at = br_time_min(services->review_at, until);
@@ -73,6 +75,7 @@ void br_service_review_cut(struct br_services *services)
 bool br_service_is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member,
                                  const struct br_absence *absence)
 {
+    BR_ASSERT(absence == NULL || br_bytes_equal(br_buf_bytes(absence->name), member->name));
     if (services->cut_since == BRUIT_NEVER)
         return false;
     bool has_failed = member->status == BRUIT_STATUS_FAILED;

@@ -2,6 +2,7 @@
  * Tells the records of a member's present process from those of an earlier one: by the life that they name, or else by
  * their stamps. Nothing here changes an absence; presence.c does that.
  */
+#include "base/bytes.h"
 #include "module/service/presence.h"
 
 bool br_service_has_records(const struct br_services *services, struct bruit_bytes name)
@@ -50,6 +51,7 @@ bool br_service_has_old_records(const struct br_services *services, const struct
 bool br_service_may_be_new_life(const struct br_services *services, const struct br_absence *absence,
                                 const struct bruit_member *member)
 {
+    BR_ASSERT(br_bytes_equal(br_buf_bytes(absence->name), member->name));
     enum bruit_succession succession =
         bruit_member_succession(bruit_host_engine(services->host), member->node, absence->ended.life);
     return succession == BRUIT_PROCESS_UNKNOWN || succession == BRUIT_PROCESS_REPLACED;
@@ -63,6 +65,7 @@ bool br_service_needs_renewal(const struct br_services *services, const struct b
 
 uint32_t br_service_recorded_life(const struct br_services *services, const struct bruit_member *member)
 {
+    BR_ASSERT(member->name.size > 0); /* an empty name would walk the records of all members */
     struct br_service_key key;
     uint32_t life = 0;
     key.size = 0;
