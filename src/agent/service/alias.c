@@ -107,7 +107,10 @@ static void take_result(struct br_local_check *check, const struct target *targe
     br_local_set_health(check, health, br_bytes_string(output));
 }
 
-/* Might the target be well, whatever we know of it? The record of another alias does not name that one's target. */
+/*
+ * Returns whether the target may be healthy although the catalogue shows it as critical. If the target fails by an
+ * alias check of its own, its record does not name the member behind that check, so any cut causes doubt.
+ */
 static bool is_in_doubt(const struct bruit_engine *engine, const struct target *target)
 {
     struct bruit_kv_stat stat;

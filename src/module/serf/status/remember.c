@@ -2,8 +2,8 @@
  * Moves members between the roll and what is remembered across a restart (module/remembered.h). The engine never hears
  * of members that died before it started, so they come onto the roll as failed.
  *
- * Whoever counts must be on the disk, also if we know it only from a peer. Such members have no events of their own, so
- * BRUIT_EVENT_STATUS_LISTED tells a program that keeps its own file.
+ * The disk must hold each member that counts for a majority, also one that only a peer has named. Such members have no
+ * events of their own, so BRUIT_EVENT_STATUS_LISTED tells a program that keeps its own file.
  */
 #include "base/bytes.h"
 #include "base/check.h"
