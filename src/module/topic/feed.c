@@ -170,7 +170,7 @@ static void forget_idle_feeds(struct br_topic *t, int64_t idle, uint32_t spared)
         if (feed->entries > 0 || !is_feed_at_rest(feed) || br_topic_now(t) - feed->born < idle ||
             feed->publisher->feeds <= spared)
             continue;
-        br_topic_note_forgotten(t, feed->id, feed->head, feed->born);
+        br_topic_note_forgotten(t, feed->id, feed->head, br_topic_later(feed->born, feed->lost_born));
         if (br_topic_now(t) - feed->born >= FEED_IDLE_MAX)
             leave_bookmark(t, feed);
         br_topic_feed_free(t, feed);

@@ -10,8 +10,6 @@
 #define TOPIC_STAY_MIN (10 * BR_TOPIC_SECOND)
 /* The publisher waits this long for neighbours that take nothing. */
 #define TOPIC_BACKLOG_PATIENCE (900 * BR_TOPIC_MS)
-/* A link that delivers nothing is replaced within this time, so what it took before has arrived. */
-#define TOPIC_IN_FLIGHT_MAX (5 * BR_TOPIC_SECOND)
 
 /* ---- pending entries ---- */
 
@@ -25,7 +23,7 @@ struct br_topic_entry *br_topic_entry_new(struct br_topic *t, struct br_topic_fe
     if (entry == NULL)
         return NULL;
     int64_t now = br_topic_now(t);
-    *entry = (struct br_topic_entry){.feed = feed, .size = size, .born = now, .arrived = now};
+    *entry = (struct br_topic_entry){.feed = feed, .size = size, .born = now, .arrived = now, .stalled = t->stalled};
     if (feed != NULL)
         entry->number = feed->head + feed->waiting.count + 1;
     t->pending++;
@@ -132,7 +130,7 @@ static void evict_oldest(struct br_topic *t)
     }
     if (feed != NULL && br_topic_entry_at(&feed->kept, 0) == entry) {
         br_ring_pop(&feed->kept);
-        feed->lost_born = br_topic_later(feed->lost_born, entry->born);
+        feed->lost_born = br_topic_later(feed->lost_born, br_topic_latest_birth(t, entry));
         if (feed->partial == NULL && feed->waiting.count == 0) /* otherwise its room is reserved */
             br_ring_trim(&feed->kept, 0);
     }
@@ -143,8 +141,9 @@ static void evict_oldest(struct br_topic *t)
 static int64_t expiry_of(const struct br_topic *t, const struct br_topic_entry *entry)
 {
     int64_t stay = t->keep_time < TOPIC_STAY_MIN ? t->keep_time : TOPIC_STAY_MIN, step = 250 * BR_TOPIC_MS;
-    return (br_topic_later(br_topic_entry_time(entry) + t->keep_time, entry->arrived + stay) / step + 1) *
-           step;
+    bool is_own = entry->feed != NULL && entry->feed->is_own;
+    int64_t since = is_own ? br_topic_latest_birth(t, entry) : br_topic_entry_time(entry);
+    return (br_topic_later(since + t->keep_time, entry->arrived + stay) / step + 1) * step;
 }
 
 static void append_entry(struct br_topic *t, struct br_topic_entry *entry)
@@ -228,43 +227,29 @@ void br_topic_log_expire(struct br_topic *t)
         br_ring_trim(&t->log, 0);
 }
 
-/* Since when messages of our own feed may have reached nobody; BR_TOPIC_NEVER if they flow. */
-static int64_t stuck_since(const struct br_topic_feed *feed)
-{
-    BR_ASSERT(feed->is_own);
-    if (feed->held == 0)
-        return 0;
-    return feed->born > feed->sent_at ? feed->sent_at - TOPIC_IN_FLIGHT_MAX : BR_TOPIC_NEVER;
-}
-
-static int64_t born_after_stall(const struct br_topic *t, const struct br_topic_feed *feed, int64_t born,
-                                int64_t gap)
-{
-    if (born < stuck_since(feed))
-        return born;
-    return gap < br_topic_now(t) - born ? born + gap : br_topic_now(t);
-}
-
 /*
  * We cannot tell a stall from a jump of our clock. After a jump, others would take our messages for older than their
- * own start, and pass over them without a gap. So a stall adds no age to messages that are still on their way. What
- * has expired in it goes first, so that no message is delivered long after its time: only its gap is young.
+ * own start, and pass over them without a gap. So the ages that decide this leave the stall out: those of pieces, and
+ * that of what we no longer keep. What has expired in it goes first, so that no message is delivered long after its
+ * time: only its gap is young. Our other own messages stay that much longer, because perhaps nobody else has them.
  */
 void br_topic_on_stall(void *self, bruit_time gap)
 {
     struct br_topic *t = self;
+    int64_t now = br_topic_now(t);
+    br_topic_log_expire(t);
+    t->stalled += (int64_t)gap;
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
-        if (!feed->is_own || stuck_since(feed) == BR_TOPIC_NEVER)
-            continue;
-        br_topic_log_expire(t);
-        for (uint32_t j = 0; j < feed->kept.count; j++) {
-            struct br_topic_entry *entry = br_topic_entry_at(&feed->kept, j);
-            entry->born = born_after_stall(t, feed, entry->born, (int64_t)gap);
-        }
-        feed->lost_born = born_after_stall(t, feed, feed->lost_born, (int64_t)gap);
-        br_topic_feed_touch(feed, born_after_stall(t, feed, feed->born, (int64_t)gap));
+        feed->lost_born += (int64_t)gap < now - feed->lost_born ? (int64_t)gap : now - feed->lost_born;
     }
+}
+
+int64_t br_topic_latest_birth(const struct br_topic *t, const struct br_topic_entry *entry)
+{
+    BR_ASSERT(entry->stalled <= t->stalled);
+    int64_t born = entry->born + (t->stalled - entry->stalled);
+    return born < br_topic_now(t) ? born : br_topic_now(t);
 }
 
 void br_topic_log_fini(struct br_topic *t)

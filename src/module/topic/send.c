@@ -228,7 +228,7 @@ static int send_topic_piece(struct br_topic *t, struct br_topic_feed *feed, uint
             : br_topic_entry_at(&feed->kept, feed->kept.count - (uint32_t)(feed->head - before));
     BR_ASSERT(entry != NULL && entry->number == before + 1);
     struct br_topic_piece piece = {.number = entry->number,
-                                   .age = br_topic_now(t) - entry->born,
+                                   .age = br_topic_now(t) - br_topic_latest_birth(t, entry),
                                    .is_ignored = entry->gap != BRUIT_GAP_NONE};
     if (!piece.is_ignored) {
         uint32_t index = (uint32_t)(edge->from % BR_TOPIC_POSITION_STEP);

@@ -44,6 +44,7 @@ struct br_topic_entry {
     uint64_t cursor; /* while it waits for a verdict: the ticket */
     int64_t born;    /* of a gap: that of the newest message that it stands for */
     int64_t arrived;
+    int64_t stalled;  /* that of the module, when the entry was made */
     int64_t followed; /* that of its feed, when it came into the log */
     uint32_t size;
     bruit_node source; /* the neighbour that sent its last piece */
@@ -128,7 +129,7 @@ struct br_topic_feed {
     int64_t logged_born;            /* of the last entry that has come into the log */
     int64_t followed;               /* when the latest reader subscribed that has had an entry as the newest */
     int64_t sent_at;                /* when we last gave a piece to a link */
-    int64_t lost_born;              /* of the newest one that is not kept */
+    int64_t lost_born;              /* of the newest one that is not kept, at the latest: see br_topic_on_stall() */
     struct br_topic_meter meter;
 
     struct br_list in_changed; /* neighbours may not know our position */
@@ -274,6 +275,7 @@ struct br_topic {
     int64_t short_at;       /* when a message last found no room among them */
     uint64_t written_off;   /* messages up to this cursor are no backlog */
     int64_t backlog_moved_at;
+    int64_t stalled;        /* the sum of our stalls */
 
     /* read.c */
     struct {
@@ -422,6 +424,8 @@ bool br_topic_log_gap(struct br_topic *t, struct br_topic_feed *feed, enum bruit
 void br_topic_log_expire(struct br_topic *t);
 /* The hook. */
 void br_topic_on_stall(void *self, bruit_time gap);
+/* The birth of an entry if all our stalls since it came were jumps of the clock. */
+int64_t br_topic_latest_birth(const struct br_topic *t, const struct br_topic_entry *entry);
 void br_topic_log_fini(struct br_topic *t);
 /* Must our publisher wait? Then BRUIT_EVENT_TOPIC_WRITABLE follows. */
 bool br_topic_holds_back(struct br_topic *t);

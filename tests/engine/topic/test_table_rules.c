@@ -266,7 +266,7 @@ static void test_a_feed_that_comes_back_after_its_idle_hour_goes_on_where_it_was
     HAVE(1, .offer = AT(2), .kept = 2);
     struct heard heard = hear(1);
     assert_int_equal(heard.ask.from, AT(1));
-    assert_in_range(heard.ask.lost_age, 3700 * S, 3710 * S);
+    assert_in_range(heard.ask.lost_age, S, 10 * S); /* the hour may have been a jump of the clock */
     assert_false(heard.ask.has_missed);
     send_piece(1, 1, 10, 0);
     send_piece(1, 2, 10, 0);

@@ -352,6 +352,19 @@ static void test_a_message_that_has_expired_during_our_stall_is_not_sent_after_i
     assert_int_equal(stats().kept, 0);
 }
 
+static void test_a_stall_adds_no_age_to_a_message_that_is_passed_on(void **state)
+{
+    (void)state;
+    begin_with_a_parent(2);
+    w->now += 20 * S;
+    world_run(w, S / 10);
+    forget_heard();
+    ASK(2, BR_TOPIC_PUSH, 0);
+    struct heard heard = hear(2);
+    assert_int_equal(heard.pieces, 1);
+    assert_in_range(heard.piece.age, S, 3 * S);
+}
+
 static void test_an_engine_without_the_module_says_so_in_each_call(void **state)
 {
     struct bruit_topic_message message;
@@ -398,6 +411,7 @@ int main(void)
         TEST(test_an_ask_from_beyond_the_pieces_of_a_message_gets_all_of_it),
         TEST(test_a_stop_owes_nothing_of_a_feed_of_which_it_has_only_a_gap),
         TEST(test_a_message_that_has_expired_during_our_stall_is_not_sent_after_it),
+        TEST(test_a_stall_adds_no_age_to_a_message_that_is_passed_on),
         TEST(test_an_engine_without_the_module_says_so_in_each_call),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
