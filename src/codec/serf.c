@@ -46,6 +46,7 @@ static const struct br_mp_field join_fields[] = {
 
 static const struct br_mp_field leave_fields[] = {
     BR_MP_FIELD(struct br_serf_leave, ltime, "LTime", BR_MP_U64, 0, false),
+    BR_MP_FIELD(struct br_serf_leave, life, "Life", BR_MP_U32, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_serf_leave, node, "Node", BR_MP_TEXT, 1, false),
     BR_MP_FIELD(struct br_serf_leave, prune, "Prune", BR_MP_FLAG, 2, false),
 };

@@ -35,6 +35,7 @@ struct br_serf_leave {
     uint64_t ltime;
     struct bruit_bytes node;
     bool prune; /* forget the member altogether; absent from old peers */
+    uint32_t life; /* the number of the process that leaves; 0: any process is meant */
 };
 
 int br_serf_join_decode(struct br_serf_join *out, struct bruit_bytes body);

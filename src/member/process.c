@@ -187,6 +187,28 @@ void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard
     core->view.is_life_over[slot] |= br_core_watches(core) && is_proof && held != 0 && held == br_life_number(heard);
 }
 
+static bool has_seen_life_end(const struct br_core *core, uint32_t number)
+{
+    for (unsigned i = 0; i < BR_ENDED_LIVES_KEPT; i++)
+        if (core->ended_lives[i] == number)
+            return true;
+    return false;
+}
+
+void br_process_note_end(struct br_core *core, uint32_t slot)
+{
+    BR_ASSERT_SLOW(!br_view_is_live(&core->view, slot));
+    uint32_t number = core->life == 0 || slot == core->self ? 0 : br_life_number(core->view.life[slot]);
+    if (number != 0 && !has_seen_life_end(core, number))
+        core->ended_lives[core->ended_count++ % BR_ENDED_LIVES_KEPT] = number;
+}
+
+bool br_process_is_outlived(const struct br_core *core, uint32_t slot, uint32_t number)
+{
+    return slot != core->self && br_process_succession(core, slot, number) == BRUIT_PROCESS_REPLACED &&
+           has_seen_life_end(core, number);
+}
+
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number)
 {
     BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));

@@ -70,6 +70,10 @@ uint32_t br_process_number(const struct br_core *core, uint32_t slot);
 bool br_process_is_another(uint32_t number, struct br_life heard);
 /* The member has left, and a goodbye names the life `heard`, or 0. A bare number does not prove it over. */
 void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard);
+/* The member has failed or left. */
+void br_process_note_end(struct br_core *core, uint32_t slot);
+/* Have we seen the life `number` end, and does the view hold another one for this member? Lives have no order. */
+bool br_process_is_outlived(const struct br_core *core, uint32_t slot, uint32_t number);
 /* bruit_member_succession() for a known member. */
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number);
 

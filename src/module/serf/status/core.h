@@ -16,6 +16,7 @@
 
 #include "base/time.h"
 #include "codec/msgpack.h"
+#include "codec/serf.h"
 #include "module/host.h"
 #include "module/remembered.h"
 #include "module/serf/status/recent_intents.h"
@@ -28,7 +29,7 @@
 /* Force-leaves under way at once; a further one is refused. Nothing special about 16. */
 #define BR_STATUS_REMOVALS_MAX 16
 
-/* Type byte, map of three keys, a time of 9 bytes and the longest name: 1+1+6+9+5+3+255+6+1, rounded up. */
+/* Type byte, a map of four keys and the longest name: 1+1 + 6+9 + 5+5 + 5+3+255 + 6+1, rounded up. */
 #define BR_STATUS_INTENT_SIZE_MAX 320
 
 /* A force-leave that is being told. */
@@ -248,7 +249,7 @@ size_t br_status_verify(const struct br_status *s);
 /* ---- intent.c ---- */
 
 /* Writes a leave intent into `buffer` of BR_STATUS_INTENT_SIZE_MAX bytes. */
-struct bruit_bytes br_status_encode_leave(uint8_t *buffer, uint64_t time, struct bruit_bytes name, bool prune);
+struct bruit_bytes br_status_encode_leave(uint8_t *buffer, struct br_serf_leave leave);
 /* Broadcasts our own intent with a new time: a join, or a leave after bruit_leave(). */
 void br_status_announce(struct br_status *s);
 void br_status_set_leaving(struct br_status *s, uint32_t entry);

@@ -31,11 +31,11 @@ static struct bruit_bytes encode_join(uint8_t *buffer, uint64_t time, struct bru
     return br_writer_bytes(&w);
 }
 
-struct bruit_bytes br_status_encode_leave(uint8_t *buffer, uint64_t time, struct bruit_bytes name, bool prune_too)
+struct bruit_bytes br_status_encode_leave(uint8_t *buffer, struct br_serf_leave leave)
 {
     struct br_writer w;
     br_writer_init(&w, buffer, BR_STATUS_INTENT_SIZE_MAX);
-    br_serf_leave_encode(&w, &(struct br_serf_leave){.ltime = time, .node = name, .prune = prune_too});
+    br_serf_leave_encode(&w, &leave);
     BR_ASSERT(!w.failed);
     return br_writer_bytes(&w);
 }
@@ -104,8 +104,8 @@ void br_status_announce(struct br_status *s)
         s->roll.entries[entry].status_time = time;
     if (s->hides_leave)
         return;
-    struct bruit_bytes message =
-        s->leaving ? br_status_encode_leave(buffer, time, name, false) : encode_join(buffer, time, name);
+    struct br_serf_leave leave = {.ltime = time, .node = name, .life = br_host_self(s->host).life};
+    struct bruit_bytes message = s->leaving ? br_status_encode_leave(buffer, leave) : encode_join(buffer, time, name);
     bruit_handle handle = bruit_host_broadcast(s->host, message, 0); /* best effort, as all gossip */
     if (s->goodbye != 0 && handle != 0)
         s->goodbye = handle;
@@ -214,6 +214,12 @@ static bool has_no_intent(const struct br_status *s, struct bruit_bytes name)
                                  : s->roll.entries[entry].status_time == 0;
 }
 
+/* A sleeper may still tell of the leave of an earlier process, and a successor that has ended refutes nothing. */
+static bool is_leave_outlived(const struct br_status *s, const struct br_serf_leave *leave)
+{
+    return br_host_is_outlived(s->host, bruit_member_find(s->roll.engine, leave->node), leave->life);
+}
+
 void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
                           const struct bruit_addr *from)
 {
@@ -228,7 +234,7 @@ void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_b
         is_news = handle_join(s, join.ltime, join.node, BY_MESSAGE);
     } else if (message.data[0] == BR_SERF_LEAVE && br_serf_leave_decode(&leave, body) == 0) {
         BR_TRACE(s->tracer, leave_intent, .name = leave.node, .ltime = leave.ltime);
-        is_news = handle_leave(s, leave.ltime, leave.node, leave.prune, BY_MESSAGE);
+        is_news = !is_leave_outlived(s, &leave) && handle_leave(s, leave.ltime, leave.node, leave.prune, BY_MESSAGE);
     } else {
         BR_TRACE(s->tracer, bad_intent, .from = *from);
     }
@@ -243,7 +249,10 @@ struct bruit_bytes br_status_make_leave(struct br_status *s, uint8_t *buffer, st
 {
     uint64_t time = s->clock.time;
     br_lamport_increment(&s->clock);
-    struct bruit_bytes message = br_status_encode_leave(buffer, time, name, prune_too);
+    struct br_serf_leave leave = {.ltime = time, .node = name, .prune = prune_too};
+    if (s->leaving && br_bytes_equal(name, br_host_self(s->host).name)) /* a force-leave is about any process */
+        leave.life = br_host_self(s->host).life;
+    struct bruit_bytes message = br_status_encode_leave(buffer, leave);
     handle_leave(s, time, name, prune_too, BY_MESSAGE);
     return message;
 }

@@ -16,7 +16,8 @@ static void tell_of_its_leave(struct br_status *s, const struct bruit_member *me
 {
     uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
     BR_ASSERT(!member->is_self);
-    struct bruit_bytes message = br_status_encode_leave(buffer, time, member->name, false);
+    struct bruit_bytes message =
+        br_status_encode_leave(buffer, (struct br_serf_leave){.ltime = time, .node = member->name});
     (void)bruit_host_send(s->host, &member->addr, message); /* there is a next time */
 }
 
