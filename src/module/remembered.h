@@ -28,7 +28,8 @@ static inline bool br_fate_counts(struct br_fate fate)
 struct br_remembered {
     struct bruit_bytes name;
     struct bruit_addr addr;
-    bool has_failed; /* else it was alive; age and fate are zero, but an announced restart sets fate.is_discounted */
+    /* Else age and fate are zero, except that an announced restart or a leave intent sets fate.is_discounted. */
+    bool has_failed;
     bruit_time age;  /* of the failure */
     struct br_fate fate;
     bool is_presumed; /* only in a sync: the sender has it from its disk, and has not yet found it silent */

@@ -118,6 +118,7 @@ void br_status_set_leaving(struct br_status *s, uint32_t entry)
     br_reach_review_soon(s);
     s->roll.entries[entry].leave_time = bruit_host_now(s->host);
     br_unrefuted_review_later(s);
+    br_stored_note(s, entry);
 }
 
 /* Section 5.7, step 6. */

@@ -103,7 +103,8 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
         return false;
     br_roll_describe(&s->roll, entry, &member);
     *out = (struct br_remembered){.name = member.name, .addr = member.addr};
-    out->fate.is_discounted = e->has_announced;
+    /* A leaving member may still refute, so the next process tries to join it. But it no longer counts. */
+    out->fate.is_discounted = e->has_announced || e->status == BRUIT_STATUS_LEAVING;
     out->status_time = e->status == BRUIT_STATUS_LEAVING ? 0 : e->status_time; /* a leave must not return as a join */
     if (e->status != BRUIT_STATUS_FAILED)
         return true;
