@@ -143,6 +143,7 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
     }
     time_probe_ack(engine, slot);
     br_watch_probe_reached(&engine->watch, slot);
+    br_watch_sign_of_life(&engine->watch);
     if (cares_for_peers(engine))
         learn_from_sender(engine, slot, ack.capabilities, (struct br_life){ack.life, ack.more});
     br_life_reached(engine, slot);

@@ -52,7 +52,8 @@ enum br_link_stage {
 
 /* How a link has ended. */
 enum br_link_end {
-    BR_LINK_END_ORDERLY, /* one side meant it: a bye, a refusal, or a newer link */
+    BR_LINK_END_ORDERLY, /* one side meant it: our own bye, a refusal, or a newer link */
+    BR_LINK_END_BYE,     /* the other side has said so */
     BR_LINK_END_RESTART, /* the other side is about to restart */
     BR_LINK_END_FIN,     /* it was up, and was closed without a bye */
     BR_LINK_END_ERROR,   /* reset, refused by the kernel, timed out, or broken by what came */

@@ -479,7 +479,7 @@ static void take_credit(struct br_links *links, struct br_link *link, unsigned n
 static void take_bye(struct br_links *links, struct br_link *link, uint8_t reason)
 {
     /* A want goes before the messages that it is for, so a side that found the link idle has read none of them. */
-    br_link_close(links, link, reason == BYE_RESTART ? BR_LINK_END_RESTART : BR_LINK_END_ORDERLY,
+    br_link_close(links, link, reason == BYE_RESTART ? BR_LINK_END_RESTART : BR_LINK_END_BYE,
                   reason == BYE_IDLE ? 0 : BRUIT_ECLOSED);
     link->owes_bye = false;
 }

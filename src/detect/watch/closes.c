@@ -2,7 +2,7 @@
  * The closed links that let a roll call take refusals for crashes (roll_call.c).
  *
  * A close shows that one process has ended, and others may have ended with it. Once its member runs again, or turns out
- * to have run all along, the close says nothing of those who refuse.
+ * to have run all along, the close says nothing of those who refuse. Nor does it once a majority has outlived it.
  */
 #include "base/check.h"
 #include "detect/watch/parts.h"
@@ -35,7 +35,17 @@ void br_closes_add(struct br_watch *w, uint32_t slot)
     struct br_close *place = find_close(w, slot);
     if (place == NULL)
         place = oldest_close(w);
-    *place = (struct br_close){.until = br_time_add(w->core->now, CRASH_MEMORY), .slot = slot};
+    *place = (struct br_close){.until = br_time_add(w->core->now, CRASH_MEMORY),
+                               .slot = slot,
+                               .answers_owed = br_view_live_count(&w->core->view) / 2};
+}
+
+/* Probes take the members in turn, so few are counted twice. That is the safe error: refusals then count as a cut. */
+void br_watch_sign_of_life(struct br_watch *w)
+{
+    for (unsigned i = 0; i < BR_CLOSES_KEPT; i++)
+        if (w->roll.closes[i].answers_owed > 0 && --w->roll.closes[i].answers_owed == 0)
+            w->roll.closes[i] = (struct br_close){0};
 }
 
 void br_closes_withdraw(struct br_watch *w, uint32_t slot)

@@ -74,6 +74,7 @@ struct br_exam {
 struct br_close {
     bruit_time until; /* members that refuse before this have ended too */
     uint32_t slot;    /* 0: unused */
+    uint32_t answers_owed; /* so many more signs of life show that the majority has outlived it */
     bool has_failed;  /* the member has not been live at some time since */
 };
 
@@ -230,6 +231,8 @@ void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const c
 /* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */
 void br_watch_link_closed(struct br_watch *w, uint32_t slot);
 void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);
+/* Some other member has just shown that it runs: it has answered a probe, or has ended a link with a bye. */
+void br_watch_sign_of_life(struct br_watch *w);
 /*
  * A datagram from this address says that we are suspect. The sender has a line to us, which the targets of our gossip
  * may all lack, so it gets our refutation directly. That holds for an old suspicion too: it has missed the refutation.
