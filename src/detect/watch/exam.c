@@ -248,12 +248,13 @@ static bool fits_witness(const void *context, uint32_t slot)
     const struct witness_choice *choice = context;
     const struct br_watch *w = choice->watch;
     return slot != choice->exam->slot && !is_witness(choice->exam, slot) && br_watch_takes_part(w, slot) &&
-           w->core->view.state[slot] == BRUIT_ALIVE && br_roll_call_admits_witness(w, slot);
+           br_roll_call_admits_witness(w, slot);
 }
 
 /* Keeps the witnesses that still report, and replaces the others. */
 static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
 {
+    const struct br_exam before = *exam;
     uint32_t slots[BR_WITNESSES];
     uint8_t kept = 0;
     for (unsigned i = 0; i < exam->witness_count; i++)
@@ -264,8 +265,11 @@ static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
     uint32_t count = kept == BR_WITNESSES ? 0
                                           : br_pick(&w->core->view, &w->rng, BR_WITNESSES - kept,
                                                     fits_witness, &(struct witness_choice){w, exam}, slots);
-    for (uint32_t i = 0; i < count; i++)
-        exam->witnesses[exam->witness_count++] = (struct br_witness){.slot = slots[i]};
+    for (uint32_t i = 0; i < count; i++) {
+        const struct br_witness *earlier = find_witness(&before, slots[i]);
+        exam->witnesses[exam->witness_count++] =
+            (struct br_witness){.slot = slots[i], .asked_at = earlier != NULL ? earlier->asked_at : w->core->now};
+    }
     exam->asked_at = br_time_max(w->core->now, 1);
     exam->roll = w->roll.stage == BR_ROLL_CALL_MAJORITY ? w->roll.number : 0;
 }
@@ -300,7 +304,7 @@ static void ask_relays(struct br_watch *w, struct br_exam *exam)
     for (uint32_t seen = 0, asked = 0; seen < view->count && asked < due; seen++) {
         uint32_t slot = view->order[exam->relay_place++ % view->count];
         const struct br_witness *witness = find_witness(exam, slot);
-        if (slot == w->core->self || view->state[slot] != BRUIT_ALIVE || slot == exam->slot ||
+        if (slot == w->core->self || !br_view_is_live(view, slot) || slot == exam->slot ||
             (witness != NULL && witness->silence < w->window_min) || !br_roll_call_admits_witness(w, slot))
             continue;
         br_watch_send(
@@ -486,6 +490,8 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
         struct br_witness *witness = &exam->witnesses[i];
         if (witness->slot != from)
             continue;
+        exam->is_slow |= !exam->has_report && br_time_since(witness->asked_at, w->core->now) > br_watch_dial_time(w);
+        exam->has_report = true;
         if (note->sees_firewall)
             br_roll_call_firewall_reported(w);
         struct bruit_addr ours = br_core_addr(w->core, subject);

@@ -128,11 +128,12 @@ static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam,
 
 /*
  * Only answers from after the window count. Earlier ones may be from before we were cut off ourselves. On links that
- * are too slow even for the longest window, silence proves nothing, and SWIM decides.
+ * are too slow even for the longest window, silence proves nothing, and SWIM decides. Probes seldom measure such a
+ * round trip, because they end first. But no witness can report sooner.
  */
 static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
 {
-    if (br_watch_round_trip(w) > br_watch_dial_time(w))
+    if (exam->is_slow || br_watch_round_trip(w) > br_watch_dial_time(w))
         return false;
     bruit_time since = br_time_max(br_exam_window_end(w, exam), br_exam_reports_due(w));
     unsigned confirming = count_recent(exam, since, BR_FOUND_SILENT, w->window / 4);

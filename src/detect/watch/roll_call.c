@@ -99,10 +99,14 @@ void br_roll_call_forget(struct br_watch *w, uint32_t slot)
         w->roll.marks[slot] = UNCALLED;
 }
 
+/* On slow links most members are suspects most of the time. One that has just answered is a witness all the same. */
 bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot)
 {
-    return !br_watch_is_absent(w, slot) && (w->roll.stage != BR_ROLL_CALL_MAJORITY ||
-                                            mark_of(w, slot) == UNCALLED || mark_of(w, slot) == PRESENT);
+    if (br_watch_is_absent(w, slot))
+        return false;
+    if (w->roll.stage == BR_ROLL_CALL_MAJORITY && mark_of(w, slot) != UNCALLED)
+        return mark_of(w, slot) == PRESENT;
+    return w->core->view.state[slot] == BRUIT_ALIVE;
 }
 
 bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot)

@@ -46,6 +46,7 @@ struct br_exam {
     uint32_t relay_place; /* of the next relay, in the order of the view */
     uint32_t roll; /* the number of the roll call after which the witnesses were chosen */
     struct br_witness {
+        bruit_time asked_at; /* for the first time */
         bruit_time reported_at;
         bruit_time silence;
         uint32_t slot;
@@ -63,6 +64,8 @@ struct br_exam {
     bool is_dialling;
     bool is_open; /* that connection has opened */
     bool has_dialled;
+    bool has_report;
+    bool is_slow;         /* the first report took longer than a connection may */
     bool has_link_broken; /* without a close by the member's kernel */
     bool doubts_old_word; /* we or an asker have a sign of a crash: only the ack of a later ping shows life */
 };

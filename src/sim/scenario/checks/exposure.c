@@ -30,17 +30,12 @@ bool br_truth_has_missed_refutation(const struct br_run *run, uint32_t accuser, 
             !br_truth_do_refutations_arrive(run));
 }
 
-/*
- * "A broken line between two parts of the network fails nobody, as long as other members reach both." One is too few.
- * "A round trip that is longer than the time between two probes is seldom measured", so the window may not suit it.
- */
+/* "A broken line between two parts of the network fails nobody, as long as other members reach both." Two must. */
 static bool is_bridged(const struct br_run *run, uint32_t a, uint32_t b)
 {
     const struct br_truth_node *nodes = run->truth->nodes;
     uint32_t bridges = 0;
     if (!nodes[a].watches || !nodes[b].watches || !nodes[a].is_sound || !br_truth_do_refutations_arrive(run))
-        return false;
-    if (br_truth_round_trip_max(run) >= run->weakest.probe_interval && !br_truth_does_dial_end_in_time(run))
         return false;
     for (uint32_t i = 0; i < run->count; i++) {
         if (i == a || i == b)
