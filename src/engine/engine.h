@@ -394,6 +394,8 @@ void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes na
 void br_hearsay_answer_ask(struct bruit_engine *engine, uint32_t asker, uint32_t subject);
 /* If the subject of this suspicion has left or refuted it, tells the sender of the present packet. */
 void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_suspect *suspect);
+/* The same: tells the suspect of one that is news, if it comes from its accuser. */
+void br_hearsay_pass_suspicion_on(struct bruit_engine *engine, const struct br_suspect *suspect);
 
 /* ---- output.c ---- */
 

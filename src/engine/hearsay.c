@@ -127,6 +127,25 @@ void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_su
     br_engine_send_raw(engine, engine->packet_from, is_home ? 0 : br_heartbeat_id(suspect->from), br_writer_bytes(&w));
 }
 
+/*
+ * The accuser's line to the suspect may be broken, and gossip may end on other broken lines. Few members hear of a
+ * suspicion from the accuser itself, so each of them can tell the suspect directly.
+ */
+void br_hearsay_pass_suspicion_on(struct bruit_engine *engine, const struct br_suspect *suspect)
+{
+    const struct br_core *core = &engine->core;
+    uint32_t slot = br_view_find_text(&core->view, suspect->node);
+    BR_ASSERT(engine->packet_from != NULL);
+    if (!br_watch_is_on(&engine->watch) || slot == 0 || slot == core->self || core->view.state[slot] != BRUIT_ALIVE ||
+        core->view.incarnation[slot] != suspect->incarnation || br_process_is_restarting(core, slot) ||
+        br_ring_count(&engine->raw_sends) > 0)
+        return;
+    uint32_t accuser = br_view_find_text(&core->view, suspect->from);
+    struct bruit_addr from = br_core_addr(core, accuser == 0 ? core->self : accuser), to = br_core_addr(core, slot);
+    if (accuser != 0 && br_addr_equal(&from, engine->packet_from))
+        br_hearsay_ask_to_refute(engine, suspect->node, &to, suspect->incarnation);
+}
+
 bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
 {
     const struct br_core *core = &engine->core;

@@ -211,6 +211,7 @@ static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)
         br_watch_accused(&engine->watch, engine->packet_from);
     }
     br_hearsay_answer_suspicion(engine, &suspect);
+    br_hearsay_pass_suspicion_on(engine, &suspect);
     return br_claim_suspect(engine, &suspect);
 }
 
@@ -314,7 +315,8 @@ static void ask_others_last_time(struct bruit_engine *engine, uint32_t slot)
  * We may have missed the refutation because our lines to others are broken. The suspect then repeats it to us. The
  * successor of an announced restart may know nobody yet, so its refutation has to travel with an ack.
  *
- * A suspect that does not watch is asked only if a cut seems to have ended. It answers by gossip, so more slowly.
+ * A suspect that does not watch answers by gossip, so more slowly. We wait for that only if a cut seems to have ended.
+ * It is asked in any case, because a refutation that Serf has passed on does not say that its member watches.
  */
 static bool ask_suspect_last_time(struct bruit_engine *engine, uint32_t slot)
 {
@@ -323,7 +325,6 @@ static bool ask_suspect_last_time(struct bruit_engine *engine, uint32_t slot)
     bool is_after_cut = br_watch_doubts_suspicion(&engine->watch, slot) && !br_watch_is_outnumbered(&engine->watch);
     bruit_time delay = is_after_cut ? engine->watch.window / 2 : engine->watch.step;
     if (!br_watch_is_on(&engine->watch) ||
-        !(is_restarting || is_after_cut || br_has_trait(core, slot, BRUIT_TRAIT_WATCHING)) ||
         !br_suspicion_adjourn(&engine->suspicion, slot, br_time_add(core->now, delay)))
         return false;
     struct bruit_addr addr = br_core_addr(core, slot);
