@@ -470,8 +470,7 @@ static void test_a_check_that_cannot_judge_says_so(void **state)
         {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;bandwidth 1GiB", "convergence and reunion, because"},
         {"nodes 3;probe_interval 0;at 1s calm", "Not checked: completeness and minority"},
         {"nodes 3;node n1 delegate_max 3;node n1 delegate_current 3;at 1s calm", "no version of the application"},
-        {"nodes 5;like agent;packet_size_max 1300;node n1 dead_reclaim 4s;at 0s proxy n0;at 20s cut refusing of n0;"
-         "at 20.1s proxy n0 dies;for 25s",
+        {"#overlook;nodes 3;latency 3s;packet_size_max 1300;node n1 dead_reclaim 4s;for 40s;at 1s calm",
          "The scenario sets dead_reclaim, packet_size_max. "},
         {"nodes 3;without accuracy;at 1s calm", "\": accuracy.\nVerdict: nothing wrong, but not all was checked"},
         {"nodes 3;watch on;latency 1s;for 20s;at 1s calm", "because a round trip takes the whole window"},

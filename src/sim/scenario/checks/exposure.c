@@ -1,7 +1,7 @@
 /* Who may rightly be declared failed, and until when; a part of the truth (truth.h). */
 #include "base/num.h"
 #include "base/time.h"
-#include "sim/scenario/truth.h"
+#include "sim/scenario/checks/ends.h"
 
 /* "Timers that leave gossip no time for that fail healthy members." */
 static bool has_time_to_refute(const struct br_run *run)
@@ -46,6 +46,13 @@ static bool is_bridged(const struct br_run *run, uint32_t a, uint32_t b)
     return bridges >= 2;
 }
 
+/* Its proxy dies. "If a firewall rejects the member's own traffic just then, it takes the others for crashed." */
+bool br_truth_is_shown_false_crash(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    return run->nodes[observer].proxy_dead_until >= br_run_now(run) && run->truth->nodes[observer].has_proxy &&
+           br_truth_pair(run, observer, subject)->path != BRUIT_SIM_PATH_CLEAR && has_firewall(run);
+}
+
 static bool has_word_on(const struct br_run *run, uint32_t accuser, uint32_t subject)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, accuser, subject);
@@ -76,7 +83,8 @@ static bruit_time may_accuse_from(const struct br_run *run, uint32_t accuser, ui
                : of_subject->doubted_until > truth->paused_since ? br_truth_pair(run, accuser, accuser)->silence.due
                                                                  : BRUIT_NEVER;
     }
-    if (br_truth_has_missed_refutation(run, accuser, subject) || pair->lists_old_address)
+    if (br_truth_has_missed_refutation(run, accuser, subject) || pair->lists_old_address ||
+        br_truth_is_shown_false_crash(run, accuser, subject))
         return 0;
     /* A pause may continue the silence of a cut that has ended. */
     if (pair->path == BRUIT_SIM_PATH_CLEAR && pair->silence.due < br_truth_pair(run, subject, subject)->silence.due)
