@@ -51,6 +51,7 @@ package engine
 // #include "module/serf/status/recent_intents.c"
 // #include "module/serf/status/rejoin.c"
 // #include "module/serf/status/remember.c"
+// #include "module/serf/status/removals.c"
 // #include "module/serf/status/stop.c"
 // #include "module/serf/status/stored.c"
 // #include "module/serf/status/unreached.c"

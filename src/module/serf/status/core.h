@@ -1,7 +1,8 @@
 /*
  * What the files of the status module share: its state, and what each of them does for the others.
  *
- *     module.c  what the engine finds out, timers, leaving, force-leaves; the module's table
+ *     module.c  what the engine finds out, timers, leaving; the module's table
+ *     removals.c  force-leaves
  *     intent.c  join and leave intents: from messages, from push/pulls, and our own
  *     api.c     the functions of <bruit/status.h> that only read
  *     reach.c   whether we are cut off
@@ -128,6 +129,16 @@ void br_status_add_member(struct br_status *s, bruit_node node);
 void br_status_reconnect(struct br_status *s, uint32_t entry);
 /* A member has left: tells program and log. `forced`: it had failed, and somebody removed it. */
 void br_status_report_leave(struct br_status *s, uint32_t entry, bool forced);
+/* Is no other member alive or leaving? */
+bool br_status_knows_nobody(const struct br_status *s);
+
+/* ---- removals.c ---- */
+
+void br_removals_broadcast_done(struct br_status *s, bruit_handle handle);
+/* Ends them all at the next tick. */
+void br_removals_expire(struct br_status *s);
+bruit_time br_removals_deadline(const struct br_status *s);
+void br_removals_tick(struct br_status *s);
 
 /* ---- reach.c ---- */
 

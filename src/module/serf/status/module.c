@@ -13,7 +13,7 @@
  *   prune       erases a leaving member, broadcast_timeout + leave_propagate_delay after that was asked for
  *   remind      tells a live member that it is said to have left (unrefuted.c)
  *   goodbye     ends the wait for our own leave intent to be told: shortly after it was, or after broadcast_timeout
- *   removals    the same for the intent of each force-leave
+ *   removals    the same for the intent of each force-leave (removals.c)
  *
  * Unlike Serf, we wait for a prune with a timer, where Serf sleeps while it holds the lock on its members; and the
  * numbers of kept intents and of former members are bounded.
@@ -330,8 +330,7 @@ static void keep_on_roll(struct br_status *s, uint32_t entry)
         s->roll.entries[entry].copy->is_life_over = is_life_over;
 }
 
-/* Is no other member alive or leaving? */
-static bool knows_nobody(const struct br_status *s)
+bool br_status_knows_nobody(const struct br_status *s)
 {
     size_t self = br_host_self(s->host).state <= BRUIT_SUSPECT ? 1 : 0;
     return bruit_member_alive_count(s->roll.engine) == self;
@@ -342,9 +341,7 @@ static void expire_waits(struct br_status *s)
 {
     if (s->goodbye != 0)
         s->goodbye_deadline = bruit_host_now(s->host);
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
-        if (s->removals[i].request != 0)
-            s->removals[i].deadline = bruit_host_now(s->host);
+    br_removals_expire(s);
 }
 
 static void status_on_member(void *self, bruit_node node, uint32_t changes)
@@ -357,7 +354,7 @@ static void status_on_member(void *self, bruit_node node, uint32_t changes)
         br_host_member_returned(s->host);
     if (changes & BRUIT_CHANGE_JOINED || was_pruned)
         br_status_add_member(s, node);
-    if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT) && knows_nobody(s))
+    if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT) && br_status_knows_nobody(s))
         expire_waits(s);
     uint32_t entry = br_roll_of_node(&s->roll, node);
     if (entry == BR_ROLL_NONE)
@@ -431,65 +428,6 @@ static void end_goodbye(struct br_status *s)
     bruit_host_leave_ready(s->host);
 }
 
-/* ------------------------------------------------------------------ force-leave */
-
-static void emit_removal(struct br_status *s, uint32_t request, int error)
-{
-    struct bruit_event event = {.type = BRUIT_EVENT_FORCE_LEAVE, .request = request, .error = error};
-    if (br_host_conclude(s->host, &event) != 0)
-        BR_TRACE(s->tracer, event_lost, .name = br_bytes(NULL, 0));
-}
-
-static void end_removal(struct br_status *s, struct br_status_removal *removal, int error)
-{
-    BR_ASSERT(s->removal_count > 0);
-    BR_ASSERT_SLOW(removal->request != 0);
-    emit_removal(s, removal->request, error);
-    *removal = (struct br_status_removal){.deadline = BRUIT_NEVER};
-    s->removal_count--;
-}
-
-static struct br_status_removal *free_removal(struct br_status *s)
-{
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
-        if (s->removals[i].request == 0)
-            return &s->removals[i];
-    return NULL;
-}
-
-int bruit_force_leave(struct bruit_engine *engine, struct bruit_bytes name, bool prune_too, uint32_t *request,
-                      bruit_time now)
-{
-    struct br_status *s = br_status_of(engine);
-    if (s == NULL)
-        return br_module_missing(engine, &bruit_status_module);
-    bruit_host_input(s->host, now);
-    struct br_status_removal *removal = free_removal(s);
-    if (name.size == 0 || name.size > BRUIT_NAME_MAX)
-        return BRUIT_EINVAL;
-    if (removal == NULL)
-        return BRUIT_EBUSY;
-    uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
-    uint8_t copy[BRUIT_NAME_MAX]; /* the program may have the name from an owned value, which is deleted now */
-    name.data = memcpy(copy, name.data, name.size);
-    br_host_tell_force_leave(s->host, name);
-    br_rejoin_list_early(s, name);
-    struct bruit_bytes message = br_status_make_leave(s, buffer, name, prune_too);
-    *request = ++s->request_last == 0 ? ++s->request_last : s->request_last;
-    /* The view decides, not the roll: the member that is leaving now may be the only one to tell. */
-    bruit_handle handle = knows_nobody(s) ? 0 : bruit_host_broadcast(s->host, message, 0);
-    if (handle == 0) {
-        emit_removal(s, *request, knows_nobody(s) ? 0 : BRUIT_ENOMEM);
-        return 0;
-    }
-    *removal = (struct br_status_removal){
-        .handle = handle,
-        .request = *request,
-        .deadline = br_time_add(bruit_host_now(s->host), s->options.broadcast_timeout)};
-    s->removal_count++;
-    return 0;
-}
-
 /*
  * The goodbye follows the last transmission of our leave intent after this time. Serf handles waiting messages newest
  * first, and reports a failure if the goodbye is among them.
@@ -503,9 +441,7 @@ static void on_broadcast_done(void *self, bruit_handle handle, int status)
     if (handle == s->goodbye)
         s->goodbye_deadline =
             br_time_min(s->goodbye_deadline, br_time_add(bruit_host_now(s->host), INTENT_LEAD));
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
-        if (s->removals[i].request != 0 && s->removals[i].handle == handle)
-            end_removal(s, &s->removals[i], 0);
+    br_removals_broadcast_done(s, handle);
 }
 
 /* ------------------------------------------------------------------ time */
@@ -517,8 +453,7 @@ static bruit_time status_deadline(const void *self)
     next = br_time_min(next, br_time_min(s->reach.review_at, s->remind_at));
     next = br_time_min(next, br_time_min(br_rejoin_deadline(s), s->stored.save_at));
     next = br_time_min(next, br_status_listing_deadline(s));
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
-        next = br_time_min(next, s->removals[i].deadline);
+    next = br_time_min(next, br_removals_deadline(s));
     for (uint32_t i = 0; i < s->roll.used && s->prune_count > 0; i++)
         if (s->roll.entries[i].used)
             next = br_time_min(next, s->roll.entries[i].prune_at);
@@ -614,9 +549,7 @@ static void status_on_time(void *self)
     bruit_time now = bruit_host_now(s->host);
     if (is_due(&s->goodbye_deadline, now))
         end_goodbye(s);
-    for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX && s->removal_count > 0; i++)
-        if (s->removals[i].request != 0 && s->removals[i].deadline <= now)
-            end_removal(s, &s->removals[i], knows_nobody(s) ? 0 : BRUIT_ETIMEOUT);
+    br_removals_tick(s);
     prune_due(s, now);
     if (is_due(&s->remind_at, now))
         br_unrefuted_review(s);
