@@ -6,8 +6,9 @@
  * *forgotten* after an hour of silence, or sooner if the table is full. The time of its last message then moves the
  * *horizon*, behind which we take no message, as it might be a duplicate.
  *
- * An hour of silence here does not prove that a feed has ended: we may have been cut off or suspended, or our clock may
- * have jumped. So such a feed leaves a *bookmark*, and goes on from there if it comes back.
+ * A stall is no silence, because the others may still lack the feed's last message, or its gap. Nor does an hour of
+ * silence prove that a feed has ended: we may have been cut off. So such a feed leaves a *bookmark*, and goes on from
+ * there if it comes back.
  *
  * When room is short, the publisher with the most feeds bears it: its feeds give way to those of others, and are the
  * first to be refused and forgotten. So a program that makes a topic for each request harms only its own topics.
@@ -167,11 +168,12 @@ static void forget_idle_feeds(struct br_topic *t, int64_t idle, uint32_t spared)
 {
     for (uint32_t i = t->feeds.count; i > 0; i--) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i - 1);
-        if (feed->entries > 0 || !is_feed_at_rest(feed) || br_topic_now(t) - feed->born < idle ||
+        int64_t born = br_topic_later(feed->born, feed->lost_born); /* which leaves our stalls out */
+        if (feed->entries > 0 || !is_feed_at_rest(feed) || br_topic_now(t) - born < idle ||
             feed->publisher->feeds <= spared)
             continue;
-        br_topic_note_forgotten(t, feed->id, feed->head, br_topic_later(feed->born, feed->lost_born));
-        if (br_topic_now(t) - feed->born >= FEED_IDLE_MAX)
+        br_topic_note_forgotten(t, feed->id, feed->head, born);
+        if (br_topic_now(t) - born >= FEED_IDLE_MAX)
             leave_bookmark(t, feed);
         br_topic_feed_free(t, feed);
     }

@@ -248,11 +248,9 @@ static void test_our_own_feed_begins_anew_after_it_was_forgotten(void **state)
     assert_int_equal(next_read().feed, feed);
 }
 
-/* The hour passes in one step, as on a suspended host. */
 static void forget_all_feeds(void)
 {
-    w->now += 3700 * S;
-    world_run(w, S);
+    world_run(w, 3701 * S);
     assert_int_equal(stats().feeds, 0);
     HELLO(1, .is_first = true, .wants = true);
     forget_heard();
@@ -266,7 +264,7 @@ static void test_a_feed_that_comes_back_after_its_idle_hour_goes_on_where_it_was
     HAVE(1, .offer = AT(2), .kept = 2);
     struct heard heard = hear(1);
     assert_int_equal(heard.ask.from, AT(1));
-    assert_in_range(heard.ask.lost_age, S, 10 * S); /* the hour may have been a jump of the clock */
+    assert_in_range(heard.ask.lost_age, 3700 * S, 3710 * S);
     assert_false(heard.ask.has_missed);
     send_piece(1, 1, 10, 0);
     send_piece(1, 2, 10, 0);
@@ -453,11 +451,10 @@ static void test_an_idle_feed_that_finds_no_memory_for_its_head_brings_no_duplic
         if (failing > 1)
             end(state);
         begin_with_a_parent(1);
-        world_run(w, 200 * S);
-        w->now += 3500 * S;
+        world_run(w, 3500 * S);
         w->nodes[0].memory.fail_after = true;
         w->nodes[0].memory.fail_at = w->nodes[0].memory.count + failing;
-        (void)bruit_tick(engine, w->now);
+        world_run(w, 200 * S);
         w->nodes[0].memory.fail_at = 0;
         forget_all_feeds();
         HAVE(1, .offer = AT(2), .kept = 2);
