@@ -49,7 +49,7 @@ static void look_at(struct br_run *run, uint32_t node, bruit_time since)
 static void look_from_majority(struct br_run *run, uint32_t node)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
-    bruit_time limit = br_run_detection_max(run) - 2 * run->limits.push_pull_interval;
+    bruit_time limit = br_run_lone_detection_max(run) - 2 * run->limits.push_pull_interval;
     if (truth->standing != BR_STANDING_MAJORITY || !br_truth_has_lasted(run, truth->standing_since, limit))
         return;
     for (uint32_t x = 0; x < run->count; x++) {
