@@ -101,7 +101,7 @@ static bool was_well_since(const struct br_run *run, uint32_t node, bruit_time t
            entry->proxy_dead_until <= time && !entry->is_odd;
 }
 
-/* ---- expired: "No neighbour kept the messages any more: this member was cut off, paused or too slow." ---- */
+/* ---- expired: "No neighbour kept the messages any more: this member was cut off or paused" ... ---- */
 
 struct bruit_topic_feed br_truth_listed(const struct br_run *run, uint32_t node, uint64_t id)
 {
@@ -171,8 +171,9 @@ static const char *judge_expired(const struct br_run *run, const struct br_topic
     bool was_cut_off = !was_well_since(run, node, since) || !was_well_since(run, feed->publisher, since) ||
                        !was_path_clear_since(run, node, feed->publisher, since);
     bool was_stopped = run->nodes[node].started > since || !br_run_is_member(run, node);
-    bool was_too_slow =
-        keeps_too_little(run, truth, node, message) || keeps_too_little(run, truth, feed->publisher, message);
+    bool was_too_slow = false;
+    for (uint32_t other = 0; other < run->count; other++) /* any of them may be on the way */
+        was_too_slow |= keeps_too_little(run, truth, other, message);
     /* "The last messages of a publisher that crashes may vanish with it." */
     bool may_vanish = feed->is_ended && (!feed->is_handed_over || last <= feed->vanished);
     return was_cut_off || was_stopped || was_too_slow || may_vanish
