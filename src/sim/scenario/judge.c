@@ -346,6 +346,10 @@ static void judge(struct br_run_statement *st, bool is_end)
     }
     /* What is true only because nobody is there to say otherwise is not met. At its deadline it gets a warning. */
     bool has_witness = is_held && br_run_has_witness(st);
+    if (is_end && !has_witness && !held_before && !st->is_seen && now < s->at + s->within) {
+        disappointed(st, "is not so yet, and the run ends before \"within\" is over", "no observer runs at the end");
+        return;
+    }
     if (has_witness && !held_before) {
         st->held_since = now;
         st->has_effect = true;

@@ -112,6 +112,7 @@ static void test_a_run_lasts_for_its_lines_or_says_that_it_does_not(void **state
         {"nodes 3;suspicion_mult 20;at 1s kill n1;never failed n1 until 5m", "Verdict: correctness"},
         {"nodes 3;until decided;at 1s calm;never failed n1 until 30s", PASSES},
         {"nodes 3;for 5s;at 1s expect n1 dead within 1m", "the run ends before \"within\" is over"},
+        {"nodes 3;for 5s;at 1s expect n2 dead at n1 within 1m;at 3s kill n1", "no observer runs at the end"},
         {"nodes 3;for 5s;at 1s expect n1 dead within 4s", "expected is not so: "},
     };
     (void)state;
