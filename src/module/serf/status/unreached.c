@@ -14,8 +14,9 @@
  * While a name is contested (contested.c), the list also has the silent members that count for that, and the name
  * itself, as a record without a failure.
  *
- * A member that has just restarted sends those that it presumes out of reach (rejoin.c). The receiver lists nobody on
- * such a word, but deletes nothing that they could dispute.
+ * A member that has just restarted sends those that it presumes out of reach (rejoin.c). A receiver without other
+ * knowledge lists them, as the sender does after this very sync. Any other lists nobody on such a word, but deletes
+ * nothing that they could dispute.
  */
 #include "base/check.h"
 #include "base/time.h"
@@ -239,8 +240,8 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
     if (br_is_majority(reach.reached, reach.total + unknown + rivals))
         return;
     uint32_t entry = br_roll_find(&s->roll, sender);
-    bool is_believed = !is_presumed && entry != BR_ROLL_NONE && have_we_come_through(s, sender, is_our_join) &&
-                       (is_only_source(s, entry) || poll_members(s, entry));
+    bool is_believed = entry != BR_ROLL_NONE && have_we_come_through(s, sender, is_our_join) &&
+                       (is_only_source(s, entry) || (!is_presumed && poll_members(s, entry)));
     if (!is_believed) {
         keep_in_doubt(s, records, reach.total + unknown);
         return;
