@@ -153,7 +153,7 @@ static bool is_in_wants(const struct ring_wants *wants, bruit_node node)
 static bool needs_session(struct br_topic *t, bruit_node node)
 {
     struct bruit_member member;
-    if (t->feeds.count > 0)
+    if (t->feeds.count > 0 || (t->stop.is_on && t->has_horizon)) /* a stop hands the horizon over too */
         return true;
     int64_t until = t->awake_until;
     if (bruit_host_must_dial(t->host))
