@@ -139,6 +139,7 @@ static void compare_horizons(struct br_topic *t, const struct br_topic_hello *he
         br_topic_has_known(t, hello->forgotten_feed, hello->forgotten_head))
         return;
     br_topic_note_forgotten(t, hello->forgotten_feed, hello->forgotten_head, born);
+    br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0); /* we too must tell those that return */
     if (!br_topic_is_before_start(t, born))
         br_topic_raise_notice(t, born);
 }
