@@ -56,6 +56,24 @@ bruit_time br_truth_unfelt_time(const struct br_run *run, uint32_t node)
     return unfelt;
 }
 
+bruit_time br_truth_unnoticed_clock_error(const struct br_run *run)
+{
+    bruit_time error = 0;
+    bruit_time unnoticed =
+        run->weakest.stall_guard ? run->limits.probe_interval + run->limits.probe_timeout : BRUIT_NEVER;
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        const struct br_statement *s = &run->scenario->statements[i];
+        if (s->verb != BR_ACT_CLOCK || s->at > br_run_now(run))
+            continue;
+        uint64_t drift = (uint64_t)(s->drift < 0 ? -s->drift : s->drift);
+        if (s->jump > 0)
+            error = br_time_add(error, br_time_min((bruit_time)s->jump, unnoticed));
+        if (drift >= BRUIT_SIM_MILLION / 10)
+            error = br_time_add(error, br_time_mul((br_run_now(run) - s->at) / BRUIT_SIM_MILLION, drift));
+    }
+    return error;
+}
+
 /* By the clock of the node. Right clocks drift too, and ages lack the time on the wire. */
 static bool has_lasted(const struct br_run *run, uint32_t node, bruit_time since, bruit_time length)
 {

@@ -76,6 +76,8 @@ bool br_truth_stops_with_many_feeds(const struct br_run *run, const struct br_to
 
 /* For how long the clock of `node` has stood while its present process ran. */
 bruit_time br_truth_unfelt_time(const struct br_run *run, uint32_t node);
+/* By how much an age may be wrong, because "clocks gain or lose unnoticed". */
+bruit_time br_truth_unnoticed_clock_error(const struct br_run *run);
 
 /* Whether `node` may read this message, or a gap that begins with it, although it has had that message. */
 bool br_truth_may_repeat(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,

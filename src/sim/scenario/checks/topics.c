@@ -151,8 +151,9 @@ void br_run_note_condemned(struct br_run *run, const struct bruit_topic_message 
 static bool is_excused(const struct br_run *run, const struct br_topic_truth *topics, uint32_t node,
                        const struct br_true_message *message)
 {
+    bruit_time error = br_time_add(br_truth_unfelt_time(run, node), br_truth_unnoticed_clock_error(run));
     return message->time <= topics->readers[node].excused_at ||
-           message->time <= br_time_add(run->nodes[node].started, br_truth_unfelt_time(run, node));
+           message->time <= br_time_add(run->nodes[node].started, error);
 }
 
 /* Moves a reader to the message `last`, and returns the size of what it has passed. */
