@@ -43,6 +43,16 @@ static void test_a_newcomer_goes_by_its_own_grace(void **state)
     expect_pass("nodes 4\nlike agent\nnode n3 like 0.2\nat 15s stop n1\nat 19s restart n3 without state\nfor 25s\n");
 }
 
+/* `bounds` looks in the very instant of the burst. */
+static void test_writes_that_wait_for_the_disk_may_take_memory(void **state)
+{
+    static char text[32 * 1024] = THREE "for 6s\n";
+    (void)state;
+    for (unsigned i = 0; i < 1000; i++)
+        (void)snprintf(text + strlen(text), sizeof text - strlen(text), "at 5s put n0 k%u v\n", i);
+    expect_pass(text);
+}
+
 #define WAITING                                                                     \
     THREE "at 0s seed all with all\nat 5s put n0 colour red\nat 10s partition n0\n" \
           "at 12s restart n1,n2 without state\nfor 55s\n"
@@ -135,6 +145,7 @@ int main(void)
         cmocka_unit_test(test_a_neighbour_that_has_pruned_a_member_may_delete_its_services),
         cmocka_unit_test(test_the_suspicion_of_a_hung_member_may_end_just_after_a_cut),
         cmocka_unit_test(test_a_newcomer_goes_by_its_own_grace),
+        cmocka_unit_test(test_writes_that_wait_for_the_disk_may_take_memory),
         cmocka_unit_test(test_a_store_may_stop_waiting_for_a_seed),
         cmocka_unit_test(test_a_stop_measures_its_minute_on_its_own_clock),
         cmocka_unit_test(test_a_member_without_the_status_module_deletes_after_a_day),

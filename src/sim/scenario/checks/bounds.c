@@ -86,6 +86,12 @@ static uint64_t bytes_of_comparison(const struct bruit_engine *engine)
            2 * (BR_KV_PATHS_MAX * sizeof(struct br_kv_path));
 }
 
+static uint64_t bytes_for_the_disk(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    return kv == NULL ? 0 : kv->disk.bytes + BYTES_A_VALUE * (uint64_t)br_ring_count(&engine->store);
+}
+
 /*
  * What has been decrypted, one record to encrypt, and the replay window, which grows with the rate of datagrams. Each
  * connection has up to four buffers of 4 KiB while it is busy.
@@ -129,7 +135,7 @@ static void look_at(struct br_run *run, const struct bounds *bounds, uint32_t no
     bool is_rejoining = br_time_since(run->nodes[node].started, br_run_now(run)) < run->limits.stream_timeout;
     uint64_t members = is_rejoining ? run->count : members_listed(engine), limit = br_run_memory_at_rest(members);
     if (br_kv_of(engine) != NULL)
-        limit += bounds->bytes_of_values;
+        limit += bounds->bytes_of_values + bytes_for_the_disk(engine);
     if (run->has_events)
         limit += BYTES_OF_EVENTS;
     if (engine->core.config.compression)
