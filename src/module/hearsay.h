@@ -14,6 +14,9 @@ bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct brui
  */
 void br_status_hasten_proof(struct bruit_host *host, bruit_time left);
 
+/* Are we a minority, and has this member failed in an announced restart that may have ended beyond the cut? */
+bool br_status_is_beyond_cut(const struct bruit_engine *engine, struct bruit_bytes name);
+
 /* Could a process of our name run beyond a cut, among enough members to keep the name? Costs a pass over the roll. */
 bool br_status_may_lose_name(const struct bruit_engine *engine);
 /* The same for another member's name, which a replacement has taken over on our side of the cut. */

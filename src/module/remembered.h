@@ -17,6 +17,7 @@ struct br_fate {
     uint8_t cause;      /* enum bruit_cause; 0: it was not recorded */
     uint8_t evidence;   /* enum bruit_evidence */
     bool is_discounted; /* it did not count as out of reach */
+    bool is_beyond_cut; /* but it had announced a restart, and its successor may run beyond our cut */
 };
 
 /* Such a member is remembered however long ago it failed, because a cut may outlast reconnect_timeout. */

@@ -83,7 +83,9 @@ bool br_service_is_hidden_by_cut(const struct br_services *services, const struc
     if (bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name) ||
         (has_failed && member->cause != BRUIT_CAUSE_CRASHED && absence != NULL && absence->was_out_of_reach))
         return !(is_old && member->evidence & BRUIT_EVIDENCE_WITNESSED);
-    return has_failed && member->leave_time >= services->cut_since && member->cause != BRUIT_CAUSE_CRASHED;
+    return has_failed && member->cause != BRUIT_CAUSE_CRASHED &&
+           (member->leave_time >= services->cut_since ||
+            br_status_is_beyond_cut(bruit_host_engine(services->host), member->name));
 }
 
 bruit_time bruit_service_cut_since(const struct bruit_engine *engine)

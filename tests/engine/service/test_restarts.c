@@ -121,6 +121,85 @@ static void test_a_restart_beside_a_member_that_has_long_been_away_fails_no_read
     assert_int_equal(bruit_service_cut_since(w->nodes[1].engine), BRUIT_NEVER);
 }
 
+/* ---- a restart that a cut hides ---- */
+
+static void await_suspicion_of_n2(void)
+{
+    assert_true(world_wait_state(w, 0, 2, BRUIT_SUSPECT, 30 * S));
+}
+
+static void cut_n0_off(void)
+{
+    world_cut(w, 0, 1, true);
+    world_cut(w, 0, 2, true);
+}
+
+/* n2 announces a restart, and comes back on the other side of a cut that begins as n0 suspects it. */
+static void lose_n2_in_its_restart(void)
+{
+    stop(2, 2);
+    await_suspicion_of_n2();
+    cut_n0_off();
+    start(2);
+    world_run(w, 15 * S);
+    assert_true(bruit_is_cut_off(w->nodes[0].engine));
+    assert_int_equal(count_passing(1, "n2"), 1);
+}
+
+static void test_a_restart_that_fails_just_before_a_cut_is_known_may_have_ended_beyond_it(void **state)
+{
+    (void)state;
+    lose_n2_in_its_restart();
+    assert_int_equal(count_passing(0, "n2"), BRUIT_EUNREACHABLE);
+}
+
+static void test_the_disk_knows_that_a_restart_may_have_ended_beyond_the_cut(void **state)
+{
+    (void)state;
+    lose_n2_in_its_restart();
+    for (int round = 0; round < 2; round++) {
+        stop(0, 0);
+        start(0);
+        world_run(w, 40 * S);
+        assert_int_equal(count_passing(0, "n2"), BRUIT_EUNREACHABLE);
+    }
+}
+
+/* With n3 and n4 beyond the cut, n0 and the newcomer are a minority. */
+static void test_a_newcomer_learns_that_a_restart_may_have_ended_beyond_the_cut(void **state)
+{
+    (void)state;
+    for (uint32_t i = 3; i <= 4; i++) {
+        start(world_add(w));
+        assert_int_equal(world_join(w, i, 1), 0);
+    }
+    world_run(w, 10 * S);
+    stop(2, 2);
+    await_suspicion_of_n2();
+    uint32_t newcomer = world_add(w);
+    for (uint32_t other = 1; other <= 4; other++) {
+        world_cut(w, 0, other, true);
+        world_cut(w, newcomer, other, true);
+    }
+    start(2);
+    world_run(w, 20 * S);
+    start(newcomer);
+    assert_int_equal(world_join(w, newcomer, 0), 0);
+    world_run(w, 10 * S);
+    assert_int_equal(count_passing(newcomer, "n2"), BRUIT_EUNREACHABLE);
+}
+
+static void test_a_restart_that_had_long_failed_stays_critical_in_a_cut(void **state)
+{
+    (void)state;
+    stop(2, 2);
+    world_run(w, 60 * S);
+    cut_n0_off();
+    world_run(w, 15 * S);
+    assert_true(bruit_is_cut_off(w->nodes[0].engine));
+    assert_int_equal(count_passing(0, "n2"), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -129,6 +208,10 @@ int main(void)
         TEST(test_the_first_back_from_an_announced_restart_of_all_deny_no_service_for_5_s),
         TEST(test_a_rolling_restart_fails_no_read),
         TEST(test_a_restart_beside_a_member_that_has_long_been_away_fails_no_read),
+        TEST(test_a_restart_that_fails_just_before_a_cut_is_known_may_have_ended_beyond_it),
+        TEST(test_the_disk_knows_that_a_restart_may_have_ended_beyond_the_cut),
+        TEST(test_a_newcomer_learns_that_a_restart_may_have_ended_beyond_the_cut),
+        TEST(test_a_restart_that_had_long_failed_stays_critical_in_a_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

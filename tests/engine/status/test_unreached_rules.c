@@ -4,7 +4,8 @@
 #include "module/hearsay.h"
 
 static const struct br_remembered lost = {.has_failed = true, .age = S, .fate = {.cause = BRUIT_CAUSE_SILENT}};
-static const struct br_remembered silent = {.has_failed = true, .age = S, .fate = {BRUIT_CAUSE_SILENT, 0, true}};
+static const struct br_remembered silent = {
+    .has_failed = true, .age = S, .fate = {.cause = BRUIT_CAUSE_SILENT, .is_discounted = true}};
 static const struct br_remembered contested = {0};
 
 static bool is_contested(const char *name)

@@ -48,6 +48,7 @@ struct br_roll_entry {
     bool is_superseded : 1;    /* status_time is that of a join, and no leave or goodbye has come since */
     bool has_rival : 1;        /* the name has moved here from a member that was out of reach (contested.c) */
     bool has_sent_unreached : 1; /* it has named lost members that we do not know (unreached.c) */
+    bool is_beyond_cut : 1;      /* it has failed in a restart that may have ended beyond our cut (reach.c) */
     bool used : 1;
 };
 

@@ -9,6 +9,7 @@
 #include "member/reach.h"
 
 #include "base/check.h"
+#include "base/num.h"
 #include "base/siphash.h"
 #include "base/time.h"
 #include "module/hearsay.h"
@@ -120,6 +121,7 @@ void br_reach_member_failed(struct br_status *s, uint32_t entry)
     struct br_roll_entry *e = &s->roll.entries[entry];
     BR_ASSERT(e->status == BRUIT_STATUS_FAILED);
     e->is_settled = e->has_announced = br_host_is_restarting(s->host, e->node);
+    e->is_beyond_cut = e->has_announced && s->reach.is_minority;
     e->is_refusal_void = false;
     e->is_refusal_void = is_refusal_of_false_majority(s, entry);
     if (s->reach.answers_owed == 0 && standing_of(s, entry) == BR_OUT_OF_REACH)
@@ -260,6 +262,36 @@ static bool awaits_proof(struct br_status *s, const struct bruit_reach *count)
     return now < reach->proof_until && !br_is_majority(count->reached - unproven, count->total);
 }
 
+/*
+ * A member that fails in an announced restart does not count, but only the cut may have kept its successor from us.
+ * Readers must not take it for gone then, nor must our own successor or a newcomer. A cut is noticed late, so failures
+ * of the last suspicion count too. Services turn critical after that time, and a cut must not bring them back.
+ */
+static void review_restarts(struct br_status *s, bool is_minority)
+{
+    const struct bruit_config *config = bruit_host_config(s->host);
+    bruit_time suspicion = br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval);
+    bool has_cut_begun = is_minority && !s->reach.is_minority;
+    for (uint32_t entry = 0; entry < s->roll.used && (has_cut_begun || !is_minority); entry++) {
+        struct br_roll_entry *e = &s->roll.entries[entry];
+        if (!e->used || e->status != BRUIT_STATUS_FAILED)
+            continue;
+        bool is_recent = e->has_announced && br_time_since(e->leave_time, bruit_host_now(s->host)) < suspicion;
+        bool is_beyond_cut = is_minority && (e->is_beyond_cut || is_recent);
+        if (is_beyond_cut != e->is_beyond_cut)
+            br_stored_note(s, entry);
+        e->is_beyond_cut = is_beyond_cut;
+    }
+}
+
+bool br_status_is_beyond_cut(const struct bruit_engine *engine, struct bruit_bytes name)
+{
+    const struct br_status *s = br_status_of(engine);
+    uint32_t entry = s == NULL || !s->reach.is_minority ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    return entry != BR_ROLL_NONE && s->roll.entries[entry].status == BRUIT_STATUS_FAILED &&
+           s->roll.entries[entry].is_beyond_cut;
+}
+
 void br_reach_review(struct br_status *s)
 {
     struct br_reach *reach = &s->reach;
@@ -281,6 +313,7 @@ void br_reach_review(struct br_status *s)
         reach->since = now;
     if (!is_minority && reach->is_minority && count.reached < count.total)
         call_stragglers(s, count.total - count.reached);
+    review_restarts(s, is_minority);
     reach->is_minority = is_minority;
     reach->may_miss_live &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
     bruit_time end = br_time_add(reach->since, s->options.cut_off_timeout);

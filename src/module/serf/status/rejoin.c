@@ -158,8 +158,10 @@ bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct
 static struct br_remembered describe_as_failed(const struct br_status *s, size_t index)
 {
     struct br_remembered member = describe_previous(s, index);
-    if (!member.has_failed)
+    if (!member.has_failed) {
         member.fate.cause = BRUIT_CAUSE_SILENT;
+        member.fate.is_beyond_cut = member.fate.is_discounted;
+    }
     member.has_failed = true;
     return member;
 }

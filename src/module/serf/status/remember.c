@@ -42,6 +42,7 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     s->roll.entries[entry].status_time = remembered->status_time;
     br_lamport_witness(&s->clock, remembered->status_time); /* or our own force-leave would be too old */
     s->roll.entries[entry].is_settled = remembered->fate.is_discounted;
+    s->roll.entries[entry].is_beyond_cut = remembered->fate.is_beyond_cut;
     if (bruit_is_stopping(s->roll.engine)) /* a minority that we join may name it only now */
         br_status_tell_stop(s, entry);
     br_reach_review_soon(s);
@@ -113,6 +114,7 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
     out->fate = (struct br_fate){.cause = (uint8_t)member.cause,
                                  .evidence = (uint8_t)member.evidence,
                                  .is_discounted = !bruit_status_is_out_of_reach(s->roll.engine, member.name)};
+    out->fate.is_beyond_cut = out->fate.is_discounted && e->is_beyond_cut;
     if (e->is_refusal_void)
         out->fate.evidence &= (uint8_t)~BRUIT_EVIDENCE_REFUSED;
     /* A later process does not know when the cut began, and would take a minority's witnesses for the majority's. */

@@ -46,7 +46,7 @@ static bool describe_unreached(const struct br_status *s, uint32_t entry, struct
 {
     if (s->roll.entries[entry].status != BRUIT_STATUS_FAILED || !br_status_describe_remembered(s, entry, out))
         return false;
-    if (!out->fate.is_discounted)
+    if (!out->fate.is_discounted || out->fate.is_beyond_cut)
         return true;
     if (contest->silent_count == 0 || !br_contested_is_silent(s, entry))
         return false;
@@ -149,7 +149,7 @@ static uint32_t look_for_rivals(struct br_status *s, struct br_mp_list records)
             br_host_note_rival(s->host, member.has_failed ? &member.addr : NULL);
         if (entry != BR_ROLL_NONE && !member.has_failed)
             br_contested_note_rival(s, entry);
-        else if (entry != BR_ROLL_NONE && member.fate.is_discounted)
+        else if (entry != BR_ROLL_NONE && member.fate.is_discounted && !member.fate.is_beyond_cut)
             silent_count += br_contested_is_silent(s, entry);
     }
     return silent_count;
@@ -229,7 +229,7 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
     if (!br_serf_next_name(&records, &sender))
         return;
     for (struct br_mp_list rest = records; next_unknown(s, &rest, &member);) {
-        unknown++;
+        unknown += !member.fate.is_beyond_cut;
         is_presumed |= member.is_presumed;
     }
     br_reach_note_total(s, unknown + look_for_rivals(s, records));
