@@ -55,6 +55,8 @@ void br_host_note_rival(struct bruit_host *host, const struct bruit_addr *addr);
 bool br_host_is_join_displacing(const struct bruit_host *host);
 /* When we last heard of a rival; 0 if never. */
 bruit_time br_host_rival_heard_at(const struct bruit_host *host);
+/* Finds out whether another process of our name still runs; it is then heard of again. Call it as often as you like. */
+void br_host_ask_rival(struct bruit_host *host);
 /* The cluster has decided for another member of our name. A leave then says no goodbye, which would remove that one. */
 void br_host_note_name_lost(struct bruit_host *host);
 /* If the member at `rival` still has our name, it hears of the conflict, and on_conflict() is called again here. */

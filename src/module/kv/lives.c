@@ -72,6 +72,8 @@ static void review_name(struct br_kv *kv)
         lives->sure_at = br_time_add(now + 1, rival_at != 0 ? grace : br_time_min(grace, now - lives->doubted_since));
     } else if (rival_at != 0) {
         lives->sure_at = br_time_max(lives->sure_at, br_time_add(rival_at, grace));
+        if (lives->sure_at > now) /* nobody tells us of the rival unasked, except by the chance of a sync */
+            br_host_ask_rival(kv->host);
     }
     if (lives->sure_at <= now)
         lives->doubted_since = BRUIT_NEVER;

@@ -137,6 +137,31 @@ static void test_a_serf_agent_that_takes_a_name_in_a_minority_ends_no_service_be
     assert_int_equal(count_passing(0), BRUIT_EUNREACHABLE);
 }
 
+/* Only its own sync could tell the namesake of the holder, and that is rarer here than the 30 s that it waits. */
+static void test_a_namesake_asks_the_holder_before_it_removes_a_value(void **state)
+{
+    struct bruit_kv_write owned = {.struct_size = sizeof owned, .lifetime = BRUIT_KV_OWNED};
+    struct bruit_kv_entry entry;
+    (void)state;
+    assert_int_equal(bruit_kv_put(w->nodes[4].engine, bruit_text("k"), bruit_text("v"), &owned, NULL, w->now), 0);
+    world_settle(w, 4);
+    world_run(w, 5 * S);
+    world_partition(w, 2, true);
+    world_run(w, 15 * S);
+    uint32_t node = add_namesake();
+    w->nodes[node].config.push_pull_interval = 3600 * S;
+    for (uint32_t other = 0; other < 5; other++)
+        world_cut(w, node, other, other >= 2);
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(world_join(w, node, 0), 0);
+    world_run(w, 8 * S);
+    world_partition(w, 2, false);
+    for (uint32_t other = 0; other < 5; other++)
+        world_cut(w, node, other, false);
+    world_run(w, 120 * S);
+    assert_int_equal(bruit_kv_get(w->nodes[4].engine, bruit_text("k"), 0, &entry), 0);
+}
+
 /* ---- our own records ---- */
 
 static uint32_t start_namesake(void)
@@ -278,6 +303,7 @@ int main(void)
         TEST(test_a_sweep_waits_anew_after_a_cut),
         TEST(test_a_sweep_waits_anew_after_a_sleep),
         TEST(test_a_serf_agent_that_takes_a_name_in_a_minority_ends_no_service_beyond_the_cut),
+        TEST(test_a_namesake_asks_the_holder_before_it_removes_a_value),
         TEST(test_a_process_that_waits_for_a_held_name_spreads_no_record),
         TEST_WITH_DISKS(test_a_namesake_with_a_copy_of_the_disk_publishes_nothing),
         TEST_WITH_DISKS(test_a_namesake_with_a_copy_of_the_disk_deletes_nothing),
