@@ -43,6 +43,14 @@ void br_service_anticipate_cut(struct br_services *services, struct bruit_bytes 
         begin_cut(services, bruit_host_now(services->host) + HEALING_TIME);
 }
 
+void br_service_follow_suspicion(struct br_services *services)
+{
+    if (services->cut_since != BRUIT_NEVER || services->absence_count == 0 || !is_cut_suspected(services))
+        return;
+    for (uint32_t i = 0; i < services->absence_count; i++)
+        br_service_anticipate_cut(services, br_buf_bytes(services->absences[i].name));
+}
+
 /*
  * A restart that finds some of the remembered members missing is like the end of a cut: they may be on their way. Above
  * all those that have announced a restart, although they do not count as out of reach.

@@ -1,4 +1,5 @@
 /* What only a minority or a sleeper believes writes no record of a service, nor does a process without its name. */
+#include "codec/memberlist.h"
 #include "module/service/core.h"
 #include "engine/service/scene.h"
 
@@ -162,6 +163,36 @@ static void test_a_namesake_asks_the_holder_before_it_removes_a_value(void **sta
     assert_int_equal(bruit_kv_get(w->nodes[4].engine, bruit_text("k"), 0, &entry), 0);
 }
 
+/* ---- members that hang ---- */
+
+/* n1 tells n0 of a suspicion or of a verdict of its probes. */
+static void accuse(const char *name, enum bruit_state state)
+{
+    uint8_t buffer[128];
+    struct br_writer writer;
+    struct bruit_bytes node = bruit_text(name), from = bruit_text("n1");
+    uint32_t incarnation = world_incarnation_of(w, 0, name);
+    br_writer_init(&writer, buffer, sizeof buffer);
+    if (state == BRUIT_SUSPECT)
+        br_suspect_encode(&writer, &(struct br_suspect){.incarnation = incarnation, .node = node, .from = from});
+    else
+        br_dead_encode(&writer, &(struct br_dead){.incarnation = incarnation, .node = node, .from = from});
+    assert_int_equal(bruit_recv_datagram(w->nodes[0].engine, &w->nodes[1].addr, br_writer_bytes(&writer), w->now), 0);
+    world_settle(w, 0);
+}
+
+static void test_reads_fail_as_soon_as_the_suspects_would_make_a_cut(void **state)
+{
+    (void)state;
+    for (uint32_t node = 2; node <= 4; node++)
+        world_pause(w, node);
+    accuse("n4", BRUIT_DEAD);
+    accuse("n2", BRUIT_SUSPECT);
+    assert_int_equal(count_passing(0), 0);
+    accuse("n3", BRUIT_SUSPECT);
+    assert_int_equal(count_passing(0), BRUIT_EUNREACHABLE);
+}
+
 /* ---- our own records ---- */
 
 static uint32_t start_namesake(void)
@@ -304,6 +335,7 @@ int main(void)
         TEST(test_a_sweep_waits_anew_after_a_sleep),
         TEST(test_a_serf_agent_that_takes_a_name_in_a_minority_ends_no_service_beyond_the_cut),
         TEST(test_a_namesake_asks_the_holder_before_it_removes_a_value),
+        TEST(test_reads_fail_as_soon_as_the_suspects_would_make_a_cut),
         TEST(test_a_process_that_waits_for_a_held_name_spreads_no_record),
         TEST_WITH_DISKS(test_a_namesake_with_a_copy_of_the_disk_publishes_nothing),
         TEST_WITH_DISKS(test_a_namesake_with_a_copy_of_the_disk_deletes_nothing),
