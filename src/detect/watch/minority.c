@@ -97,7 +97,7 @@ void br_watch_delay(struct br_watch *w, bruit_time gap)
     br_roll_call_begin(w, true);
 }
 
-/* ---- suspicions of members that do not watch ---- */
+/* ---- suspicions without a roll call ---- */
 
 bool br_watch_is_outnumbered(const struct br_watch *w)
 {
@@ -114,6 +114,6 @@ void br_watch_suspected(struct br_watch *w)
 bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot)
 {
     BR_ASSERT(slot != w->core->self);
-    return br_watch_is_on(w) && !br_watch_takes_part(w, slot) && !br_process_is_restarting(w->core, slot) &&
+    return br_watch_is_on(w) && !br_process_is_restarting(w->core, slot) &&
            w->outnumbered_at >= w->core->view.since[slot];
 }

@@ -215,8 +215,8 @@ bool br_watch_is_outnumbered(const struct br_watch *w);
 /* Another member has become a suspect. */
 void br_watch_suspected(struct br_watch *w);
 /*
- * May we have been in a minority while this member was a suspect? Members that do not watch cause no roll call, so for
- * them only the number of suspects shows that.
+ * May we have been in a minority while this member was a suspect? Members that hang or do not watch cause no roll call,
+ * so for them only the number of suspects shows that.
  */
 bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot);
 
