@@ -237,6 +237,8 @@ void br_run_stop_for_memory(struct br_run *run);
 bruit_time br_run_calm_since(const struct br_run *run);
 /* The same, and nobody was started, stopped or asked to leave either. */
 bruit_time br_run_still_since(const struct br_run *run);
+/* How long after that the check "convergence" demands one view. */
+bruit_time br_run_time_to_agree(const struct br_run *run);
 
 /* Whether some node ends its streams before two round trips are over (checks/workable.c). */
 bool br_run_do_streams_time_out(const struct br_run *run);

@@ -469,6 +469,7 @@ static void test_a_check_that_cannot_judge_says_so(void **state)
         {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;loss 11%", "convergence and reunion, because"},
         {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;mtu 1000", "convergence and reunion, because"},
         {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;bandwidth 1GiB", "convergence and reunion, because"},
+        {"nodes 2;at 1s partition n1 for 5m;at 2m restart all without state alone;for 30m", "but the check spares"},
         {"nodes 3;probe_interval 0;at 1s calm", "Not checked: completeness and minority"},
         {"nodes 3;node n1 delegate_max 3;node n1 delegate_current 3;at 1s calm", "no version of the application"},
         {"#overlook;nodes 3;latency 3s;packet_size_max 1300;node n1 dead_reclaim 4s;for 40s;at 1s calm",

@@ -175,7 +175,7 @@ static void tell(struct br_run *run, const uint32_t *islands, bruit_time limit)
  * An attempt to reconnect goes to one of the failed members, so those that have ended take their share of the attempts.
  * A member at a new address may have to wait until its predecessor is forgotten.
  */
-static bruit_time time_to_agree(const struct br_run *run)
+bruit_time br_run_time_to_agree(const struct br_run *run)
 {
     uint32_t running = 0, failed = 0;
     bool has_moved = false;
@@ -192,7 +192,7 @@ static void look(struct br_run *run, void *state)
 {
     bruit_time now = br_run_now(run), still = br_run_still_since(run);
     struct convergence *convergence = state;
-    bruit_time limit = time_to_agree(run);
+    bruit_time limit = br_run_time_to_agree(run);
     if (still == BRUIT_NEVER || !run->has_fair_network || !(run->scenario->modules & 1u))
         return;
     if (br_run_begins_to_settle(run) || now >= still + limit)
