@@ -348,7 +348,8 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
         kv->owners.review_at = 0;
     if (!is_self && changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_PEER))
         look_for_orphans(kv, node);
-    if (is_self || kv->store.owned_count == 0 || !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
+    if (is_self || (owner == NULL && kv->store.owned_count == 0) ||
+        !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
         return;
     /* Hidden values belong to the life that failed first. A successor's failure must not replace that life. */
     uint32_t life = br_host_life(kv->host, node);
