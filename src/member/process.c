@@ -74,7 +74,12 @@ enum br_process_step br_process_step(const struct br_core *core, uint32_t slot, 
     BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
     if (core->life == 0 || slot == core->self || !is_process_news(core, slot, heard, life))
         return BR_PROCESS_KEEP;
-    enum br_process_step step = br_process_rule(heard, br_kinship_of(core->view.life[slot], life.word));
+    enum br_kinship kinship = br_kinship_of(core->view.life[slot], life.word);
+    /* A verdict that names a life is not about a process that is known to have none. */
+    if (heard == BR_HEARD_VERDICT && br_life_number(life.word) != 0 && br_core_watches(core) &&
+        br_process_succession(core, slot, br_life_number(life.word)) == BRUIT_PROCESS_UNNUMBERED)
+        kinship = BR_KIN_REPLACED;
+    enum br_process_step step = br_process_rule(heard, kinship);
     bool can_end = br_core_watches(core) && br_view_is_live(&core->view, slot);
     return step == BR_PROCESS_END && !can_end ? BR_PROCESS_STORE : step;
 }
