@@ -120,11 +120,14 @@ static bool take_watch_ack(struct bruit_engine *engine, const struct br_ack *ack
  * Modules get no round trip above probe_timeout, but those are the ones that the window needs. An ack from another
  * address has come through a relay.
  */
-static void time_probe_ack(struct bruit_engine *engine, uint32_t slot)
+static void learn_path_from_ack(struct bruit_engine *engine, uint32_t slot)
 {
     struct bruit_addr addr = br_core_addr(&engine->core, slot);
-    if (!engine->probe.stalled && br_addr_equal(&addr, engine->packet_from))
+    bool is_direct = br_addr_equal(&addr, engine->packet_from);
+    if (is_direct && !engine->probe.stalled)
         br_watch_probe_answered(&engine->watch, br_time_since(engine->probe.sent, engine->core.now));
+    if (!is_direct && engine->probe.is_stream_refused)
+        br_watch_firewall_bridged(&engine->watch);
 }
 
 static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
@@ -141,7 +144,7 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
         br_engine_watch_settle(engine);
         return 0;
     }
-    time_probe_ack(engine, slot);
+    learn_path_from_ack(engine, slot);
     br_watch_probe_reached(&engine->watch, slot);
     br_watch_sign_of_life(&engine->watch);
     if (cares_for_peers(engine))

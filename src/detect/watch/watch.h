@@ -247,6 +247,8 @@ uint32_t br_watch_ack(struct br_watch *w, uint32_t seq);
 void br_watch_probe_answered(struct br_watch *w, bruit_time round_trip);
 /* A member has answered a probe in any way. If it was absent, the cut may be over. */
 void br_watch_probe_reached(struct br_watch *w, uint32_t slot);
+/* A member refuses our connection, and answers through a relay. So a firewall stands between us. */
+void br_watch_firewall_bridged(struct br_watch *w);
 /* Our ping `seq` has come back with "port unreachable". */
 void br_watch_no_port(struct br_watch *w, uint32_t seq);
 void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
