@@ -459,6 +459,7 @@ static void test_a_cut_changes_all_and_ends_some_seconds_after_the_healing(void 
     assert_true(presence("n1") == BRUIT_OUT_OF_REACH && presence("n0") == BRUIT_PRESENT);
     assert_true(find("n1", "a")->health == CRITICAL && find("n1", "a")->last_health == PASSING);
     assert_string_equal(changes(), ": ");
+    world_kill(w, w->count - 1); /* if nobody were missing, it would end at once */
     world_partition(w, 1, false);
     assert_true(world_wait(w, is_not_cut_off, 60 * S));
     world_run(w, 4900 * MS);

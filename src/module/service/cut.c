@@ -64,6 +64,19 @@ void br_service_follow_cut(struct br_services *services)
         begin_cut(services, reach.is_cut_off ? BRUIT_NEVER : bruit_host_now(services->host) + HEALING_TIME);
 }
 
+void br_service_follow_return(struct br_services *services)
+{
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    struct bruit_status_counts counts;
+    struct bruit_reach reach;
+    bruit_status_counts(engine, &counts);
+    if (services->cut_since == BRUIT_NEVER || services->cut_until == BRUIT_NEVER || counts.failed > 0)
+        return;
+    bruit_reach_get(engine, &reach);
+    if (reach.reached == reach.total)
+        services->cut_until = services->review_at = bruit_host_now(services->host);
+}
+
 void br_service_review_cut(struct br_services *services)
 {
     bruit_time now = bruit_host_now(services->host);

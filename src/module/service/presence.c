@@ -276,6 +276,8 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
     else if (!member.is_self && changes & (BRUIT_CHANGE_EVIDENCE | BRUIT_CHANGE_CLEARED) &&
              (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT))
         follow_reach(services, &member);
+    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_EVIDENCE))
+        br_service_follow_return(services);
     if (changes & BRUIT_CHANGE_SUSPECTED)
         br_service_follow_suspicion(services);
     /* During a cut a suspect can be out of reach, and is back when it refutes. */

@@ -43,6 +43,8 @@ void br_service_anticipate_cut(struct br_services *services, struct bruit_bytes 
 /* The suspects that make a cut may come after the first failure. */
 void br_service_follow_suspicion(struct br_services *services);
 void br_service_follow_cut(struct br_services *services);
+/* A cut that is healing ends at once if nobody is missing any more. */
+void br_service_follow_return(struct br_services *services);
 
 /* Ends a cut whose time is over. */
 void br_service_review_cut(struct br_services *services);

@@ -121,6 +121,19 @@ static void test_a_restart_beside_a_member_that_has_long_been_away_fails_no_read
     assert_int_equal(bruit_service_cut_since(w->nodes[1].engine), BRUIT_NEVER);
 }
 
+static void test_the_doubt_after_a_restart_ends_when_the_last_member_is_back(void **state)
+{
+    (void)state;
+    stop(0, 2);
+    start(0);
+    start(1);
+    world_run(w, S);
+    assert_int_not_equal(bruit_service_cut_since(w->nodes[0].engine), BRUIT_NEVER);
+    start(2);
+    world_run(w, S);
+    assert_int_equal(bruit_service_cut_since(w->nodes[0].engine), BRUIT_NEVER);
+}
+
 /* ---- a restart that a cut hides ---- */
 
 static void await_suspicion_of_n2(void)
@@ -208,6 +221,7 @@ int main(void)
         TEST(test_the_first_back_from_an_announced_restart_of_all_deny_no_service_for_5_s),
         TEST(test_a_rolling_restart_fails_no_read),
         TEST(test_a_restart_beside_a_member_that_has_long_been_away_fails_no_read),
+        TEST(test_the_doubt_after_a_restart_ends_when_the_last_member_is_back),
         TEST(test_a_restart_that_fails_just_before_a_cut_is_known_may_have_ended_beyond_it),
         TEST(test_the_disk_knows_that_a_restart_may_have_ended_beyond_the_cut),
         TEST(test_a_newcomer_learns_that_a_restart_may_have_ended_beyond_the_cut),
