@@ -27,8 +27,11 @@ def cut_one_from_two(lab: Any, watch: str, **config: str) -> tuple[Network, Node
         each.register("web")
     for each in others:
         each.register("db")
+    node.register("mixed", Address="fd00::1")
+    others[0].register("mixed")
     lab.agree()
     becomes(lambda: (len(node.instances("db?passing")), len(node.instances("web?passing"))), (2, 3))
+    becomes(lambda: len(node.instances("mixed?passing")), 2)
     same(contact(node, PASSING), (200, "true", False))
     network.cut()
     becomes(lambda: node.read("bruit/ready"), {"CutOff": True, "Synced": True})
@@ -39,6 +42,7 @@ def check_answers_during_the_cut(node: Node, others: list[Node]) -> None:
     node.get(PASSING).expect(500, "cut off from all healthy instances of db")
     node.get("health/state/passing").expect(500, "cut off")
     same([resolve(node, "db.service.consul", kind).rcode for kind in ("A", "SRV")], ["SERVFAIL"] * 2)
+    same([resolve(node, "mixed.service.consul", kind).rcode for kind in ("A", "AAAA")], ["SERVFAIL", "NOERROR"])
     same(len(node.instances("db?passing&stale")), 2)
     same(contact(node, PASSING + "&stale"), (200, "false", True))
 

@@ -240,45 +240,6 @@ struct selection {
     struct written_set written;
 };
 
-static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const struct br_dns_subject *subject,
-                                          struct selection *out)
-{
-    const struct br_dns_request *request = reply->request;
-    const struct br_catalog_service *service = br_catalog_find_service(request->catalog, subject->name);
-    enum bruit_health worst = request->zone->only_passing ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING;
-    enum br_dns_rcode absent = request->catalog->is_too_small ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
-    bool was_healthy = false;
-    if (request->catalog->is_unsynced)
-        return BR_DNS_SERVFAIL;
-    if (service == NULL)
-        return absent;
-    out->instances = malloc(service->instance_count * sizeof(void *));
-    if (out->instances == NULL || !init_written_set(&out->written, service->instance_count))
-        return BR_DNS_SERVFAIL;
-    reply->visited_count += service->instance_count;
-    for (size_t i = 0; i < service->instance_count; i++) {
-        const struct br_catalog_instance *instance = service->instances[i];
-        if (instance->last_health > worst ||
-            (subject->tag != NULL && !br_service_has_tag(&instance->service, subject->tag)))
-            continue;
-        was_healthy = true;
-        if (instance->health <= worst)
-            out->instances[out->count++] = instance;
-    }
-    /* If only a cut hides them, clients should keep their last answer. */
-    return out->count > 0 ? BR_DNS_NOERROR : was_healthy ? BR_DNS_SERVFAIL : absent;
-}
-
-static const struct br_catalog_instance *take_instance(struct br_dns_reply *reply,
-                                                       struct selection *selection)
-{
-    BR_ASSERT(selection->count > 0);
-    uint32_t index = br_rng_below(reply->request->rng, selection->count);
-    const struct br_catalog_instance *instance = selection->instances[index];
-    selection->instances[index] = selection->instances[--selection->count];
-    return instance;
-}
-
 /* Size 0 for a host name. */
 static struct bruit_addr parse_address(const char *text)
 {
@@ -299,6 +260,58 @@ static struct bruit_addr second_address(const struct bruit_service *service, con
         if (strcmp(service->addresses[i].tag, own->size == 4 ? "lan_ipv6" : "lan_ipv4") == 0)
             return parse_address(service->addresses[i].address);
     return (struct bruit_addr){0};
+}
+
+/* A host name may lead to any type. */
+static bool may_answer(const struct br_catalog_instance *instance, uint16_t type)
+{
+    struct bruit_addr addr = instance_address(instance), second = second_address(&instance->service, &addr);
+    return (type != BR_DNS_A && type != BR_DNS_AAAA) || addr.size == 0 || is_wanted_address(&addr, type) ||
+           is_wanted_address(&second, type);
+}
+
+static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const struct br_dns_subject *subject,
+                                          uint16_t type, struct selection *out)
+{
+    const struct br_dns_request *request = reply->request;
+    const struct br_catalog_service *service = br_catalog_find_service(request->catalog, subject->name);
+    enum bruit_health worst = request->zone->only_passing ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING;
+    enum br_dns_rcode absent = request->catalog->is_too_small ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
+    bool was_healthy = false, hides_answer = false;
+    if (request->catalog->is_unsynced)
+        return BR_DNS_SERVFAIL;
+    if (service == NULL)
+        return absent;
+    out->instances = malloc(service->instance_count * sizeof(void *));
+    if (out->instances == NULL || !init_written_set(&out->written, service->instance_count))
+        return BR_DNS_SERVFAIL;
+    reply->visited_count += service->instance_count;
+    for (size_t i = 0; i < service->instance_count; i++) {
+        const struct br_catalog_instance *instance = service->instances[i];
+        if (instance->last_health > worst ||
+            (subject->tag != NULL && !br_service_has_tag(&instance->service, subject->tag)))
+            continue;
+        was_healthy = true;
+        if (instance->health <= worst)
+            out->instances[out->count++] = instance;
+        else
+            hides_answer = hides_answer || may_answer(instance, type);
+    }
+    /* If only a cut hides them, clients should keep their last answer. That holds for each family of addresses. */
+    for (uint32_t i = 0; i < out->count && hides_answer; i++)
+        hides_answer = !may_answer(out->instances[i], type);
+    out->count = hides_answer ? 0 : out->count;
+    return out->count > 0 ? BR_DNS_NOERROR : was_healthy ? BR_DNS_SERVFAIL : absent;
+}
+
+static const struct br_catalog_instance *take_instance(struct br_dns_reply *reply,
+                                                       struct selection *selection)
+{
+    BR_ASSERT(selection->count > 0);
+    uint32_t index = br_rng_below(reply->request->rng, selection->count);
+    const struct br_catalog_instance *instance = selection->instances[index];
+    selection->instances[index] = selection->instances[--selection->count];
+    return instance;
 }
 
 /* Returns the host name of one instance if none has an IP address, and otherwise NULL. */
@@ -369,7 +382,7 @@ static struct lookup add_service(struct br_dns_reply *reply, const struct br_dns
                                  size_t owner, uint16_t type)
 {
     struct selection selection = {0};
-    struct lookup result = {.rcode = select_instances(reply, subject, &selection)};
+    struct lookup result = {.rcode = select_instances(reply, subject, type, &selection)};
     if (type == BR_DNS_SRV)
         add_srv_records(reply, &selection);
     else if (!subject->is_only_srv &&
