@@ -555,8 +555,10 @@ void br_truth_started(struct br_run *run, uint32_t node)
         br_truth_expose(run, node);
     truth->addr = addr;
     truth->watches = br_watch_is_on(&engine->watch);
-    if (truth->watches)
+    if (truth->watches) {
         run->truth->window = br_time_min(run->truth->window, engine->watch.window_min);
+        run->truth->window_max = br_time_max(run->truth->window_max, engine->watch.window_min);
+    }
     if (br_truth_is_window_too_short(run))
         run->truth->is_fair = run->truth->is_lossless = false;
     run->truth->do_all_watch &= truth->watches;

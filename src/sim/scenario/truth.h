@@ -104,6 +104,7 @@ struct br_truth {
     bool has_resets;  /* the scenario ends or refuses connections, which starts examinations at once */
     bool do_all_watch, has_fast_watch; /* of all processes so far */
     bruit_time window; /* the shortest that a process has had; BRUIT_NEVER: none has watched */
+    bruit_time window_max;
     bruit_time memory; /* how long a suspicion or a verdict can be on its way */
     struct br_truth_node *nodes;
     struct br_truth_pair *pairs;

@@ -549,6 +549,25 @@ static void test_a_crash_closes_no_link_that_a_firewall_has_forgotten(void **sta
     expect_finding("", "like agent\nat 4s firewall n2 forgets\nat 5s restart n2 after 3s\n");
 }
 
+static void test_the_profile_sets_how_long_a_watcher_waits_for_witnesses(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nprofile wan\nat 8900ms restart n2,n0 after 2s\nfor 15s\n");
+}
+
+static void test_a_second_cut_may_fall_into_a_connection_that_the_first_has_caused(void **state)
+{
+    (void)state;
+    expect_finding("", "seed 10384\nnodes 6\nlike agent\nlatency 160ms\nat 69s partition n5 for 127ms\n"
+                       "at 69910ms cut of n5 for 10s\nfor 85s\n");
+}
+
+static void test_a_window_below_the_round_trip_is_not_compared_with_probes(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 4\nwatch fast\nlatency 175ms\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -611,6 +630,9 @@ int main(void)
         cmocka_unit_test(test_a_store_that_starts_empty_waits_for_no_seed),
         cmocka_unit_test(test_a_crash_whose_watchers_are_beyond_a_cut_is_silence),
         cmocka_unit_test(test_a_crash_closes_no_link_that_a_firewall_has_forgotten),
+        cmocka_unit_test(test_the_profile_sets_how_long_a_watcher_waits_for_witnesses),
+        cmocka_unit_test(test_a_second_cut_may_fall_into_a_connection_that_the_first_has_caused),
+        cmocka_unit_test(test_a_window_below_the_round_trip_is_not_compared_with_probes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -72,6 +72,13 @@ static uint32_t life_in_view(const struct br_run *run, uint32_t observer, uint32
     return bruit_member_get(engine, node, &member) == 0 ? member.life : 0;
 }
 
+/* A probe that has failed, or a link that was reset, opens a connection for a cut to fall into. */
+static bool may_have_doubted(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    bruit_time ended = br_truth_pair(run, observer, subject)->silence.ended;
+    return run->truth->has_resets || (ended != BRUIT_NEVER && !br_truth_has_lasted(run, ended, BR_TRUTH_STEADY));
+}
+
 /* Any node may be the one that gives the verdict, so the paths and faults of all count. */
 static uint8_t present_facts(const struct br_run *run, uint32_t subject)
 {
@@ -93,6 +100,7 @@ static uint8_t present_facts(const struct br_run *run, uint32_t subject)
         if (path != BRUIT_SIM_PATH_CLEAR && run->nodes[i].proxy_dead_until >= br_run_now(run) && has_firewall(run))
             facts |= PROXY_DEAD;
         facts |= path == BRUIT_SIM_PATH_IMPAIRED || (!nodes[i].is_sound && !is_paused) ? HALF_HEARD : 0;
+        facts |= path == BRUIT_SIM_PATH_BLOCKED && may_have_doubted(run, i, subject) ? HALF_HEARD : 0;
         facts |= nodes[i].watches ? 0 : UNWATCHED;
     }
     return (uint8_t)facts;
@@ -246,9 +254,9 @@ static bruit_time time_to_learn(const struct br_run *run, uint32_t observer, uin
     bool is_calm = br_run_calm_since(run) <= run->nodes[subject].stopped;
     bruit_time waits = is_watcher && is_calm ? WATCHER_WAITS : GOSSIP_WAITS;
     /* "If no witness answers, the watcher waits a quarter of the window." */
-    for (uint32_t i = 0; i < run->count && run->limits.watch_window / 2 > waits; i++)
+    for (uint32_t i = 0; i < run->count && run->truth->window_max / 2 > waits; i++)
         if (i != subject && (!is_calm || !br_truth_runs(run, i)))
-            waits = run->limits.watch_window / 2;
+            waits = run->truth->window_max / 2;
     return ROUND_TRIPS * br_truth_round_trip_max(run) + waits;
 }
 

@@ -143,7 +143,7 @@ static void finish(struct br_run *run, void *state)
     for (size_t i = 0; watching != NULL && i < (size_t)run->capacity * run->capacity; i++)
         end_outage(run, &watching->outages[i]);
     uint64_t wrong = run->detection.wrong_verdicts;
-    if (wrong < WRONG_MIN || run->truth->window == BRUIT_NEVER)
+    if (wrong < WRONG_MIN || run->truth->window == BRUIT_NEVER || br_truth_is_window_too_short(run))
         return;
     struct br_scenario twin = *run->scenario;
     uint64_t most = 0;
