@@ -124,6 +124,8 @@ static void learn_path_from_ack(struct bruit_engine *engine, uint32_t slot)
 {
     struct bruit_addr addr = br_core_addr(&engine->core, slot);
     bool is_direct = br_addr_equal(&addr, engine->packet_from);
+    if (is_direct)
+        br_path_acked(&engine->path, slot);
     if (is_direct && !engine->probe.stalled)
         br_watch_probe_answered(&engine->watch, br_time_since(engine->probe.sent, engine->core.now));
     if (!is_direct && engine->probe.is_stream_refused)
