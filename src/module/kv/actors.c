@@ -58,6 +58,13 @@ static void read_wall_clock(struct br_kv *kv)
     br_kv_actor_on_wall_time(kv, unix_ns != 0 ? unix_ns : br_kv_clock_wall(&kv->clock, now), now);
 }
 
+/* Records on the disk are dated by the wall clock, which a jump of ours would otherwise move for a minute. */
+void br_kv_actor_on_stall(struct br_kv *kv, bruit_time gap)
+{
+    br_kv_actor_on_jump(kv, gap);
+    read_wall_clock(kv);
+}
+
 uint64_t br_kv_actor_stamp(struct br_kv *kv)
 {
     read_wall_clock(kv);

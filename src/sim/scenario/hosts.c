@@ -7,6 +7,7 @@
 #include "sim/scenario/hosts.h"
 
 #include "base/check.h"
+#include "engine/engine.h"
 #include "sim/scenario/parts.h"
 #include "sim/scenario/record.h"
 
@@ -66,13 +67,15 @@ void br_run_tell_wall_time(struct br_run *run, uint32_t node)
     run->nodes[node].wall_told = now;
 }
 
-/* The minute is that of the node's own clock, so a host that has slept goes on with the old time for a while. */
+/* A real member reads the clock as it notices a stall. Here that takes up to a second. */
 static void read_wall_clocks(struct bruit_sim *sim, void *context)
 {
     struct br_run *run = context;
     for (uint32_t i = 0; i < run->count; i++) {
-        if (bruit_sim_condition(sim, i) != BRUIT_SIM_RUNNING ||
-            bruit_sim_clock(sim, i) < run->nodes[i].wall_told + WALL_INTERVAL)
+        if (bruit_sim_condition(sim, i) != BRUIT_SIM_RUNNING)
+            continue;
+        bool has_stalled = bruit_sim_engine(sim, i)->stalled_until > run->nodes[i].wall_told;
+        if (!has_stalled && bruit_sim_clock(sim, i) < run->nodes[i].wall_told + WALL_INTERVAL)
             continue;
         br_run_tell_wall_time(run, i);
         bruit_sim_kick(sim, i);
@@ -92,7 +95,7 @@ int br_run_set_up_wall_clocks(struct br_run *run)
     }
     if (!br_scenario_carries(scenario, &bruit_kv_module))
         return 0;
-    return bruit_sim_at(run->sim, WALL_INTERVAL, read_wall_clocks, run);
+    return bruit_sim_at(run->sim, BRUIT_SECOND, read_wall_clocks, run);
 }
 
 /* ---- hosts ---- */

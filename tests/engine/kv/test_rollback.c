@@ -161,6 +161,26 @@ static void test_repeated_jumps_cost_few_actors(void **state)
     world_free(w);
 }
 
+static uint64_t read_standing_time(void *context)
+{
+    (void)context;
+    return UINT64_C(1700000000) * S;
+}
+
+/* The disk dates an expiry by this time. */
+static void test_a_jump_of_the_clock_does_not_move_the_wall_time(void **state)
+{
+    struct world *w = kv_cluster_with(1, 2, NULL, true);
+    struct bruit_engine *engine = w->nodes[1].engine;
+    (void)state;
+    assert_int_equal(bruit_kv_set_wall_clock(engine, read_standing_time, NULL), 0);
+    bruit_kv_wall_time(engine, read_standing_time(NULL), w->now);
+    w->now += 600 * S;
+    (void)bruit_tick(engine, w->now);
+    assert_int_equal(br_kv_clock_wall(&br_kv_of(engine)->clock, w->now), read_standing_time(NULL));
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +189,7 @@ int main(void)
         cmocka_unit_test(test_a_waiting_write_does_not_keep_the_actor),
         cmocka_unit_test(test_a_new_actor_does_not_confirm_earlier_writes),
         cmocka_unit_test(test_repeated_jumps_cost_few_actors),
+        cmocka_unit_test(test_a_jump_of_the_clock_does_not_move_the_wall_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
