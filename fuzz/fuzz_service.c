@@ -59,7 +59,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 BR_ASSERT(catalog.self->instances[count++]->health == i->health);
         BR_ASSERT(count == catalog.self->instance_count);
     }
-    bruit_tick(engine, 2); /* the owner removes what it has not put */
+    bruit_tick(engine, 2); /* the owner removes what it has not put, */
+    bruit_tick(engine, 2 + BRUIT_SECOND); /* and then its own record */
     BR_ASSERT(bruit_service_next(engine, config.name, NULL) == NULL);
     br_catalog_fini(&catalog);
     bruit_engine_free(engine);

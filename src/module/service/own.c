@@ -133,24 +133,39 @@ void br_service_follow_own_life(struct br_services *services)
         services->repair_at = 0;
 }
 
-void br_service_repair(struct br_services *services)
+/*
+ * Deletes the records under our name that are not in `own`, and returns whether all are gone. Many deletes arrive in
+ * parts, and without the member's own record the services that are left would pass. So that waits for the next repair.
+ */
+static bool delete_dropped_records(struct br_services *services)
 {
     struct br_service_key key = {.size = 0};
-    uint32_t write_count = services->write_count;
+    uint32_t index, write_count = services->write_count;
     bool is_complete = true;
+    while (br_service_key_next(services, br_service_own_name(services), &key)) {
+        struct bruit_bytes id;
+        (void)br_service_key_split(br_service_key_bytes(&key), &id);
+        if (id.size > 0 && !find_own_service(services, id, &index))
+            is_complete &= br_service_delete(services, br_service_key_bytes(&key));
+    }
+    br_service_key_make(&key, br_service_own_name(services), "");
+    if (find_own_service(services, br_bytes_text(""), &index) ||
+        br_kv_reserved_count_values(services->kv, br_service_key_bytes(&key)) == 0)
+        return is_complete;
+    return is_complete && write_count == services->write_count &&
+           br_service_delete(services, br_service_key_bytes(&key));
+}
+
+void br_service_repair(struct br_services *services)
+{
+    uint32_t write_count = services->write_count;
     /* A write without peers is never gossiped, and comparisons take many seconds to bring it to everybody. */
     bool repeats = services->is_unannounced && br_kv_has_peer(services->kv);
     services->is_unannounced &= !repeats;
     services->repair_at = BRUIT_NEVER;
     if (services->hold_until <= bruit_host_now(services->host))
         services->hold_until = 0;
-    while (services->hold_until == 0 && br_service_key_next(services, br_service_own_name(services), &key)) {
-        struct bruit_bytes id;
-        uint32_t index;
-        (void)br_service_key_split(br_service_key_bytes(&key), &id);
-        if (!find_own_service(services, id, &index))
-            is_complete &= br_service_delete(services, br_service_key_bytes(&key));
-    }
+    bool is_complete = services->hold_until != 0 || delete_dropped_records(services);
     for (uint32_t i = 0; i < services->own_count; i++)
         is_complete &= publish_own_service(services, services->own[i], repeats);
     if (!is_complete || (!repeats && write_count != services->write_count))

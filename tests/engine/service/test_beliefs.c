@@ -5,6 +5,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -255,6 +256,25 @@ static void test_a_namesake_with_a_copy_of_the_disk_deletes_nothing(void **state
     assert_start_from_disk_changes_nothing(add_namesake(), &w->nodes[4], false);
 }
 
+static void test_a_member_in_maintenance_that_leaves_lets_none_of_its_services_pass(void **state)
+{
+    char id[8];
+    (void)state;
+    put(4, "", BRUIT_HEALTH_CRITICAL);
+    for (unsigned i = 0; i < 600; i++) {
+        (void)snprintf(id, sizeof id, "s%u", i);
+        put(4, id, BRUIT_HEALTH_PASSING);
+    }
+    world_run(w, 10 * S);
+    world_leave(w, 4, 5 * S);
+    assert_int_equal(count_passing(0), 0);
+    struct br_service_key key;
+    br_service_key_make(&key, bruit_text("n4"), "");
+    assert_true(br_service_record(services_of(4), br_service_key_bytes(&key)).size > 0);
+    for (bruit_time end = w->now + 500 * MS; w->now < end; world_run(w, MS))
+        assert_int_equal(count_passing(0), 0);
+}
+
 static void test_a_namesake_with_an_empty_disk_publishes_nothing(void **state)
 {
     (void)state;
@@ -340,6 +360,7 @@ int main(void)
         TEST_WITH_DISKS(test_a_namesake_with_a_copy_of_the_disk_publishes_nothing),
         TEST_WITH_DISKS(test_a_namesake_with_a_copy_of_the_disk_deletes_nothing),
         TEST_WITH_DISKS(test_a_namesake_with_an_empty_disk_publishes_nothing),
+        TEST(test_a_member_in_maintenance_that_leaves_lets_none_of_its_services_pass),
         TEST(test_a_process_that_is_left_alone_in_its_wait_has_its_services),
         TEST(test_services_come_with_the_name_of_a_hung_process),
         TEST(test_services_come_with_the_name_after_a_crash),
