@@ -44,6 +44,8 @@ def check_answers_during_the_cut(node: Node, others: list[Node]) -> None:
     same([resolve(node, "db.service.consul", kind).rcode for kind in ("A", "SRV")], ["SERVFAIL"] * 2)
     same([resolve(node, "mixed.service.consul", kind).rcode for kind in ("A", "AAAA")], ["SERVFAIL", "NOERROR"])
     same(len(node.instances("db?passing&stale")), 2)
+    same(node.read("health/state/critical?stale"), [])
+    same([check["Status"] for check in node.read("health/node/beta?stale")], ["passing"])
     same(contact(node, PASSING + "&stale"), (200, "false", True))
 
     same([row["Node"]["Node"] for row in node.read("health/service/web?passing")], ["alpha"])

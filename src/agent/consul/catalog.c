@@ -247,10 +247,15 @@ static void write_instances(struct view *view)
     write_rows(view);
 }
 
+static bool is_stale_read(const struct view *view)
+{
+    return br_http_param(view->request, "stale") != NULL;
+}
+
 /* Only ?stale may see the last known state. Other clients get an error, and so keep their list. */
 static bool allows_last_known(struct view *view, const char *service)
 {
-    if (br_http_param(view->request, "stale") != NULL)
+    if (is_stale_read(view))
         return true;
     br_blob_release(&view->rows);
     br_http_fail(
@@ -320,14 +325,6 @@ static void write_service_checks(struct view *view)
     write_rows(view);
 }
 
-static void write_node_checks(struct view *view)
-{
-    const struct br_catalog_node *node = find_node(view->catalog, view->request->rest);
-    if (node != NULL)
-        offer_all_checks(view, node, "any");
-    write_rows(view);
-}
-
 /* A service of this node that has no healthy instance only because of a cut, or NULL. */
 static const char *find_cut_service(const struct br_catalog *catalog, const struct br_catalog_node *node)
 {
@@ -337,13 +334,22 @@ static const char *find_cut_service(const struct br_catalog *catalog, const stru
     return NULL;
 }
 
+static void write_node_checks(struct view *view)
+{
+    const struct br_catalog_node *node = find_node(view->catalog, view->request->rest);
+    view->is_last_known = node != NULL && is_stale_read(view) && find_cut_service(view->catalog, node) != NULL;
+    if (node != NULL)
+        offer_all_checks(view, node, "any");
+    write_rows(view);
+}
+
 /* Some load balancers take their healthy instances from the states "any" and "passing". */
 static void write_checks_in_state(struct view *view)
 {
     const char *state = view->request->rest;
-    bool lists_healthy = strcmp(state, "any") == 0 || strcmp(state, "passing") == 0;
+    bool heeds_cut = strcmp(state, "any") == 0 || strcmp(state, "passing") == 0 || is_stale_read(view);
     for (size_t i = 0; i < view->catalog->node_count; i++) {
-        const char *service = lists_healthy ? find_cut_service(view->catalog, view->catalog->nodes[i]) : NULL;
+        const char *service = heeds_cut ? find_cut_service(view->catalog, view->catalog->nodes[i]) : NULL;
         view->is_last_known = service != NULL;
         if (service != NULL && !allows_last_known(view, service))
             return;
