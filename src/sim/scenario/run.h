@@ -267,6 +267,8 @@ bool br_run_is_member(const struct br_run *run, uint32_t node);
 
 /* Whether its engine runs and carries this module. */
 bool br_run_has_module(const struct br_run *run, uint32_t node, const struct bruit_module *module);
+/* Whether a new process of `node` was told to join at all. A list of seeds may name only itself. */
+bool br_run_has_anybody_to_join(const struct br_run *run, uint32_t node);
 /* Whether a new process of `node` was told to join a member that it is in touch with, as far as is known. */
 bool br_run_has_contact(const struct br_run *run, uint32_t node);
 /* Whether `other` is a member of a cluster that a new process of `node` may join. */

@@ -44,6 +44,17 @@ static bool will_contact(const struct br_run *run, uint32_t node, uint32_t other
     return entry->seeds == NULL || (run->limits.retry_interval > 0 && br_run_is_seed(run, entry->seeds, other));
 }
 
+bool br_run_has_anybody_to_join(const struct br_run *run, uint32_t node)
+{
+    const struct br_run_node *entry = &run->nodes[node];
+    if (entry->join != BR_JOIN_ANY || entry->seeds == NULL)
+        return entry->join != BR_JOIN_ALONE;
+    for (uint32_t other = 0; other < run->count; other++)
+        if (other != node && br_run_is_seed(run, entry->seeds, other))
+            return true;
+    return false;
+}
+
 bool br_run_has_contact(const struct br_run *run, uint32_t node)
 {
     bool has_contact = false;

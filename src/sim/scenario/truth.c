@@ -548,7 +548,7 @@ void br_truth_started(struct br_run *run, uint32_t node)
     struct bruit_addr addr = bruit_sim_addr(run->sim, node);
     bool has_status = bruit_engine_module(engine, &bruit_status_module) != NULL;
     bool remembers = has_status ? br_remembered_has_any(engine) : bruit_sim_disk_count(run->sim, node) > 0;
-    bool can_return = br_addr_equal(&addr, &truth->addr) && (remembers || run->nodes[node].join != BR_JOIN_ALONE);
+    bool can_return = br_addr_equal(&addr, &truth->addr) && (remembers || br_run_has_anybody_to_join(run, node));
     truth->is_quiet_restart = br_truth_is_in_quiet_restart(run, node) && can_return;
     bool has_new_life = !truth->is_quiet_restart && bruit_sim_starts(run->sim, node) > 1;
     if (has_new_life)

@@ -568,6 +568,30 @@ static void test_a_window_below_the_round_trip_is_not_compared_with_probes(void 
     expect_finding("", "nodes 4\nwatch fast\nlatency 175ms\n");
 }
 
+static void test_the_end_of_a_doubled_window_is_news(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nat 10s suspend n1 for 9s\nfor 62m\n");
+}
+
+static void test_a_newcomer_may_take_over_the_doubt_of_a_restarted_member(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nlatency 200ms\nat 7s replace n1\nat 7s restart n0\nfor 15s\n");
+}
+
+static void test_a_handshake_takes_round_trips_too(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 3\nlike agent\nprofile local\nlatency 173ms\ntls require\nat 10s restart n1\nfor 20m\n");
+}
+
+static void test_a_seed_that_knows_only_itself_has_nobody_to_join(void **state)
+{
+    (void)state;
+    expect_finding("", "nodes 2\nlike agent\ntls require\nat 0s seed all with n0\nat 3s stop n0\nat 7s start n0\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -633,6 +657,10 @@ int main(void)
         cmocka_unit_test(test_the_profile_sets_how_long_a_watcher_waits_for_witnesses),
         cmocka_unit_test(test_a_second_cut_may_fall_into_a_connection_that_the_first_has_caused),
         cmocka_unit_test(test_a_window_below_the_round_trip_is_not_compared_with_probes),
+        cmocka_unit_test(test_the_end_of_a_doubled_window_is_news),
+        cmocka_unit_test(test_a_newcomer_may_take_over_the_doubt_of_a_restarted_member),
+        cmocka_unit_test(test_a_handshake_takes_round_trips_too),
+        cmocka_unit_test(test_a_seed_that_knows_only_itself_has_nobody_to_join),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -195,6 +195,9 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
 static bool is_quiet(struct br_run *run, const struct bounds *bounds)
 {
     bruit_time still = br_time_max(br_time_max(br_run_still_since(run), run->acted), bounds->suspected);
+    for (uint32_t i = 0; i < run->count; i++) /* a member gossips that it no longer doubles its window */
+        if (bruit_sim_engine(run->sim, i) != NULL)
+            still = br_time_max(still, bruit_sim_engine(run->sim, i)->patient_until);
     return br_run_now(run) > br_time_add(still, br_run_rumour_life(run)) && br_scenario_loss(run->scenario) == 0 &&
            bruit_sim_all_agree(run->sim, NULL) && !is_anybody_misplaced(run);
 }

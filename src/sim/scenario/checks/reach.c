@@ -7,6 +7,7 @@
  */
 #include "base/time.h"
 #include "engine/engine.h"
+#include "module/remembered.h"
 #include "sim/scenario/truth.h"
 
 #include <bruit/status.h>
@@ -36,11 +37,26 @@ static bool may_be_recovering(const struct br_run *run, uint32_t node)
            !br_truth_has_lasted(run, whole_since, br_truth_two_rounds(run));
 }
 
+/* A member that has just restarted presumes the others lost, and "tells newcomers that join it about them". */
+static bool may_have_joined_a_restart(const struct br_run *run, uint32_t node)
+{
+    bruit_time first_answers = BRUIT_SECOND + 6 * br_truth_round_trip_max(run);
+    if (br_remembered_has_any(bruit_sim_engine(run->sim, node)) ||
+        br_truth_has_lasted(run, run->nodes[node].started, first_answers))
+        return false;
+    for (uint32_t other = 0; other < run->count; other++)
+        if (br_truth_runs(run, other) && br_remembered_has_any(bruit_sim_engine(run->sim, other)) &&
+            !br_truth_has_lasted(run, run->nodes[other].started, first_answers))
+            return true;
+    return false;
+}
+
 static void judge_majority(struct br_run *run, uint32_t node)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
     const struct bruit_engine *engine = judged_engine(run, node);
-    if (engine == NULL || truth->standing != BR_STANDING_MAJORITY || may_be_recovering(run, node))
+    if (engine == NULL || truth->standing != BR_STANDING_MAJORITY || may_be_recovering(run, node) ||
+        may_have_joined_a_restart(run, node))
         return;
     br_run_applies(run, &br_check_majority);
     if (!bruit_is_cut_off(engine))

@@ -11,7 +11,7 @@
 
 bool br_run_do_streams_time_out(const struct br_run *run)
 {
-    return run->weakest.stream_timeout <= 2 * br_truth_round_trip_max(run);
+    return run->weakest.stream_timeout <= (run->scenario->has_tls ? 4 : 2) * br_truth_round_trip_max(run);
 }
 
 const char *br_run_obstacle(const struct br_run *run)
@@ -24,7 +24,7 @@ const char *br_run_obstacle(const struct br_run *run)
     if (config->delegate_max < run->limits.delegate_current || config->delegate_current < run->limits.delegate_min)
         return "the nodes have no version of the application protocol in common, so they refuse each other's syncs";
     if (br_run_do_streams_time_out(run))
-        return "a sync takes two round trips, and \"stream_timeout\" ends it before";
+        return "a sync takes two round trips, or four with TLS, and \"stream_timeout\" ends it before";
     return NULL;
 }
 
