@@ -479,6 +479,19 @@ static void ask_for_certificate(struct br_tls *tls, struct bruit_bytes name)
 }
 
 /*
+ * A member that has renewed just before its revocation gets the new datagram key over its older connections. It can
+ * then refute its leave, which is how we learn of that.
+ */
+static void expel_by_certificate(struct br_tls *tls, struct bruit_bytes name)
+{
+    const struct br_view *view = &tls->core->view;
+    uint32_t slot = br_view_find_text(view, name);
+    if (slot != 0 && slot != tls->core->self && view->state[slot] == BRUIT_ALIVE && view->since[slot] > tls->arrived_at)
+        br_keys_after_narrowing(tls, tls->core->now);
+    expel_member(tls, name);
+}
+
+/*
  * A connection shows the certificate that a member had when it began, and the member may have renewed since. So only a
  * handshake that we began under our present notes makes it leave.
  *
@@ -495,7 +508,7 @@ void br_notes_refuse_peer(struct br_tunnel *tunnel)
         if (is_shut_out_by_readmission(tls, name, &tunnel->peer))
             end_old_host(tls, name, &tunnel->addr);
         else if (is_named && tunnel->stage == BR_TUNNEL_HELLO && tunnel->first_arrivals == tls->arrivals)
-            expel_member(tls, name);
+            expel_by_certificate(tls, name);
         else if (is_named)
             ask_for_certificate(tls, name);
     }
@@ -510,6 +523,7 @@ void br_notes_settle(struct br_tls *tls, uint32_t arrivals)
     if (arrivals == tls->arrivals)
         return;
     tls->version++;
+    tls->arrived_at = tls->core->now;
     br_keys_after_notes(tls);
     br_notes_shut_out(tls);
 }

@@ -144,6 +144,7 @@ struct br_tls {
     uint32_t stale_count;
     uint32_t stale_capacity;
     uint32_t arrivals;
+    bruit_time arrived_at; /* of the last notes */
     uint8_t ledger_bytes[BR_LEDGER_SIZE_MAX];
     struct bruit_bytes ledger;
 
