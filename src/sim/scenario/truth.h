@@ -206,6 +206,8 @@ bool br_truth_is_cut_off(const struct br_run *run, uint32_t node);
 bool br_truth_was_silent(const struct br_run *run, uint32_t observer, uint32_t subject, bruit_time duration);
 /* On the links of the settings. */
 bruit_time br_truth_round_trip_max(const struct br_run *run);
+/* The same, or on the links of the last `network` line. */
+bruit_time br_truth_round_trip_now(const struct br_run *run);
 /* Whether an examination now waits long enough on those links to see a connection accepted or refused. */
 bool br_truth_does_dial_end_in_time(const struct br_run *run);
 /* Whether an answer on those links may take the whole window, so that watching fails healthy members. */

@@ -53,6 +53,19 @@ static void test_writes_that_wait_for_the_disk_may_take_memory(void **state)
     expect_pass(text);
 }
 
+static void test_a_grace_travels_on_the_links_of_a_network_line(void **state)
+{
+    (void)state;
+    expect_pass(THREE "at 0s network latency 400ms\nat 23s restart n0 after 1m\nat 25s restart n2\nfor 40s\n");
+}
+
+static void test_the_service_of_a_pruned_member_waits_for_its_refutation(void **state)
+{
+    (void)state;
+    expect_pass("seed 1\nnodes 7\nlike agent\nprofile local\nlatency 100ms\nat 0s memory n1 27% for 17s\n"
+                "at 6s force-leave n1 by n6 prune\nfor 30s\n");
+}
+
 #define WAITING                                                                     \
     THREE "at 0s seed all with all\nat 5s put n0 colour red\nat 10s partition n0\n" \
           "at 12s restart n1,n2 without state\nfor 55s\n"
@@ -145,6 +158,8 @@ int main(void)
         cmocka_unit_test(test_a_neighbour_that_has_pruned_a_member_may_delete_its_services),
         cmocka_unit_test(test_the_suspicion_of_a_hung_member_may_end_just_after_a_cut),
         cmocka_unit_test(test_a_newcomer_goes_by_its_own_grace),
+        cmocka_unit_test(test_a_grace_travels_on_the_links_of_a_network_line),
+        cmocka_unit_test(test_the_service_of_a_pruned_member_waits_for_its_refutation),
         cmocka_unit_test(test_writes_that_wait_for_the_disk_may_take_memory),
         cmocka_unit_test(test_a_store_may_stop_waiting_for_a_seed),
         cmocka_unit_test(test_a_stop_measures_its_minute_on_its_own_clock),

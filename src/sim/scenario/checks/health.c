@@ -85,7 +85,7 @@ static bruit_time end_known_since(const struct br_run *run, uint32_t observer, u
 {
     const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
     bruit_time since = br_time_max(pair->lists_since, run->truth->nodes[observer].sound_since);
-    bruit_time travel = br_truth_round_trip_max(run);
+    bruit_time travel = br_truth_round_trip_now(run);
     if (pair->is_witness || br_run_is_tied(run, subject))
         return since;
     bruit_time new_until = br_time_add(in_company_since(run, observer), grace_of(run, observer, subject) + 2 * travel);
@@ -173,6 +173,10 @@ static bool has_all_it_needs(const struct br_run *run, uint32_t observer, uint32
 {
     struct bruit_member member;
     struct bruit_addr addr = bruit_sim_addr(run->sim, subject);
+    struct bruit_status_member listed;
+    if (run->nodes[subject].forced_out != 0 &&
+        bruit_status_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject), &listed) != 0)
+        return false; /* it is pruned here, and has yet to refute that */
     return bruit_member_get(bruit_sim_engine(run->sim, observer), bruit_sim_find(run->sim, observer, subject),
                             &member) == 0 &&
            br_addr_equal(&member.addr, &addr) && br_offer_passes(run, subject, subject) &&

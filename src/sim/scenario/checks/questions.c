@@ -172,6 +172,11 @@ bruit_time br_truth_round_trip_max(const struct br_run *run)
     return 2 * br_time_max(trip_max(&scenario->config.link), scenario->has_across ? trip_max(&scenario->across) : 0);
 }
 
+bruit_time br_truth_round_trip_now(const struct br_run *run)
+{
+    return br_time_max(br_truth_round_trip_max(run), 2 * br_time_max(trip_max(&run->link), trip_max(&run->across)));
+}
+
 bool br_truth_recovers_from_no_memory(const struct br_run *run, uint32_t node)
 {
     return br_truth_has_lacked_memory(run, node) && run->truth->nodes[node].slow_until > br_run_now(run);
