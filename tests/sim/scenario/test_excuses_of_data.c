@@ -66,6 +66,13 @@ static void test_the_service_of_a_pruned_member_waits_for_its_refutation(void **
                 "at 6s force-leave n1 by n6 prune\nfor 30s\n");
 }
 
+static void test_messages_may_be_handed_over_to_a_member_that_is_revoked(void **state)
+{
+    (void)state;
+    expect_pass(THREE "tls require\nat 0s publish n2 t0 every 1s for 2s\nat 4s stop n2\nat 5s restart n2\n"
+                      "at 0s partition n0 for 9s\nat 0s revoke n2 by n0\nat 6s leave n1\nsettle 45s\n");
+}
+
 #define WAITING                                                                     \
     THREE "at 0s seed all with all\nat 5s put n0 colour red\nat 10s partition n0\n" \
           "at 12s restart n1,n2 without state\nfor 55s\n"
@@ -158,6 +165,7 @@ int main(void)
         cmocka_unit_test(test_a_neighbour_that_has_pruned_a_member_may_delete_its_services),
         cmocka_unit_test(test_the_suspicion_of_a_hung_member_may_end_just_after_a_cut),
         cmocka_unit_test(test_a_newcomer_goes_by_its_own_grace),
+        cmocka_unit_test(test_messages_may_be_handed_over_to_a_member_that_is_revoked),
         cmocka_unit_test(test_a_grace_travels_on_the_links_of_a_network_line),
         cmocka_unit_test(test_the_service_of_a_pruned_member_waits_for_its_refutation),
         cmocka_unit_test(test_writes_that_wait_for_the_disk_may_take_memory),

@@ -348,6 +348,9 @@ static void expect_handed_over(struct br_run *run, struct br_topic_truth *topics
     uint32_t number = overdue(run, topics, feed, node, feed->count);
     if (!feed->at[node].is_heir || number <= feed->vanished || reader->is_reported)
         return;
+    for (uint32_t holder = 0; holder < run->count; holder++) /* a revocation ends a member as a crash does */
+        if (run->nodes[holder].is_banned && feed->at[holder].passed >= number)
+            return;
     reader->is_reported = true;
     br_run_find(run, &br_check_topics,
                 "n%u has had neither message %u of n%u nor a gap, though n%u stopped in good order",
