@@ -19,6 +19,7 @@ static void begin_waiting(uint32_t peers)
     br_kv_sync_soon(br_kv_of(engine), 0, 1000 * S);
     forget_heard();
     expect_join();
+    br_kv_of(engine)->catchup.has_any_answer = true; /* else live peers that are silent would hold it back */
     world_run(w, 5 * MS);
 }
 
@@ -397,11 +398,27 @@ static void test_a_store_that_has_forgotten_actors_hears_a_peer_that_is_held_bac
     assert_true(br_kv_of(engine)->catchup.held_peer == member_of(1));
 }
 
+static void test_an_empty_store_that_no_answer_has_ever_reached_is_held_back(void **state)
+{
+    char why[BRUIT_KV_WHY_MAX];
+    (void)state;
+    begin_waiting(2);
+    br_kv_of(engine)->catchup.has_any_answer = false;
+    world_run(w, GIVE_UP - S);
+    assert_false(bruit_kv_is_held_back(engine, why, sizeof why));
+    assert_false(world_wait(w, is_synced, 100 * S));
+    assert_true(bruit_kv_is_held_back(engine, why, sizeof why));
+    assert_non_null(strstr(why, "do not reach it"));
+    pong(1, BR_KV_UNSYNCED, 3);
+    assert_false(bruit_kv_is_held_back(engine, why, sizeof why));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_silent_peers_are_pinged_five_times_a_second_and_rarely_after_the_wait),
         TEST(test_another_join_brings_another_whole_wait),
+        TEST(test_an_empty_store_that_no_answer_has_ever_reached_is_held_back),
         TEST(test_only_the_first_answer_of_a_peer_is_progress_unless_it_has_a_source),
         TEST(test_two_stores_with_a_source_do_not_prolong_each_others_wait),
         TEST(test_a_peer_that_has_given_up_prolongs_no_wait_by_its_source),

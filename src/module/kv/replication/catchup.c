@@ -320,7 +320,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
         br_kv_catchup_on_progress(kv);
     if (!contact->has_answered) /* its answers may have gone to our former address so far */
         br_kv_sync_on_first_answer(kv, from);
-    contact->has_answered = true;
+    contact->has_answered = kv->catchup.has_any_answer = true;
     contact->members = members;
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);

@@ -31,6 +31,14 @@ static bool heeds_obstacles(const struct br_kv *kv)
            (c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv)));
 }
 
+/* The members answer the connections that we open, or they would fail. So their datagrams and streams miss us. */
+static bool is_out_of_their_reach(const struct br_kv *kv)
+{
+    const struct bruit_config *config = bruit_host_config(kv->host);
+    bool finds_failures = config->probe_interval > 0 || config->detector == BRUIT_DETECTOR_HEARTBEAT;
+    return finds_failures && !kv->catchup.has_any_answer && br_kv_next_peer(kv, 0) != 0;
+}
+
 /* The obstacle as far as it concerns this store. */
 static struct br_obstacle obstacle_of(const struct br_kv *kv)
 {
@@ -38,6 +46,10 @@ static struct br_obstacle obstacle_of(const struct br_kv *kv)
     if (!c->is_awaited || !heeds_obstacles(kv))
         return (struct br_obstacle){.until = 0};
     struct br_obstacle own = own_obstacle(kv);
+    if (own.until <= br_kv_now(kv) && c->give_up_at <= br_kv_now(kv) && is_out_of_their_reach(kv))
+        return (struct br_obstacle){
+            .until = br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND),
+            .why = br_bytes_text("the members that it has joined do not reach it: see to -advertise and the firewall")};
     if (own.until > br_kv_now(kv) || own.until >= c->held_until)
         return own;
     return (struct br_obstacle){.until = c->held_until,
