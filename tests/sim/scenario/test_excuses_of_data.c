@@ -73,6 +73,13 @@ static void test_messages_may_be_handed_over_to_a_member_that_is_revoked(void **
                       "at 0s partition n0 for 9s\nat 0s revoke n2 by n0\nat 6s leave n1\nsettle 45s\n");
 }
 
+static void test_a_force_leave_lets_the_count_since_the_verdict_stand(void **state)
+{
+    (void)state;
+    expect_pass("nodes 5\nlike agent\nwatch off\nat 6s put n2 k v owned\nat 10s partition n0,n1\n"
+                "at 25s force-leave n2 by n0\nfor 60s\n");
+}
+
 #define WAITING                                                                     \
     THREE "at 0s seed all with all\nat 5s put n0 colour red\nat 10s partition n0\n" \
           "at 12s restart n1,n2 without state\nfor 55s\n"
@@ -165,6 +172,7 @@ int main(void)
         cmocka_unit_test(test_a_neighbour_that_has_pruned_a_member_may_delete_its_services),
         cmocka_unit_test(test_the_suspicion_of_a_hung_member_may_end_just_after_a_cut),
         cmocka_unit_test(test_a_newcomer_goes_by_its_own_grace),
+        cmocka_unit_test(test_a_force_leave_lets_the_count_since_the_verdict_stand),
         cmocka_unit_test(test_messages_may_be_handed_over_to_a_member_that_is_revoked),
         cmocka_unit_test(test_a_grace_travels_on_the_links_of_a_network_line),
         cmocka_unit_test(test_the_service_of_a_pruned_member_waits_for_its_refutation),

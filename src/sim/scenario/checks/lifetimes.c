@@ -224,6 +224,15 @@ static bool has_missed_since_unknown_cut(const struct br_run *run, const struct 
     return !has_known && br_truth_has_lasted(run, br_time_max(verdict, ledger->guessed_cut_at[node]), duration);
 }
 
+/* A force-leave ends the doubt of a minority, whose count may have run since its verdict. */
+static bool has_forced_out_for(const struct br_run *run, uint32_t node, uint32_t owner, bruit_time duration)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, node, owner);
+    return run->nodes[owner].forced_out != 0 && has_store(run, node) && node != owner && !pair->lists &&
+           (pair->is_erased || br_truth_is_forced_out(run, node, owner)) &&
+           br_truth_has_lasted(run, pair->lists_since, duration);
+}
+
 /* A process that has not shown the value yet may get it hidden, from its disk or from a peer. */
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value)
 {
@@ -231,7 +240,8 @@ void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, str
         struct copy *copy = &value->copies[node];
         bruit_time grace = grace_min(ledger, value->owner);
         bool hides = (has_missed_for(run, ledger, node, value->owner, grace) ||
-                      has_missed_since_unknown_cut(run, ledger, node, value->owner, grace)) &&
+                      has_missed_since_unknown_cut(run, ledger, node, value->owner, grace) ||
+                      has_forced_out_for(run, node, value->owner, grace)) &&
                      br_truth_has_lasted(run, ledger->emptied_at[node], grace);
         /* It shows "30 s after the owner has said that it is synced", which it says only to a node it lists. */
         bruit_time wait = copy->has_shown ? RETURN_MAX : REPAIR_MAX + RETURN_MAX;
