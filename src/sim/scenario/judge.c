@@ -339,7 +339,7 @@ static void judge(struct br_run_statement *st, bool is_end)
     }
     if (awaits_counter(s) && !held_before) {
         st->has_effect |= has_counter_risen(st);
-        st->is_seen = is_held;
+        st->is_seen = is_held && br_run_has_witness(st);
         is_held = is_held && st->has_effect;
         if (st->is_seen)
             st->hindrance = "only what happened before its time meets it; leave \"within\" out if that is meant";

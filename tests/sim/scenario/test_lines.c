@@ -114,6 +114,8 @@ static void test_a_run_lasts_for_its_lines_or_says_that_it_does_not(void **state
         {"nodes 3;for 5s;at 1s expect n1 dead within 1m", "the run ends before \"within\" is over"},
         {"nodes 3;for 5s;at 1s expect n2 dead at n1 within 1m;at 3s kill n1", "no observer runs at the end"},
         {"nodes 3;for 5s;at 1s expect n1 dead within 4s", "expected is not so: "},
+        {"nodes 3;like agent;at 1s kill n0;at 5s expect refused at n0 within 30s;at 7s restart n0",
+         "expected is not so: "},
     };
     (void)state;
     TRY_ALL(examples);
