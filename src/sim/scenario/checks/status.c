@@ -86,8 +86,9 @@ static void count_change(struct br_run *run, void *state, uint32_t node, uint32_
     if (state == NULL)
         return;
     struct restart *restart = restart_of(run, state, node, about);
-    bool stands_for_failure =
-        change == BRUIT_MEMBER_LEAVE && run->nodes[about].forced_out != 0 && restart->failures == 0;
+    /* A force-leave ends the process with a leave; with only a reap if it prunes before the verdict, as in Serf. */
+    bool is_removal = change == BRUIT_MEMBER_LEAVE || change == BRUIT_MEMBER_REAP;
+    bool stands_for_failure = is_removal && run->nodes[about].forced_out != 0 && restart->failures == 0;
     restart->failures += change == BRUIT_MEMBER_FAILED || stands_for_failure;
     restart->joins += change == BRUIT_MEMBER_JOIN;
 }
