@@ -33,7 +33,9 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 {
     bool is_preloaded = run->scenario->begin == BR_BEGIN_KNOWN && node < run->scenario->config.nodes &&
                         bruit_sim_starts(run->sim, node) == 1;
-    memset(lists_of(run, state, node), is_preloaded ? MEMBER_LIST | STATUS_LIST : 0, run->capacity);
+    memset(lists_of(run, state, node), 0, run->capacity);
+    if (is_preloaded) /* with the first nodes only: the join of a replacement is news */
+        memset(lists_of(run, state, node), MEMBER_LIST | STATUS_LIST, run->scenario->config.nodes);
 }
 
 static void expect_listed(struct br_run *run, void *state, uint32_t node, uint32_t about, enum list list)
