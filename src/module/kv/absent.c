@@ -125,7 +125,7 @@ uint32_t br_kv_absent_seconds(const struct br_kv *kv, const struct br_kv_absent_
     return (uint32_t)br_time_min(br_kv_absent_time(kv, owner) / BRUIT_SECOND, BR_KV_ABSENT_SECONDS);
 }
 
-/* The owner may have been back while we were down or asleep. So we see the last eighth without a break. */
+/* The owner may have been back while we were down, asleep or cut off. So we see the last eighth without a break. */
 static uint32_t count_after_break(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t seconds)
 {
     bruit_time most = br_kv_forgetting_time(kv) - br_kv_forgetting_time(kv) / 8;
@@ -200,6 +200,10 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
         br_kv_absent_count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
     else if (is_in_doubt && owner->phase == OWNER_GRACE)
         br_status_hasten_proof(kv->host, br_time_since(br_kv_absent_time(kv, owner), kv->options.owner_grace));
+    /* An owner whose end is certain may still return behind our cut. */
+    uint32_t seconds = br_kv_absent_seconds(kv, owner);
+    if (count_after_break(kv, owner, seconds) < seconds && may_be_in_minority(kv))
+        br_kv_absent_count_from(kv, owner, seconds);
     if (owner->phase == OWNER_GRACE && !is_in_doubt && has_phase_lasted(kv, owner, kv->options.owner_grace))
         br_kv_absent_enter_phase(kv, owner, OWNER_ENDED);
     if (owner->phase != OWNER_GRACE)
