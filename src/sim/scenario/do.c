@@ -244,6 +244,8 @@ static void move(struct br_run_statement *st, uint32_t node)
     struct bruit_addr addr = br_run_new_address(run);
     uint32_t loser =
         st->statement->has_whom ? br_run_first(run, &st->statement->whom, node) : BRUIT_SIM_NOBODY;
+    if (st->statement->has_whom && loser == BRUIT_SIM_NOBODY)
+        return; /* it has that address already */
     if (loser != BRUIT_SIM_NOBODY) {
         addr = bruit_sim_addr(run->sim, loser);
         br_run_note_takeover(run, node, loser);

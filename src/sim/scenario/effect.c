@@ -95,6 +95,7 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
                                   br_run_first(run, &st->statement->whom, BRUIT_SIM_NOBODY) != BRUIT_SIM_NOBODY);
     case BR_ACT_JOIN: return br_run_is_member(run, node) && names_other(st, node); /* if paused, when it goes on */
     case BR_ACT_FORGET: return takes_requests && names_other(st, node);
+    case BR_ACT_MOVE: return !st->statement->has_whom || names_other(st, node);
     case BR_ACT_REPLACE:
         return names_other(st, node) && !run->nodes[br_run_first(run, &st->statement->whom, node)].is_retired;
     case BR_ACT_KEY:

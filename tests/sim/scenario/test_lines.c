@@ -576,6 +576,7 @@ static void test_a_warning_comes_exactly_where_a_line_has_done_less_than_it_says
         {"nodes 3;like agent;for 5s;at 1s publish n0 t every 1s for 4s", PASSES},
         {"nodes 3;like agent;at 1s put n0 k v owned by n1,n2", "part: it takes only the first"},
         {"nodes 3;at 1s replace n0 by n1,n2", "part: it takes only the first"},
+        {"nodes 3;like agent;at 1s move n1 to n1;never failed n1;for 15s", "line 3 proves nothing: none"},
         {"nodes 3;at 1s kill n1;at 1s suspend n1 for 5s", PASSES},
         {"nodes 2;begin alone;at 1s pause n1 for 2s;at 2s join n1 to n0;at 4s expect n1 alive at n0", PASSES},
         {"nodes 3;at 1s leave n1,n2;never left n2 at n1 from 1001ms", "Verdict: correctness"},
