@@ -156,6 +156,7 @@ static void note_join(struct br_run_statement *run_statement, uint32_t node)
 
 static void note_failed_start(struct br_run_statement *st, uint32_t node)
 {
+    br_run_note_faults_felt(st->run, node);
     if (bruit_sim_addr(st->run->sim, node).size == 0)
         st->shortfall = "a node did not start, because another has taken its address; restart it \"at new address\"";
 }

@@ -65,6 +65,13 @@ static bool needs_current_release(enum br_verb verb)
            verb == BR_ACT_TRUST;
 }
 
+/* These lie on the machine, and are felt only by a process: the present one, or one that starts while they last. */
+static bool needs_process(const struct br_statement *s)
+{
+    return !br_statement_is_void(s) &&
+           (s->verb == BR_ACT_CPU || s->verb == BR_ACT_STARVE || s->verb == BR_ACT_MEMORY || s->verb == BR_ACT_CLOCK);
+}
+
 static bool is_request(enum br_verb verb)
 {
     return module_of(verb) != NULL || verb == BR_ACT_META || verb == BR_ACT_THROW;
@@ -117,6 +124,10 @@ void br_run_note_act(struct br_run_statement *st, uint32_t node)
         st->hindrance = "its nodes are like Serf or 0.2, which have neither topics nor TLS";
         return;
     }
+    if (needs_process(st->statement) && bruit_sim_engine(st->run->sim, node) == NULL) {
+        st->hindrance = "no process runs on its nodes while it lasts";
+        return;
+    }
     if (!act_has_effect(st, node)) {
         if (is_request(st->statement->verb) && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED)
             st->hindrance = "its node is paused at that time, and takes no request";
@@ -124,6 +135,15 @@ void br_run_note_act(struct br_run_statement *st, uint32_t node)
     }
     st->has_effect = module == NULL || br_run_has_module(st->run, node, module);
     st->hindrance = "its nodes lack the module for it; name that in \"modules\", or write \"like agent\"";
+}
+
+void br_run_note_faults_felt(struct br_run *run, uint32_t node)
+{
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        struct br_run_statement *st = &run->statements[i];
+        for (uint32_t place = st->undone; needs_process(st->statement) && place < st->next; place++)
+            st->has_effect |= st->nodes[place] == node;
+    }
 }
 
 void br_run_note_refusal(struct br_run_statement *st, uint32_t node)

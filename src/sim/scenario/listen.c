@@ -44,6 +44,7 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
     br_run_tell_wall_time(run, node);
     br_truth_started(run, node);
     br_run_note_start(run, node);
+    br_run_note_faults_felt(run, node);
     br_run_judge_process(run);
     br_truth_update(run);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)

@@ -371,6 +371,8 @@ bool br_statement_is_void(const struct br_statement *s);
 /* Note whether a statement has an effect: an action just before it reaches `node`, a rule when it begins. */
 void br_run_note_act(struct br_run_statement *st, uint32_t node);
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule);
+/* A process starts on `node`, or fails to, and so meets the faults of that machine. */
+void br_run_note_faults_felt(struct br_run *run, uint32_t node);
 /* The engine has refused the request that br_run_note_act() took for its first effect. */
 void br_run_note_refusal(struct br_run_statement *st, uint32_t node);
 /* Notes whether a prohibition has an observer, while it applies. */
