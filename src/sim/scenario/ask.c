@@ -124,7 +124,8 @@ static bool await_answers(struct br_run *run, uint32_t node)
         return false;
     for (uint32_t i = 0; i < run->count; i++) {
         int state = bruit_sim_belief(run->sim, node, i);
-        asker->awaited[i] = state == BRUIT_ALIVE || state == BRUIT_SUSPECT;
+        bool is_first_of_name = bruit_sim_named(run->sim, bruit_sim_name(run->sim, i)) == i; /* answers carry names */
+        asker->awaited[i] = is_first_of_name && (state == BRUIT_ALIVE || state == BRUIT_SUSPECT);
     }
     return true;
 }

@@ -1,4 +1,5 @@
 /* Observation: events for programs, counters, and the hash of the run. */
+#include "base/bytes.h"
 #include "base/trace.h"
 #include "engine/engine.h"
 #include "sim/world/clock.h"
@@ -92,10 +93,21 @@ static bool counts_agree(const struct bruit_sim *sim, uint32_t index, size_t run
                               bruit_member_alive_count(engine) == running);
 }
 
+/* A view has one entry for both, so its count would be right with a dead member in the place of the second. */
+static bool has_earlier_namesake(const struct bruit_sim *sim, uint32_t index)
+{
+    struct bruit_bytes name = bruit_sim_name(sim, index);
+    for (uint32_t i = bruit_sim_named(sim, name); i < index; i++)
+        if (bruit_sim_engine(sim, i) != NULL && br_bytes_equal(bruit_sim_name(sim, i), name))
+            return true;
+    return false;
+}
+
 static bool beliefs_agree(const struct bruit_sim *sim, uint32_t index)
 {
     for (uint32_t i = 0; i < sim->count; i++)
-        if (bruit_sim_engine(sim, i) != NULL && bruit_sim_belief(sim, index, i) != BRUIT_ALIVE)
+        if (bruit_sim_engine(sim, i) != NULL &&
+            (bruit_sim_belief(sim, index, i) != BRUIT_ALIVE || has_earlier_namesake(sim, i)))
             return false;
     return true;
 }
