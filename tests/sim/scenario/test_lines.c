@@ -576,6 +576,9 @@ static void test_a_warning_comes_exactly_where_a_line_has_done_less_than_it_says
         {"nodes 3;like agent;for 5s;at 1s publish n0 t every 1s for 4s", PASSES},
         {"nodes 3;like agent;at 1s put n0 k v owned by n1,n2", "part: it takes only the first"},
         {"nodes 3;at 1s replace n0 by n1,n2", "part: it takes only the first"},
+        {"nodes 70;like agent;for 21s;at 5s clog of n2 for 10060ms;at 5s pause n2 for 10020ms;at 6s kill n1;"
+         "at 12s expect n1 gone stays 8s",
+         "part: an observer that does not meet it is paused, and does not count.\nVerdict: liveness"},
         {"nodes 3;like agent;at 1s clone n1;at 2s start n3;at 10s freeze n2;at 10s kill n2;at 10s expect one view",
          "expected is not so: "},
         {"nodes 3;like agent;at 1s clone n1;at 5s query n0 q;at 5s expect answered at n0 within 5s", PASSES},
