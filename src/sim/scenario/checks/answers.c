@@ -117,7 +117,7 @@ static bool does_debt_last(const struct br_run *run, const struct debts *debts, 
     if (br_run_is_tied(run, subject) && !br_offer_is_established(run, subject))
         return false;
     /* A force-leave may wait out a cut on one side, and so arrive long after its subject was exposed. */
-    if (is_forced_out_on_side(run, observer, subject) || br_truth_is_shown_false_crash(run, observer, subject))
+    if (is_forced_out_on_side(run, observer, subject) || br_truth_holds_false_crash(run, observer, subject))
         return false;
     return is_behind_cut(run, observer, subject) ||
            (!br_truth_is_exposed(run, subject) &&

@@ -3,6 +3,8 @@
 #include "base/time.h"
 #include "sim/scenario/checks/ends.h"
 
+#include <bruit/status.h>
+
 /* "Timers that leave gossip no time for that fail healthy members." */
 static bool has_time_to_refute(const struct br_run *run)
 {
@@ -47,10 +49,21 @@ static bool is_bridged(const struct br_run *run, uint32_t a, uint32_t b)
 }
 
 /* Its proxy dies. "If a firewall rejects the member's own traffic just then, it takes the others for crashed." */
-bool br_truth_is_shown_false_crash(const struct br_run *run, uint32_t observer, uint32_t subject)
+static bool is_shown_false_crash(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     return run->nodes[observer].proxy_dead_until >= br_run_now(run) && run->truth->nodes[observer].has_proxy &&
            br_truth_pair(run, observer, subject)->path != BRUIT_SIM_PATH_CLEAR && has_firewall(run);
+}
+
+/* The verdict outlasts the fault of the proxy. */
+bool br_truth_holds_false_crash(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct bruit_status_member member;
+    if (run->nodes[observer].proxy_dead_until == 0 || !has_firewall(run))
+        return false;
+    return is_shown_false_crash(run, observer, subject) ||
+           (bruit_status_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject), &member) == 0 &&
+            member.status == BRUIT_STATUS_FAILED && member.cause == BRUIT_CAUSE_CRASHED);
 }
 
 static bool has_word_on(const struct br_run *run, uint32_t accuser, uint32_t subject)
@@ -84,7 +97,7 @@ static bruit_time may_accuse_from(const struct br_run *run, uint32_t accuser, ui
                                                                  : BRUIT_NEVER;
     }
     if (br_truth_has_missed_refutation(run, accuser, subject) || pair->lists_old_address ||
-        br_truth_is_shown_false_crash(run, accuser, subject))
+        is_shown_false_crash(run, accuser, subject))
         return 0;
     /* A pause may continue the silence of a cut that has ended. */
     if (pair->path == BRUIT_SIM_PATH_CLEAR && pair->silence.due < br_truth_pair(run, subject, subject)->silence.due)
