@@ -348,8 +348,9 @@ static void expect_handed_over(struct br_run *run, struct br_topic_truth *topics
     uint32_t number = overdue(run, topics, feed, node, feed->count);
     if (!feed->at[node].is_heir || number <= feed->vanished || reader->is_reported)
         return;
-    for (uint32_t holder = 0; holder < run->count; holder++) /* a revocation ends a member as a crash does */
-        if (run->nodes[holder].is_banned && feed->at[holder].passed >= number)
+    /* A revocation ends a member as a crash does, and so does the loss of its name or address. */
+    for (uint32_t holder = 0; holder < run->count; holder++)
+        if ((run->nodes[holder].is_banned || run->nodes[holder].is_odd) && feed->at[holder].passed >= number)
             return;
     reader->is_reported = true;
     br_run_find(run, &br_check_topics,
