@@ -200,7 +200,7 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
         br_kv_absent_count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
     else if (is_in_doubt && owner->phase == OWNER_GRACE)
         br_status_hasten_proof(kv->host, br_time_since(br_kv_absent_time(kv, owner), kv->options.owner_grace));
-    /* An owner whose end is certain may still return behind our cut. */
+    /* An owner that has crashed or was forced out is not in doubt, but a minority would still miss its return. */
     uint32_t seconds = br_kv_absent_seconds(kv, owner);
     if (count_after_break(kv, owner, seconds) < seconds && may_be_in_minority(kv))
         br_kv_absent_count_from(kv, owner, seconds);

@@ -433,7 +433,7 @@ struct br_kv_catchup {
     bool has_members;     /* it has had some to ask */
     bool was_incomplete;  /* the disk had the mark, and we have not been complete since */
     bool is_ignorant;     /* the store was empty at the beginning, and config.start_empty is not set */
-    bool has_any_answer; /* of a peer, to a ping */
+    bool has_any_answer;  /* a peer has answered a ping of this store */
     bool has_met_current; /* we have compared with a peer that was not new, or with many that were */
     uint32_t new_meetings;
     bool seeds_go_first;

@@ -43,7 +43,7 @@ void br_service_anticipate_cut(struct br_services *services, struct bruit_bytes 
 /* The suspects that make a cut may come after the first failure. */
 void br_service_follow_suspicion(struct br_services *services);
 void br_service_follow_cut(struct br_services *services);
-/* A cut that is healing ends at once if nobody is missing any more. */
+/* Ends the healing time of a cut early when all members are in reach and none is listed as failed. */
 void br_service_follow_return(struct br_services *services);
 
 /* Ends a cut whose time is over. */

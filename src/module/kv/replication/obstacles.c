@@ -31,7 +31,7 @@ static bool heeds_obstacles(const struct br_kv *kv)
            (c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv)));
 }
 
-/* The members answer the connections that we open, or they would fail. So their datagrams and streams miss us. */
+/* A peer that stays alive answers our probes. If no answer of its store arrives, the peer cannot reach our address. */
 static bool is_out_of_their_reach(const struct br_kv *kv)
 {
     const struct bruit_config *config = bruit_host_config(kv->host);
