@@ -44,10 +44,12 @@ struct br_life {
 };
 
 /*
- * Serf drops "Life" when it passes an alive on, but keeps the versions. So a process that announces its restart also
- * names this as its highest protocol version.
+ * Serf drops "Life" when it passes an alive on, and heartbeats carry none, but both keep the versions. So a process
+ * also names one of these as its highest protocol version, above memberlist's 5.
  */
-#define BR_VERSION_RESTARTING 8
+#define BR_VERSION_LINKS 6      /* release 0.3 with heartbeats, if it takes links */
+#define BR_VERSION_0_4 7        /* since release 0.4, if it has a "Life" to tell */
+#define BR_VERSION_RESTARTING 8 /* the same with SWIM, once it has announced its restart */
 
 #define BR_TRAITS 255u
 #define BR_PATIENCE_SHIFT 3

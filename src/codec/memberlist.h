@@ -42,6 +42,11 @@ enum br_message_type {
     BR_HAS_LABEL = 244,
 };
 
+/* The versions of memberlist's protocol that we understand: all of them (docs/internals/wire/memberlist.md section
+ * 11.1). */
+#define BR_PROTOCOL_MIN 1
+#define BR_PROTOCOL_MAX 5
+
 /* The six bytes of a version vector, in order. */
 enum br_vsn_index {
     BR_VSN_PMIN,

@@ -332,6 +332,7 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
         br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
     if (has_new_capabilities || (lacked_life && br_has_trait(core, slot, BRUIT_TRAIT_LINKS)))
         tell_peer(engine, slot);
+    br_life_meet(engine, slot);
     br_life_tell_modules(engine, slot);
     return 0;
 }

@@ -153,8 +153,7 @@ static int add_modules(struct bruit_engine *engine, const struct bruit_config *c
 
 static int create_self(struct bruit_engine *engine, const struct bruit_config *config)
 {
-    uint8_t highest =
-        engine->detector->has_lives ? BR_PROTOCOL_MAX : br_process_version(&engine->core, BR_PROTOCOL_MAX);
+    uint8_t highest = br_process_version(&engine->core, BR_PROTOCOL_MAX);
     const uint8_t vsn[BR_VSN_SIZE] = {BR_PROTOCOL_MIN,      highest,
                                       config->protocol,     config->delegate_min,
                                       config->delegate_max, config->delegate_current};

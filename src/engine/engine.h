@@ -57,11 +57,6 @@
 
 #define BR_MODULES_MAX 16
 
-/* The versions of memberlist's protocol that we understand: all of them (docs/internals/wire/memberlist.md section
- * 11.1). */
-#define BR_PROTOCOL_MIN 1
-#define BR_PROTOCOL_MAX 5
-
 /*
  * The most events that wait for the program. Not counted are news of members, of which each member has one at most, and
  * the results of the program's own requests.
@@ -432,6 +427,8 @@ void br_life_store(struct bruit_engine *engine, uint32_t slot, enum br_heard hea
 void br_life_tell_modules(struct bruit_engine *engine, uint32_t slot);
 /* br_process_meet_predecessor(), and tells the modules if our life changes. */
 bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known);
+/* Pings the member if it is unmet (member/process.h). Its ack tells its life and its modules. */
+void br_life_meet(struct bruit_engine *engine, uint32_t slot);
 /* The member has acked a probe, so it has told us its life if it has one. */
 void br_life_answered(struct bruit_engine *engine, uint32_t slot, uint32_t life);
 /* The member has answered a ping, however late and by whichever way: see br_host_set_on_reached(). */

@@ -80,6 +80,18 @@ bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known)
     return must_refute;
 }
 
+void br_life_meet(struct bruit_engine *engine, uint32_t slot)
+{
+    if (br_process_is_unmet(&engine->core, slot))
+        br_watch_ping(&engine->watch, slot);
+}
+
+bool br_host_meet(struct bruit_host *host, bruit_node node)
+{
+    br_life_meet(host->engine, node);
+    return !br_process_is_unmet(&host->engine->core, node);
+}
+
 /* The ack of a successor says nothing for the process that the view still holds. */
 void br_life_answered(struct bruit_engine *engine, uint32_t slot, uint32_t life)
 {

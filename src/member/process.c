@@ -3,10 +3,6 @@
 
 #include "base/check.h"
 
-/* Versions above memberlist's 5. With heartbeats, each stands for the traits that all members of a release have. */
-#define VERSION_OF_LINKS 6
-#define VERSION_OF_0_4 7
-
 /*
  * Only an alive can prove a restart, because only an alive is ordered by an incarnation. A late copy says nothing that
  * the member would not have told us itself, unless it tells of a restart.
@@ -163,8 +159,8 @@ bool br_process_repeats_restart(const struct br_core *core, uint32_t slot, struc
 bool br_process_follow_version(struct br_core *core, uint32_t slot)
 {
     uint8_t version = br_core_version(core, slot, BR_VSN_PMAX);
-    uint32_t word = version >= VERSION_OF_LINKS ? BR_TRAIT_LINKS : 0;
-    uint32_t more = version >= VERSION_OF_0_4 ? BR_MORE_RELEASE_0_4 : 0;
+    uint32_t word = version >= BR_VERSION_LINKS ? BR_TRAIT_LINKS : 0;
+    uint32_t more = version >= BR_VERSION_0_4 ? BR_MORE_RELEASE_0_4 : 0;
     if (core->life == 0 || slot == core->self ||
         (((core->view.life[slot] ^ word) & BR_TRAIT_LINKS) == 0 &&
          ((core->view.more[slot] ^ more) & BR_MORE_RELEASE_0_4) == 0))
@@ -177,6 +173,13 @@ uint32_t br_process_number(const struct br_core *core, uint32_t slot)
 {
     BR_ASSERT_SLOW(slot == core->self || br_view_is_known(&core->view, slot));
     return br_life_number(br_core_life(core, slot).word);
+}
+
+bool br_process_is_unmet(const struct br_core *core, uint32_t slot)
+{
+    BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
+    return br_core_keeps_lives(core) && slot != core->self && br_view_is_live(&core->view, slot) &&
+           !(core->view.life[slot] & BR_TRAIT_LINKS) && br_core_version(core, slot, BR_VSN_PMAX) == BR_VERSION_0_4;
 }
 
 bool br_process_is_another(uint32_t number, struct br_life heard)
@@ -257,8 +260,8 @@ struct br_life br_process_restarting(const struct br_core *core)
 
 uint8_t br_process_version(const struct br_core *core, uint8_t plain)
 {
-    BR_ASSERT(plain < VERSION_OF_LINKS);
-    return core->life == 0 ? plain : VERSION_OF_0_4;
+    BR_ASSERT(plain < BR_VERSION_LINKS);
+    return core->life == 0 ? plain : BR_VERSION_0_4;
 }
 
 uint8_t br_process_version_with(struct br_life life, uint8_t plain)

@@ -66,6 +66,11 @@ bool br_process_repeats_restart(const struct br_core *core, uint32_t slot, struc
 bool br_process_follow_version(struct br_core *core, uint32_t slot);
 /* The number of the life; 0 if there is none, or if an alive without a life has put it in doubt. */
 uint32_t br_process_number(const struct br_core *core, uint32_t slot);
+/*
+ * A live member is *unmet* if its version says that it has a life and modules, but only alives without them have
+ * reached us. We then know neither which process it is, nor whether it has a store.
+ */
+bool br_process_is_unmet(const struct br_core *core, uint32_t slot);
 /* Do both have a number, and is that of `heard` not `number`? */
 bool br_process_is_another(uint32_t number, struct br_life heard);
 /* The member has left, and a goodbye names the life `heard`, or 0. A bare number does not prove it over. */
@@ -84,9 +89,9 @@ void br_process_begin(struct br_core *core, bool watches);
 void br_process_set_own(struct br_core *core, struct br_life life);
 /* Our life once we have announced a restart. */
 struct br_life br_process_restarting(const struct br_core *core);
-/* The highest protocol version that we announce with heartbeats. */
+/* The highest protocol version that we announce at first. */
 uint8_t br_process_version(const struct br_core *core, uint8_t plain);
-/* The same with SWIM, for an alive that tells `life`. */
+/* The same for a later alive that tells `life`. */
 uint8_t br_process_version_with(struct br_life life, uint8_t plain);
 /* Does `known`, the life that another member has for us, have another number than ours, or none where we have one? */
 bool br_process_is_mistaken(const struct br_core *core, uint32_t known);

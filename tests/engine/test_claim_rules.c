@@ -254,6 +254,55 @@ static void test_an_announced_restart_names_version_8_for_serf_to_pass_on(void *
     assert_int_equal(alive.vsn.data[BR_VSN_PMAX], BR_VERSION_RESTARTING);
 }
 
+static void test_version_7_goes_to_other_members_and_not_to_the_program(void **state)
+{
+    (void)state;
+    struct br_alive alive;
+    struct bruit_member self;
+    begin();
+    announce(1, 0);
+    pass(S);
+    peer_hear_at(peer, NULL);
+    assert_true(peer_heard_alive(peer, "n0", &alive));
+    assert_int_equal(alive.vsn.data[BR_VSN_PMAX], BR_VERSION_0_4);
+    assert_int_equal(bruit_member_get(engine, bruit_member_self(engine), &self), 0);
+    assert_int_equal(self.versions[BR_VSN_PMAX], 5);
+}
+
+/* m1 is a Serf agent, and m2 a member of release 0.4 whose alive it has passed on. */
+static void meet_a_member_that_serf_tells_of(enum bruit_watch watch)
+{
+    struct br_ping ping;
+    w->config.watch = watch;
+    begin();
+    announce(1, 0);
+    struct br_alive alive = peer_other(peer, "m2", 2, 1);
+    alive.vsn = (struct bruit_bytes){(const uint8_t[]){1, BR_VERSION_0_4, 2, 2, 5, 5}, BR_VSN_SIZE};
+    peer_add_alive(peer, &alive);
+    say();
+    peer_hear_at(peer, NULL);
+    assert_false(peer_heard_ping(peer, "m1", &ping));
+    assert_true(peer_heard_ping(peer, "m2", &ping));
+    assert_true(br_host_meet(host, slot_of(1)));
+    assert_false(br_host_meet(host, slot_of(2)));
+    ack_as(2, (struct br_ack){.seq = ping.seq, .life = LIFE(7), .capabilities = CAPABILITY});
+    assert_true(br_host_meet(host, slot_of(2)));
+    assert_true(bruit_host_is_peer(host, slot_of(2)));
+    assert_int_equal(br_host_life(host, slot_of(2)), 7);
+}
+
+static void test_a_member_that_only_serf_has_told_of_is_pinged_at_once(void **state)
+{
+    (void)state;
+    meet_a_member_that_serf_tells_of(BRUIT_WATCH_ON);
+}
+
+static void test_such_a_member_is_pinged_without_watching_too(void **state)
+{
+    (void)state;
+    meet_a_member_that_serf_tells_of(BRUIT_WATCH_OFF);
+}
+
 static void test_a_member_that_is_alone_or_does_not_watch_spends_no_incarnation(void **state)
 {
     (void)state;
@@ -479,6 +528,9 @@ int main(void)
         TEST(test_a_goodbye_without_proof_is_passed_on_with_the_bare_number_of_the_life),
         TEST(test_a_member_that_has_lost_its_address_announces_no_restart_until_it_is_reached_again),
         TEST(test_an_announced_restart_names_version_8_for_serf_to_pass_on),
+        TEST(test_version_7_goes_to_other_members_and_not_to_the_program),
+        TEST(test_a_member_that_only_serf_has_told_of_is_pinged_at_once),
+        TEST(test_such_a_member_is_pinged_without_watching_too),
         TEST(test_a_member_that_is_alone_or_does_not_watch_spends_no_incarnation),
         TEST(test_a_stall_is_noted_from_any_accuser_and_forgotten_at_the_refutation),
         TEST(test_the_cause_of_a_verdict_may_come_after_the_copy_that_serf_has_passed_on),

@@ -299,7 +299,7 @@ export const LESSONS = [
         note: "Each office that has not heard yet sells the seat again. In the end all agree on the damage." },
     ],
     gauge: { unit: "sold", read: (cluster) => cluster.values(0).values.length },
-    question: { text: "How many times is the one seat sold in step 2?", step: 1, answer: 11,
+    question: { text: "How many times is the one seat sold in step 2?", step: 1, answer: 7,
       reason: "Faster gossip makes the window smaller, but never closes it." },
     task: "Run step 1, drag the time back to 0, cut off one office and play. Does waiting still help?",
     command: "bruit sim state --reach",

@@ -206,9 +206,13 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
         return "the key has no value: compare with version 0, or read it again";
     if (error == BRUIT_ECHANGED)
         return br_request_error(request, "the key has version %016" PRIx64 " by now: read it again", version);
+    if (error == BRUIT_ENOENT && is_delete)
+        return explain_missing_key(request->agent->engine);
+    if (error == BRUIT_ENOENT && bruit_member_find(request->agent->engine, args->how.owner) != 0)
+        return "the owner has not answered this agent, and only Serf agents have told of it: try again, or write at "
+               "the owner";
     if (error == BRUIT_ENOENT)
-        return is_delete ? explain_missing_key(request->agent->engine)
-                         : "the owner is not a member that this agent knows: \"bruit members\" must list it as alive";
+        return "the owner is not a member that this agent knows: \"bruit members\" must list it as alive";
     if (error == BRUIT_ENOMEM)
         return "this agent is out of memory: allow it more (ulimit -v, its container), or set a lower -kv-memory";
     if (error == BRUIT_ECLOSED)

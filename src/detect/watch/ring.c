@@ -306,7 +306,7 @@ uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)
 {
     uint32_t slot = br_watch_slot_of(w, seq);
     bool is_fresh = seq == br_watch_seq(w, slot, true);
-    if (!br_core_watches(w->core) || !br_view_is_listed(&w->core->view, slot))
+    if (!br_core_keeps_lives(w->core) || !br_view_is_listed(&w->core->view, slot))
         return 0;
     if (!br_watch_is_on(w))
         return slot;

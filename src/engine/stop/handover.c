@@ -87,10 +87,19 @@ static bool has_silent_seed(const struct bruit_engine *engine)
     return false;
 }
 
+/* Such a member may have any module, but no module can ask it to take over. */
+static bool is_anybody_unmet(const struct bruit_engine *engine)
+{
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        if (br_process_is_unmet(&engine->core, node))
+            return true;
+    return false;
+}
+
 /* Since when a member has been out of reach that may run; BRUIT_NEVER: there is none. */
 static bruit_time unreached_since(const struct bruit_engine *engine)
 {
-    if (engine->absent.has_silent_target) /* the join may end during the stop */
+    if (engine->absent.has_silent_target || is_anybody_unmet(engine)) /* either may end during the stop */
         return 0;
     return br_time_min(engine->stop.unreached_at, br_ended_since(engine));
 }
@@ -118,6 +127,8 @@ void br_handover_begin(struct bruit_engine *engine)
     stop->unreached_at = has_silent_seed(engine) ? 0 : BRUIT_NEVER;
     stop->away_since = BRUIT_NEVER;
     br_absent_tell_stop(engine);
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        br_life_meet(engine, node);
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_stop != NULL)
             engine->hosts[i].hooks.on_stop(engine->hosts[i].state, stop->kind);
@@ -236,6 +247,7 @@ bool br_handover_look(struct bruit_engine *engine)
     stop->notes = engine->tls != NULL ? br_tls_hand_over(engine->tls) : 0;
     stop->remains += stop->notes;
     is_waiting |= stop->notes > 0 && may_anybody_take_over(engine);
+    is_waiting |= stop->remains > 0 && is_anybody_unmet(engine);
     is_waiting |= has_unsent_messages(engine, &progress);
     if (!is_waiting && stop->remains > 0)
         is_waiting = br_ended_dial(engine);

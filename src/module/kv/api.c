@@ -297,7 +297,14 @@ int bruit_kv_check(const struct bruit_engine *engine, struct bruit_bytes key, st
     return 0;
 }
 
-static int check_how(const struct br_kv *kv, const struct bruit_kv_write *how)
+/* The value of an unmet owner could name no life, so the owner might take it for that of an earlier process. */
+static bool knows_owner(struct br_kv *kv, struct bruit_bytes owner)
+{
+    bruit_node node = bruit_member_find(bruit_host_engine(kv->host), owner);
+    return node != 0 && br_host_meet(kv->host, node);
+}
+
+static int check_how(struct br_kv *kv, const struct bruit_kv_write *how)
 {
     if (how->struct_size != sizeof *how || how->seen.size % DOT_SIZE != 0 ||
         how->seen.size > (size_t)DOT_SIZE * BR_KV_SIBLINGS_MAX || how->ack > BRUIT_KV_ACK_MAX)
@@ -306,8 +313,7 @@ static int check_how(const struct br_kv *kv, const struct bruit_kv_write *how)
         return BRUIT_EINVAL;
     if (how->lifetime == BRUIT_KV_EXPIRES && (how->ttl < BRUIT_MILLISECOND || how->ttl > TTL_MAX))
         return BRUIT_EINVAL;
-    if (how->lifetime == BRUIT_KV_OWNED && how->owner.size > 0 &&
-        bruit_member_find(bruit_host_engine(kv->host), how->owner) == 0)
+    if (how->lifetime == BRUIT_KV_OWNED && how->owner.size > 0 && !knows_owner(kv, how->owner))
         return BRUIT_ENOENT;
     return 0;
 }

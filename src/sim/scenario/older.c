@@ -57,7 +57,16 @@ void br_run_configure_older(struct br_run *run, uint32_t node, struct bruit_conf
 /* No setting does this: today, any engine with a module of bruit's own announces a life. */
 void br_scenario_make_older(struct bruit_engine *engine)
 {
-    engine->core.life = 0;
+    struct br_core *core = &engine->core;
+    struct br_alive self = br_fragment_alive(br_core_fragment(core, core->self), 0);
+    uint8_t versions[BR_VSN_SIZE];
+    core->life = 0;
+    if (self.vsn.data[BR_VSN_PMAX] == BR_PROTOCOL_MAX)
+        return;
+    memcpy(versions, self.vsn.data, sizeof versions);
+    versions[BR_VSN_PMAX] = BR_PROTOCOL_MAX;
+    self.vsn = br_bytes(versions, sizeof versions);
+    (void)br_claim_self(engine, &self); /* without memory it keeps the version of today */
 }
 
 void br_run_begin_older(struct br_run *run, uint32_t node)

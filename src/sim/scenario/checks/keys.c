@@ -80,7 +80,7 @@ static bool has_heard_leave(const struct br_run *run, uint32_t writer, uint32_t 
            member.state == BRUIT_LEFT && member.life != 0 && !br_run_is_member(run, owner);
 }
 
-/* As in owned-values.md, except for an owner that only Serf agents have told of: that is a known gap. */
+/* "The writer knows no life if the owner has failed or does not watch, or if the writer is of release 0.3 or older." */
 static bool knows_no_life(const struct br_run *run, uint32_t writer, uint32_t owner)
 {
     return !br_truth_pair(run, writer, owner)->lists || !run->truth->nodes[owner].watches ||
