@@ -1,5 +1,6 @@
 /* The faults of the network that a scenario begins and ends: rules between nodes, other links, and proxies. */
 #include "base/check.h"
+#include "base/time.h"
 #include "sim/scenario/run.h"
 
 #include <stdlib.h>
@@ -104,8 +105,10 @@ void br_run_add_rule(struct br_run_statement *st)
         rule.to = rule.from; /* a partition: all but them */
         rule.to.complement = true;
     }
-    if (rule.clog != 0)
+    if (rule.clog != 0) {
         rule.clog = br_run_now(run) + s->length;
+        run->clogged_until = br_time_max(run->clogged_until, rule.clog);
+    }
     struct bruit_sim_rule wide = rule;
     if (s->has_whom) {
         wide.from = with_later_nodes(rule.from, &s->who);
