@@ -164,6 +164,7 @@ struct br_topic_feed {
     bool has_readers;  /* readers have had a message or a gap of it */
     bool is_last_told; /* we have told a neighbour that nobody else may have all of it */
     bool has_sought_heir; /* we stop, and have asked all neighbours to say when they have all of it */
+    bool is_handed_over;  /* we stop, and an heir has had all of it */
     bool has_refetched; /* we have asked a sender of the rejected message for it again */
     struct br_topic_edge edges[BR_TOPIC_PEERS_MAX];
 };

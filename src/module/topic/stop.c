@@ -40,13 +40,20 @@ static bool is_feed_settled(const struct br_topic *t, const struct br_topic_feed
     return br_topic_now(t) - br_topic_later(feed->born, feed->sent_at) >= STOP_SETTLED;
 }
 
-void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
+/* A child does not confirm what we push, so for a settled feed we go by what we have sent. */
+static uint64_t messages_at_peer(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer)
 {
     BR_ASSERT(peer < t->peer_end);
     const struct br_topic_edge *edge = &feed->edges[peer];
     bool is_settled = edge->mode == BR_TOPIC_PUSH && is_feed_settled(t, feed);
-    uint64_t held = br_topic_messages_at(is_settled && edge->from > edge->offer ? edge->from : edge->offer);
-    if (!edge->has_missed && held > feed->held)
+    return edge->has_missed ? 0
+                            : br_topic_messages_at(is_settled && edge->from > edge->offer ? edge->from : edge->offer);
+}
+
+void br_topic_note_held(const struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
+{
+    uint64_t held = messages_at_peer(t, feed, peer);
+    if (held > feed->held)
         feed->held = held;
 }
 
@@ -223,6 +230,27 @@ static bool has_heir(const struct br_topic *t)
 }
 
 /*
+ * A feed that had spread before the stop is not owed at first. But those that had it may have ended since, or stop
+ * too, and the heirs may be newcomers or back from a cut. So it is owed as soon as the heirs turn out to lack it.
+ */
+static void review_debt(struct br_topic *t, struct br_topic_feed *feed)
+{
+    if (feed->owed > 0 && messages_at_heirs(t, feed, true) >= feed->owed) {
+        feed->owed = 0;
+        feed->is_handed_over = true;
+        if (feed->is_last_told)
+            tell_neighbours(t, feed);
+    }
+    if (feed->owed > 0 || feed->is_handed_over || !has_heir(t))
+        return;
+    /* A publisher that runs on tells the gap of what we no longer keep. */
+    feed->is_handed_over = !feed->is_own && feed->kept.count == 0 && !br_topic_feed_is_ended(t, feed);
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        feed->is_handed_over |= is_heir(t, &t->peers[i]) && messages_at_peer(t, feed, i) >= feed->head;
+    feed->owed = feed->is_handed_over ? 0 : feed->head;
+}
+
+/*
  * May a member that stays or returns lack a message that was born then? Also if we no longer keep it, because that
  * member would get its gap from us. One that is away will ask for what it has missed, unless all stop together.
  */
@@ -230,8 +258,6 @@ static bool may_be_unspread(const struct br_topic *t, int64_t born, bool may_any
                             const struct bruit_handover *out)
 {
     bruit_time born_at = t->started + (bruit_time)br_topic_later(born, 0);
-    if (t->stop.had_heir)
-        return false;
     if (may_anybody_stay)
         return born_at >= out->spread_until;
     return born_at >= out->away_since &&
@@ -260,21 +286,16 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
     out->what = "messages on topics";
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
-        if (feed->owed > 0 && messages_at_heirs(t, feed, true) >= feed->owed) {
-            feed->owed = 0;
-            if (feed->is_last_told)
-                tell_neighbours(t, feed);
-        }
+        review_debt(t, feed);
         seek_heir(t, feed);
-        bool needs_heir = feed->head > 0 && may_be_unspread(t, feed->born, may_anybody_stay, out);
-        if (feed->owed == 0 && !needs_heir)
+        if (feed->head == 0 || feed->is_handed_over)
             continue;
         uint64_t count = count_at_stake(t, feed, may_anybody_stay);
-        out->count += count > 0 ? count : needs_heir;
+        out->count += count > 0 ? count : may_be_unspread(t, feed->born, may_anybody_stay, out);
         out->progress += sent_position(t, feed) + messages_at_heirs(t, feed, false);
         out->is_waiting |= has_hope;
     }
-    if (t->has_horizon && may_be_unspread(t, t->horizon, may_anybody_stay, out)) {
+    if (t->has_horizon && !t->stop.had_heir && may_be_unspread(t, t->horizon, may_anybody_stay, out)) {
         out->count++; /* of the feeds that we have forgotten we know only the newest time, so they count as one */
         out->is_waiting |= has_hope;
     }

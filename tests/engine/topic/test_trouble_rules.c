@@ -339,6 +339,7 @@ static void test_a_stop_owes_nothing_of_a_feed_of_which_it_has_only_a_gap(void *
     world_run(w, 150 * S); /* in which the gap has spread */
     HELLO(1, .is_full = true);
     stop();
+    world_run(w, S + 100 * MS); /* it would tell the gap to an heir */
     assert_true(remains() == 0 && has_stopped());
 }
 

@@ -22,6 +22,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define SPREAD_AFTER (60 * BRUIT_SECOND)
+
 static int begin(struct br_run *run, void **state)
 {
     if (!br_scenario_carries(run->scenario, &bruit_topic_module))
@@ -273,6 +275,24 @@ static bool may_inherit_feed(const struct br_run *run, const struct br_true_feed
            member.status == BRUIT_STATUS_FAILED;
 }
 
+/* The publisher can have relied on a process only if that has ended after the publisher's stop began. */
+static void note_vanished(const struct br_run *run, struct br_true_feed *feed, uint32_t passed)
+{
+    const struct bruit_engine *publisher = feed->is_ended ? NULL : bruit_sim_engine(run->sim, feed->publisher);
+    if (passed > feed->vanished)
+        feed->vanished = passed;
+    if (passed > feed->lost_by_heirs && (publisher == NULL || bruit_is_stopping(publisher)))
+        feed->lost_by_heirs = passed;
+}
+
+/* "It had spread long before", and the reader could not answer the stop. */
+static bool counts_as_spread(const struct br_run *run, const struct br_true_feed *feed, uint32_t reader)
+{
+    return feed->count > 0 && br_time_add(feed->messages[feed->count - 1].time, SPREAD_AFTER) < br_run_now(run) &&
+           bruit_sim_belief(run->sim, feed->publisher, reader) == BRUIT_ALIVE &&
+           br_truth_pair(run, feed->publisher, reader)->clear_since == BRUIT_NEVER;
+}
+
 static void on_stop(struct br_run *run, void *state, uint32_t node)
 {
     struct br_topic_truth *topics = state;
@@ -285,8 +305,8 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     for (uint32_t i = 0; i < topics->count; i++) {
         struct br_true_feed *feed = &topics->feeds[i];
         if (feed->publisher != node || feed->is_ended) {
-            if (!is_orderly && feed->at[node].passed > feed->vanished)
-                feed->vanished = feed->at[node].passed;
+            if (!is_orderly)
+                note_vanished(run, feed, feed->at[node].passed);
             continue;
         }
         struct bruit_topic_feed listed = br_truth_listed(run, node, feed->id);
@@ -294,7 +314,8 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
         feed->is_ended = true;
         feed->is_handed_over = is_orderly;
         for (uint32_t other = 0; other < run->count; other++)
-            feed->at[other].is_heir = is_orderly && may_inherit_feed(run, feed, other);
+            feed->at[other].is_heir =
+                is_orderly && may_inherit_feed(run, feed, other) && !counts_as_spread(run, feed, other);
     }
 }
 
@@ -346,7 +367,7 @@ static void expect_handed_over(struct br_run *run, struct br_topic_truth *topics
 {
     struct br_true_reader *reader = &topics->readers[node];
     uint32_t number = overdue(run, topics, feed, node, feed->count);
-    if (!feed->at[node].is_heir || number <= feed->vanished || reader->is_reported)
+    if (!feed->at[node].is_heir || number <= feed->lost_by_heirs || reader->is_reported)
         return;
     /* A revocation ends a member as a crash does, and so does the loss of its name or address. */
     for (uint32_t holder = 0; holder < run->count; holder++)
@@ -414,7 +435,7 @@ uint32_t br_run_unserved_reader(const struct br_run *run)
             if (br_run_is_member(run, node) && feed->at[node].passed > held)
                 held = feed->at[node].passed;
         for (uint32_t node = 0; node < run->count; node++) {
-            uint32_t owed = feed->at[node].is_heir && feed->count > feed->vanished ? feed->count : held;
+            uint32_t owed = feed->at[node].is_heir && feed->count > feed->lost_by_heirs ? feed->count : held;
             if (is_owed_messages(run, node) && owed > feed->at[node].passed &&
                 owed > br_truth_listed(run, node, feed->id).head &&
                 !is_excused(run, topics, node, &feed->messages[owed - 1]))
