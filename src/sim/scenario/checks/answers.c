@@ -154,6 +154,19 @@ static bool counts_member_that_hangs(const struct br_run *run, uint32_t observer
     return false;
 }
 
+/* Only the probes find a cut "if the others stand behind TCP proxies that go on accepting connections". */
+static bool misses_loss_behind_proxy(const struct br_run *run, uint32_t observer)
+{
+    const struct br_truth_node *nodes = run->truth->nodes;
+    bool has_proxy = false, is_unsuspected = false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        bool is_lost = br_truth_pair(run, observer, i)->may_count && nodes[i].side != nodes[observer].side;
+        has_proxy |= is_lost && nodes[i].has_proxy;
+        is_unsuspected |= is_lost && bruit_sim_belief(run->sim, observer, i) == BRUIT_ALIVE;
+    }
+    return has_proxy && is_unsuspected;
+}
+
 /* The check "accuracy" judges the verdict. */
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
@@ -251,7 +264,8 @@ static bool may_verdict_outrun_cut(const struct br_run *run, const struct debts 
     bruit_time suspected_at = *suspicion_of(run, debts, observer, subject);
     /* While members hang, no roll call holds a suspicion back. A cut that then takes them away comes after it. */
     bool is_older = suspected_at <= debts->suspected_in_hang_at[observer] || is_before_cut(run, observer, suspected_at);
-    return (suspected_at != 0 && is_older) || counts_member_that_hangs(run, observer);
+    return (suspected_at != 0 && is_older) || counts_member_that_hangs(run, observer) ||
+           misses_loss_behind_proxy(run, observer);
 }
 
 static const char still_unknown[] = "is still unknown, but it runs and is reachable";
