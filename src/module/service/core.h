@@ -87,6 +87,7 @@ struct br_ended_process {
 struct br_absence {
     struct br_buf *name; /* owned */
     bruit_time until;    /* the end of the phase, or BRUIT_NEVER */
+    bruit_time life_due; /* while RENEWING: when we stop waiting to learn its life; BRUIT_NEVER once we know it */
     struct br_ended_process ended;
     uint8_t phase;       /* enum br_absence_phase */
     bool was_out_of_reach; /* during the present cut, and it has not returned since */

@@ -26,6 +26,7 @@
  *     RENEWING    (none)      we are synced, and the new process has written all its records
  *     DOWN        STALE       it returns in the same life. Its services may have ended meanwhile, so they stay critical
  *     RENEWING    STALE       its life proves to be no new one
+ *     RENEWING    (none)      it has not told its life for BR_SERVICE_STALE_MAX, and has no tied services
  *     STALE       (none)      a comparison of stores has brought its records, or BR_SERVICE_STALE_MAX is over
  *     any other   (none)      it returns, or its records are gone
  */
@@ -121,9 +122,18 @@ void br_service_adopt_grace(struct br_services *services, const struct br_rememb
     br_service_note_change(services, member->name);
 }
 
-static void await_renewal(struct br_services *services, struct br_absence *absence)
+static bool is_life_unknown(const struct br_services *services, const struct br_absence *absence, bruit_node node)
+{
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    return bruit_member_succession(engine, node, absence->ended.life) == BRUIT_PROCESS_UNKNOWN;
+}
+
+static void await_renewal(struct br_services *services, struct br_absence *absence, bruit_node node)
 {
     enter_phase(services, absence, BR_ABSENCE_RENEWING, UNNAMED_RENEWAL_MAX);
+    absence->life_due = is_life_unknown(services, absence, node)
+                            ? br_time_add(bruit_host_now(services->host), BR_SERVICE_STALE_MAX)
+                            : BRUIT_NEVER;
     services->awaits_sync |= br_service_awaits_first_records(services);
 }
 
@@ -145,7 +155,7 @@ void br_service_adopt_outage(struct br_services *services, struct bruit_bytes na
         (member.state != BRUIT_ALIVE && member.state != BRUIT_SUSPECT)) {
         absence->phase = BR_ABSENCE_UNKNOWN; /* its time begins with a sweep */
     } else if (br_service_needs_renewal(services, absence, &member)) {
-        await_renewal(services, absence);
+        await_renewal(services, absence, member.node);
         services->review_at = 0; /* for ask_for_lives() */
         br_service_note_change(services, name);
     } else {
@@ -159,12 +169,6 @@ bool br_service_knows_outage(const struct br_services *services, const struct br
                        absence->phase == BR_ABSENCE_UNKNOWN;
     return is_critical && absence->ended.life != 0 &&
            (br_service_awaits_first_records(services) || br_service_has_records(services, br_buf_bytes(absence->name)));
-}
-
-static bool is_life_unknown(const struct br_services *services, const struct br_absence *absence, bruit_node node)
-{
-    const struct bruit_engine *engine = bruit_host_engine(services->host);
-    return bruit_member_succession(engine, node, absence->ended.life) == BRUIT_PROCESS_UNKNOWN;
 }
 
 static void await_fresh_records(struct br_services *services, struct br_absence *absence)
@@ -211,7 +215,7 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
     absence->is_back_from_cut = services->cut_since != BRUIT_NEVER;
     absence->was_out_of_reach = false;
     if (absence->phase == BR_ABSENCE_DOWN && br_service_needs_renewal(services, absence, member))
-        await_renewal(services, absence);
+        await_renewal(services, absence, member->node);
     else if (absence->phase <= BR_ABSENCE_RETURNED && is_life_unknown(services, absence, member->node) &&
              br_service_has_tied(services, member->name))
         enter_phase(services, absence, BR_ABSENCE_RETURNED, BRUIT_NEVER);
@@ -236,6 +240,8 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
     if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return;
     br_service_note_change(services, member.name);
+    if (!is_life_unknown(services, absence, node))
+        absence->life_due = BRUIT_NEVER;
     if (!br_service_may_be_new_life(services, absence, &member))
         await_fresh_records(services, absence);
     else if (!br_service_has_old_records(services, absence))
@@ -303,11 +309,23 @@ bruit_time br_service_review_deadline(const struct br_services *services)
     return services->review_at;
 }
 
+/*
+ * If only Serf agents reach a member, its life may never come, and nor may new records. We then go by its status, as
+ * without watching. That would not do for a tied service, which promises to end with its process.
+ */
+static bool is_life_overdue(const struct br_services *services, const struct br_absence *absence)
+{
+    BR_ASSERT(absence->phase == BR_ABSENCE_RENEWING);
+    return absence->life_due <= bruit_host_now(services->host) &&
+           !br_service_has_tied(services, br_buf_bytes(absence->name));
+}
+
 /* Whether the records of a member that is back can be trusted. */
 static bool are_records_current(const struct br_services *services, const struct br_absence *absence)
 {
     if (absence->phase != BR_ABSENCE_STALE)
-        return absence->phase == BR_ABSENCE_RENEWING && !br_service_has_old_records(services, absence);
+        return absence->phase == BR_ABSENCE_RENEWING &&
+               (!br_service_has_old_records(services, absence) || is_life_overdue(services, absence));
     return absence->until <= bruit_host_now(services->host) ||
            absence->until - BR_SERVICE_STALE_MAX <= br_kv_reserved_fresh_since(services->kv);
 }

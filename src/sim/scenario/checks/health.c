@@ -251,21 +251,36 @@ static void judge_newcomer(struct br_run *run, bruit_time *late_since, uint32_t 
                        (unsigned)subject);
 }
 
+/* Behind a broken line, the first process of a member is owed too: no record of it can be that of an earlier one. */
+static bruit_time listed_since(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    const struct br_truth_node *nodes = run->truth->nodes;
+    bruit_time since = br_truth_known_since(run, observer, subject);
+    if (since != BRUIT_NEVER || !pair->lists || nodes[observer].side != nodes[subject].side ||
+        bruit_sim_starts(run->sim, subject) > 1 || br_run_is_tied(run, subject) || pair->lists_old_address ||
+        nodes[observer].standing != BR_STANDING_MAJORITY)
+        return since;
+    return br_time_max(br_time_max(pair->lists_since, nodes[observer].standing_since),
+                       br_time_max(nodes[observer].sound_since, nodes[subject].sound_since));
+}
+
 static void judge_renewal(struct br_run *run, struct renewals *renewals, uint32_t observer, uint32_t subject)
 {
+    bruit_time since = listed_since(run, observer, subject);
     bruit_time *late_since = &renewals->late_since[(size_t)observer * run->capacity + subject];
     if (is_kept_by_the_others(run, observer, subject) && !may_await_records(run, renewals, observer, subject)) {
         judge_newcomer(run, late_since, observer, subject);
         return;
     }
     bool is_owed = observer != subject && br_offers_are_read_by(run, observer) &&
-                   br_offers_are_read_by(run, subject) && br_truth_known_since(run, observer, subject) != BRUIT_NEVER;
+                   br_offers_are_read_by(run, subject) && since != BRUIT_NEVER;
     bruit_time limit = RENEWAL_MAX + 2 * run->limits.probe_interval;
-    if (is_owed && br_truth_has_lasted(run, br_truth_known_since(run, observer, subject), limit))
+    if (is_owed && br_truth_has_lasted(run, since, limit))
         br_run_applies(run, &br_check_renewal);
     if (!is_owed || br_offer_passes(run, observer, subject) || !has_all_it_needs(run, observer, subject)) {
         *late_since = 0;
-    } else if (*late_since == 0 || *late_since < br_truth_known_since(run, observer, subject)) {
+    } else if (*late_since == 0 || *late_since < since) {
         *late_since = br_run_now(run);
     } else if (br_truth_has_lasted(run, *late_since, limit)) {
         br_run_find(run, &br_check_renewal,
