@@ -437,13 +437,13 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
     struct bruit_status_member member;
     if (s == NULL)
         return false;
+    bool may_be_beyond_cut =
+        s->reach.is_minority || (name.size > 0 && br_reach_is_disputed(s, name) && br_reach_may_strangers_win(s, 0));
     if (bruit_status_find(engine, name, &member) != 0)
-        return !is_pruned(s, name) &&
-               (s->reach.is_minority ||
-                (name.size > 0 && br_reach_is_disputed(s, name) && br_reach_may_strangers_win(s, 0)));
+        return !is_pruned(s, name) && may_be_beyond_cut;
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
-    if (s->reach.is_minority || !has_acks(s) || member.evidence & BRUIT_EVIDENCE_WITNESSED)
-        return s->reach.is_minority;
+    if (may_be_beyond_cut || !has_acks(s) || member.evidence & BRUIT_EVIDENCE_WITNESSED)
+        return may_be_beyond_cut;
     return bruit_status_is_out_of_reach(engine, name);
 }

@@ -219,6 +219,19 @@ static void keep_in_doubt(struct br_status *s, struct br_mp_list records, uint32
     s->reach.total_with_strangers = total;
 }
 
+/* The members that the sender has failed, and that we only suspect so far. */
+static uint32_t count_lost_suspects(const struct br_status *s, struct br_mp_list records)
+{
+    struct br_remembered lost;
+    struct bruit_member member;
+    uint32_t count = 0;
+    while (next_record(&records, &lost))
+        count += lost.has_failed &&
+                 bruit_member_get(s->roll.engine, bruit_member_find(s->roll.engine, lost.name), &member) == 0 &&
+                 member.state == BRUIT_SUSPECT;
+    return count;
+}
+
 void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, bool is_our_join)
 {
     struct bruit_bytes sender;
@@ -237,10 +250,12 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
         return;
     bruit_reach_get(s->roll.engine, &reach);
     uint32_t rivals = br_host_rival_heard_at(s->host) != 0 || s->reach.has_rivals;
-    if (br_is_majority(reach.reached, reach.total + unknown + rivals))
+    uint32_t suspects = count_lost_suspects(s, records);
+    if (br_is_majority(reach.reached > suspects ? reach.reached - suspects : 0, reach.total + unknown + rivals))
         return;
     uint32_t entry = br_roll_find(&s->roll, sender);
-    bool is_believed = entry != BR_ROLL_NONE && have_we_come_through(s, sender, is_our_join) &&
+    bool is_believed = entry != BR_ROLL_NONE && !br_is_majority(reach.reached, reach.total + unknown + rivals) &&
+                       have_we_come_through(s, sender, is_our_join) &&
                        (is_only_source(s, entry) || (!is_presumed && poll_members(s, entry)));
     if (!is_believed) {
         keep_in_doubt(s, records, reach.total + unknown);
