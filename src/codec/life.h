@@ -35,7 +35,9 @@ enum br_trait {
 #define BR_MORE_KNOWN (BR_MORE_RELEASE_0_4 | BR_MORE_DISK)
 /* The bytes of "More" for each member in a sync. A reader takes any width. */
 #define BR_MORE_WIDTH (BR_MORE_KNOWN > 255 ? 2u : 1u)
-_Static_assert(BR_MORE_KNOWN <= UINT16_MAX, "widen br_view.more and BR_MORE_WIDTH");
+/* Only in the view, which has it for each member: see br_process_rests_on_link(). */
+#define BR_MORE_RESTS_ON_LINK 0x8000u
+_Static_assert(BR_MORE_KNOWN < BR_MORE_RESTS_ON_LINK, "widen br_view.more and BR_MORE_WIDTH");
 
 /* All that a message says of a process. */
 struct br_life {

@@ -157,6 +157,12 @@ void br_claim_own_capabilities(struct bruit_engine *engine, uint32_t slot, uint8
     tell_peer(engine, slot);
 }
 
+void br_claim_forget_capabilities(struct bruit_engine *engine, uint32_t slot)
+{
+    br_view_set_capabilities(&engine->core.view, slot, 0);
+    tell_peer(engine, slot);
+}
+
 /*
  * After a probe round the member itself has told us. From then on others can only tell us what is out of date; and
  * where members exchange their states more often than they probe each other, old news would circulate for ever.
@@ -258,13 +264,15 @@ static int prepare_alive(struct bruit_engine *engine, uint32_t slot, const struc
 /*
  * Whoever is new, comes back, or has a new incarnation may be another program than the one that we knew at this
  * address, so the capabilities are taken from the alive. Go members drop that key when they pass an alive on; then the
- * member's next ping or ack tells us again. Returns whether they have changed.
+ * member's next ping or ack tells us again, unless a link keeps them with the life. Returns whether they have changed.
  */
 static bool replace_capabilities(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
 {
     struct br_core *core = &engine->core;
     uint8_t capabilities = core->capabilities == 0 ? 0 : alive->capabilities;
-    if (is_self(engine, slot) || core->view.capabilities[slot] == capabilities)
+    if (is_self(engine, slot) || core->view.capabilities[slot] == capabilities ||
+        (capabilities == 0 && br_view_is_live(&core->view, slot) && br_has_trait(core, slot, BRUIT_TRAIT_LINKS) &&
+         br_life_is_kept_by_link(engine, slot, br_alive_life(alive))))
         return false;
     br_view_set_capabilities(&core->view, slot, capabilities);
     return true;

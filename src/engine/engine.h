@@ -234,6 +234,7 @@ struct bruit_engine {
 
     const struct bruit_addr *packet_from; /* of the datagram at hand, else NULL */
     bruit_time lossy_until;   /* a ping was not answered lately, so the network seems to lose packets */
+    bool has_outbid;          /* br_life_outbid_predecessor() */
     bool is_repairing;        /* a state is being merged that is not part of a join */
     bool is_catching_up;      /* a state is being merged that has many more members than ours */
     bool is_join_partial;     /* a partial sync follows the join at hand */
@@ -350,6 +351,8 @@ void br_claim_reap(struct bruit_engine *engine);
 void br_claim_capabilities(struct bruit_engine *engine, uint32_t slot, uint32_t incarnation,
                            uint8_t capabilities);
 void br_claim_own_capabilities(struct bruit_engine *engine, uint32_t slot, uint8_t capabilities);
+/* We no longer know which process the member is. */
+void br_claim_forget_capabilities(struct bruit_engine *engine, uint32_t slot);
 
 /* The checks of an alive, for heartbeats: form, versions and address. False: it was counted and must not be used. */
 bool br_claim_is_fit(struct bruit_engine *engine, struct br_alive *alive);
@@ -425,9 +428,18 @@ void br_life_heard(struct bruit_engine *engine, uint32_t slot, enum br_heard hea
 void br_life_end(struct bruit_engine *engine, uint32_t slot);
 void br_life_store(struct bruit_engine *engine, uint32_t slot, enum br_heard heard, struct br_life life);
 void br_life_tell_modules(struct bruit_engine *engine, uint32_t slot);
+/* Does an open link show that the known process runs on, although we hear no `life` of it? */
+bool br_life_is_kept_by_link(struct bruit_engine *engine, uint32_t slot, struct br_life life);
+/* A link has ended without a word from the member. What rested only on that link is in doubt now. */
+void br_life_on_link_lost(struct bruit_engine *engine, uint32_t slot);
+/*
+ * A Serf agent that we join lists us already, with our incarnation. That may be our predecessor, so we take a new
+ * incarnation, once. Otherwise Serf would pass no alive on, and members beyond it would keep the old life.
+ */
+void br_life_outbid_predecessor(struct bruit_engine *engine);
 /* br_process_meet_predecessor(), and tells the modules if our life changes. */
 bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known);
-/* Pings the member if it is unmet (member/process.h). Its ack tells its life and its modules. */
+/* Pings the member if it is unmet (member/process.h), or its life rests on a link. Its ack tells life and modules. */
 void br_life_meet(struct bruit_engine *engine, uint32_t slot);
 /* The member has acked a probe, so it has told us its life if it has one. */
 void br_life_answered(struct bruit_engine *engine, uint32_t slot, uint32_t life);

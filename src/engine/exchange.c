@@ -219,8 +219,16 @@ static bool is_old_news(struct bruit_engine *engine, uint32_t slot, struct br_al
     return false;
 }
 
+static bool is_lifeless_copy_of_us(const struct bruit_engine *engine, const struct br_entry *entry)
+{
+    const struct br_core *core = &engine->core;
+    return !br_life_has_trait(br_alive_life(&entry->alive), BRUIT_TRAIT_LINKS) &&
+           entry->alive.incarnation == core->incarnation &&
+           br_fragment_same_address(br_core_fragment(core, core->self), &entry->alive);
+}
+
 /* Step by step through a body that was read to its end before. */
-static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *peer, bool is_our_sync,
+static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *peer, enum br_stream_purpose purpose,
                          struct bruit_bytes body, struct bruit_bytes *state)
 {
     struct br_pushpull_reader reader;
@@ -249,13 +257,15 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
         bool is_added = known == 0 && is_worth_adding(engine, reader.header.join || is_new, &entry);
         if ((is_added || entry.state == BR_ENTRY_ALIVE) && !is_senders_entry(&reader.header, index, &entry, peer) &&
-            is_old_news(engine, known, &entry.alive, is_our_sync ? peer : NULL))
+            is_old_news(engine, known, &entry.alive, purpose == BR_STREAM_SYNC ? peer : NULL))
             continue;
         int status = is_added ? br_claim_alive_of(engine, 0, &entry.alive) : 0;
         if (status == 0)
             status = merge_entry(engine, known, &entry);
         if (status != 0)
             return status;
+        if (purpose == BR_STREAM_JOIN && known == engine->core.self && is_lifeless_copy_of_us(engine, &entry))
+            br_life_outbid_predecessor(engine);
         if (is_run)
             slot += skip_agreed(&engine->core, slot, &reader, &r);
     }
@@ -275,7 +285,7 @@ int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer
     engine->is_repairing = !header->join;
     engine->is_catching_up = header->nodes >= engine->core.view.count + BR_PARTIAL_MEMBERS_MIN;
     engine->suspicion.members_min = header->nodes;
-    int status = merge_entries(engine, peer, purpose == BR_STREAM_SYNC, body, &state);
+    int status = merge_entries(engine, peer, purpose, body, &state);
     engine->suspicion.members_min = 0;
     engine->is_catching_up = false;
     engine->join.has_answer |= status == 0 && purpose == BR_STREAM_SYNC && header->sums.size == 0;

@@ -17,12 +17,27 @@ void br_life_end(struct bruit_engine *engine, uint32_t slot)
     BR_ASSERT(status == 0);
 }
 
+bool br_life_is_kept_by_link(struct bruit_engine *engine, uint32_t slot, struct br_life life)
+{
+    return !br_life_has_trait(life, BRUIT_TRAIT_LINKS) &&
+           (br_links_find_up(&engine->links, slot, BR_LINK_WATCH) != NULL ||
+            br_links_find_up(&engine->links, slot, BR_LINK_DATA) != NULL);
+}
+
 void br_life_store(struct bruit_engine *engine, uint32_t slot, enum br_heard heard, struct br_life life)
 {
-    bool has_link = !br_life_has_trait(life, BRUIT_TRAIT_LINKS) &&
-                    (br_links_find_up(&engine->links, slot, BR_LINK_WATCH) != NULL ||
-                     br_links_find_up(&engine->links, slot, BR_LINK_DATA) != NULL);
-    br_process_store(&engine->core, slot, heard, life, has_link);
+    br_process_store(&engine->core, slot, heard, life, br_life_is_kept_by_link(engine, slot, life));
+}
+
+void br_life_on_link_lost(struct bruit_engine *engine, uint32_t slot)
+{
+    if (!br_process_rests_on_link(&engine->core, slot) || br_life_is_kept_by_link(engine, slot, (struct br_life){0}))
+        return;
+    br_life_store(engine, slot, BR_HEARD_ALIVE, (struct br_life){0});
+    br_claim_forget_capabilities(engine, slot);
+    br_engine_member_changed(engine, slot);
+    br_life_meet(engine, slot);
+    br_life_tell_modules(engine, slot);
 }
 
 /*
@@ -44,6 +59,7 @@ void br_life_heard(struct bruit_engine *engine, uint32_t slot, enum br_heard hea
     BR_ASSERT(heard != BR_HEARD_VERDICT);
     if (heard == BR_HEARD_MEMBER)
         ask_for_proof_of_life(engine, slot, life);
+    br_process_confirm(&engine->core, slot, life);
     enum br_process_step step = br_process_step(&engine->core, slot, heard, life);
     if (step == BR_PROCESS_KEEP)
         return;
@@ -82,7 +98,7 @@ bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known)
 
 void br_life_meet(struct bruit_engine *engine, uint32_t slot)
 {
-    if (br_process_is_unmet(&engine->core, slot))
+    if (br_process_is_unmet(&engine->core, slot) || br_process_rests_on_link(&engine->core, slot))
         br_watch_ping(&engine->watch, slot);
 }
 
@@ -133,6 +149,14 @@ int br_life_announce(struct bruit_engine *engine, struct br_life life)
     if (status == 0)
         br_process_set_own(core, life); /* The rumour reads it when it is sent. */
     return status;
+}
+
+void br_life_outbid_predecessor(struct bruit_engine *engine)
+{
+    struct br_core *core = &engine->core;
+    if (engine->has_outbid || !br_core_watches(core) || core->leaving || core->is_address_gone)
+        return;
+    engine->has_outbid = br_life_announce(engine, br_core_own_life(core)) == 0;
 }
 
 void br_life_take_links(struct bruit_engine *engine)

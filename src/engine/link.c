@@ -35,6 +35,8 @@ static void on_link_down(void *context, const struct br_link_report *report)
     for (unsigned i = 0; i < engine->host_count && report->purpose == BR_LINK_DATA; i++)
         if (report->channels >> i & 1 && engine->hosts[i].hooks.on_link_down != NULL)
             engine->hosts[i].hooks.on_link_down(engine->hosts[i].state, report->slot, error);
+    if (report->was_up && report->end != BR_LINK_END_FIN && report->end != BR_LINK_END_RESTART)
+        br_life_on_link_lost(engine, report->slot);
 }
 
 static void on_link_message(void *context, uint32_t slot, unsigned channel, struct bruit_bytes message)

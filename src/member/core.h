@@ -106,7 +106,7 @@ static inline struct br_life br_core_life(const struct br_core *core, uint32_t s
         return br_core_own_life(core);
     if (!(core->view.life[slot] & BR_TRAIT_LINKS))
         return (struct br_life){0};
-    return (struct br_life){core->view.life[slot], core->view.more[slot]};
+    return (struct br_life){core->view.life[slot], core->view.more[slot] & BR_MORE_KNOWN};
 }
 
 static inline bool br_core_tells_life(const struct br_core *core, uint32_t slot, struct br_life life)

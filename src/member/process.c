@@ -113,6 +113,19 @@ void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, 
         br_process_expect_restart(core, slot);
     else if (!has_link)
         hold_life(core, slot, life_after_none(core->view.life[slot], heard), 0);
+    else if (core->view.life[slot] & BR_TRAIT_LINKS)
+        core->view.more[slot] |= BR_MORE_RESTS_ON_LINK;
+}
+
+bool br_process_rests_on_link(const struct br_core *core, uint32_t slot)
+{
+    return br_view_is_live(&core->view, slot) && core->view.more[slot] & BR_MORE_RESTS_ON_LINK;
+}
+
+void br_process_confirm(struct br_core *core, uint32_t slot, struct br_life life)
+{
+    if (br_process_rests_on_link(core, slot) && br_core_tells_life(core, slot, life))
+        core->view.more[slot] &= BR_MORE_KNOWN;
 }
 
 void br_process_forget(struct br_core *core, uint32_t slot)
