@@ -129,13 +129,13 @@ void br_topic_report_notice(struct br_topic *t)
 }
 
 /*
- * A neighbour has forgotten a feed that we never knew, so we were apart for long. Of two members that have forgotten
- * feeds, the one with the older horizon notices that.
+ * A neighbour has forgotten a feed that we never knew, so we were apart for long. Once we have dropped marks, we may
+ * have known one from before our own horizon. We then rely on the neighbour, which notices our newer one.
  */
 static void compare_horizons(struct br_topic *t, const struct br_topic_hello *hello)
 {
     int64_t born = br_topic_now(t) - hello->forgotten_age;
-    if ((t->has_horizon && t->horizon > born + br_topic_slack(t, born)) ||
+    if ((br_ring_is_full(&t->forgotten) && t->horizon > born + br_topic_slack(t, born)) ||
         br_topic_has_known(t, hello->forgotten_feed, hello->forgotten_head))
         return;
     br_topic_note_forgotten(t, hello->forgotten_feed, hello->forgotten_head, born);
