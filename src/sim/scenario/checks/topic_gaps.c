@@ -208,7 +208,7 @@ static const char *judge_ignored(const struct br_run *run, const struct br_topic
     if (gap->lost != 1)
         return "as ignored, together with others";
     for (uint32_t judge = 0; judge < run->count; judge++)
-        if (run->nodes[judge].judge != NULL && judge != feed->publisher &&
+        if (run->nodes[judge].judge != NULL && (judge != feed->publisher || feed->is_ended) &&
             has_lasted(run, judge, message->time, truth->readers[judge].least.keep_time))
             return NULL;
     return message->is_condemned ? NULL : "as ignored, but no verdict was against it";
