@@ -75,13 +75,15 @@ static bool is_without_witnesses(const struct br_watch *w, const struct br_exam 
  * A witness whose own line to the member is broken finds silence, and so does one that had lost the member before and
  * answers from its view. That says nothing against a crash: a firewall would not have closed our link. So once all
  * witnesses have found only silence for as long as a connection may take, the watcher judges as if it had none.
+ * A witness may never say so, as when it does not know that the member watches. So twice that time ends the wait too.
  */
 static bool are_witnesses_blind(const struct br_watch *w, const struct br_exam *exam)
 {
-    bruit_time due = br_exam_reports_due(w);
-    return br_time_since(exam->asked_at, w->core->now) >= w->window / 4 &&
-           br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) == 0 &&
-           count_recent(exam, due, BR_FOUND_NOTHING_YET, 0) == count_recent(exam, due, BR_FOUND_SILENT, w->window / 4);
+    bruit_time due = br_exam_reports_due(w), waited = br_time_since(exam->asked_at, w->core->now);
+    bool have_all_waited =
+        count_recent(exam, due, BR_FOUND_NOTHING_YET, 0) == count_recent(exam, due, BR_FOUND_SILENT, w->window / 4);
+    return br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) == 0 &&
+           waited >= (have_all_waited ? w->window / 4 : w->window / 2);
 }
 
 static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
