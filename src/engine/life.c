@@ -33,6 +33,8 @@ void br_life_on_link_lost(struct bruit_engine *engine, uint32_t slot)
 {
     if (!br_process_rests_on_link(&engine->core, slot) || br_life_is_kept_by_link(engine, slot, (struct br_life){0}))
         return;
+    br_watch_abandon_exam(&engine->watch, slot); /* or the change below would pass for a refutation */
+    engine->core.view.has_answered[slot] = false;
     br_life_store(engine, slot, BR_HEARD_ALIVE, (struct br_life){0});
     br_claim_forget_capabilities(engine, slot);
     br_engine_member_changed(engine, slot);
@@ -59,7 +61,6 @@ void br_life_heard(struct bruit_engine *engine, uint32_t slot, enum br_heard hea
     BR_ASSERT(heard != BR_HEARD_VERDICT);
     if (heard == BR_HEARD_MEMBER)
         ask_for_proof_of_life(engine, slot, life);
-    br_process_confirm(&engine->core, slot, life);
     enum br_process_step step = br_process_step(&engine->core, slot, heard, life);
     if (step == BR_PROCESS_KEEP)
         return;

@@ -54,6 +54,8 @@ static bool is_process_news(const struct br_core *core, uint32_t slot, enum br_h
     bool is_copy = heard == BR_HEARD_COPY || heard == BR_HEARD_LATE_COPY;
     if (is_copy && core->view.state[slot] == BRUIT_SUSPECT)
         return br_kinship_of(core->view.life[slot], life.word) == BR_KIN_ANNOUNCED;
+    if (br_process_rests_on_link(core, slot) && life.word & BR_TRAIT_LINKS)
+        return true;
     if (is_copy)
         return life.word & BR_TRAIT_LINKS &&
                (known.word == 0 || (known.word == life.word && known.more == 0 && life.more & BR_MORE_KNOWN));
@@ -120,12 +122,6 @@ void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, 
 bool br_process_rests_on_link(const struct br_core *core, uint32_t slot)
 {
     return br_view_is_live(&core->view, slot) && core->view.more[slot] & BR_MORE_RESTS_ON_LINK;
-}
-
-void br_process_confirm(struct br_core *core, uint32_t slot, struct br_life life)
-{
-    if (br_process_rests_on_link(core, slot) && br_core_tells_life(core, slot, life))
-        core->view.more[slot] &= BR_MORE_KNOWN;
 }
 
 void br_process_forget(struct br_core *core, uint32_t slot)

@@ -53,8 +53,6 @@ void br_process_store(struct br_core *core, uint32_t slot, enum br_heard heard, 
                       bool has_link);
 /* Has such a link kept the life, and nobody has told it since? Behind a broken line a link outlasts its process. */
 bool br_process_rests_on_link(const struct br_core *core, uint32_t slot);
-/* We hear `life` of the member. If that is the one that we hold, it no longer rests on a link. */
-void br_process_confirm(struct br_core *core, uint32_t slot, struct br_life life);
 /* A failed or left member returns. If its alive lacks the life, the old number would fake another restart later. */
 void br_process_forget(struct br_core *core, uint32_t slot);
 /* The member has said on a link that it restarts. Its alive may come later than its end. */

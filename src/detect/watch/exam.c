@@ -137,6 +137,14 @@ void br_exam_member_changed(struct br_watch *w, uint32_t slot)
     br_watch_set_timer(w, &exam->step_at, 0);
 }
 
+void br_watch_abandon_exam(struct br_watch *w, uint32_t slot)
+{
+    BR_ASSERT(slot != 0);
+    struct br_exam *exam = find_exam(w, slot);
+    if (exam != NULL)
+        end_exam(w, exam, BR_FOUND_NO_REPORT);
+}
+
 void br_exams_abandon(struct br_watch *w)
 {
     for (uint32_t i = 0; i < w->exam_count; i++)

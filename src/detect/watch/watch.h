@@ -231,6 +231,8 @@ bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay);
 void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq);
 /* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
+/* Ends the examination of this member, if there is one, without a finding. */
+void br_watch_abandon_exam(struct br_watch *w, uint32_t slot);
 /* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */
 void br_watch_link_closed(struct br_watch *w, uint32_t slot);
 void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);
