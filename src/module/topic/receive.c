@@ -30,6 +30,9 @@ static void take_topic_ask(struct br_topic *t, struct br_topic_feed *feed, uint8
 {
     struct br_topic_edge *edge = &feed->edges[peer];
     bool is_new_child = have->mode == BR_TOPIC_PUSH && edge->mode != BR_TOPIC_PUSH;
+    /* A child learns our position only from the pieces, so one that goes has yet to hear of the rest. */
+    if (edge->mode == BR_TOPIC_PUSH && have->mode == BR_TOPIC_QUIET && edge->told < br_topic_offer(feed))
+        br_topic_spread(t, feed);
     edge->from = have->from;
     if (is_new_child && br_topic_is_crowded(t, feed)) {
         edge->mode = BR_TOPIC_NEXT;
