@@ -286,7 +286,8 @@ static void accept_stream(struct replay *p, bruit_time now)
     if (bruit_stream_accepted(p->engine, &addr, &stream, now) != 0)
         stream = 0;
     if (stream != expected)
-        p->mistake = "the engine gave a connection another number: it is not the engine that was recorded";
+        p->mistake = "the engine gave a connection another number: it is not the engine that was recorded, or that "
+                     "one lacked memory";
 }
 
 static void stored(struct replay *p, bruit_time now)
