@@ -82,6 +82,8 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     br_kv_owners_on_member(kv, node, changes);
     if (node == bruit_member_self(bruit_host_engine(kv->host)))
         return;
+    if (changes & BRUIT_CHANGE_JOINED)
+        br_kv_drop_unheard_broadcasts(kv);
     br_kv_catchup_on_member(kv, node, changes);
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);

@@ -121,6 +121,8 @@ int br_kv_send_addr(struct br_kv *kv, const struct bruit_addr *to, struct bruit_
 bruit_handle br_kv_broadcast(struct br_kv *kv, struct bruit_bytes message);
 /* Ends the broadcasts that have waited in a backlog for too long. */
 void br_kv_expire_broadcasts(struct br_kv *kv);
+/* A member joins. Ends the broadcasts that have waited because all others were gone. */
+void br_kv_drop_unheard_broadcasts(struct br_kv *kv);
 
 /* The hook on_message. */
 void br_kv_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,

@@ -205,6 +205,18 @@ void br_kv_expire_broadcasts(struct br_kv *kv)
         bruit_host_queued(kv->host, 0) == 0 ? BRUIT_NEVER : br_time_add(br_kv_now(kv), BROADCAST_PERIOD);
 }
 
+/*
+ * Such broadcasts would reach a new process as fresh writes, and it would keep values that were meant for its
+ * predecessor (lives.c). Its first comparison brings them anyway. A member that is back from a cut keeps them, because
+ * it has a whole cluster to tell.
+ */
+void br_kv_drop_unheard_broadcasts(struct br_kv *kv)
+{
+    if (kv->sync.equal_at != 0 && bruit_member_alive_count(bruit_host_engine(kv->host)) == 2 &&
+        !br_kv_is_in_minority(kv))
+        br_host_cancel_broadcasts(kv->host, kv->gossip.newest);
+}
+
 int br_kv_send_addr(struct br_kv *kv, const struct bruit_addr *to, struct bruit_bytes message)
 {
     BR_ASSERT(message.size > 0);
