@@ -78,7 +78,7 @@ static bool was_ready_for(const struct br_run *run, const struct value *value, u
            run->truth->nodes[node].sound_since <= value->written;
 }
 
-void br_judge_handover(struct br_run *run, struct value *value)
+void br_judge_handover(struct br_run *run, const struct ledger *ledger, struct value *value)
 {
     uint32_t taker = BRUIT_SIM_NOBODY;
     if (!br_truth_has_lasted(run, value->writer_ended, IN_FLIGHT))
@@ -89,7 +89,9 @@ void br_judge_handover(struct br_run *run, struct value *value)
     value->writer_ended = BRUIT_NEVER;
     for (uint32_t i = 0; i < run->count; i++)
         taker = was_ready_for(run, value, i) ? i : taker;
-    if (taker == BRUIT_SIM_NOBODY || value->may_end || value->was_hidden)
+    /* An heir may confirm the value and crash, all between two looks. */
+    bool has_heir_crashed = value->crashed_at != 0 && value->crashed_at >= ledger->stop_began[value->writer];
+    if (taker == BRUIT_SIM_NOBODY || value->may_end || value->was_hidden || has_heir_crashed)
         return;
     br_run_applies(run, &br_check_handover);
     for (uint32_t i = 0; i < run->count; i++)

@@ -509,7 +509,7 @@ static void look(struct br_run *run, void *state)
             note_serving(ledger, value->owner, SERVING_STORED);
         if (value->is_overwritten)
             continue;
-        br_judge_handover(run, value);
+        br_judge_handover(run, ledger, value);
         br_judge_completeness(run, value);
     }
     ledger->looked_at = br_run_now(run);

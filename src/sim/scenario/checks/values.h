@@ -115,7 +115,7 @@ bool br_must_stay_hidden(const struct br_run *run, const struct value *value, ui
 void br_note_running(const struct br_run *run, struct ledger *ledger, uint32_t node);
 void br_judge_stop(struct br_run *run, struct ledger *ledger, uint32_t node, int error);
 void br_note_heirs(const struct br_run *run, struct ledger *ledger, uint32_t node);
-void br_judge_handover(struct br_run *run, struct value *value);
+void br_judge_handover(struct br_run *run, const struct ledger *ledger, struct value *value);
 
 /* complete.c. Call it at each look, after the copies are up to date. */
 void br_judge_completeness(struct br_run *run, struct value *value);
