@@ -51,12 +51,17 @@ static bool is_owed_without_truth(const struct br_run *run, uint32_t observer, u
 /* An announcement goes only to listed addresses, so it misses a member that has moved and still waits for its name. */
 static bool could_hear_of_end(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    for (uint32_t i = 0; i < run->count; i++) {
+    bruit_time ended = run->nodes[subject].last_stopped;
+    bool is_recent = !br_truth_runs(run, subject) ||
+                     (ended != BRUIT_NEVER && ended >= run->nodes[observer].started &&
+                      !br_truth_has_lasted(run, run->nodes[subject].started, BR_TRUTH_STEADY));
+    for (uint32_t i = 0; i < run->count && is_recent; i++) {
         const struct br_truth_pair *pair = br_truth_pair(run, i, observer);
-        if (i != observer && (i == subject || br_truth_runs(run, i)) && pair->lists && !pair->lists_old_address)
+        if (i != observer && (i == subject || br_truth_runs(run, i)) && pair->lists && !pair->lists_old_address &&
+            (pair->lists_since <= ended || !br_truth_runs(run, subject)))
             return true;
     }
-    return !run->nodes[observer].has_moved;
+    return !is_recent || !run->nodes[observer].has_moved;
 }
 
 static bool had_no_way_to(const struct br_run *run, uint32_t observer, uint32_t subject)
@@ -113,7 +118,7 @@ static bool is_owed(const struct br_run *run, const struct arrivals *arrivals, u
     return observer != subject && run->truth->nodes[observer].is_sound &&
            (!br_truth_is_exposed(run, subject) || has_outlived_restart(run, arrivals, subject)) &&
            !had_no_way_to(run, observer, subject) &&
-           (br_truth_runs(run, subject) || could_hear_of_end(run, observer, subject));
+           could_hear_of_end(run, observer, subject);
 }
 
 /* "Any other restart is a failure and a join", however late the observer hears of it. causes.c judges the cause. */
