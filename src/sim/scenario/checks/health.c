@@ -204,6 +204,7 @@ static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, u
 {
     uint32_t keepers = 0;
     if (br_truth_runs(run, subject) || !run->nodes[subject].has_announced || !run->truth->is_lossless ||
+        run->nodes[subject].forced_out > run->nodes[subject].stopped ||
         !br_offers_are_read_by(run, observer) || run->nodes[observer].started < run->nodes[subject].stopped ||
         !bruit_service_is_synced(bruit_sim_engine(run->sim, observer)) ||
         br_scenario_release(run->scenario, observer) != BR_RELEASE_CURRENT)
