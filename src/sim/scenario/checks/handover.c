@@ -150,6 +150,16 @@ static bool has_stayed(const struct br_run *run, const struct ledger *ledger, co
            pair->clear_since <= ledger->stop_began[node];
 }
 
+/* Among members without a disk, a restart "reports only the writes that none of them had". */
+static bool was_with_absentee(const struct br_run *run, const struct ledger *ledger, const struct value *value,
+                              uint32_t node)
+{
+    for (uint32_t i = 0; i < run->count && !run->nodes[node].has_left; i++)
+        if (i != node && ledger->has_stopped[i] && run->nodes[i].has_announced && value->copies[i].was_held_at_stop)
+            return true;
+    return false;
+}
+
 /* "A member that has announced a restart will be back. So even while it is down, a stop reports what it has missed." */
 static bool will_miss(const struct br_run *run, const struct ledger *ledger, const struct value *value,
                       uint32_t node, uint32_t other)
@@ -166,7 +176,7 @@ static bool will_miss(const struct br_run *run, const struct ledger *ledger, con
     /* It returns empty, so a leave takes writes of any age from it. A restart may be the end of a shutdown. */
     if (run->nodes[node].has_left && process->last_stopped < ledger->stop_began[node])
         return true;
-    return value->written > process->last_stopped;
+    return value->written > process->last_stopped && !was_with_absentee(run, ledger, value, node);
 }
 
 static void judge_last_holder(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node)
