@@ -408,7 +408,7 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, bool is_settled)
 
 /*
  * A stall counts in no phase. After a short one the long phase goes on where it was, because a host that stalls often
- * must still forget.
+ * must still forget. So does the wait after a return, or such a host would never show the values again.
  */
 void br_kv_owners_on_stall(struct br_kv *kv, bruit_time gap)
 {
@@ -419,6 +419,8 @@ void br_kv_owners_on_stall(struct br_kv *kv, bruit_time gap)
         if (owner->phase == OWNER_GIVEN_UP && may_have_missed_return)
             br_kv_absent_enter_phase(kv, owner, OWNER_ENDED);
         owner->since = br_time_min(br_time_add(owner->since, gap), br_kv_now(kv));
+        if (owner->phase == OWNER_RETURNED && !may_have_missed_return)
+            continue;
         if (owner->phase != OWNER_ENDED)
             br_kv_absent_count_from(kv, owner, 0);
         else if (may_have_missed_return)
