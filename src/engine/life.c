@@ -103,6 +103,19 @@ void br_life_meet(struct bruit_engine *engine, uint32_t slot)
         br_watch_ping(&engine->watch, slot);
 }
 
+bool br_life_is_anybody_unmet(const struct bruit_engine *engine)
+{
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        if (br_process_is_unmet(&engine->core, node))
+            return true;
+    return false;
+}
+
+bool br_host_is_anybody_unmet(const struct bruit_host *host)
+{
+    return br_life_is_anybody_unmet(host->engine);
+}
+
 bool br_host_meet(struct bruit_host *host, bruit_node node)
 {
     br_life_meet(host->engine, node);

@@ -103,6 +103,8 @@ bool br_host_awaits_answer(const struct bruit_host *host, bruit_node node);
 void br_host_ask_for_answer(struct bruit_host *host, bruit_node node);
 /* Returns false if only Serf agents have told of this known member's process, and pings it then. */
 bool br_host_meet(struct bruit_host *host, bruit_node node);
+/* Is there such a member among the live ones? Cost: a pass over the view. */
+bool br_host_is_anybody_unmet(const struct bruit_host *host);
 /* Is it certain that this live member lacks our module? Gossip may have dropped the capability, so it must answer. */
 bool br_host_lacks_module(const struct bruit_host *host, bruit_node node);
 /* Announces a trait of ours, or its end (member/traits.h). Returns 0, or BRUIT_ENOMEM. Does nothing with heartbeats. */

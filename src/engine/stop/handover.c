@@ -87,19 +87,13 @@ static bool has_silent_seed(const struct bruit_engine *engine)
     return false;
 }
 
-/* Such a member may have any module, but no module can ask it to take over. */
-static bool is_anybody_unmet(const struct bruit_engine *engine)
-{
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
-        if (br_process_is_unmet(&engine->core, node))
-            return true;
-    return false;
-}
-
-/* Since when a member has been out of reach that may run; BRUIT_NEVER: there is none. */
+/*
+ * Since when a member has been out of reach that may run; BRUIT_NEVER: there is none. An unmet one may have any module,
+ * but no module can ask it to take over.
+ */
 static bruit_time unreached_since(const struct bruit_engine *engine)
 {
-    if (engine->absent.has_silent_target || is_anybody_unmet(engine)) /* either may end during the stop */
+    if (engine->absent.has_silent_target || br_life_is_anybody_unmet(engine)) /* either may end during the stop */
         return 0;
     return br_time_min(engine->stop.unreached_at, br_ended_since(engine));
 }
@@ -247,7 +241,7 @@ bool br_handover_look(struct bruit_engine *engine)
     stop->notes = engine->tls != NULL ? br_tls_hand_over(engine->tls) : 0;
     stop->remains += stop->notes;
     is_waiting |= stop->notes > 0 && may_anybody_take_over(engine);
-    is_waiting |= stop->remains > 0 && is_anybody_unmet(engine);
+    is_waiting |= stop->remains > 0 && br_life_is_anybody_unmet(engine);
     is_waiting |= has_unsent_messages(engine, &progress);
     if (!is_waiting && stop->remains > 0)
         is_waiting = br_ended_dial(engine);

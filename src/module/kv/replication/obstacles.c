@@ -31,12 +31,21 @@ static bool heeds_obstacles(const struct br_kv *kv)
            (c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv)));
 }
 
-/* A peer that stays alive answers our probes. If no answer of its store arrives, the peer cannot reach our address. */
-static bool is_out_of_their_reach(const struct br_kv *kv)
+/*
+ * A member that stays alive answers our probes, at least through a relay. If no answer of its store arrives, it cannot
+ * reach our address. Returns the clause that says so, or NULL.
+ */
+static const char *explain_silent_stores(const struct br_kv *kv)
 {
     const struct bruit_config *config = bruit_host_config(kv->host);
     bool finds_failures = config->probe_interval > 0 || config->detector == BRUIT_DETECTOR_HEARTBEAT;
-    return finds_failures && !kv->catchup.has_any_answer && br_kv_next_peer(kv, 0) != 0;
+    if (!finds_failures)
+        return NULL;
+    if (!kv->catchup.has_any_answer && br_kv_next_peer(kv, 0) != 0)
+        return "the members that it has joined do not reach it: see to -advertise and the firewall";
+    return br_host_is_anybody_unmet(kv->host)
+               ? "only Serf agents reach a member that may have the state: \"bruit doctor\" names it"
+               : NULL;
 }
 
 /* The obstacle as far as it concerns this store. */
@@ -46,10 +55,11 @@ static struct br_obstacle obstacle_of(const struct br_kv *kv)
     if (!c->is_awaited || !heeds_obstacles(kv))
         return (struct br_obstacle){.until = 0};
     struct br_obstacle own = own_obstacle(kv);
-    if (own.until <= br_kv_now(kv) && c->give_up_at <= br_kv_now(kv) && is_out_of_their_reach(kv))
-        return (struct br_obstacle){
-            .until = br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND),
-            .why = br_bytes_text("the members that it has joined do not reach it: see to -advertise and the firewall")};
+    bool is_overdue = own.until <= br_kv_now(kv) && c->give_up_at <= br_kv_now(kv);
+    const char *silence = is_overdue ? explain_silent_stores(kv) : NULL;
+    if (silence != NULL)
+        return (struct br_obstacle){.until = br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND),
+                                    .why = br_bytes_string(silence)};
     if (own.until > br_kv_now(kv) || own.until >= c->held_until)
         return own;
     return (struct br_obstacle){.until = c->held_until,
