@@ -143,6 +143,20 @@ static bool has_successor(const struct br_kv *kv, uint32_t sibling)
                                                            br_kv_named_life(kv, sibling).number) != BRUIT_PROCESS_SAME;
 }
 
+/*
+ * Other values may begin the owner's grace anew, or hold it up, but one whose life has said goodbye has had its own.
+ * If only the disk knows of that goodbye, it came before our start.
+ */
+static bool has_outlasted_goodbye(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling,
+                                  uint32_t held)
+{
+    bruit_time since = goodbye_time_of(kv, sibling);
+    if (since == BRUIT_NEVER && (owner->had_left || !(held & BR_KV_LEFT)))
+        return false;
+    since = since == BRUIT_NEVER ? kv->owners.attentive_since : br_time_max(since, kv->owners.attentive_since);
+    return br_time_since(since, br_kv_now(kv)) >= kv->options.owner_grace;
+}
+
 /* The absence that the value must have in the phase of its owner, if it has had `held`. */
 static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling,
                                  uint32_t held)
@@ -150,7 +164,10 @@ static uint32_t absence_in_phase(const struct br_kv *kv, const struct br_kv_abse
     uint32_t left = goodbye_time_of(kv, sibling) != BRUIT_NEVER ? BR_KV_LEFT : held & BR_KV_LEFT;
     uint32_t hidden = held & BR_KV_HIDDEN ? held & (BR_KV_HIDDEN | BR_KV_ABSENT_SECONDS) : 0;
     switch (owner->phase) {
-    case OWNER_GRACE: return left | (hidden != 0 ? hidden : owner->noted);
+    case OWNER_GRACE:
+        if (hidden == 0 && has_outlasted_goodbye(kv, owner, sibling, held))
+            return left | BR_KV_HIDDEN;
+        return left | (hidden != 0 ? hidden : owner->noted);
     case OWNER_ENDED: return left | BR_KV_HIDDEN | owner->noted;
     case OWNER_GIVEN_UP: return left | BR_KV_HIDDEN | hidden;
     case OWNER_RETURNED:
@@ -201,6 +218,7 @@ static void limit_to_absence(struct br_kv *kv, struct br_kv_absent_owner *owner,
     owner->had_left &= (absence & BR_KV_LEFT) != 0;
     if (phase < owner->phase) {
         br_kv_absent_enter_phase(kv, owner, phase);
+        br_kv_absent_carry(kv, owner, seconds);
     } else if (phase == owner->phase && seconds < (phase == OWNER_GRACE ? owner->carried : owner->noted)) {
         br_kv_absent_count_from(kv, owner, seconds);
     }
@@ -222,6 +240,8 @@ static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
         owner->has_waiting_value = true;
         br_kv_owners_walk_by(kv, ASK_EVERY);
     }
+    if (owner->phase == OWNER_GRACE && !owner->had_left && (absence & (BR_KV_LEFT | BR_KV_HIDDEN)) == BR_KV_LEFT)
+        br_kv_owners_walk_by(kv, ASK_EVERY); /* for has_outlasted_goodbye() */
     if (changes && !br_kv_set_absence(kv, sibling, absence))
         br_kv_owners_walk_by(kv, WALK_AGAIN);
     if (is_value_given_up(kv, owner, sibling))
@@ -430,6 +450,7 @@ void br_kv_owners_on_stall(struct br_kv *kv, bruit_time gap)
 
 void br_kv_owners_start(struct br_kv *kv)
 {
+    kv->owners.attentive_since = br_kv_now(kv);
     for (uint32_t slot = 0; slot < kv->store.siblings.used && kv->store.owned_count > 0; slot++) {
         struct br_kv_absent_owner *owner = owner_in_slot(kv, slot);
         if (owner != NULL && owner->phase < OWNER_RETURNED)
