@@ -571,7 +571,7 @@ static void test_subscribers_get_the_count_of_what_the_limit_has_cut_off(void **
     world_kill(w, 2);
     w->latency = MS;
     assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 30 * S));
-    world_run(w, 3 * S);
+    world_run(w, 6 * S);
     for (uint32_t node = 0; node < 2; node++) {
         assert_true(topics_of(w, node).lost > 0);
         assert_int_equal(topics_of(w, node).received + topics_of(w, node).lost, 31);
@@ -597,7 +597,7 @@ static void test_subscribers_get_the_counts_that_a_second_signal_leaves_on_the_l
     bruit_stop_hurry(ENGINE(2), w->now);
     world_kill(w, 2);
     assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 30 * S));
-    world_run(w, 3 * S);
+    world_run(w, 6 * S);
     for (uint32_t node = 0; node < 2; node++) {
         assert_int_equal(topics_of(w, node).received, 1);
         assert_int_equal(topics_of(w, node).lost, 1 + 2 * 99);
@@ -654,7 +654,7 @@ static void test_subscribers_get_a_gap_if_the_counts_are_too_many(void **state)
         world_kill(w, 2);
         w->loss = 0;
         assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 30 * S));
-        world_run(w, 3 * S);
+        world_run(w, 6 * S);
         for (uint32_t node = 0; node < 2; node++) {
             assert_int_equal(topics_of(w, node).received + topics_of(w, node).lost < 901, is_hurried);
             assert_int_equal(count_unknown_gaps(w, node), is_hurried);

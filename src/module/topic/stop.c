@@ -26,6 +26,8 @@
 
 /* How long after the end of a sender another neighbour may still announce more. Announcements take 250 ms. */
 #define LAST_PATIENCE (600 * BR_TOPIC_MS)
+/* The hand-over may fill the sender's uplink so that it fails. It then has this time to refute. */
+#define LAST_VERDICT_PATIENCE (3 * BRUIT_SECOND)
 /* A gap ends what our children can fetch from us, so it waits for them this long. */
 #define LAST_CHILD_PATIENCE (10 * BR_TOPIC_SECOND)
 /* A sender that has restarted may never talk to us again. */
@@ -81,10 +83,13 @@ static uint64_t messages_at_heirs(const struct br_topic *t, const struct br_topi
 
 /* ---- the member that stops ---- */
 
-/* A publisher that runs on still answers for its messages. */
+/*
+ * A publisher that runs on still answers for its messages. But the member of that name may be a successor that knows
+ * nothing of the feed, so we answer for the gap of those that we no longer keep.
+ */
 bool br_topic_is_last_holder(const struct br_topic *t, const struct br_topic_feed *feed)
 {
-    return feed->owed > 0 && (feed->is_own || br_topic_feed_is_ended(t, feed));
+    return feed->owed > 0 && (feed->is_own || feed->kept.count == 0 || br_topic_feed_is_ended(t, feed));
 }
 
 bool br_topic_may_lack_heir(const struct br_topic *t, const struct br_topic_feed *feed)
@@ -243,8 +248,6 @@ static void review_debt(struct br_topic *t, struct br_topic_feed *feed)
     }
     if (feed->owed > 0 || feed->is_handed_over || !has_heir(t))
         return;
-    /* A publisher that runs on tells the gap of what we no longer keep. */
-    feed->is_handed_over = !feed->is_own && feed->kept.count == 0 && !br_topic_feed_is_ended(t, feed);
     for (uint8_t i = 0; i < t->peer_end; i++)
         feed->is_handed_over |= is_heir(t, &t->peers[i]) && messages_at_peer(t, feed, i) >= feed->head;
     feed->owed = feed->is_handed_over ? 0 : feed->head;
@@ -381,9 +384,11 @@ static bool is_sender_gone(const struct br_topic *t, struct br_topic_last *last)
     struct bruit_member member;
     if (peer != NULL && peer->is_open)
         last->heard_at = br_topic_now(t);
-    return bruit_member_get(bruit_host_engine(t->host), last->sender, &member) != 0 ||
-           member.state == BRUIT_DEAD || member.state == BRUIT_LEFT ||
-           br_topic_now(t) - last->heard_at >= LAST_SILENCE_MAX;
+    if (bruit_member_get(bruit_host_engine(t->host), last->sender, &member) != 0 || member.state == BRUIT_LEFT ||
+        br_topic_now(t) - last->heard_at >= LAST_SILENCE_MAX)
+        return true;
+    bool has_stood = br_time_since(member.since, bruit_host_now(t->host)) >= LAST_VERDICT_PATIENCE;
+    return member.state == BRUIT_DEAD && (member.cause == BRUIT_CAUSE_CRASHED || has_stood);
 }
 
 static bool has_hungry_child(const struct br_topic *t, const struct br_topic_feed *feed)

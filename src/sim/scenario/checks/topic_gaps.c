@@ -176,6 +176,20 @@ static bool keeps_too_little(const struct br_run *run, const struct br_topic_tru
            has_lasted(run, node, message->time, options->keep_time);
 }
 
+/* The publisher stops, and "was taken for failed meanwhile" by any member, whose gap the others follow. */
+static bool has_failed_in_stop(const struct br_run *run, const struct br_true_feed *feed, bruit_time since)
+{
+    const struct bruit_engine *publisher = feed->is_ended ? NULL : bruit_sim_engine(run->sim, feed->publisher);
+    if (publisher == NULL || !bruit_is_stopping(publisher) || run->truth == NULL)
+        return false;
+    for (uint32_t other = 0; other < run->count; other++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, other, feed->publisher);
+        if (other != feed->publisher && br_truth_runs(run, other) && (!pair->lists || pair->lists_since > since))
+            return true;
+    }
+    return false;
+}
+
 static const char *judge_expired(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
                                  const struct br_true_feed *feed, const struct bruit_topic_message *gap)
 {
@@ -194,7 +208,7 @@ static const char *judge_expired(const struct br_run *run, const struct br_topic
         was_too_slow |= keeps_too_little(run, truth, other, message);
     /* "The last messages of a publisher that crashes may vanish with it." */
     bool may_vanish = feed->is_ended && (!feed->is_handed_over || last <= feed->vanished);
-    return was_cut_off || was_stopped || was_too_slow || may_vanish
+    return was_cut_off || was_stopped || was_too_slow || may_vanish || has_failed_in_stop(run, feed, message->time)
                ? NULL
                : "as expired, but it was not cut off, paused or too slow";
 }

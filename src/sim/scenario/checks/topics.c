@@ -285,12 +285,13 @@ static void note_vanished(const struct br_run *run, struct br_true_feed *feed, u
         feed->lost_by_heirs = passed;
 }
 
-/* "It had spread long before", and the reader could not answer the stop. */
-static bool counts_as_spread(const struct br_run *run, const struct br_true_feed *feed, uint32_t reader)
+/* "It had spread long before" the stop of `holder`, which may have had no link to the reader. */
+static bool counts_as_spread(const struct br_run *run, const struct br_true_feed *feed, uint32_t holder,
+                             uint32_t reader)
 {
     return feed->count > 0 && br_time_add(feed->messages[feed->count - 1].time, SPREAD_AFTER) < br_run_now(run) &&
-           bruit_sim_belief(run->sim, feed->publisher, reader) == BRUIT_ALIVE &&
-           br_truth_pair(run, feed->publisher, reader)->clear_since == BRUIT_NEVER;
+           bruit_sim_belief(run->sim, holder, reader) == BRUIT_ALIVE &&
+           !br_truth_has_lasted(run, br_truth_pair(run, holder, reader)->clear_since, BR_TRUTH_REPAIR_TIME);
 }
 
 static void on_stop(struct br_run *run, void *state, uint32_t node)
@@ -307,6 +308,8 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
         if (feed->publisher != node || feed->is_ended) {
             if (!is_orderly)
                 note_vanished(run, feed, feed->at[node].passed);
+            for (uint32_t other = 0; other < run->count && feed->at[node].passed == feed->count; other++)
+                feed->at[other].is_heir &= other == node || !counts_as_spread(run, feed, node, other);
             continue;
         }
         struct bruit_topic_feed listed = br_truth_listed(run, node, feed->id);
@@ -315,7 +318,7 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
         feed->is_handed_over = is_orderly;
         for (uint32_t other = 0; other < run->count; other++)
             feed->at[other].is_heir =
-                is_orderly && may_inherit_feed(run, feed, other) && !counts_as_spread(run, feed, other);
+                is_orderly && may_inherit_feed(run, feed, other) && !counts_as_spread(run, feed, node, other);
     }
 }
 
