@@ -45,11 +45,12 @@ void br_life_on_link_lost(struct bruit_engine *engine, uint32_t slot)
 /*
  * Only an alive proves a restart, so a member that names another life than we know is asked for a new one. Either
  * datagram may be lost, so we ask each time. A late word of an earlier process costs its successor only a refutation.
+ * The same goes for the successor of an announced restart, which would not count until its alive came.
  */
 static void ask_for_proof_of_life(struct bruit_engine *engine, uint32_t slot, struct br_life life)
 {
     const struct br_core *core = &engine->core;
-    if (!br_view_is_live(&core->view, slot) || br_kinship_of(core->view.life[slot], life.word) != BR_KIN_REPLACED)
+    if (!br_view_is_live(&core->view, slot) || !br_process_is_unproven(core, slot, life))
         return;
     struct bruit_addr addr = br_core_addr(core, slot);
     br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
@@ -109,6 +110,11 @@ bool br_life_is_anybody_unmet(const struct bruit_engine *engine)
         if (br_process_is_unmet(&engine->core, node))
             return true;
     return false;
+}
+
+bool br_host_runs_0_4(const struct bruit_host *host, bruit_node node)
+{
+    return br_process_runs_0_4(&host->engine->core, node);
 }
 
 bool br_host_is_anybody_unmet(const struct bruit_host *host)

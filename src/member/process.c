@@ -184,11 +184,25 @@ uint32_t br_process_number(const struct br_core *core, uint32_t slot)
     return br_life_number(br_core_life(core, slot).word);
 }
 
+bool br_process_runs_0_4(const struct br_core *core, uint32_t slot)
+{
+    uint8_t version = br_core_version(core, slot, BR_VSN_PMAX);
+    return version == BR_VERSION_0_4 || version == BR_VERSION_RESTARTING;
+}
+
 bool br_process_is_unmet(const struct br_core *core, uint32_t slot)
 {
     BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
     return br_core_keeps_lives(core) && slot != core->self && br_view_is_live(&core->view, slot) &&
            !(core->view.life[slot] & BR_TRAIT_LINKS) && br_core_version(core, slot, BR_VSN_PMAX) == BR_VERSION_0_4;
+}
+
+bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br_life heard)
+{
+    uint32_t known = core->view.life[slot];
+    bool is_successor =
+        known & BR_TRAIT_RESTARTING && (heard.word & (BR_TRAIT_CONTINUED | BR_TRAIT_RESTARTING)) == BR_TRAIT_CONTINUED;
+    return is_successor || br_kinship_of(known, heard.word) == BR_KIN_REPLACED;
 }
 
 bool br_process_is_another(uint32_t number, struct br_life heard)

@@ -68,11 +68,15 @@ bool br_process_repeats_restart(const struct br_core *core, uint32_t slot, struc
 bool br_process_follow_version(struct br_core *core, uint32_t slot);
 /* The number of the life; 0 if there is none, or if an alive without a life has put it in doubt. */
 uint32_t br_process_number(const struct br_core *core, uint32_t slot);
+/* Does the version of this known member say that it has a life and modules? */
+bool br_process_runs_0_4(const struct br_core *core, uint32_t slot);
 /*
  * A live member is *unmet* if its version says that it has a life and modules, but only alives without them have
  * reached us. We then know neither which process it is, nor whether it has a store.
  */
 bool br_process_is_unmet(const struct br_core *core, uint32_t slot);
+/* The member itself tells `heard`. Is that a later process than the one whose alive we have? */
+bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br_life heard);
 /* Do both have a number, and is that of `heard` not `number`? */
 bool br_process_is_another(uint32_t number, struct br_life heard);
 /* The member has left, and a goodbye names the life `heard`, or 0. A bare number does not prove it over. */

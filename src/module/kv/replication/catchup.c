@@ -8,7 +8,7 @@
  *     it has compared with every peer that answers, all of them are catching up, none lists more members than we do,
  *         and there is no doubt
  *     it has joined members, and each has answered that it lacks the module, and there is no doubt; with one,
- *         it gives up at once
+ *         it gives up at once, unless a member of release 0.4 has failed meanwhile
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
  *     it is alone without a doubt, and all members that it knew have left
  *
@@ -250,8 +250,10 @@ static bool may_have_keys_for_us(const struct br_kv *kv, bruit_node node)
 void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     struct br_kv_catchup *c = &kv->catchup;
-    if (changes & BRUIT_CHANGE_FAILED && c->is_active && may_have_keys_for_us(kv, node))
+    if (changes & BRUIT_CHANGE_FAILED && c->is_active && may_have_keys_for_us(kv, node)) {
         br_kv_doubt_note_lost(kv, node);
+        c->has_lost_store |= br_host_runs_0_4(kv->host, node);
+    }
     if (c->is_awaited && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED)
         c->round_at = br_kv_now(kv); /* for the census */
     if (c->is_done || !(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) ||
@@ -435,7 +437,8 @@ static bool awaits_first_answers(const struct br_kv *kv)
 /* Do we know that no other member has a store? */
 static bool is_only_store(const struct br_kv *kv)
 {
-    if (br_kv_next_peer(kv, 0) != 0 || awaits_census(kv))
+    bool awaits_return = kv->catchup.has_lost_store && kv->catchup.is_awaited && br_kv_doubt_flags(kv) != 0;
+    if (br_kv_next_peer(kv, 0) != 0 || awaits_census(kv) || awaits_return)
         return false;
     return (kv->has_joined && knows_others(kv) && !awaits_first_answers(kv)) ||
            (has_nobody_to_ask(kv) && alone_synced_at(kv) <= br_kv_now(kv));
