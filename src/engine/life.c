@@ -19,7 +19,7 @@ void br_life_end(struct bruit_engine *engine, uint32_t slot)
 
 bool br_life_is_kept_by_link(struct bruit_engine *engine, uint32_t slot, struct br_life life)
 {
-    return !br_life_has_trait(life, BRUIT_TRAIT_LINKS) &&
+    return !br_life_has_trait(life, BRUIT_TRAIT_LINKS) && !br_process_is_restarting(&engine->core, slot) &&
            (br_links_find_up(&engine->links, slot, BR_LINK_WATCH) != NULL ||
             br_links_find_up(&engine->links, slot, BR_LINK_DATA) != NULL);
 }
@@ -100,8 +100,11 @@ bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known)
 
 void br_life_meet(struct bruit_engine *engine, uint32_t slot)
 {
-    if (br_process_is_unmet(&engine->core, slot) || br_process_rests_on_link(&engine->core, slot))
+    bool rests_on_link = br_process_rests_on_link(&engine->core, slot);
+    if (rests_on_link || br_process_is_unmet(&engine->core, slot))
         br_watch_ping(&engine->watch, slot);
+    if (rests_on_link)
+        br_links_check_member(&engine->links, slot); /* a link at rest would never find out that it is dead */
 }
 
 bool br_life_is_anybody_unmet(const struct bruit_engine *engine)

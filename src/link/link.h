@@ -263,6 +263,8 @@ int br_links_accept(struct br_links *links, uint32_t number, const struct bruit_
 
 /* Something on the way may have forgotten our connections: finds out which data links still deliver. */
 void br_links_check_all(struct br_links *links);
+/* The same for the data link with one member, if it is up. */
+void br_links_check_member(struct br_links *links, uint32_t slot);
 
 /* ---- invite.c ---- */
 

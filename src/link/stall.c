@@ -141,6 +141,13 @@ void br_links_check_all(struct br_links *links)
             br_link_check(links, links->items[i]);
 }
 
+void br_links_check_member(struct br_links *links, uint32_t slot)
+{
+    struct br_link *link = br_links_find_up(links, slot, BR_LINK_DATA);
+    if (link != NULL)
+        br_link_check(links, link);
+}
+
 /* ---- replacing ---- */
 
 void br_link_stall(struct br_links *links, struct br_link *link)
