@@ -107,7 +107,7 @@ void br_run_add_rule(struct br_run_statement *st)
     }
     if (rule.clog != 0) {
         rule.clog = br_run_now(run) + s->length;
-        run->clogged_until = br_time_max(run->clogged_until, rule.clog);
+        run->held_until = br_time_max(run->held_until, rule.clog);
     }
     struct bruit_sim_rule wide = rule;
     if (s->has_whom) {
@@ -137,6 +137,9 @@ void br_run_remove_rule(struct br_run_statement *st)
         return;
     (void)bruit_sim_rule_remove(run->sim, st->rule);
     st->has_rule = false;
+    const struct bruit_sim_rule *rule = &st->statement->rule;
+    if (rule->delay > 0 || rule->jitter > 0)
+        run->held_until = br_time_max(run->held_until, br_run_now(run) + rule->delay + rule->jitter);
     set_machines(st, false);
     BR_ASSERT(run->rules > 0);
     run->rules--;

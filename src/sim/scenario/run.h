@@ -144,7 +144,7 @@ struct br_run {
     bool has_odd_network;          /* `network` has made them worse */
     bool had_odd_network;          /* at some time */
     bruit_time network_well_since; /* BRUIT_NEVER while rules are active */
-    bruit_time clogged_until; /* what a clog holds arrives then, also after `calm` */
+    bruit_time held_until; /* what a clog or a delay has held arrives by then, even if that fault has ended */
     bruit_time changed;            /* the last time a process was started, ended, or asked to leave */
     bruit_time acted;              /* the last time an action of any kind was carried out, or ended */
     bruit_time misunderstood;      /* without a truth: the last time that keys or settings parted two nodes, or 0 */

@@ -129,15 +129,18 @@ static void update_path(const struct br_run *run, uint32_t a, uint32_t b)
     enum bruit_sim_path path = there == bruit_sim_path(run->sim, b, a, BRUIT_SIM_ALL) ? there : BRUIT_SIM_PATH_IMPAIRED;
     /* A fault on the way to a process that has ended hides the evidence of that. */
     int ends = br_truth_runs(run, a) + br_truth_runs(run, b), ends_needed = path == BRUIT_SIM_PATH_IMPAIRED ? 1 : 2;
+    struct br_truth_pair *forth = br_truth_pair(run, a, b), *back = br_truth_pair(run, b, a);
+    /* What a delay or a clog holds is on its way even after the end of that fault. */
+    bool may_hold_packets = forth->path != BRUIT_SIM_PATH_CLEAR && br_run_now(run) + BRUIT_SECOND < run->held_until;
     if (path == BRUIT_SIM_PATH_CLEAR &&
-        (!run->truth->is_fair || run->has_odd_network || !br_truth_understand_each_other(run, a, b) ||
-         is_gone_from_its_address(run, a) || is_gone_from_its_address(run, b)))
+        (may_hold_packets || !run->truth->is_fair || run->has_odd_network ||
+         !br_truth_understand_each_other(run, a, b) || is_gone_from_its_address(run, a) ||
+         is_gone_from_its_address(run, b)))
         path = BRUIT_SIM_PATH_IMPAIRED;
     if (path != BRUIT_SIM_PATH_BLOCKED && br_run_tls_path(run, a, b) != BRUIT_SIM_PATH_CLEAR)
         path = br_run_tls_path(run, a, b);
     if (path == BRUIT_SIM_PATH_IMPAIRED && ends >= ends_needed && run->truth->is_fair && !run->has_odd_network)
         note_doubt(run, b, a);
-    struct br_truth_pair *forth = br_truth_pair(run, a, b), *back = br_truth_pair(run, b, a);
     forth->path = back->path = path;
     forth->clear_since = back->clear_since =
         path == BRUIT_SIM_PATH_CLEAR ? br_time_min(forth->clear_since, br_run_now(run)) : BRUIT_NEVER;

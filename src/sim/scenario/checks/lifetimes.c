@@ -31,7 +31,7 @@
 
 static bool may_hold_up(const struct br_run *run)
 {
-    return br_run_calm_since(run) == BRUIT_NEVER || !run->truth->is_fair || br_run_now(run) <= run->clogged_until;
+    return br_run_calm_since(run) == BRUIT_NEVER || !run->truth->is_fair || br_run_now(run) <= run->held_until;
 }
 
 /*
