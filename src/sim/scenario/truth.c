@@ -231,14 +231,18 @@ static void inherit_count(const struct br_run *run, uint32_t heir, uint32_t subj
                           may_speak_as_minority(run, i) && br_truth_pair(run, i, subject)->may_count;
 }
 
-/* A member has ended for all who have heard of its force-leave, until they hear its refutation. */
-bool br_truth_is_forced_out(const struct br_run *run, uint32_t observer, uint32_t subject)
+static bool lists_as_leaving(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     struct bruit_status_member member;
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
-    return run->nodes[subject].forced_out != 0 && engine != NULL &&
-           bruit_status_find(engine, bruit_sim_name(run->sim, subject), &member) == 0 &&
+    return engine != NULL && bruit_status_find(engine, bruit_sim_name(run->sim, subject), &member) == 0 &&
            (member.status == BRUIT_STATUS_LEAVING || member.status == BRUIT_STATUS_LEFT);
+}
+
+/* A member has ended for all who have heard of its force-leave, until they hear its refutation. */
+bool br_truth_is_forced_out(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    return run->nodes[subject].forced_out != 0 && lists_as_leaving(run, observer, subject);
 }
 
 static void count_listed(const struct br_run *run, uint32_t observer, uint32_t subject)
@@ -324,8 +328,11 @@ static void update_wholeness(const struct br_run *run, uint32_t node)
 /* "A member that left, crashed or announced a restart does not count", until the word of its successor arrives. */
 static bool awaits_successor(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    return !br_truth_has_lasted(run, run->nodes[subject].started, BRUIT_SECOND) &&
-           holds_announcement(run, observer, subject);
+    /* A successor that has yet to join has heard of no leave that it could refute. */
+    bool has_left = run->truth->nodes[subject].has_ever_left && !br_truth_pair(run, subject, observer)->lists &&
+                    lists_as_leaving(run, observer, subject);
+    return has_left || (!br_truth_has_lasted(run, run->nodes[subject].started, BRUIT_SECOND) &&
+                        holds_announcement(run, observer, subject));
 }
 
 /* A minority "does let a new process join under a failed member's name", and then reaches that member again. */
