@@ -292,6 +292,14 @@ bool br_status_is_beyond_cut(const struct bruit_engine *engine, struct bruit_byt
            s->roll.entries[entry].is_beyond_cut;
 }
 
+/* The size of the cluster by a minority's report, less the members that have left since. */
+static uint32_t total_with_strangers(const struct br_status *s)
+{
+    uint32_t left = s->roll.count[BRUIT_STATUS_LEFT], before = s->reach.left_at_report;
+    uint32_t gone = left > before ? left - before : 0;
+    return s->reach.total_with_strangers > gone ? s->reach.total_with_strangers - gone : 0;
+}
+
 void br_reach_review(struct br_status *s)
 {
     struct br_reach *reach = &s->reach;
@@ -302,6 +310,8 @@ void br_reach_review(struct br_status *s)
         return;
     }
     (void)count_reach(s, &count);
+    if (count.reached >= total_with_strangers(s)) /* the strangers have come, so that report is over */
+        reach->strangers_until = 0;
     bool is_minority = count.total > 0 && !br_is_majority(count.reached, count.total);
     bool is_unproven = !is_minority && reach->is_minority && count.total > 0 && awaits_proof(s, &count);
     if (!is_unproven)
@@ -393,8 +403,8 @@ bool br_reach_may_strangers_win(const struct br_status *s, uint32_t rivals)
     if (bruit_host_now(s->host) >= s->reach.strangers_until)
         return false;
     (void)count_reach(s, &count);
-    return count.reached < s->reach.total_with_strangers &&
-           !br_is_majority(count.reached, s->reach.total_with_strangers + rivals);
+    uint32_t total = total_with_strangers(s);
+    return count.reached < total && !br_is_majority(count.reached, total + rivals);
 }
 
 /*
