@@ -83,7 +83,7 @@ void br_attempts_joined(struct bruit_engine *engine, uint32_t number, int error)
 
 /* ---- search/obstacles.c ---- */
 
-/* A join or a look has ended. */
+/* A join or a look has ended, or a sync has succeeded or was refused for the datacenter. */
 void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stream *stream, int error,
                                struct bruit_bytes text);
 void br_obstacles_fini(struct bruit_engine *engine);

@@ -126,6 +126,9 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
         br_obstacles_note_contact(engine, stream, error, text);
         br_unheard_note_contact(engine, stream, error);
     }
+    /* A seed that has restarted in another datacenter still answers probes, so only syncs ask it. */
+    if (stream->purpose == BR_STREAM_SYNC && (error == 0 || br_datacenter_is_refusal(text)))
+        br_obstacles_note_contact(engine, stream, error, text);
     if (stream->purpose == BR_STREAM_JOIN)
         br_requests_joined(engine, stream->request, stream->index, error, text);
     if (stream->purpose == BR_STREAM_LOOK)

@@ -1,5 +1,6 @@
 /* Whom a member asks for its cluster, how often, and whom it refuses: seeds, remembered members and datacenters. */
 #include "engine/counters.h"
+#include "engine/engine.h"
 #include "module/remembered.h"
 #include "support/peer.h"
 
@@ -398,6 +399,20 @@ static void check_datacenters(void)
                      2);
 }
 
+/* As after a restart there: its acks name no datacenter, so it stays alive and nobody joins it again. */
+static void test_a_member_that_is_now_in_another_datacenter_is_an_obstacle(void **state)
+{
+    (void)state;
+    uint32_t waiting = start_in("stage"), seed = start_in("stage");
+    assert_int_equal(join_result(waiting, seed), 0);
+    br_datacenter_init(w->nodes[seed].engine, bruit_text("prod"));
+    world_run(w, 60 * S);
+    assert_int_equal(br_search_refusal_count(engine), 1);
+    br_datacenter_init(w->nodes[seed].engine, bruit_text("stage"));
+    world_run(w, 31 * S);
+    assert_int_equal(br_search_refusal_count(engine), 0);
+}
+
 static void test_datacenters_do_not_merge_also_through_a_member_without_one(void **state)
 {
     (void)state;
@@ -555,6 +570,7 @@ int main(void)
         TEST(test_the_living_are_tried_first_and_the_silent_are_listed_after_ten_seconds),
         TEST(test_rounds_of_rejoining_are_repeated_with_growing_pauses),
         TEST(test_after_a_join_only_members_that_were_alive_and_are_unknown_are_tried),
+        TEST(test_a_member_that_is_now_in_another_datacenter_is_an_obstacle),
         TEST(test_datacenters_do_not_merge_also_through_a_member_without_one),
         TEST(test_datacenters_do_not_merge_with_heartbeats),
         TEST(test_a_process_of_another_datacenter_keeps_no_member_alive),

@@ -98,7 +98,8 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
     const struct bruit_config *config = &engine->core.config;
     char buffer[OBSTACLE_WHY_MAX];
     struct br_text why;
-    BR_ASSERT(stream->purpose == BR_STREAM_JOIN || stream->purpose == BR_STREAM_LOOK);
+    BR_ASSERT(stream->purpose == BR_STREAM_JOIN || stream->purpose == BR_STREAM_LOOK ||
+              stream->purpose == BR_STREAM_SYNC);
     /* A seed that we have revoked is in no cluster of ours, so it counts as silent. */
     bool is_revoked = error == BRUIT_EKEY && br_bytes_equal(text, br_bytes_text(BR_TLS_PEER_IS_REVOKED));
     bool is_refused = !is_revoked && is_refusal(stream, error);
@@ -119,7 +120,8 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
     br_text_init(&why, buffer, sizeof buffer);
     bool is_former = stream->purpose == BR_STREAM_LOOK &&
                      (stream->look.reason == BR_LOOK_ATTEMPT || stream->look.reason == BR_LOOK_RECONNECT);
-    br_text_string(&why, is_former ? "the former member at " : "the seed ");
+    const char *who = stream->purpose == BR_STREAM_SYNC ? "the member at " : "the seed ";
+    br_text_string(&why, is_former ? "the former member at " : who);
     br_text_addr(&why, &stream->peer);
     br_text_string(&why, " refuses it (");
     if (text.size > 0)
