@@ -88,6 +88,12 @@ static bruit_time end_known_since(const struct br_run *run, uint32_t observer, u
     bruit_time travel = br_truth_round_trip_now(run);
     if (pair->is_witness || br_run_is_tied(run, subject))
         return since;
+    /* A delay on the way from another member holds the rest of its grace up. */
+    for (uint32_t other = 0; other < run->count; other++) {
+        const struct br_truth_pair *path = br_truth_pair(run, observer, other);
+        if (other != observer && br_truth_runs(run, other) && path->path == BRUIT_SIM_PATH_IMPAIRED)
+            travel = br_time_max(travel, br_run_delay_max(run));
+    }
     bruit_time new_until = br_time_add(in_company_since(run, observer), grace_of(run, observer, subject) + 2 * travel);
     for (uint32_t other = 0; other < run->count; other++) {
         const struct br_truth_pair *theirs = br_truth_pair(run, other, subject);
