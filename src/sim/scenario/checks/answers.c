@@ -297,7 +297,11 @@ static void ask(struct br_run *run, void *state, uint32_t observer, uint32_t sub
         br_run_applies(run, &br_check_answers);
     if (instance != NULL && instance->health == BRUIT_HEALTH_PASSING &&
         bruit_service_is_synced(bruit_sim_engine(run->sim, observer))) {
-        *owes = (*owes || br_offer_is_established(run, subject)) && does_debt_last(run, state, observer, subject);
+        /* One that has slept through a leave shows the record of that life, whose delete may still come. */
+        bool is_outdated = run->truth != NULL && run->truth->nodes[subject].has_ever_left &&
+                           br_truth_pair(run, observer, subject)->may_miss_restart;
+        *owes = (*owes || (br_offer_is_established(run, subject) && !is_outdated)) &&
+                does_debt_last(run, state, observer, subject);
         return;
     }
     const char *fault =
