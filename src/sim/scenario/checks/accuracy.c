@@ -128,12 +128,19 @@ static bool is_news_of_restart(const struct br_run *run, uint32_t observer, cons
            (told->member.state <= BRUIT_SUSPECT || told->member.cause == BRUIT_CAUSE_RESTARTED);
 }
 
+/* A paused process reads true verdicts from its socket when it wakes, also about a successor that it has not met. */
+static bool is_news_from_pause(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    return run->truth != NULL && br_truth_pair(run, observer, subject)->may_miss_restart &&
+           br_truth_was_silent(run, observer, observer, BRUIT_SECOND);
+}
+
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
     if (!(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY ||
         !(run->truth != NULL ? is_owed(run, state, node, told->about)
                              : is_owed_without_truth(run, node, told->about)) ||
-        is_news_of_restart(run, node, told))
+        is_news_of_restart(run, node, told) || is_news_from_pause(run, node, told->about))
         return;
     bool has_announced = run->nodes[told->about].has_announced ||
                          (run->truth != NULL && run->truth->nodes[told->about].is_quiet_restart);
