@@ -351,6 +351,9 @@ static bool guesses_cut(const struct br_run *run, uint32_t node)
 static void note_unlisted(const struct br_run *run, struct ledger *ledger, uint32_t node)
 {
     struct bruit_status_member member;
+    struct bruit_kv_stat stat;
+    if (has_store(run, node) && bruit_kv_stat(bruit_sim_engine(run->sim, node), &stat) == 0 && stat.has_given_up)
+        ledger->given_up_at[node] = br_run_now(run);
     for (uint32_t i = 0; i < run->count && has_store(run, node); i++)
         if (i != node && !br_truth_pair(run, node, i)->lists &&
             bruit_status_find(bruit_sim_engine(run->sim, node), bruit_sim_name(run->sim, i), &member) != 0)
@@ -486,7 +489,7 @@ static bruit_time may_end_since(const struct br_run *run, const struct ledger *l
     for (uint32_t i = 0; i < run->count; i++)
         if (i != node && has_store(run, i))
             company_since = br_time_min(company_since, br_truth_known_since(run, node, i));
-    return br_time_add(company_since, OWNER_GRACE);
+    return br_time_max(br_time_add(company_since, OWNER_GRACE), br_time_add(ledger->given_up_at[node], BRUIT_SECOND));
 }
 
 /* A write that gossip has missed is fetched from a peer's log, which keeps it for 4 s with the ttl that it had. */

@@ -83,6 +83,7 @@ struct ledger {
     /* Likewise, the last look at which it was in a minority, and the subject counted. */
     bruit_time cut_from_at[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
     bruit_time unsynced_at[BR_TRUTH_NODES_MAX]; /* the last look at which its store was not synced */
+    bruit_time given_up_at[BR_TRUTH_NODES_MAX]; /* the last look at which it served without being complete */
     bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
     bruit_time name_unsure_at[BR_TRUTH_NODES_MAX]; /* when it last could not know that its name is its own */
     bruit_time outwaits_rival_at[BR_TRUTH_NODES_MAX]; /* when a rival last kept it from removing an old value */
