@@ -11,7 +11,10 @@
  * A run that is too large for a truth is judged only while nothing at all has been wrong for a long time.
  */
 #include "base/time.h"
+#include "engine/engine.h"
 #include "sim/scenario/truth.h"
+
+#include <bruit/status.h>
 
 #include <stdlib.h>
 
@@ -135,12 +138,21 @@ static bool is_news_from_pause(const struct br_run *run, uint32_t observer, uint
            br_truth_was_silent(run, observer, observer, BRUIT_SECOND);
 }
 
+/* "If a round trip takes longer, the refusal comes too late", so a minority takes an announced restart for lost. */
+static bool is_refusal_late(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    return run->nodes[subject].has_announced && !br_truth_runs(run, subject) && bruit_is_cut_off(engine) &&
+           br_truth_round_trip_max(run) > engine->watch.window_min / 4;
+}
+
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
     if (!(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY ||
         !(run->truth != NULL ? is_owed(run, state, node, told->about)
                              : is_owed_without_truth(run, node, told->about)) ||
-        is_news_of_restart(run, node, told) || is_news_from_pause(run, node, told->about))
+        is_news_of_restart(run, node, told) || is_news_from_pause(run, node, told->about) ||
+        (run->truth != NULL && is_refusal_late(run, node, told->about)))
         return;
     bool has_announced = run->nodes[told->about].has_announced ||
                          (run->truth != NULL && run->truth->nodes[told->about].is_quiet_restart);
