@@ -44,6 +44,7 @@ package engine
 // #include "module/serf/status/contested.c"
 // #include "module/serf/status/intent.c"
 // #include "module/serf/status/member_table.c"
+// #include "module/serf/status/missing.c"
 // #include "module/serf/status/module.c"
 // #include "module/serf/status/namelist.c"
 // #include "module/serf/status/pruned.c"

@@ -80,6 +80,7 @@ struct br_status {
     struct br_stored stored;
     struct br_intents intents;
     struct br_intents pruned; /* for tombstone_timeout; the time of each is the last incarnation of its member */
+    struct br_intents missing; /* who had failed before our join (missing.c) */
     struct br_namelist left; /* the left list of the document that is being merged */
     struct br_status_removal removals[BR_STATUS_REMOVALS_MAX];
     uint32_t request_last;
@@ -193,6 +194,16 @@ bruit_time br_status_listing_deadline(const struct br_status *s);
 void br_status_announce_listing(struct br_status *s);
 /* False if this entry is not worth remembering. */
 bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, struct br_remembered *out);
+
+/* ---- missing.c ---- */
+
+/* The value of the key "Missing" in a sync; nothing unless it is a join. 0 or BRUIT_ENOMEM. */
+int br_missing_write(const struct br_status *s, struct bruit_document *document, bool join);
+/* Takes the list in the answer to our join. */
+void br_missing_merge(struct br_status *s, struct br_mp_list ages);
+/* The member has returned, or has left. */
+void br_missing_forget(struct br_status *s, struct bruit_bytes name);
+void br_missing_tell_stop(struct br_status *s);
 
 /* ---- pruned.c ---- */
 

@@ -176,8 +176,10 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
 {
     br_lamport_witness(&s->clock, time);
     uint32_t entry = br_roll_find(&s->roll, name);
-    if (entry == BR_ROLL_NONE)
+    if (entry == BR_ROLL_NONE) {
+        br_missing_forget(s, name);
         return keep_intent(s, name, true, time);
+    }
     struct br_roll_entry *e = &s->roll.entries[entry];
     bool is_self = br_status_is_self(s, entry);
     /* Also with an equal time: peers that saw the leave first take our join for old. */
@@ -363,6 +365,8 @@ int br_status_export_section(void *self, struct bruit_document *document, const 
         return br_status_write_unreached(s, document);
     if (strcmp(key, "Pruned") == 0)
         return br_pruned_write(s, document, join);
+    if (strcmp(key, "Missing") == 0)
+        return br_missing_write(s, document, join);
     return write_status_times(s, document, join);
 }
 
@@ -432,5 +436,7 @@ void br_status_merge_sections(void *self, const struct bruit_document *document,
         br_pruned_merge(s, &s->left);
     br_namelist_end(&s->left);
     br_status_merge_unreached(s, list_of(document, "Unreached", false), join && active);
+    if (join && active)
+        br_missing_merge(s, list_of(document, "Missing", true));
     br_rejoin_note_sync(s);
 }

@@ -252,6 +252,7 @@ void br_status_add_member(struct br_status *s, bruit_node node)
     if (!member.is_self)
         s->reach.company_since = br_time_min(s->reach.company_since, bruit_host_now(s->host));
     set_prune(s, entry, BRUIT_NEVER);
+    br_missing_forget(s, member.name);
     if (is_new)
         apply_recent_intent(s, entry);
     report_join(s, entry);
@@ -603,6 +604,7 @@ static int status_init(void *self, struct bruit_host *host)
     br_roll_init(&s->roll, alloc, bruit_host_engine(host), key);
     br_intents_init(&s->intents, alloc, key);
     br_intents_init(&s->pruned, alloc, key);
+    br_intents_init(&s->missing, alloc, key);
     br_namelist_init(&s->left, alloc, key);
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
     s->remind_at = s->stored.save_at = s->reach.company_since = BRUIT_NEVER;
@@ -620,11 +622,13 @@ static void status_fini(void *self)
     br_roll_fini(&s->roll);
     br_intents_fini(&s->intents);
     br_intents_fini(&s->pruned);
+    br_intents_fini(&s->missing);
     br_namelist_fini(&s->left);
 }
 
 static const uint8_t status_message_types[] = {BR_SERF_LEAVE, BR_SERF_JOIN};
-static const char *const status_section_keys[] = {"LTime", "LeftMembers", "StatusLTimes", "Unreached", "Pruned"};
+static const char *const status_section_keys[] = {"LTime",     "LeftMembers", "StatusLTimes",
+                                                  "Unreached", "Pruned",      "Missing"};
 
 const struct bruit_module bruit_status_module = {
     .struct_size = sizeof bruit_status_module,

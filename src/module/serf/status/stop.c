@@ -62,4 +62,5 @@ void br_status_on_stop(void *self, enum bruit_stop_kind kind)
     for (size_t i = 0; br_rejoin_describe_unlisted(s, i, &member); i++)
         if (br_roll_find(&s->roll, member.name) == BR_ROLL_NONE)
             br_host_note_unreached(s->host, 0);
+    br_missing_tell_stop(s);
 }
