@@ -89,9 +89,11 @@ struct br_absence {
     bruit_time until;    /* the end of the phase, or BRUIT_NEVER */
     bruit_time life_due; /* while RENEWING: when we stop waiting to learn its life; BRUIT_NEVER once we know it */
     struct br_ended_process ended;
+    bruit_time witnessed_at; /* when witnesses confirmed its failure; 0 if they have not */
+    bool has_crashed;
     uint8_t phase;       /* enum br_absence_phase */
     bool was_out_of_reach; /* during the present cut, and it has not returned since */
-    bool is_back_from_cut; /* while RENEWING or STALE: it returned during a cut, so we saw no end of its services */
+    bool is_back_from_cut; /* while RENEWING or STALE: a cut had hidden it, so we saw no end of its services */
 };
 
 struct br_services {

@@ -35,6 +35,13 @@ static void begin_cut(struct br_services *services, bruit_time until)
     br_service_note_all_changed(services);
 }
 
+bool br_service_may_cut_explain(const struct br_services *services, const struct br_absence *absence)
+{
+    bool is_old =
+        absence->witnessed_at != 0 && br_time_since(absence->witnessed_at, services->cut_since) > HEALING_TIME;
+    return services->cut_since != BRUIT_NEVER && !absence->has_crashed && !is_old;
+}
+
 /* Without a roll call, the members behind a cut fail one by one, and the first must not pass for gone meanwhile. */
 void br_service_anticipate_cut(struct br_services *services, struct bruit_bytes failed)
 {

@@ -92,6 +92,8 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     if (absence->phase != BR_ABSENCE_RENEWING) /* else an earlier process wrote the old records */
         absence->ended =
             (struct br_ended_process){.horizon = br_service_newest_stamp(services, member->name), .life = member->life};
+    absence->has_crashed = member->cause == BRUIT_CAUSE_CRASHED;
+    absence->witnessed_at = member->evidence & BRUIT_EVIDENCE_WITNESSED ? bruit_host_now(services->host) : 0;
     bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                 grace > 0 ? grace : BRUIT_NEVER);
@@ -212,7 +214,7 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
         return;
     if (is_life_unknown(services, absence, member->node))
         services->review_at = 0; /* for ask_for_lives() */
-    absence->is_back_from_cut = services->cut_since != BRUIT_NEVER;
+    absence->is_back_from_cut = br_service_may_cut_explain(services, absence);
     absence->was_out_of_reach = false;
     if (absence->phase == BR_ABSENCE_DOWN && br_service_needs_renewal(services, absence, member))
         await_renewal(services, absence, member->node);

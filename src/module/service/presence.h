@@ -40,6 +40,8 @@ uint32_t br_service_recorded_life(const struct br_services *services, const stru
 /* ------------------------------------------------------------------ cut.c */
 
 void br_service_anticipate_cut(struct br_services *services, struct bruit_bytes failed);
+/* Are we cut off, and have we neither seen this member crash nor had it confirmed as failed before the cut? */
+bool br_service_may_cut_explain(const struct br_services *services, const struct br_absence *absence);
 /* The suspects that make a cut may come after the first failure. */
 void br_service_follow_suspicion(struct br_services *services);
 void br_service_follow_cut(struct br_services *services);

@@ -267,6 +267,23 @@ static void test_a_failure_during_a_hold_does_not_make_new_records_old(void **st
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+/* n0 has seen the crash, so the cut has hidden nothing of n2. */
+static void test_held_records_stay_critical_if_their_member_returns_into_a_minority(void **state)
+{
+    static const uint32_t majority[] = {1, 3, 4};
+    (void)state;
+    world_kill(w, 2);
+    await_outage();
+    for (size_t i = 0; i < 3; i++) {
+        world_cut(w, 0, majority[i], true);
+        world_cut(w, 2, majority[i], true);
+    }
+    world_run(w, 20 * S);
+    assert_true(bruit_is_cut_off(w->nodes[0].engine));
+    start_n2_with_a_hold(0);
+    assert_count_stays(0, 0, 10 * S);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -279,6 +296,7 @@ int main(void)
         TEST(test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_out),
         TEST(test_the_held_records_of_a_continued_life_count_within_3_seconds),
         TEST(test_a_failure_during_a_hold_does_not_make_new_records_old),
+        TEST(test_held_records_stay_critical_if_their_member_returns_into_a_minority),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
