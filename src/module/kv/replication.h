@@ -434,6 +434,7 @@ struct br_kv_catchup {
     bool is_unanswered;   /* and has asked each of them once */
     bool has_members;     /* it has had some to ask */
     bool was_incomplete;  /* the disk had the mark, and we have not been complete since */
+    bool has_heard_doubt; /* a peer could not ask its seeds, and no complete store has synced ours since */
     bool has_lost_store;  /* a member of release 0.4 has failed that may have had keys for us */
     bool is_ignorant;     /* the store was empty at the beginning, and config.start_empty is not set */
     bool has_any_answer;  /* a peer has answered a ping of this store */

@@ -109,6 +109,7 @@ static void begin_catchup(struct br_kv *kv)
     *c =
         (struct br_kv_catchup){.has_met_current = c->has_met_current,
                                .was_incomplete = c->was_incomplete,
+                               .has_heard_doubt = c->has_heard_doubt,
                                .is_active = true,
                                .is_ignorant = !bruit_host_config(kv->host)->start_empty && is_store_empty(kv),
                                .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP),
@@ -201,6 +202,7 @@ static void end_as_only_store(struct br_kv *kv)
 static void complete_catchup(struct br_kv *kv)
 {
     kv->catchup.is_done = true;
+    kv->catchup.has_heard_doubt = false;
     end_catchup(kv);
 }
 
@@ -327,6 +329,8 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
     contact->doubt = flags & (BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE);
+    if (flags & (BR_KV_HELD_BACK | BR_KV_IN_DOUBT) && !contact->is_synced)
+        kv->catchup.has_heard_doubt = true;
     br_kv_obstacle_note_peer(kv, from, !contact->is_synced && (flags & BR_KV_HELD_BACK));
     if (kv->catchup.is_awaited)
         br_kv_obstacle_note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
@@ -349,6 +353,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         c->has_met_current = true;
     if (!c->is_active) {
         c->is_done |= is_complete && is_source;
+        c->has_heard_doubt &= !c->is_done;
         unmark_if_complete(kv);
         return;
     }

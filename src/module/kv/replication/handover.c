@@ -134,8 +134,8 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     struct br_kv *kv = self;
     struct br_kv_handover *h = &kv->handover;
     const struct br_kv_context *context = &kv->store.context;
-    if (kv->catchup.is_expected && !kv->catchup.is_done &&
-        !kv->has_joined) /* the program still tries its seeds */
+    bool tries_seeds = kv->catchup.is_expected && !kv->catchup.is_done && !kv->has_joined;
+    if (tries_seeds || kv->catchup.has_heard_doubt) /* we may have inherited what that peer owed its seeds */
         br_host_note_unreached(kv->host, 0);
     kv->is_leaving = h->is_on = true;
     h->began_at = br_kv_now(kv);
