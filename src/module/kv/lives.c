@@ -167,11 +167,17 @@ static bool awaits_first_sync(const struct br_kv_lives *lives)
     return (!lives->is_continued || lives->continues_unsynced) && !lives->has_first_sync_ended;
 }
 
+/* A store that has given up serves, but has had no sync until it has compared with another. */
+static bool is_before_sync(const struct br_kv *kv)
+{
+    return kv->catchup.is_awaited || (kv->catchup.has_given_up && !kv->lives.has_compared);
+}
+
 /* The content of "r". No sync proves that the writes of an outage are back, because their holder may be away. */
 static uint32_t restart_word(const struct br_kv *kv)
 {
     const struct br_kv_lives *lives = &kv->lives;
-    bool is_unsynced = awaits_first_sync(lives) && kv->catchup.is_awaited;
+    bool is_unsynced = awaits_first_sync(lives) && is_before_sync(kv);
     bool lacks_writes = lives->lacks_own_writes || br_kv_disk_is_failed(&kv->disk);
     return noted_life(br_host_life(kv->host, own_node(kv))) | (is_unsynced ? WRITTEN_UNSYNCED : 0) |
            (lacks_writes ? WRITTEN_IN_OUTAGE : 0);
@@ -217,7 +223,7 @@ void br_kv_lives_on_leave(struct br_kv *kv)
 static bool may_own(const struct br_kv *kv)
 {
     bool may_be_named = kv->lives.first != 0 && (kv->has_joined || br_kv_has_peer(kv));
-    return kv->lives.is_continued || !kv->catchup.is_awaited || may_be_named;
+    return kv->lives.is_continued || !is_before_sync(kv) || may_be_named;
 }
 
 /* The engine runs on after an announcement: it may still meet its cluster, take a life over, or lose its disk. */
