@@ -149,6 +149,7 @@ struct br_topic_feed {
     uint64_t bulk_end;  /* it counts the children before this position */
     uint64_t rejected;  /* the number of a message that the program has rejected */
     uint64_t rejected_hash;
+    uint64_t dropped;   /* the last whole message that went with a rejected one */
 
     uint64_t skipped; /* the head behind our last gap */
     uint64_t held;    /* the messages that some neighbour is known to have had */

@@ -279,6 +279,12 @@ static uint64_t count_at_stake(const struct br_topic *t, const struct br_topic_f
     return safe < feed->owed ? feed->owed - safe : 0;
 }
 
+/* A sender takes what it has pushed for held. But we pass on no message that still waits for its verdict. */
+static uint64_t count_unjudged(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    return messages_at_heirs(t, feed, false) < feed->head + feed->waiting.count ? feed->waiting.count : 0;
+}
+
 void br_topic_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_topic *t = self;
@@ -289,6 +295,7 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
     out->what = "messages on topics";
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
+        out->count += may_anybody_stay ? count_unjudged(t, feed) : 0;
         review_debt(t, feed);
         seek_heir(t, feed);
         if (feed->head == 0 || feed->is_handed_over)

@@ -142,6 +142,19 @@ static int64_t await_rest(struct br_topic *t, struct br_topic_feed *feed)
     return now + BR_TOPIC_SECOND;
 }
 
+/*
+ * No neighbour has the messages that a rejection has dropped. They may have been forged, so we skip their numbers only
+ * if the publisher will not use them any more.
+ */
+static int64_t await_dropped(struct br_topic *t, struct br_topic_feed *feed)
+{
+    int64_t now = br_topic_now(t);
+    if (now - feed->wait_since >= TREE_LONG_PATIENCE && br_topic_feed_is_ended(t, feed) &&
+        br_topic_skip(t, feed, feed->dropped, feed->born, BRUIT_GAP_EXPIRED))
+        return now;
+    return now + BR_TOPIC_SECOND;
+}
+
 static int64_t refuse_messages(struct br_topic *t, struct br_topic_feed *feed, uint64_t offer)
 {
     int64_t now = br_topic_now(t);
@@ -262,7 +275,9 @@ static int64_t review_feed(struct br_topic *t, struct br_topic_feed *feed)
         feed->goal = 0;
         feed->switches = 0;
         feed->follows_gap = false;
-        return feed->partial == NULL ? BR_TOPIC_NEVER : await_rest(t, feed);
+        if (feed->partial != NULL)
+            return await_rest(t, feed);
+        return feed->dropped > feed->head + feed->waiting.count ? await_dropped(t, feed) : BR_TOPIC_NEVER;
     }
     if (got >= feed->goal) {
         feed->behind_since = feed->goal == 0 ? now : feed->wait_since;

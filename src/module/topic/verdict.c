@@ -86,6 +86,8 @@ static void fetch_elsewhere(struct br_topic *t, struct br_topic_feed *feed,
     feed->has_refetched &= feed->rejected == entry->number;
     feed->rejected = entry->number;
     feed->rejected_hash = payload_hash(t, entry);
+    if (feed->head + feed->waiting.count > feed->dropped)
+        feed->dropped = feed->head + feed->waiting.count;
     br_topic_drop_pending(t, feed);
     br_topic_orphan(t, feed);
 }

@@ -198,6 +198,8 @@ static const char *judge_expired(const struct br_run *run, const struct br_topic
     bruit_time since = message->time - br_time_min(message->time, BR_TRUTH_REPAIR_TIME);
     if (gap->age == 0 && is_kept_by_neighbour(run, node, feed, gap->number))
         return "as expired, but a neighbour keeps it";
+    if (feed->is_ended && run->nodes[node].judge != NULL && feed->messages[gap->number - 1].is_condemned)
+        return NULL; /* its rejection has dropped them */
     if (feed->at[node].is_heir && last > feed->expired && last > feed->vanished && !message->is_spread)
         return "as expired: its publisher stopped in good order, and handed it to nobody";
     bool was_cut_off = !was_well_since(run, node, since) || !was_well_since(run, feed->publisher, since) ||

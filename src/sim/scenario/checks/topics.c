@@ -306,8 +306,8 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     for (uint32_t i = 0; i < topics->count; i++) {
         struct br_true_feed *feed = &topics->feeds[i];
         if (feed->publisher != node || feed->is_ended) {
-            if (!is_orderly)
-                note_vanished(run, feed, feed->at[node].passed);
+            if (!is_orderly) /* with a judge, it may hold more than it has read */
+                note_vanished(run, feed, run->nodes[node].judge != NULL ? feed->count : feed->at[node].passed);
             for (uint32_t other = 0; other < run->count && feed->at[node].passed == feed->count; other++)
                 feed->at[other].is_heir &= other == node || !counts_as_spread(run, feed, node, other);
             continue;
