@@ -71,6 +71,7 @@ static void open_session(struct br_topic *t, struct br_topic_peer *peer)
     uint8_t index = (uint8_t)(peer - t->peers);
     peer->is_open = true;
     peer->greet_at = 0;
+    peer->owes_hello |= t->stop.is_on; /* our greeting may be from before the stop */
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
         BR_ASSERT(!feed->edges[index].is_named);

@@ -301,8 +301,7 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
         if (feed->head == 0 || feed->is_handed_over)
             continue;
         uint64_t count = count_at_stake(t, feed, may_anybody_stay);
-        bool is_elsewhere = t->stop.had_heir && messages_at_heirs(t, feed, false) >= feed->head;
-        out->count += count > 0 ? count : !is_elsewhere && may_be_unspread(t, feed->born, may_anybody_stay, out);
+        out->count += count > 0 ? count : may_be_unspread(t, feed->born, may_anybody_stay, out);
         out->progress += sent_position(t, feed) + messages_at_heirs(t, feed, false);
         out->is_waiting |= has_hope;
     }

@@ -31,6 +31,22 @@ static void test_a_stop_tells_the_parent_and_does_not_pose_as_an_heir(void **sta
     assert_true(parent() == 0 && stats().gaps == 0);
 }
 
+/* Otherwise it would never say that it is an heir, and the stop would report what it has. */
+static void test_a_neighbour_that_was_greeted_just_before_a_stop_hears_of_it(void **state)
+{
+    (void)state;
+    begin_without_sessions(1);
+    assert_int_equal(bruit_topic_publish(engine, bruit_text("news"), bruit_text("x"), w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 100 * MS);
+    struct heard greeting = hear(1);
+    assert_true(greeting.hellos > 0 && !greeting.hello.is_stopping);
+    stop();
+    HELLO(1, .is_first = true, .wants = true, .hands_over = true);
+    world_run(w, 2 * MS);
+    assert_true(hear(1).hello.is_stopping);
+}
+
 /* With names of this size, five counts fill a datagram. */
 static bool warns_at_a_stop_with(unsigned feeds)
 {
@@ -393,6 +409,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_stop_tells_the_parent_and_does_not_pose_as_an_heir),
+        TEST(test_a_neighbour_that_was_greeted_just_before_a_stop_hears_of_it),
         TEST(test_a_stop_warns_only_if_its_counts_fill_more_than_16_datagrams),
         TEST(test_a_neighbour_with_a_gap_in_the_place_of_a_message_does_not_have_it),
         TEST(test_what_a_neighbour_had_before_its_session_ended_is_not_counted_as_lost),
