@@ -80,6 +80,11 @@ void br_host_set_may_take_over(struct bruit_host *host, bool (*may_take_over)(co
     host->may_take_over = may_take_over;
 }
 
+void br_host_follow_restart(struct bruit_host *host)
+{
+    br_process_follow_restart(&host->engine->core);
+}
+
 static bool may_take_life_over(const struct bruit_engine *engine, uint32_t number)
 {
     for (size_t i = 0; i < engine->host_count; i++)

@@ -304,6 +304,12 @@ uint32_t br_process_offered_number(uint32_t known)
     return known & BR_TRAIT_RESTARTING ? br_life_number(known) : 0;
 }
 
+void br_process_follow_restart(struct br_core *core)
+{
+    if (br_core_watches(core))
+        core->life |= BR_TRAIT_CONTINUED;
+}
+
 bool br_process_meet_predecessor(struct br_core *core, uint32_t known, bool takes_number)
 {
     if (core->life == 0 || core->life & BR_TRAIT_RESTARTING)

@@ -103,6 +103,8 @@ uint8_t br_process_version_with(struct br_life life, uint8_t plain);
 bool br_process_is_mistaken(const struct br_core *core, uint32_t known);
 /* The number that we could take over from `known`; 0 if it announces no restart, or Serf has relayed no number. */
 uint32_t br_process_offered_number(uint32_t known);
+/* Says in our life that our predecessor has announced its restart. Without watching there is nothing to say. */
+void br_process_follow_restart(struct br_core *core);
 /*
  * Others know us with the life `known`. If its restart was announced, we say that we follow it, with its number if
  * `takes_number` and otherwise with ours. So no member takes that restart for a failure, even if it has missed the

@@ -95,6 +95,8 @@ bool br_host_is_restarting(const struct bruit_host *host, bruit_node node);
 bool br_host_is_continued(const struct bruit_host *host, bruit_node node);
 /* Have we seen this life end, and do we know the member in another one since? */
 bool br_host_is_outlived(const struct bruit_host *host, bruit_node node, uint32_t life);
+/* Before we meet anybody: a disk shows that our predecessor has announced a restart, which members may have missed. */
+void br_host_follow_restart(struct bruit_host *host);
 /* `may_take_over` is asked before we take the life of a predecessor. If it refuses, we keep the life that we have. */
 void br_host_set_may_take_over(struct bruit_host *host, bool (*may_take_over)(const void *self, uint32_t number));
 /* Has this live member acked no ping of ours since its latest alive? Always false unless we watch. */

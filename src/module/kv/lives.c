@@ -101,6 +101,7 @@ int br_kv_lives_load(struct br_kv *kv, struct bruit_bytes value)
     kv->lives.continues_unsynced = (word & WRITTEN_UNSYNCED) != 0;
     kv->lives.lacks_own_writes = (word & WRITTEN_IN_OUTAGE) != 0;
     kv->lives.is_continued = kv->lives.is_unused = true;
+    br_host_follow_restart(kv->host);
     return 0;
 }
 

@@ -15,6 +15,7 @@
 #include "module/remembered.h"
 #include "sim/world/process.h"
 
+#include <bruit/kv.h>
 #include <bruit/status.h>
 
 #include <stdlib.h>
@@ -558,6 +559,8 @@ void br_truth_started(struct br_run *run, uint32_t node)
     struct bruit_addr addr = bruit_sim_addr(run->sim, node);
     bool has_status = bruit_engine_module(engine, &bruit_status_module) != NULL;
     bool remembers = has_status ? br_remembered_has_any(engine) : bruit_sim_disk_count(run->sim, node) > 0;
+    bool has_stored_state =
+        bruit_engine_module(engine, &bruit_kv_module) != NULL && bruit_sim_disk_count(run->sim, node) > 0;
     bool can_return = br_addr_equal(&addr, &truth->addr) && (remembers || br_run_has_anybody_to_join(run, node));
     truth->is_quiet_restart = br_truth_is_in_quiet_restart(run, node) && can_return;
     bool has_new_life = !truth->is_quiet_restart && bruit_sim_starts(run->sim, node) > 1;
@@ -581,8 +584,10 @@ void br_truth_started(struct br_run *run, uint32_t node)
     truth->standing = BR_STANDING_UNSURE;
     for (uint32_t i = 0; i < run->count; i++) {
         struct br_truth_pair *of_it = br_truth_pair(run, i, node), *own = br_truth_pair(run, node, i);
+        /* "If the new process has no disk, a member that has missed the announcement can report a failure." */
+        of_it->may_miss_restart |= has_new_life || (truth->is_quiet_restart && !has_stored_state &&
+                                                    !br_truth_has_announcement_reached(run, i, node));
         of_it->is_witness = own->is_witness = own->lists = own->lists_old_address = false;
-        of_it->may_miss_restart |= has_new_life;
         if (of_it->lists)
             read_belief(run, i, node);
         own->lists_since = br_run_now(run);

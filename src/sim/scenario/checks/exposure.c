@@ -161,16 +161,20 @@ void br_truth_clock_jumped(struct br_run *run, bruit_time ahead)
             run->truth->nodes[i].suspicion = br_time_since(ahead, run->truth->nodes[i].suspicion);
 }
 
+bool br_truth_has_announcement_reached(const struct br_run *run, uint32_t observer, uint32_t node)
+{
+    bruit_time announced = br_time_since(BRUIT_RESTART_LEAD, run->nodes[node].stopped);
+    const struct br_truth_pair *pair = br_truth_pair(run, node, observer);
+    return observer != node && pair->lists && !pair->lists_old_address &&
+           br_time_max(pair->clear_since, run->truth->nodes[observer].sound_since) <= announced;
+}
+
 /* "An announcement that reaches nobody has no effect." */
 static bool was_announcement_heard(const struct br_run *run, uint32_t node)
 {
-    bruit_time announced = br_time_since(BRUIT_RESTART_LEAD, run->nodes[node].stopped);
-    for (uint32_t i = 0; i < run->count; i++) {
-        const struct br_truth_pair *pair = br_truth_pair(run, node, i);
-        if (i != node && pair->lists && !pair->lists_old_address &&
-            br_time_max(pair->clear_since, run->truth->nodes[i].sound_since) <= announced)
+    for (uint32_t i = 0; i < run->count; i++)
+        if (br_truth_has_announcement_reached(run, i, node))
             return true;
-    }
     return false;
 }
 
