@@ -238,22 +238,39 @@ static void review_announcement(struct br_kv *kv, bool owns)
         br_kv_lives_save(kv);
 }
 
-static void store_as_ended(struct br_kv *kv, uint32_t sibling)
+static uint32_t absence_of_own(const struct br_kv *kv, uint32_t sibling)
 {
-    (void)br_kv_set_absence(kv, sibling, BR_KV_HIDDEN | BR_KV_ENDED); /* without room the next process keeps it */
+    return br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
 }
 
-void br_kv_lives_on_restart(struct br_kv *kv)
+static void store_as_ended(struct br_kv *kv, uint32_t sibling)
+{
+    if (!(absence_of_own(kv, sibling) & BR_KV_ENDED) && !br_kv_set_absence(kv, sibling, BR_KV_HIDDEN | BR_KV_ENDED))
+        kv->lives.has_unmarked = true;
+}
+
+bool br_kv_lives_mark_ended(struct br_kv *kv)
 {
     const struct br_kv_store *s = &kv->store;
     bool owns = false;
     uint32_t cursor = 0;
+    kv->lives.has_unmarked = false;
     for (uint32_t at;
          (at = br_kv_store_walk_owned(s, &cursor, br_kv_own_name(kv))) != BR_KV_NONE;)
         if (br_kv_store_sibling(s, at)->is_expired)
             store_as_ended(kv, at);
         else
             owns = true;
+    return owns;
+}
+
+void br_kv_lives_on_restart(struct br_kv *kv)
+{
+    bool owns = br_kv_lives_mark_ended(kv);
+    if (kv->lives.has_unmarked)
+        bruit_host_trace(kv->host, BRUIT_TRACE_WARN,
+                         "The disk has not noted yet that some owned values of an earlier life have ended. If this "
+                         "process ends now, the next one shows them again");
     kv->lives.has_announced = true;
     kv->lives.is_restarting = owns || may_own(kv);
     kv->lives.is_unused = false;
@@ -266,11 +283,6 @@ struct br_kv_owner_life br_kv_named_life(const struct br_kv *kv, uint32_t siblin
     if (pending == NULL)
         return (struct br_kv_owner_life){0};
     return br_kv_read_owner_life(pending->past, pending->count, br_kv_store_dot(&kv->store, sibling));
-}
-
-static uint32_t absence_of_own(const struct br_kv *kv, uint32_t sibling)
-{
-    return br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
 }
 
 /* A peer took us for failed. Without room, the disk stays behind. */
@@ -355,6 +367,6 @@ void br_kv_lives_on_write(struct br_kv *kv, const struct br_kv_write *write, boo
         return;
     }
     br_kv_expiry_end_own(kv, at);
-    if (kv->lives.is_unused || kv->lives.has_announced)
+    if (kv->lives.is_unused || kv->lives.has_announced || kv->handover.is_restart)
         store_as_ended(kv, at);
 }

@@ -25,6 +25,7 @@ struct br_kv_lives {
     bool continues_unsynced; /* no process of this row of restarts has been synced */
     bool is_restarting;   /* the next one is to keep ours */
     bool lacks_own_writes; /* the disk has failed in this row of restarts, so only peers may have some writes */
+    bool has_unmarked;    /* the disk's queue has had no room to mark an ended value */
     bool has_compared;    /* a comparison has gone through all keys */
     bool has_first_sync_ended;
 };
@@ -44,6 +45,11 @@ void br_kv_lives_on_leave(struct br_kv *kv);
 void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared);
 /* May this process take over the life `number`, which the cluster says has announced a restart? */
 bool br_kv_lives_may_take_over(const void *self, uint32_t number);
+/*
+ * Marks our ended values on the disk, as far as its queue has room: each mark writes a whole record. Call it again
+ * while `has_unmarked` is set. Returns whether we own a value that has not ended.
+ */
+bool br_kv_lives_mark_ended(struct br_kv *kv);
 /* We announce a restart. */
 void br_kv_lives_on_restart(struct br_kv *kv);
 /* Writes the record "r" if we have announced a restart, and otherwise deletes it once it is used. */

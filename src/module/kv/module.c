@@ -115,15 +115,18 @@ static void kv_on_restart(void *self)
 {
     struct br_kv *kv = self;
     br_kv_start(kv);
+    br_kv_lives_on_restart(kv); /* first, because both may fill the queue of the disk */
     br_kv_owners_on_restart(kv);
-    br_kv_lives_on_restart(kv);
 }
 
 static void kv_on_stop(void *self, enum bruit_stop_kind kind)
 {
+    struct br_kv *kv = self;
     if (kind == BRUIT_STOP_LEAVE)
-        br_kv_lives_on_leave(self);
-    br_kv_on_stop(self, kind);
+        br_kv_lives_on_leave(kv);
+    else if (kv->is_started)
+        (void)br_kv_lives_mark_ended(kv);
+    br_kv_on_stop(kv, kind);
 }
 
 static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
@@ -143,6 +146,8 @@ static void on_stored(void *self, uint64_t token, int status)
     if (kv->disk.state == BR_KV_DISK_NONE)
         return;
     on_disk_news(kv, br_kv_disk_stored(&kv->disk, token, status));
+    if (kv->lives.has_unmarked && !br_kv_disk_is_busy(&kv->disk))
+        (void)br_kv_lives_mark_ended(kv);
     bool has_unsaved = kv->store.context.archive.unsaved_count > 0 || kv->actors.has_leftovers;
     if (has_unsaved && kv->disk.state == BR_KV_DISK_WORKING && !br_kv_disk_is_busy(&kv->disk))
         br_kv_actors_archive(kv);

@@ -252,6 +252,36 @@ static void expect_after_start(struct world *w, const char *key, bool is_kept)
         assert_int_equal(kv_has(w, node, key, "x"), is_kept);
 }
 
+/* The next process knows an ended value by a mark in its record. These records fill the disk's queue twice. */
+static void test_an_orderly_restart_brings_no_large_ended_values_back(void **state)
+{
+    (void)state;
+    static char large[60000];
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
+    struct world *w = start_cluster(1, true, true);
+    memset(large, 'x', sizeof large - 1);
+    isolate(w, 1, true);
+    for (unsigned i = 0; i < 2 * BRUIT_STORE_QUEUE_MAX / sizeof large; i++) {
+        char key[8];
+        (void)snprintf(key, sizeof key, "k%u", i);
+        assert_int_equal(kv_put_how(w, 1, key, large, &how, NULL), 0);
+        world_run(w, 2 * w->disk_delay);
+    }
+    restart(w, 1, false);
+    put_for(w, 1, 1, "new");
+    w->disk_delay = 400 * MS;
+    struct bruit_engine *engine = w->nodes[1].engine;
+    assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
+    world_settle(w, 1);
+    while (!br_kv_of(engine)->lives.has_announced)
+        world_run(w, MS);
+    world_run(w, w->disk_delay);
+    world_kill(w, 1);
+    expect_after_start(w, "new", true);
+    assert_int_equal(kv_stat(w, 0).keys, 1);
+    world_free(w);
+}
+
 static void test_a_leave_takes_back_the_announcement_of_its_own_process(void **state)
 {
     (void)state;
@@ -548,6 +578,7 @@ int main(void)
         cmocka_unit_test(test_a_twin_ends_no_value_of_the_holder_of_its_name),
         cmocka_unit_test(test_a_restart_before_the_first_sync_continues_no_earlier_life),
         cmocka_unit_test(test_an_upgrade_keeps_a_value_that_release_0_3_has_stored_as_hidden),
+        cmocka_unit_test(test_an_orderly_restart_brings_no_large_ended_values_back),
         cmocka_unit_test(test_a_leave_takes_back_the_announcement_of_its_own_process),
         cmocka_unit_test(test_only_a_process_that_has_served_uses_an_announcement_up),
         cmocka_unit_test(test_a_process_that_never_met_its_cluster_passes_no_crashed_life_on),

@@ -387,6 +387,10 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     out->what = has_disk ? "writes, which this member's disk keeps for its next start" : "writes";
     out->is_waiting = kv->requests.count > 0; /* their writers wait for an answer */
     out->progress = h->progress;
+    if (h->is_restart && has_disk && kv->lives.has_unmarked) { /* the next process would keep those values */
+        out->is_waiting = true;
+        out->progress += kv->disk.stored;
+    }
     if (h->is_done && !h->is_in_memory)
         return;
     if (has_disk && h->disk_test == 0 && may_hold_writes_of_programs(kv)) /* the report may rely on the disk */
