@@ -215,7 +215,7 @@ void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
 {
     bool is_alive = br_kv_is_owner_alive(kv, br_buf_bytes(owner->name));
     if (is_alive != (owner->phase >= OWNER_RETURNED)) {
-        owner->was_listed = owner->had_left = false;
+        owner->was_listed = owner->had_left = owner->is_forced = false;
         br_kv_absent_enter_phase(kv, owner, is_alive ? OWNER_RETURNED : OWNER_GRACE);
     }
     if (!is_alive)

@@ -106,6 +106,8 @@ static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
     bruit_time since = br_kv_owners_given_up_since(kv, sibling);
     if (br_bytes_equal(owner, br_kv_own_name(kv))) /* then only an earlier life has an alarm */
         remove_leftover(kv, sibling);
+    else if (br_kv_owners_is_forced_out(kv, sibling))
+        br_kv_expiry_remove(kv, sibling);
     else if (since != BRUIT_NEVER)
         remove_in_turn(kv, sibling, since, false, kv->options.owner_grace);
 }

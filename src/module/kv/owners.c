@@ -64,6 +64,14 @@ bruit_time br_kv_owners_given_up_since(struct br_kv *kv, uint32_t sibling)
     return is_value_given_up(kv, owner, sibling) ? owner->since : BRUIT_NEVER;
 }
 
+bool br_kv_owners_is_forced_out(const struct br_kv *kv, uint32_t sibling)
+{
+    uint32_t index;
+    const struct br_kv_absent_owner *owner = br_kv_absent_find(kv, br_kv_store_owner(&kv->store, sibling), &index);
+    return owner != NULL && owner->is_forced && held_absence(kv, sibling) & BR_KV_HIDDEN &&
+           br_kv_absent_may_delete(kv, owner);
+}
+
 /* ------------------------------------------------------------------ values */
 
 bool br_kv_set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence)
@@ -392,9 +400,10 @@ void br_kv_owners_on_force_leave(void *self, struct bruit_bytes name)
 {
     struct br_kv *kv = self;
     uint32_t index, cursor = 0;
-    const struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
+    struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
     if (owner == NULL || br_kv_is_owner_alive(kv, name) || !br_kv_absent_may_delete(kv, owner))
         return;
+    owner->is_forced = true;
     for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, name)) != BR_KV_NONE;)
         if (held_absence(kv, at) & BR_KV_HIDDEN)
             br_kv_expiry_remove(kv, at);

@@ -24,6 +24,8 @@ void br_kv_owners_verify(const struct br_kv *kv);
 bool br_kv_set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence);
 /* Since when this value of another owner may be deleted for all members, or BRUIT_NEVER. */
 bruit_time br_kv_owners_given_up_since(struct br_kv *kv, uint32_t sibling);
+/* Has a force-leave at this member condemned the value? Its delete may have found no room then. */
+bool br_kv_owners_is_forced_out(const struct br_kv *kv, uint32_t sibling);
 
 void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 /* Two hooks of the module. */

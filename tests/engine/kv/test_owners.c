@@ -137,6 +137,37 @@ static void test_a_force_leave_frees_the_room_of_hidden_values(void **state)
     }
 }
 
+/* The queue of the disk is full at that moment. So it is for the last of very many values. */
+static void test_a_force_leave_deletes_a_value_when_the_disk_has_room_again(void **state)
+{
+    (void)state;
+    static char filler[60000];
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
+    struct world *w = kv_cluster_with(1, OWNER + 1, NULL, true);
+    uint32_t request;
+    world_run(w, 5 * S);
+    assert_int_equal(kv_put_how(w, OWNER, "job", "x", &how, NULL), 0);
+    world_run(w, S);
+    isolate_owner(w, true);
+    world_run(w, 50 * S);
+    w->disk_delay = S / 2;
+    memset(filler, 'x', sizeof filler - 1);
+    while (kv_put_how(w, 0, "large", filler, NULL, NULL) == 0)
+        continue;
+    while (kv_put_how(w, 0, "s", "", NULL, NULL) == 0)
+        continue;
+    struct bruit_bytes owner = bruit_text(w->nodes[OWNER].name);
+    assert_int_equal(bruit_force_leave(w->nodes[0].engine, owner, false, &request, w->now), 0);
+    world_settle(w, 0);
+    assert_int_equal(kv_stat(w, 0).tombstones, 0);
+    world_run(w, 5 * S);
+    heal(w);
+    world_run(w, 40 * S);
+    for (uint32_t node = 0; node <= OWNER; node++)
+        assert_null(kv_get(w, node, "job"));
+    world_free(w);
+}
+
 static void shorten_memory(struct world *w, uint32_t node)
 {
     struct bruit_status_options options;
@@ -594,6 +625,7 @@ int main(void)
         cmocka_unit_test(test_a_delete_ends_a_hidden_value_for_good),
         cmocka_unit_test(test_a_new_life_brings_no_hidden_value_back),
         cmocka_unit_test(test_a_force_leave_frees_the_room_of_hidden_values),
+        cmocka_unit_test(test_a_force_leave_deletes_a_value_when_the_disk_has_room_again),
         cmocka_unit_test(test_hidden_values_go_when_their_owner_is_forgotten),
         cmocka_unit_test(test_a_new_process_counts_the_last_eighth_itself),
         cmocka_unit_test(test_a_member_that_has_slept_counts_the_last_eighth_again),
