@@ -185,8 +185,7 @@ void br_claim_capabilities(struct bruit_engine *engine, uint32_t slot, uint32_t 
 
 /* ---- alive ---- */
 
-/* Then a claim from another address is what each move looks like. If the holder lives, the next claim shows that. */
-static bool may_have_ended(const struct bruit_engine *engine, uint32_t slot)
+bool br_claim_may_have_ended(const struct bruit_engine *engine, uint32_t slot)
 {
     const struct br_core *core = &engine->core;
     return !is_self(engine, slot) && (core->view.state[slot] != BRUIT_ALIVE || br_process_is_restarting(core, slot) ||
@@ -201,7 +200,7 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
     struct bruit_addr ours = br_core_addr(&engine->core, slot);
     /* Heartbeats report our own name only when its other holder has been heard already. */
     bool needs_look = is_self(engine, slot) && engine->core.config.detector == BRUIT_DETECTOR_SWIM;
-    if (needs_look || may_have_ended(engine, slot))
+    if (needs_look || br_claim_may_have_ended(engine, slot))
         BR_TRACE(&engine->core.tracer, move_deferred, .name = alive->node, .ours = ours, .theirs = event.addr);
     else
         BR_TRACE(&engine->core.tracer, conflict, .name = alive->node, .ours = ours, .theirs = event.addr);

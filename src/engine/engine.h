@@ -358,6 +358,8 @@ void br_claim_forget_capabilities(struct bruit_engine *engine, uint32_t slot);
 bool br_claim_is_fit(struct bruit_engine *engine, struct br_alive *alive);
 /* May the name of this member pass to another address? */
 bool br_claim_may_move(const struct bruit_engine *engine, uint32_t slot);
+/* If so, a claim from another address is what each move looks like. If the holder lives, the next claim shows that. */
+bool br_claim_may_have_ended(const struct bruit_engine *engine, uint32_t slot);
 /* Somebody at another address claims the name of this member: tells modules and program. */
 void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
 /*
@@ -390,6 +392,8 @@ void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes na
                               const struct bruit_addr *to, uint32_t incarnation);
 /* Tells a member that examines `subject` if that has announced a restart. */
 void br_hearsay_answer_ask(struct bruit_engine *engine, uint32_t asker, uint32_t subject);
+/* A ping names `slot`, which may be 0, as its source. If we list that name at another address, the sender is told. */
+void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const struct br_ping *ping);
 /* If the subject of this suspicion has left or refuted it, tells the sender of the present packet. */
 void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_suspect *suspect);
 /* The same: tells the suspect of one that is news, if it comes from its accuser. */

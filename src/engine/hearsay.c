@@ -89,6 +89,31 @@ void br_hearsay_answer_ask(struct bruit_engine *engine, uint32_t asker, uint32_t
 }
 
 /*
+ * Acks go to any sender, so a process that was replaced while it slept notices nothing by its probes. It would serve
+ * its old state until its next sync. The alive of the holder makes it look there, and call a vote if that one answers.
+ * A Serf agent, which names no life, would call the vote without a look, and could lose it to a dead holder.
+ */
+void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const struct br_ping *ping)
+{
+    const struct br_core *core = &engine->core;
+    uint8_t buffer[CORRECTION_SIZE_MAX];
+    struct br_writer w;
+    struct bruit_addr source;
+    BR_ASSERT(engine->packet_from != NULL);
+    if (slot == 0 || slot == core->self || ping->life == 0 ||
+        br_addr_make(&source, ping->source_addr, ping->source_port) != 0)
+        return;
+    struct bruit_addr holder = br_core_addr(core, slot);
+    if ((source.port == holder.port && br_addr_same_host(&source, &holder)) || br_claim_may_have_ended(engine, slot) ||
+        br_ring_count(&engine->raw_sends) > 0)
+        return;
+    br_writer_init(&w, buffer, sizeof buffer);
+    write_held_alive(core, slot, &w);
+    BR_ASSERT(!w.failed);
+    br_engine_send_raw(engine, engine->packet_from, br_heartbeat_id(ping->source_node), br_writer_bytes(&w));
+}
+
+/*
  * Gossip may miss a member, above all behind broken lines, and one that does not watch asks no suspect before its
  * verdict. After a cut, one packet can hold dozens of old suspicions, so no such answer queues behind another.
  */

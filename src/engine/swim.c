@@ -48,9 +48,11 @@ static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
     (void)br_answer_ping(&engine->answer, &ping, engine->packet_from); /* counts what it does not answer */
     engine->is_address_lost = false; /* pings go to the address that we advertise */
     br_attempts_note_caller(engine, &ping);
-    if (cares_for_peers(engine))
-        learn_from_sender(engine, br_view_find_text(&engine->core.view, ping.source_node), ping.capabilities,
-                          (struct br_life){ping.life, ping.more});
+    if (!cares_for_peers(engine))
+        return 0;
+    uint32_t slot = br_view_find_text(&engine->core.view, ping.source_node);
+    learn_from_sender(engine, slot, ping.capabilities, (struct br_life){ping.life, ping.more});
+    br_hearsay_tell_namesake(engine, slot, &ping);
     return 0;
 }
 
