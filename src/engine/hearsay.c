@@ -100,7 +100,8 @@ void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const 
     struct br_writer w;
     struct bruit_addr source;
     BR_ASSERT(engine->packet_from != NULL);
-    if (slot == 0 || slot == core->self || ping->life == 0 ||
+    if (slot == 0 || slot == core->self ||
+        !br_life_has_trait((struct br_life){ping->life, ping->more}, BRUIT_TRAIT_LINKS) ||
         br_addr_make(&source, ping->source_addr, ping->source_port) != 0)
         return;
     struct bruit_addr holder = br_core_addr(core, slot);

@@ -200,7 +200,9 @@ enum br_reception br_reception_of(const struct bruit_engine *engine)
     const struct br_name_wait *wait = &engine->name_wait;
     if (wait->since == BRUIT_NEVER && !br_name_is_anothers(engine))
         return BR_RECEPTION_NORMAL;
-    return wait->former.size != 0 && !wait->is_lost ? BR_RECEPTION_MOVING : BR_RECEPTION_NAME_HELD;
+    if (wait->is_lost)
+        return BR_RECEPTION_NAME_LOST;
+    return wait->former.size != 0 ? BR_RECEPTION_MOVING : BR_RECEPTION_NAME_HELD;
 }
 
 void bruit_address_lost(struct bruit_engine *engine, const struct bruit_addr *replacement, bruit_time now)

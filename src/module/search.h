@@ -64,6 +64,7 @@ struct br_obstacle br_host_lasting_obstacle(const struct bruit_host *host);
 enum br_reception {
     BR_RECEPTION_NORMAL,
     BR_RECEPTION_NAME_HELD,    /* they list the name at another address */
+    BR_RECEPTION_NAME_LOST,    /* the same, and a vote has decided for the process there */
     BR_RECEPTION_MOVING,       /* they list it at the address from which this process has moved */
     BR_RECEPTION_ADDRESS_GONE, /* our host lacks the address that we advertise */
 };

@@ -459,6 +459,19 @@ static void test_a_member_that_has_lost_the_vote_on_its_name_writes_nothing(void
     assert_false(lists(1, "n0", "a"));
 }
 
+/* All news goes to the winner, so "none" would be a guess. */
+static void test_a_member_that_has_lost_the_vote_on_its_name_answers_no_read(void **state)
+{
+    (void)state;
+    begin(2, BRUIT_WATCH_ON);
+    struct bruit_engine *loser = w->nodes[0].engine;
+    assert_true(bruit_service_count(loser, "none", BRUIT_HEALTH_PASSING) == 0);
+    assert_true(bruit_kv_can_answer(loser, bruit_text("none"), false));
+    br_host_note_name_lost(services->host);
+    assert_int_equal(bruit_service_count(loser, "none", BRUIT_HEALTH_PASSING), BRUIT_EBUSY);
+    assert_false(bruit_kv_can_answer(loser, bruit_text("none"), false));
+}
+
 static void test_a_member_that_crashes_on_our_side_of_a_cut_is_absent(void **state)
 {
     uint8_t bytes[64];
@@ -518,6 +531,7 @@ int main(void)
         TEST(test_an_engine_without_the_module_says_so_in_each_call),
         TEST(test_a_service_that_was_put_alone_is_not_written_again_for_later_peers),
         TEST(test_a_member_that_has_lost_the_vote_on_its_name_writes_nothing),
+        TEST(test_a_member_that_has_lost_the_vote_on_its_name_answers_no_read),
         TEST(test_a_member_that_crashes_on_our_side_of_a_cut_is_absent),
         TEST(test_a_put_that_fails_changes_nothing_whichever_allocation_it_was),
     };

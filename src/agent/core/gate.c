@@ -1,6 +1,8 @@
 /* Postpones requests until the agent is synced; see gate.h. */
 #include "agent/core/gate.h"
 
+#include "module/search.h"
+
 #include <bruit/service.h>
 #include <bruit/status.h>
 
@@ -15,6 +17,8 @@ const char *br_gate_why_unsynced(const struct br_agent *agent, char why[BR_WHY_M
 {
     char obstacle[BRUIT_KV_WHY_MAX];
     struct bruit_reach reach;
+    if (br_reception_of(agent->engine) == BR_RECEPTION_NAME_LOST)
+        return "another agent has got this agent's name, so this one stops: ask another";
     if (!bruit_kv_is_held_back(agent->engine, obstacle, sizeof obstacle)) {
         if (!bruit_is_cut_off(agent->engine))
             return BR_GATE_UNSYNCED;

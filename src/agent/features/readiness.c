@@ -191,7 +191,8 @@ static struct bruit_bytes why_unready(struct br_agent *agent, char why[BR_WHY_MA
         return br_bytes_text(TOO_SMALL);
     if (br_agent_is_synced(agent) || obstacle.is_certain)
         return obstacle.why;
-    return br_bytes_string(reception != BR_RECEPTION_NORMAL ? NAME_HELD : br_gate_why_unsynced(agent, why));
+    bool awaits_name = reception == BR_RECEPTION_NAME_HELD || reception == BR_RECEPTION_MOVING;
+    return br_bytes_string(awaits_name ? NAME_HELD : br_gate_why_unsynced(agent, why));
 }
 
 static void serve_readiness(struct br_http_request *request)

@@ -49,7 +49,7 @@ static const char *advice_on_remains(const struct br_agent *agent)
     if (reception == BR_RECEPTION_MOVING)
         return "No member could confirm it, because this agent has just moved, and the cluster still lists it at its "
                "old address: start the agent again";
-    if (reception == BR_RECEPTION_NAME_HELD)
+    if (reception == BR_RECEPTION_NAME_HELD || reception == BR_RECEPTION_NAME_LOST)
         return "No member could confirm it, because the cluster lists this name at another address: if an agent runs "
                "there, stop it or choose another -node";
     if (stop->is_cut_short)

@@ -145,8 +145,13 @@ int br_thread_doubt_state(const struct bruit_engine *engine, char *why)
                        advice);
         return BRUIT_EFULL;
     }
-    if (bruit_kv_is_synced(engine))
+    if (bruit_kv_is_synced(engine) && bruit_kv_can_answer(engine, (struct bruit_bytes){0}, true))
         return 0;
+    if (bruit_kv_is_synced(engine)) {
+        (void)snprintf(why, BR_THREAD_WHY_MAX, "another process has got this member's name, and all news with it: "
+                                               "start this one again under another name");
+        return BRUIT_EBUSY;
+    }
     (void)bruit_kv_is_held_back(engine, obstacle, sizeof obstacle); /* else the text stays */
     (void)snprintf(why, BR_THREAD_WHY_MAX, "this member has not got the cluster's state yet: %s", obstacle);
     return BRUIT_EBUSY;

@@ -22,7 +22,8 @@ void br_thread_configure_modules(struct bruit_engine *engine, const struct bruit
 
 /*
  * Returns 0 if a key or service that this member lacks does not exist. Otherwise it writes the reason to `why`, and
- * returns BRUIT_EBUSY before the first sync, or BRUIT_EFULL while the cluster's state does not fit into the store.
+ * returns BRUIT_EBUSY before the first sync and after the loss of its name, or BRUIT_EFULL while the cluster's state
+ * does not fit into the store.
  */
 int br_thread_doubt_state(const struct bruit_engine *engine, char *why);
 

@@ -180,7 +180,8 @@ bool bruit_service_is_synced(const struct bruit_engine *engine)
 {
     const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
     return bruit_kv_is_synced(engine) &&
-           (services == NULL || services->hold_until <= bruit_host_now(services->host));
+           (services == NULL ||
+            (services->hold_until <= bruit_host_now(services->host) && !br_host_has_lost_name(services->host)));
 }
 
 int bruit_service_count(struct bruit_engine *engine, const char *name, enum bruit_health worst)

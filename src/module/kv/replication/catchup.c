@@ -625,6 +625,8 @@ bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes n
 {
     const struct br_kv *kv = br_kv_of(engine);
     struct bruit_kv_entry entry;
+    if (kv != NULL && br_host_has_lost_name(kv->host))
+        return false;
     if (bruit_kv_is_synced(engine))
         return true;
     if (!is_prefix)
