@@ -196,7 +196,9 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     bool is_in_doubt = is_stranger || (!owner->had_left && bruit_status_is_in_doubt(engine, name));
     owner->was_listed |= is_listed;
     /* In a majority the grace runs on while we wait for the answers that end the doubt. */
-    if (is_stranger || (is_in_doubt && may_be_in_minority(kv)))
+    bool was_held = owner->was_held; /* then the cut has lasted until some time since the last review */
+    owner->was_held = is_in_doubt && may_be_in_minority(kv);
+    if (is_stranger || owner->was_held || (was_held && owner->phase == OWNER_GRACE))
         br_kv_absent_count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
     else if (is_in_doubt && owner->phase == OWNER_GRACE)
         br_status_hasten_proof(kv->host, br_time_since(br_kv_absent_time(kv, owner), kv->options.owner_grace));
@@ -215,7 +217,7 @@ void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
 {
     bool is_alive = br_kv_is_owner_alive(kv, br_buf_bytes(owner->name));
     if (is_alive != (owner->phase >= OWNER_RETURNED)) {
-        owner->was_listed = owner->had_left = owner->is_forced = false;
+        owner->was_listed = owner->had_left = owner->was_held = owner->is_forced = false;
         br_kv_absent_enter_phase(kv, owner, is_alive ? OWNER_RETURNED : OWNER_GRACE);
     }
     if (!is_alive)

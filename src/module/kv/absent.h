@@ -25,6 +25,7 @@ struct br_kv_absent_owner {
     bool has_failed; /* or left, before our eyes */
     bool was_listed; /* it has had a status during this absence */
     bool had_left;   /* the disk says of all its values that their life has said goodbye */
+    bool was_held;   /* the last review has held its count back, because we were in doubt */
     bool is_forced;  /* our program has forced it to leave during this absence */
     bool is_synced;  /* it has told us so since its return */
     bool is_awaited; /* a value is in question until then, or until it answers without a store */
