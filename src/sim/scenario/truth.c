@@ -574,6 +574,7 @@ void br_truth_started(struct br_run *run, uint32_t node)
     }
     if (br_truth_is_window_too_short(run))
         run->truth->is_fair = run->truth->is_lossless = false;
+    truth->has_run_unwatched |= !truth->watches;
     run->truth->do_all_watch &= truth->watches;
     run->truth->has_fast_watch |= engine->core.config.watch == BRUIT_WATCH_FAST;
     /* A disk keeps a cut whose end its process had not noticed yet. */

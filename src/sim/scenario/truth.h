@@ -32,6 +32,7 @@ enum br_standing {
 struct br_truth_node {
     bool is_sound;
     bool watches;
+    bool has_run_unwatched; /* in any of its processes */
     bool has_proxy;
     bool has_ever_left, has_ever_announced;
     bool is_crash_alone; /* its watchers lived to see its last process end */
