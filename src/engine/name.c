@@ -129,7 +129,8 @@ void br_name_tick(struct bruit_engine *engine)
     uint32_t slot;
     if (wait->retry_at > core->now)
         return;
-    if (engine->leave_stage != BR_LEAVE_NOT ||
+    /* A hand-over needs the name too, because heirs answer to the address that they list. */
+    if (engine->leave_stage > BR_LEAVE_HANDOVER ||
         br_pick(&core->view, &engine->rng, 1, is_other_live, core, &slot) == 0) {
         stop_waiting(wait);
         return;
