@@ -140,7 +140,7 @@ bool br_host_meet(struct bruit_host *host, bruit_node node)
 void br_life_answered(struct bruit_engine *engine, uint32_t slot, uint32_t life)
 {
     bool *has_answered = &engine->core.view.has_answered[slot];
-    if (*has_answered || br_kinship_of(engine->core.view.life[slot], life) == BR_KIN_REPLACED)
+    if (*has_answered || br_process_is_another(br_process_number(&engine->core, slot), (struct br_life){.word = life}))
         return;
     *has_answered = true;
     br_life_tell_modules(engine, slot);
