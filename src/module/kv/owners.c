@@ -139,7 +139,9 @@ static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner
     struct br_kv_owner_life named = br_kv_named_life(kv, sibling);
     bool lacks_answer = !owner->is_synced && bruit_host_is_peer(kv->host, node);
     bool is_hearsay = !owner->is_synced && br_host_awaits_answer(kv->host, node);
-    if (bruit_member_succession(engine, node, named.number != 0 ? named.number : owner->life) == BRUIT_PROCESS_SAME)
+    /* An owner that has written a value without a life had none, so it is not the one that has failed with one. */
+    uint32_t life = named.number != 0 || named.is_writer ? named.number : owner->life;
+    if (bruit_member_succession(engine, node, life) == BRUIT_PROCESS_SAME)
         return is_hearsay || (lacks_answer && br_host_is_continued(kv->host, node));
     return lacks_answer || owner->phase == OWNER_RETURNED;
 }
