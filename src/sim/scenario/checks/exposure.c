@@ -169,11 +169,11 @@ bool br_truth_has_announcement_reached(const struct br_run *run, uint32_t observ
            br_time_max(pair->clear_since, run->truth->nodes[observer].sound_since) <= announced;
 }
 
-/* "An announcement that reaches nobody has no effect." */
+/* "An announcement that reaches nobody who watches may have no effect", because only witnesses repeat it. */
 static bool was_announcement_heard(const struct br_run *run, uint32_t node)
 {
     for (uint32_t i = 0; i < run->count; i++)
-        if (br_truth_has_announcement_reached(run, i, node))
+        if (run->truth->nodes[i].watches && br_truth_has_announcement_reached(run, i, node))
             return true;
     return false;
 }
