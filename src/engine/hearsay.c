@@ -88,6 +88,11 @@ void br_hearsay_answer_ask(struct bruit_engine *engine, uint32_t asker, uint32_t
     br_engine_send_raw(engine, &to, 0, br_writer_bytes(&w));
 }
 
+static bool is_same_place(const struct bruit_addr *a, const struct bruit_addr *b)
+{
+    return a->port == b->port && br_addr_same_host(a, b);
+}
+
 /*
  * Acks go to any sender, so a process that was replaced while it slept notices nothing by its probes. It would serve
  * its old state until its next sync. The alive of the holder makes it look there, and call a vote if that one answers.
@@ -105,8 +110,8 @@ void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const 
         br_addr_make(&source, ping->source_addr, ping->source_port) != 0)
         return;
     struct bruit_addr holder = br_core_addr(core, slot);
-    if ((source.port == holder.port && br_addr_same_host(&source, &holder)) || br_claim_may_have_ended(engine, slot) ||
-        br_ring_count(&engine->raw_sends) > 0)
+    if (is_same_place(&source, &holder) || is_same_place(engine->packet_from, &holder) ||
+        br_claim_may_have_ended(engine, slot) || br_ring_count(&engine->raw_sends) > 0)
         return;
     br_writer_init(&w, buffer, sizeof buffer);
     write_held_alive(core, slot, &w);
