@@ -224,6 +224,12 @@ bool br_host_is_restarting(const struct bruit_host *host, bruit_node node)
     return br_process_is_restarting(&host->engine->core, node);
 }
 
+bool br_host_may_have_ended(const struct bruit_host *host, bruit_node node)
+{
+    BR_ASSERT(br_view_is_live(&host->engine->core.view, node));
+    return br_claim_may_have_ended(host->engine, node) || br_watch_examines(&host->engine->watch, node);
+}
+
 bool br_host_is_continued(const struct bruit_host *host, bruit_node node)
 {
     return br_process_is_continued(&host->engine->core, node);

@@ -91,6 +91,8 @@ uint32_t br_host_life(const struct bruit_host *host, bruit_node node);
 uint32_t br_host_goodbye_life(const struct bruit_host *host, bruit_node node);
 /* Has the member announced a restart, from which it has not returned yet? */
 bool br_host_is_restarting(const struct bruit_host *host, bruit_node node);
+/* Is there a sign that the process of this live member has ended: a suspicion, an examination, or its announcement? */
+bool br_host_may_have_ended(const struct bruit_host *host, bruit_node node);
 /* Does the process of this known member follow one that announced a restart? It may then have that one's life. */
 bool br_host_is_continued(const struct bruit_host *host, bruit_node node);
 /* Have we seen this life end, and do we know the member in another one since? */

@@ -192,6 +192,8 @@ static inline bool br_watch_is_absent(const struct br_watch *w, uint32_t slot)
     return br_cause_evidence(w->core->view.cause[slot]) & BRUIT_EVIDENCE_ABSENT;
 }
 
+bool br_watch_examines(const struct br_watch *w, uint32_t slot);
+
 /* Is this another live member that takes part in watching? */
 bool br_watch_takes_part(const struct br_watch *w, uint32_t slot);
 /* The window for a member: ours, doubled as often as it asks, up to the shortest suspicion. */

@@ -196,9 +196,10 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     bool is_in_doubt = is_stranger || (!owner->had_left && bruit_status_is_in_doubt(engine, name));
     owner->was_listed |= is_listed;
     /* In a majority the grace runs on while we wait for the answers that end the doubt. */
-    bool was_held = owner->was_held; /* then the cut has lasted until some time since the last review */
+    if (owner->was_held && owner->phase == OWNER_GRACE) /* the cut may have ended only since the last review */
+        owner->since = br_time_max(owner->since, kv->owners.attentive_since);
     owner->was_held = is_in_doubt && may_be_in_minority(kv);
-    if (is_stranger || owner->was_held || (was_held && owner->phase == OWNER_GRACE))
+    if (is_stranger || owner->was_held)
         br_kv_absent_count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
     else if (is_in_doubt && owner->phase == OWNER_GRACE)
         br_status_hasten_proof(kv->host, br_time_since(br_kv_absent_time(kv, owner), kv->options.owner_grace));
@@ -213,6 +214,17 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     note_time_in_phase(kv, owner);
 }
 
+static bool is_wait_over(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
+{
+    return owner->phase == OWNER_RETURNED && has_phase_lasted(kv, owner, kv->options.owner_grace);
+}
+
+/* Its word that it is synced is 30 s old when the values show. They would then stay for another grace. */
+static bool may_owner_have_ended(const struct br_kv *kv, const struct br_kv_absent_owner *owner)
+{
+    return br_host_may_have_ended(kv->host, bruit_member_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name)));
+}
+
 void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
 {
     bool is_alive = br_kv_is_owner_alive(kv, br_buf_bytes(owner->name));
@@ -222,7 +234,7 @@ void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
     }
     if (!is_alive)
         review_missing_owner(kv, owner);
-    else if (owner->phase == OWNER_RETURNED && has_phase_lasted(kv, owner, kv->options.owner_grace))
+    else if (is_wait_over(kv, owner) && !may_owner_have_ended(kv, owner))
         br_kv_absent_enter_phase(kv, owner, OWNER_BACK);
     bruit_node node = owner->is_awaited ? bruit_member_find(bruit_host_engine(kv->host), br_buf_bytes(owner->name)) : 0;
     if (node != 0)
@@ -260,7 +272,8 @@ void br_kv_absent_review_all(struct br_kv *kv)
         ask_through_relay(kv, owner, &drawn);
         bruit_time end = br_time_add(owner->since, kv->options.owner_grace);
         bool is_waiting = owner->phase == OWNER_GRACE || owner->phase == OWNER_RETURNED;
-        bruit_time pause = owner->phase == OWNER_GRACE ? REVIEW_EVERY : owner->is_awaited ? ASK_EVERY : TIDY_EVERY;
+        bool is_open = owner->phase == OWNER_GRACE || is_wait_over(kv, owner);
+        bruit_time pause = is_open ? REVIEW_EVERY : owner->is_awaited ? ASK_EVERY : TIDY_EVERY;
         next = br_time_min(next, br_time_add(now, pause));
         next = is_waiting && end > now ? br_time_min(next, end) : next;
     }

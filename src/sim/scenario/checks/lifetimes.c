@@ -534,7 +534,6 @@ bool br_must_stay_hidden(const struct br_run *run, const struct value *value, ui
 {
     return value->copies[node].has_hidden && br_truth_has_lasted(run, value->owner_replaced, IN_FLIGHT) &&
            br_truth_pair(run, node, value->owner)->path == BRUIT_SIM_PATH_CLEAR && /* else it cannot know */
-           !br_truth_pair(run, node, value->owner)->lists_old_address && /* nor here */
            has_store(run, value->owner) && run->truth->nodes[value->owner].watches &&
            br_scenario_release(run->scenario, value->owner) == BR_RELEASE_CURRENT &&
            br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
