@@ -5,6 +5,8 @@
  * among those. The receiver would count it as lost, and enough of them would cut it off in a healthy cluster.
  *
  * The list has no times, so it only overrides the word of a disk or a minority, and nothing that this process has seen.
+ * A member that ran and has missed the gossip gets the intent itself again, with its time, once it names the pruned
+ * member as lost.
  */
 #include "base/check.h"
 #include "codec/serf.h"
@@ -68,4 +70,17 @@ void br_pruned_merge(struct br_status *s, struct br_namelist *names)
     while (br_namelist_take_any(names, &other))
         continue;
     br_status_arm_timers(s);
+}
+
+void br_pruned_remind(struct br_status *s, uint32_t sender, struct bruit_bytes name)
+{
+    uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
+    struct bruit_status_member member;
+    BR_ASSERT(br_roll_find(&s->roll, name) == BR_ROLL_NONE);
+    const struct br_intent *pruned = s->pruned.count == 0 ? NULL : br_intents_find(&s->pruned, name);
+    if (pruned == NULL || pruned->time >> 32 == 0 || sender == BR_ROLL_NONE)
+        return;
+    br_roll_describe(&s->roll, sender, &member);
+    struct br_serf_leave leave = {.ltime = pruned->time >> 32, .node = name, .prune = true};
+    (void)bruit_host_send(s->host, &member.addr, br_status_encode_leave(buffer, leave)); /* or at the next sync */
 }

@@ -373,8 +373,9 @@ void br_reach_note_pruned(struct br_status *s, uint32_t entry)
     const struct br_roll_entry *e = &s->roll.entries[entry];
     struct bruit_member member = {.incarnation = e->copy == NULL ? 0 : e->copy->incarnation};
     BR_ASSERT(e->used);
+    uint64_t ltime = e->status_time <= UINT32_MAX ? e->status_time : 0;
     if (e->copy != NULL || bruit_member_get(s->roll.engine, e->node, &member) == 0)
-        (void)br_intents_put(&s->pruned, br_roll_name(&s->roll, entry), true, member.incarnation,
+        (void)br_intents_put(&s->pruned, br_roll_name(&s->roll, entry), true, ltime << 32 | member.incarnation,
                              bruit_host_now(s->host));
     br_status_arm_timers(s);
 }

@@ -242,7 +242,9 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
     bool is_presumed = false;
     if (!br_serf_next_name(&records, &sender))
         return;
+    uint32_t entry = br_roll_find(&s->roll, sender);
     for (struct br_mp_list rest = records; next_unknown(s, &rest, &member);) {
+        br_pruned_remind(s, entry, member.name);
         unknown += !member.fate.is_beyond_cut;
         is_presumed |= member.is_presumed;
     }
@@ -254,7 +256,6 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
     uint32_t suspects = count_lost_suspects(s, records);
     if (br_is_majority(reach.reached > suspects ? reach.reached - suspects : 0, reach.total + unknown + rivals))
         return;
-    uint32_t entry = br_roll_find(&s->roll, sender);
     bool is_believed = entry != BR_ROLL_NONE && !br_is_majority(reach.reached, reach.total + unknown + rivals) &&
                        have_we_come_through(s, sender, is_our_join) &&
                        (is_only_source(s, entry) || (!is_presumed && poll_members(s, entry)));
