@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "engine/engine.h"
+#include "module/host.h"
 
 /* A member that others found unreachable asks for a longer window for this long. */
 #define PATIENCE_TIME (3600 * BRUIT_SECOND)
@@ -152,6 +153,18 @@ void br_engine_watch_link_down(struct bruit_engine *engine, const struct br_link
     case BR_LINK_END_ERROR: br_watch_link_broken(&engine->watch, slot, report->age); break;
     }
     br_engine_watch_settle(engine);
+}
+
+void br_host_set_is_dismissed(struct bruit_host *host, bool (*is_dismissed)(const void *self, bruit_node node))
+{
+    host->engine->watch.is_dismissed = is_dismissed;
+    host->engine->watch.dismissal_context = host->state;
+}
+
+void br_host_review_cut(struct bruit_host *host)
+{
+    if (br_watch_is_on(&host->engine->watch))
+        br_watch_review_cut(&host->engine->watch);
 }
 
 /* ---- patience ---- */

@@ -124,6 +124,10 @@ struct br_former {
 /* Returns true and fills `out` if the module knows that the member of this name has ended (engine/hearsay.c). */
 typedef bool (*br_recall_fn)(const void *self, struct bruit_bytes name, struct br_former *out);
 void br_host_set_recall(struct bruit_host *host, br_recall_fn recall);
+/* `is_dismissed` tells the roll call who is listed as leaving or left, or was pruned, whatever the view says. */
+void br_host_set_is_dismissed(struct bruit_host *host, bool (*is_dismissed)(const void *self, bruit_node node));
+/* Our cut has ended, perhaps by such a leave. */
+void br_host_review_cut(struct bruit_host *host);
 /* Has a note of <bruit/tls.h> revoked this name? `on_revocation` is called when that may have become true of some. */
 bool br_host_is_revoked(const struct bruit_host *host, struct bruit_bytes name);
 void br_host_set_on_revocation(struct bruit_host *host, void (*on_revocation)(void *self));

@@ -58,19 +58,29 @@ void br_minority_fail_absent(struct br_watch *w)
 
 /* ---- calling again ---- */
 
+bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot)
+{
+    BR_ASSERT(slot != w->core->self);
+    return w->is_dismissed != NULL && w->is_dismissed(w->dismissal_context, slot);
+}
+
 /*
  * Refutations can end a cut without any ack, so count again when a member changes. One may also return because the cut
  * has moved, and we have lost others in its place.
  */
-void br_minority_review_cut(struct br_watch *w)
+void br_watch_review_cut(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
-    uint32_t absent = 0;
+    uint32_t absent = 0, dismissed = 0;
     if (!(br_roll_call_is_cut_off(w) || w->roll.has_lost) || w->roll.marks != NULL)
         return;
-    for (uint32_t place = 0; place < view->count; place++)
-        absent += br_view_is_live(view, view->order[place]) && br_watch_is_absent(w, view->order[place]);
-    if (!br_is_majority(br_view_live_count(view) - absent, br_view_live_count(view)))
+    for (uint32_t place = 0; place < view->count; place++) {
+        uint32_t slot = view->order[place];
+        bool is_absent = br_view_is_live(view, slot) && br_watch_is_absent(w, slot);
+        absent += is_absent;
+        dismissed += is_absent && br_minority_is_dismissed(w, slot);
+    }
+    if (!br_is_majority(br_view_live_count(view) - absent, br_view_live_count(view) - dismissed))
         return;
     w->roll.rest_until = 0;
     br_roll_call_begin(w, true);

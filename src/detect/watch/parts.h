@@ -124,8 +124,8 @@ bool br_closes_show_crash(const struct br_watch *w);
 /* How long after a call without a majority the absent fail. */
 bruit_time br_minority_absence_time(const struct br_watch *w, uint32_t present, uint32_t total);
 void br_minority_fail_absent(struct br_watch *w);
-/* A member is alive anew: calls the roll if most are back after a cut. */
-void br_minority_review_cut(struct br_watch *w);
+/* A force-leave takes a member that does not answer out of the count, as in the status module. */
+bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot);
 
 /* ---- verdicts.c ---- */
 

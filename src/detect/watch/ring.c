@@ -202,7 +202,7 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
     if (is_listed_as_crashed(w, slot))
         w->core->view.has_answered[slot] = false;
     if (br_view_is_live(&w->core->view, slot) || is_listed_as_crashed(w, slot))
-        br_minority_review_cut(w);
+        br_watch_review_cut(w);
     bool is_successor = slot == w->successors[0] || slot == w->successors[1];
     if (is_successor && !br_watch_takes_part(w, slot))
         br_watch_set_timer(w, &w->relink_at, 0); /* verdicts about it go to the next one */

@@ -373,7 +373,8 @@ static enum br_standing standing_in_call(const struct br_watch *w, uint32_t slot
     bool is_settled = br_process_is_restarting(w->core, slot) || mark_of(w, slot) == ENDED ||
                       (!is_live && (w->roll.stage != BR_ROLL_CALL_ALL || is_old));
     uint8_t cause = !is_live ? view->cause[slot] : is_silent(w, slot) ? ABSENT_MARK : 0;
-    return br_standing_of((enum bruit_state)view->state[slot], cause, is_settled);
+    enum br_standing standing = br_standing_of((enum bruit_state)view->state[slot], cause, is_settled);
+    return standing == BR_OUT_OF_REACH && br_minority_is_dismissed(w, slot) ? BR_UNCOUNTED : standing;
 }
 
 static void count_roll(const struct br_watch *w, uint32_t *present, uint32_t *total)

@@ -146,6 +146,9 @@ struct br_watch_act {
 struct br_watch {
     struct br_core *core;
     struct br_links *links;
+    /* Has an operator removed this member? Only the status module knows. NULL: there is none. */
+    bool (*is_dismissed)(const void *context, uint32_t slot);
+    const void *dismissal_context;
     struct br_rng rng;
     bruit_time window;                           /* window_min, or more on slow links */
     bruit_time window_min;                       /* from the settings */
@@ -191,6 +194,9 @@ static inline bool br_watch_is_absent(const struct br_watch *w, uint32_t slot)
 {
     return br_cause_evidence(w->core->view.cause[slot]) & BRUIT_EVIDENCE_ABSENT;
 }
+
+/* Calls the roll if we are cut off, but most of those who count are not absent any more. */
+void br_watch_review_cut(struct br_watch *w);
 
 bool br_watch_examines(const struct br_watch *w, uint32_t slot);
 

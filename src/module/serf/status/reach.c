@@ -323,6 +323,8 @@ void br_reach_review(struct br_status *s)
         reach->since = now;
     if (!is_minority && reach->is_minority && count.reached < count.total)
         call_stragglers(s, count.total - count.reached);
+    if (!is_minority && reach->is_minority)
+        br_host_review_cut(s->host);
     review_restarts(s, is_minority);
     reach->is_minority = is_minority;
     reach->may_miss_live &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
@@ -439,6 +441,15 @@ bool br_reach_is_disputed(const struct br_status *s, struct bruit_bytes name)
 static bool is_pruned(const struct br_status *s, struct bruit_bytes name)
 {
     return name.size > 0 && s->pruned.count > 0 && br_intents_find(&s->pruned, name) != NULL;
+}
+
+bool br_reach_is_dismissed(const void *self, bruit_node node)
+{
+    const struct br_status *s = self;
+    uint32_t entry = br_roll_of_node(&s->roll, node);
+    if (entry == BR_ROLL_NONE)
+        return is_pruned(s, bruit_member_name(s->roll.engine, node));
+    return s->roll.entries[entry].status == BRUIT_STATUS_LEAVING || s->roll.entries[entry].status == BRUIT_STATUS_LEFT;
 }
 
 /* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
