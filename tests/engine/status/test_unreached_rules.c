@@ -257,6 +257,22 @@ static void test_members_that_a_restarted_sender_only_presumes_lost_are_in_doubt
     assert_false(br_status_may_lose_name(engine));
 }
 
+/* An agent that is among its own seeds gets such a list from itself at each restart. */
+static void test_a_doubt_does_not_return_when_the_strangers_have_come_and_gone(void **state)
+{
+    struct br_remembered presumed = lost;
+    (void)state;
+    presumed.is_presumed = true;
+    begin("a");
+    tell("a", "xyz", presumed);
+    world_run(w, MS);
+    say_alive("xyz", 1);
+    world_run(w, MS);
+    for (const char *name = "axyz"; *name != 0; name++)
+        say_crashed((char[]){*name, 0});
+    assert_false(br_status_may_lose_name(engine));
+}
+
 static void test_damaged_records_of_a_list_are_skipped(void **state)
 {
     struct strings list = {0};
@@ -388,6 +404,7 @@ int main(void)
         TEST(test_strangers_that_may_outnumber_us_are_in_doubt_for_as_long_as_a_cut_lasts),
         TEST(test_strangers_are_not_in_doubt_once_we_outnumber_them),
         TEST(test_members_that_a_restarted_sender_only_presumes_lost_are_in_doubt_and_not_listed),
+        TEST(test_a_doubt_does_not_return_when_the_strangers_have_come_and_gone),
         TEST(test_damaged_records_of_a_list_are_skipped),
         TEST(test_a_minority_passes_on_no_witnesses_of_the_failures_of_its_cut),
         TEST(test_strangers_that_found_no_memory_are_listed_by_the_next_sync),

@@ -199,7 +199,7 @@ void br_reach_review_soon(struct br_status *s)
 {
     const uint32_t *count = s->roll.count;
     if (s->reach.is_minority || s->reach.may_miss_live || br_host_is_address_gone(s->host) ||
-        count[BRUIT_STATUS_FAILED] >= count[BRUIT_STATUS_ALIVE])
+        bruit_host_now(s->host) < s->reach.strangers_until || count[BRUIT_STATUS_FAILED] >= count[BRUIT_STATUS_ALIVE])
         s->reach.review_at = 0;
 }
 
@@ -300,6 +300,15 @@ static uint32_t total_with_strangers(const struct br_status *s)
     return s->reach.total_with_strangers > gone ? s->reach.total_with_strangers - gone : 0;
 }
 
+static uint32_t count_restarting(const struct br_status *s)
+{
+    uint32_t count = 0;
+    for (uint32_t entry = 0; entry < s->roll.used; entry++)
+        count += s->roll.entries[entry].status == BRUIT_STATUS_ALIVE && s->roll.entries[entry].used &&
+                 standing_of(s, entry) == BR_UNCOUNTED;
+    return count;
+}
+
 void br_reach_review(struct br_status *s)
 {
     struct br_reach *reach = &s->reach;
@@ -310,7 +319,8 @@ void br_reach_review(struct br_status *s)
         return;
     }
     (void)count_reach(s, &count);
-    if (count.reached >= total_with_strangers(s)) /* the strangers have come, so that report is over */
+    /* The strangers have come, so that report is over. One that is away for a restart is no stranger either. */
+    if (now < reach->strangers_until && count.reached + count_restarting(s) >= total_with_strangers(s))
         reach->strangers_until = 0;
     bool is_minority = count.total > 0 && !br_is_majority(count.reached, count.total);
     bool is_unproven = !is_minority && reach->is_minority && count.total > 0 && awaits_proof(s, &count);
