@@ -174,7 +174,7 @@ static bool must_have_noticed(const struct br_run *run, uint32_t node, bruit_tim
                       br_time_since(linked_from, truth->cut_since) >= BR_TRUTH_STEADY;
     for (uint32_t i = 0; i < run->count; i++)
         if (i == node || br_truth_pair(run, node, i)->must_count)
-            is_watched = is_watched && has_watched_since(run, i, truth->cut_since) && !accepts_connections(run, node, i);
+            is_watched &= has_watched_since(run, i, truth->cut_since) && !accepts_connections(run, node, i);
     bool is_repeated = past->healed_at != 0 && br_time_since(past->healed_at, truth->parted_since) < SOON_AFTER;
     bruit_time window = br_time_max(bruit_sim_engine(run->sim, node)->watch.window, DEFAULT_WINDOW);
     bruit_time soon = 2 * window + (is_repeated ? 2 : 1) * br_time_max(run->limits.probe_interval, BRUIT_SECOND);
