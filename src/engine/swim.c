@@ -446,9 +446,15 @@ static void preload_swim(struct bruit_engine *engine, uint32_t from)
     (void)from;
 }
 
+/*
+ * A member that is alone keeps its rumours. They take the life and the cause from the view when they are sent, and a
+ * goodbye without its life would end a successor.
+ */
 static void forget_swim(struct bruit_engine *engine, uint32_t slot)
 {
-    BR_ASSERT(engine->core.view.suspicion[slot] == 0);
+    const struct br_core *core = &engine->core;
+    BR_ASSERT(core->view.suspicion[slot] == 0);
+    br_gossip_drop(&engine->gossip, br_roster_name_of(core->roster, core->view.record[slot]));
 }
 
 const struct br_detector br_swim_detector = {

@@ -157,6 +157,13 @@ void br_gossip_forget(struct br_gossip *g)
         g->next_round = BRUIT_NEVER;
 }
 
+void br_gossip_drop(struct br_gossip *g, uint32_t name)
+{
+    uint32_t index = find_rumour(g, name);
+    if (index != 0 && br_queue_remove(&g->queue, index))
+        free_rumour(g, index);
+}
+
 uint32_t br_gossip_watch(struct br_gossip *g, uint32_t name)
 {
     uint32_t index = find_rumour(g, name);

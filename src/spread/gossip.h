@@ -156,6 +156,8 @@ int br_gossip_reserve(struct br_gossip *g);
 
 /* Drops all rumours and ends their watches. For simulations, in which everybody already knows everybody. */
 void br_gossip_forget(struct br_gossip *g);
+/* Drops the rumour about `name`, if there is one. */
+void br_gossip_drop(struct br_gossip *g, uint32_t name);
 
 /*
  * Watches the rumour about `name`. Returns a number, which br_gossip_next_done() returns once the rumour has been told
