@@ -122,6 +122,20 @@ static bool is_other_live(const void *context, uint32_t slot)
     return br_view_is_live(&core->view, slot) && !is_home(core, &addr);
 }
 
+static bool is_other_with_life(const void *context, uint32_t slot)
+{
+    return is_other_live(context, slot) && br_has_trait(context, slot, BRUIT_TRAIT_LINKS);
+}
+
+/* A Serf agent refuses a move until it has forgotten the holder. So after a refusal we ask one of our kind. */
+static bool pick_member_to_ask(struct bruit_engine *engine, uint32_t *slot)
+{
+    struct br_core *core = &engine->core;
+    return (engine->name_wait.free_answers == 0 &&
+            br_pick(&core->view, &engine->rng, 1, is_other_with_life, core, slot) != 0) ||
+           br_pick(&core->view, &engine->rng, 1, is_other_live, core, slot) != 0;
+}
+
 void br_name_tick(struct bruit_engine *engine)
 {
     struct br_name_wait *wait = &engine->name_wait;
@@ -130,8 +144,7 @@ void br_name_tick(struct bruit_engine *engine)
     if (wait->retry_at > core->now)
         return;
     /* A hand-over needs the name too, because heirs answer to the address that they list. */
-    if (engine->leave_stage > BR_LEAVE_HANDOVER ||
-        br_pick(&core->view, &engine->rng, 1, is_other_live, core, &slot) == 0) {
+    if (engine->leave_stage > BR_LEAVE_HANDOVER || !pick_member_to_ask(engine, &slot)) {
         stop_waiting(wait);
         return;
     }
