@@ -39,7 +39,7 @@ enum fact {
 /* ------------------------------------------------------------------ what has happened */
 
 /*
- * The state has two tables by observer and subject: the life that the observer knew at the last look or action, and
+ * The state has two tables by observer and subject: the life that the observer last knew as a witness, and
  * bits of enum fact. A node's entry for itself is the life of its last process.
  */
 static int begin(struct br_run *run, void **state)
@@ -111,7 +111,8 @@ static void follow_facts(struct br_run *run, void *state)
     for (uint32_t subject = 0; state != NULL && subject < run->count; subject++) {
         uint8_t present = present_facts(run, subject);
         for (uint32_t observer = 0; observer < run->count; observer++) {
-            if (br_truth_runs(run, observer))
+            if (br_truth_runs(run, observer) &&
+                (observer == subject || br_truth_pair(run, observer, subject)->is_witness))
                 *life_of(run, state, observer, subject) = life_in_view(run, observer, subject);
             uint8_t *facts = facts_of(run, state, observer, subject);
             bool is_well = br_run_is_member(run, subject) && br_truth_pair(run, observer, subject)->is_witness &&
@@ -216,7 +217,8 @@ static bool must_hear_goodbye_at_once(const struct br_run *run, uint32_t observe
 
 /*
  * The leave of an earlier life is no excuse at a node that knows the present one, if all tell lives apart. It must have
- * known it before: the news of a successor may bring the event of that leave, just ahead of the join.
+ * been its witness before: the news of a successor may bring the event of that leave, just ahead of the join, and "a
+ * process that falls silent within seconds of its start" may not have refuted it.
  */
 static bool knows_life_that_stays(const struct br_run *run, void *state, uint32_t node, uint32_t about)
 {
