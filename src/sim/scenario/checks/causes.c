@@ -39,7 +39,7 @@ enum fact {
 /* ------------------------------------------------------------------ what has happened */
 
 /*
- * The state has two tables by observer and subject: the life that the observer last knew as a witness, and
+ * The state has two tables by observer and subject: the life that the observer knew at the last look or action, and
  * bits of enum fact. A node's entry for itself is the life of its last process.
  */
 static int begin(struct br_run *run, void **state)
@@ -111,8 +111,7 @@ static void follow_facts(struct br_run *run, void *state)
     for (uint32_t subject = 0; state != NULL && subject < run->count; subject++) {
         uint8_t present = present_facts(run, subject);
         for (uint32_t observer = 0; observer < run->count; observer++) {
-            if (br_truth_runs(run, observer) &&
-                (observer == subject || br_truth_pair(run, observer, subject)->is_witness))
+            if (br_truth_runs(run, observer))
                 *life_of(run, state, observer, subject) = life_in_view(run, observer, subject);
             uint8_t *facts = facts_of(run, state, observer, subject);
             bool is_well = br_run_is_member(run, subject) && br_truth_pair(run, observer, subject)->is_witness &&
@@ -215,16 +214,25 @@ static bool must_hear_goodbye_at_once(const struct br_run *run, uint32_t observe
     return does_gossip_reach_all(run) && run->weakest.gossip_nodes >= 2 && out_of_reach < 2;
 }
 
+/* A "process that falls silent within seconds of its start" may not have refuted the leave of an earlier life. */
+static bool has_fallen_silent_early(const struct br_run *run, uint32_t node, uint32_t about)
+{
+    bruit_time silent_since =
+        br_truth_runs(run, about) ? br_truth_pair(run, node, about)->away_since : run->nodes[about].stopped;
+    silent_since = br_time_min(silent_since, run->truth->nodes[about].paused_since);
+    return br_time_since(run->nodes[about].started, silent_since) < GOSSIP_WAITS;
+}
+
 /*
  * The leave of an earlier life is no excuse at a node that knows the present one, if all tell lives apart. It must have
- * been its witness before: the news of a successor may bring the event of that leave, just ahead of the join, and "a
- * process that falls silent within seconds of its start" may not have refuted it.
+ * known it before: the news of a successor may bring the event of that leave, just ahead of the join.
  */
 static bool knows_life_that_stays(const struct br_run *run, void *state, uint32_t node, uint32_t about)
 {
     uint32_t life = *life_of(run, state, about, about);
     return !run->nodes[about].has_left && life != 0 && *life_of(run, state, node, about) == life &&
-           life_in_view(run, node, about) == life && !(present_facts(run, about) & UNWATCHED);
+           life_in_view(run, node, about) == life && !(present_facts(run, about) & UNWATCHED) &&
+           !has_fallen_silent_early(run, node, about);
 }
 
 /* An event that found no memory is told later. If the member is back by then, its join follows. */
