@@ -24,6 +24,7 @@ static void give_back_stall(struct bruit_engine *engine, bruit_time gap)
     BR_TRACE(&engine->core.tracer, stalled, .gap = gap);
     engine->core.stats.stalls++;
     engine->stalled_until = engine->core.now;
+    engine->stalled_for = br_time_add(engine->stalled_for, gap);
     engine->detector->stall(engine, gap);
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_stall != NULL)

@@ -10,6 +10,7 @@
  * and on streams, would stay behind.
  */
 #include "base/check.h"
+#include "base/num.h"
 #include "base/text.h"
 #include "base/time.h"
 #include "codec/addr.h"
@@ -24,7 +25,7 @@
 #define HANDOVER_SHORT_PATIENCE BRUIT_SECOND
 /* So many bytes on links count as progress. The small frames that keep a link alive never add up to it in time. */
 #define HANDOVER_BYTES_STEP 16384
-/* A cut may have begun so long before the first failure that it causes. Probes alone need half of that. */
+/* A cut may have begun so long before the first failure that it causes, or longer: see spread_until(). */
 #define HANDOVER_CUT_UNNOTICED (60 * BRUIT_SECOND)
 #define HANDOVER_TRACE_EVERY (2 * BRUIT_SECOND)
 #define HANDOVER_TEXT_MAX 400
@@ -96,6 +97,21 @@ static bruit_time unreached_since(const struct bruit_engine *engine)
     if (engine->absent.has_silent_target || br_life_is_anybody_unmet(engine)) /* either may end during the stop */
         return 0;
     return br_time_min(engine->stop.unreached_at, br_ended_since(engine));
+}
+
+/*
+ * What came before this time had spread when the first member fell silent. A member that hears nobody needs the longest
+ * suspicion for a verdict, and notices nothing while it sleeps. We keep only the sum of all stalls, which errs towards
+ * a report.
+ */
+static bruit_time spread_until(const struct bruit_engine *engine, bruit_time silent_at)
+{
+    const struct bruit_config *config = &engine->core.config;
+    bruit_time shortest =
+        br_num_suspicion_timeout(config->suspicion_mult, engine->core.view.count, config->probe_interval);
+    bruit_time unnoticed = br_time_max(HANDOVER_CUT_UNNOTICED, br_time_mul(shortest, 2 * config->suspicion_max_mult));
+    bruit_time until = br_time_since(unnoticed, silent_at);
+    return engine->stalled_until > until ? br_time_since(engine->stalled_for, until) : until;
 }
 
 /* Members that go during the stop. The status module or absent.c tells of earlier ones. */
@@ -226,7 +242,7 @@ bool br_handover_look(struct bruit_engine *engine)
         host->handover =
             (struct bruit_handover){.what = host->module->name,
                                     .has_unreached = unreached_at != BRUIT_NEVER,
-                                    .spread_until = br_time_since(HANDOVER_CUT_UNNOTICED, silent_at),
+                                    .spread_until = spread_until(engine, silent_at),
                                     .away_since = stop->away_since};
         if (host->hooks.hand_over != NULL)
             host->hooks.hand_over(host->state, &host->handover);

@@ -56,6 +56,8 @@ void br_status_on_stop(void *self, enum bruit_stop_kind kind)
     struct br_status *s = self;
     struct br_remembered member;
     (void)kind;
+    if (s->reach.is_minority) /* it fails the others long after it knows of the cut */
+        br_host_note_unreached(s->host, s->reach.since);
     for (uint32_t entry = 0; entry < s->roll.used; entry++)
         if (s->roll.entries[entry].used)
             br_status_tell_stop(s, entry);

@@ -142,8 +142,12 @@ static bool has_stayed(const struct br_run *run, const struct ledger *ledger, co
     if (!has_store(run, other) || process->is_odd || process->has_moved || process->has_announced ||
         process->started > ledger->stop_began[node] || !knows_of(run, ledger, node, other))
         return false;
-    /* "It came more than a minute before the stop, and before the first such failure." */
-    if (recent_until(value) < (pair->lists ? ledger->stop_began[node] : pair->lists_since))
+    /*
+     * "It came more than a minute before the stop, and before the first such failure." However late that failure is,
+     * "nothing that came after the cut had begun" has spread.
+     */
+    if (recent_until(value) < (pair->lists ? ledger->stop_began[node] : pair->lists_since) &&
+        value->written < pair->away_since)
         return false;
     /* After the end of an earlier process, it is "down only if its address refuses a connection during this stop". */
     return process->last_stopped == BRUIT_NEVER || !ledger->has_rejections ||
