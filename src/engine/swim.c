@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
+#include "codec/heartbeat.h"
 #include "engine/engine.h"
 #include "member/pick.h"
 
@@ -12,6 +13,8 @@
 #define OTHERS_ASKED_MAX 6
 /* All running suspicions share this number, so that a mass failure causes no flood. */
 #define OTHERS_ASKED_IN_ALL 48
+/* Type byte, keys, numbers and two names, rounded up. */
+#define GOODBYE_SIZE_MAX (2 * BRUIT_NAME_MAX + 96)
 
 /* ---- messages ---- */
 
@@ -408,6 +411,25 @@ static void stall_swim(struct bruit_engine *engine, bruit_time gap)
 
 /* ---- ourselves ---- */
 
+/* Gossip may spend all copies on members beyond a cut. Those who know no lives need the leave intent first. */
+static void say_goodbye_directly(struct bruit_engine *engine, const struct br_dead *goodbye)
+{
+    const struct br_core *core = &engine->core;
+    uint8_t buffer[GOODBYE_SIZE_MAX];
+    struct br_writer w;
+    br_writer_init(&w, buffer, sizeof buffer);
+    br_dead_encode(&w, goodbye);
+    BR_ASSERT(!w.failed);
+    for (uint32_t place = 0; place < core->view.count && !br_ring_is_full(&engine->raw_sends); place++) {
+        uint32_t slot = core->view.order[place];
+        if (slot == core->self || !br_view_is_live(&core->view, slot) || !br_process_runs_0_4(core, slot) ||
+            br_watch_is_absent(&engine->watch, slot))
+            continue;
+        struct bruit_addr to = br_core_addr(core, slot);
+        br_engine_send_raw(engine, &to, br_heartbeat_id(br_core_name(core, slot)), br_writer_bytes(&w));
+    }
+}
+
 static int leave_swim(struct bruit_engine *engine)
 {
     const struct br_core *core = &engine->core;
@@ -416,6 +438,8 @@ static int leave_swim(struct bruit_engine *engine)
                               .node = name,
                               .from = name,
                               .life = br_core_own_life(core).word};
+    if (br_core_watches(core))
+        say_goodbye_directly(engine, &goodbye);
     br_watch_stop(&engine->watch, false);
     return br_claim_dead(engine, &goodbye);
 }

@@ -3,7 +3,7 @@
  * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
  *
  * A member may also answer each suspicion with the suspect's alive, or with its goodbye, and so may a witness each ask.
- * The alive that announces its own restart may go once more to each other member.
+ * Its own goodbye, or the alive that announces its restart, may go once more to each other member.
  *
  * Packets that a keyring encrypts are measured but not decoded. If the same news returns because the member was
  * forgotten or dead meanwhile, it has a new limit.
@@ -74,7 +74,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 }
 
 static void count(struct budget *budget, struct bruit_bytes name, uint32_t incarnation, bool is_dead,
-                  bool may_answer, bool is_restart)
+                  bool may_answer, bool is_last_word)
 {
     struct br_run *run = budget->run;
     uint32_t about = bruit_sim_named(run->sim, name);
@@ -83,7 +83,7 @@ static void count(struct budget *budget, struct bruit_bytes name, uint32_t incar
     struct told_count *told = &budget->counts[(size_t)budget->from * run->capacity + about];
     if (told->incarnation != incarnation)
         *told = (struct told_count){.incarnation = incarnation, .unanswered = told->unanswered};
-    uint32_t limit = budget->limit + (is_restart && about == budget->from ? run->capacity - 1 : 0);
+    uint32_t limit = budget->limit + (is_last_word && about == budget->from ? run->capacity - 1 : 0);
     if (may_answer && (is_dead ? told->dead : told->alive) == limit && told->unanswered > 0) {
         told->unanswered--;
         return;
@@ -126,7 +126,8 @@ static int leaf(void *context, enum br_message_type type, struct bruit_bytes bod
         count(budget, alive.node, alive.incarnation, false, true,
               alive.vsn.size > BR_VSN_PMAX && alive.vsn.data[BR_VSN_PMAX] == BR_VERSION_RESTARTING);
     else if (type == BR_DEAD && br_dead_decode(&dead, body) == 0)
-        count(budget, dead.node, dead.incarnation, true, br_bytes_equal(dead.node, dead.from), false);
+        count(budget, dead.node, dead.incarnation, true, br_bytes_equal(dead.node, dead.from),
+              br_bytes_equal(dead.node, dead.from));
     else if (type == BR_SUSPECT && br_suspect_decode(&suspect, body) == 0)
         allow_answer(budget, suspect.node);
     else if (type == BR_WATCH && br_note_decode(&note, body) == 0 && note.kind == BR_NOTE_ASK)
