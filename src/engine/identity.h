@@ -70,6 +70,7 @@ struct br_name_wait {
     bruit_time retry_at; /* likewise */
     bruit_time rival_at; /* when we last heard of our name at another address; 0: never */
     bruit_time ask_at;   /* br_host_ask_rival() does nothing before this */
+    bruit_time yields_until;  /* see br_host_yield_name() */
     struct bruit_addr rival;  /* the last such address that we know of */
     struct bruit_addr former; /* from which we have moved; empty once an answer shows another holder */
     uint8_t free_answers; /* in a row */

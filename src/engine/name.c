@@ -289,6 +289,16 @@ void br_host_note_name_lost(struct bruit_host *host)
     host->engine->name_wait.is_lost = true;
 }
 
+void br_host_yield_name(struct bruit_host *host, bruit_time until)
+{
+    host->engine->name_wait.yields_until = until;
+}
+
+bool br_host_is_name_yielded(const struct bruit_host *host)
+{
+    return host->engine->core.now < host->engine->name_wait.yields_until;
+}
+
 /* A sync shows each of the two the other's claim. Heartbeats repeat a claim by themselves. */
 void br_host_recheck_rival(struct bruit_host *host, const struct bruit_addr *rival)
 {

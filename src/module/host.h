@@ -59,6 +59,9 @@ bruit_time br_host_rival_heard_at(const struct bruit_host *host);
 void br_host_ask_rival(struct bruit_host *host);
 /* The cluster has decided for another member of our name. A leave then says no goodbye, which would remove that one. */
 void br_host_note_name_lost(struct bruit_host *host);
+/* An undecided vote would end against us. Until this time we leave what is written under our name to the rival. */
+void br_host_yield_name(struct bruit_host *host, bruit_time until);
+bool br_host_is_name_yielded(const struct bruit_host *host);
 /* If the member at `rival` still has our name, it hears of the conflict, and on_conflict() is called again here. */
 void br_host_recheck_rival(struct bruit_host *host, const struct bruit_addr *rival);
 
