@@ -214,7 +214,7 @@ static bool must_hear_goodbye_at_once(const struct br_run *run, uint32_t observe
     return does_gossip_reach_all(run) && run->weakest.gossip_nodes >= 2 && out_of_reach < 2;
 }
 
-/* A "process that falls silent within seconds of its start" may not have refuted the leave of an earlier life. */
+/* A process that falls silent just after its start may not have refuted the leave of an earlier life yet. */
 static bool has_fallen_silent_early(const struct br_run *run, uint32_t node, uint32_t about)
 {
     bruit_time silent_since =
