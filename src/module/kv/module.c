@@ -166,7 +166,7 @@ static bruit_time kv_deadline(const void *self)
     next = br_time_min(next, br_time_min(kv->feeds.due_at, br_kv_log_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_owners_deadline(kv), br_kv_silence_deadline(kv)));
-    next = br_time_min(next, kv->notify_at);
+    next = br_time_min(next, br_time_min(kv->notify_at, kv->disk.lives_due_at));
     return next <= br_kv_now(kv) ? 0 : next;
 }
 
@@ -194,6 +194,10 @@ static void kv_on_time(void *self)
     struct br_kv_disk_news news = br_kv_disk_tick(&kv->disk);
     if (news.is_down)
         on_disk_news(kv, news);
+    if (kv->disk.lives_due_at <= br_kv_now(kv)) {
+        kv->disk.lives_due_at = BRUIT_NEVER;
+        br_kv_lives_save(kv);
+    }
     if (br_kv_actors_have_grown(kv))
         br_kv_actors_archive(kv);
     if (kv->requests.due_at <= br_kv_now(kv))

@@ -42,6 +42,7 @@ void br_kv_disk_init(struct br_kv_disk *disk, struct bruit_host *host, struct br
                                 .clock = clock,
                                 .state =
                                     bruit_host_config(host)->has_store ? BR_KV_DISK_WORKING : BR_KV_DISK_NONE,
+                                .lives_due_at = BRUIT_NEVER,
                                 .try_at = BRUIT_NEVER};
     br_ring_init(&disk->removals, disk->alloc, sizeof(struct br_kv_removal), REMOVALS_MAX);
 }
@@ -180,12 +181,15 @@ static uint32_t next_delta(const struct br_kv_disk *disk)
     return disk->deltas + (disk->deltas == BR_KV_LIVES_RECORD);
 }
 
+/* A process that has announced its restart ends long before the next test of its disk. */
+#define LIVES_RETRY (10 * BRUIT_MILLISECOND)
+
 static void queue_despite_outage(struct br_kv_disk *disk, struct bruit_bytes key, struct bruit_bytes value)
 {
-    if (disk->state == BR_KV_DISK_FAILED) /* if the host refuses, the end of the outage writes it */
-        (void)bruit_host_store(disk->host, key, value, &disk->token);
-    else
+    if (disk->state != BR_KV_DISK_FAILED)
         queue_op(disk, key, value);
+    else if (bruit_host_store(disk->host, key, value, &disk->token) != 0)
+        disk->lives_due_at = br_time_add(bruit_host_now(disk->host), LIVES_RETRY);
 }
 
 void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint32_t count, struct bruit_bytes restart)
