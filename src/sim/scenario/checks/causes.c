@@ -232,7 +232,7 @@ static bool knows_life_that_stays(const struct br_run *run, void *state, uint32_
     uint32_t life = *life_of(run, state, about, about);
     return !run->nodes[about].has_left && life != 0 && *life_of(run, state, node, about) == life &&
            life_in_view(run, node, about) == life && !(present_facts(run, about) & UNWATCHED) &&
-           !has_fallen_silent_early(run, node, about);
+           !run->truth->nodes[about].has_run_unwatched && !has_fallen_silent_early(run, node, about);
 }
 
 /* An event that found no memory is told later. If the member is back by then, its join follows. */
