@@ -195,10 +195,10 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
                        (kv->catchup.is_active || !br_kv_has_peer(kv));
     bool is_in_doubt = is_stranger || (!owner->had_left && bruit_status_is_in_doubt(engine, name));
     owner->was_listed |= is_listed;
-    /* In a majority the grace runs on while we wait for the answers that end the doubt. */
     if (owner->was_held && owner->phase == OWNER_GRACE) /* the cut may have ended only since the last review */
         owner->since = br_time_max(owner->since, kv->owners.attentive_since);
     owner->was_held = is_in_doubt && may_be_in_minority(kv);
+    /* In a majority the grace runs on while we wait for the answers that end the doubt. */
     if (is_stranger || owner->was_held)
         br_kv_absent_count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
     else if (is_in_doubt && owner->phase == OWNER_GRACE)
