@@ -51,6 +51,8 @@ int br_kv_reserved_write(struct br_kv *kv, struct bruit_bytes key, struct bruit_
 void br_kv_reserved_owe_removal(struct br_kv *kv);
 /* We have all that some peer had at this time: the beginning of the last complete comparison. */
 bruit_time br_kv_reserved_fresh_since(const struct br_kv *kv);
+/* Asks for a comparison with this member soon, which moves that time on. */
+void br_kv_reserved_refresh(struct br_kv *kv, bruit_node node);
 /* Would another member hear of a write now? */
 bool br_kv_has_peer(const struct br_kv *kv);
 

@@ -265,6 +265,7 @@ static void follow_reach(struct br_services *services, const struct bruit_member
         enter_phase(services, absence, BR_ABSENCE_UNREACHED, BRUIT_NEVER);
     } else if (!is_out_of_reach && absence != NULL && absence->phase == BR_ABSENCE_UNREACHED) {
         absence->is_back_from_cut = true;
+        br_kv_reserved_refresh(services->kv, member->node); /* no join makes the store do that */
         await_fresh_records(services, absence);
         br_service_note_change(services, member->name);
     }
