@@ -10,6 +10,7 @@ static void on_link_up(void *context, const struct br_link *link)
 {
     struct bruit_engine *engine = context;
     uint32_t slot = link->slot;
+    br_watch_reached(&engine->watch, slot);
     for (unsigned i = 0; i < engine->host_count && link->stage == BR_LINK_UP; i++)
         if ((link->common & ~link->resumed) >> i & 1 && engine->hosts[i].hooks.on_link_up != NULL)
             engine->hosts[i].hooks.on_link_up(engine->hosts[i].state, slot);

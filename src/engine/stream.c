@@ -134,7 +134,7 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
     if (stream->purpose == BR_STREAM_LOOK)
         br_look_ended(engine, stream, error, text);
     if (stream->purpose == BR_STREAM_PING && error == 0 && stream->seq == engine->probe.seq)
-        br_watch_probe_reached(&engine->watch, engine->probe.slot);
+        br_watch_reached(&engine->watch, engine->probe.slot);
     if (stream->purpose == BR_STREAM_PING && error == BRUIT_EREFUSED && !stream->has_opened)
         br_probe_stream_refused(&engine->probe, stream->seq);
     if (stream->purpose == BR_STREAM_PING)

@@ -152,7 +152,7 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
         return 0;
     }
     learn_path_from_ack(engine, slot);
-    br_watch_probe_reached(&engine->watch, slot);
+    br_watch_reached(&engine->watch, slot);
     br_watch_sign_of_life(&engine->watch);
     if (cares_for_peers(engine))
         learn_from_sender(engine, slot, ack.capabilities, (struct br_life){ack.life, ack.more});

@@ -27,7 +27,7 @@ static void fail_unreached(struct bruit_engine *engine, bool is_only_restarts)
     const struct br_view *view = &engine->core.view;
     for (uint32_t slot = 1; slot < view->used; slot++) {
         if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||
-            !br_watch_is_absent(&engine->watch, slot) ||
+            !br_watch_is_absent(&engine->watch, slot) || br_watch_has_answered_call(&engine->watch, slot) ||
             (is_only_restarts && !br_process_is_restarting(&engine->core, slot)))
             continue;
         bool is_stalled = br_cause_kind(view->cause[slot]) == BRUIT_CAUSE_STALLED;
@@ -73,7 +73,10 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
             (void)br_stream_sync_with(engine, act->slot);
         break;
     case BR_WATCH_ABSENCE: tell_absence(engine); break;
-    case BR_WATCH_FAIL_ABSENT: fail_unreached(engine, false); break;
+    case BR_WATCH_FAIL_ABSENT:
+        fail_unreached(engine, false);
+        tell_absence(engine); /* those that have just answered are absent no more */
+        break;
     case BR_WATCH_FAIL_RESTARTS: fail_unreached(engine, true); break;
     }
 }

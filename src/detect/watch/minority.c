@@ -86,8 +86,11 @@ void br_watch_review_cut(struct br_watch *w)
     br_roll_call_begin(w, true);
 }
 
-/* The pings to the absent are drawn by chance, and may miss one until it fails. Probes are too rare to need a rest. */
-void br_watch_probe_reached(struct br_watch *w, uint32_t slot)
+/*
+ * The pings to the absent are drawn by chance, and may miss one until it fails. Probes and new links are too rare to
+ * need a rest.
+ */
+void br_watch_reached(struct br_watch *w, uint32_t slot)
 {
     const struct br_view *view = &w->core->view;
     if (!br_watch_is_on(w) || !br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||

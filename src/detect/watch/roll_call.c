@@ -115,8 +115,12 @@ bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot)
 {
     if (br_roll_call_is_cut_off(w))
         return !br_watch_is_absent(w, slot);
-    return is_calling(w) && (mark_of(w, slot) == PRESENT || mark_of(w, slot) == RECALLED) &&
-           br_time_since(w->roll.started, w->core->now) < w->window;
+    return br_watch_has_answered_call(w, slot) && br_time_since(w->roll.started, w->core->now) < w->window;
+}
+
+bool br_watch_has_answered_call(const struct br_watch *w, uint32_t slot)
+{
+    return is_calling(w) && (mark_of(w, slot) == PRESENT || mark_of(w, slot) == RECALLED);
 }
 
 bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot)

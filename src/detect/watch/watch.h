@@ -215,6 +215,9 @@ void br_watch_relaying(struct br_watch *w, struct bruit_bytes name);
 /* Has this member answered us so lately that "unreachable" must come from the other side of a partition? */
 bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot);
 
+/* Has it answered the roll call that is under way? An absent member stays marked until that call ends. */
+bool br_watch_has_answered_call(const struct br_watch *w, uint32_t slot);
+
 /* Is a roll call under way, ours or another's, that will decide about this member? */
 bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot);
 
@@ -255,8 +258,8 @@ void br_watch_accused(struct br_watch *w, const struct bruit_addr *from);
 uint32_t br_watch_ack(struct br_watch *w, uint32_t seq);
 /* A member has answered a probe itself, after this time. On slow links, that makes the window longer. */
 void br_watch_probe_answered(struct br_watch *w, bruit_time round_trip);
-/* A member has answered a probe in any way. If it was absent, the cut may be over. */
-void br_watch_probe_reached(struct br_watch *w, uint32_t slot);
+/* A member has answered a probe in any way, or the hello of a link. If it was absent, the cut may be over. */
+void br_watch_reached(struct br_watch *w, uint32_t slot);
 /* A member refuses our connection, and answers through a relay. So a firewall stands between us. */
 void br_watch_firewall_bridged(struct br_watch *w);
 /* Our ping `seq` has come back with "port unreachable". */
