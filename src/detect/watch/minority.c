@@ -87,8 +87,8 @@ void br_watch_review_cut(struct br_watch *w)
 }
 
 /*
- * The pings to the absent are drawn by chance, and may miss one until it fails. Probes and new links are too rare to
- * need a rest.
+ * The pings to the absent are few, and among many members they may miss one until it fails. Probes and new links are
+ * too rare to need a rest.
  */
 void br_watch_reached(struct br_watch *w, uint32_t slot)
 {

@@ -254,7 +254,9 @@ static void ping_the_missed(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
     for (unsigned i = 0; i < RECALL_DRAWS; i++) {
-        uint32_t slot = view->order[br_rng_below(&w->rng, view->count)];
+        /* The absent fail within seconds, so a minority takes them in turn: chance might miss one that is back. */
+        uint32_t place = br_roll_call_is_cut_off(w) ? w->recall_turn++ : br_rng_below(&w->rng, view->count);
+        uint32_t slot = view->order[place % view->count];
         if (is_missed(w, slot))
             br_watch_ping(w, slot);
     }

@@ -166,6 +166,7 @@ struct br_watch {
     uint32_t beaten;    /* the member that owes an ack for it */
     bruit_time recall_at;
     bruit_time recall_until;
+    uint32_t recall_turn;
     bruit_time sync_after;
     bruit_time outnumbered_at; /* when a new suspicion last left us outnumbered */
 
