@@ -423,9 +423,10 @@ void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t n
     bruit_time downtime = br_time_since(run->nodes[node].last_stopped, br_run_now(run));
     bruit_time *since = &ledger->gone_since[(size_t)node * run->capacity];
     bruit_time *stored = &ledger->stored_since[(size_t)node * run->capacity];
+    bruit_time uncounted = downtime - downtime % BRUIT_SECOND; /* so the end of the grace still falls on a look */
     for (uint32_t subject = 0; subject < run->count; subject++) {
         if (since[subject] != 0)
-            since[subject] = br_time_add(br_time_min(since[subject], stored[subject]), downtime);
+            since[subject] = br_time_add(br_time_min(since[subject], stored[subject]), uncounted);
         stored[subject] = BRUIT_NEVER;
     }
     if (!has_disk)
