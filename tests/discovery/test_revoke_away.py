@@ -194,6 +194,7 @@ def test_a_readmission_outlasts_a_repeat_that_has_missed_it_and_the_undo_of_that
     beta.revoke(root, "-timeout=1ms", "-readmit", "-cert=" + root.issue("gamma").certificate, "gamma")
     alpha.resume()
     becomes(lambda: states(alpha), ["readmitted", "revoked"])
+    await_cluster([alpha, beta])
     result = alpha.revoke(root, "-undo", "gamma")
     same((result["complete"], result["freed"], [ban["key"] for ban in result["still_banned"]]), (True, [], keys))
     Peer(lab, "gamma", [root], stolen).says(1, "this member has been revoked", "join", alpha.gossip_address)
