@@ -359,7 +359,7 @@ void br_claim_forget_capabilities(struct bruit_engine *engine, uint32_t slot);
 bool br_claim_is_fit(struct bruit_engine *engine, struct br_alive *alive);
 /* May the name of this member pass to another address? */
 bool br_claim_may_move(const struct bruit_engine *engine, uint32_t slot);
-/* If so, a claim from another address is what each move looks like. If the holder lives, the next claim shows that. */
+/* Is this member failed, suspect, absent or restarting? A claim from another address is then an ordinary move. */
 bool br_claim_may_have_ended(const struct bruit_engine *engine, uint32_t slot);
 /* Somebody at another address claims the name of this member: tells modules and program. */
 void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);

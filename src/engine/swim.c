@@ -411,7 +411,10 @@ static void stall_swim(struct bruit_engine *engine, bruit_time gap)
 
 /* ---- ourselves ---- */
 
-/* Gossip may spend all copies on members beyond a cut. Those who know no lives need the leave intent first. */
+/*
+ * Gossip may spend all copies of the goodbye on members beyond a cut. Only members of release 0.4 get a direct copy,
+ * because Serf reports a failure if the goodbye overtakes the leave intent.
+ */
 static void say_goodbye_directly(struct bruit_engine *engine, const struct br_dead *goodbye)
 {
     const struct br_core *core = &engine->core;

@@ -59,7 +59,7 @@ bruit_time br_host_rival_heard_at(const struct bruit_host *host);
 void br_host_ask_rival(struct bruit_host *host);
 /* The cluster has decided for another member of our name. A leave then says no goodbye, which would remove that one. */
 void br_host_note_name_lost(struct bruit_host *host);
-/* An undecided vote would end against us. Until this time we leave what is written under our name to the rival. */
+/* We would lose an undecided vote, so the service module writes no record under our name until this time. */
 void br_host_yield_name(struct bruit_host *host, bruit_time until);
 bool br_host_is_name_yielded(const struct bruit_host *host);
 /* If the member at `rival` still has our name, it hears of the conflict, and on_conflict() is called again here. */
@@ -127,9 +127,9 @@ struct br_former {
 /* Returns true and fills `out` if the module knows that the member of this name has ended (engine/hearsay.c). */
 typedef bool (*br_recall_fn)(const void *self, struct bruit_bytes name, struct br_former *out);
 void br_host_set_recall(struct bruit_host *host, br_recall_fn recall);
-/* `is_dismissed` tells the roll call who is listed as leaving or left, or was pruned, whatever the view says. */
+/* The roll call does not count a silent member if `is_dismissed` is true: the member is leaving, left or pruned. */
 void br_host_set_is_dismissed(struct bruit_host *host, bool (*is_dismissed)(const void *self, bruit_node node));
-/* Our cut has ended, perhaps by such a leave. */
+/* Makes watching count again. Call it when our cut has ended, because a force-leave ends one without any answer. */
 void br_host_review_cut(struct bruit_host *host);
 /* Has a note of <bruit/tls.h> revoked this name? `on_revocation` is called when that may have become true of some. */
 bool br_host_is_revoked(const struct bruit_host *host, struct bruit_bytes name);

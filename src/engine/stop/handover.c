@@ -100,7 +100,7 @@ static bruit_time unreached_since(const struct bruit_engine *engine)
 }
 
 /*
- * What came before this time had spread when the first member fell silent. A member that hears nobody needs the longest
+ * Writes and messages from before this time had spread when the cut began. A member that hears nobody needs the longest
  * suspicion for a verdict, and notices nothing while it sleeps. We keep only the sum of all stalls, which errs towards
  * a report.
  */

@@ -51,7 +51,7 @@ int br_kv_reserved_write(struct br_kv *kv, struct bruit_bytes key, struct bruit_
 void br_kv_reserved_owe_removal(struct br_kv *kv);
 /* We have all that some peer had at this time: the beginning of the last complete comparison. */
 bruit_time br_kv_reserved_fresh_since(const struct br_kv *kv);
-/* Asks for a comparison with this member soon, which moves that time on. */
+/* Plans a comparison with this member, whose end advances br_kv_reserved_fresh_since(). */
 void br_kv_reserved_refresh(struct br_kv *kv, bruit_node node);
 /* Would another member hear of a write now? */
 bool br_kv_has_peer(const struct br_kv *kv);

@@ -79,7 +79,7 @@ struct br_status {
     struct br_rejoin *rejoin; /* owned; NULL unless remembered members are being joined */
     struct br_stored stored;
     struct br_intents intents;
-    /* For tombstone_timeout. A time has the Lamport time of the prune, or 0, above its member's last incarnation. */
+    /* For tombstone_timeout. Bits 63 to 32 of `time` are the prune's Lamport time, or 0; the rest, the incarnation. */
     struct br_intents pruned;
     struct br_intents missing; /* who had failed before our join (missing.c) */
     struct br_namelist left; /* the left list of the document that is being merged */
@@ -213,7 +213,7 @@ void br_missing_tell_stop(struct br_status *s);
 int br_pruned_write(const struct br_status *s, struct bruit_document *document, bool join);
 /* Takes a peer's list, and empties it. */
 void br_pruned_merge(struct br_status *s, struct br_namelist *names);
-/* The member in the entry `sender`, which may be BR_ROLL_NONE, counts one as lost that we do not list. */
+/* The entry `sender` (or BR_ROLL_NONE) counts `name` as lost. If we have pruned that name, we repeat the prune. */
 void br_pruned_remind(struct br_status *s, uint32_t sender, struct bruit_bytes name);
 
 /* ---- unreached.c ---- */
