@@ -381,6 +381,30 @@ static void test_a_sweep_spares_the_new_records_of_a_member_that_had_left(void *
     assert_true(lists(0, "n2", "a"));
 }
 
+/* The sweep that its failure has scheduled comes just after the force-leave, which n2 may still refute. */
+static void test_the_records_of_a_failed_member_stay_for_a_minute_after_its_removal(void **state)
+{
+    (void)state;
+    for (int prune = 0; prune < 2; prune++) {
+        if (prune)
+            world_free(w);
+        begin(3, BRUIT_WATCH_ON);
+        put_everywhere();
+        put(2, "b");
+        world_run(w, S);
+        world_kill(w, 2);
+        world_run(w, 55 * S);
+        const struct br_services *other = bruit_engine_module(w->nodes[1].engine, &bruit_service_module);
+        uint32_t write_count = services->write_count + other->write_count;
+        assert_int_equal(bruit_force_leave(engine, bruit_text("n2"), prune, &(uint32_t){0}, w->now), 0);
+        world_settle(w, 0);
+        world_run(w, 60 * S);
+        assert_int_equal(services->write_count + other->write_count, write_count);
+        world_run(w, 120 * S);
+        assert_true(services->write_count + other->write_count >= write_count + 2);
+    }
+}
+
 static void test_each_absence_is_found_among_many_and_goes_with_the_records(void **state)
 {
     static const uint32_t order[] = {8, 5, 7, 6};
@@ -539,6 +563,7 @@ int main(void)
         TEST(test_nor_does_it_pass_there_if_a_serf_agent_tells_of_the_return),
         TEST(test_each_absence_is_found_among_many_and_goes_with_the_records),
         TEST(test_a_sweep_spares_the_new_records_of_a_member_that_had_left),
+        TEST(test_the_records_of_a_failed_member_stay_for_a_minute_after_its_removal),
         TEST(test_wrong_arguments_change_nothing_and_find_nothing),
         TEST(test_an_engine_without_the_module_says_so_in_each_call),
         TEST(test_a_service_that_was_put_alone_is_not_written_again_for_later_peers),

@@ -90,6 +90,7 @@ struct br_absence {
     bruit_time life_due; /* while RENEWING: when we stop waiting to learn its life; BRUIT_NEVER once we know it */
     struct br_ended_process ended;
     bruit_time witnessed_at; /* when witnesses confirmed its failure; 0 if they have not */
+    bruit_time orphan_since; /* when a sweep first found that its records may go; 0 if the last one has not */
     bool has_crashed;
     uint8_t phase;       /* enum br_absence_phase */
     bool was_out_of_reach; /* during the present cut, and it has not returned since */
@@ -208,6 +209,8 @@ void br_service_end_own_process(struct br_services *services);
 
 /* For a sweep: whether the records of a failed or unknown member may go. An unknown one's time begins now. */
 bool br_service_is_given_up(struct br_services *services, struct bruit_bytes name, enum bruit_status status);
+/* Notes what a sweep has found. Returns for how long sweeps have found this member's records to be orphans. */
+bruit_time br_service_note_orphan(struct br_services *services, struct bruit_bytes name, bool is_orphan);
 void br_service_prune_absences(struct br_services *services);
 
 void br_service_absences_fini(struct br_services *services);

@@ -70,6 +70,20 @@ static bool may_be_in_a_minority(const struct br_services *services)
            bruit_status_is_in_doubt(bruit_host_engine(services->host), br_bytes_text(""));
 }
 
+/*
+ * No hook tells of the removal of a failed member, which may so be only a moment old. Its time to refute that begins
+ * with the first sweep that finds it removed.
+ */
+static bool may_sweep(struct br_services *services, struct bruit_bytes name, enum bruit_status status)
+{
+    if (status == BRUIT_STATUS_ALIVE)
+        return true;
+    bool is_orphan = status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED
+                         ? br_service_is_given_up(services, name, status)
+                         : status == BRUIT_STATUS_LEFT;
+    return br_service_note_orphan(services, name, is_orphan) >= SWEEP_DELAY;
+}
+
 static void sweep_service_records(struct br_services *services)
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
@@ -81,10 +95,7 @@ static void sweep_service_records(struct br_services *services)
         enum bruit_status status = status_of_name(services, name);
         if (status == BRUIT_STATUS_ALIVE && !beats_without_module(services, name))
             continue;
-        bool is_orphan = status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED
-                             ? br_service_is_given_up(services, name, status)
-                             : status == BRUIT_STATUS_LEFT || status == BRUIT_STATUS_ALIVE;
-        if (!is_orphan || !may_delete || br_status_is_name_contested(engine, name) ||
+        if (!may_sweep(services, name, status) || !may_delete || br_status_is_name_contested(engine, name) ||
             !br_service_delete(services, br_service_key_bytes(&key)))
             schedule_service_sweep(services);
     }

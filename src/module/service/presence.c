@@ -56,6 +56,7 @@ static void enter_phase(struct br_services *services, struct br_absence *absence
                         bruit_time duration)
 {
     absence->phase = (uint8_t)phase;
+    absence->orphan_since = 0;
     absence->until = br_time_add(bruit_host_now(services->host), duration);
     services->review_at = br_time_min(services->review_at, absence->until);
 }
@@ -406,6 +407,20 @@ bool br_service_is_given_up(struct br_services *services, struct bruit_bytes nam
         absence->until = br_time_add(now, bruit_status_reconnect_timeout(bruit_host_engine(services->host)));
     }
     return false;
+}
+
+bruit_time br_service_note_orphan(struct br_services *services, struct bruit_bytes name, bool is_orphan)
+{
+    uint32_t index;
+    struct br_absence *absence = br_service_find_absence(services, name, &index);
+    bruit_time now = bruit_host_now(services->host);
+    if (absence == NULL && is_orphan && (absence = br_service_add_absence(services, name, index)) != NULL)
+        absence->phase = BR_ABSENCE_UNKNOWN;
+    if (absence == NULL)
+        return 0;
+    if (!is_orphan || absence->orphan_since == 0)
+        absence->orphan_since = is_orphan ? now : 0;
+    return is_orphan ? now - absence->orphan_since : 0;
 }
 
 void br_service_prune_absences(struct br_services *services)

@@ -80,7 +80,7 @@ static void test_forced_leave_hides_records_and_a_sweep_deletes_them(void **stat
     bruit_sim_kick(w.sim, 0);
     pass_seconds(1);
     assert_string_equal(view_of(2), "");
-    pass_seconds(100);
+    pass_seconds(150); /* two sweeps */
     assert_int_equal(records_at(2), 0);
     assert_int_equal(writes_of(0) + writes_of(2), 1);
 }
