@@ -217,3 +217,16 @@ def test_services_outlast_a_restart_at_a_new_address(lab: Any) -> None:
     until(lambda: has_pod("failed", old.address), SECONDS, "the failure")
     new = Node(lab, "pod", flags=flags)
     until(lambda: has_pod("alive", new.address), SECONDS, "the return")
+
+
+@discovery()
+def test_a_restart_in_the_majority_is_not_cut_off_although_a_member_is_missing(lab: Any) -> None:
+    node = Node(lab, "alpha", flags=["-data-dir=" + folder(lab)])
+    beta, _, delta = (Node(lab, name, join=node) for name in ("beta", "gamma", "delta"))
+    lab.agree()
+    stop(node)
+    stop(delta, signal.SIGKILL)
+    until(lambda: statuses(beta)["delta"] == "failed", 30, "delta has failed")
+    node.start()
+    until(lambda: statuses(node).get("delta") == "failed", 30, "alpha lists delta as failed")
+    same(node.read("bruit/ready")["CutOff"], False)

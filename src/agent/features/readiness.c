@@ -17,7 +17,6 @@
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
-#include <bruit/service.h>
 #include <bruit/status.h>
 
 /* Postponed requests are executed again this often, so that they can give up. */
@@ -172,7 +171,7 @@ static const char *execute_readiness(struct br_request *request)
         !br_agent_is_synced(request->agent) && br_reception_of(request->agent->engine) == BR_RECEPTION_NAME_HELD;
     br_pack_map(request->out, NULL, 3u + (is_held_back || awaits_name));
     br_pack_string(request->out, "Caveat", br_caveat_word(caveat));
-    br_pack_bool(request->out, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
+    br_pack_bool(request->out, "CutOff", bruit_is_cut_off(request->agent->engine));
     br_pack_bool(request->out, "Synced", br_agent_is_synced(request->agent));
     if (is_held_back || awaits_name)
         br_pack_string(request->out, "Why", is_held_back ? why : NAME_HELD);
@@ -200,7 +199,7 @@ static void serve_readiness(struct br_http_request *request)
     char why[BR_WHY_MAX];
     request->status = is_ready(request->agent) ? 200 : 503;
     br_json_object(&request->json, NULL);
-    br_json_bool(&request->json, "CutOff", bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER);
+    br_json_bool(&request->json, "CutOff", bruit_is_cut_off(request->agent->engine));
     br_json_bool(&request->json, "Synced", br_agent_is_synced(request->agent));
     if (request->status == 503)
         br_json_text(&request->json, "Why", why_unready(request->agent, why));
