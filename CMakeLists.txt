@@ -75,7 +75,6 @@ if(BRUIT_STANDALONE)
     if(NOT CMAKE_BUILD_TYPE)
         set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
     endif()
-    set(CMAKE_C_FLAGS_DEBUG "-Og -g")
     set(CMAKE_C_FLAGS_RELEASE "-O2 -g0")
 endif()
 

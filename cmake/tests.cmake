@@ -193,7 +193,8 @@ if(TARGET bruit-sim-program AND NOT BRUIT_FUZZ)
     foreach(source IN LISTS scenarios)
         get_filename_component(name ${source} NAME_WE)
         add_test(NAME scenario/${name} COMMAND bruit-sim-program run ${source})
-        set_tests_properties(scenario/${name} PROPERTIES LABELS unit TIMEOUT 1800 FAIL_REGULAR_EXPRESSION "Warning:")
+        set_tests_properties(scenario/${name} PROPERTIES LABELS "unit;scenario" TIMEOUT 1800
+            FAIL_REGULAR_EXPRESSION "Warning:")
         if(source MATCHES "/known-gaps/")
             set_tests_properties(scenario/${name} PROPERTIES PASS_REGULAR_EXPRESSION
                 "Verdict: (correctness|liveness)\\.")
@@ -273,10 +274,13 @@ if(EXISTS ${BRUIT_VECTORS}/decode.py AND NOT BRUIT_FUZZ)
         ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
 endif()
 
-# With sanitizers, optimising takes four times as long as compiling. It pays only for the code in which tests spend
-# their time: the core, the simulated world and the models.
-if(BRUIT_SANITIZE AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+# Optimising pays only for the code in which tests spend their time: the core, the simulated world and the models. It
+# pays for the checks of scenarios too, except with sanitizers, where it takes four times as long as compiling.
+if(CMAKE_BUILD_TYPE STREQUAL "Debug")
     get_directory_property(targets BUILDSYSTEM_TARGETS)
-    list(FILTER targets INCLUDE REGEX "^(test-|bench-|fuzz_|br-(agent|cli|text|uv|sim-tool)$)")
+    list(FILTER targets INCLUDE REGEX "^(test-|bench-|fuzz_|br-(agent|cli|text|uv)$)")
+    if(BRUIT_SANITIZE)
+        list(APPEND targets br-sim-tool)
+    endif()
     set_property(TARGET ${targets} APPEND PROPERTY COMPILE_OPTIONS -O0)
 endif()

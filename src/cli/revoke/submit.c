@@ -69,7 +69,7 @@ static bool choose_nonce(const struct br_revoke *job, uint8_t nonce[BR_ORDER_NON
 static const char *write_note(const struct br_revoke *job, const uint8_t *authority, struct bruit_bytes lifted,
                               struct br_writer *w)
 {
-    uint8_t nonce[BR_ORDER_NONCE_SIZE], signature[BR_SIGNATURE_SIZE_MAX];
+    uint8_t nonce[BR_ORDER_NONCE_SIZE], signature[BR_SIGNATURE_SIZE_MAX] = {0};
     struct bruit_bytes text, proof = br_bytes(signature, 0);
     const char *wrong = NULL;
     if (job->crl.size > 0) {
