@@ -12,6 +12,8 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${folders} ${root}/src/sim/watch/mes
 list(FILTER sources EXCLUDE REGEX "/src/sim/scenario/(swarm|shrink|report|recording/replay)")
 
 add_executable(engine.wasm ${sources})
+include(${root}/cmake/batches.cmake)
+bruit_compile_in_batches(engine.wasm)
 target_include_directories(engine.wasm PRIVATE ${root}/include ${root}/src)
 target_compile_definitions(engine.wasm PRIVATE _GNU_SOURCE=)
 target_compile_options(engine.wasm PRIVATE -std=c17 -Os -mbulk-memory -ffp-contract=off -Wall -Wextra
