@@ -113,6 +113,31 @@ static bool is_held_elsewhere(const struct br_run *run, const struct ledger *led
     return false;
 }
 
+/* Whether the two have met, with a sync, while `teller` listed `other` as failed and perhaps running. */
+static bool has_told(const struct br_run *run, uint32_t teller, uint32_t node, uint32_t other)
+{
+    struct bruit_status_member member;
+    const struct br_truth_pair *there = br_truth_pair(run, node, teller), *back = br_truth_pair(run, teller, node);
+    bruit_time met_at = br_time_max(there->lists_since, back->lists_since);
+    return there->is_witness && back->is_witness && br_truth_runs(run, teller) &&
+           br_time_add(br_truth_pair(run, teller, other)->lists_since, IN_FLIGHT) < met_at &&
+           br_truth_has_lasted(run, met_at, IN_FLIGHT) &&
+           bruit_status_find(bruit_sim_engine(run->sim, teller), bruit_sim_name(run->sim, other), &member) == 0 &&
+           member.status == BRUIT_STATUS_FAILED && member.cause != BRUIT_CAUSE_CRASHED;
+}
+
+/* "Only a sync with a member of release 0.4 tells of it", so all must be of that release, which watches. */
+static bool was_told(const struct br_run *run, uint32_t node, uint32_t other)
+{
+    bool is_told = false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        if (bruit_sim_starts(run->sim, i) > 0 && !run->truth->nodes[i].watches)
+            return false;
+        is_told |= i != node && i != other && has_told(run, i, node, other);
+    }
+    return is_told;
+}
+
 /* The truth ceases to count for a node when its stop begins. Only the status module remembers across a restart. */
 void br_note_running(const struct br_run *run, struct ledger *ledger, uint32_t node)
 {
@@ -120,7 +145,13 @@ void br_note_running(const struct br_run *run, struct ledger *ledger, uint32_t n
     ledger->stop_began[node] = br_run_now(run);
     for (uint32_t other = 0; other < run->count; other++) {
         const struct br_truth_pair *pair = br_truth_pair(run, node, other);
-        ledger->must_know[node][other] = pair->must_count && (remembers || pair->lost_at >= run->nodes[node].started);
+        bruit_time *told_at = &ledger->told_at[node][other];
+        if (remembers && other != node && !pair->lists && br_truth_runs(run, other) &&
+            was_told(run, node, other))
+            *told_at = br_run_now(run);
+        ledger->must_know[node][other] =
+            (pair->must_count && (remembers || pair->lost_at >= run->nodes[node].started)) ||
+            *told_at > br_time_max(run->nodes[node].started, run->nodes[other].started);
     }
 }
 

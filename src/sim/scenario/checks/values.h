@@ -76,6 +76,7 @@ struct ledger {
     bool had_disk[BR_TRUTH_NODES_MAX];         /* at that stop */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
     bool must_know[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* by observer and subject, at that time */
+    bruit_time told_at[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* likewise: when it had been told of a failure, or 0 */
     /* By the node that stops and another: since when the path between them was clear when that stop was done. */
     bruit_time clear_at_stop[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
     /* By observer and subject: the last look at which its status table lacked the subject. */
