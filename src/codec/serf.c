@@ -208,8 +208,8 @@ int br_serf_state_check(enum br_serf_state_key key, struct bruit_bytes raw)
     case BR_SERF_STATE_UNREACHED:
     case BR_SERF_STATE_GRACE:
     case BR_SERF_STATE_PRUNED:
-    case BR_SERF_STATE_LEFT_MEMBERS: good = check_names(br_mp_read_list(&r)); break;
     case BR_SERF_STATE_MISSING:
+    case BR_SERF_STATE_LEFT_MEMBERS: good = check_names(br_mp_read_list(&r)); break;
     case BR_SERF_STATE_STATUS_LTIMES: good = check_status(br_mp_read_pairs(&r)); break;
     case BR_SERF_STATE_EVENTS: good = check_events(br_mp_read_list(&r)); break;
     case BR_SERF_STATE_KEYS: break;

@@ -64,10 +64,13 @@ bool br_remembered_has_any(const struct bruit_engine *engine);
 
 /* ---- in a sync ---- */
 
+struct br_mp_list;
 struct bruit_document;
 
 /* Writes the key and the value of the record as two strings. 0, or BRUIT_ENOMEM. */
 int br_remembered_export(struct bruit_document *document, const struct br_remembered *member);
+/* Reads the next of these records from a list, and skips damaged ones. The name points into the list. */
+bool br_remembered_next_exported(struct br_mp_list *records, struct br_remembered *out);
 /* Lists a failed member that a peer names, unless we know it or have pruned it. Returns whether it is failed now. */
 bool br_remembered_adopt(const struct bruit_engine *engine, const struct br_remembered *member);
 

@@ -81,7 +81,7 @@ struct br_status {
     struct br_intents intents;
     /* For tombstone_timeout. Bits 63 to 32 of `time` are the prune's Lamport time, or 0; the rest, the incarnation. */
     struct br_intents pruned;
-    struct br_intents missing; /* who had failed before our join (missing.c) */
+    struct br_missing *missing; /* owned, or NULL; failed members that only peers have listed (missing.c) */
     struct br_namelist left; /* the left list of the document that is being merged */
     struct br_status_removal removals[BR_STATUS_REMOVALS_MAX];
     uint32_t request_last;
@@ -97,7 +97,7 @@ struct br_status {
     bool hides_leave; /* we leave without an intent, since our name may be another's */
     bool is_behind;  /* somebody whom the engine knows found no room on the roll */
     bool has_untold; /* some entry may have untold changes */
-    bool has_unannounced; /* members were listed since the last BRUIT_EVENT_STATUS_LISTED */
+    bool has_unannounced; /* what is remembered has changed since the last BRUIT_EVENT_STATUS_LISTED */
     bool has_remembered; /* this process has started with remembered members */
 };
 
@@ -199,13 +199,19 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
 
 /* ---- missing.c ---- */
 
-/* The value of the key "Missing" in a sync; nothing unless it is a join. 0 or BRUIT_ENOMEM. */
-int br_missing_write(const struct br_status *s, struct bruit_document *document, bool join);
-/* Takes the list in the answer to our join. */
-void br_missing_merge(struct br_status *s, struct br_mp_list ages);
-/* The member has returned, or has left. */
+/* One member is enough for the report of a stop. More only matter when that one returns. */
+#define BR_MISSING_MAX 64
+
+/* The value of the key "Missing" in a sync. 0 or BRUIT_ENOMEM. */
+int br_missing_write(const struct br_status *s, struct bruit_document *document);
+void br_missing_merge(struct br_status *s, struct br_mp_list records);
+/* The member has come onto the roll, or has left. */
 void br_missing_forget(struct br_status *s, struct bruit_bytes name);
+/* Only those that are worth remembering across a restart. `slot` is below BR_MISSING_MAX. */
+bool br_missing_describe_kept(const struct br_status *s, size_t slot, struct br_remembered *out);
+bool br_missing_find_kept(const struct br_status *s, struct bruit_bytes name, struct br_remembered *out);
 void br_missing_tell_stop(struct br_status *s);
+void br_missing_fini(struct br_status *s);
 
 /* ---- pruned.c ---- */
 
@@ -255,6 +261,8 @@ void br_rejoin_fini(struct br_status *s);
 void br_stored_note(struct br_status *s, uint32_t entry);
 /* Some failure may have stopped counting. */
 void br_stored_review_soon(struct br_status *s);
+/* For a member that is not on the roll. */
+void br_stored_put(struct br_status *s, const struct br_remembered *member);
 void br_stored_forget(struct br_status *s, struct bruit_bytes name);
 /* We leave, so the next start must join nobody. Nothing is stored afterwards. */
 void br_stored_forget_all(struct br_status *s);

@@ -366,7 +366,7 @@ int br_status_export_section(void *self, struct bruit_document *document, const 
     if (strcmp(key, "Pruned") == 0)
         return br_pruned_write(s, document, join);
     if (strcmp(key, "Missing") == 0)
-        return br_missing_write(s, document, join);
+        return br_missing_write(s, document);
     return write_status_times(s, document, join);
 }
 
@@ -436,7 +436,6 @@ void br_status_merge_sections(void *self, const struct bruit_document *document,
         br_pruned_merge(s, &s->left);
     br_namelist_end(&s->left);
     br_status_merge_unreached(s, list_of(document, "Unreached", false), join && active);
-    if (join && active)
-        br_missing_merge(s, list_of(document, "Missing", true));
+    br_missing_merge(s, list_of(document, "Missing", false));
     br_rejoin_note_sync(s);
 }

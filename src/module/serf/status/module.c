@@ -605,7 +605,6 @@ static int status_init(void *self, struct bruit_host *host)
     br_roll_init(&s->roll, alloc, bruit_host_engine(host), key);
     br_intents_init(&s->intents, alloc, key);
     br_intents_init(&s->pruned, alloc, key);
-    br_intents_init(&s->missing, alloc, key);
     br_namelist_init(&s->left, alloc, key);
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
     s->remind_at = s->stored.save_at = s->reach.company_since = BRUIT_NEVER;
@@ -623,7 +622,7 @@ static void status_fini(void *self)
     br_roll_fini(&s->roll);
     br_intents_fini(&s->intents);
     br_intents_fini(&s->pruned);
-    br_intents_fini(&s->missing);
+    br_missing_fini(s);
     br_namelist_fini(&s->left);
 }
 

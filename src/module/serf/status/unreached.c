@@ -117,7 +117,7 @@ int br_status_write_unreached(const struct br_status *s, struct bruit_document *
     return status;
 }
 
-static bool next_record(struct br_mp_list *records, struct br_remembered *out)
+bool br_remembered_next_exported(struct br_mp_list *records, struct br_remembered *out)
 {
     struct bruit_bytes key, value;
     while (br_serf_next_name(records, &key) && br_serf_next_name(records, &value))
@@ -129,7 +129,7 @@ static bool next_record(struct br_mp_list *records, struct br_remembered *out)
 /* The next failed member of the list that is not on our roll. */
 static bool next_unknown(const struct br_status *s, struct br_mp_list *records, struct br_remembered *out)
 {
-    while (next_record(records, out))
+    while (br_remembered_next_exported(records, out))
         if (out->has_failed && br_roll_find(&s->roll, out->name) == BR_ROLL_NONE)
             return true;
     return false;
@@ -143,7 +143,7 @@ static uint32_t look_for_rivals(struct br_status *s, struct br_mp_list records)
 {
     struct br_remembered member;
     uint32_t silent_count = 0;
-    while (next_record(&records, &member)) {
+    while (br_remembered_next_exported(&records, &member)) {
         uint32_t entry = br_roll_find(&s->roll, member.name);
         if (br_bytes_equal(member.name, br_host_self(s->host).name))
             br_host_note_rival(s->host, member.has_failed ? &member.addr : NULL);
@@ -213,7 +213,7 @@ static void keep_in_doubt(struct br_status *s, struct br_mp_list records, uint32
     bruit_time now = bruit_host_now(s->host);
     if (now >= s->reach.strangers_until)
         memset(s->reach.disputed_names, 0, sizeof s->reach.disputed_names);
-    while (next_record(&records, &member))
+    while (br_remembered_next_exported(&records, &member))
         br_reach_note_disputed(s, member.name);
     s->reach.strangers_until = br_time_add(now, s->options.cut_off_timeout);
     s->reach.total_with_strangers = total;
@@ -226,7 +226,7 @@ static uint32_t count_lost_suspects(const struct br_status *s, struct br_mp_list
     struct br_remembered lost;
     struct bruit_member member;
     uint32_t count = 0;
-    while (next_record(&records, &lost))
+    while (br_remembered_next_exported(&records, &lost))
         count += lost.has_failed &&
                  bruit_member_get(s->roll.engine, bruit_member_find(s->roll.engine, lost.name), &member) == 0 &&
                  member.state == BRUIT_SUSPECT;
