@@ -74,7 +74,7 @@ static bool may_be_in_a_minority(const struct br_services *services)
  * No hook tells of the removal of a failed member, which may so be only a moment old. Its time to refute that begins
  * with the first sweep that finds it removed.
  */
-static bool may_sweep(struct br_services *services, struct bruit_bytes name, enum bruit_status status)
+static bool may_sweep_member(struct br_services *services, struct bruit_bytes name, enum bruit_status status)
 {
     if (status == BRUIT_STATUS_ALIVE)
         return true;
@@ -95,7 +95,7 @@ static void sweep_service_records(struct br_services *services)
         enum bruit_status status = status_of_name(services, name);
         if (status == BRUIT_STATUS_ALIVE && !beats_without_module(services, name))
             continue;
-        if (!may_sweep(services, name, status) || !may_delete || br_status_is_name_contested(engine, name) ||
+        if (!may_sweep_member(services, name, status) || !may_delete || br_status_is_name_contested(engine, name) ||
             !br_service_delete(services, br_service_key_bytes(&key)))
             schedule_service_sweep(services);
     }
