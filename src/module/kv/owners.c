@@ -318,14 +318,24 @@ static void count_from_goodbye(struct br_kv *kv, struct br_kv_absent_owner *owne
     br_kv_absent_review(kv, owner);
 }
 
-/* An owner without values has no entry, but its grace has run since the view lost it. If it is over, another begins. */
-static void count_from_failure(struct br_kv *kv, struct br_kv_absent_owner *owner, bruit_node node)
+/* When the view lost the value's owner, or BRUIT_NEVER. The view may forget a member before its grace is over. */
+static bruit_time end_time_of(const struct br_kv *kv, uint32_t sibling)
 {
+    const struct bruit_engine *engine = bruit_host_engine(kv->host);
     struct bruit_member member;
-    if (owner->phase != OWNER_GRACE || bruit_member_get(bruit_host_engine(kv->host), node, &member) != 0)
-        return;
-    bruit_time since = br_time_max(member.since, kv->owners.attentive_since);
-    if (br_time_since(since, br_kv_now(kv)) < kv->options.owner_grace)
+    struct bruit_status_member listed;
+    if (bruit_member_get(engine, owner_node(kv, sibling), &member) == 0)
+        return member.since;
+    bool is_listed = bruit_status_find(engine, br_kv_store_owner(&kv->store, sibling), &listed) == 0;
+    return is_listed && listed.status >= BRUIT_STATUS_LEFT ? listed.leave_time : BRUIT_NEVER;
+}
+
+/* An owner without values has no entry, but its grace has run since the view lost it. If it is over, another begins. */
+static void count_from_failure(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t sibling)
+{
+    bruit_time since = br_time_max(end_time_of(kv, sibling), kv->owners.attentive_since);
+    if (owner->phase == OWNER_GRACE && since != BRUIT_NEVER &&
+        br_time_since(since, br_kv_now(kv)) < kv->options.owner_grace)
         owner->since = since;
 }
 
@@ -345,7 +355,7 @@ void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
     else if (goodbye == BRUIT_NEVER && owner->phase < OWNER_RETURNED)
         limit_to_absence(kv, owner, absence & BR_KV_HIDDEN ? absence : 0);
     if (goodbye == BRUIT_NEVER && kv->owners.count > known_count)
-        count_from_failure(kv, owner, owner_node(kv, sibling));
+        count_from_failure(kv, owner, sibling);
     (void)apply_owner_phase(kv, owner, sibling, absence);
 }
 
