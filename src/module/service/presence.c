@@ -16,6 +16,7 @@
  *     (none)      UNKNOWN     a sweep finds records of a member whose end we have not seen
  *     (none)      UNKNOWN     an early sync says that its services are critical, and we do not list it as live
  *     (none)      RENEWING    the same, and we list another life than the one that has ended; also from UNKNOWN
+ *     DOWN        GRACE       the failure that has made them critical proves to be a crash; also from (none)
  *     GRACE       DOWN        the grace is over; to (none) if it has no records
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
@@ -95,10 +96,30 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
             (struct br_ended_process){.horizon = br_service_newest_stamp(services, member->name), .life = member->life};
     absence->has_crashed = member->cause == BRUIT_CAUSE_CRASHED;
     absence->witnessed_at = member->evidence & BRUIT_EVIDENCE_WITNESSED ? bruit_host_now(services->host) : 0;
+    absence->is_cause_awaited = !is_host_up && !was_critical && member->state == BRUIT_DEAD;
     bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                 grace > 0 ? grace : BRUIT_NEVER);
     br_service_anticipate_cut(services, member->name);
+}
+
+/* Members that do not watch pass a verdict on without its cause, and their copy may be the first. */
+static void on_late_crash(struct br_services *services, const struct bruit_member *member)
+{
+    uint32_t index;
+    struct br_absence *absence = br_service_find_absence(services, member->name, &index);
+    bruit_time left = br_time_since(br_time_since(member->since, bruit_host_now(services->host)), grace_of(services));
+    BR_ASSERT(member->state == BRUIT_DEAD && member->cause == BRUIT_CAUSE_CRASHED);
+    bool gets_grace = left > 0 && (absence == NULL ? may_have_records(services, br_bytes(NULL, 0))
+                                                   : absence->phase == BR_ABSENCE_DOWN && absence->is_cause_awaited);
+    if (absence == NULL && gets_grace && (absence = br_service_add_absence(services, member->name, index)) != NULL)
+        absence->ended.life = member->life;
+    if (absence == NULL)
+        return;
+    absence->has_crashed = true;
+    absence->is_cause_awaited = false;
+    if (gets_grace)
+        enter_phase(services, absence, BR_ABSENCE_GRACE, left);
 }
 
 /* All that we have missed is over one grace after our first sync. Later news is that of a member that has slept. */
@@ -286,6 +307,8 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
     else if (!member.is_self && changes & (BRUIT_CHANGE_EVIDENCE | BRUIT_CHANGE_CLEARED) &&
              (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT))
         follow_reach(services, &member);
+    else if (changes & BRUIT_CHANGE_EVIDENCE && member.state == BRUIT_DEAD && member.cause == BRUIT_CAUSE_CRASHED)
+        on_late_crash(services, &member);
     if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_EVIDENCE))
         br_service_follow_return(services);
     if (changes & BRUIT_CHANGE_SUSPECTED)

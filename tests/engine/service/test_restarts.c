@@ -1,6 +1,8 @@
 /* What a member that starts from its disk answers about those that it finds missing. Each member has one service. */
 #include "base/bytes.h"
+#include "engine/engine.h"
 #include "engine/service/scene.h"
+#include "member/cause.h"
 
 #include <bruit/kv.h>
 #include <bruit/service.h>
@@ -134,6 +136,34 @@ static void test_the_doubt_after_a_restart_ends_when_the_last_member_is_back(voi
     assert_int_equal(bruit_service_cut_since(w->nodes[0].engine), BRUIT_NEVER);
 }
 
+/* ---- a crash whose cause comes late ---- */
+
+static void tell_n0_of_the_end_of_n2(uint8_t cause)
+{
+    struct br_dead dead = {.incarnation = world_incarnation_of(w, 0, "n2"),
+                           .node = bruit_text("n2"),
+                           .from = bruit_text("n1"),
+                           .cause = cause};
+    assert_int_equal(br_claim_dead(w->nodes[0].engine, &dead), 0);
+    world_settle(w, 0);
+}
+
+/* The first copy of the verdict is as a Serf agent passes it on. */
+static void test_a_late_cause_gives_the_rest_of_the_grace(void **state)
+{
+    (void)state;
+    assert_int_equal(bruit_service_set_grace(w->nodes[0].engine, 3 * S), 0);
+    world_pause(w, 2);
+    world_run(w, MS);
+    tell_n0_of_the_end_of_n2(0);
+    assert_int_equal(count_passing(0, "n2"), 0);
+    world_run(w, S);
+    tell_n0_of_the_end_of_n2(br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_REFUSED));
+    assert_count_stays(0, "n2", 1, 1900 * MS);
+    world_run(w, 200 * MS);
+    assert_int_equal(count_passing(0, "n2"), 0);
+}
+
 /* ---- a restart that a cut hides ---- */
 
 static void await_suspicion_of_n2(void)
@@ -222,6 +252,7 @@ int main(void)
         TEST(test_a_rolling_restart_fails_no_read),
         TEST(test_a_restart_beside_a_member_that_has_long_been_away_fails_no_read),
         TEST(test_the_doubt_after_a_restart_ends_when_the_last_member_is_back),
+        TEST(test_a_late_cause_gives_the_rest_of_the_grace),
         TEST(test_a_restart_that_fails_just_before_a_cut_is_known_may_have_ended_beyond_it),
         TEST(test_the_disk_knows_that_a_restart_may_have_ended_beyond_the_cut),
         TEST(test_a_newcomer_learns_that_a_restart_may_have_ended_beyond_the_cut),
