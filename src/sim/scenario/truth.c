@@ -290,6 +290,7 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
         /* The connections of a process that has lost its address may still show its end. */
         pair->must_count = pair->must_count && !run->nodes[subject].is_odd &&
                            !br_truth_is_machine_in_reach(run, observer, subject) &&
+                           !br_truth_is_forced_out(run, observer, subject) &&
                            !may_hear_of_loss(run, observer, subject);
     } else if (br_truth_known_since(run, observer, subject) != BRUIT_NEVER) {
         /* The observer may still find the crash of the process before, and so write the name off. */
