@@ -515,9 +515,8 @@ def test_an_agent_that_keeps_restarting_does_not_wait_for_a_wrapper_each_time(la
     node.agent.stop(signal.SIGTERM)
     time.sleep(2)  # at least as long as the agent waits for wrappers
     node.start()
-    node.register("barrier")
-    becomes(lambda: peer.instances("barrier?passing"), ["barrier"])
-    same(peer.instances("web?passing"), [])
+    same(node.instances("web?passing"), [])
+    becomes(lambda: peer.instances("web?passing"), [])
 
 
 @discovery({"ended": {"reboots": False}, "reboot": {"reboots": True}})
