@@ -57,7 +57,8 @@ static const char *advice_on_remains(const struct br_agent *agent)
     if (bruit_is_cut_off(agent->engine))
         return "This agent is cut off from the majority, which may have it all the same: mend the network, and start "
                "the agent again";
-    return "The others may be full or out of reach: run `bruit doctor` there. On a slow network, raise -stop-timeout";
+    return "The others may be down, full or out of reach: run `bruit doctor` there. If a slow network has used up "
+           "-stop-timeout, raise that";
 }
 
 /* Returns whether something stays behind, and then has the sentence for it. */
