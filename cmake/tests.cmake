@@ -274,13 +274,14 @@ if(EXISTS ${BRUIT_VECTORS}/decode.py AND NOT BRUIT_FUZZ)
         ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
 endif()
 
-# Optimising pays only for the code in which tests spend their time: the core, the simulated world and the models. It
-# pays for the checks of scenarios too, except with sanitizers, where it takes four times as long as compiling.
+# Optimising pays only for the code in which tests spend their time. With sanitizers it takes four times as long as
+# compiling, and then pays only for the core, the simulated world and the models.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug")
     get_directory_property(targets BUILDSYSTEM_TARGETS)
-    list(FILTER targets INCLUDE REGEX "^(test-|bench-|fuzz_|br-(agent|cli|text|uv)$)")
+    set(unoptimised "bench-|fuzz_|test-(agent|cli|driver)-|br-(agent|cli|text|uv)$")
     if(BRUIT_SANITIZE)
-        list(APPEND targets br-sim-tool)
+        string(APPEND unoptimised "|test-|br-sim-tool$")
     endif()
+    list(FILTER targets INCLUDE REGEX "^(${unoptimised})")
     set_property(TARGET ${targets} APPEND PROPERTY COMPILE_OPTIONS -O0)
 endif()
