@@ -510,13 +510,14 @@ def test_an_agent_that_keeps_restarting_does_not_wait_for_a_wrapper_each_time(la
     web = Wrapped(lab, node)
     becomes(lambda: peer.instances("web?passing"), ["web"])
     node.agent.stop(signal.SIGTERM)
-    web.wrapper.kill()
+    freeze(lab, web)  # the agent would not wait for one whose command has ended
     node.start()
     node.agent.stop(signal.SIGTERM)
     time.sleep(2)  # at least as long as the agent waits for wrappers
+    compared = peer.rpc().call("kv-stat", has_answer=True)["syncs"]
     node.start()
-    same(node.instances("web?passing"), [])
-    becomes(lambda: peer.instances("web?passing"), [])
+    until(lambda: peer.rpc().call("kv-stat", has_answer=True)["syncs"] > compared, SECONDS, "they have compared")
+    same(peer.instances("web?passing"), [])
 
 
 @discovery({"ended": {"reboots": False}, "reboot": {"reboots": True}})
