@@ -14,6 +14,9 @@ bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct brui
  */
 void br_status_hasten_proof(struct bruit_host *host, bruit_time left);
 
+/* Has a force-leave removed this name from our list? That is remembered for tombstone_timeout. */
+bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes name);
+
 /* Are we a minority, and has this member failed in an announced restart that may have ended beyond the cut? */
 bool br_status_is_beyond_cut(const struct bruit_engine *engine, struct bruit_bytes name);
 

@@ -192,7 +192,7 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     bool is_listed = is_owner_listed(kv, name);
     /* Until we know the cluster, an owner that we have never heard of may well be alive. */
     bool is_stranger = !is_listed && !owner->was_listed && !owner->has_failed && !owner->had_left &&
-                       (kv->catchup.is_active || !br_kv_has_peer(kv));
+                       (kv->catchup.is_active || !br_kv_has_peer(kv)) && !br_status_is_pruned(engine, name);
     bool is_in_doubt = is_stranger || (!owner->had_left && bruit_status_is_in_doubt(engine, name));
     owner->was_listed |= is_listed;
     if (owner->was_held && owner->phase == OWNER_GRACE) /* the cut may have ended only since the last review */

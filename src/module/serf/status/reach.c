@@ -453,6 +453,12 @@ static bool is_pruned(const struct br_status *s, struct bruit_bytes name)
     return name.size > 0 && s->pruned.count > 0 && br_intents_find(&s->pruned, name) != NULL;
 }
 
+bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes name)
+{
+    const struct br_status *s = br_status_of(engine);
+    return s != NULL && is_pruned(s, name);
+}
+
 bool br_reach_is_dismissed(const void *self, bruit_node node)
 {
     const struct br_status *s = self;
