@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/time.h"
+#include "codec/serf.h"
 #include "module/serf/status/core.h"
 
 struct br_missing {
@@ -39,7 +40,7 @@ static bool describe_heard(const struct br_status *s, const struct br_missing *h
         .has_failed = true,
         .age = br_time_add(heard->age, br_time_since(heard->noted_at, bruit_host_now(s->host))),
         .fate = heard->fate};
-    return out->age < s->options.reconnect_timeout && br_intents_find(&s->pruned, out->name) == NULL;
+    return out->age < s->options.reconnect_timeout;
 }
 
 /* A member whose end we saw is down if its address refuses, which only we can test. */
@@ -63,7 +64,7 @@ static bool next_missing(const struct br_status *s, uint32_t *position, struct b
 
 int br_missing_write(const struct br_status *s, struct bruit_document *document)
 {
-    uint8_t header[8];
+    uint8_t header[BRUIT_NAME_MAX + 8];
     struct br_remembered member;
     struct br_writer w;
     uint32_t count = 0, position = 0;
@@ -75,7 +76,8 @@ int br_missing_write(const struct br_status *s, struct bruit_document *document)
     if (count == 0)
         return 0;
     br_writer_init(&w, header, sizeof header);
-    br_mp_write_array(&w, 2 * count);
+    br_mp_write_array(&w, 1 + 2 * count);
+    br_mp_write_str(&w, br_host_self(s->host).name);
     BR_ASSERT(!w.failed);
     int status = bruit_document_write(document, br_writer_bytes(&w));
     for (position = 0; status == 0 && count-- > 0 && next_missing(s, &position, &member);)
@@ -146,13 +148,18 @@ static bool is_news(const struct br_status *s, const struct br_missing *known, c
 
 void br_missing_merge(struct br_status *s, struct br_mp_list records)
 {
+    struct bruit_bytes sender;
     struct br_remembered member;
+    if (!br_serf_next_name(&records, &sender))
+        return;
     for (uint32_t i = 0; i < BR_MISSING_MAX && br_remembered_next_exported(&records, &member); i++) {
+        if (br_roll_find(&s->roll, member.name) == BR_ROLL_NONE)
+            br_pruned_remind(s, br_roll_find(&s->roll, sender), member.name);
         struct br_missing *heard = find_missing(s, member.name);
         if (!member.has_failed || !is_news(s, heard, &member) || is_known_otherwise(s, member.name))
             continue;
         if (heard == NULL && (heard = add_missing(s, member.name)) == NULL)
-            return; /* without memory, a stop may report too little */
+            continue; /* without room, a stop may report too little */
         *heard = (struct br_missing){heard->name, member.addr, member.fate, member.age, bruit_host_now(s->host), false};
         if (describe_kept(s, heard, &member)) {
             br_stored_put(s, &member);

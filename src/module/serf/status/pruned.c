@@ -68,7 +68,7 @@ void br_pruned_merge(struct br_status *s, struct br_namelist *names)
             br_stored_forget(s, member.name);
         }
     while (br_namelist_take_any(names, &other))
-        continue;
+        br_missing_forget(s, other);
     br_status_arm_timers(s);
 }
 
