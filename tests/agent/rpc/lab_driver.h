@@ -120,6 +120,11 @@ struct bruit_addr __wrap_bruit_uv_bound(const struct bruit_uv *uv)
     return f.driver.bind;
 }
 
+void __wrap_br_native_uv_stats_get(const struct bruit_uv *uv, struct bruit_uv_stats *out)
+{
+    *out = (struct bruit_uv_stats){0};
+}
+
 bruit_time __wrap_bruit_uv_now(struct bruit_uv *uv)
 {
     return f.now;
