@@ -19,7 +19,6 @@ import re
 import selectors
 import shutil
 import signal
-import subprocess
 import sys
 import time
 import traceback
@@ -146,18 +145,42 @@ def where(failure):
 
 # ------------------------------------------------------------------------------------------------------------ all tests
 
+def become_test(test, options, patience, output):
+    """In a fork of the runner, which has imported everything. A new Python would cost more than most tests."""
+    os.setsid()
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    os.dup2(output, 1)
+    os.dup2(output, 2)
+    os.closerange(3, 1024)
+    options.one = test.name
+    if patience == support.PATIENCE:
+        run_one(options)
+    # Modules read the patience when they are imported.
+    argv = [sys.executable, os.path.abspath(sys.argv[0]), "--one", test.name, "--bruit", options.bruit]
+    argv += ["--serf", options.serf] if options.serf else []
+    os.execve(sys.executable, argv, dict(os.environ, INTEROP_PATIENCE=str(patience)))
+
+
 class Job:
     """A test that runs: its process, and what it has written so far."""
 
     def __init__(self, test, options, patience):
         self.test, self.started, self.output, self.is_late = test, time.monotonic(), b"", False
         self.seconds_max = test.seconds_max * patience
-        argv = [sys.executable, os.path.abspath(sys.argv[0]), "--one", test.name, "--bruit", options.bruit]
-        argv += ["--serf", options.serf] if options.serf else []
-        self.process = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                                        stderr=subprocess.STDOUT, start_new_session=True,
-                                        env=dict(os.environ, INTEROP_PATIENCE=str(patience)))
-        os.set_blocking(self.process.stdout.fileno(), False)
+        self.pipe, output = os.pipe()
+        sys.stdout.flush()
+        self.pid = os.fork()
+        if self.pid == 0:
+            try:
+                become_test(test, options, patience, output)
+            except BaseException:
+                traceback.print_exc()
+            finally:
+                os._exit(1)
+        os.close(output)
+
+    def wait(self):
+        return os.waitstatus_to_exitcode(os.waitpid(self.pid, 0)[1])
 
     @property
     def seconds(self):
@@ -182,8 +205,8 @@ class Runner:
             self.failed += 1
         finally:
             for job in self.jobs:
-                os.killpg(job.process.pid, signal.SIGKILL)
-                job.process.wait()
+                os.killpg(job.pid, signal.SIGKILL)
+                job.wait()
         if self.skipped:
             print("%d skipped (reasons above)" % self.skipped)
         if self.passed_late:
@@ -230,26 +253,26 @@ class Runner:
             while waiting and len(self.jobs) < limit:
                 job = Job(waiting.pop(0), self.options, patience)
                 self.jobs.append(job)
-                self.selector.register(job.process.stdout, selectors.EVENT_READ, job)
+                self.selector.register(job.pipe, selectors.EVENT_READ, job)
             for key, _ in self.selector.select(0.5):
                 self.read(key.data)
             for job in [job for job in self.jobs if job.seconds > job.seconds_max]:
                 job.is_late = True
-                os.killpg(job.process.pid, signal.SIGKILL)
+                os.killpg(job.pid, signal.SIGKILL)
                 self.close(job)     # a process in another session may keep the output open for ever
 
     def read(self, job):
-        data = os.read(job.process.stdout.fileno(), 65536)
+        data = os.read(job.pipe, 65536)
         if data:
             job.output += data
         else:
             self.close(job)
 
     def close(self, job):
-        self.selector.unregister(job.process.stdout)
-        job.process.stdout.close()
+        self.selector.unregister(job.pipe)
+        os.close(job.pipe)
         self.jobs.remove(job)
-        self.finish(job, job.process.wait())
+        self.finish(job, job.wait())
 
     def finish(self, job, code):
         text = job.output.decode("utf-8", "replace").rstrip()
