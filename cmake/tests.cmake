@@ -1,5 +1,7 @@
 # Unit tests, fuzz targets, examples and benchmarks; included by the top CMakeLists.txt.
 
+get_directory_property(product_targets BUILDSYSTEM_TARGETS)
+
 bruit_find(CMOCKA libcmocka-dev cmocka)
 bruit_find(MSGPACK "libmsgpack-dev (libmsgpack-c-dev on newer systems)" msgpack-c msgpack)
 find_package(Python3 COMPONENTS Interpreter REQUIRED)
@@ -204,11 +206,11 @@ endif()
 
 # All other tests link the archives. A sanitizer objects to the modules that both shared libraries export.
 if(TARGET bruit-sim-shared AND NOT BRUIT_SANITIZE AND NOT BRUIT_FUZZ)
-    add_executable(test-sim-shared tests/rig/shared_sim.c)
-    target_link_libraries(test-sim-shared PRIVATE bruit-sim-shared)
+    add_executable(test-sim-shared-library tests/rig/shared_sim.c)
+    target_link_libraries(test-sim-shared-library PRIVATE bruit-sim-shared)
     # clang-tidy takes the flags of this file for its neighbours, which scripts compile.
-    target_compile_definitions(test-sim-shared PRIVATE _GNU_SOURCE=)
-    add_test(NAME sim/shared-library COMMAND test-sim-shared)
+    target_compile_definitions(test-sim-shared-library PRIVATE _GNU_SOURCE=)
+    add_test(NAME sim/shared-library COMMAND test-sim-shared-library)
     set_tests_properties(sim/shared-library PROPERTIES LABELS unit TIMEOUT 300)
 endif()
 
@@ -272,6 +274,33 @@ if(EXISTS ${BRUIT_VECTORS}/decode.py AND NOT BRUIT_FUZZ)
     add_test(NAME vectors/serf COMMAND Python3::Interpreter serf_decode.py check WORKING_DIRECTORY ${BRUIT_VECTORS})
     set_tests_properties(vectors/memberlist vectors/serf PROPERTIES LABELS "unit;vectors" TIMEOUT 600
         ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
+endif()
+
+# A test that a file of tests/sets names has that file's name as a label.
+get_directory_property(tests TESTS)
+add_custom_target(tests-slow) # the programs of both slow sets
+foreach(set long slow slow-sanitized)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tests/sets/${set})
+    file(STRINGS tests/sets/${set} patterns REGEX "^[^#]")
+    foreach(pattern IN LISTS patterns)
+        set(names ${tests})
+        list(FILTER names INCLUDE REGEX "^(${pattern})$")
+        set_property(TEST ${names} APPEND PROPERTY LABELS ${set})
+        list(TRANSFORM names PREPEND test-)
+        list(TRANSFORM names REPLACE "^test-examples/" "example-")
+        list(TRANSFORM names REPLACE "/" "-")
+        foreach(target IN LISTS names)
+            if(TARGET ${target} AND NOT set STREQUAL "long")
+                add_dependencies(tests-slow ${target})
+            endif()
+        endforeach()
+    endforeach()
+endforeach()
+
+if(BRUIT_TESTS STREQUAL "AUTO") # built only on demand
+    get_directory_property(targets BUILDSYSTEM_TARGETS)
+    list(REMOVE_ITEM targets ${product_targets})
+    set_target_properties(${targets} PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()
 
 # Optimising pays only for the code in which tests spend their time. With sanitizers it takes four times as long as
