@@ -122,6 +122,15 @@ def test_an_empty_agent_says_which_seed_refuses_it(lab: Any) -> None:
 
 
 @discovery(long=True)
+def test_doctor_says_why_a_lone_namesake_stays_unready(lab: Any) -> None:
+    seed = Node(lab, "seed", flags=["-profile=wan", "-watch=off"])    # so that it lists the holder to the end
+    Node(lab, "twin", join=seed).kill()
+    node = Node(lab, "twin", join=seed)
+    same(run(seed, "leave")[0], 0)
+    becomes(lambda: "held-back" in [found["id"] for found in node.read("bruit/doctor")["findings"]], True)
+
+
+@discovery(long=True)
 def test_an_agent_with_a_disk_stays_unready_while_its_lookup_runs(lab: Any) -> None:
     node = Node(lab, flags=["-data-dir=" + folder(lab)])
     Node(lab, "other", join=node)

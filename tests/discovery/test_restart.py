@@ -241,6 +241,21 @@ def test_services_outlast_a_restart_at_a_new_address(lab: Any) -> None:
 
 
 @discovery()
+def test_doctor_blames_no_firewall_while_a_moved_agent_waits_for_its_name(lab: Any) -> None:
+    flags = ["-profile=lan", "-watch=on"]   # a suspicion lasts long enough for several links to be declined
+    seed = Node(lab, flags=flags)
+    old = Node(lab, "pod", flags=flags, join=seed)
+    lab.agree()
+    old.stop(signal.SIGTERM)
+    new = Node(lab, "pod", flags=flags, join=seed)
+
+    def has_its_name() -> bool:
+        same([found for found in new.read("bruit/doctor")["findings"] if found["id"] == "no-link"], [])
+        return seed.members()["pod"].address == new.address
+    until(has_its_name, SECONDS, "the move")
+
+
+@discovery()
 def test_a_restart_in_the_majority_is_not_cut_off_although_a_member_is_missing(lab: Any) -> None:
     node = Node(lab, "alpha", flags=["-data-dir=" + folder(lab)])
     beta, _, delta = (Node(lab, name, join=node) for name in ("beta", "gamma", "delta"))

@@ -50,7 +50,7 @@ void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat)
     else if (br_reply_is(stat, "seeds", "silent") && br_reply_uint(stat, "peers") > 0) /* else it is `alone` */
         br_diagnosis_add_peer(diagnosis, BR_FAULT_UNSYNCED, diagnosis->self);
     struct bruit_bytes obstacle = br_reply_text(stat, "held_back");
-    if (obstacle.size > 0 && br_reply_uint(stat, "peers") > 0) /* else it is `alone` */
+    if (obstacle.size > 0 && diagnosis->findings[BR_FAULT_ALONE].count == 0) /* that has named the cause */
         br_diagnosis_add(diagnosis, BR_FAULT_HELD_BACK, "%.*s", BR_PRINT_BYTES(obstacle));
     find_full_stores(diagnosis, stat);
     struct bruit_bytes unpublished = br_reply_text(stat, "unpublished");

@@ -67,9 +67,12 @@ static void write_unwatched(struct br_blob *out, const struct bruit_engine *engi
     struct bruit_member member;
     size_t start = out->size, list = br_rpc_begin(out, "Unwatched");
     for (size_t i = 0; bruit_link_get(engine, i, &link); i++) {
-        /* The dial for a data link takes ten seconds to time out, and has invited the member meanwhile. */
+        /*
+         * The dial for a data link takes ten seconds to time out, and has invited the member meanwhile. A member that
+         * declines a link, as while we wait for our name, has got the connection.
+         */
         bool is_blocked = link.is_watch
-                              ? link.failures >= LINK_FAILURES_MIN
+                              ? link.failures >= LINK_FAILURES_MIN && link.error != BRUIT_EREMOTE
                               : link.error == BRUIT_ETIMEOUT ||
                                     (link.error == BRUIT_EREFUSED && link.failures >= LINK_FAILURES_MIN);
         if (link.is_up || !is_blocked || bruit_member_get(engine, link.node, &member) != 0 ||
