@@ -50,6 +50,7 @@ struct br_own_entry {
     struct bruit_addr holder; /* unless its address is ours, in our form; else size 0 */
     uint8_t state;            /* enum br_entry_state */
     bool is_listed;
+    bool is_restarting;
 };
 
 /* A state that is all there: a push/pull, whose header the stream has, or with heartbeats one of ours. */
@@ -75,6 +76,7 @@ struct br_name_wait {
     struct bruit_addr former; /* from which we have moved; empty once an answer shows another holder */
     uint8_t free_answers; /* in a row */
     bool has_live_holder; /* in the latest answer */
+    bool has_holder_announced; /* a restart, in the same answer */
     bool is_lost;         /* by a vote, and no answer has shown it free since */
     bool is_logged;
     bool is_looking; /* at a rival */

@@ -54,6 +54,7 @@ void br_name_note_entry(const struct bruit_engine *engine, struct br_own_entry *
     if (!br_bytes_equal(entry->alive.node, core->config.name))
         return;
     *own = (struct br_own_entry){.is_listed = true, .state = entry->state};
+    own->is_restarting = br_process_is_last_word(0, br_alive_life(&entry->alive));
     const struct br_fragment *self = br_core_fragment(core, core->self);
     bool is_ours = entry->alive.port == self->port && br_bytes_equal(entry->alive.addr, br_fragment_addr(self));
     if (entry->alive.port != 0 && !is_ours)
@@ -82,6 +83,7 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
     struct bruit_addr holder = br_addr_unmapped(&own->holder);
     bool is_other_form = is_home(core, &holder);
     wait->has_live_holder = holder.size != 0 && !is_other_form && own->state <= BR_ENTRY_SUSPECT;
+    wait->has_holder_announced = own->is_restarting;
     /* A stop asks whom it can reach, and that may be the minority that has voted for us. */
     wait->is_lost &= wait->has_live_holder || bruit_is_stopping(engine);
     if (own->holder.size == 0 || own->state > BR_ENTRY_DEAD) {
@@ -145,6 +147,8 @@ void br_name_tick(struct bruit_engine *engine)
         return;
     /* A hand-over needs the name too, because heirs answer to the address that they list. */
     if (engine->leave_stage > BR_LEAVE_HANDOVER || !pick_member_to_ask(engine, &slot)) {
+        /* No answer will say that the name is free. A holder that has announced a restart has ended by now. */
+        wait->has_live_holder &= !wait->has_holder_announced;
         stop_waiting(wait);
         return;
     }
