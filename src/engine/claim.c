@@ -211,6 +211,7 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
         return;
     }
     br_watch_hint(&engine->watch, slot, 0, "another address claims its name");
+    br_claimant_note(engine, slot, &event.addr);
     br_hosts_conflict(engine, slot, &event.addr);
 }
 

@@ -101,6 +101,14 @@ struct br_absent {
     bool has_silent_target; /* a join got no answer, and we have met nobody since */
 };
 
+/* stop/claimant.c */
+struct br_claimant {
+    struct br_identity identity; /* with the new address; its size is 0 if there is no claim */
+    uint32_t slot;               /* of the name */
+    bruit_time heard_at;
+    bool is_called; /* by our stop */
+};
+
 /* stop/ended.c */
 struct br_ended {
     struct br_ended_member *items; /* owned; those that have not refused yet */
@@ -252,6 +260,7 @@ struct bruit_engine {
     enum br_leave_stage leave_stage;
     struct br_stop stop;
     struct br_absent absent;
+    struct br_claimant claimant;
     br_ticket meta_ticket; /* of our new metadata, while it is being told */
     uint32_t identity_version; /* heartbeats: our version at which our identity last changed */
 };
@@ -571,6 +580,13 @@ void br_absent_review(struct bruit_engine *engine, uint32_t slot);
 void br_absent_tell_stop(struct bruit_engine *engine);
 
 /* ---- stop/ended.c ---- */
+
+/* A process at `addr` has claimed the name of this member, and was refused. */
+void br_claimant_note(struct bruit_engine *engine, uint32_t slot, const struct bruit_addr *addr);
+/* The state or the process of this member may have changed. */
+void br_claimant_review(struct bruit_engine *engine, uint32_t slot);
+/* Nobody else stays at our stop, so we call that process. Returns whether its answer is worth waiting for. */
+bool br_claimant_call(struct bruit_engine *engine);
 
 void br_ended_fini(struct bruit_engine *engine);
 /* As br_host_note_ended(). */

@@ -6,6 +6,7 @@
 void br_life_tell_modules(struct bruit_engine *engine, uint32_t slot)
 {
     br_absent_review(engine, slot);
+    br_claimant_review(engine, slot);
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_process != NULL)
             engine->hosts[i].hooks.on_process(engine->hosts[i].state, slot);

@@ -42,6 +42,7 @@ package engine
 // #include "engine/shared.c"
 // #include "engine/standard.c"
 // #include "engine/stop/absent.c"
+// #include "engine/stop/claimant.c"
 // #include "engine/stop/ended.c"
 // #include "engine/stop/handover.c"
 // #include "engine/stop/stages.c"

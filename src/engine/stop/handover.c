@@ -232,7 +232,7 @@ bool br_handover_look(struct bruit_engine *engine)
     struct br_stop *stop = &engine->stop;
     bruit_time now = engine->core.now;
     uint64_t progress = 0;
-    bool is_waiting = false;
+    bool is_waiting = !br_host_does_anybody_stay(&(struct bruit_host){.engine = engine}) && br_claimant_call(engine);
     stop->remains = 0;
     note_missing_members(engine);
     bruit_time unreached_at = unreached_since(engine);

@@ -164,14 +164,25 @@ static bool knows_of(const struct br_run *run, const struct ledger *ledger, uint
     return member.status == BRUIT_STATUS_ALIVE || member.status == BRUIT_STATUS_FAILED;
 }
 
+/* One that waits for its name runs "once its claim has reached this member". A second is enough for that. */
+static bool is_known_at_its_address(const struct br_run *run, const struct ledger *ledger, uint32_t node,
+                                    uint32_t other)
+{
+    bruit_time since = br_time_max(br_time_max(run->nodes[other].started, run->nodes[node].started),
+                                   br_truth_pair(run, node, other)->clear_since);
+    return !run->nodes[other].has_moved ||
+           (br_truth_pair(run, other, node)->lists && br_time_since(since, ledger->stop_began[node]) >= BRUIT_SECOND);
+}
+
 /* Whether `other` has run throughout the stop of `node`, which knew of it and had no proof that it was gone. */
 static bool has_stayed(const struct br_run *run, const struct ledger *ledger, const struct value *value,
                        uint32_t node, uint32_t other)
 {
     const struct br_truth_pair *pair = br_truth_pair(run, node, other);
     const struct br_run_node *process = &run->nodes[other];
-    if (!has_store(run, other) || process->is_odd || process->has_moved || process->has_announced ||
-        process->started > ledger->stop_began[node] || !knows_of(run, ledger, node, other))
+    if (!has_store(run, other) || process->is_odd || process->has_announced ||
+        process->started > ledger->stop_began[node] || !knows_of(run, ledger, node, other) ||
+        !is_known_at_its_address(run, ledger, node, other))
         return false;
     /*
      * "It came more than a minute before the stop, and before the first such failure." However late that failure is,
