@@ -7,7 +7,11 @@
  * the latest claim.
  */
 #include "base/check.h"
+#include "base/time.h"
 #include "engine/engine.h"
+
+/* A process that waits for its name repeats its claim at least every 10 s (name.c). */
+#define CLAIM_LASTS (15 * BRUIT_SECOND)
 
 void br_claimant_note(struct bruit_engine *engine, uint32_t slot, const struct bruit_addr *addr)
 {
@@ -30,7 +34,7 @@ bool br_claimant_call(struct bruit_engine *engine)
     BR_ASSERT(bruit_is_stopping(engine));
     const struct br_core *core = &engine->core;
     struct br_claimant *claim = &engine->claimant;
-    if (claim->slot == 0)
+    if (claim->slot == 0 || (!claim->is_called && br_time_since(claim->heard_at, core->now) > CLAIM_LASTS))
         return false;
     if (!claim->is_called) {
         claim->is_called = true;
