@@ -27,6 +27,8 @@ static bool could_be_heir(const struct br_run *run, const struct ledger *ledger,
         return pair->is_witness &&
                br_time_max(pair->clear_since, run->nodes[holder].well_since) <= value->written;
     const struct br_truth_pair *back = br_truth_pair(run, holder, node);
+    if (br_time_min(pair->lists_since, back->lists_since) > ledger->stop_began[holder])
+        return false; /* they have met during the stop, perhaps after the goodbye */
     return pair->is_witness || (back->lists && !back->lists_old_address);
 }
 
