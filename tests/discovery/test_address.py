@@ -1,8 +1,11 @@
 """An agent whose host loses the address that it was told to bind."""
+import socket
+import time
 from typing import Any
 
 from dns_client import resolve
 from harness import SECONDS, Node, becomes, discovery, same
+from rig.linux import inside
 from support import GOSSIP_PORT, PATIENCE, Network
 
 PASSING = "health/service/db?passing"
@@ -64,3 +67,24 @@ def test_an_agent_that_stops_before_it_can_move_names_its_lost_address(lab: Any)
     same(node.process.wait(2 * SECONDS * PATIENCE), 69)
     node.drop_rpc()
     becomes(lambda: len(node.log_since(0, "before another member had all.*no longer has the advertised address")), 1)
+
+
+@discovery()
+def test_an_agent_follows_its_host_although_datagrams_go_on_arriving(lab: Any) -> None:
+    """As when two hosts swap their addresses. The regular check of the address comes only after 30 s."""
+    network = Network()
+    node = Node(lab, "alpha", address=network.add_address(1, 1), namespace=network.sides[0],
+                client_address="127.0.0.1", bind=f"0.0.0.0:{GOSSIP_PORT}")
+    started = time.monotonic()
+    Node(lab, "beta", address=network.add_address(2, 2), namespace=network.sides[1], client_address="127.0.0.2",
+         join=node)
+    with inside(network.sides[0]):
+        stray = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    network.ip(network.sides[0], "addr del 10.81.1.1/24 dev net")
+    new_address = network.add_address(1, 9)
+
+    def own_address() -> str:
+        stray.sendto(b"?", ("127.0.0.1", GOSSIP_PORT))
+        return node.read("agent/self")["Member"]["Addr"]
+    becomes(own_address, new_address)
+    same(time.monotonic() - started < 25, True)

@@ -573,11 +573,17 @@ static void on_socket(uv_poll_t *poll, int status, int events)
 
 static void check_address(struct bruit_uv *uv, bruit_time now)
 {
-    bool is_silent = now - uv->received_at >= ADDRESS_SILENCE;
-    bool is_in_doubt = is_silent || uv->address.is_gone;
-    if (now - uv->address_checked_at < (is_in_doubt ? ADDRESS_SILENCE : ADDRESS_CHECK_INTERVAL))
+    struct bruit_stats stats;
+    if (now - uv->address_checked_at < ADDRESS_SILENCE)
+        return;
+    bruit_stats_get(uv->engine, &stats);
+    /* Datagrams may also arrive at a new address, above all those for the member that had it before. */
+    bool is_in_doubt = now - uv->received_at >= ADDRESS_SILENCE || uv->address.is_gone || stats.health > 0 ||
+                       stats.drops[BRUIT_DROP_NOT_FOR_US] != uv->misaddressed;
+    if (!is_in_doubt && now - uv->address_checked_at < ADDRESS_CHECK_INTERVAL)
         return;
     uv->address_checked_at = now;
+    uv->misaddressed = stats.drops[BRUIT_DROP_NOT_FOR_US];
     br_address_watch_check(&uv->address, uv->engine, now);
 }
 

@@ -47,6 +47,7 @@ struct bruit_uv {
     struct br_udp udp;
     struct br_address_watch address;
     bruit_time address_checked_at;
+    uint64_t misaddressed;  /* datagrams for other members, until then */
     bruit_time received_at; /* of the latest datagram */
     struct br_uv_streams streams;
     struct br_uv_refusals refusals;
