@@ -196,7 +196,7 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     bool is_in_doubt = is_stranger || (!owner->had_left && bruit_status_is_in_doubt(engine, name));
     owner->was_listed |= is_listed;
     if (owner->was_held && owner->phase == OWNER_GRACE) /* the cut may have ended only since the last review */
-        owner->since = br_time_max(owner->since, kv->owners.attentive_since);
+        owner->since = br_time_max(owner->since, kv->owners.cut_changed_at);
     owner->was_held = is_in_doubt && may_be_in_minority(kv);
     /* In a majority the grace runs on while we wait for the answers that end the doubt. */
     if (is_stranger || owner->was_held)

@@ -163,7 +163,7 @@ static bool has_outlasted_goodbye(const struct br_kv *kv, const struct br_kv_abs
     bruit_time since = goodbye_time_of(kv, sibling);
     if (since == BRUIT_NEVER && (owner->had_left || !(held & BR_KV_LEFT)))
         return false;
-    since = since == BRUIT_NEVER ? kv->owners.attentive_since : br_time_max(since, kv->owners.attentive_since);
+    since = since == BRUIT_NEVER ? kv->owners.awake_since : br_time_max(since, kv->owners.awake_since);
     return br_time_since(since, br_kv_now(kv)) >= kv->options.owner_grace;
 }
 
@@ -318,24 +318,33 @@ static void count_from_goodbye(struct br_kv *kv, struct br_kv_absent_owner *owne
     br_kv_absent_review(kv, owner);
 }
 
-/* When the view lost the value's owner, or BRUIT_NEVER. The view may forget a member before its grace is over. */
-static bruit_time end_time_of(const struct br_kv *kv, uint32_t sibling)
+/* From when the grace of the value's owner counts, stalls aside; BRUIT_NEVER: we have not seen it end. */
+static bruit_time grace_start_of(const struct br_kv *kv, uint32_t sibling, bruit_time *ended_at)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     struct bruit_member member;
     struct bruit_status_member listed;
-    if (bruit_member_get(engine, owner_node(kv, sibling), &member) == 0)
-        return member.since;
-    bool is_listed = bruit_status_find(engine, br_kv_store_owner(&kv->store, sibling), &listed) == 0;
-    return is_listed && listed.status >= BRUIT_STATUS_LEFT ? listed.leave_time : BRUIT_NEVER;
+    bool is_known = bruit_member_get(engine, owner_node(kv, sibling), &member) == 0; /* it may be forgotten early */
+    bool is_listed = bruit_status_find(engine, br_kv_store_owner(&kv->store, sibling), &listed) == 0 &&
+                     listed.status >= BRUIT_STATUS_LEFT;
+    *ended_at = is_known ? member.since : is_listed ? listed.leave_time : BRUIT_NEVER;
+    if (is_known ? member.state == BRUIT_LEFT || member.cause == BRUIT_CAUSE_CRASHED
+                 : is_listed && listed.cause == BRUIT_CAUSE_CRASHED)
+        return *ended_at;
+    /* Any other verdict counts only in a majority. A force-leave would count too, but its time is not kept. */
+    return br_kv_is_in_minority(kv) ? BRUIT_NEVER : br_time_max(*ended_at, kv->owners.cut_changed_at);
 }
 
-/* An owner without values has no entry, but its grace has run since the view lost it. If it is over, another begins. */
+/*
+ * An owner without values has no entry, but its grace has run all the same. If it is over, another begins. A cut or a
+ * stall begins a grace anew only if that was still running.
+ */
 static void count_from_failure(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t sibling)
 {
-    bruit_time since = br_time_max(end_time_of(kv, sibling), kv->owners.attentive_since);
-    if (owner->phase == OWNER_GRACE && since != BRUIT_NEVER &&
-        br_time_since(since, br_kv_now(kv)) < kv->options.owner_grace)
+    bruit_time ended_at, since = br_time_max(grace_start_of(kv, sibling, &ended_at), kv->owners.awake_since);
+    bool is_over = br_time_since(ended_at, kv->owners.interrupted_at) >= kv->options.owner_grace ||
+                   br_time_since(since, br_kv_now(kv)) >= kv->options.owner_grace;
+    if (owner->phase == OWNER_GRACE && since != BRUIT_NEVER && !is_over)
         owner->since = since;
 }
 
@@ -382,8 +391,11 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     uint32_t index;
     struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
     bool is_self = node == bruit_member_self(engine); /* then a cut may have begun or ended */
-    if (is_self && changes & BRUIT_CHANGE_EVIDENCE)
-        kv->owners.attentive_since = br_kv_now(kv);
+    if (is_self && changes & BRUIT_CHANGE_EVIDENCE) {
+        kv->owners.cut_changed_at = br_kv_now(kv);
+        if (br_kv_is_in_minority(kv))
+            kv->owners.interrupted_at = br_kv_now(kv);
+    }
     if (is_self ? kv->owners.count > 0 : owner != NULL && changes & BRUIT_CHANGE_JOINED)
         kv->owners.review_at = 0;
     if (!is_self && changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_PEER))
@@ -453,7 +465,8 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, bool is_settled)
  */
 void br_kv_owners_on_stall(struct br_kv *kv, bruit_time gap)
 {
-    kv->owners.attentive_since = br_kv_now(kv);
+    kv->owners.awake_since = br_kv_now(kv);
+    kv->owners.interrupted_at = br_time_since(gap, br_kv_now(kv));
     for (uint32_t i = 0; i < kv->owners.count; i++) {
         struct br_kv_absent_owner *owner = &kv->owners.absent[i];
         bool may_have_missed_return = gap >= kv->options.owner_grace;
@@ -471,7 +484,7 @@ void br_kv_owners_on_stall(struct br_kv *kv, bruit_time gap)
 
 void br_kv_owners_start(struct br_kv *kv)
 {
-    kv->owners.attentive_since = br_kv_now(kv);
+    kv->owners.awake_since = br_kv_now(kv);
     for (uint32_t slot = 0; slot < kv->store.siblings.used && kv->store.owned_count > 0; slot++) {
         struct br_kv_absent_owner *owner = owner_in_slot(kv, slot);
         if (owner != NULL && owner->phase < OWNER_RETURNED)
