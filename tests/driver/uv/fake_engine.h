@@ -198,6 +198,12 @@ int bruit_tick(struct bruit_engine *engine, bruit_time now)
     return 0;
 }
 
+void bruit_stats_get(const struct bruit_engine *engine, struct bruit_stats *out)
+{
+    (void)engine;
+    *out = (struct bruit_stats){0};
+}
+
 bruit_time bruit_deadline(const struct bruit_engine *engine)
 {
     return engine->deadline;
