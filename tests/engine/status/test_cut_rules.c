@@ -267,6 +267,23 @@ static void test_a_prune_of_a_member_that_leaves_outlasts_its_goodbye_but_not_it
     assert_true(status_of("a") == BRUIT_STATUS_NONE && status_of("b") == BRUIT_STATUS_LEAVING);
 }
 
+/* Its successor may run beyond the cut, and readers would be told that its services are gone. */
+static void test_a_member_that_fails_in_a_restart_is_not_forgotten_during_a_cut(void **state)
+{
+    (void)state;
+    w->config.watch = BRUIT_WATCH_ON;
+    options.reconnect_timeout = 10 * S;
+    begin("bc");
+    say_life("a", 1, LIFE);
+    say_failed("bc", 1);
+    say_life("a", 2, LIFE | BR_TRAIT_RESTARTING);
+    say_failed("a", 2);
+    world_run(w, options.cut_off_timeout - S);
+    assert_int_equal(status_of("a"), BRUIT_STATUS_FAILED);
+    world_run(w, 2 * options.reap_interval);
+    assert_int_equal(status_of("a"), BRUIT_STATUS_NONE);
+}
+
 /* ---- restarts ---- */
 
 /* Returns the first error. */
@@ -545,6 +562,7 @@ int main(void)
         TEST(test_a_member_that_leaves_keeps_its_last_judgement),
         TEST(test_answers_that_were_too_few_settle_a_failure_when_the_silent_have_left),
         TEST(test_with_heartbeats_a_majority_settles_a_failure_by_outlasting_it),
+        TEST(test_a_member_that_fails_in_a_restart_is_not_forgotten_during_a_cut),
         TEST(test_a_member_that_announces_a_restart_counts_neither_now_nor_on_the_disk),
         TEST(test_a_minority_doubts_neither_a_crash_nor_a_prune_until_it_has_forgotten_that),
         TEST(test_old_news_bring_back_no_member_that_was_pruned_or_has_crashed),

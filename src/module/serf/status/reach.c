@@ -372,11 +372,15 @@ bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct brui
 
 /*
  * Once it had forgotten the others, a minority would take itself for the cluster and delete what they own. An engine
- * that carries only Serf's modules has nothing to delete, and forgets as Serf does.
+ * that carries only Serf's modules has nothing to delete, and forgets as Serf does. A member that may have
+ * restarted beyond the cut matters only to readers, and so only until `cut_off_timeout`.
  */
 bool br_reach_must_remember(const struct br_status *s, uint32_t entry)
 {
-    return br_host_has_capabilities(s->host) && s->reach.is_minority && standing_of(s, entry) == BR_OUT_OF_REACH;
+    const struct br_roll_entry *e = &s->roll.entries[entry];
+    bool may_have_restarted = s->reach.is_cut_off && e->status == BRUIT_STATUS_FAILED && e->is_beyond_cut;
+    return br_host_has_capabilities(s->host) && s->reach.is_minority &&
+           (may_have_restarted || standing_of(s, entry) == BR_OUT_OF_REACH);
 }
 
 /* Without room the member is forgotten altogether, as in Serf. */
