@@ -193,7 +193,10 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     /* Until we know the cluster, an owner that we have never heard of may well be alive. */
     bool is_stranger = !is_listed && !owner->was_listed && !owner->has_failed && !owner->had_left &&
                        (kv->catchup.is_active || !br_kv_has_peer(kv)) && !br_status_is_pruned(engine, name);
-    bool is_in_doubt = is_stranger || (!owner->had_left && bruit_status_is_in_doubt(engine, name));
+    struct bruit_status_member listed;
+    if (bruit_status_find(engine, name, &listed) == 0) /* the table may forget it within the grace */
+        owner->has_ended = listed.status == BRUIT_STATUS_LEFT || listed.cause == BRUIT_CAUSE_CRASHED;
+    bool is_in_doubt = is_stranger || (!owner->had_left && !owner->has_ended && bruit_status_is_in_doubt(engine, name));
     owner->was_listed |= is_listed;
     if (owner->was_held && owner->phase == OWNER_GRACE) /* the cut may have ended only since the last review */
         owner->since = br_time_max(owner->since, kv->owners.cut_changed_at);
@@ -229,7 +232,7 @@ void br_kv_absent_review(struct br_kv *kv, struct br_kv_absent_owner *owner)
 {
     bool is_alive = br_kv_is_owner_alive(kv, br_buf_bytes(owner->name));
     if (is_alive != (owner->phase >= OWNER_RETURNED)) {
-        owner->was_listed = owner->had_left = owner->was_held = owner->is_forced = false;
+        owner->was_listed = owner->has_ended = owner->had_left = owner->was_held = owner->is_forced = false;
         br_kv_absent_enter_phase(kv, owner, is_alive ? OWNER_RETURNED : OWNER_GRACE);
     }
     if (!is_alive)

@@ -24,6 +24,7 @@ struct br_kv_absent_owner {
     uint32_t life;   /* the last that has failed while no value was hidden, or 0; a value that names none is its own */
     bool has_failed; /* or left, before our eyes */
     bool was_listed; /* it has had a status during this absence */
+    bool has_ended;  /* its last status was a crash or a leave, which even a minority believes */
     bool had_left;   /* the disk says of all its values that their life has said goodbye */
     bool was_held;   /* the last review has held its count back, because we were in doubt */
     bool is_forced;  /* our program has forced it to leave during this absence */

@@ -563,6 +563,25 @@ static void test_a_goodbye_without_a_life_only_hides(void **state)
     world_free(w);
 }
 
+static void test_a_minority_hides_the_value_of_a_removed_owner_that_it_no_longer_lists(void **state)
+{
+    (void)state;
+    struct bruit_status_options options;
+    struct world *w = start_with_value(true);
+    uint32_t request;
+    bruit_status_options_default(&options);
+    options.tombstone_timeout = 5 * S;
+    assert_int_equal(bruit_status_configure(w->nodes[0].engine, &options), 0);
+    world_partition(w, 1, true);
+    world_run(w, 15 * S);
+    assert_int_equal(
+        bruit_force_leave(w->nodes[0].engine, bruit_text(w->nodes[OWNER].name), false, &request, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 32 * S);
+    assert_true(bruit_is_cut_off(w->nodes[0].engine) && kv_get(w, 0, "job") == NULL);
+    world_free(w);
+}
+
 /* The value still shows when n0 forces the leave, so the owner may yet refute it. */
 static void test_an_early_force_leave_only_hides(void **state)
 {
@@ -642,6 +661,7 @@ int main(void)
         cmocka_unit_test(test_a_value_that_is_written_after_a_leave_does_not_pass_to_the_next_life),
         cmocka_unit_test(test_a_value_that_arrives_long_after_a_leave_never_shows),
         cmocka_unit_test(test_a_goodbye_without_a_life_only_hides),
+        cmocka_unit_test(test_a_minority_hides_the_value_of_a_removed_owner_that_it_no_longer_lists),
         cmocka_unit_test(test_an_early_force_leave_only_hides),
         cmocka_unit_test(test_a_quick_successor_without_a_store_ends_the_values),
     };
