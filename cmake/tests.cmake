@@ -278,7 +278,10 @@ endif()
 
 # A test that a file of tests/sets names has that file's name as a label.
 get_directory_property(tests TESTS)
+get_directory_property(quick_targets BUILDSYSTEM_TARGETS)
+list(FILTER quick_targets INCLUDE REGEX "^(test-|example-|fuzz_|bruit$|bruit-sim-program$)")
 add_custom_target(tests-slow) # the programs of both slow sets
+add_custom_target(tests-quick) # those of the tests in no set
 foreach(set long slow slow-sanitized)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS tests/sets/${set})
     file(STRINGS tests/sets/${set} patterns REGEX "^[^#]")
@@ -289,6 +292,7 @@ foreach(set long slow slow-sanitized)
         list(TRANSFORM names PREPEND test-)
         list(TRANSFORM names REPLACE "^test-examples/" "example-")
         list(TRANSFORM names REPLACE "/" "-")
+        list(REMOVE_ITEM quick_targets ${names})
         foreach(target IN LISTS names)
             if(TARGET ${target} AND NOT set STREQUAL "long")
                 add_dependencies(tests-slow ${target})
@@ -296,6 +300,7 @@ foreach(set long slow slow-sanitized)
         endforeach()
     endforeach()
 endforeach()
+add_dependencies(tests-quick ${quick_targets})
 
 if(BRUIT_TESTS STREQUAL "AUTO") # built only on demand
     get_directory_property(targets BUILDSYSTEM_TARGETS)

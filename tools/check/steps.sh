@@ -54,8 +54,9 @@ step() {
 
 build_preset() { cmake --preset "$@" && cmake --build --preset "$1" --parallel "$jobs" && echo built; }
 
+# build_preset_gently PRESET TARGET
 build_preset_gently() {
-    cmake --preset "$1" && nice -n 19 cmake --build --preset "$1" --parallel "$jobs" && echo built
+    cmake --preset "$1" && nice -n 19 cmake --build --preset "$1" --parallel "$jobs" --target "$2" && echo built
 }
 
 # build PRESET [CMAKE ARGUMENT...]: counts as one test.
