@@ -22,7 +22,7 @@ SECONDS_MIN = 0.2  # that each trial gets
 OUT_OF_TIME = (-signal.SIGPROF, -signal.SIGKILL)
 WALL_SECONDS_MAX = 600
 MEMORY_MAX = 4 << 30
-# As in CI, unit tests run with the slow assertions, and campaigns are optimised.
+# As in ./check, unit tests run with the slow assertions, and campaigns are optimised.
 BUILDS = {"dev": (["--preset", "dev"], "all"),
           "fast": (["-G", "Ninja", "-B", "build/fast", "-DBRUIT_TESTS=OFF", "-DCMAKE_BUILD_TYPE=RelWithDebInfo",
                     "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -g1"], "bruit-sim-program")}
