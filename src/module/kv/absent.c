@@ -201,6 +201,7 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     if (owner->was_held && owner->phase == OWNER_GRACE) /* the cut may have ended only since the last review */
         owner->since = br_time_max(owner->since, kv->owners.cut_changed_at);
     owner->was_held = is_in_doubt && may_be_in_minority(kv);
+    is_in_doubt &= !owner->is_bare; /* there is nothing to hide, so no proof is worth its pings */
     /* In a majority the grace runs on while we wait for the answers that end the doubt. */
     if (is_stranger || owner->was_held)
         br_kv_absent_count_from(kv, owner, is_stranger || owner->phase != OWNER_GRACE ? owner->noted : 0);
@@ -214,7 +215,8 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
         br_kv_absent_enter_phase(kv, owner, OWNER_ENDED);
     if (owner->phase != OWNER_GRACE)
         review_ended_owner(kv, owner, !is_listed && !is_stranger);
-    note_time_in_phase(kv, owner);
+    if (!owner->is_bare)
+        note_time_in_phase(kv, owner);
 }
 
 static bool is_wait_over(const struct br_kv *kv, const struct br_kv_absent_owner *owner)

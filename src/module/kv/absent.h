@@ -31,6 +31,7 @@ struct br_kv_absent_owner {
     bool is_synced;  /* it has told us so since its return */
     bool is_awaited; /* a value is in question until then, or until it answers without a store */
     bool has_values; /* the present walk has met one */
+    bool is_bare;    /* we hold none of its values, and only count its grace */
     bool has_waiting_value; /* one that the end of RETURNED would show, since we last asked */
     bool is_asked_again;    /* in this phase, because of such a value */
 };

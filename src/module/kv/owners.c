@@ -12,6 +12,7 @@
  *     BACK        has RETURNED for owner_grace                      show if it is synced, having deleted old ones
  *
  * The grace begins anew in a minority and after a stall, so that a member does not deny what it merely cannot know.
+ * It is counted for a member without values too, so that one that comes late is hidden when the others would be.
  *
  * A new process deletes the values of its predecessor, unless it has no store, like a Serf agent. Each member then
  * hides them, whether or not it has missed the owner in between. The name may be only borrowed, so nobody deletes them.
@@ -240,6 +241,7 @@ static bool apply_owner_phase(struct br_kv *kv, struct br_kv_absent_owner *owner
     uint32_t absence = absence_in_phase(kv, owner, sibling, held);
     bool changes = absence != held_absence(kv, sibling);
     owner->has_values = true;
+    owner->is_bare = false;
     if (owner->phase >= OWNER_RETURNED && !owner->is_synced && !owner->is_awaited &&
         (absence != 0 || seems_orphaned(kv, sibling))) {
         owner->is_awaited = true;
@@ -277,7 +279,8 @@ static void end_walk(struct br_kv *kv)
     uint32_t kept = 0;
     for (uint32_t i = 0; i < o->count; i++) {
         ask_again(kv, &o->absent[i]);
-        if (o->absent[i].has_values)
+        o->absent[i].is_bare = !o->absent[i].has_values;
+        if (o->absent[i].has_values || o->absent[i].phase == OWNER_GRACE)
             o->absent[kept++] = o->absent[i];
         else
             br_buf_drop(kv->alloc, o->absent[i].name);
@@ -318,36 +321,6 @@ static void count_from_goodbye(struct br_kv *kv, struct br_kv_absent_owner *owne
     br_kv_absent_review(kv, owner);
 }
 
-/* From when the grace of the value's owner counts, stalls aside; BRUIT_NEVER: we have not seen it end. */
-static bruit_time grace_start_of(const struct br_kv *kv, uint32_t sibling, bruit_time *ended_at)
-{
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    struct bruit_member member;
-    struct bruit_status_member listed;
-    bool is_known = bruit_member_get(engine, owner_node(kv, sibling), &member) == 0; /* it may be forgotten early */
-    bool is_listed = bruit_status_find(engine, br_kv_store_owner(&kv->store, sibling), &listed) == 0 &&
-                     listed.status >= BRUIT_STATUS_LEFT;
-    *ended_at = is_known ? member.since : is_listed ? listed.leave_time : BRUIT_NEVER;
-    if (is_known ? member.state == BRUIT_LEFT || member.cause == BRUIT_CAUSE_CRASHED
-                 : is_listed && listed.cause == BRUIT_CAUSE_CRASHED)
-        return *ended_at;
-    /* Any other verdict counts only in a majority. A force-leave would count too, but its time is not kept. */
-    return br_kv_is_in_minority(kv) ? BRUIT_NEVER : br_time_max(*ended_at, kv->owners.cut_changed_at);
-}
-
-/*
- * An owner without values has no entry, but its grace has run all the same. If it is over, another begins. A cut or a
- * stall begins a grace anew only if that was still running.
- */
-static void count_from_failure(struct br_kv *kv, struct br_kv_absent_owner *owner, uint32_t sibling)
-{
-    bruit_time ended_at, since = br_time_max(grace_start_of(kv, sibling, &ended_at), kv->owners.awake_since);
-    bool is_over = br_time_since(ended_at, kv->owners.interrupted_at) >= kv->options.owner_grace ||
-                   br_time_since(since, br_kv_now(kv)) >= kv->options.owner_grace;
-    if (owner->phase == OWNER_GRACE && since != BRUIT_NEVER && !is_over)
-        owner->since = since;
-}
-
 /* Of a peer's absence we take only that the value is hidden, and for how long. */
 void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
 {
@@ -363,8 +336,6 @@ void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
         owner->had_left = false; /* no value prolongs a grace that is running, also if a predecessor has begun it */
     else if (goodbye == BRUIT_NEVER && owner->phase < OWNER_RETURNED)
         limit_to_absence(kv, owner, absence & BR_KV_HIDDEN ? absence : 0);
-    if (goodbye == BRUIT_NEVER && kv->owners.count > known_count)
-        count_from_failure(kv, owner, sibling);
     (void)apply_owner_phase(kv, owner, sibling, absence);
 }
 
@@ -384,6 +355,30 @@ static bool has_hidden_value(struct br_kv *kv, struct bruit_bytes name)
     return false;
 }
 
+/* Any member may own a value that has yet to reach us, so the grace of each is counted. */
+static void begin_grace(struct br_kv *kv, bruit_node node, bool has_left)
+{
+    struct bruit_bytes name = bruit_member_name(bruit_host_engine(kv->host), node);
+    uint32_t index, life = br_host_life(kv->host, node);
+    struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
+    bruit_time review_at = br_time_min(kv->owners.review_at, br_time_add(br_kv_now(kv), REVIEW_EVERY));
+    /* Hidden values belong to the life that failed first. A successor's failure must not replace that life. */
+    if (owner != NULL && owner->life != life && has_hidden_value(kv, name))
+        life = owner->life;
+    if (owner == NULL && (owner = br_kv_absent_add(kv, name, index, OWNER_GRACE)) == NULL)
+        return;
+    owner->life = life;
+    owner->had_left = false;
+    owner->has_failed = owner->has_values = true;
+    owner->is_bare = kv->store.owned_count == 0;
+    if (owner->phase != OWNER_ENDED)
+        br_kv_absent_enter_phase(kv, owner, OWNER_GRACE);
+    if (owner->is_bare) /* thousands may fail in a row, and each review looks at all of them */
+        kv->owners.review_at = review_at;
+    else if (has_left) /* the disk is to keep the goodbye */
+        br_kv_owners_walk_by(kv, 0);
+}
+
 void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
@@ -391,33 +386,14 @@ void br_kv_owners_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     uint32_t index;
     struct br_kv_absent_owner *owner = br_kv_absent_find(kv, name, &index);
     bool is_self = node == bruit_member_self(engine); /* then a cut may have begun or ended */
-    if (is_self && changes & BRUIT_CHANGE_EVIDENCE) {
+    if (is_self && changes & BRUIT_CHANGE_EVIDENCE)
         kv->owners.cut_changed_at = br_kv_now(kv);
-        if (br_kv_is_in_minority(kv))
-            kv->owners.interrupted_at = br_kv_now(kv);
-    }
     if (is_self ? kv->owners.count > 0 : owner != NULL && changes & BRUIT_CHANGE_JOINED)
         kv->owners.review_at = 0;
     if (!is_self && changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_PEER))
         look_for_orphans(kv, node);
-    if (is_self || (owner == NULL && kv->store.owned_count == 0) ||
-        !(changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT)))
-        return;
-    /* Hidden values belong to the life that failed first. A successor's failure must not replace that life. */
-    uint32_t life = br_host_life(kv->host, node);
-    if (owner != NULL && owner->life != life && has_hidden_value(kv, name))
-        life = owner->life;
-    if (owner == NULL)
-        owner = br_kv_absent_add(kv, name, index, OWNER_GRACE);
-    if (owner == NULL)
-        return;
-    owner->life = life;
-    owner->had_left = false;
-    owner->has_failed = owner->has_values = true;
-    if (owner->phase != OWNER_ENDED)
-        br_kv_absent_enter_phase(kv, owner, OWNER_GRACE);
-    if (changes & BRUIT_CHANGE_LEFT) /* the disk is to keep the goodbye */
-        br_kv_owners_walk_by(kv, 0);
+    if (!is_self && changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
+        begin_grace(kv, node, changes & BRUIT_CHANGE_LEFT);
 }
 
 void br_kv_owners_on_force_leave(void *self, struct bruit_bytes name)
@@ -466,7 +442,6 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, bool is_settled)
 void br_kv_owners_on_stall(struct br_kv *kv, bruit_time gap)
 {
     kv->owners.awake_since = br_kv_now(kv);
-    kv->owners.interrupted_at = br_time_since(gap, br_kv_now(kv));
     for (uint32_t i = 0; i < kv->owners.count; i++) {
         struct br_kv_absent_owner *owner = &kv->owners.absent[i];
         bool may_have_missed_return = gap >= kv->options.owner_grace;

@@ -14,7 +14,6 @@ struct br_kv_owners {
     bruit_time walk_at;   /* the next walk over all owned values, which applies the phases of their owners */
     bruit_time awake_since;    /* our start, or the end of our last stall: no grace counts before it */
     bruit_time cut_changed_at; /* when a cut may last have begun or ended */
-    bruit_time interrupted_at; /* when our last stall or cut began */
     uint32_t cursor;      /* the next sibling slot of the present walk; BR_KV_NONE: there is none */
 };
 

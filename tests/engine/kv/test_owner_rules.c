@@ -312,11 +312,11 @@ static void test_a_shortage_of_memory_at_the_failure_hardly_prolongs_the_grace(v
     assert_false(shows("job"));
 }
 
-static void test_an_owner_without_values_costs_neither_memory_nor_time(void **state)
+static void test_an_owner_without_values_costs_nothing_after_its_grace(void **state)
 {
     (void)state;
     begin_without_lives(3);
-    (void)lose(3);
+    world_run_until(w, lose(3) + 3 * GRACE);
     assert_true(owners()->count == 0 && br_kv_owners_deadline(br_kv_of(engine)) == BRUIT_NEVER);
     put_for("n2", "job");
     world_run_until(w, lose(2) + 2 * GRACE);
@@ -354,7 +354,7 @@ int main(void)
         TEST(test_one_tick_hides_256_values),
         TEST(test_a_value_is_hidden_soon_after_a_shortage_of_memory),
         TEST(test_a_shortage_of_memory_at_the_failure_hardly_prolongs_the_grace),
-        TEST(test_an_owner_without_values_costs_neither_memory_nor_time),
+        TEST(test_an_owner_without_values_costs_nothing_after_its_grace),
         TEST(test_the_grace_of_an_unknown_owner_runs_only_in_company),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
