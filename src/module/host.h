@@ -167,6 +167,11 @@ void br_host_note_away(struct bruit_host *host, bruit_time since);
 void br_host_note_disk_failed(struct bruit_host *host);
 /* Is bruit_host_is_staying() true for any member? */
 bool br_host_does_anybody_stay(const struct bruit_host *host);
+/*
+ * For hand_over() of a module whose peers all stop too: a process that waits for its name at a new address may be the
+ * heir. Returns whether its answer is worth waiting for.
+ */
+bool br_host_call_claimant(struct bruit_host *host);
 /* For hand_over(): begins a sync with a member that stays. Returns 0 or BRUIT_ENOMEM. */
 int br_host_ask_heir(struct bruit_host *host, bruit_node node);
 /* During merge_sections(): that member, if the document is its answer; otherwise 0. */

@@ -70,6 +70,11 @@ int br_host_ask_heir(struct bruit_host *host, bruit_node node)
     return br_stream_sync_with_heir(host->engine, node);
 }
 
+bool br_host_call_claimant(struct bruit_host *host)
+{
+    return br_claimant_call(host->engine);
+}
+
 bruit_node br_host_answerer(const struct bruit_host *host)
 {
     return host->engine->stop.answerer;

@@ -404,7 +404,7 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
         continue;
     if (peer != 0 && br_kv_now(kv) >= h->ask_at)
         ask_round(kv);
-    out->is_waiting |= peer != 0;
+    out->is_waiting |= peer != 0 || br_host_call_claimant(kv->host);
     if (peer == 0)
         br_kv_review_stoppers(kv);
     if (peer != 0 || out->has_unreached || br_host_awaits_members(kv->host))
