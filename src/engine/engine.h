@@ -130,8 +130,8 @@ struct br_stop {
     uint64_t remains;  /* the sum of the modules' counts at the last look */
     uint64_t progress; /* likewise */
     uint32_t notes;    /* of TLS, among `remains` */
-    uint64_t link_bytes;
-    uint64_t link_backlog; /* what is left of the bytes that links held at the last progress of a module */
+    uint64_t sent_bytes;
+    uint64_t backlog; /* what is left of the bytes that waited at the last progress of a module */
     bruit_time began_at;
     bruit_time progress_at;
     bruit_time traced_at;

@@ -2,7 +2,10 @@
  * Connects the links (link/link.h) to streams, modules and the failure detector. A module's channel has its index.
  */
 #include "base/check.h"
+#include "base/time.h"
+#include "codec/addr.h"
 #include "engine/engine.h"
+#include "module/host.h"
 
 /* ---- what the links report ---- */
 
@@ -183,6 +186,36 @@ void bruit_host_link_close(struct bruit_host *host, bruit_node node)
 bool bruit_host_link_is_up(const struct bruit_host *host, bruit_node node)
 {
     return link_of(host, node) != NULL;
+}
+
+/* On a fast line no message takes this long. */
+#define ARRIVAL_SLOW (100 * BRUIT_MILLISECOND)
+/* A message that has made no progress for this long may have lost its sender. */
+#define ARRIVAL_STUCK (2 * BRUIT_SECOND)
+
+static bool is_arriving_slowly(const struct br_core *core, bruit_time since, bruit_time heard_at)
+{
+    return br_time_since(since, core->now) >= ARRIVAL_SLOW && br_time_since(heard_at, core->now) < ARRIVAL_STUCK;
+}
+
+bool br_host_is_receiving_slowly(const struct bruit_host *host, bruit_node node)
+{
+    const struct bruit_engine *engine = host->engine;
+    const struct br_core *core = &engine->core;
+    if (!br_view_is_listed(&core->view, node))
+        return false;
+    const struct br_link *link = link_of(host, node);
+    const struct br_channel *channel = link == NULL ? NULL : &link->channels[channel_of(host)];
+    if (channel != NULL && channel->in_size > 0 && is_arriving_slowly(core, channel->in_since, channel->in_heard_at))
+        return true;
+    struct bruit_addr addr = br_core_addr(core, node);
+    for (uint32_t i = 0; i < engine->streams.count; i++) {
+        const struct br_stream *stream = engine->streams.items[i];
+        if (stream->purpose == BR_STREAM_THEIRS && stream->stage == BR_STREAM_READING &&
+            br_addr_same_host(&stream->peer, &addr) && is_arriving_slowly(core, stream->began_at, stream->heard_at))
+            return true;
+    }
+    return false;
 }
 
 static int send_on_link(struct bruit_host *host, bruit_node node, struct bruit_bytes message,

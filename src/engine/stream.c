@@ -66,6 +66,7 @@ static struct br_stream *stream_new(struct bruit_engine *engine, const struct br
     stream->purpose = (uint8_t)purpose;
     stream->stage = theirs ? BR_STREAM_READING : BR_STREAM_OPENING;
     stream->is_open_owed = !theirs;
+    stream->began_at = stream->heard_at = engine->core.now;
     stream->deadline = br_time_add(engine->core.now, engine->core.config.stream_timeout);
     br_frame_reader_init(&stream->reader, &engine->wire, &engine->scratch, theirs);
     br_pushpull_reader_init(&stream->pushpull);
@@ -346,6 +347,7 @@ int br_streams_received(struct bruit_engine *engine, uint32_t number, struct bru
         br_stream_end(engine, stream, BRUIT_ERESET);
         return 0;
     }
+    stream->heard_at = engine->core.now;
     int status = append(engine, stream, bytes);
     if (status == BRUIT_ETOOBIG)
         br_stream_drop(engine, stream, BRUIT_DROP_STREAM_TOO_BIG, status);

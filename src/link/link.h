@@ -78,6 +78,7 @@ struct br_channel {
     uint32_t consumed;    /* bytes that have come since our last credit */
     struct br_buffer in;  /* the pieces of the message that is coming */
     size_t in_size;
+    bruit_time in_since, in_heard_at; /* when its first and its latest piece came */
     bool is_blocked; /* a send was refused, so the listener waits for room */
     bool is_paused;
 };

@@ -435,6 +435,9 @@ static int keep_piece(struct br_links *links, struct br_channel *channel, unsign
         return BRUIT_ENOMEM;
     if (piece.size > 0)
         memcpy(channel->in.data + channel->in_size, piece.data, piece.size);
+    channel->in_heard_at = links->core->now;
+    if (channel->in_size == 0)
+        channel->in_since = links->core->now;
     channel->in_size = needed;
     return 0;
 }

@@ -68,6 +68,12 @@ void br_host_recheck_rival(struct bruit_host *host, const struct bruit_addr *riv
 /* As bruit_host_reconnect(), but the two sides merge only if the member of this name answers. */
 int br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr);
 
+/*
+ * Has a message been on its way in for long, on our channel of the link with this member, or on a stream from its host?
+ * A stream tells its sender only at the end, so it may be another's.
+ */
+bool br_host_is_receiving_slowly(const struct bruit_host *host, bruit_node node);
+
 /* We have told or learnt something that may have been lost on its way to our successor: see br_sync_doubt(). */
 void br_host_doubt(struct bruit_host *host);
 

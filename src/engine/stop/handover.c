@@ -23,7 +23,7 @@
 #define HANDOVER_PATIENCE (8 * BRUIT_SECOND)
 /* The same while nothing is known to be at stake, and modules only want to be sure. */
 #define HANDOVER_SHORT_PATIENCE BRUIT_SECOND
-/* So many bytes on links count as progress. The small frames that keep a link alive never add up to it in time. */
+/* So many bytes of modules count as progress. The small frames that keep a link alive never add up to it in time. */
 #define HANDOVER_BYTES_STEP 16384
 /* A cut may have begun so long before the first failure that it causes, or longer: see spread_until(). */
 #define HANDOVER_CUT_UNNOTICED (60 * BRUIT_SECOND)
@@ -191,9 +191,18 @@ static bool has_unsent_messages(const struct bruit_engine *engine, uint64_t *pro
     return has;
 }
 
-static uint64_t count_link_backlog(const struct bruit_engine *engine)
+static uint64_t unsent_on_stream(const struct br_stream *stream)
+{
+    if (stream->origin == NULL || stream->stage == BR_STREAM_CLOSED)
+        return 0;
+    return stream->user != NULL ? stream->user->size : stream->out.bytes.size - stream->out_sent;
+}
+
+static uint64_t count_backlog(const struct bruit_engine *engine)
 {
     uint64_t bytes = 0;
+    for (uint32_t i = 0; i < engine->streams.count; i++)
+        bytes += unsent_on_stream(engine->streams.items[i]);
     for (uint32_t i = 0; i < engine->links.count; i++)
         for (unsigned index = 0; index < engine->links.channel_count; index++)
             bytes += queued_on_link(engine->links.items[i], index);
@@ -201,20 +210,23 @@ static uint64_t count_link_backlog(const struct bruit_engine *engine)
 }
 
 /*
- * Modules cannot see how the bytes move that they have given to a link. So the backlog of their last progress counts
- * while it drains. Later bytes do not, because a member that refuses a value fetches it again and again.
+ * Modules cannot see how the bytes move that they have given to a link or a stream. So the backlog of their last
+ * progress counts while it drains. Later bytes do not, because a member that refuses a value fetches it again and
+ * again.
  */
-static bool have_links_moved(struct bruit_engine *engine)
+static bool has_backlog_moved(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
-    uint64_t bytes = 0, before = stop->link_bytes, backlog = stop->link_backlog;
+    uint64_t bytes = 0, before = stop->sent_bytes, backlog = stop->backlog;
     for (uint32_t i = 0; i < engine->links.count; i++)
         bytes += engine->links.items[i]->bytes_out;
+    for (uint32_t i = 0; i < engine->streams.count; i++)
+        bytes += engine->streams.items[i]->origin != NULL ? engine->streams.items[i]->out_sent : 0;
     bool has_moved = bytes >= before + HANDOVER_BYTES_STEP;
-    if (has_moved || bytes < before) /* fewer if a link has ended */
-        stop->link_bytes = bytes;
+    if (has_moved || bytes < before) /* fewer if a link or a stream has ended */
+        stop->sent_bytes = bytes;
     if (has_moved)
-        stop->link_backlog -= bytes - before < backlog ? bytes - before : backlog;
+        stop->backlog -= bytes - before < backlog ? bytes - before : backlog;
     return has_moved && backlog > 0;
 }
 
@@ -268,10 +280,10 @@ bool br_handover_look(struct bruit_engine *engine)
         is_waiting = br_ended_dial(engine);
     progress += stop->ended.count;
     bool has_advanced = progress != stop->progress || now == stop->began_at;
-    if (have_links_moved(engine) || has_advanced)
+    if (has_backlog_moved(engine) || has_advanced)
         stop->progress_at = now;
     if (has_advanced)
-        stop->link_backlog = count_link_backlog(engine);
+        stop->backlog = count_backlog(engine);
     stop->progress = progress;
     bruit_time patience = stop->remains > 0 ? HANDOVER_PATIENCE : HANDOVER_SHORT_PATIENCE;
     if (!is_waiting || now >= stop->limit_at || br_time_since(stop->progress_at, now) >= patience)

@@ -135,6 +135,12 @@ void br_kv_dispatch(struct br_kv *kv, bruit_node sender, struct bruit_bytes mess
 void br_kv_link_hooks(struct bruit_hooks *hooks);
 /* A peer has sent `last_size` bytes, and will send more. Opens a link if they did not fit into a datagram. */
 void br_kv_expect_large(struct br_kv *kv, bruit_node from, size_t last_size);
+/*
+ * Should a question for values wait, because an answer of this peer is still coming? On a slow line it would bring
+ * the same values again. `asked_at` is the time of the caller's last new question. Look again after BR_KV_HOLD.
+ */
+bool br_kv_holds_question(struct br_kv *kv, bruit_node peer, bruit_time asked_at);
+#define BR_KV_HOLD (20 * BRUIT_MILLISECOND)
 
 /* ---- gossip.c ---- */
 
@@ -162,6 +168,8 @@ struct bruit_bytes br_kv_item_bytes(const struct br_buf *item);
 
 /* Does `peer` hold a value as large as this one? */
 bool br_kv_item_suits(const struct br_kv *kv, struct bruit_bytes item, bruit_node peer);
+/* Is its value above BR_KV_SMALL_VALUE_MAX? */
+bool br_kv_item_is_huge(struct bruit_bytes item);
 bool br_kv_fits_datagram(const struct br_kv *kv, struct bruit_bytes item);
 /* Broadcasts our write, or announces it if it does not fit into a datagram. */
 void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
@@ -391,6 +399,8 @@ void br_kv_sync_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_k
 
 void br_kv_sync_queue_path(struct br_kv *kv, struct br_kv_path path);
 void br_kv_sync_queue_key(struct br_kv *kv, struct br_kv_wanted wanted);
+/* Gossip or a burst may have brought the next keys since. A large one fills an answer, so the others can wait. */
+void br_kv_sync_drop_arrived_keys(struct br_kv *kv);
 /* These handle the items of BR_KV_LEAVES and BR_KV_KEYS. They count malformed input and return false. */
 bool br_kv_sync_read_paths(struct br_kv *kv, struct br_reader *r);
 bool br_kv_sync_read_keys(struct br_kv *kv, struct br_reader *r, bool is_answer, bool forward);

@@ -21,6 +21,7 @@
 
 /* A round trip and a write to disk fit in it twice on a bad day; nothing special about the number. */
 #define ASK_AGAIN (500 * BRUIT_MILLISECOND)
+#define SLOW_BYTES_A_SECOND 125000
 #define EMIT_AGAIN (100 * BRUIT_MILLISECOND)
 #define ASKED_MAX 128
 /* A very short timeout means "do not wait for others". It must not fail on a healthy disk. */
@@ -37,6 +38,7 @@ struct br_kv_holder {
     bruit_node node;
     enum holder_answer answer;
     bruit_time asked_at; /* the last time; BRUIT_NEVER: not yet */
+    bruit_time again_at; /* it is not asked again before this */
 };
 
 struct br_kv_request {
@@ -249,6 +251,12 @@ static uint32_t round_width(const struct br_kv *kv, const struct br_kv_request *
     return br_kv_fits_datagram(kv, br_kv_item_bytes(r->item)) ? 1u << 2 * r->round : 2;
 }
 
+/* A second copy of a large value would only slow the first one down. TCP does not lose it. */
+static bruit_time transfer_time(const struct br_kv_request *r)
+{
+    return br_kv_item_bytes(r->item).size / SLOW_BYTES_A_SECOND * BRUIT_SECOND;
+}
+
 static void ask_holders(struct br_kv *kv, struct br_kv_request *r)
 {
     BR_ASSERT(r->state == ASKING);
@@ -264,12 +272,13 @@ static void ask_holders(struct br_kv *kv, struct br_kv_request *r)
             continue;
         if (is_late)
             set_responder(kv, holder->node, false);
-        if (is_late && br_time_since(holder->asked_at, now) < ASK_AGAIN) {
-            r->retry_at = br_time_min(r->retry_at, br_time_add(holder->asked_at, ASK_AGAIN));
+        if (is_late && now < holder->again_at) {
+            r->retry_at = br_time_min(r->retry_at, holder->again_at);
             continue;
         }
         holder->asked_at = now;
-        (void)br_kv_send_write(kv, holder->node, r->item, r->number); /* lost: asked again */
+        bool is_sent = br_kv_send_write(kv, holder->node, r->item, r->number) == 0;
+        holder->again_at = br_time_add(now, ASK_AGAIN + (is_sent ? transfer_time(r) : 0));
     }
     r->round += duration < ASK_AGAIN;
 

@@ -85,7 +85,7 @@ static struct br_kv_feed *find_feed(const struct br_kv *kv, uint64_t actor)
 
 static void enter_state(struct br_kv *kv, struct br_kv_feed *feed, enum feed_state state, bruit_time duration)
 {
-    BR_ASSERT(state != PULLING || feed->state == WAITING);
+    BR_ASSERT(state != PULLING || feed->state != IDLE);
     feed->state = state;
     feed->due_at = br_time_add(br_kv_now(kv), duration);
     kv->feeds.due_at = br_time_min(kv->feeds.due_at, feed->due_at);
@@ -193,8 +193,11 @@ void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
 {
     BR_ASSERT(br_kv_is_exposed(kv, dot));
     struct bruit_bytes bytes = br_kv_item_bytes(item);
-    bool is_burst = br_kv_fits_datagram(kv, bytes) ? count_write(&kv->feeds.small, SMALL_COST, br_kv_now(kv))
-                                                   : count_write(&kv->feeds.large, LARGE_COST, br_kv_now(kv));
+    /* Announced values are all fetched at once. On a slow line, several of this size would time out together. */
+    bool is_huge = br_kv_item_is_huge(bytes);
+    bool is_burst = is_huge || (br_kv_fits_datagram(kv, bytes)
+                                    ? count_write(&kv->feeds.small, SMALL_COST, br_kv_now(kv))
+                                    : count_write(&kv->feeds.large, LARGE_COST, br_kv_now(kv)));
     bool is_logged = br_kv_log_append(kv, dot, bytes); /* gossiped writes too, so that batches have no gaps */
     if (!is_logged && br_kv_next_peer(kv, 0) == 0)
         return;
@@ -205,7 +208,7 @@ void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
         return;
     }
     br_buf_drop(kv->alloc, feed->last_item);
-    feed->last_item = br_buf_hold(item);
+    feed->last_item = is_huge ? NULL : br_buf_hold(item);
     enter_state(kv, feed, IDLE, IDLE_TIME);
     plan_offer(kv, feed, dot.counter);
 }
@@ -270,6 +273,10 @@ static void leave_silent_source(struct br_kv *kv, struct br_kv_feed *feed)
 /* Pulls now if possible. */
 static void continue_feed(struct br_kv *kv, struct br_kv_feed *feed)
 {
+    if (br_kv_holds_question(kv, feed->source, feed->active_at)) {
+        enter_state(kv, feed, feed->state == PULLING ? PULLING : WAITING, BR_KV_HOLD);
+        return;
+    }
     feed->state = WAITING;
     if (feed->attempts > 0 && feed->has_answer)
         leave_silent_source(kv, feed);
@@ -372,6 +379,7 @@ void br_kv_on_batch(struct br_kv *kv, bruit_node from, struct br_reader *r)
     if (feed == NULL || feed->state != PULLING || from != feed->source || batch.after.counter != feed->after)
         return; /* a duplicate, or late */
     size_t size = br_reader_left(r);
+    feed->state = WAITING;
     feed->has_answer = true;
     feed->attempts = 0;
     feed->newest = batch.extent > feed->newest ? batch.extent : feed->newest;

@@ -134,16 +134,21 @@ void br_kv_gossip_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *i
         br_kv_announce_write(kv, dot, write.key, write.value.size);
 }
 
-bool br_kv_item_suits(const struct br_kv *kv, struct bruit_bytes item, bruit_node peer)
+bool br_kv_item_is_huge(struct bruit_bytes item)
 {
     struct br_kv_past past[BR_KV_PAST_MAX];
     struct br_kv_write write;
     struct br_reader r;
-    if (item.size <= BR_KV_SMALL_VALUE_MAX || br_kv_holds_large_values(kv, peer))
-        return true;
+    if (item.size <= BR_KV_SMALL_VALUE_MAX)
+        return false;
     br_reader_init(&r, item);
     br_kv_read_item(&r, br_bytes(NULL, 0), &write, past);
-    return write.value.size <= BR_KV_SMALL_VALUE_MAX;
+    return write.value.size > BR_KV_SMALL_VALUE_MAX;
+}
+
+bool br_kv_item_suits(const struct br_kv *kv, struct bruit_bytes item, bruit_node peer)
+{
+    return !br_kv_item_is_huge(item) || br_kv_holds_large_values(kv, peer);
 }
 
 int br_kv_send_write(struct br_kv *kv, bruit_node to, struct br_buf *item, uint64_t ack)
@@ -289,6 +294,6 @@ void br_kv_on_announce(struct br_kv *kv, struct br_reader *r)
     br_kv_silence_on_echo(kv, a.dot, false);
     if (br_kv_context_covers(&kv->store.context, a.dot))
         (void)is_echo(kv, a.dot.counter, a.dot.actor); /* only for its effect on our broadcast */
-    else if (from != 0 && !is_fetched(kv, a.dot))
+    else if (from != 0 && !br_kv_holds_question(kv, from, br_kv_now(kv)) && !is_fetched(kv, a.dot))
         fetch_key(kv, from, a.key);
 }

@@ -8,10 +8,21 @@
  */
 #include "module/kv/core.h"
 
+/* Other messages of the peer's host may follow each other without a pause. */
+#define HOLD_MAX (30 * BRUIT_SECOND)
+
 void br_kv_expect_large(struct br_kv *kv, bruit_node from, size_t last_size)
 {
     if (last_size > bruit_host_message_room(kv->host) && !bruit_host_link_is_up(kv->host, from))
         (void)bruit_host_link_open(kv->host, from); /* refused: streams carry the answers */
+}
+
+bool br_kv_holds_question(struct br_kv *kv, bruit_node peer, bruit_time asked_at)
+{
+    if (br_time_since(asked_at, br_kv_now(kv)) >= HOLD_MAX || !br_host_is_receiving_slowly(kv->host, peer))
+        return false;
+    br_kv_expect_large(kv, peer, SIZE_MAX); /* a stream ends after stream_timeout, however well it is going */
+    return true;
 }
 
 static void on_kv_link_up(void *self, bruit_node node)

@@ -13,9 +13,9 @@
  *     any question     the answer is handled                      READY
  *     any              no answer, a wrong one, or the time limit  IDLE
  *
- * READY lasts while the budget is used up, our disk is behind, or only mirrors have work left (mirror.c). The peer has
- * one open question at a time, each with a new number. Answers to older questions are ignored, and a question without
- * an answer is repeated a few times.
+ * READY lasts while the budget is used up, our disk is behind, values of the peer are still arriving, or only mirrors
+ * have work left (mirror.c). The peer has one open question at a time, each with a new number. Answers to older
+ * questions are ignored, and a question without an answer is repeated a few times.
  *
  * Why merging the contexts is correct: the peer sends its context at the beginning. Later, each of its keys is found
  * equal to ours or is merged. So everything in its context has been merged or replaced here. If something was missing
@@ -422,6 +422,14 @@ static bool awaits_only_mirrors(const struct br_kv *kv)
            br_kv_mirrors_deadline(kv) != BRUIT_NEVER;
 }
 
+static bool hold_question(struct br_kv *kv)
+{
+    bool is_held = br_kv_holds_question(kv, kv->sync.node, kv->sync.asked_at);
+    if (is_held)
+        kv->sync.repeat_at = br_time_add(br_kv_now(kv), BR_KV_HOLD);
+    return is_held;
+}
+
 /* Asks the next question if the budget and the disk allow it. Keys come first, to keep their list short. */
 static void continue_sync(struct br_kv *kv)
 {
@@ -429,8 +437,11 @@ static void continue_sync(struct br_kv *kv)
     BR_ASSERT(kv->sync.question == NULL);
     struct br_kv_sync *sync = &kv->sync;
     sync->state = BR_KV_SYNC_READY;
-    if (!br_kv_budget_has(&kv->budget, br_kv_now(kv)) || br_kv_disk_is_busy(&kv->disk))
+    sync->repeat_at = BRUIT_NEVER;
+    if (!br_kv_budget_has(&kv->budget, br_kv_now(kv)) || br_kv_disk_is_busy(&kv->disk) ||
+        (sync->wanted_count > 0 && hold_question(kv)))
         return;
+    br_kv_sync_drop_arrived_keys(kv);
     br_kv_mirrors_expire(kv);
     br_kv_mirrors_ask(kv);
     if (awaits_only_mirrors(kv))
@@ -572,6 +583,8 @@ bruit_time br_kv_sync_deadline(const struct br_kv *kv)
     if (sync->state != BR_KV_SYNC_READY)
         return br_time_min(sync->end_at, sync->repeat_at);
     bruit_time ready_at = br_kv_disk_is_busy(&kv->disk) ? BRUIT_NEVER : br_kv_budget_when(&kv->budget);
+    if (sync->repeat_at != BRUIT_NEVER) /* the question is held */
+        ready_at = br_time_max(ready_at, sync->repeat_at);
     if (awaits_only_mirrors(kv))
         ready_at = br_time_max(ready_at, br_kv_mirrors_deadline(kv));
     return br_time_min(sync->end_at, ready_at);
@@ -588,9 +601,11 @@ void br_kv_sync_tick(struct br_kv *kv)
         finish_sync(kv, false, "timed out, or peer is gone");
     } else if (sync->state == BR_KV_SYNC_READY) {
         continue_sync(kv);
-    } else if (sync->repeat_at <= now && sync->attempts >= ATTEMPTS) {
+    } else if (sync->repeat_at > now || (sync->state == BR_KV_SYNC_WANT && hold_question(kv))) {
+        return;
+    } else if (sync->attempts >= ATTEMPTS) {
         finish_sync(kv, false, "no answer");
-    } else if (sync->repeat_at <= now) {
+    } else {
         send_question(kv);
         if (sync->state == BR_KV_SYNC_DIGEST)
             br_kv_search_peer(kv);

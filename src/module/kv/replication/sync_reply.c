@@ -53,6 +53,8 @@ static void push_delta(struct br_kv *kv, const struct br_kv_key_delta *delta)
     if (sync->pushed >= PUSHED_MAX || br_kv_upgrade_hides_from(kv, sync->peer_flags))
         return;
     size_t size = br_kv_key_delta_size(kv, delta);
+    if (size > BR_KV_CHUNK) /* the peer may be fetching it already */
+        return;
     if (sync->push_size > 0 && sync->push_size + size > BR_KV_CHUNK)
         br_kv_push_flush(kv);
     size_t most = sync->push_size + size + BR_KV_BEGIN_MAX;
@@ -147,6 +149,21 @@ void br_kv_sync_queue_key(struct br_kv *kv, struct br_kv_wanted wanted)
         sync->wanted = more;
     }
     sync->wanted[sync->wanted_count++] = wanted;
+}
+
+static bool has_arrived(const struct br_kv *kv, const struct br_kv_wanted *wanted)
+{
+    uint32_t key;
+    struct br_kv_path path = {.prefix = wanted->hash, .depth = 16};
+    return wanted->state != 0 && br_kv_store_below(&kv->store, path, &key, 1) == 1 &&
+           br_kv_short(br_kv_store_version(&kv->store, key), kv->sync.salt) == wanted->state;
+}
+
+void br_kv_sync_drop_arrived_keys(struct br_kv *kv)
+{
+    struct br_kv_sync *sync = &kv->sync;
+    while (sync->wanted_count > 0 && has_arrived(kv, &sync->wanted[sync->wanted_count - 1]))
+        sync->wanted_count--;
 }
 
 /* ------------------------------------------------------------------ branches and leaves */
