@@ -56,6 +56,15 @@ static void restore_pruned(struct br_status *s, struct bruit_bytes name)
         br_status_add_member(s, node);
 }
 
+/* Serf and older releases add one to the time of a leave at each sync, which can then look like that of a join. */
+static bool may_times_be_raised(const struct br_status *s)
+{
+    for (bruit_node node = 0; (node = bruit_member_next(s->roll.engine, node)) != 0;)
+        if (!bruit_member_has_trait(s->roll.engine, node, BRUIT_TRAIT_MORE_TRAITS))
+            return true;
+    return false;
+}
+
 /* Section 5.6. True: the intent is news and should be passed on. */
 static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes name, enum route route)
 {
@@ -84,7 +93,7 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
     e->is_time_synced = route == BY_SYNC;
     e->is_superseded = true;
     if (e->status == BRUIT_STATUS_LEAVING) {
-        e->is_unconfirmed = route == BY_SYNC; /* the time may be that of the leave, raised by left lists */
+        e->is_unconfirmed = route == BY_SYNC && may_times_be_raised(s);
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
         br_reach_review_soon(s);
     }
@@ -223,6 +232,18 @@ static bool is_leave_outlived(const struct br_status *s, const struct br_serf_le
     return br_host_is_outlived(s->host, bruit_member_find(s->roll.engine, leave->node), leave->life);
 }
 
+/* Its sender has missed the join that we have announced since. Syncs bring the time of that, but prove nothing. */
+static void answer_old_leave(struct br_status *s, const struct br_serf_leave *leave, const struct bruit_addr *from)
+{
+    uint8_t buffer[BR_STATUS_INTENT_SIZE_MAX];
+    uint32_t entry = br_roll_find(&s->roll, leave->node);
+    if (entry == BR_ROLL_NONE || !br_status_is_self(s, entry) || s->leaving)
+        return;
+    uint64_t joined = s->roll.entries[entry].status_time;
+    if (leave->ltime < joined) /* lost: our answer to its next probe does as well */
+        (void)bruit_host_send(s->host, from, encode_join(buffer, joined, leave->node));
+}
+
 void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,
                           const struct bruit_addr *from)
 {
@@ -237,6 +258,7 @@ void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_b
         is_news = handle_join(s, join.ltime, join.node, BY_MESSAGE);
     } else if (message.data[0] == BR_SERF_LEAVE && br_serf_leave_decode(&leave, body) == 0) {
         BR_TRACE(s->tracer, leave_intent, .name = leave.node, .ltime = leave.ltime);
+        answer_old_leave(s, &leave, from);
         is_news = !is_leave_outlived(s, &leave) && handle_leave(s, leave.ltime, leave.node, leave.prune, BY_MESSAGE);
     } else {
         BR_TRACE(s->tracer, bad_intent, .from = *from);
