@@ -17,6 +17,8 @@
 #define ICMP_TRIES 3
 /* The listener of a dying process outlives its links by a moment, and resets what it has accepted. */
 #define REDIALS_MAX 4
+/* After all of these, a listener that gives no ack is another process, which has got the address. */
+#define SIGNS_OF_A_CRASH (BRUIT_EVIDENCE_CLOSED | BRUIT_EVIDENCE_REFUSED | BRUIT_EVIDENCE_NO_PORT)
 /* Nearly all examinations of a healthy member end within these steps, and then nothing is gossiped. */
 #define STEPS_BEFORE_SUSPICION 4
 /* So many members are asked to relay before a verdict. Three at each step are enough for the default window. */
@@ -400,7 +402,7 @@ void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int 
     }
     if (error == BRUIT_EREFUSED)
         take_refusal(w, exam);
-    else if (was_open)
+    else if (was_open && (exam->evidence & SIGNS_OF_A_CRASH) != SIGNS_OF_A_CRASH)
         exam->refused_at = 0;
     if (error == BRUIT_EIO || error == BRUIT_ENOMEM) /* our own trouble is no evidence */
         exam->has_dialled = false;

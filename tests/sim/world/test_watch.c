@@ -261,6 +261,26 @@ static void test_a_mass_crash_is_no_cut(void **state)
 }
 
 /* Above 128 members a roll call begins with a sample, which cannot tell the living from the dead. */
+/* The newcomers are the only witnesses, and they find no refusal: each address accepts connections again. */
+static void test_a_crash_stays_one_if_other_members_take_the_addresses(void **state)
+{
+    struct bruit_sim_node options;
+    (void)state;
+    begin(3);
+    bruit_sim_kill(sim, 1);
+    bruit_sim_kill(sim, 2);
+    bruit_sim_run(sim, 20 * MS);
+    for (uint32_t old = 1, node; old <= 2; old++) {
+        bruit_sim_node_default(sim, &options);
+        options.addr = bruit_sim_addr(sim, old);
+        assert_int_equal(bruit_sim_add(sim, &options, &node), 0);
+        assert_int_equal(bruit_sim_start(sim, node), 0);
+        assert_int_equal(bruit_sim_join(sim, node, &numbers[0], 1, NULL), 0);
+    }
+    bruit_sim_run(sim, 1200 * MS);
+    assert_int_equal(told(0, 1, BRUIT_CAUSE_CRASHED), 2);
+}
+
 static void test_the_survivors_of_a_large_crash_find_each_other(void **state)
 {
     (void)state;
@@ -356,6 +376,7 @@ int main(void)
         cmocka_unit_test(test_a_cut_heals_without_failures_in_the_minority),
         cmocka_unit_test(test_the_absent_fail_together_and_the_cut_ends_after_its_time),
         cmocka_unit_test(test_a_mass_crash_is_no_cut),
+        cmocka_unit_test(test_a_crash_stays_one_if_other_members_take_the_addresses),
         cmocka_unit_test(test_the_survivors_of_a_large_crash_find_each_other),
         cmocka_unit_test(test_a_lost_verdict_is_repaired_within_a_second),
         cmocka_unit_test(test_a_restart_is_seen_however_quick_unless_it_was_announced),
