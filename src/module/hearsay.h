@@ -20,6 +20,9 @@ bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes n
 /* Are we a minority, and has this member failed in an announced restart that may have ended beyond the cut? */
 bool br_status_is_beyond_cut(const struct bruit_engine *engine, struct bruit_bytes name);
 
+/* Is cut_off_timeout 0? A minority then answers as a majority would. */
+bool br_status_is_never_cut_off(const struct bruit_engine *engine);
+
 /* Could a process of our name run beyond a cut, among enough members to keep the name? Costs a pass over the roll. */
 bool br_status_may_lose_name(const struct bruit_engine *engine);
 /* The same for another member's name, which a replacement has taken over on our side of the cut. */

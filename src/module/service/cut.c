@@ -26,6 +26,8 @@ static bool is_cut_suspected(const struct br_services *services)
 static void begin_cut(struct br_services *services, bruit_time until)
 {
     BR_ASSERT(until > bruit_host_now(services->host));
+    if (br_status_is_never_cut_off(bruit_host_engine(services->host)))
+        return;
     services->cut_since = br_time_min(services->cut_since, bruit_host_now(services->host));
     services->cut_until = until;
     services->review_at = br_time_min(services->review_at, until);

@@ -27,14 +27,19 @@ static void put(uint32_t node, const char *id, enum bruit_health health)
 }
 
 /* Of five members, n4 has the service "a". */
-static int set_up(void **state)
+static void begin_cluster(void **state)
 {
-    w = service_world();
     w->has_disks = w->config.has_store = *state != NULL;
     world_cluster(w, 5);
     assert_true(world_wait_all_alive(w, 10 * S));
     put(4, "a", BRUIT_HEALTH_PASSING);
     world_run(w, 10 * S);
+}
+
+static int set_up(void **state)
+{
+    w = service_world();
+    begin_cluster(state);
     return 0;
 }
 
@@ -84,6 +89,27 @@ static void test_a_minority_sweeps_no_member_that_it_lists_as_left(void **state)
     force_n4_out_in_a_minority();
     world_run(w, 1200 * S); /* beyond cut_off_timeout */
     assert_int_equal(services_of(0)->write_count + services_of(1)->write_count, 0);
+}
+
+static void test_without_a_cut_off_timeout_no_read_is_held_back(void **state)
+{
+    struct bruit_status_options options;
+    world_free(w);
+    w = service_world();
+    w->config.watch = BRUIT_WATCH_OFF; /* the members beyond a cut then fail one by one */
+    begin_cluster(state);
+    put(2, "b", BRUIT_HEALTH_PASSING);
+    put(3, "c", BRUIT_HEALTH_PASSING);
+    world_run(w, S);
+    bruit_status_options_default(&options);
+    options.cut_off_timeout = 0;
+    assert_int_equal(bruit_status_configure(w->nodes[0].engine, &options), 0);
+    world_partition(w, 2, true);
+    for (int i = 0; i < 900; i++) {
+        world_run(w, 100 * MS);
+        assert_true(bruit_service_cut_since(w->nodes[0].engine) == BRUIT_NEVER);
+    }
+    assert_int_equal(bruit_service_presence(w->nodes[0].engine, bruit_text("n4")), BRUIT_ABSENT);
 }
 
 /* The cut ends for n0 and n1 when n2 is back. n2 has been alone, and knows no better. */
@@ -363,6 +389,7 @@ int main(void)
         TEST(test_a_member_in_maintenance_that_leaves_lets_none_of_its_services_pass),
         TEST(test_a_process_that_is_left_alone_in_its_wait_has_its_services),
         TEST(test_services_come_with_the_name_of_a_hung_process),
+        TEST(test_without_a_cut_off_timeout_no_read_is_held_back),
         TEST(test_services_come_with_the_name_after_a_crash),
         TEST(test_services_come_with_the_name_after_an_announced_restart),
     };

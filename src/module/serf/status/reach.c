@@ -284,6 +284,12 @@ static void review_restarts(struct br_status *s, bool is_minority)
     }
 }
 
+bool br_status_is_never_cut_off(const struct bruit_engine *engine)
+{
+    const struct br_status *s = br_status_of(engine);
+    return s != NULL && s->options.cut_off_timeout == 0;
+}
+
 bool br_status_is_beyond_cut(const struct bruit_engine *engine, struct bruit_bytes name)
 {
     const struct br_status *s = br_status_of(engine);
