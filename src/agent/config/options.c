@@ -344,17 +344,27 @@ static bool has_consul_flag(int argc, char **argv)
     return false;
 }
 
+/* The numbers and durations of the table have 64 bits. Returns NULL for any other option. */
+static uint64_t *number_of(struct br_options *options, const struct br_option *option)
+{
+    enum br_flag_kind kind = option->flag.kind;
+    bool is_number = kind == BR_FLAG_INT || kind == BR_FLAG_DURATION || kind == BR_FLAG_SIGNED_DURATION;
+    return is_number ? (void *)((char *)options + option->flag.offset) : NULL;
+}
+
 /*
- * Zero stands for "not given", as in Serf. For these options a user means something else by it, and must hear that it
- * has no effect. So a source is read with a mark in their place, and afterwards the mark and zero change places.
+ * Zero stands for "not given", but a zero that a user gives must be noticed. So a source is read with this mark in the
+ * place of each number, and afterwards the mark and zero change places.
  */
+#define GIVEN_ZERO ((uint64_t)INT64_MIN)
+
 static void swap_zeros(struct br_options *options)
 {
-    const bruit_time time_mark = BRUIT_NEVER;
-    if (options->topic_feeds == 0 || options->topic_feeds == INT64_MIN)
-        options->topic_feeds = options->topic_feeds == 0 ? INT64_MIN : 0;
-    if (options->topic_keep == 0 || options->topic_keep == time_mark)
-        options->topic_keep = time_mark - options->topic_keep;
+    for (size_t i = 0; i < TABLE_SIZE; i++) {
+        uint64_t *number = number_of(options, &table[i]);
+        if (number != NULL && (*number == 0 || *number == GIVEN_ZERO))
+            *number ^= GIVEN_ZERO;
+    }
 }
 
 enum br_flags_result br_options_parse(struct br_options *options, int argc, char **argv, char why[BR_WHY_MAX])
@@ -410,24 +420,29 @@ static bool move_items(struct br_values *target, struct br_values *source)
     return true;
 }
 
-/* Warns of the zeros that swap_zeros() has marked, and makes them "not given". */
-static void drop_marked_zeros(struct br_options *target, struct br_options *source)
+/* The manual gives zero a meaning for these. For the others it overrides nothing, as in Serf. */
+#define KEYS_WITH_ZERO                                                                            \
+    "coalesce_period|cut_off_timeout|watch_window|dns_config.a_record_limit|dns_config.node_ttl|" \
+    "dns_config.soa.min_ttl|dns_config.srv_record_limit|dns_config.udp_answer_limit"
+
+static void merge_zero(struct br_options *target, const struct br_option *option)
 {
-    if (source->topic_feeds == INT64_MIN) {
-        br_options_note_no_effect(target, "-topic-feeds", "-topic-feeds=0", "0 means not given. The least is 1.");
-        source->topic_feeds = 0;
+    uint64_t *number = number_of(target, option);
+    const char *flag = option->flag.name;
+    char name[64], place[80];
+    if (*number == 0 || (option->key != NULL && br_word_is_one_of(option->key, KEYS_WITH_ZERO))) {
+        *number = 0;
+        return;
     }
-    if (source->topic_keep == BRUIT_NEVER) {
-        br_options_note_no_effect(target, "-topic-keep", "-topic-keep=0s", "0 means not given. The least is 1s.");
-        source->topic_keep = 0;
-    }
+    (void)snprintf(name, sizeof name, "%s%s", flag != NULL ? "-" : "", flag != NULL ? flag : option->key);
+    (void)snprintf(place, sizeof place, "%s=0%s", name, option->flag.kind == BR_FLAG_INT ? "" : "s");
+    br_options_note_no_effect(target, name, place, "0 means not given. Give a small value instead.");
 }
 
-/* Empty and zero values override nothing, and lists are appended (docs/internals/wire/serf-agent.md section 3.1). */
+/* Empty values override nothing, and lists are appended (docs/internals/wire/serf-agent.md section 3.1). */
 static int merge_source(struct br_options *target, struct br_options *source, char *why)
 {
     BR_ASSERT(target != source);
-    drop_marked_zeros(target, source);
     if (source->protocol < 0)
         source->protocol = 0;
     for (size_t i = 0; i < TABLE_SIZE; i++) {
@@ -443,7 +458,9 @@ static int merge_source(struct br_options *target, struct br_options *source, ch
                 return br_why(why, BRUIT_ENOMEM, "out of memory");
             break;
         default: /* numbers and durations have 64 bits */
-            if (*(uint64_t *)from != 0)
+            if (*(uint64_t *)from == GIVEN_ZERO)
+                merge_zero(target, &table[i]);
+            else if (*(uint64_t *)from != 0)
                 *(uint64_t *)to = *(uint64_t *)from;
         }
     }

@@ -3,6 +3,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 #include <jansson.h>
@@ -244,6 +246,25 @@ static void test_options_without_effect_are_told(void **state)
     assert_string_equal(notes, "");
 }
 
+static void test_a_zero_is_taken_or_told(void **state)
+{
+    (void)state;
+    char path[] = "/tmp/bruit-zero-XXXXXX", flag[64];
+    static const char text[] = "{\"cut_off_timeout\": \"0s\", \"watch_window\": \"5s\"}";
+    int fd = mkstemp(path);
+    assert_int_equal(write(fd, text, sizeof text - 1), sizeof text - 1);
+    assert_int_equal(close(fd), 0);
+    (void)snprintf(flag, sizeof flag, "-config-file=%s", path);
+    int error = check(WORDS("-node=n", flag, "-coalesce-period=0s", "-watch-window=0s", "-retry-max=0"));
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(error, 0);
+    assert_true(options.cut_off_timeout == 0 && options.coalesce_period == 0 && options.watch_window == 0);
+    assert_string_equal(notes, "");
+    assert_int_equal(check(WORDS("-node=n", "-stop-timeout=0s")), 0);
+    assert_non_null(strstr(notes, "-stop-timeout=0s has no effect"));
+    assert_true(options.stop_timeout == 30 * BRUIT_SECOND);
+}
+
 static void test_each_option_without_effect_is_told_once_and_kept_for_the_doctor(void **state)
 {
     static char *const flags[][2] = {{"-domain=x", "-domain"},
@@ -464,6 +485,7 @@ int main(void)
         cmocka_unit_test(test_an_empty_data_directory_is_refused),
         cmocka_unit_test(test_a_generation_without_heartbeats_is_told),
         cmocka_unit_test(test_options_without_effect_are_told),
+        cmocka_unit_test(test_a_zero_is_taken_or_told),
         cmocka_unit_test(test_each_option_without_effect_is_told_once_and_kept_for_the_doctor),
         cmocka_unit_test(test_heartbeats_go_as_they_are_told),
         cmocka_unit_test(test_advertising_nowhere_is_refused),
