@@ -140,7 +140,7 @@ static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
     bruit_time since = br_time_max(br_exam_window_end(w, exam), br_exam_reports_due(w));
     unsigned confirming = count_recent(exam, since, BR_FOUND_SILENT, w->window / 4);
     return exam->has_dialled && w->core->now >= since && is_in_majority(w, exam, since) &&
-           (exam->witness_count == 0 || 2 * confirming > exam->witness_count);
+           (exam->witness_count == 0 ? !br_roll_call_has_stream_answer(w) : 2 * confirming > exam->witness_count);
 }
 
 void br_exam_judge(struct br_watch *w, struct br_exam *exam)

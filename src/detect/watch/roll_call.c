@@ -111,6 +111,11 @@ bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot)
     return w->core->view.state[slot] == BRUIT_ALIVE;
 }
 
+bool br_roll_call_has_stream_answer(const struct br_watch *w)
+{
+    return w->roll.marks != NULL && memchr(w->roll.marks, ANSWERS_BY_STREAM, w->roll.mark_capacity) != NULL;
+}
+
 bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot)
 {
     if (br_roll_call_is_cut_off(w))
