@@ -73,6 +73,11 @@ void br_service_follow_cut(struct br_services *services)
         begin_cut(services, reach.is_cut_off ? BRUIT_NEVER : bruit_host_now(services->host) + HEALING_TIME);
 }
 
+bool br_service_is_awaited_after_cut(const struct br_absence *absence)
+{
+    return absence->is_back_from_cut && (absence->phase == BR_ABSENCE_RENEWING || absence->phase == BR_ABSENCE_STALE);
+}
+
 void br_service_follow_return(struct br_services *services)
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
@@ -81,6 +86,9 @@ void br_service_follow_return(struct br_services *services)
     bruit_status_counts(engine, &counts);
     if (services->cut_since == BRUIT_NEVER || services->cut_until == BRUIT_NEVER || counts.failed > 0)
         return;
+    for (uint32_t i = 0; i < services->absence_count; i++)
+        if (br_service_is_awaited_after_cut(&services->absences[i]))
+            return;
     bruit_reach_get(engine, &reach);
     if (reach.reached == reach.total)
         services->cut_until = services->review_at = bruit_host_now(services->host);

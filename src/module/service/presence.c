@@ -377,6 +377,7 @@ static void ask_for_lives(struct br_services *services)
 void br_service_review_presence(struct br_services *services)
 {
     bruit_time now = bruit_host_now(services->host);
+    bool have_records_come = false;
     br_service_review_cut(services);
     services->review_at = services->cut_since == BRUIT_NEVER ? BRUIT_NEVER : services->cut_until;
     services->stale_since = BRUIT_NEVER;
@@ -399,6 +400,7 @@ void br_service_review_presence(struct br_services *services)
             else
                 br_service_remove_absence(services, absence);
         } else if (are_records_current(services, absence)) {
+            have_records_come = true;
             br_service_note_change(services, name);
             br_service_remove_absence(services, absence);
         } else if (absence->phase != BR_ABSENCE_UNKNOWN) {
@@ -409,6 +411,8 @@ void br_service_review_presence(struct br_services *services)
         }
     }
     ask_for_lives(services);
+    if (have_records_come)
+        br_service_follow_return(services);
 }
 
 /* ------------------------------------------------------------------ sweeps */
@@ -480,8 +484,7 @@ enum bruit_presence br_service_presence(const struct br_services *services,
 {
     BR_ASSERT(member->status != BRUIT_STATUS_LEFT);
     const struct br_absence *absence = absence_for_reads(services, member->name);
-    if (absence != NULL && absence->is_back_from_cut &&
-        (absence->phase == BR_ABSENCE_RENEWING || absence->phase == BR_ABSENCE_STALE))
+    if (absence != NULL && br_service_is_awaited_after_cut(absence))
         return BRUIT_OUT_OF_REACH;
     if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
         return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;

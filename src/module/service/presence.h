@@ -45,7 +45,9 @@ bool br_service_may_cut_explain(const struct br_services *services, const struct
 /* The suspects that make a cut may come after the first failure. */
 void br_service_follow_suspicion(struct br_services *services);
 void br_service_follow_cut(struct br_services *services);
-/* Ends the healing time of a cut early when all members are in reach and none is listed as failed. */
+/* Has the member returned from a cut, and are its records still to come? */
+bool br_service_is_awaited_after_cut(const struct br_absence *absence);
+/* Ends the healing time of a cut early when all members are in reach, none has failed, and their records have come. */
 void br_service_follow_return(struct br_services *services);
 
 /* Ends a cut whose time is over. */

@@ -112,6 +112,22 @@ static void test_without_a_cut_off_timeout_no_read_is_held_back(void **state)
     assert_int_equal(bruit_service_presence(w->nodes[0].engine, bruit_text("n4")), BRUIT_ABSENT);
 }
 
+static void test_a_cut_lasts_for_readers_until_the_records_have_come(void **state)
+{
+    (void)state;
+    const struct bruit_engine *engine = w->nodes[0].engine;
+    world_partition(w, 2, true);
+    world_run(w, 20 * S);
+    world_partition(w, 2, false);
+    assert_int_equal(world_join(w, 0, 4), 0);
+    for (int i = 0; bruit_service_presence(engine, bruit_text("n4")) != BRUIT_PRESENT; i++) {
+        assert_true(bruit_service_cut_since(engine) != BRUIT_NEVER && i < 1000);
+        world_run(w, 10 * MS);
+    }
+    world_run(w, S);
+    assert_true(bruit_service_cut_since(engine) == BRUIT_NEVER);
+}
+
 /* The cut ends for n0 and n1 when n2 is back. n2 has been alone, and knows no better. */
 static void test_a_sweep_waits_anew_after_a_cut(void **state)
 {
@@ -390,6 +406,7 @@ int main(void)
         TEST(test_a_process_that_is_left_alone_in_its_wait_has_its_services),
         TEST(test_services_come_with_the_name_of_a_hung_process),
         TEST(test_without_a_cut_off_timeout_no_read_is_held_back),
+        TEST(test_a_cut_lasts_for_readers_until_the_records_have_come),
         TEST(test_services_come_with_the_name_after_a_crash),
         TEST(test_services_come_with_the_name_after_an_announced_restart),
     };
