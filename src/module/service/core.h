@@ -92,6 +92,7 @@ struct br_absence {
     bruit_time witnessed_at; /* when witnesses confirmed its failure; 0 if they have not */
     bruit_time orphan_since; /* when a sweep first found that its records may go; 0 if the last one has not */
     bool has_crashed;
+    bool is_adopted;       /* in GRACE only by the word of a peer */
     bool is_cause_awaited; /* while DOWN: its services would have got a grace, had the verdict named a crash */
     uint8_t phase;       /* enum br_absence_phase */
     bool was_out_of_reach; /* during the present cut, and it has not returned since */

@@ -17,7 +17,7 @@
  *     (none)      UNKNOWN     an early sync says that its services are critical, and we do not list it as live
  *     (none)      RENEWING    the same, and we list another life than the one that has ended; also from UNKNOWN
  *     DOWN        GRACE       the failure that has made them critical proves to be a crash; also from (none)
- *     GRACE       DOWN        the grace is over; to (none) if it has no records
+ *     GRACE       DOWN        the grace is over, or a sync ends one that a sync began; to (none) if it has no records
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
  *     (none)      UNREACHED   we are cut off from it, and it has not failed yet
@@ -58,6 +58,7 @@ static void enter_phase(struct br_services *services, struct br_absence *absence
 {
     absence->phase = (uint8_t)phase;
     absence->orphan_since = 0;
+    absence->is_adopted = false;
     absence->until = br_time_add(bruit_host_now(services->host), duration);
     services->review_at = br_time_min(services->review_at, absence->until);
 }
@@ -96,7 +97,8 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
             (struct br_ended_process){.horizon = br_service_newest_stamp(services, member->name), .life = member->life};
     absence->has_crashed = member->cause == BRUIT_CAUSE_CRASHED;
     absence->witnessed_at = member->evidence & BRUIT_EVIDENCE_WITNESSED ? bruit_host_now(services->host) : 0;
-    absence->is_cause_awaited = !is_host_up && !was_critical && member->state == BRUIT_DEAD;
+    absence->is_cause_awaited = !was_critical && member->state == BRUIT_DEAD && !is_host_up &&
+                                member->cause != BRUIT_CAUSE_STALLED;
     bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                 grace > 0 ? grace : BRUIT_NEVER);
@@ -128,6 +130,12 @@ static bool has_just_met(const struct br_services *services)
     return br_time_since(services->met_at, bruit_host_now(services->host)) <= grace_of(services);
 }
 
+/* Peers may differ about one end, because a sleeper begins its grace late. Their word of an outage then wins. */
+static bool is_same_end(const struct br_absence *absence, struct br_ended_process ended)
+{
+    return ended.life != 0 && absence->ended.life == ended.life;
+}
+
 /* Our own grace holds too. The age alone would not do: no failure is dated before the start of the sender's clock. */
 void br_service_adopt_grace(struct br_services *services, const struct br_remembered *member, bruit_time left,
                             struct br_ended_process ended)
@@ -136,13 +144,15 @@ void br_service_adopt_grace(struct br_services *services, const struct br_rememb
     struct br_absence *absence = br_service_find_absence(services, member->name, &index);
     BR_ASSERT(member->has_failed);
     left = br_time_min(left, br_time_since(member->age, grace_of(services)));
-    if (left == 0 || !has_just_met(services) || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
+    if (left == 0 || !has_just_met(services) ||
+        (absence != NULL && (absence->phase != BR_ABSENCE_UNKNOWN || is_same_end(absence, ended))) ||
         !br_remembered_adopt(bruit_host_engine(services->host), member))
         return;
     if (absence == NULL && (absence = br_service_add_absence(services, member->name, index)) == NULL)
         return;
     absence->ended = ended;
     enter_phase(services, absence, BR_ABSENCE_GRACE, left);
+    absence->is_adopted = true;
     br_service_note_change(services, member->name);
 }
 
@@ -169,6 +179,8 @@ void br_service_adopt_outage(struct br_services *services, struct bruit_bytes na
     struct br_absence *absence = br_service_find_absence(services, name, &index);
     struct bruit_member member;
     BR_ASSERT(name.size > 0 && name.size <= BRUIT_NAME_MAX);
+    if (absence != NULL && absence->is_adopted && is_same_end(absence, ended))
+        enter_phase(services, absence, BR_ABSENCE_GRACE, 0);
     bool is_news = br_service_awaits_first_records(services) ||
                    (has_just_met(services) && br_service_has_records(services, name));
     if (!is_news || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||

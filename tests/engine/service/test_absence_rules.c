@@ -185,6 +185,37 @@ static void test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours(v
     expect_end_of_grace("y", told_at + GRACE - older.age);
 }
 
+/* It is about the life that add_grace() names. */
+static void tell_outage(const char *name)
+{
+    struct strings list = {0};
+    uint8_t bytes[21] = {[20] = 2};
+    br_store_u32(bytes + 8, 0x12345600);
+    add_string(&list, bruit_text(name));
+    add_string(&list, bruit_text(""));
+    add_string(&list, br_bytes(bytes, sizeof bytes));
+    (void)sync_key(peer, "Grace", &list);
+}
+
+/* A member that has slept begins its grace when that of the others is over. */
+static void test_an_outage_outweighs_a_grace_in_either_order(void **state)
+{
+    (void)state;
+    make_world();
+    world_cluster(w, 1); /* it has yet to get the records of its cluster */
+    engine = w->nodes[0].engine;
+    peer = peer_new(w, 0, "p", 1);
+    become_newcomer();
+    tell_outage("x");
+    tell_grace("x", crashed, GRACE);
+    tell_grace("y", crashed, GRACE);
+    assert_int_equal(presence("y"), BRUIT_PRESENT);
+    tell_outage("y");
+    run(MS);
+    assert_int_equal(presence("x"), BRUIT_ABSENT);
+    assert_int_equal(presence("y"), BRUIT_ABSENT);
+}
+
 static void test_a_sync_prolongs_no_grace_and_renews_none(void **state)
 {
     (void)state;
@@ -594,6 +625,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_sync_tells_the_rest_of_each_grace_with_life_and_stamp),
         TEST(test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours),
+        TEST(test_an_outage_outweighs_a_grace_in_either_order),
         TEST(test_a_sync_prolongs_no_grace_and_renews_none),
         TEST(test_a_grace_that_is_over_or_damaged_or_about_a_live_member_changes_nothing),
         TEST(test_a_member_whose_life_is_unknown_is_asked_at_once_and_again_until_it_answers),

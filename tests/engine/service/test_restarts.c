@@ -183,6 +183,17 @@ static void test_a_late_cause_gives_the_rest_of_the_grace(void **state)
     assert_int_equal(count_passing(0, "n2"), 0);
 }
 
+static void test_a_crash_after_a_hang_brings_no_service_back(void **state)
+{
+    (void)state;
+    world_pause(w, 2);
+    world_run(w, MS);
+    tell_n0_of_the_end_of_n2(br_cause_make(BRUIT_CAUSE_STALLED, 0));
+    world_run(w, S);
+    tell_n0_of_the_end_of_n2(br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_REFUSED));
+    assert_count_stays(0, "n2", 0, 2 * S);
+}
+
 /* ---- a restart that a cut hides ---- */
 
 static void await_suspicion_of_n2(void)
@@ -273,6 +284,7 @@ int main(void)
         TEST(test_the_doubt_after_a_restart_ends_when_the_last_member_is_back),
         TEST(test_the_store_keeps_a_member_that_had_failed_before_the_join),
         TEST(test_a_late_cause_gives_the_rest_of_the_grace),
+        TEST(test_a_crash_after_a_hang_brings_no_service_back),
         TEST(test_a_restart_that_fails_just_before_a_cut_is_known_may_have_ended_beyond_it),
         TEST(test_the_disk_knows_that_a_restart_may_have_ended_beyond_the_cut),
         TEST(test_a_newcomer_learns_that_a_restart_may_have_ended_beyond_the_cut),
