@@ -54,6 +54,9 @@ static const char *advice_on_remains(const struct br_agent *agent)
                "there, stop it or choose another -node";
     if (stop->is_cut_short)
         return "A second signal has ended the hand-over: send only one, and wait";
+    if (bruit_is_cut_off(agent->engine) && !br_options_has_data(&agent->options))
+        return "This agent is cut off from the majority, which may have it all the same. It has no -data-dir, so "
+               "repeat at another agent what is missing there";
     if (bruit_is_cut_off(agent->engine))
         return "This agent is cut off from the majority, which may have it all the same: mend the network, and start "
                "the agent again";
