@@ -80,6 +80,7 @@ struct br_name_wait {
     bool is_lost;         /* by a vote, and no answer has shown it free since */
     bool is_logged;
     bool is_looking; /* at a rival */
+    bool is_outvoted; /* the name is lost if that look finds the rival */
 };
 
 /* ---- look.c ---- */

@@ -288,9 +288,15 @@ void br_host_ask_rival(struct bruit_host *host)
         (void)br_stream_sync_with(engine, slot); /* without memory: there is a next time */
 }
 
-void br_host_note_name_lost(struct bruit_host *host)
+void br_host_note_vote_lost(struct bruit_host *host, const struct bruit_addr *rival)
 {
-    host->engine->name_wait.is_lost = true;
+    struct br_name_wait *wait = &host->engine->name_wait;
+    if (host->engine->core.config.detector != BRUIT_DETECTOR_SWIM) {
+        wait->is_lost = true;
+        return;
+    }
+    br_name_claimed(host->engine, rival);
+    wait->is_outvoted = wait->is_looking; /* without memory, the next claim begins another vote */
 }
 
 void br_host_yield_name(struct bruit_host *host, bruit_time until)
@@ -328,7 +334,8 @@ void br_name_claimed(struct bruit_engine *engine, const struct bruit_addr *rival
 
 void br_name_rival_seen(struct bruit_engine *engine, const struct bruit_addr *rival, bool lives)
 {
-    engine->name_wait.is_looking = false;
+    engine->name_wait.is_lost |= lives && engine->name_wait.is_outvoted;
+    engine->name_wait.is_looking = engine->name_wait.is_outvoted = false;
     if (!lives || engine->core.leaving)
         return;
     BR_TRACE(&engine->core.tracer, conflict, .name = engine->core.config.name,

@@ -57,8 +57,12 @@ bool br_host_is_join_displacing(const struct bruit_host *host);
 bruit_time br_host_rival_heard_at(const struct bruit_host *host);
 /* Finds out whether another process of our name still runs; it is then heard of again. Call it as often as you like. */
 void br_host_ask_rival(struct bruit_host *host);
-/* The cluster has decided for another member of our name. A leave then says no goodbye, which would remove that one. */
-void br_host_note_name_lost(struct bruit_host *host);
+/*
+ * The cluster has decided for the member at `rival`, which may have ended during the vote. The name is lost once that
+ * one answers again, and on_conflict() follows then. Heartbeats cannot ask, so with them it is lost at once. A leave
+ * then says no goodbye, which would remove the rival.
+ */
+void br_host_note_vote_lost(struct bruit_host *host, const struct bruit_addr *rival);
 /* We would lose an undecided vote, so the service module writes no record under our name until this time. */
 void br_host_yield_name(struct bruit_host *host, bruit_time until);
 bool br_host_is_name_yielded(const struct bruit_host *host);

@@ -117,6 +117,31 @@ static void test_the_leave_of_a_twin_does_not_remove_the_holder(void **state)
     world_free(w);
 }
 
+/* A replacement starts while the old process still runs, which ends within the seconds of the vote. */
+static void test_a_vote_for_a_holder_that_has_ended_costs_no_name(void **state)
+{
+    (void)state;
+    struct world *w = world_new(4);
+    bruit_config_standard_modules(&w->config);
+    w->config.watch = BRUIT_WATCH_ON;
+    world_cluster(w, 3);
+    assert_true(world_wait_all_alive(w, 30 * S));
+    uint32_t twin = world_add(w);
+    strcpy(w->nodes[twin].name, "n0");
+    assert_int_equal(world_start(w, twin), 0);
+    assert_int_equal(world_join(w, twin, 1), 0);
+    world_run(w, S);
+    assert_true(world_traced(w, twin, "Conflicting address for n0") > 0);
+    world_kill(w, 0);
+    world_run(w, 30 * S);
+    assert_null(world_last_event(w, twin, BRUIT_EVENT_NAME_LOST));
+    struct bruit_status_member member;
+    assert_int_equal(bruit_status_find(w->nodes[2].engine, world_bytes("n0"), &member), 0);
+    assert_int_equal(member.status, BRUIT_STATUS_ALIVE);
+    assert_memory_equal(member.addr.ip, w->nodes[twin].addr.ip, 4);
+    world_free(w);
+}
+
 /* n4 meets a twin of n0 behind a cut. The twin loses the vote and stops, and n4 must not await its return. */
 static void test_the_loser_of_a_name_announces_no_restart(void **state)
 {
@@ -387,6 +412,7 @@ int main(void)
         cmocka_unit_test(test_a_member_without_its_address_does_not_blame_the_network),
         cmocka_unit_test(test_a_leave_forgets_all_members),
         cmocka_unit_test(test_the_leave_of_a_twin_does_not_remove_the_holder),
+        cmocka_unit_test(test_a_vote_for_a_holder_that_has_ended_costs_no_name),
         cmocka_unit_test(test_the_loser_of_a_name_announces_no_restart),
         cmocka_unit_test(test_a_literal_seed_is_joined_under_a_new_name_if_it_is_alone),
         cmocka_unit_test(test_a_restart_with_the_other_form_of_its_address_is_no_conflict),

@@ -1,4 +1,5 @@
 /* The rules of module/service for shortages, holds, cuts and sweeps, which the stories of real life seldom meet. */
+#include "engine/engine.h"
 #include "member/cause.h"
 #include "module/service/core.h"
 #include "support/kv.h"
@@ -477,7 +478,7 @@ static void test_a_member_that_has_lost_the_vote_on_its_name_writes_nothing(void
 {
     (void)state;
     begin(2, BRUIT_WATCH_ON);
-    br_host_note_name_lost(services->host);
+    services->host->engine->name_wait.is_lost = true;
     put(0, "a");
     world_run(w, 500 * MS);
     assert_false(lists(1, "n0", "a"));
@@ -503,7 +504,7 @@ static void test_a_member_that_has_lost_the_vote_on_its_name_answers_no_read(voi
     struct bruit_engine *loser = w->nodes[0].engine;
     assert_true(bruit_service_count(loser, "none", BRUIT_HEALTH_PASSING) == 0);
     assert_true(bruit_kv_can_answer(loser, bruit_text("none"), false));
-    br_host_note_name_lost(services->host);
+    services->host->engine->name_wait.is_lost = true;
     assert_int_equal(bruit_service_count(loser, "none", BRUIT_HEALTH_PASSING), BRUIT_EBUSY);
     assert_false(bruit_kv_can_answer(loser, bruit_text("none"), false));
 }

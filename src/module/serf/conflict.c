@@ -35,10 +35,24 @@ struct conflict {
     bruit_time undecided_since; /* or BRUIT_NEVER */
     bruit_time voted_at;
     bruit_time recheck_at; /* of the rival, or BRUIT_NEVER */
+    bool is_outvoted;      /* by the last vote, and not reported yet */
     bool resolves;
 };
 
 /* ------------------------------------------------------------------ asking */
+
+/* Returns whether the last vote has cost us the name. It has not until the rival has answered once more. */
+static bool report_loss(struct conflict *c)
+{
+    if (!c->is_outvoted || !br_host_has_lost_name(c->host))
+        return false;
+    c->is_outvoted = false;
+    BR_TRACE(c->tracer, name_lost, .matching = c->matching, .responses = c->responses);
+    struct bruit_event event = {.type = BRUIT_EVENT_NAME_LOST, .changes = c->matching, .request = c->responses};
+    if (br_host_conclude(c->host, &event) != 0)
+        BR_TRACE(c->tracer, event_lost, .name = br_host_self(c->host).name);
+    return true;
+}
 
 static void on_name_claimed(void *self, bruit_node node, const struct bruit_addr *claimant)
 {
@@ -46,8 +60,9 @@ static void on_name_claimed(void *self, bruit_node node, const struct bruit_addr
     if (node != bruit_member_self(bruit_host_engine(c->host)))
         return;
     BR_TRACE(c->tracer, name_conflict, .addr = *claimant, .resolves = c->resolves);
-    if (!c->resolves || c->ask != 0)
+    if (report_loss(c) || !c->resolves || c->ask != 0)
         return;
+    c->is_outvoted = false;
     c->responses = c->matching = c->opposing = 0;
     c->rival = br_addr_unmapped(claimant);
     if (bruit_host_ask(c->host, "conflict", br_host_self(c->host).name, false, &c->ask) != 0)
@@ -115,12 +130,9 @@ static void count_votes(struct conflict *c)
         BR_TRACE(c->tracer, name_undecided, .matching = c->matching, .responses = c->responses);
         return;
     }
-    BR_TRACE(c->tracer, name_lost, .matching = c->matching, .responses = c->responses);
-    br_host_note_name_lost(c->host);
-    struct bruit_event event = {
-        .type = BRUIT_EVENT_NAME_LOST, .changes = c->matching, .request = c->responses};
-    if (br_host_conclude(c->host, &event) != 0)
-        BR_TRACE(c->tracer, event_lost, .name = br_host_self(c->host).name);
+    c->is_outvoted = true;
+    br_host_note_vote_lost(c->host, &c->rival);
+    (void)report_loss(c);
 }
 
 static bruit_time conflict_deadline(const void *self)
