@@ -72,11 +72,17 @@ static bruit_time grace_of(const struct br_services *services)
     return br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)count, config->probe_interval);
 }
 
+/* A sweep has missed the member in the list, as between a prune and its refutation. No process is known to be over. */
+static bool is_only_swept(const struct br_absence *absence)
+{
+    return absence->phase == BR_ABSENCE_UNKNOWN && absence->ended.life == 0;
+}
+
 static void on_member_gone(struct br_services *services, const struct bruit_member *member)
 {
     uint32_t index;
     struct br_absence *absence = br_service_find_absence(services, member->name, &index);
-    bool was_critical = absence != NULL && absence->phase != BR_ABSENCE_RETURNED;
+    bool was_critical = absence != NULL && absence->phase != BR_ABSENCE_RETURNED && !is_only_swept(absence);
     bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED ||
                       (member->state == BRUIT_DEAD && br_host_is_restarting(services->host, member->node));
     /* Its successor joins in this same input. The records of that may be here already, so no stamp marks old ones. */

@@ -216,6 +216,17 @@ static void test_an_outage_outweighs_a_grace_in_either_order(void **state)
     assert_int_equal(presence("y"), BRUIT_ABSENT);
 }
 
+/* A sweep can meet a running member between its prune and its refutation, which is no join. */
+static void test_a_refuted_prune_costs_no_grace(void **state)
+{
+    (void)state;
+    begin(0);
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    assert_false(br_service_is_given_up(services, bruit_text("n2"), BRUIT_STATUS_NONE));
+    crash_n2();
+    expect_end_of_grace("n2", w->now + GRACE);
+}
+
 static void test_a_sync_prolongs_no_grace_and_renews_none(void **state)
 {
     (void)state;
@@ -626,6 +637,7 @@ int main(void)
         TEST(test_a_sync_tells_the_rest_of_each_grace_with_life_and_stamp),
         TEST(test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours),
         TEST(test_an_outage_outweighs_a_grace_in_either_order),
+        TEST(test_a_refuted_prune_costs_no_grace),
         TEST(test_a_sync_prolongs_no_grace_and_renews_none),
         TEST(test_a_grace_that_is_over_or_damaged_or_about_a_live_member_changes_nothing),
         TEST(test_a_member_whose_life_is_unknown_is_asked_at_once_and_again_until_it_answers),
