@@ -206,6 +206,13 @@ static void await_next_answer(const struct bruit_engine *engine, struct br_strea
     stream->deadline = br_time_max(stream->deadline, until);
 }
 
+/* A probe's end is fixed. The opening has taken a round trip, and silence shows a hang only if there is another. */
+static bool has_time_for_answer(const struct bruit_engine *engine, const struct br_stream *stream)
+{
+    bruit_time round_trip = br_time_since(stream->dialled_at, engine->core.now);
+    return br_time_since(engine->core.now, stream->deadline) > round_trip + round_trip / 4;
+}
+
 int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time now)
 {
     br_engine_input(engine, now);
@@ -221,7 +228,7 @@ int bruit_stream_opened(struct bruit_engine *engine, uint32_t number, bruit_time
         return 0;
     engine->core.stats.streams_out++;
     stream->has_opened = true;
-    if (stream->purpose == BR_STREAM_PING && !stream->spans_stall)
+    if (stream->purpose == BR_STREAM_PING && !stream->spans_stall && has_time_for_answer(engine, stream))
         br_probe_stream_opened(&engine->probe, stream->seq);
     if (stream->purpose == BR_STREAM_EXAM && !stream->spans_stall) {
         br_watch_dial_opened(&engine->watch, stream->index, stream->seq);
