@@ -72,17 +72,11 @@ static bruit_time grace_of(const struct br_services *services)
     return br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)count, config->probe_interval);
 }
 
-/* A sweep has missed the member in the list, as between a prune and its refutation. No process is known to be over. */
-static bool is_only_swept(const struct br_absence *absence)
-{
-    return absence->phase == BR_ABSENCE_UNKNOWN && absence->ended.life == 0;
-}
-
 static void on_member_gone(struct br_services *services, const struct bruit_member *member)
 {
     uint32_t index;
     struct br_absence *absence = br_service_find_absence(services, member->name, &index);
-    bool was_critical = absence != NULL && absence->phase != BR_ABSENCE_RETURNED && !is_only_swept(absence);
+    bool was_critical = absence != NULL && absence->phase != BR_ABSENCE_RETURNED;
     bool is_host_up = member->cause == BRUIT_CAUSE_CRASHED || member->cause == BRUIT_CAUSE_RESTARTED ||
                       (member->state == BRUIT_DEAD && br_host_is_restarting(services->host, member->node));
     /* Its successor joins in this same input. The records of that may be here already, so no stamp marks old ones. */
@@ -311,11 +305,21 @@ static void follow_reach(struct br_services *services, const struct bruit_member
     }
 }
 
+/* A sweep can miss a running member in the list, between a prune and its refutation. That is no absence. */
+static void drop_swept_absence(struct br_services *services, struct bruit_bytes name)
+{
+    struct br_absence *absence = br_service_find_absence(services, name, NULL);
+    if (absence != NULL && absence->phase == BR_ABSENCE_UNKNOWN && absence->ended.life == 0)
+        br_service_remove_absence(services, absence);
+}
+
 void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes)
 {
     struct bruit_member member;
     if (bruit_member_get(bruit_host_engine(services->host), node, &member) != 0)
         return;
+    if (changes & BRUIT_CHANGE_FAILED || (member.state <= BRUIT_SUSPECT && !(changes & BRUIT_CHANGE_JOINED)))
+        drop_swept_absence(services, member.name);
     if (member.is_self && changes & BRUIT_CHANGE_EVIDENCE)
         br_service_follow_cut(services);
     else if (!member.is_self && changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
