@@ -137,6 +137,17 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 
 /* ------------------------------------------------------------------ the cause of a failure */
 
+/*
+ * "In a program that turns stream_pings off, a process that hangs is silent too." And "where a round trip takes more
+ * than 0.2 s with the profile lan, a process that hangs may be silent instead of stalled".
+ */
+static bool can_probe_see_hang(const struct br_run *run)
+{
+    const struct bruit_config *config = &run->scenario->config.engine;
+    bruit_time left = br_time_since(config->probe_timeout, config->probe_interval);
+    return run->weakest.stream_pings && br_truth_round_trip_now(run) <= left / 5 * 2;
+}
+
 /* NULL if these facts can give that cause, otherwise why not. */
 static const char *refute(const struct br_run *run, enum bruit_cause cause, uint8_t facts)
 {
@@ -156,8 +167,7 @@ static const char *refute(const struct br_run *run, enum bruit_cause cause, uint
     case BRUIT_CAUSE_UNREACHABLE:
         return facts & (CUT_OFF | ENDED | HALF_HEARD) ? NULL : "its host has accepted connections all the time";
     case BRUIT_CAUSE_SILENT:
-        /* "In a program that turns stream_pings off, a process that hangs is silent too." */
-        return facts == HUNG && run->weakest.stream_pings ? "it hangs, and all watch" : NULL;
+        return facts == HUNG && can_probe_see_hang(run) ? "it hangs, and all watch" : NULL;
     case BRUIT_CAUSE_NONE: break;
     }
     return "each failure has a cause";
