@@ -47,7 +47,7 @@ void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat)
         br_diagnosis_add_peer(diagnosis, BR_FAULT_FORK, diagnosis->self);
     if (br_reply_is(stat, "seeds", "silent") && br_store_is_fetching(stat))
         br_diagnosis_add_peer(diagnosis, BR_FAULT_STORE_BEHIND, diagnosis->self);
-    else if (br_reply_is(stat, "seeds", "silent") && br_reply_uint(stat, "peers") > 0) /* else it is `alone` */
+    else if (br_reply_is(stat, "seeds", "silent") && diagnosis->findings[BR_FAULT_ALONE].count == 0)
         br_diagnosis_add_peer(diagnosis, BR_FAULT_UNSYNCED, diagnosis->self);
     struct bruit_bytes obstacle = br_reply_text(stat, "held_back");
     if (obstacle.size > 0 && diagnosis->findings[BR_FAULT_ALONE].count == 0) /* that has named the cause */

@@ -315,6 +315,22 @@ static void test_disk_limits_and_clocks_are_findings(void **state)
     assert_contains(output, "b (730 days ahead of this agent): the clocks differ");
 }
 
+/* Its join has succeeded, so no finding says that it is alone. */
+static void test_an_incomplete_store_without_peers_is_a_finding(void **state)
+{
+    (void)state;
+    members("alive");
+    stats("bruit 0.2.0", "false");
+    memory(0);
+    pings();
+    views(2, 2);
+    store(2);
+    pair("seeds", "silent");
+    number("peers", 0);
+    assert_int_equal(run_doctor(), 2);
+    assert_contains(output, "no member with the whole state has synced it");
+}
+
 static int run_doctor_at_generation(const char *generation)
 {
     members("left");
@@ -391,6 +407,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_unfinished_leave_is_a_finding, setup, teardown),
         cmocka_unit_test_setup_teardown(test_invalid_reply_is_an_error, setup, teardown),
         cmocka_unit_test_setup_teardown(test_disk_limits_and_clocks_are_findings, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_an_incomplete_store_without_peers_is_a_finding, setup, teardown),
         cmocka_unit_test_setup_teardown(test_the_last_honest_key_generation_is_no_finding, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_higher_key_generation_is_a_warning, setup, teardown),
         cmocka_unit_test_setup_teardown(test_checks_without_another_member_are_skipped, setup, teardown),
