@@ -91,6 +91,7 @@ struct br_absence {
     struct br_ended_process ended;
     bruit_time witnessed_at; /* when witnesses confirmed its failure; 0 if they have not */
     bruit_time orphan_since; /* when a sweep first found that its records may go; 0 if the last one has not */
+    bruit_time record_at;    /* when a record of the member last came during this absence, or 0 */
     bool has_crashed;
     bool is_adopted;       /* in GRACE only by the word of a peer */
     bool is_cause_awaited; /* while DOWN: its services would have got a grace, had the verdict named a crash */

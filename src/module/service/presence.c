@@ -25,8 +25,9 @@
  *     UNREACHED   STALE       we reach it again
  *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
  *     RENEWING    (none)      we are synced, and the new process has written all its records
- *     DOWN        STALE       it returns in the same life. Its services may have ended meanwhile, so they stay critical
- *     RENEWING    STALE       its life proves to be no new one
+ *     DOWN        STALE       it returns in the same life, or in one whose records we have had for a while. Those
+ *                             may be outdated, so its services stay critical
+ *     RENEWING    STALE       its life proves to be one of these two
  *     RENEWING    (none)      it has not told its life for BR_SERVICE_STALE_MAX, and has no tied services
  *     STALE       (none)      a comparison of stores has brought its records, or BR_SERVICE_STALE_MAX is over
  *     any other   (none)      it returns, or its records are gone
@@ -40,6 +41,9 @@
  * count after this time in any case.
  */
 #define UNNAMED_RENEWAL_MAX (30 * BRUIT_SECOND)
+
+/* Gossip keeps no order, so the records of a new process can come this long before its join. */
+#define RECORD_LEAD_MAX BRUIT_SECOND
 
 /* A member whose life is unknown is pinged this often. Its probe may be a whole round away. */
 #define ASK_INTERVAL BRUIT_SECOND
@@ -207,6 +211,15 @@ bool br_service_knows_outage(const struct br_services *services, const struct br
            (br_service_awaits_first_records(services) || br_service_has_records(services, br_buf_bytes(absence->name)));
 }
 
+/* A new life may have run for long behind a cut. Only records that have just overtaken its join need no check. */
+static bool may_records_be_outdated(const struct br_services *services, const struct br_absence *absence,
+                                    const struct bruit_member *member)
+{
+    return !br_service_may_be_new_life(services, absence, member) ||
+           (br_time_since(absence->record_at, bruit_host_now(services->host)) > RECORD_LEAD_MAX &&
+            br_service_has_records(services, member->name));
+}
+
 static void await_fresh_records(struct br_services *services, struct br_absence *absence)
 {
     enter_phase(services, absence, BR_ABSENCE_STALE, BR_SERVICE_STALE_MAX);
@@ -255,7 +268,7 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
     else if (absence->phase <= BR_ABSENCE_RETURNED && is_life_unknown(services, absence, member->node) &&
              br_service_has_tied(services, member->name))
         enter_phase(services, absence, BR_ABSENCE_RETURNED, BRUIT_NEVER);
-    else if (absence->phase == BR_ABSENCE_DOWN && !br_service_may_be_new_life(services, absence, member))
+    else if (absence->phase == BR_ABSENCE_DOWN && may_records_be_outdated(services, absence, member))
         await_fresh_records(services, absence);
     else
         br_service_remove_absence(services, absence);
@@ -278,12 +291,12 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
     br_service_note_change(services, member.name);
     if (!is_life_unknown(services, absence, node))
         absence->life_due = BRUIT_NEVER;
-    if (!br_service_may_be_new_life(services, absence, &member))
-        await_fresh_records(services, absence);
-    else if (!br_service_has_old_records(services, absence))
-        br_service_remove_absence(services, absence);
-    else
+    if (br_service_needs_renewal(services, absence, &member))
         services->awaits_sync |= br_service_awaits_first_records(services);
+    else if (may_records_be_outdated(services, absence, &member))
+        await_fresh_records(services, absence);
+    else
+        br_service_remove_absence(services, absence);
 }
 
 /* A cut that ends before its verdicts has hidden as much as one that has failed the member. */
@@ -343,7 +356,9 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
 
 void br_service_follow_record(struct br_services *services, struct bruit_bytes name)
 {
-    const struct br_absence *absence = br_service_find_absence(services, name, NULL);
+    struct br_absence *absence = br_service_find_absence(services, name, NULL);
+    if (absence != NULL)
+        absence->record_at = bruit_host_now(services->host);
     if (absence != NULL && absence->phase == BR_ABSENCE_RENEWING)
         services->review_at = 0; /* one review for all records of a message */
 }

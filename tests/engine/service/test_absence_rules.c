@@ -573,6 +573,34 @@ static void test_a_member_whose_life_proves_to_be_the_old_one_waits_for_a_compar
     assert_int_equal(count_passing(), 0);
 }
 
+/* We have failed an earlier life, and got the records of this one from others. They may have changed since. */
+static void return_in_a_life_whose_records_we_have(bool is_relayed)
+{
+    begin(0);
+    world_pause(w, 2);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 30 * S));
+    run(5 * S);
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    services->absences[0].ended.life ^= 0x10000;
+    if (is_relayed)
+        relay_return_of_n2();
+    world_resume(w, 2);
+    for (int i = 0; services->absence_count == 1 && services->absences[0].phase != BR_ABSENCE_STALE; i++) {
+        assert_true(i < 100000);
+        run(MS / 10);
+    }
+    assert_int_equal(count_passing(), 0);
+    run(BR_SERVICE_STALE_MAX);
+    assert_int_equal(count_passing(), 1);
+}
+
+static void test_records_from_before_a_return_wait_for_a_comparison_in_any_life(void **state)
+{
+    return_in_a_life_whose_records_we_have(false);
+    tear_down(state);
+    return_in_a_life_whose_records_we_have(true);
+}
+
 /* The largest record has no room for a life, like those of release 0.3. */
 static void test_an_old_record_without_a_life_counts_30_seconds_after_the_return(void **state)
 {
@@ -654,6 +682,7 @@ int main(void)
         TEST(test_a_member_takes_graces_for_one_grace_after_its_first_sync),
         TEST(test_the_end_of_a_grace_does_not_hit_a_member_that_is_back_in_an_unknown_life),
         TEST(test_a_member_whose_life_proves_to_be_the_old_one_waits_for_a_comparison),
+        TEST(test_records_from_before_a_return_wait_for_a_comparison_in_any_life),
         TEST(test_an_old_record_without_a_life_counts_30_seconds_after_the_return),
         TEST(test_the_largest_tied_service_stays_critical_after_a_quick_restart),
         TEST(test_the_services_of_a_crashed_member_end_whichever_allocation_fails),
