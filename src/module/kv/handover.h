@@ -78,6 +78,8 @@ void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *the
 /* A write of a peer, or of ours, has changed this key. */
 void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key);
 void br_kv_handover_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
+/* A process has come that may lack any write, so none counts as spread for a while. */
+void br_kv_handover_on_newcomer(struct br_kv *kv);
 void br_kv_handover_on_process(struct br_kv *kv, bruit_node node);
 /* A peer that stops has asked for our context, and has told the digest of its own. */
 void br_kv_handover_on_question(struct br_kv *kv, bruit_node peer, uint64_t context);

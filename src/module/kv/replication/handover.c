@@ -101,12 +101,18 @@ void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key)
         unsettle_store(kv);
 }
 
+void br_kv_handover_on_newcomer(struct br_kv *kv)
+{
+    if (may_hold_writes_of_programs(kv))
+        unsettle_store(kv);
+}
+
 void br_kv_handover_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 {
     if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_LEFT))
         br_kv_forget_stopper(kv, node);
-    if (changes & BRUIT_CHANGE_JOINED && may_hold_writes_of_programs(kv))
-        unsettle_store(kv);
+    if (changes & BRUIT_CHANGE_JOINED)
+        br_kv_handover_on_newcomer(kv);
 }
 
 void br_kv_handover_on_question(struct br_kv *kv, bruit_node peer, uint64_t context)

@@ -71,10 +71,12 @@ void br_kv_handover_on_process(struct br_kv *kv, bruit_node node)
     struct br_kv_handover *h = &kv->handover;
     struct bruit_member member;
     if (br_host_is_restarting(kv->host, node) && bruit_member_get(bruit_host_engine(kv->host), node, &member) == 0 &&
-        !member.is_self && member.state != BRUIT_LEFT)
+        !member.is_self && member.state != BRUIT_LEFT) {
         (void)br_kv_note_stopper(kv, node);
-    else if (node < h->stopper_capacity && h->stoppers[node].is_away) /* its successor may have another disk */
+    } else if (node < h->stopper_capacity && h->stoppers[node].is_away) {
         drop_stopper(kv, &h->stoppers[node]);
+        br_kv_handover_on_newcomer(kv); /* its successor may have another disk, or none */
+    }
 }
 
 bool br_kv_is_disk_away(const struct br_kv_handover *h)
