@@ -250,6 +250,8 @@ struct bruit_engine {
     bool is_join_displacing;  /* the join at hand takes the name of a member that may still run */
     bruit_time stalled_until; /* when the last stall was noticed; deadlines before it do not count again */
     bruit_time stalled_for;   /* in all stalls together */
+    bruit_time returned_at;        /* when a member last came back from silence, or 0 */
+    bruit_time returner_failed_at; /* the first failure of those that came back about then */
     /* When the log may be told again of a missing key, another detector, and a generation that is not believed. */
     bruit_time quiet_until;
     bruit_time differs_quiet_until;

@@ -175,6 +175,8 @@ void br_host_note_ended(struct bruit_host *host, struct bruit_bytes name, const 
 void br_host_note_away(struct bruit_host *host, bruit_time since);
 /* For hand_over(): our next start will lack what this module counts, so it is reported even if we are alone. */
 void br_host_note_disk_failed(struct bruit_host *host);
+/* A member that fell silent is back. For a while, a stop does not count what it has missed as spread. */
+void br_host_note_return(struct bruit_host *host, bruit_time failed_at);
 /* Is bruit_host_is_staying() true for any member? */
 bool br_host_does_anybody_stay(const struct bruit_host *host);
 /*

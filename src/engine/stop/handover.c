@@ -49,6 +49,15 @@ void br_host_note_away(struct bruit_host *host, bruit_time since)
     host->engine->stop.away_since = br_time_min(host->engine->stop.away_since, since);
 }
 
+void br_host_note_return(struct bruit_host *host, bruit_time failed_at)
+{
+    struct bruit_engine *engine = host->engine;
+    bool follows_another =
+        engine->returned_at != 0 && br_time_since(engine->returned_at, engine->core.now) < 2 * HANDOVER_CUT_UNNOTICED;
+    engine->returner_failed_at = follows_another ? br_time_min(engine->returner_failed_at, failed_at) : failed_at;
+    engine->returned_at = br_time_max(engine->core.now, 1);
+}
+
 void br_host_note_disk_failed(struct bruit_host *host)
 {
     BR_ASSERT(bruit_is_stopping(host->engine));
@@ -254,6 +263,8 @@ bool br_handover_look(struct bruit_engine *engine)
     note_missing_members(engine);
     bruit_time unreached_at = unreached_since(engine);
     bruit_time silent_at = br_time_min(br_time_min(unreached_at, stop->away_since), stop->began_at);
+    if (engine->returned_at > spread_until(engine, silent_at)) /* it may not have caught up yet */
+        silent_at = br_time_min(silent_at, engine->returner_failed_at);
     for (unsigned i = 0; i < engine->host_count; i++) {
         struct bruit_host *host = &engine->hosts[i];
         host->handover =

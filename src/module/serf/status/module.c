@@ -238,6 +238,8 @@ void br_status_add_member(struct br_status *s, bruit_node node)
     if (is_new) {
         entry = br_roll_add(&s->roll, node);
     } else {
+        if (s->roll.entries[entry].status == BRUIT_STATUS_FAILED)
+            br_host_note_return(s->host, s->roll.entries[entry].leave_time);
         br_contested_member_returns(s, entry, &member.addr);
         confirm_other_life(s, entry, node);
     }
