@@ -132,6 +132,17 @@ static void test_a_peer_that_has_given_up_prolongs_no_wait_by_its_source(void **
     assert_gives_up_at(progress + GIVE_UP);
 }
 
+/* A newcomer that pings us before gossip has told of it looks like a member that knew our predecessor. */
+static void test_a_store_that_serves_in_company_goes_on_when_a_stranger_pings_it(void **state)
+{
+    (void)state;
+    begin_waiting(1);
+    pong(1, BR_KV_UNSYNCED, 3);
+    assert_true(world_wait(w, is_synced, 200 * S) && stat_now().has_given_up);
+    br_search_tell(engine, BR_SEARCH_BEGUN);
+    assert_true(is_synced(w));
+}
+
 static void test_the_time_of_a_stall_does_not_count(void **state)
 {
     (void)state;
@@ -422,6 +433,7 @@ int main(void)
         TEST(test_only_the_first_answer_of_a_peer_is_progress_unless_it_has_a_source),
         TEST(test_two_stores_with_a_source_do_not_prolong_each_others_wait),
         TEST(test_a_peer_that_has_given_up_prolongs_no_wait_by_its_source),
+        TEST(test_a_store_that_serves_in_company_goes_on_when_a_stranger_pings_it),
         TEST(test_the_time_of_a_stall_does_not_count),
         TEST(test_a_peer_that_is_held_back_holds_us_back_until_it_says_otherwise),
         TEST(test_a_synced_peer_is_our_source_until_it_has_restarted_or_we_give_up),

@@ -214,7 +214,8 @@ static void on_search_news(void *self, enum br_search_news news)
     struct br_kv_catchup *c = &kv->catchup;
     switch (news) {
     case BR_SEARCH_BEGUN:
-        await_catchup(kv);
+        if (!c->has_given_up || br_kv_next_peer(kv, 0) == 0) /* else it serves, and the caller may be a newcomer */
+            await_catchup(kv);
         c->is_searching = c->has_members = true;
         break;
     case BR_SEARCH_SILENT: c->is_unanswered = true; break;
