@@ -227,6 +227,18 @@ static void test_a_refuted_prune_costs_no_grace(void **state)
     expect_end_of_grace("n2", w->now + GRACE);
 }
 
+/* Every rule about a short cut or a restart would take the entry for an absence, so it must be gone. */
+static void test_news_of_a_running_member_ends_what_a_sweep_has_noted(void **state)
+{
+    (void)state;
+    begin(0);
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    assert_false(br_service_is_given_up(services, bruit_text("n2"), BRUIT_STATUS_NONE));
+    assert_int_equal(services->absence_count, 1);
+    br_service_follow_member(services, bruit_member_find(engine, bruit_text("n2")), BRUIT_CHANGE_SUSPECTED);
+    assert_int_equal(services->absence_count, 0);
+}
+
 static void test_a_sync_prolongs_no_grace_and_renews_none(void **state)
 {
     (void)state;
@@ -666,6 +678,7 @@ int main(void)
         TEST(test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours),
         TEST(test_an_outage_outweighs_a_grace_in_either_order),
         TEST(test_a_refuted_prune_costs_no_grace),
+        TEST(test_news_of_a_running_member_ends_what_a_sweep_has_noted),
         TEST(test_a_sync_prolongs_no_grace_and_renews_none),
         TEST(test_a_grace_that_is_over_or_damaged_or_about_a_live_member_changes_nothing),
         TEST(test_a_member_whose_life_is_unknown_is_asked_at_once_and_again_until_it_answers),
