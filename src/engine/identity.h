@@ -124,6 +124,10 @@ void br_name_init(struct bruit_engine *engine);
 /* Fills `own` if this entry of a push/pull has our name. */
 void br_name_note_entry(const struct bruit_engine *engine, struct br_own_entry *own,
                         const struct br_entry *entry);
+/* Does the entry show a live member of our name at another address? */
+bool br_name_lists_namesake(const struct bruit_engine *engine, const struct br_own_entry *own);
+/* False if this state could cost us the name, and with it data that no other member has. */
+bool br_name_admits(const struct bruit_engine *engine, const struct br_stream *stream);
 /* We have merged the answer to a sync or join of ours. */
 void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer,
                       const struct br_own_entry *own);

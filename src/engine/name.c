@@ -61,6 +61,30 @@ void br_name_note_entry(const struct bruit_engine *engine, struct br_own_entry *
         (void)br_addr_make(&own->holder, entry->alive.addr, entry->alive.port); /* else it has no holder */
 }
 
+bool br_name_lists_namesake(const struct bruit_engine *engine, const struct br_own_entry *own)
+{
+    struct bruit_addr holder = br_addr_unmapped(&own->holder);
+    return holder.size != 0 && !is_home(&engine->core, &holder) && own->state <= BR_ENTRY_SUSPECT;
+}
+
+void br_host_set_is_sole_keeper(struct bruit_host *host, bool (*is_sole_keeper)(const void *self, bool has_dialled))
+{
+    host->is_sole_keeper = is_sole_keeper;
+}
+
+/* Any newcomer that the namesake has met would vote for it. A member that stops has no use for the name. */
+bool br_name_admits(const struct bruit_engine *engine, const struct br_stream *stream)
+{
+    if (!br_name_lists_namesake(engine, &stream->own) || bruit_is_stopping(engine))
+        return true;
+    for (size_t i = 0; i < engine->host_count; i++) {
+        const struct bruit_host *host = &engine->hosts[i];
+        if (host->is_sole_keeper != NULL && host->is_sole_keeper(host->state, stream->purpose != BR_STREAM_THEIRS))
+            return false;
+    }
+    return true;
+}
+
 static int announce_address(struct bruit_engine *engine, const struct bruit_addr *addr)
 {
     struct br_core *core = &engine->core;
@@ -82,7 +106,7 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
         return;
     struct bruit_addr holder = br_addr_unmapped(&own->holder);
     bool is_other_form = is_home(core, &holder);
-    wait->has_live_holder = holder.size != 0 && !is_other_form && own->state <= BR_ENTRY_SUSPECT;
+    wait->has_live_holder = br_name_lists_namesake(engine, own);
     wait->has_holder_announced = own->is_restarting;
     /* A stop asks whom it can reach, and that may be the minority that has voted for us. */
     wait->is_lost &= wait->has_live_holder || bruit_is_stopping(engine);

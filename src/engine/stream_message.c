@@ -327,13 +327,11 @@ static bool veto_join(struct bruit_engine *engine, struct br_stream *stream,
 }
 
 /* Whichever side dialled is told the reason. */
-static void refuse_datacenter(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes why)
+static void refuse_state(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes why)
 {
     uint8_t buffer[BR_DATACENTER_WHY_MAX + 16];
     struct br_writer w;
-    BR_TRACE(&engine->core.tracer, datacenter_differs, .addr = stream->peer, .why = why);
     br_core_drop(&engine->core, BRUIT_DROP_VETOED);
-    engine->search.is_shut_out = true;
     if (stream->purpose != BR_STREAM_THEIRS) {
         br_stream_end_with(engine, stream, BRUIT_EREFUSED, why);
         return;
@@ -344,6 +342,20 @@ static void refuse_datacenter(struct bruit_engine *engine, struct br_stream *str
     br_stream_enter(engine, stream, BR_STREAM_ANSWERING);
     if (send_message(engine, stream, br_writer_bytes(&w)) != 0)
         br_stream_end(engine, stream, BRUIT_ENOMEM);
+}
+
+static void refuse_datacenter(struct bruit_engine *engine, struct br_stream *stream, struct bruit_bytes why)
+{
+    BR_TRACE(&engine->core.tracer, datacenter_differs, .addr = stream->peer, .why = why);
+    engine->search.is_shut_out = true;
+    refuse_state(engine, stream, why);
+}
+
+static void refuse_namesake(struct bruit_engine *engine, struct br_stream *stream)
+{
+    static const char why[] = "two members have one name, and one is alone with its keys: give the other a new name";
+    BR_TRACE(&engine->core.tracer, merge_refused, .addr = stream->peer, .why = why);
+    refuse_state(engine, stream, br_bytes_string(why));
 }
 
 /* An empty state ends the sync without an error in the peer's log, and tells it nothing. */
@@ -364,6 +376,8 @@ static bool screen_state(struct bruit_engine *engine, struct br_stream *stream,
         refuse_misaddressed(engine, stream);
     else if (!br_datacenter_admits(engine, state, why))
         refuse_datacenter(engine, stream, br_bytes_string(why));
+    else if (!br_name_admits(engine, stream))
+        refuse_namesake(engine, stream);
     else if (stream->purpose == BR_STREAM_LOOK)
         br_look_read(engine, stream, state);
     else

@@ -45,6 +45,11 @@ bool br_host_awaits_members(const struct bruit_host *host);
 bool br_host_is_name_held(const struct bruit_host *host);
 /* Has the latest answer to a sync listed a live member of our name at another address? It may be out of date. */
 bool br_host_has_live_namesake(const struct bruit_host *host);
+/*
+ * `is_sole_keeper` is asked about a state that lists a live member of our name at another address. If it returns true,
+ * the state is refused, so no vote can end this process. `has_dialled`: we have asked for that state.
+ */
+void br_host_set_is_sole_keeper(struct bruit_host *host, bool (*is_sole_keeper)(const void *self, bool has_dialled));
 /* Has a vote given our name to another member, and no answer shown it free since? */
 bool br_host_has_lost_name(const struct bruit_host *host);
 /* Does our host lack the address that we advertise? A change is told as BRUIT_CHANGE_EVIDENCE of our own member. */

@@ -107,7 +107,9 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
         return;
     uint64_t subject = hash_subject(br_bytes(stream->peer.ip, stream->peer.size)) + stream->peer.port;
     bruit_time until = obstacle_end(&engine->core, br_time_add(config->stream_timeout, REFUSAL_SLACK));
-    if (error != 0 && (!stream->has_opened || error == BRUIT_ETIMEOUT)) {
+    /* A look carries no name, so a seed that refuses ours answers it all the same. */
+    bool is_silent = error != 0 && (!stream->has_opened || error == BRUIT_ETIMEOUT);
+    if (is_silent || (stream->purpose == BR_STREAM_LOOK && br_name_lists_namesake(engine, &stream->own))) {
         struct br_noted_obstacle *refusal = find_obstacle(engine, subject);
         if (refusal != NULL && refusal->is_refusal) /* the seed may return with the state of its cluster */
             refusal->until = until;

@@ -439,6 +439,7 @@ struct br_kv_catchup {
     bool is_awaited;      /* the program is told that the store is not synced */
     bool is_done;         /* we have caught up in this life */
     bool has_given_up;    /* the program was told that the store is synced, although it is not complete */
+    bool has_waited;      /* the program has waited for the store, and that has ended */
     bool is_expected;     /* the program still has seeds to ask */
     bool is_searching;    /* the engine still has members to ask (module/search.h) */
     bool is_unanswered;   /* and has asked each of them once */

@@ -796,12 +796,12 @@ static void test_an_empty_store_waits_while_a_seed_that_refused_it_is_down(void 
 }
 
 /* The seed is no peer, because it has the same name, and nobody else could vote on that. */
-static void test_an_empty_store_waits_while_a_lone_seed_has_its_name(void **state)
+static void wait_beside_lone_namesake(bool has_key, const char *reason)
 {
-    (void)state;
     char why[BRUIT_KV_WHY_MAX];
     struct world *w = kv_cluster(11, 1);
-    kv_put(w, 0, "db", "up");
+    if (has_key)
+        kv_put(w, 0, "db", "up");
     uint32_t twin = world_add(w);
     w->nodes[twin].config.name = w->nodes[0].config.name;
     assert_int_equal(world_start(w, twin), 0);
@@ -813,7 +813,41 @@ static void test_an_empty_store_waits_while_a_lone_seed_has_its_name(void **stat
     world_run(w, 100 * S);
     assert_false(is_synced(w, twin));
     assert_true(bruit_kv_is_held_back(w->nodes[twin].engine, why, sizeof why));
-    assert_non_null(strstr(why, "has its name"));
+    assert_non_null(strstr(why, reason));
+    world_free(w);
+}
+
+static void test_an_empty_store_waits_while_a_lone_seed_has_its_name(void **state)
+{
+    (void)state;
+    wait_beside_lone_namesake(false, "has its name");
+    wait_beside_lone_namesake(true, "two members have one name");
+}
+
+/* The newcomer lists the twin, and its vote would end the only member that has the key. */
+static void test_a_twin_and_a_newcomer_do_not_outvote_a_lone_member_with_keys(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster(11, 1);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[0].engine, true, w->now), 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[0].engine, false, w->now), 0);
+    kv_put(w, 0, "db", "up");
+    uint32_t twin = world_add(w), newcomer = world_add(w);
+    w->nodes[twin].config.name = w->nodes[0].config.name;
+    for (uint32_t node = twin; node <= newcomer; node++) {
+        assert_int_equal(world_start(w, node), 0);
+        assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+        assert_int_equal(world_join(w, node, node - 1), 0);
+        world_run(w, S);
+        bruit_kv_join_ended(w->nodes[node].engine, w->now);
+        assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, false, w->now), 0);
+    }
+    assert_int_equal(world_join(w, newcomer, 0), 0);
+    assert_int_equal(world_join(w, 0, newcomer), 0);
+    world_run(w, 100 * S);
+    assert_false(is_synced(w, twin));
+    assert_false(is_synced(w, newcomer));
+    assert_int_equal(bruit_member_count(w->nodes[0].engine), 1);
     world_free(w);
 }
 
@@ -1037,6 +1071,7 @@ int main(void)
         cmocka_unit_test(test_an_empty_store_waits_while_its_peer_is_refused),
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_that_refused_it_is_down),
         cmocka_unit_test(test_an_empty_store_waits_while_a_lone_seed_has_its_name),
+        cmocka_unit_test(test_a_twin_and_a_newcomer_do_not_outvote_a_lone_member_with_keys),
         cmocka_unit_test(test_a_write_and_a_restart_do_not_end_the_wait_of_a_refused_store),
         cmocka_unit_test(test_a_remembered_newcomer_does_not_end_the_wait_of_a_refused_store),
         cmocka_unit_test(test_a_write_before_the_first_refusal_does_not_end_the_wait_either),

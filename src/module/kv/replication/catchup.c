@@ -109,6 +109,7 @@ static void begin_catchup(struct br_kv *kv)
     *c =
         (struct br_kv_catchup){.has_met_current = c->has_met_current,
                                .was_incomplete = c->was_incomplete,
+                               .has_waited = c->has_waited,
                                .has_heard_doubt = c->has_heard_doubt,
                                .is_active = true,
                                .is_ignorant = !bruit_host_config(kv->host)->start_empty && is_store_empty(kv),
@@ -139,6 +140,7 @@ static void become_synced(struct br_kv *kv)
 {
     if (kv->catchup.is_awaited) /* without memory the program finds it when it reads */
         (void)br_host_conclude(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_SYNCED});
+    kv->catchup.has_waited |= kv->catchup.is_awaited;
     kv->catchup.is_awaited = false;
 }
 
@@ -224,8 +226,17 @@ static void on_search_news(void *self, enum br_search_news news)
     }
 }
 
+/* A program that loads a disk and then joins may have moved, and must wait for its name like any other. */
+static bool is_sole_keeper(const void *self, bool has_dialled)
+{
+    const struct br_kv *kv = self;
+    return !kv->catchup.is_awaited && (!has_dialled || kv->catchup.has_waited) && !knows_others(kv) &&
+           !is_store_empty(kv) && !br_kv_has_failed_member(kv, 0);
+}
+
 void br_kv_catchup_init(struct br_kv *kv)
 {
+    br_host_set_is_sole_keeper(kv->host, is_sole_keeper);
     br_host_follow_search(kv->host, on_search_news);
 }
 
