@@ -133,6 +133,24 @@ static void test_a_check_applies_only_from_its_deadline_on(void **state)
     assert_true(does_apply(br_check_id_outage, THREE "at 10s kill n0\nfor 20s\n"));
 }
 
+static void test_what_cannot_matter_keeps_no_check_from_applying(void **state)
+{
+    (void)state;
+    assert_true(does_apply(br_check_id_minority,
+                           "nodes 5\nlike agent\nfor 30s\nat 5s kill n4\nat 20s partition n0\n"
+                           "at 23s force-leave n4 by n1\nat 27s force-leave n4 by n1\n"));
+    assert_true(does_apply(br_check_id_keys, "nodes 3\nlike agent\nfor 330s\nat 1s wall n1 ahead 1h\n"
+                                             "at 2s wall n1 ahead 0s\nat 300100ms put n0 k v ttl 50s\n"
+                                             "at 300200ms restart n1\n"));
+}
+
+static void test_watching_applies_only_while_a_verdict_could_be_wrong(void **state)
+{
+    (void)state;
+    assert_true(does_apply(br_check_id_watching, THREE "at 0s kill n0\nfor 10s\n"));
+    assert_false(does_apply(br_check_id_watching, THREE "at 0s kill n0..n1\nfor 10s\n"));
+}
+
 /* A wrong key parts n4 from the others for good. */
 #define PARTED                                                     \
     "nodes 5\nkeys 000102030405060708090a0b0c0d0e0f\nfor 1500s\n"  \
@@ -603,6 +621,8 @@ int main(void)
         cmocka_unit_test(test_a_minority_excuses_no_verdict_while_the_cut_lasts),
         cmocka_unit_test(test_a_crash_is_known_after_round_trips_and_no_fixed_time),
         cmocka_unit_test(test_a_check_applies_only_from_its_deadline_on),
+        cmocka_unit_test(test_what_cannot_matter_keeps_no_check_from_applying),
+        cmocka_unit_test(test_watching_applies_only_while_a_verdict_could_be_wrong),
         cmocka_unit_test(test_a_lost_node_excuses_no_dissent_of_others),
         cmocka_unit_test(test_members_that_were_forced_out_make_no_minority),
         cmocka_unit_test(test_a_clock_that_gains_may_end_a_value_early),

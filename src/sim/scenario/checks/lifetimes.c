@@ -26,6 +26,8 @@
 #define SLEEP_MIN (5 * BRUIT_SECOND)
 /* Seeds that could not be asked get their whole 30 s afterwards. */
 #define SEED_WAIT (30 * BRUIT_SECOND)
+/* A process reads the wall clock once a minute, by a clock that may be slow. */
+#define WALL_READING_AGE_MAX (120 * BRUIT_SECOND)
 
 /* ------------------------------------------------------------------ wrong clocks */
 
@@ -48,6 +50,8 @@ void br_follow_clocks(const struct br_run *run, struct ledger *ledger)
         if (ledger->clocks[node] != 0 && br_run_has_module(run, node, &bruit_kv_module)) {
             gain = br_time_max(gain, br_time_since(right, clock));
             loss = br_time_max(loss, br_time_since(clock, right));
+            if (clock < right)
+                ledger->lagged_at[node] = br_run_now(run);
             ledger->lag[node] = br_time_add(ledger->lag[node], br_time_since(clock, right));
         }
         ledger->clocks[node] = clock;
@@ -64,19 +68,33 @@ void br_follow_clocks(const struct br_run *run, struct ledger *ledger)
 
 /*
  * A wrong clock changes "when an expiring value ends on a member that has restarted", by as much as that member can be
- * wrong about its downtime. Between two readings of the wall clock it goes by the monotonic one.
+ * wrong about its downtime. That is how far its error has changed since the reading by which it has dated the value.
+ * Between two readings of the wall clock it goes by the monotonic one.
  */
-static bruit_time downtime_error_max(const struct br_run *run, const struct ledger *ledger, uint32_t node)
+static bruit_time downtime_error_max(const struct br_run *run, const struct ledger *ledger, uint32_t node,
+                                     const struct value *value)
 {
     const struct br_scenario *scenario = run->scenario;
-    bruit_time error = ledger->lag[node];
+    bruit_time read_at = br_time_since(WALL_READING_AGE_MAX, value->written), before_at = 0;
+    bruit_time lag = ledger->lagged_at[node] >= read_at ? ledger->lag[node] : 0;
+    int64_t before = 0, least = INT64_MAX, most = INT64_MIN;
+    read_at = br_time_since(lag, read_at);
     for (uint32_t i = 0; i < scenario->statement_count; i++) {
         const struct br_statement *s = &scenario->statements[i];
-        if (s->verb == BR_ACT_WALL && s->at <= br_run_now(run) &&
-            br_scenario_has(scenario, &s->who, scenario->config.seed, node))
-            error = br_time_add(error, (bruit_time)(s->jump < 0 ? -s->jump : s->jump));
+        if (s->verb != BR_ACT_WALL || s->at > br_run_now(run) ||
+            !br_scenario_has(scenario, &s->who, scenario->config.seed, node))
+            continue;
+        if (s->at > read_at) {
+            least = s->jump < least ? s->jump : least;
+            most = s->jump > most ? s->jump : most;
+        } else if (s->at >= before_at) {
+            before = s->jump;
+            before_at = s->at;
+        }
     }
-    return error;
+    least = before < least ? before : least;
+    most = before > most ? before : most;
+    return br_time_add(lag, (bruit_time)most - (bruit_time)least);
 }
 
 static bruit_time grace_min(const struct ledger *ledger, uint32_t owner)
@@ -432,8 +450,9 @@ void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t n
     if (!has_disk)
         ledger->emptied_at[node] = br_run_now(run);
     for (uint32_t i = 0; i < ledger->count && has_disk; i++) {
-        ledger->values[i]->lead = br_time_add(ledger->values[i]->lead, downtime_error_max(run, ledger, node));
-        ledger->values[i]->lag = br_time_add(ledger->values[i]->lag, downtime_error_max(run, ledger, node));
+        bruit_time error = downtime_error_max(run, ledger, node, ledger->values[i]);
+        ledger->values[i]->lead = br_time_add(ledger->values[i]->lead, error);
+        ledger->values[i]->lag = br_time_add(ledger->values[i]->lag, error);
     }
 }
 

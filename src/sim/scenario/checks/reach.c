@@ -206,13 +206,22 @@ static bruit_time last_return(const struct br_run *run, uint32_t node)
     return last;
 }
 
+static bool lists_as_alive_or_failed(const struct br_run *run, uint32_t node, uint32_t about)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    struct bruit_status_member member;
+    return engine != NULL && bruit_status_find(engine, bruit_sim_name(run->sim, about), &member) == 0 &&
+           (member.status == BRUIT_STATUS_ALIVE || member.status == BRUIT_STATUS_FAILED);
+}
+
 /* A force-leave that the node has heard of shrinks its total. That can end a cut, so a further loss is noticed anew. */
 static bruit_time last_removal(const struct br_run *run, uint32_t node)
 {
     bruit_time last = 0;
     for (uint32_t i = 0; i < run->count; i++)
-        if (i != node && !br_truth_pair(run, node, i)->must_count)
-            last = br_time_max(last, run->nodes[i].forced_out);
+        if (i != node && run->nodes[i].forced_out > last && !br_truth_pair(run, node, i)->must_count &&
+            !lists_as_alive_or_failed(run, node, i))
+            last = run->nodes[i].forced_out;
     return last;
 }
 

@@ -67,6 +67,7 @@ struct ledger {
     bruit_time clocks[BR_TRUTH_NODES_MAX], clocks_read_at; /* 0: not read yet */
     bruit_time looked_at;                      /* the last look that is over */
     bruit_time lag[BR_TRUTH_NODES_MAX];        /* what its monotonic clock has lost in all */
+    bruit_time lagged_at[BR_TRUTH_NODES_MAX];  /* and when it last did */
     bruit_time grace_lead[BR_TRUTH_NODES_MAX]; /* by owner: what clocks have gained since it was last well */
     bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its disk has an announced restart */
     bool was_stopping[BR_TRUTH_NODES_MAX];     /* or may have: a process ended in or after a SIGTERM */

@@ -114,10 +114,21 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     watching->subjects[node].was_ever_lost = true;
 }
 
+static bool could_verdict_be_wrong(const struct br_run *run, const struct watching *watching)
+{
+    for (uint32_t observer = 0; observer < run->count; observer++)
+        for (uint32_t subject = 0; subject < run->count; subject++)
+            if (subject != observer && br_truth_pair(run, observer, subject)->lists &&
+                was_always_reachable(run, &watching->subjects[observer]) &&
+                was_always_reachable(run, &watching->subjects[subject]))
+                return true;
+    return false;
+}
+
 static void look(struct br_run *run, void *state)
 {
     follow_faults(run, state);
-    if (state != NULL && run->truth->window != BRUIT_NEVER && run->truth->is_fair)
+    if (state != NULL && run->truth->window != BRUIT_NEVER && run->truth->is_fair && could_verdict_be_wrong(run, state))
         br_run_applies(run, &br_check_watching);
 }
 
