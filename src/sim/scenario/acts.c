@@ -528,7 +528,7 @@ const struct br_form br_forms_act[] = {
     {"clog", "clog PATH for D", "everything waits, then arrives", read_clog, BR_ACT_RULE},
     {"duplicate", "duplicate 5% PATH [...as cut]", "arrives twice", read_duplicate, BR_ACT_RULE},
     {"corrupt", "corrupt 1% PATH [...as cut]", "some bits are flipped", read_corrupt, BR_ACT_RULE},
-    {"mtu", "mtu BYTES PATH [...as cut]", "longer datagrams vanish", read_mtu, BR_ACT_RULE},
+    {"mtu", "mtu BYTES PATH [...as cut]", "longer datagrams vanish; streams pass", read_mtu, BR_ACT_RULE},
     {"heal", "heal", "ends all of the last ten, and what network, firewall, bandwidth and proxy dies have begun",
      read_nothing, BR_ACT_HEAL},
     {"network", "network SETTING", "this setting of all links is another from now on: latency, loss, ... as above",

@@ -171,7 +171,7 @@ void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *
     if (!harms_streams && rule->duplicate == 0 && rule->corrupt == 0 && rule->mtu == 0)
         st->hindrance = "a fault of the size 0 changes no packet";
     else if (!harms_streams && rule->traffic == BRUIT_SIM_STREAMS)
-        st->hindrance = "TCP hides this fault from streams; use \"lose\" or \"delay\" for them";
+        st->hindrance = "simulated streams do not suffer from this fault; use \"lose\" or \"delay\" for them";
     if (st->hindrance != NULL || from->count == 0 || to->count == 0 || rule->pairs == 0)
         return;
     if (to->complement)

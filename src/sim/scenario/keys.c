@@ -300,7 +300,7 @@ static const struct {
     {"duplicate 1%", "arrives twice"},
     {"reorder 5% by 20ms", "is held back by up to this much"},
     {"corrupt 1%", "some bits are flipped"},
-    {"mtu BYTES", "longer datagrams vanish"},
+    {"mtu BYTES", "longer datagrams vanish; streams pass"},
 };
 
 const char *br_link_usage(size_t index, const char **meaning)

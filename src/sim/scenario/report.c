@@ -176,7 +176,7 @@ static void list_warnings(struct br_report *report, const struct br_run *run)
 {
     uint32_t count = run->scenario->idle_count;
     if (run->scenario->statement_count == 0)
-        br_report_note(report, "Warning: the scenario has no fault and no expectation.");
+        br_report_note(report, "Warning: the scenario has no action and no expectation.");
     for (uint32_t i = 0; i < count && i < BR_SCENARIO_IDLE_MAX; i++) {
         const struct br_idle_setting *idle = &run->scenario->idle_settings[i];
         warn(report, idle->line, idle->is_partial, idle->why);
@@ -287,7 +287,7 @@ static const char *limit_of_convergence(const struct br_run *run)
     if (!run->has_fair_network || !br_scenario_carries(run->scenario, &bruit_status_module))
         return "the check needs good links and the module status";
     if (br_truth_has_lasted(run, br_run_still_since(run), br_run_time_to_agree(run)))
-        return "the check spares parts that know no address of each other";
+        return br_run_why_dissent_is_spared(run);
     return "the check waits over ten minutes after the last change; \"settle\" runs that long";
 }
 

@@ -254,6 +254,8 @@ bruit_time br_run_rumour_life(const struct br_run *run);
 
 /* Whether all who run believe exactly those here who run (sim/scenario/checks/convergence.c). */
 bool br_run_agrees(const struct br_run *run);
+/* Why that check has found nothing, although they do not and its time has come. */
+const char *br_run_why_dissent_is_spared(const struct br_run *run);
 
 /* A member that lacks a message of a topic which it is to get, or BRUIT_SIM_NOBODY (checks/topics.c). */
 uint32_t br_run_unserved_reader(const struct br_run *run);

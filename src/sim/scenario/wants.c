@@ -245,7 +245,8 @@ const struct br_form br_forms_want[] = {
     {"trace", "at T expect trace RECORD [at NODES] [within D]",
      "one of them writes the record at T or later", NULL, 0},
     {"quiet", "at T expect quiet [at NODES] [within D] [stays D]",
-     "they have no rumour, event or query left to tell; values and topics do not count", NULL, 0},
+     "they have no rumour, event or query left to tell; values, topics and the rumours of one that is alone do not "
+     "count", NULL, 0},
     {"memory", "at T expect memory NODES below BYTES [within D] [stays D]",
      "each of their engines holds less", NULL, 0},
     {"drop", "at T expect drop REASON [at NODES] [within D]", "one of them dropped something for it", NULL,

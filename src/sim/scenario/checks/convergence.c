@@ -100,6 +100,20 @@ bool br_run_agrees(const struct br_run *run)
     return !find_dissent(run, NULL, &observer, &about) && !knows_strangers(run);
 }
 
+const char *br_run_why_dissent_is_spared(const struct br_run *run)
+{
+    uint32_t observer, about;
+    if (!find_dissent(run, NULL, &observer, &about))
+        return "a member is known that no node is, and the check waits five minutes for it to go";
+    if (run->nodes[observer].is_odd || run->nodes[about].is_odd)
+        return "the check spares a clone, and a node after a \"move\"";
+    if (!br_truth_runs(run, about) && !does_everybody_detect(run))
+        return "without probes, a node that has ended may stay listed";
+    if (br_truth_runs(run, about) && br_truth_are_parted_by_settings(run, observer, about))
+        return "the check spares nodes that their keys or settings keep apart";
+    return "the check spares parts that know no address of each other, and a dissent of less than five minutes";
+}
+
 /* Nobody contacts a member that has left, or finds one at its old address. */
 static bool looks_for(const struct br_run *run, uint32_t node, uint32_t other)
 {
