@@ -289,6 +289,7 @@ int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer
     engine->suspicion.members_min = 0;
     engine->is_catching_up = false;
     engine->join.has_answer |= status == 0 && purpose == BR_STREAM_SYNC && header->sums.size == 0;
+    engine->join.has_list |= status == 0 && header->nodes > 0 && header->sums.size == 0;
     if (header->join)
         br_path_joined(&engine->path);
     if (status == 0 && header->user_state_size > 0)

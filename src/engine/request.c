@@ -77,6 +77,11 @@ bool br_host_awaits_members(const struct bruit_host *host)
     return br_requests_await_members(host->engine);
 }
 
+bool br_host_knows_only_rumours(const struct bruit_host *host)
+{
+    return host->engine->core.config.detector == BRUIT_DETECTOR_SWIM && !host->engine->join.has_list;
+}
+
 static void tell_joined(struct bruit_engine *engine, const struct br_join_request *request)
 {
     for (size_t i = 0; i < engine->host_count; i++)

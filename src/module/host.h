@@ -40,6 +40,8 @@ bool br_host_is_join_target(const struct bruit_host *host, bruit_node node);
 
 /* Is a join under way, and no join or sync answered yet? Gossip may have told of some members, but not of all. */
 bool br_host_awaits_members(const struct bruit_host *host);
+/* Has no member given us its list yet? That can outlast all joins, as when the only seed stops. */
+bool br_host_knows_only_rumours(const struct bruit_host *host);
 
 /* Do others list our name at another address? They then send their messages for us there. */
 bool br_host_is_name_held(const struct bruit_host *host);

@@ -33,6 +33,7 @@ struct br_join {
     struct br_join_request requests[BR_JOIN_PLACES];
     uint32_t last; /* the last number that was given out */
     bool has_answer; /* another member has answered a join or a sync, with all members that it knows */
+    bool has_list; /* we have merged the whole state of another member, whichever side dialled */
 };
 
 void br_join_init(struct br_join *join, struct br_alloc *alloc);

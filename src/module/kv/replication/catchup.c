@@ -375,8 +375,8 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         br_kv_catchup_on_progress(kv);
     if (failed != NULL)
         failed->has_failed = true;
-    if (br_host_awaits_members(
-            kv->host)) /* records of unknown members are hidden; the next round compares again */
+    /* The records of unknown members are hidden. The next round compares again. */
+    if (br_host_awaits_members(kv->host) || (c->is_awaited && br_host_knows_only_rumours(kv->host)))
         return;
     c->walks += is_walked && !is_complete;
     if (!is_complete && !(is_walked && c->walks >= WALKS_MAX))
