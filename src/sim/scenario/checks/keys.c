@@ -239,7 +239,8 @@ static bool is_shown_by_neighbour(const struct br_run *run, const struct value *
         return false;
     for (uint32_t i = 0; i < run->count; i++)
         if (i != node && has_store(run, i) && br_truth_pair(run, node, i)->lists &&
-            br_truth_pair(run, i, node)->lists && br_truth_has_lasted(run, value->copies[i].shown_since, REPAIR_MAX))
+            br_truth_has_lasted(run, br_truth_known_since(run, i, node), REPAIR_MAX) &&
+            br_truth_has_lasted(run, value->copies[i].shown_since, REPAIR_MAX))
             return true;
     return false;
 }
