@@ -192,7 +192,8 @@ static void update_witness(const struct br_run *run, uint32_t observer, uint32_t
     if (br_run_is_member(run, subject))
         pair->is_witness =
             br_truth_has_lasted(run, br_truth_known_since(run, observer, subject), BR_TRUTH_STEADY) &&
-            br_truth_known_since(run, subject, observer) != BRUIT_NEVER && !br_truth_is_exposed(run, subject);
+            br_truth_has_lasted(run, br_truth_known_since(run, subject, observer), BR_TRUTH_STEADY) &&
+            !br_truth_is_exposed(run, subject);
     else if (br_truth_runs(run, subject))
         pair->is_witness &= is_in_touch(run, observer, subject);
     else if (!br_truth_has_lasted(run, run->nodes[subject].stopped, EXAMINATION))
