@@ -196,6 +196,7 @@ struct br_sim_way {
 struct br_sim_rule {
     struct br_sim_rule *next;
     uint32_t id;
+    bruit_time added_at;
     struct bruit_sim_rule rule; /* without the sets */
     uint64_t *from;             /* one bit a node */
     uint64_t *to;
@@ -211,6 +212,7 @@ struct br_sim_effect {
     uint64_t corrupt;
     uint32_t mtu;
     bool block;
+    bool is_host_down; /* it sleeps, or a rule has begun to block in this very instant, as for a loss of power */
     bool refuse;
     bool lose;
 };

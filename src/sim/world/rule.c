@@ -81,12 +81,14 @@ void br_sim_effect_of(struct br_sim_node *from, uint32_t to, uint32_t traffic, s
     const struct bruit_sim *sim = from->sim;
     *effect = (struct br_sim_effect){0};
     if (sim->suspended > 0 && (from->is_suspended || br_sim_node(sim, to)->is_suspended)) {
-        effect->block = true;
+        effect->block = effect->is_host_down = true;
         return;
     }
     for (const struct br_sim_rule *rule = sim->rules; rule != NULL; rule = rule->next)
-        if ((rule->rule.traffic & traffic) && br_sim_rule_applies(sim, rule, from->index, to))
+        if ((rule->rule.traffic & traffic) && br_sim_rule_applies(sim, rule, from->index, to)) {
             add_effect(from, &rule->rule, effect);
+            effect->is_host_down |= rule->rule.block && rule->added_at == from->shard->now;
+        }
 }
 
 /* ---- adding and removing ---- */
@@ -137,6 +139,7 @@ int bruit_sim_rule_add(struct bruit_sim *sim, const struct bruit_sim_rule *rule,
     if (copy == NULL)
         return BRUIT_ENOMEM;
     copy->rule = *rule;
+    copy->added_at = bruit_sim_now(sim);
     copy->from = words_of(&rule->from, &copy->from_words);
     copy->to = words_of(&rule->to, &copy->to_words);
     if (copy->from == NULL || copy->to == NULL) {

@@ -474,16 +474,16 @@ static void close_for_process(struct br_sim_node *node, const struct br_sim_line
 }
 
 /*
- * A FIN never overtakes data that waits for another try, so the end outlives the process. Behind a rule it does not,
- * because a scenario says "the host dies" as a rule and a kill.
+ * A FIN is sent again until a cut has ended, and never overtakes data that waits for another try. So the end outlives
+ * the process, but not the host: a scenario says "the host dies" as a rule and a kill at the same time.
  */
 static bool must_linger(struct br_sim_node *node, const struct br_sim_line *line)
 {
     struct br_sim_effect effect;
-    if (!line->is_watched || line->retry_at <= node->shard->now)
+    if (!line->is_watched || line->peer == BRUIT_SIM_NOBODY)
         return false;
     br_sim_effect_of(node, line->peer, BRUIT_SIM_STREAMS, &effect);
-    return !effect.block;
+    return effect.block ? !effect.is_host_down && !effect.refuse : line->retry_at > node->shard->now;
 }
 
 void br_sim_streams_reset(struct br_sim_node *node)
