@@ -490,7 +490,7 @@ const struct br_form br_forms_act[] = {
      "they can only dial out; or what is sent on their open connections vanishes, or is reset",
      br_read_firewall, BR_ACT_FIREWALL},
     {"meta", "meta NODES TEXT", "they change their metadata", read_meta, BR_ACT_META},
-    {"key", "key add|use|remove NODES HEX", "they change their keyrings", read_secret, BR_ACT_KEY},
+    {"key", "key add|use|remove NODES HEX", "they change the keyrings on their disks", read_secret, BR_ACT_KEY},
     {"throw", "throw TEXT at NODES [from NODE]", "a datagram of any bytes", read_throw, BR_ACT_THROW},
     {"force-leave", "force-leave NODES by NODE [prune]", "the second declares that they have left",
      read_force_leave, BR_ACT_FORGET},

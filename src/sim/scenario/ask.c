@@ -4,6 +4,8 @@
  * The simulation does not record such requests, so this file reports each to the recorder. It also answers queries in
  * place of the program of a node.
  */
+#include "base/bytes.h"
+#include "base/check.h"
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
@@ -27,6 +29,21 @@ static void set_meta(struct br_run *run, uint32_t node, struct bruit_bytes meta)
     bruit_sim_kick(run->sim, node);
 }
 
+/* As an agent with -keyring-file does. */
+static void save_keyring(struct br_run *run, uint32_t node, const struct bruit_engine *engine)
+{
+    struct br_keyring_file *file = run->nodes[node].keyring;
+    if (file == NULL && (file = run->nodes[node].keyring = malloc(sizeof *file)) == NULL) {
+        br_run_stop_for_memory(run);
+        return;
+    }
+    file->count = 0;
+    for (struct bruit_bytes key; (key = bruit_key_get(engine, file->count)).size != 0; file->count++) {
+        BR_ASSERT(file->count < BR_KEYRING_FILE_MAX);
+        file->keys[file->count] = br_bytes(memcpy(file->bytes[file->count], key.data, key.size), key.size);
+    }
+}
+
 static void change_key(struct br_run_statement *st, uint32_t node, struct bruit_bytes key)
 {
     struct br_run *run = st->run;
@@ -39,7 +56,9 @@ static void change_key(struct br_run_statement *st, uint32_t node, struct bruit_
     int status = how == BR_SECRET_ADD   ? bruit_key_add(engine, key)
                  : how == BR_SECRET_USE ? bruit_key_use(engine, key)
                                         : bruit_key_remove(engine, key);
-    st->has_effect |= status == 0;
+    if (status == 0)
+        save_keyring(run, node, engine);
+    st->has_effect |= status == 0 && bruit_key_get(engine, 0).size != 0;
     st->hindrance = "no engine took it: that needs the setting \"keys\", a key is added before it is used, and the one "
                     "in use cannot be removed";
 }

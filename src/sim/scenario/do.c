@@ -161,10 +161,18 @@ static void note_failed_start(struct br_run_statement *st, uint32_t node)
         st->shortfall = "a node did not start, because another has taken its address; restart it \"at new address\"";
 }
 
+static void lose_keyring(struct br_run *run, uint32_t node)
+{
+    free(run->nodes[node].keyring);
+    run->nodes[node].keyring = NULL;
+}
+
 void br_run_start(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
     note_join(st, node);
+    if (bruit_sim_engine(run->sim, node) == NULL)
+        lose_keyring(run, node);
     if (bruit_sim_start(run->sim, node) == 0)
         begin_program(run, node);
     else
@@ -200,7 +208,10 @@ static void restart(struct br_run_statement *st, uint32_t node)
     }
     note_join(st, node);
     take_settings(st, node);
-    int status = bruit_sim_restart(run->sim, node, s->with_state && !run->nodes[node].is_wiped);
+    bool has_disk = s->with_state && !run->nodes[node].is_wiped;
+    if (!has_disk)
+        lose_keyring(run, node);
+    int status = bruit_sim_restart(run->sim, node, has_disk);
     if (status == 0)
         begin_program(run, node);
     else if (status == BRUIT_EINVAL && run->scenario->node_setting_count > 0 &&
@@ -214,10 +225,12 @@ static void restart(struct br_run_statement *st, uint32_t node)
 /* A running process keeps its open files, as after rm(1), so only its successor finds the disk empty. */
 static void wipe(struct br_run *run, uint32_t node)
 {
-    if (bruit_sim_engine(run->sim, node) == NULL)
-        bruit_sim_lose_disk(run->sim, node);
-    else
+    if (bruit_sim_engine(run->sim, node) != NULL) {
         run->nodes[node].is_wiped = true;
+        return;
+    }
+    bruit_sim_lose_disk(run->sim, node);
+    lose_keyring(run, node);
 }
 
 static void leave(struct br_run *run, uint32_t node)
@@ -277,6 +290,7 @@ static void replace(struct br_run_statement *st, uint32_t old)
     br_run_shock(run, old);
     br_run_shock(run, heir);
     note_join(st, heir);
+    lose_keyring(run, heir);
     if (bruit_sim_restart(run->sim, heir, false) == 0)
         begin_program(run, heir);
 }
@@ -309,8 +323,10 @@ static void join(struct br_run_statement *st, uint32_t node)
     struct br_run *run = st->run;
     run->nodes[node].join = BR_JOIN_WHOM;
     run->nodes[node].target = br_run_first(run, &st->statement->whom, node);
-    if (br_run_is_member(run, node))
-        join_as_told(run, node);
+    if (!br_run_is_member(run, node))
+        return;
+    run->changed = br_run_now(run);
+    join_as_told(run, node);
 }
 
 static void do_to(struct br_run_statement *st, uint32_t node)

@@ -22,6 +22,10 @@ static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, str
         if (number != 0)
             br_scenario_key_copy(engine, &scenario->node_settings[number - 1].value, key);
     }
+    if (run->nodes[node].keyring != NULL) {
+        engine->keys = run->nodes[node].keyring->keys;
+        engine->key_count = run->nodes[node].keyring->count;
+    }
     if (scenario->is_unwatched)
         engine->watch = BRUIT_WATCH_OFF;
     br_run_configure_older(run, node, engine);

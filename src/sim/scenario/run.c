@@ -456,8 +456,10 @@ void br_run_free(struct br_run *run)
         free(run->check_state[i]);
     }
     free(run->statements);
-    for (uint32_t i = 0; run->nodes != NULL && i < run->capacity; i++)
+    for (uint32_t i = 0; run->nodes != NULL && i < run->capacity; i++) {
         free(run->nodes[i].awaited);
+        free(run->nodes[i].keyring);
+    }
     free(run->nodes);
     free(run->tls);
     free(run->modules);

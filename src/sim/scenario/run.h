@@ -38,6 +38,8 @@ struct br_finding {
     bruit_time last_time; /* the last of them, or `time` */
 };
 
+#define BR_KEYRING_FILE_MAX 64 /* as many as bruit_key_add() takes */
+
 struct br_run_node {
     struct br_run *run;
     bruit_time started;    /* this life */
@@ -83,6 +85,13 @@ struct br_run_node {
     uint64_t ended_drops[BRUIT_DROP_COUNT];          /* by reason: what its ended processes have dropped */
     uint32_t ending_life;                            /* which life ends after its goodbye */
     uint16_t restart_settings[BR_SCENARIO_KEYS_MAX]; /* by key: 1 + the index of a node setting, or 0 */
+    struct br_keyring_file *keyring; /* owned; what `key` has left on its disk, or NULL */
+};
+
+struct br_keyring_file {
+    size_t count;
+    struct bruit_bytes keys[BR_KEYRING_FILE_MAX]; /* the first is in use; they point into `bytes` */
+    uint8_t bytes[BR_KEYRING_FILE_MAX][BRUIT_KEY_MAX];
 };
 
 /* What `expect heard` notes in its subjects, which begin as 0. */
