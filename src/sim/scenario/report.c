@@ -281,7 +281,7 @@ static const char *limit_of_convergence(const struct br_run *run)
         bruit_sim_all_agree(run->sim, NULL) || br_run_agrees(run))
         return NULL;
     if (br_run_calm_since(run) == BRUIT_NEVER)
-        return "a fault is still in force; end it with \"calm\"";
+        return "a fault is still in force; \"calm\" ends all but those of keys and certificates";
     if (br_run_obstacle(run) != NULL)
         return br_run_obstacle(run);
     if (!run->has_fair_network || !br_scenario_carries(run->scenario, &bruit_status_module))
@@ -297,11 +297,17 @@ static bool list_unserved(struct br_report *report, const struct br_run *run)
     uint32_t node = run->coverage.checks[br_check_id_topics].found ? BRUIT_SIM_NOBODY : br_run_unserved_reader(run);
     if (node != BRUIT_SIM_NOBODY && br_run_do_streams_time_out(run))
         br_report_note(report, "Not checked: the delivery of topics, because \"stream_timeout\" is too short.");
+    else if (node != BRUIT_SIM_NOBODY && run->nodes[node].is_odd)
+        br_report_note(report,
+                       "Not checked: the delivery of topics. n%u lacks a message at the end, but nothing is owed to "
+                       "a node that a \"move\", a \"clone\" or a revocation has touched.",
+                       (unsigned)node);
     else if (node != BRUIT_SIM_NOBODY)
         br_report_note(report,
                        "Not checked: the delivery of topics. n%u lacks a message at the end, but that is due only "
                        "after 50 s in which the running nodes agree and have no fault, or later if slow links "
-                       "have much to carry; add \"calm\" and \"settle 1m\".",
+                       "have much to carry. \"calm\" and \"settle 1m\" give it that time, unless a node is in "
+                       "another cluster or at its memory_max.",
                        (unsigned)node);
     return node != BRUIT_SIM_NOBODY;
 }

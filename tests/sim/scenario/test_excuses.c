@@ -144,6 +144,30 @@ static void test_what_cannot_matter_keeps_no_check_from_applying(void **state)
                                              "at 300200ms restart n1\n"));
 }
 
+static void test_topics_are_owed_only_as_the_manual_says(void **state)
+{
+    (void)state;
+#define TOPICS "modules status topic\n"
+    static const char *const harmless[] = {
+        "nodes 2\n" TOPICS "begin alone\nat 100s publish n0 t 10\nat 70m join n1 to n0\nfor 75m\n",
+        "nodes 2\n" TOPICS "begin alone\nat 100s publish n0 t 10\nat 101s join n1 to n0\nat 101s leave n0\nfor 6m\n",
+        "nodes 3\n" TOPICS "node n2 memory_max 4MiB\nat 1s publish n0 t 6MiB\nfor 70s\n",
+    };
+    for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++) {
+        struct br_run *run = play(harmless[i]);
+        assert_false(run->coverage.checks[br_check_id_topics].found);
+        end_play(run);
+    }
+}
+
+static void test_a_clone_that_never_starts_is_no_disagreement(void **state)
+{
+    (void)state;
+    struct br_run *run = play("nodes 3\nat 1s clone n1\nfor 5s\n");
+    assert_true(br_run_agrees(run));
+    end_play(run);
+}
+
 static void test_watching_applies_only_while_a_verdict_could_be_wrong(void **state)
 {
     (void)state;
@@ -622,6 +646,8 @@ int main(void)
         cmocka_unit_test(test_a_crash_is_known_after_round_trips_and_no_fixed_time),
         cmocka_unit_test(test_a_check_applies_only_from_its_deadline_on),
         cmocka_unit_test(test_what_cannot_matter_keeps_no_check_from_applying),
+        cmocka_unit_test(test_topics_are_owed_only_as_the_manual_says),
+        cmocka_unit_test(test_a_clone_that_never_starts_is_no_disagreement),
         cmocka_unit_test(test_watching_applies_only_while_a_verdict_could_be_wrong),
         cmocka_unit_test(test_a_lost_node_excuses_no_dissent_of_others),
         cmocka_unit_test(test_members_that_were_forced_out_make_no_minority),

@@ -522,6 +522,7 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 3;until decided;at 1s pause n1;never failed n1", "part: \"until decided\" ends the run"},
         {"nodes 3;like agent;at 1s pause n1;at 2s put n1 k v", "nothing: its node is paused"},
         {"nodes 3;like agent;at 1s replace n1;at 2s restart n1", "nothing: its nodes were replaced"},
+        {"nodes 3;like agent;for 9s;at 1s move n2;at 1s partition n2;at 2s publish n0 news 9", "nothing is owed to"},
         {"nodes 3;like agent;for 9s;at 1s partition n2;at 2s publish n0 news 9", "the delivery of topics. n2 lacks"},
     };
     (void)state;

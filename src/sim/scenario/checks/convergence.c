@@ -11,6 +11,7 @@
  * new addresses while the others were unreachable (the check `reunion` covers these if they have seeds). Clones, and
  * nodes whose address changed while they ran, are on no island.
  */
+#include "base/bytes.h"
 #include "codec/addr.h"
 #include "sim/scenario/truth.h"
 
@@ -65,13 +66,25 @@ static bool must_know(const struct br_run *run, const uint32_t *islands, uint32_
     return islands[about] == BRUIT_SIM_NOBODY ? does_everybody_detect(run) : islands[about] == islands[observer];
 }
 
+/* What others believe of that name is about the one that runs. */
+static bool is_idle_namesake(const struct br_run *run, uint32_t node)
+{
+    if (!run->nodes[node].is_odd || br_truth_runs(run, node))
+        return false;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (br_truth_runs(run, i) && br_bytes_equal(bruit_sim_name(run->sim, i), bruit_sim_name(run->sim, node)))
+            return true;
+    return false;
+}
+
 /* Somebody who is wrong about somebody; false: nobody is. */
 static bool find_dissent(const struct br_run *run, const uint32_t *islands, uint32_t *observer, uint32_t *about)
 {
     for (uint32_t o = 0; o < run->count; o++)
         for (uint32_t x = 0; x < run->count && bruit_sim_engine(run->sim, o) != NULL; x++) {
             bool runs = bruit_sim_engine(run->sim, x) != NULL && !have_other_seeds(run, o, x);
-            if (o == x || !must_know(run, islands, o, x) || fits(run, bruit_sim_belief(run->sim, o, x), runs))
+            if (o == x || !must_know(run, islands, o, x) || fits(run, bruit_sim_belief(run->sim, o, x), runs) ||
+                is_idle_namesake(run, x))
                 continue;
             *observer = o;
             *about = x;

@@ -51,6 +51,7 @@ struct br_true_reader {
     bruit_time read_at;               /* when it last read a message or a gap */
     bruit_time looked_at;             /* when it last read all that there was */
     struct bruit_topic_options least; /* the lowest limits that its process has had */
+    bruit_time stop_done_at;          /* when its orderly stop has ended */
     bool has_owned_up;                /* its orderly stop has ended with an error */
     bool is_reported;
 };

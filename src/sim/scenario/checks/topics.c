@@ -257,8 +257,10 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
     struct br_topic_truth *topics = state;
     if (event->type == BRUIT_EVENT_TOPIC && node % 4 != 3)
         read_all(run, topics, node);
-    if (topics != NULL && event->type == BRUIT_EVENT_LEAVE_DONE)
+    if (topics != NULL && event->type == BRUIT_EVENT_LEAVE_DONE) {
         topics->readers[node].has_owned_up = event->error != 0;
+        topics->readers[node].stop_done_at = br_run_now(run);
+    }
 }
 
 /* ---- the end of a process ---- */
@@ -294,6 +296,14 @@ static bool counts_as_spread(const struct br_run *run, const struct br_true_feed
            !br_truth_has_lasted(run, br_truth_pair(run, holder, reader)->clear_since, BR_TRUTH_REPAIR_TIME);
 }
 
+/* A process lingers after its stop is done, and may still be joined. */
+static bool has_come_after_stop(const struct br_run *run, const struct br_topic_truth *topics, uint32_t node,
+                                uint32_t other)
+{
+    const struct br_truth_pair *pair = run->truth == NULL ? NULL : br_truth_pair(run, node, other);
+    return pair != NULL && pair->lists && pair->lists_since > topics->readers[node].stop_done_at;
+}
+
 static void on_stop(struct br_run *run, void *state, uint32_t node)
 {
     struct br_topic_truth *topics = state;
@@ -317,8 +327,9 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
         feed->is_ended = true;
         feed->is_handed_over = is_orderly;
         for (uint32_t other = 0; other < run->count; other++)
-            feed->at[other].is_heir =
-                is_orderly && may_inherit_feed(run, feed, other) && !counts_as_spread(run, feed, node, other);
+            feed->at[other].is_heir = is_orderly && may_inherit_feed(run, feed, other) &&
+                                      !counts_as_spread(run, feed, node, other) &&
+                                      !has_come_after_stop(run, topics, node, other);
     }
 }
 
@@ -422,10 +433,9 @@ static bruit_time calm_since(const struct br_run *run)
     return br_time_min(since, br_run_calm_since(run));
 }
 
-static bool is_owed_messages(const struct br_run *run, uint32_t node)
+static bool is_current_member(const struct br_run *run, uint32_t node)
 {
-    return br_run_is_member(run, node) && !run->nodes[node].is_odd &&
-           br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
+    return br_run_is_member(run, node) && br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
 }
 
 uint32_t br_run_unserved_reader(const struct br_run *run)
@@ -439,13 +449,20 @@ uint32_t br_run_unserved_reader(const struct br_run *run)
                 held = feed->at[node].passed;
         for (uint32_t node = 0; node < run->count; node++) {
             uint32_t owed = feed->at[node].is_heir && feed->count > feed->lost_by_heirs ? feed->count : held;
-            if (is_owed_messages(run, node) && owed > feed->at[node].passed &&
+            if (is_current_member(run, node) && owed > feed->at[node].passed &&
                 owed > br_truth_listed(run, node, feed->id).head &&
                 !is_excused(run, topics, node, &feed->messages[owed - 1]))
                 return node;
         }
     }
     return BRUIT_SIM_NOBODY;
+}
+
+/* A message that does not fit waits, and its gap comes only when the neighbours have dropped it. */
+static bool has_met_memory_max(const struct br_run *run, const struct br_topic_truth *topics, uint32_t node)
+{
+    return br_truth_has_lacked_memory(run, node) &&
+           topics->bytes > bruit_sim_engine(run->sim, node)->core.config.memory_max / 4;
 }
 
 static void look(struct br_run *run, void *state)
@@ -474,7 +491,8 @@ static void look(struct br_run *run, void *state)
         /* A slow program may still be working through its verdicts. */
         bool is_busy =
             run->nodes[node].judge != NULL && topics->readers[node].read_at + BR_TRUTH_REPAIR_TIME > now;
-        if (!is_owed_messages(run, node) || is_busy)
+        if (!is_current_member(run, node) || run->nodes[node].is_odd || is_busy ||
+            has_met_memory_max(run, topics, node))
             continue;
         for (uint32_t i = 0; i < topics->count; i++) {
             expect_held(run, topics, &topics->feeds[i], node);
