@@ -39,6 +39,8 @@
 #define SYNC_REVIEW_EVERY (100 * BRUIT_MILLISECOND)
 /* A cut may last for hours. */
 #define NAME_REVIEW_EVERY BRUIT_SECOND
+/* Others must fail us before they give our name away. A stall is measured from our next timer, so it seems shorter. */
+#define NAME_LOSS_TIME (2 * BRUIT_SECOND)
 /* In the record "r", above the 24 bits of a life. */
 #define WRITTEN_IN_OUTAGE (UINT32_C(1) << 31)
 /* There: the row of restarts has not had its first sync. */
@@ -77,6 +79,17 @@ static void review_name(struct br_kv *kv)
     }
     if (lives->sure_at <= now)
         lives->doubted_since = BRUIT_NEVER;
+}
+
+/* We have asked nobody meanwhile. In a longer stall, a rival may even have won the name back. */
+void br_kv_lives_on_stall(struct br_kv *kv, bruit_time gap)
+{
+    struct br_kv_lives *lives = &kv->lives;
+    bruit_time now = br_kv_now(kv);
+    if (gap >= NAME_LOSS_TIME && br_host_rival_heard_at(kv->host) != 0)
+        lives->sure_at = br_time_add(now, kv->options.owner_grace);
+    else if (lives->sure_at > br_time_since(gap, now))
+        lives->sure_at = br_time_add(lives->sure_at, gap);
 }
 
 bruit_time br_kv_lives_wait_to_delete(struct br_kv *kv)

@@ -39,6 +39,7 @@ int br_kv_lives_load_earlier(struct br_kv *kv, const struct br_kv_dot *dots, uin
 void br_kv_lives_start(struct br_kv *kv);
 /* This process is synced, or is about to write a value that it owns. So its end ends those it has continued. */
 void br_kv_lives_on_serving(struct br_kv *kv);
+void br_kv_lives_on_stall(struct br_kv *kv, bruit_time gap);
 /* A leave ends our values, so it uses up any announcement: that of a predecessor, and our own. */
 void br_kv_lives_on_leave(struct br_kv *kv);
 /* Call this at each tick, and after each comparison; `has_compared`: that has gone through all keys. */

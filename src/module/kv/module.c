@@ -107,6 +107,7 @@ static void kv_on_stall(void *self, bruit_time gap)
 {
     br_kv_actor_on_stall(self, gap);
     br_kv_catchup_on_stall(self, gap);
+    br_kv_lives_on_stall(self, gap);
     if (gap >= STALL_MIN)
         br_kv_owners_on_stall(self, gap);
 }
