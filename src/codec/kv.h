@@ -41,6 +41,13 @@ static inline bool br_kv_is_reserved(struct bruit_bytes key)
     return key.size >= BR_KV_RESERVED_SIZE && memcmp(key.data, BR_KV_RESERVED, BR_KV_RESERVED_SIZE) == 0;
 }
 
+/* A reserved key goes on with the name of its member, behind one byte for the size. */
+static inline bool br_kv_is_record_of(struct bruit_bytes key, struct bruit_bytes member)
+{
+    return key.size > BR_KV_RESERVED_SIZE + member.size && key.data[BR_KV_RESERVED_SIZE] == member.size &&
+           br_kv_is_reserved(key) && memcmp(key.data + BR_KV_RESERVED_SIZE + 1, member.data, member.size) == 0;
+}
+
 /* What one write may say that it replaces: all siblings of a key, and as much inherited from them. */
 #define BR_KV_PAST_MAX 128
 

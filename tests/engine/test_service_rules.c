@@ -131,6 +131,24 @@ static void test_a_store_that_lacks_room_says_so_instead_of_a_count_and_tells_wh
     }
 }
 
+static void test_a_full_successor_removes_the_services_of_its_predecessor(void **state)
+{
+    (void)state;
+    static const char *const ids[] = {"a", "b", "c", "d", "e", "f"};
+    begin(3, BRUIT_WATCH_ON);
+    kv_put_many(w, 0, 0, 1000, 10);
+    for (size_t i = 0; i < sizeof ids / sizeof *ids; i++)
+        put(1, ids[i]);
+    world_run(w, 5 * S);
+    world_kill(w, 1);
+    assert_int_equal(world_start(w, 1), 0);
+    assert_int_equal(bruit_kv_set_limits(w->nodes[1].engine, 100, 1000000), 0);
+    put(1, "a");
+    assert_int_equal(world_join(w, 1, 0), 0);
+    world_run(w, 30 * S);
+    assert_int_equal(count_passing(), 1);
+}
+
 /* ---- holds ---- */
 
 static void restart_with_hold(uint32_t node)
@@ -552,6 +570,7 @@ int main(void)
         TEST(test_a_count_without_memory_is_an_error_and_never_too_low),
         TEST(test_a_service_does_not_pass_if_the_checks_of_its_member_cannot_be_read),
         TEST(test_a_store_that_lacks_room_says_so_instead_of_a_count_and_tells_when_that_changes),
+        TEST(test_a_full_successor_removes_the_services_of_its_predecessor),
         TEST(test_a_removal_or_a_leave_does_not_wait_for_the_end_of_a_hold),
         TEST(test_a_full_store_takes_a_service_again_after_a_restart),
         TEST(test_each_call_is_an_input),

@@ -51,6 +51,26 @@ static void restart(struct world *w, uint32_t node, bool is_announced)
     kv_restart(w, node, (node + 1) % NODES);
 }
 
+static void test_a_full_successor_removes_the_values_of_its_predecessor(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, false);
+    char key[16];
+    kv_put_many(w, 0, 0, 1000, 10);
+    for (unsigned i = 0; i < 20; i++) {
+        (void)snprintf(key, sizeof key, "owned%u", i);
+        put_for(w, 2, 2, key);
+    }
+    world_run(w, 5 * S);
+    assert_int_equal(kv_stat(w, 0).keys, 1020);
+    restart(w, 2, false);
+    assert_int_equal(bruit_kv_set_limits(w->nodes[2].engine, 100, 1000000), 0);
+    world_run(w, 20 * S);
+    assert_int_equal(kv_stat(w, 2).limit, BRUIT_KV_LIMIT_KEYS);
+    assert_int_equal(kv_stat(w, 0).keys, 1000);
+    world_free(w);
+}
+
 static void run_lives(uint64_t seed, bool watches, bool has_disks)
 {
     static const uint64_t leads[] = {0, 20 * S, 7200 * S};
@@ -592,6 +612,7 @@ int main(void)
         cmocka_unit_test(test_an_announcement_is_used_up_by_the_write_that_begins_an_outage),
         cmocka_unit_test(test_an_announcement_is_used_up_after_a_recovery_that_fails),
         cmocka_unit_test(test_an_orderly_restart_keeps_the_values_on_a_disk_that_has_taken_nothing_since_the_last),
+        cmocka_unit_test(test_a_full_successor_removes_the_values_of_its_predecessor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -82,6 +82,7 @@ struct br_kv_reserved {
 struct br_kv_store {
     struct br_alloc *alloc;
     struct br_kv_limits limits;
+    struct bruit_bytes own_name; /* borrowed, and optional; what concerns this member may exceed the limits */
     struct br_kv_context context;
     struct br_kv_tree tree;
     struct br_kv_order order;

@@ -442,16 +442,30 @@ static enum br_kv_refusal plan_room(struct br_kv_merge *m)
 }
 
 /*
+ * Only a member itself removes the values and records of its earlier lives, so it must get them even when it is full.
+ * They may exceed the limits by a quarter, and so may a disk that was written meanwhile.
+ */
+static bool may_exceed_limits(const struct br_kv_merge *m)
+{
+    struct bruit_bytes self = m->s->own_name;
+    if (m->origin == BR_KV_FROM_US || self.size == 0)
+        return false;
+    bool is_ours = m->origin == BR_KV_FROM_DISK || br_kv_is_record_of(m->name, self);
+    for (uint32_t i = 0; i < m->count && !is_ours; i++)
+        is_ours = m->fates[i] == BR_KV_ADD && br_bytes_equal(m->writes[i].owner, self);
+    return is_ours;
+}
+
+/*
  * Tombstones that wait for a write stay until a comparison is complete. So they must leave room for the values that it
  * brings, or a store that is full of them would never complete one.
  */
-static bool has_room_for_key(const struct br_kv_merge *m, bool adds_value)
+static bool has_room_for_key(const struct br_kv_merge *m, bool adds_value, uint64_t keys_max)
 {
     const struct br_kv_store *s = m->s;
-    if (adds_value && s->live_keys >= s->limits.keys_max &&
-        (m->places == 0 || br_kv_store_live_count(s, m->key) == 0))
+    if (adds_value && s->live_keys >= keys_max && (m->places == 0 || br_kv_store_live_count(s, m->key) == 0))
         return false;
-    return m->places > 0 || br_kv_store_key_count(s) < (adds_value ? 2 : 1) * (uint64_t)s->limits.keys_max;
+    return m->places > 0 || br_kv_store_key_count(s) < (adds_value ? 2 : 1) * keys_max;
 }
 
 static enum br_kv_refusal plan_bytes(struct br_kv_merge *m)
@@ -465,7 +479,12 @@ static enum br_kv_refusal plan_bytes(struct br_kv_merge *m)
         more += m->writes[i].value.size + m->writes[i].owner.size;
         adds_value |= !m->writes[i].is_delete;
     }
-    if (m->add_count > 0 && !has_room_for_key(m, adds_value))
+    uint64_t keys_max = s->limits.keys_max, bytes_max = s->limits.bytes_max;
+    if (may_exceed_limits(m)) {
+        keys_max += keys_max / 4;
+        bytes_max += bytes_max < UINT64_MAX / 2 ? bytes_max / 4 : 0;
+    }
+    if (m->add_count > 0 && !has_room_for_key(m, adds_value, keys_max))
         return BR_KV_KEYS_FULL;
     if (m->places == 0 ? m->add_count > 0 : adds_value && br_kv_store_live_count(s, m->key) == 0)
         more += m->name.size;
@@ -475,7 +494,7 @@ static enum br_kv_refusal plan_bytes(struct br_kv_merge *m)
         if ((m->leaving >> place & 1) != 0)
             less += sibling->value_size + sibling->owner_size;
     }
-    bool fits = more <= less || br_kv_store_live_bytes(s) + (more - less) <= s->limits.bytes_max;
+    bool fits = more <= less || br_kv_store_live_bytes(s) + (more - less) <= bytes_max;
     return fits ? BR_KV_ACCEPTED : BR_KV_BYTES_FULL;
 }
 
