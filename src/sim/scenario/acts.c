@@ -517,7 +517,7 @@ const struct br_form br_forms_act[] = {
     {"unrevoke", "unrevoke NODES by NODES", "likewise a note that undoes their revocations", br_read_unrevoke,
      BR_ACT_UNREVOKE},
     {"partition", "partition NODES [for D]", "cuts them off from all others", read_partition, BR_ACT_RULE},
-    {"unplug", "unplug NODES [for D]", "pulls their cables: nothing passes, and sending fails", read_unplug,
+    {"unplug", "unplug NODES [for D]", "nothing passes, and sending fails; their return needs no ARP", read_unplug,
      BR_ACT_RULE},
     {"freeze", "freeze NODES [for D]", "their machines stand still, and so do their kernels", read_freeze,
      BR_ACT_RULE},
