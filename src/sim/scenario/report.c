@@ -224,8 +224,8 @@ static const char *limit_of_truth(const struct br_run *run)
     if (run->is_forgeable)
         return ", because messages can be forged; \"keys\" prevents that";
     if (!br_run_has_fair_links(run))
-        return ", nor completeness, convergence and reunion, because the links of the settings lose more than 10 %, "
-               "or have bursts, corruption, a bandwidth, or an mtu below packet_size_max";
+        return ", nor completeness, readmission, convergence and reunion, because the links of the settings lose "
+               "more than 10 %, or have bursts, corruption, a bandwidth, or an mtu below packet_size_max";
     if (br_run_obstacle(run) != NULL || br_run_flaw_of_timers(run) != NULL)
         return NULL; /* list_settings() tells it */
     if (!br_truth_is_fair(run))
@@ -247,7 +247,7 @@ static bool list_settings(struct br_report *report, const struct br_run *run)
     if (why != NULL)
         br_report_note(report,
                        "Not checked: accuracy and the other checks of what nodes in touch must know%s, because %s.",
-                       obstacle != NULL ? ", nor completeness, convergence and reunion" : "", why);
+                       obstacle != NULL ? ", nor completeness, readmission, convergence and reunion" : "", why);
     if (do_rumours_stay)
         br_report_note(report, "Not checked: whether rumours end, because neither gossip nor probes carry them.");
     bool is_blind = run->weakest.probe_interval == 0 && run->weakest.detector == BRUIT_DETECTOR_SWIM;

@@ -144,6 +144,14 @@ static void test_what_cannot_matter_keeps_no_check_from_applying(void **state)
                                              "at 300200ms restart n1\n"));
 }
 
+static bool does_find(enum br_check_id check, const char *text)
+{
+    struct br_run *run = play(text);
+    bool has_found = run->coverage.checks[check].found;
+    end_play(run);
+    return has_found;
+}
+
 static void test_topics_are_owed_only_as_the_manual_says(void **state)
 {
     (void)state;
@@ -153,11 +161,21 @@ static void test_topics_are_owed_only_as_the_manual_says(void **state)
         "nodes 2\n" TOPICS "begin alone\nat 100s publish n0 t 10\nat 101s join n1 to n0\nat 101s leave n0\nfor 6m\n",
         "nodes 3\n" TOPICS "node n2 memory_max 4MiB\nat 1s publish n0 t 6MiB\nfor 70s\n",
     };
-    for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++) {
-        struct br_run *run = play(harmless[i]);
-        assert_false(run->coverage.checks[br_check_id_topics].found);
-        end_play(run);
-    }
+    for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++)
+        assert_false(does_find(br_check_id_topics, harmless[i]));
+}
+
+static void test_keys_that_part_two_nodes_raise_no_alarm_at_others(void **state)
+{
+    (void)state;
+#define KEYED "keys 00112233445566778899aabbccddeeff\n"
+#define NEW_KEY " ff112233445566778899aabbccddeeff\n"
+    assert_false(does_find(br_check_id_bounds, "nodes 9\nlike agent\n" KEYED "at 5s key add n4..n8" NEW_KEY
+                                               "at 10s key use n5..n8" NEW_KEY "for 13m\n"));
+    assert_false(does_find(br_check_id_reunion,
+                           "nodes 3\nlike agent\nbegin stopped\n" KEYED "at 0s seed all with n0\n"
+                           "at 1s start all alone\nat 2s key add n1,n2" NEW_KEY "at 3s key use n2" NEW_KEY
+                           "at 4s seed all with n0\nfor 10m\n"));
 }
 
 static void test_a_clone_that_never_starts_is_no_disagreement(void **state)
@@ -647,6 +665,7 @@ int main(void)
         cmocka_unit_test(test_a_check_applies_only_from_its_deadline_on),
         cmocka_unit_test(test_what_cannot_matter_keeps_no_check_from_applying),
         cmocka_unit_test(test_topics_are_owed_only_as_the_manual_says),
+        cmocka_unit_test(test_keys_that_part_two_nodes_raise_no_alarm_at_others),
         cmocka_unit_test(test_a_clone_that_never_starts_is_no_disagreement),
         cmocka_unit_test(test_watching_applies_only_while_a_verdict_could_be_wrong),
         cmocka_unit_test(test_a_lost_node_excuses_no_dissent_of_others),

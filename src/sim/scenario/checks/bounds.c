@@ -182,12 +182,19 @@ static bool may_links_fail_probes(const struct br_run *run)
            has_unbounded_jitter(br_scenario_across(run->scenario));
 }
 
+static bool is_misunderstood(const struct br_run *run, uint32_t node)
+{
+    for (uint32_t other = 0; other < run->count; other++)
+        if (other != node && !br_truth_understand_each_other(run, node, other))
+            return true;
+    return false;
+}
+
 /* A suspicion and its refutation are new rumours. */
 static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
 {
     struct bounds *bounds = state;
-    (void)node;
-    if (record->id == br_trace_id_suspected && may_links_fail_probes(run))
+    if (record->id == br_trace_id_suspected && (may_links_fail_probes(run) || is_misunderstood(run, node)))
         bounds->suspected = br_run_now(run);
 }
 

@@ -65,7 +65,8 @@ static bool find_apart(const struct br_run *run, uint32_t *observer, uint32_t *a
             continue;
         for (*about = 0; *about < run->count; ++*about)
             if (run->nodes[*about].seeds == run->nodes[*observer].seeds && takes_part(run, *about) &&
-                br_truth_understand_each_other(run, *observer, *about) && !sees(run, *observer, *about))
+                !sees(run, *observer, *about) && br_truth_understand_each_other(run, *observer, *about) &&
+                is_owed(run, *about))
                 return true;
     }
     return false;
