@@ -51,7 +51,8 @@ struct br_reach {
         strangers_until;    /* until then, members that we do not know may be behind a cut (unreached.c) */
     uint64_t disputed_names[8];    /* a Bloom filter of the names that those reports had */
     uint32_t total_with_strangers; /* how many count if they are */
-    uint32_t left_at_report;       /* how many had left by then */
+    uint32_t left_at_report;       /* how many were listed as left then */
+    uint32_t pruned_since_report;  /* entries; those are no longer listed at all */
     uint32_t total_max;     /* the most that have counted, here or in a minority that has told us */
     uint32_t minority_size; /* how many we reached when we last were a minority */
     uint32_t answers_owed;  /* before the tally is counted again; 0: there is no tally */

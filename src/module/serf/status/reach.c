@@ -301,7 +301,7 @@ bool br_status_is_beyond_cut(const struct bruit_engine *engine, struct bruit_byt
 /* The size of the cluster by a minority's report, less the members that have left since. */
 static uint32_t total_with_strangers(const struct br_status *s)
 {
-    uint32_t left = s->roll.count[BRUIT_STATUS_LEFT], before = s->reach.left_at_report;
+    uint32_t left = s->roll.count[BRUIT_STATUS_LEFT] + s->reach.pruned_since_report, before = s->reach.left_at_report;
     uint32_t gone = left > before ? left - before : 0;
     return s->reach.total_with_strangers > gone ? s->reach.total_with_strangers - gone : 0;
 }
@@ -315,6 +315,14 @@ static uint32_t count_restarting(const struct br_status *s)
     return count;
 }
 
+/* We list as many members as the report had, and have a majority among them. Our own count is then enough. */
+static bool have_strangers_become_known(const struct br_status *s, uint32_t reached)
+{
+    uint32_t total = total_with_strangers(s), rivals = br_host_rival_heard_at(s->host) != 0 || s->reach.has_rivals;
+    return s->roll.count[BRUIT_STATUS_ALIVE] + s->roll.count[BRUIT_STATUS_FAILED] >= total &&
+           br_is_majority(reached, total + rivals);
+}
+
 void br_reach_review(struct br_status *s)
 {
     struct br_reach *reach = &s->reach;
@@ -326,7 +334,8 @@ void br_reach_review(struct br_status *s)
     }
     (void)count_reach(s, &count);
     /* The strangers have come, so that report is over. One that is away for a restart is no stranger either. */
-    if (now < reach->strangers_until && count.reached + count_restarting(s) >= total_with_strangers(s))
+    if (now < reach->strangers_until && (count.reached + count_restarting(s) >= total_with_strangers(s) ||
+                                         have_strangers_become_known(s, count.reached)))
         reach->strangers_until = 0;
     bool is_minority = count.total > 0 && !br_is_majority(count.reached, count.total);
     bool is_unproven = !is_minority && reach->is_minority && count.total > 0 && awaits_proof(s, &count);
@@ -392,6 +401,7 @@ bool br_reach_must_remember(const struct br_status *s, uint32_t entry)
 /* Without room the member is forgotten altogether, as in Serf. */
 void br_reach_note_pruned(struct br_status *s, uint32_t entry)
 {
+    s->reach.pruned_since_report++;
     const struct br_roll_entry *e = &s->roll.entries[entry];
     struct bruit_member member = {.incarnation = e->copy == NULL ? 0 : e->copy->incarnation};
     BR_ASSERT(e->used);

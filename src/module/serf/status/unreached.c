@@ -218,6 +218,7 @@ static void keep_in_doubt(struct br_status *s, struct br_mp_list records, uint32
     s->reach.strangers_until = br_time_add(now, s->options.cut_off_timeout);
     s->reach.total_with_strangers = total;
     s->reach.left_at_report = s->roll.count[BRUIT_STATUS_LEFT];
+    s->reach.pruned_since_report = 0;
 }
 
 /* The members that the sender has failed, and that we only suspect so far. */
