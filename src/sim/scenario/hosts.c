@@ -67,7 +67,16 @@ void br_run_tell_wall_time(struct br_run *run, uint32_t node)
     run->nodes[node].wall_told = now;
 }
 
-/* A real member reads the clock as it notices a stall. Here that takes up to a second. */
+void br_run_read_wall_after_jump(struct br_run *run, uint32_t node)
+{
+    if (bruit_sim_condition(run->sim, node) != BRUIT_SIM_RUNNING ||
+        !bruit_sim_engine(run->sim, node)->core.config.stall_guard)
+        return;
+    br_run_tell_wall_time(run, node);
+    bruit_sim_kick(run->sim, node);
+}
+
+/* A real member reads the clock as it notices a stall. After a pause, that takes up to a second here. */
 static void read_wall_clocks(struct bruit_sim *sim, void *context)
 {
     struct br_run *run = context;

@@ -20,5 +20,7 @@ void br_run_host_act(struct br_run_statement *st, uint32_t node);
 int br_run_set_up_wall_clocks(struct br_run *run);
 /* Gives the wall time to the kv module of a running node, as an agent does at its start and before each write. */
 void br_run_tell_wall_time(struct br_run *run, uint32_t node);
+/* A member takes a jump ahead for a stall, and reads the wall clock before it dates another record. */
+void br_run_read_wall_after_jump(struct br_run *run, uint32_t node);
 
 #endif
