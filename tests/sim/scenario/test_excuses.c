@@ -178,6 +178,18 @@ static void test_keys_that_part_two_nodes_raise_no_alarm_at_others(void **state)
                            "at 4s seed all with n0\nfor 10m\n"));
 }
 
+static void test_a_check_goes_by_what_each_node_has_had(void **state)
+{
+    (void)state;
+    assert_false(does_find(br_check_id_causes, "nodes 8\nlike agent\nlatency 40ms\nnode all probe_timeout 100ms\n"
+                                               "node all probe_interval 200ms\nat 20s pause n1..n3\nfor 25s\n"));
+    assert_false(does_find(br_check_id_causes, "seed 777253\nnodes 11\nprofile wan\nprobe_interval 1s\n"
+                                               "probe_timeout 2ms\nretransmit_mult 1\n"
+                                               "at 11159ms restart n8 after 5s\nat 12s leave n1\n"));
+    assert_false(does_find(br_check_id_exclusion, "nodes 4\nlike agent\ntls require\nat 10s certify all over 100s\n"
+                                                  "at 110s revoke n3 by n0 key\nat 110100ms put n0 k x\nfor 113s\n"));
+}
+
 static void test_a_clone_that_never_starts_is_no_disagreement(void **state)
 {
     (void)state;
@@ -666,6 +678,7 @@ int main(void)
         cmocka_unit_test(test_what_cannot_matter_keeps_no_check_from_applying),
         cmocka_unit_test(test_topics_are_owed_only_as_the_manual_says),
         cmocka_unit_test(test_keys_that_part_two_nodes_raise_no_alarm_at_others),
+        cmocka_unit_test(test_a_check_goes_by_what_each_node_has_had),
         cmocka_unit_test(test_a_clone_that_never_starts_is_no_disagreement),
         cmocka_unit_test(test_watching_applies_only_while_a_verdict_could_be_wrong),
         cmocka_unit_test(test_a_lost_node_excuses_no_dissent_of_others),

@@ -143,8 +143,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
  */
 static bool can_probe_see_hang(const struct br_run *run)
 {
-    const struct bruit_config *config = &run->scenario->config.engine;
-    bruit_time left = br_time_since(config->probe_timeout, config->probe_interval);
+    bruit_time left = br_time_since(run->limits.probe_timeout, run->weakest.probe_interval);
     return run->weakest.stream_pings && br_truth_round_trip_now(run) <= left / 5 * 2;
 }
 
@@ -221,7 +220,8 @@ static bool must_hear_goodbye_at_once(const struct br_run *run, uint32_t observe
         if (i != observer && i != subject)
             out_of_reach += (pair->lists ? br_truth_known_since(run, observer, i) : pair->lists_since) > ended;
     }
-    return does_gossip_reach_all(run) && run->weakest.gossip_nodes >= 2 && out_of_reach < 2;
+    return does_gossip_reach_all(run) && run->weakest.gossip_nodes >= 2 && run->weakest.retransmit_mult >= 2 &&
+           out_of_reach < 2;
 }
 
 /* A process that falls silent just after its start may not have refuted the leave of an earlier life yet. */

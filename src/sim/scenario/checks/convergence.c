@@ -124,7 +124,8 @@ const char *br_run_why_dissent_is_spared(const struct br_run *run)
         return "without probes, a node that has ended may stay listed";
     if (br_truth_runs(run, about) && br_truth_are_parted_by_settings(run, observer, about))
         return "the check spares nodes that their keys or settings keep apart";
-    return "the check spares parts that know no address of each other, and a dissent of less than five minutes";
+    return "the check spares parts that know no address of each other or list each other as left, and a dissent of "
+           "less than five minutes";
 }
 
 /* Nobody contacts a member that has left, or finds one at its old address. */

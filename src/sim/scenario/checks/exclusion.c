@@ -73,14 +73,8 @@ static bool is_same_put(const struct br_statement *a, const struct br_statement 
 /* "A member that has only just renewed may still have connections from that one". */
 static bool may_use_earlier_certificate(const struct br_run *run, uint32_t node)
 {
-    const struct br_scenario *scenario = run->scenario;
-    for (uint32_t i = 0; i < scenario->statement_count; i++) {
-        const struct br_statement *s = &scenario->statements[i];
-        if (s->verb == BR_ACT_CERTIFY && s->at <= br_run_now(run) && !br_truth_has_lasted(run, s->at, RENEWING) &&
-            br_scenario_has(scenario, &s->who, scenario->config.seed, node))
-            return true;
-    }
-    return false;
+    bruit_time renewed_at = run->tls->hosts[node].renewed_at;
+    return renewed_at != BRUIT_NEVER && !br_truth_has_lasted(run, renewed_at, RENEWING);
 }
 
 static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owner, const struct br_statement *put)

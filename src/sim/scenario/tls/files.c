@@ -59,7 +59,8 @@ int br_run_tls_begin(struct br_run *run)
     tls->epoch = bruit_sim_wall_clock(run->sim, 0);
     tls->latest = (struct br_tls_files){.mode = (enum bruit_tls_mode)run->scenario->tls_mode, .trusted = 1};
     for (uint32_t node = 0; node < run->capacity; node++) {
-        tls->hosts[node] = (struct br_tls_host){.run = run, .node = node, .revoked_at = BRUIT_NEVER};
+        tls->hosts[node] =
+            (struct br_tls_host){.run = run, .node = node, .revoked_at = BRUIT_NEVER, .renewed_at = BRUIT_NEVER};
         br_sim_provider_init(&tls->hosts[node].provider, &listener, &tls->hosts[node]);
     }
     for (uint32_t node = 0; node < run->count; node++)
@@ -155,6 +156,7 @@ static void change_files(struct br_run *run, const struct br_statement *s, uint3
         BR_ASSERT(s->verb == BR_ACT_CERTIFY);
         latest->certificate.authority = s->number != 0 ? (uint8_t)(s->number - 1) : files->certificate.authority;
         files->certificate = issue(run, node, latest->certificate.authority, s->time);
+        run->tls->hosts[node].renewed_at = br_run_now(run);
     }
     run->tls->hosts[node].must_reload = true;
     reload(run, node);

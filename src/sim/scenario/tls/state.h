@@ -48,6 +48,7 @@ struct br_tls_host {
     enum bruit_tls_mode mode;        /* of its process; off while none runs */
     uint32_t bans;                   /* br_tls_bans_of() at the last review */
     bruit_time revoked_at;           /* the last time; BRUIT_NEVER: it never was */
+    bruit_time renewed_at;           /* likewise, by `certify` */
     bool must_reload;
     bool is_unfit; /* another member refuses its certificate or its mode, which counts as a fault */
 };
