@@ -200,8 +200,10 @@ bool br_process_is_unmet(const struct br_core *core, uint32_t slot)
 bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br_life heard)
 {
     uint32_t known = core->view.life[slot];
+    /* One that does not watch continues no life. It has links, and no number. */
+    bool is_unwatched = heard.word & BR_TRAIT_LINKS && br_life_number(heard.word) == 0;
     bool is_successor =
-        known & BR_TRAIT_RESTARTING && (heard.word & (BR_TRAIT_CONTINUED | BR_TRAIT_RESTARTING)) == BR_TRAIT_CONTINUED;
+        known & ~heard.word & BR_TRAIT_RESTARTING && (heard.word & BR_TRAIT_CONTINUED || is_unwatched);
     return is_successor || br_kinship_of(known, heard.word) == BR_KIN_REPLACED;
 }
 
