@@ -214,6 +214,21 @@ struct bruit_config br_scenario_weakest(const struct br_scenario *scenario)
     return weakest;
 }
 
+bruit_time br_scenario_shortest_probe(const struct br_scenario *scenario)
+{
+    struct bruit_config config = br_scenario_weakest(scenario);
+    if (config.probe_interval != 0)
+        return config.probe_interval;
+    bruit_time shortest = scenario->config.engine.probe_interval;
+    for (uint32_t i = 0; i < scenario->node_setting_count; i++) {
+        config.probe_interval = 0;
+        br_scenario_key_copy(&config, &scenario->node_settings[i].value, scenario->node_settings[i].key);
+        if (config.probe_interval != 0 && (shortest == 0 || config.probe_interval < shortest))
+            shortest = config.probe_interval;
+    }
+    return shortest;
+}
+
 static bool is_for(const struct br_scenario *scenario, const struct br_node_setting *setting, uint32_t node)
 {
     const struct br_node_set *who = &setting->who;

@@ -196,6 +196,9 @@ void br_run_change_network(struct br_run_statement *st)
     struct bruit_sim_link inside = run->link, across = run->across;
     br_link_copy(&inside, &st->statement->link, st->statement->number);
     br_link_copy(&across, &st->statement->link, st->statement->number);
+    if (inside.latency < run->scenario->config.link.latency ||
+        across.latency < br_scenario_across(run->scenario)->latency)
+        run->had_faster_links = true;
     if (set_links(run, &inside, &across) == 0)
         set_odd(run, is_worse(run, &inside, &run->scenario->config.link) ||
                          is_worse(run, &across, br_scenario_across(run->scenario)));

@@ -152,6 +152,7 @@ struct br_run {
     struct bruit_sim_link link, across; /* as they are now */
     bool has_odd_network;          /* `network` has made them worse */
     bool had_odd_network;          /* at some time */
+    bool had_faster_links;         /* `network` has lowered a latency at some time */
     bruit_time network_well_since; /* BRUIT_NEVER while rules are active */
     bruit_time held_until; /* what a clog or a delay has held arrives by then, even if that fault has ended */
     bruit_time changed;            /* the last time a process was started, ended, or asked to leave */

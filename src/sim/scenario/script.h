@@ -279,6 +279,8 @@ struct bruit_config br_scenario_limits(const struct br_scenario *scenario);
 bool br_scenario_fits_merged(const struct br_scenario *scenario, const struct br_node_setting *last);
 /* The least times and numbers that any node has, with a flag off if any has it off, and with the slowest gossip. */
 struct bruit_config br_scenario_weakest(const struct br_scenario *scenario);
+/* The least probe_interval above 0 that the scenario names; 0 if there is none. */
+bruit_time br_scenario_shortest_probe(const struct br_scenario *scenario);
 
 /* One line for each statement of the language: `usage` NULL past the last. */
 const char *br_scenario_usage(size_t index, const char **meaning);

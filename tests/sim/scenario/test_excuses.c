@@ -186,6 +186,10 @@ static void test_a_check_goes_by_what_each_node_has_had(void **state)
     assert_false(does_find(br_check_id_causes, "seed 777253\nnodes 11\nprofile wan\nprobe_interval 1s\n"
                                                "probe_timeout 2ms\nretransmit_mult 1\n"
                                                "at 11159ms restart n8 after 5s\nat 12s leave n1\n"));
+    assert_false(does_find(br_check_id_causes, "nodes 3\nlike agent\nlatency 260ms\nat 0s network latency 1ms\n"
+                                               "at 60s heal\nat 60s kill n1\nfor 70s\n"));
+    assert_false(does_find(br_check_id_accuracy, "nodes 6\nlatency 1900ms\nnode n5 probe_interval 0\nfor 5m\n"));
+    assert_true(does_apply(br_check_id_minority, THREE "at 0s proxy n0\nat 10s partition n0\nfor 20s\n"));
     assert_false(does_find(br_check_id_exclusion, "nodes 4\nlike agent\ntls require\nat 10s certify all over 100s\n"
                                                   "at 110s revoke n3 by n0 key\nat 110100ms put n0 k x\nfor 113s\n"));
 }

@@ -67,7 +67,7 @@ static bruit_time grown_window(const struct br_run *run)
 {
     const struct br_scenario *scenario = run->scenario;
     const struct bruit_config *config = &run->weakest;
-    if (!run->truth->is_lossless || br_truth_round_trip_max(run) >= config->probe_interval)
+    if (!run->truth->is_lossless || run->had_faster_links || br_truth_round_trip_max(run) >= config->probe_interval)
         return 0;
     for (uint32_t i = 0; i < run->count; i++)
         if (br_run_is_member(run, i) && !has_two_probes_answered(run, i))

@@ -148,7 +148,7 @@ static bool has_slow_neighbour(const struct br_run *run, uint32_t node)
 static bool accepts_connections(const struct br_run *run, uint32_t node, uint32_t other)
 {
     const struct br_truth_node *truth = &run->truth->nodes[other];
-    return truth->has_proxy || (truth->paused_since != BRUIT_NEVER && truth->side == run->truth->nodes[node].side);
+    return truth->side == run->truth->nodes[node].side ? truth->paused_since != BRUIT_NEVER : truth->has_proxy;
 }
 
 /* The other side cannot know of a process that has only begun to watch behind the cut. */

@@ -47,12 +47,11 @@ static bool are_beats_too_rare(const struct br_run *run)
 static bool is_refutation_too_late(const struct br_run *run)
 {
     const struct bruit_config *config = &run->weakest;
-    bruit_time trip = br_truth_round_trip_max(run);
-    if (config->probe_interval == 0 || trip < config->probe_interval)
+    bruit_time trip = br_truth_round_trip_max(run), probe = br_scenario_shortest_probe(run->scenario);
+    if (run->limits.probe_interval == 0 || trip < probe)
         return false; /* every probe is answered, so there is nothing to refute */
     return !br_truth_do_refutations_arrive(run) ||
-           br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval) <
-               trip + 5 * config->gossip_interval;
+           br_num_suspicion_timeout(config->suspicion_mult, 1, probe) < trip + 5 * config->gossip_interval;
 }
 
 const char *br_run_flaw_of_timers(const struct br_run *run)
