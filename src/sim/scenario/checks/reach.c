@@ -144,11 +144,16 @@ static bool has_slow_neighbour(const struct br_run *run, uint32_t node)
     return false;
 }
 
-/* A proxy does that for a member that is lost, and so does the kernel of a process that hangs. */
+/*
+ * A proxy does that for a member that is lost, and so does the kernel of a process that hangs. One that has died on
+ * this side has ended the links, which makes a firewall's refusals look like crashes.
+ */
 static bool accepts_connections(const struct br_run *run, uint32_t node, uint32_t other)
 {
     const struct br_truth_node *truth = &run->truth->nodes[other];
-    return truth->side == run->truth->nodes[node].side ? truth->paused_since != BRUIT_NEVER : truth->has_proxy;
+    if (truth->side != run->truth->nodes[node].side)
+        return truth->has_proxy;
+    return truth->paused_since != BRUIT_NEVER || run->nodes[other].proxy_dead_until != 0;
 }
 
 /* The other side cannot know of a process that has only begun to watch behind the cut. */
