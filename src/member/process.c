@@ -200,11 +200,13 @@ bool br_process_is_unmet(const struct br_core *core, uint32_t slot)
 bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br_life heard)
 {
     uint32_t known = core->view.life[slot];
+    enum br_kinship kinship = br_kinship_of(known, heard.word);
+    if (heard.word & BR_TRAIT_RESTARTING)
+        return false;
+    if (!(known & BR_TRAIT_RESTARTING)) /* We may have slept through the announcement. */
+        return kinship == BR_KIN_REPLACED || kinship == BR_KIN_CONTINUED;
     /* One that does not watch continues no life. It has links, and no number. */
-    bool is_unwatched = heard.word & BR_TRAIT_LINKS && br_life_number(heard.word) == 0;
-    bool is_successor =
-        known & ~heard.word & BR_TRAIT_RESTARTING && (heard.word & BR_TRAIT_CONTINUED || is_unwatched);
-    return is_successor || br_kinship_of(known, heard.word) == BR_KIN_REPLACED;
+    return heard.word & BR_TRAIT_CONTINUED || (heard.word & BR_TRAIT_LINKS && br_life_number(heard.word) == 0);
 }
 
 bool br_process_is_another(uint32_t number, struct br_life heard)
