@@ -55,7 +55,13 @@ def test_silent_seed(lab):
     with socket.create_server((address, GOSSIP_PORT)):
         first = lab.agent("ours", flags=["-retry-join=" + address])
         lab.agent("ours", flags=["-retry-join=" + address, "-retry-join=" + first.gossip_address])
+        stat = first.rpc().call("kv-stat", has_answer=True)
+        if stat.get("synced") != "no" and stat.get("seeds") != "silent":
+            raise Failure(f"nothing says that keys may be missing: {stat}")
         await_findings(lab, first, "seeds-silent")
+        if "synced" in first.rpc().call("kv-stat", has_answer=True):
+            raise Failure("an agent that serves says that it is not synced")
+    lab.agent("ours", address=address)  # a seed that is only down may still have the keys
     await_findings(lab, first)
 
 

@@ -484,8 +484,6 @@ static void write_faults(struct br_blob *out, struct br_agent *agent, const stru
     const char *unpublished = br_local_first_unpublished(br_agent_local(agent));
     if (unpublished != NULL)
         br_pack_string(out, "unpublished", BR_ESCAPED(br_bytes_string(unpublished)));
-    if (stat->has_given_up)
-        br_pack_string(out, "seeds", "silent");
     if (bruit_kv_is_held_back(engine, why, sizeof why))
         br_pack_string(out, "held_back", why);
     if (stat->limit != BRUIT_KV_LIMIT_NONE)
@@ -520,6 +518,11 @@ static const char *execute_kv_stat(struct br_request *request)
     if (stat.synced_at != 0 && stat.synced_at <= now)
         br_pack_uint(out, "synced_seconds_ago", (now - stat.synced_at) / BRUIT_SECOND);
     br_pack_string(out, "complete", stat.is_incomplete ? "no" : "yes");
+    /* "complete" is only about room. These two stand beside it, or it would read as "has all keys". */
+    if (!bruit_kv_is_synced(request->agent->engine))
+        br_pack_string(out, "synced", "no");
+    if (stat.has_given_up)
+        br_pack_string(out, "seeds", "silent");
     br_rpc_write_hex(out, "root", stat.root);
     br_pack_uint(out, "keys", stat.keys);
     br_pack_uint(out, "values", stat.values);
