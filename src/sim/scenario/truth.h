@@ -77,6 +77,7 @@ struct br_truth_pair {
     struct br_silence silence; /* between a node and itself: its pauses */
     bruit_time unbridged_until; /* until then the observer may act on a silence that no two members bridged */
     bool accuses_from_afar;   /* its side gossips against the subject, and has no way to it */
+    bool accuses_on_waking;   /* it is paused, and may hold a suspicion or a verdict about the subject */
     bool lists;               /* the observer takes the subject for alive or suspect */
     bool lists_old_address;   /* but at an address that the subject has left */
     bruit_time lists_since;   /* when either last changed */

@@ -139,6 +139,8 @@ static void test_what_cannot_matter_keeps_no_check_from_applying(void **state)
     assert_true(does_apply(br_check_id_minority,
                            "nodes 5\nlike agent\nfor 30s\nat 5s kill n4\nat 20s partition n0\n"
                            "at 23s force-leave n4 by n1\nat 27s force-leave n4 by n1\n"));
+    assert_true(does_apply(br_check_id_answers,
+                           "nodes 5\nlike agent\nfor 60s\nat 0s restart all\nat 500ms pause n4\n"));
     assert_true(does_apply(br_check_id_keys, "nodes 3\nlike agent\nfor 330s\nat 1s wall n1 ahead 1h\n"
                                              "at 2s wall n1 ahead 0s\nat 300100ms put n0 k v ttl 50s\n"
                                              "at 300200ms restart n1\n"));

@@ -82,7 +82,7 @@ static bool is_in_distant_minority(const struct br_run *run, uint32_t accuser, u
 
 /*
  * After which time the accuser may fail the subject; BRUIT_NEVER if it may not. A minority reaches nobody whom it could
- * mislead. A paused node keeps what it was about to say.
+ * mislead.
  */
 static bruit_time may_accuse_from(const struct br_run *run, uint32_t accuser, uint32_t subject)
 {
@@ -90,12 +90,8 @@ static bruit_time may_accuse_from(const struct br_run *run, uint32_t accuser, ui
     const struct br_truth_pair *pair = br_truth_pair(run, accuser, subject);
     if (!has_word_on(run, accuser, subject))
         return BRUIT_NEVER;
-    if (truth->paused_since != BRUIT_NEVER) {
-        const struct br_truth_node *of_subject = &run->truth->nodes[subject];
-        return of_subject->exposed_until > truth->paused_since   ? 0
-               : of_subject->doubted_until > truth->paused_since ? br_truth_pair(run, accuser, accuser)->silence.due
-                                                                 : BRUIT_NEVER;
-    }
+    if (truth->paused_since != BRUIT_NEVER)
+        return BRUIT_NEVER; /* see does_sleeper_accuse() */
     if (br_truth_has_missed_refutation(run, accuser, subject) || pair->lists_old_address ||
         is_shown_false_crash(run, accuser, subject))
         return 0;
@@ -106,6 +102,24 @@ static bruit_time may_accuse_from(const struct br_run *run, uint32_t accuser, ui
         is_in_distant_minority(run, accuser, subject))
         return BRUIT_NEVER;
     return truth->is_sound ? pair->silence.due : 0;
+}
+
+/* A paused node keeps what it was about to say, and says it when it wakes. */
+static bool does_sleeper_accuse(const struct br_run *run, uint32_t accuser, uint32_t subject)
+{
+    const struct br_truth_node *of_subject = &run->truth->nodes[subject];
+    struct br_truth_pair *pair = br_truth_pair(run, accuser, subject);
+    bruit_time paused_since = run->truth->nodes[accuser].paused_since;
+    if (paused_since == BRUIT_NEVER) {
+        bool accuses = pair->accuses_on_waking && br_truth_runs(run, accuser);
+        pair->accuses_on_waking = false;
+        return accuses;
+    }
+    bool is_overdue = br_truth_pair(run, accuser, accuser)->silence.due <= br_run_now(run);
+    pair->accuses_on_waking |=
+        has_word_on(run, accuser, subject) &&
+        (of_subject->exposed_until > paused_since || (of_subject->doubted_until > paused_since && is_overdue));
+    return false;
 }
 
 /*
@@ -215,7 +229,9 @@ void br_truth_update_exposure(const struct br_run *run, uint32_t node)
         br_truth_expose(run, node);
     for (uint32_t i = 0; i < run->count; i++) {
         follow_bridges(run, i, node);
-        from = br_time_min(from, does_accusation_arrive(run, i, node) ? 0 : may_accuse_from(run, i, node));
+        bool accuses = does_sleeper_accuse(run, i, node);
+        accuses |= does_accusation_arrive(run, i, node);
+        from = br_time_min(from, accuses ? 0 : may_accuse_from(run, i, node));
     }
     if (from != BRUIT_NEVER)
         truth->accused_at = now;
