@@ -18,6 +18,7 @@ enum owner_phase { OWNER_GRACE, OWNER_ENDED, OWNER_GIVEN_UP, OWNER_RETURNED, OWN
 struct br_kv_absent_owner {
     struct br_buf *name; /* held */
     bruit_time since;    /* we count the time of the phase from here */
+    bruit_time left_at;  /* when we saw it leave, or 0; the view and a prune may forget that within the grace */
     uint32_t carried;    /* seconds of the phase before that */
     uint32_t noted;      /* the seconds that the values are to carry */
     enum owner_phase phase;

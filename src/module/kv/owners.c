@@ -164,7 +164,7 @@ static bool has_outlasted_goodbye(const struct br_kv *kv, const struct br_kv_abs
     bruit_time since = goodbye_time_of(kv, sibling);
     if (since == BRUIT_NEVER && (owner->had_left || !(held & BR_KV_LEFT)))
         return false;
-    since = since == BRUIT_NEVER ? kv->owners.awake_since : br_time_max(since, kv->owners.awake_since);
+    since = br_time_max(since == BRUIT_NEVER ? owner->left_at : since, kv->owners.awake_since);
     return br_time_since(since, br_kv_now(kv)) >= kv->options.owner_grace;
 }
 
@@ -369,6 +369,8 @@ static void begin_grace(struct br_kv *kv, bruit_node node, bool has_left)
         return;
     owner->life = life;
     owner->had_left = false;
+    if (has_left)
+        owner->left_at = br_kv_now(kv);
     owner->has_failed = owner->has_values = true;
     owner->is_bare = kv->store.owned_count == 0;
     if (owner->phase != OWNER_ENDED)
