@@ -334,7 +334,7 @@ static bool ask_suspect_last_time(struct bruit_engine *engine, uint32_t slot)
     bool is_restarting = br_process_is_restarting(core, slot);
     bool is_after_cut = !br_watch_takes_part(&engine->watch, slot) && br_watch_doubts_suspicion(&engine->watch, slot) &&
                         !br_watch_is_outnumbered(&engine->watch);
-    bruit_time delay = is_after_cut ? engine->watch.window / 2 : engine->watch.step;
+    bruit_time delay = is_after_cut ? engine->watch.window / 2 : br_watch_answer_time(&engine->watch);
     if (!br_watch_is_on(&engine->watch) ||
         !br_suspicion_adjourn(&engine->suspicion, slot, br_time_add(core->now, delay)))
         return false;

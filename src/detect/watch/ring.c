@@ -125,6 +125,11 @@ bruit_time br_watch_round_trip(const struct br_watch *w)
     return second;
 }
 
+bruit_time br_watch_answer_time(const struct br_watch *w)
+{
+    return br_time_max(w->step, br_time_min(br_watch_round_trip(w) / 2 * 3, w->window / 2));
+}
+
 void br_watch_probe_answered(struct br_watch *w, bruit_time round_trip)
 {
     memmove(w->round_trips + 1, w->round_trips, sizeof w->round_trips - sizeof w->round_trips[0]);
