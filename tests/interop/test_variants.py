@@ -59,7 +59,9 @@ def versions_are_as_configured(lab: Lab):
         for name, row in agent.members().items():
             other = next(each for each in lab.agents if each.name == name)
             current = 4 if "-protocol=4" in other.flags else 5
-            if row.memberlist_versions != (1, 5, 2) or row.serf_versions != (2, 5, current):
+            # Serf agents pass on the 7 by which bruit members know each other. Those show it as 5.
+            highest = 7 if (agent.kind, other.kind) == ("real", "ours") else 5
+            if row.memberlist_versions != (1, highest, 2) or row.serf_versions != (2, 5, current):
                 raise Failure("%s sees versions %s and %s of %s" %
                               (agent, row.memberlist_versions, row.serf_versions, other))
 
