@@ -227,7 +227,7 @@ static void on_search_news(void *self, enum br_search_news news)
 }
 
 /* A program that loads a disk and then joins may have moved, and must wait for its name like any other. */
-static bool is_sole_keeper(const void *self, bool has_dialled)
+static bool is_alone_with_keys(const void *self, bool has_dialled)
 {
     const struct br_kv *kv = self;
     return !kv->catchup.is_awaited && (!has_dialled || kv->catchup.has_waited) && !knows_others(kv) &&
@@ -236,7 +236,7 @@ static bool is_sole_keeper(const void *self, bool has_dialled)
 
 void br_kv_catchup_init(struct br_kv *kv)
 {
-    br_host_set_is_sole_keeper(kv->host, is_sole_keeper);
+    br_host_set_is_sole_keeper(kv->host, is_alone_with_keys);
     br_host_follow_search(kv->host, on_search_news);
 }
 
