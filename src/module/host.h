@@ -180,7 +180,10 @@ void br_host_note_ended(struct bruit_host *host, struct bruit_bytes name, const 
                         bruit_time since);
 /* For on_stop(): a member announced a restart at `since` or later, and is not back yet. */
 void br_host_note_away(struct bruit_host *host, bruit_time since);
-/* For hand_over(): our next start will lack what this module counts, so it is reported even if we are alone. */
+/*
+ * For hand_over(): our next start will lack what this module counts, so it is reported even if we are alone.
+ * For on_restart() in a stop: the stop lasts BRUIT_RESTART_LEAD more, in which the module can try its disk again.
+ */
 void br_host_note_disk_failed(struct bruit_host *host);
 /* A member that fell silent is back. For a while, a stop does not count what it has missed as spread. */
 void br_host_note_return(struct bruit_host *host, bruit_time failed_at);

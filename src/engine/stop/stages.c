@@ -80,13 +80,22 @@ static void begin_goodbye(struct bruit_engine *engine)
 
 /* ---- the announcement of a restart ---- */
 
+static bool has_any_disk_failed(const struct bruit_engine *engine)
+{
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].has_failed_disk)
+            return true;
+    return false;
+}
+
+/* The lead is for the watchers to hear of it, and for a disk that has just refused it to try again. */
 static void begin_announcement(struct bruit_engine *engine)
 {
     const struct br_core *core = &engine->core;
     bool is_watched = br_core_watches(core) && br_is_anybody_else_live(core);
     engine->leave_stage = BR_LEAVE_ANNOUNCED;
     int status = br_life_announce_restart(engine);
-    if (status == 0 && is_watched)
+    if (status == 0 && (is_watched || has_any_disk_failed(engine)))
         engine->stop.deadline = br_time_add(core->now, BRUIT_RESTART_LEAD);
     else
         end_stop(engine, status);

@@ -118,6 +118,9 @@ static void kv_on_restart(void *self)
     br_kv_start(kv);
     br_kv_lives_on_restart(kv); /* first, because both may fill the queue of the disk */
     br_kv_owners_on_restart(kv);
+    bool may_lack_announcement = kv->disk.has_dropped_op || br_kv_disk_is_failed(&kv->disk);
+    if (may_lack_announcement && bruit_is_stopping(bruit_host_engine(kv->host)))
+        br_host_note_disk_failed(kv->host);
 }
 
 static void kv_on_stop(void *self, enum bruit_stop_kind kind)
