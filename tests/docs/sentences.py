@@ -19,7 +19,7 @@ NO_COMMANDS = (
     # The words of a log or a report.
     "another member answers", "brought a TLS", "complete no", "connection refused", "does not merge", "no answer by",
     "no installed key", "no majority in", "no verdict", "nobody answers", "not yet", "remote state is", "requires TLS",
-    "store failed", "sync behind",
+    "store failed", "sync behind", "two members have",
     # Settings of HAProxy and Vault, and steps of an address template.
     "timeout resolve", 'storage "', 'service_registration "', 'include "', 'exclude "', 'sort "default"',
     # A search of the web page, and the patterns of a Compose file's `command`.
