@@ -825,13 +825,13 @@ static void test_an_empty_store_waits_while_a_lone_seed_has_its_name(void **stat
 }
 
 /* The newcomer lists the twin, and its vote would end the only member that has the key. */
-static void test_a_twin_and_a_newcomer_do_not_outvote_a_lone_member_with_keys(void **state)
+static void meet_twin_and_newcomer(bool has_had_seeds)
 {
-    (void)state;
     struct world *w = kv_cluster(11, 1);
-    assert_int_equal(bruit_kv_expect_join(w->nodes[0].engine, true, w->now), 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[0].engine, has_had_seeds, w->now), 0);
     assert_int_equal(bruit_kv_expect_join(w->nodes[0].engine, false, w->now), 0);
     kv_put(w, 0, "db", "up");
+    world_run(w, has_had_seeds ? S : 30 * S);
     uint32_t twin = world_add(w), newcomer = world_add(w);
     w->nodes[twin].config.name = w->nodes[0].config.name;
     for (uint32_t node = twin; node <= newcomer; node++) {
@@ -849,6 +849,13 @@ static void test_a_twin_and_a_newcomer_do_not_outvote_a_lone_member_with_keys(vo
     assert_false(is_synced(w, newcomer));
     assert_int_equal(bruit_member_count(w->nodes[0].engine), 1);
     world_free(w);
+}
+
+static void test_a_twin_and_a_newcomer_do_not_outvote_a_lone_member_with_keys(void **state)
+{
+    (void)state;
+    meet_twin_and_newcomer(true);
+    meet_twin_and_newcomer(false);
 }
 
 /* A client writes to a refused newcomer. That key on its disk is not the state of the cluster. */

@@ -226,12 +226,13 @@ static void on_search_news(void *self, enum br_search_news news)
     }
 }
 
-/* A program that loads a disk and then joins may have moved, and must wait for its name like any other. */
+/* A program that joins right after its start may have moved with its keys, and waits for its name like any other. */
 static bool is_alone_with_keys(const void *self, bool has_dialled)
 {
     const struct br_kv *kv = self;
-    return !kv->catchup.is_awaited && (!has_dialled || kv->catchup.has_waited) && !knows_others(kv) &&
-           !is_store_empty(kv) && !br_kv_has_failed_member(kv, 0);
+    bool is_starting = !kv->catchup.has_waited && br_time_since(kv->owners.awake_since, br_kv_now(kv)) < GIVE_UP;
+    return !kv->catchup.is_awaited && !(has_dialled && is_starting) && !knows_others(kv) && !is_store_empty(kv) &&
+           !br_kv_has_failed_member(kv, 0);
 }
 
 void br_kv_catchup_init(struct br_kv *kv)
