@@ -59,6 +59,11 @@ int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *m
  * alive when we stopped?
  */
 bool br_remembered_has_just_missed(const struct bruit_engine *engine);
+/*
+ * Has our last process ended in a cut, and do we list a majority that has neither answered nor missed a roll call yet?
+ * Its word may come from a member that has slept. The cut has usually ended by now, so it is not reported meanwhile.
+ */
+bool br_remembered_is_unsure(const struct bruit_engine *engine);
 /* Has this process started with remembered members? */
 bool br_remembered_has_any(const struct bruit_engine *engine);
 

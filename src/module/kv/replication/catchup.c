@@ -34,6 +34,7 @@
  */
 #include "base/check.h"
 #include "module/kv/core.h"
+#include "module/remembered.h"
 #include "module/search.h"
 
 #define GIVE_UP (30 * BRUIT_SECOND)
@@ -378,6 +379,8 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         failed->has_failed = true;
     /* The records of unknown members are hidden. The next round compares again. */
     if (br_host_awaits_members(kv->host) || (c->is_awaited && br_host_knows_only_rumours(kv->host)))
+        return;
+    if (br_remembered_is_unsure(bruit_host_engine(kv->host))) /* a synced store would answer as a majority */
         return;
     c->walks += is_walked && !is_complete;
     if (!is_complete && !(is_walked && c->walks >= WALKS_MAX))

@@ -58,6 +58,7 @@ struct br_reach {
     uint32_t answers_owed;  /* before the tally is counted again; 0: there is no tally */
     bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
     bool is_cut_off;
+    bool is_unsure;     /* see br_remembered_is_unsure() */
     bool has_rivals;    /* some entry of the roll may have `has_rival` */
     bool has_just_missed; /* see br_remembered_has_just_missed() */
     bool may_miss_live; /* some live member may not be reached: it is absent from a roll call, or restarts */

@@ -198,9 +198,16 @@ void br_reach_settle(struct br_status *s)
 void br_reach_review_soon(struct br_status *s)
 {
     const uint32_t *count = s->roll.count;
-    if (s->reach.is_minority || s->reach.may_miss_live || br_host_is_address_gone(s->host) ||
-        bruit_host_now(s->host) < s->reach.strangers_until || count[BRUIT_STATUS_FAILED] >= count[BRUIT_STATUS_ALIVE])
+    if (s->reach.is_minority || s->reach.is_unsure || s->reach.may_miss_live ||
+        br_host_is_address_gone(s->host) || bruit_host_now(s->host) < s->reach.strangers_until ||
+        count[BRUIT_STATUS_FAILED] >= count[BRUIT_STATUS_ALIVE])
         s->reach.review_at = 0;
+}
+
+bool br_remembered_is_unsure(const struct bruit_engine *engine)
+{
+    const struct br_status *s = br_status_of(engine);
+    return s != NULL && s->reach.is_unsure && !s->leaving;
 }
 
 static void set_cut_off(struct br_status *s, bool is_cut_off, const struct bruit_reach *count)
@@ -246,7 +253,7 @@ static bool awaits_proof(struct br_status *s, const struct bruit_reach *count)
     bruit_time now = bruit_host_now(s->host);
     bool is_due = reach->ask_at <= now;
     uint32_t unproven = 0;
-    BR_ASSERT(reach->is_minority);
+    BR_ASSERT(reach->is_minority || reach->is_unsure);
     bruit_time round = br_time_mul(config->probe_interval, count->total + config->awareness_max);
     if (reach->proof_until == 0)
         reach->proof_until = br_time_add(now, round);
@@ -338,7 +345,13 @@ void br_reach_review(struct br_status *s)
                                          have_strangers_become_known(s, count.reached)))
         reach->strangers_until = 0;
     bool is_minority = count.total > 0 && !br_is_majority(count.reached, count.total);
-    bool is_unproven = !is_minority && reach->is_minority && count.total > 0 && awaits_proof(s, &count);
+    bool was_minority = reach->is_minority || reach->is_unsure;
+    bool is_unproven = !is_minority && was_minority && count.total > 0 && awaits_proof(s, &count);
+    reach->is_unsure &= is_unproven;
+    if (reach->is_unsure) {
+        reach->review_at = reach->ask_at;
+        return;
+    }
     if (!is_unproven)
         reach->proof_until = 0;
     if (is_minority)

@@ -230,6 +230,18 @@ static void announce_listing(struct br_status *s, bool has_missed)
     s->reach.has_just_missed = false;
 }
 
+/* Members that had only missed a roll call are alive on the disk, so a young cut does not show here. */
+static bool was_minority_at_stop(const struct br_rejoin *rejoin)
+{
+    uint32_t reached = 1, lost = 0;
+    for (uint32_t i = 0; i < rejoin->count; i++) {
+        const struct br_remembered *member = &rejoin->members[i].member;
+        reached += !member->has_failed && !member->fate.is_discounted;
+        lost += member->has_failed && br_fate_counts(member->fate);
+    }
+    return !br_is_majority(reached, reached + lost);
+}
+
 static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
 {
     if (rejoin->listing_at == BRUIT_NEVER)
@@ -249,6 +261,7 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
         else if (entry != BR_ROLL_NONE && may_run_unseen(s, &member))
             br_contested_note_rival(s, entry);
     }
+    s->reach.is_unsure = was_minority_at_stop(rejoin);
     br_reach_review(s);
     br_reach_settle(s);
     announce_listing(s, has_missed);

@@ -3,13 +3,15 @@
  *
  * Majority: a node that is in touch with more than half of the members does not say that it is cut off. Members whose
  * end it saw do not count, nor do those that it lost while it was in the majority.
- * Minority: a node that has lost half of the members or more at once says so, for cut_off_timeout.
+ * Minority: a node that has lost half of the members or more at once says so, for cut_off_timeout. A restart with
+ * its disk does not make it notice that anew.
  */
 #include "base/time.h"
 #include "engine/engine.h"
 #include "module/remembered.h"
 #include "sim/scenario/truth.h"
 
+#include <bruit/kv.h>
 #include <bruit/status.h>
 
 #include <stdlib.h>
@@ -109,6 +111,8 @@ const struct br_check br_check_majority = {
 struct past {
     bruit_time healed_at;   /* the last of its lines, before a cut took its majority; 0: none was ever broken */
     bruit_time nameless_at; /* when it last waited for its name before such a cut */
+    uint32_t looks_in_cut;  /* the last ones in a row at which it was cut off, and had failed the lost members */
+    bool resumes_cut;       /* its last process ended like that */
 };
 
 static int begin_minority(struct br_run *run, void **state)
@@ -230,6 +234,52 @@ static bruit_time last_removal(const struct br_run *run, uint32_t node)
     return last;
 }
 
+/* Three looks leave the disk time to take the verdicts. */
+static void note_start(struct br_run *run, void *state, uint32_t node)
+{
+    struct past *past = (struct past *)state + node;
+    (void)run;
+    past->resumes_cut = past->looks_in_cut > 2;
+    past->looks_in_cut = 0;
+}
+
+/* The members that the node takes for reached, although they have been beyond the cut since its start. */
+static uint32_t count_unheard(const struct br_run *run, uint32_t node, const struct bruit_engine *engine)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < run->count; i++) {
+        struct bruit_status_member member;
+        struct bruit_bytes name = bruit_sim_name(run->sim, i);
+        bool is_lost = run->truth->nodes[i].side != run->truth->nodes[node].side &&
+                       br_truth_pair(run, node, i)->away_since <= run->nodes[node].started;
+        count += is_lost && bruit_status_find(engine, name, &member) == 0 && member.status == BRUIT_STATUS_ALIVE &&
+                 !bruit_status_is_out_of_reach(engine, name);
+    }
+    return count;
+}
+
+/* "The restart does not change whether it is cut off." Lost members "count only once they have answered". */
+static void judge_restart_in_cut(struct br_run *run, uint32_t node, struct past *past)
+{
+    const struct bruit_engine *engine = judged_engine(run, node);
+    struct bruit_reach reach;
+    struct bruit_status_counts counts;
+    if (engine == NULL)
+        return;
+    bruit_reach_get(engine, &reach);
+    bruit_status_counts(engine, &counts);
+    bool has_failed_the_lost = reach.is_cut_off && 2 * (counts.members - counts.failed - counts.left) <= reach.total;
+    past->looks_in_cut = has_failed_the_lost ? past->looks_in_cut + 1 : 0;
+    past->resumes_cut &= br_remembered_has_any(engine) && run->truth->nodes[node].watches &&
+                         !br_truth_has_lasted(run, run->nodes[node].started, BR_TRUTH_STEADY);
+    bool answers_as_majority =
+        !reach.is_cut_off && bruit_engine_module(engine, &bruit_kv_module) != NULL && bruit_kv_is_synced(engine);
+    uint32_t unheard = past->resumes_cut && answers_as_majority ? count_unheard(run, node, engine) : 0;
+    if (unheard > 0 && 2 * reach.reached <= reach.total + 2 * unheard)
+        br_run_find(run, &br_check_minority, "n%u has restarted in a cut, and takes %u lost members for reached",
+                    (unsigned)node, (unsigned)unheard);
+}
+
 static void look_at_minority(struct br_run *run, void *state)
 {
     const struct bruit_config *config = &run->weakest;
@@ -243,6 +293,7 @@ static void look_at_minority(struct br_run *run, void *state)
         since = br_time_max(since, last_removal(run, node));
         note_healing(run, node, &pasts[node].healed_at);
         note_wait_for_name(run, node, &pasts[node].nameless_at);
+        judge_restart_in_cut(run, node, &pasts[node]);
         if (engine == NULL || !br_truth_is_cut_off(run, node) || !must_have_noticed(run, node, since, &pasts[node]))
             continue;
         br_run_applies(run, &br_check_minority);
@@ -258,5 +309,6 @@ const struct br_check br_check_minority = {
     .sentence = "a member that reaches no more than half of the members knows that it is cut off",
     .is_liveness = true,
     .begin = begin_minority,
+    .on_start = note_start,
     .look = look_at_minority,
 };
