@@ -41,9 +41,12 @@ int main(int argc, char **argv)
     config.meta = bruit_text("hello");
     if (argc != 3 || bruit_thread_start(&member, &options, why, sizeof why) != 0)
         errx(1, "%s", why);
-    while (strstr(why, "versions") == NULL)
+    for (int tries = 1; strstr(why, "delegate version") == NULL; tries++) {
         if (bruit_thread_join(member, argv[2], BRUIT_SECOND, why, sizeof why) == 0)
             errx(1, "joined without the profile");
+        if (tries == 60)
+            errx(1, "the refusal does not name the versions: %s", why);
+    }
     bruit_thread_free(member);
 
     bruit_config_memberlist(&config);
