@@ -2,6 +2,7 @@
 import os
 import re
 import resource
+import signal
 import subprocess
 import time
 from base64 import b64decode
@@ -199,7 +200,7 @@ def test_an_undo_that_a_member_has_missed_does_not_end_its_new_revocation(lab: A
     beta.pause()
     alpha.revoke(root, "-timeout=1ms", "-undo", "gamma")
     beta.kill()
-    alpha.kill()
+    alpha.stop(signal.SIGTERM)  # a crash could lose the note, since the command has not waited for the disk
     beta.start()
     for _ in range(2):
         beta.revoke(root, "-timeout=1ms", "gamma")
