@@ -446,6 +446,13 @@ static void follow_end(const struct br_run *run, const struct ledger *ledger, st
     value->may_end |= br_may_have_ended(run, ledger, value);
 }
 
+/* A failed probe worsens the local health, and the next answer may mend it before a look. */
+static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
+{
+    if (state != NULL && record->id == br_trace_id_suspected)
+        br_follow_health(run, state, node);
+}
+
 static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
 {
     struct ledger *ledger = state;
@@ -525,6 +532,7 @@ const struct br_check br_check_keys = {
     .on_stop = on_stop,
     .on_put = on_put,
     .on_act = on_act,
+    .on_trace = on_trace,
     .on_event = on_event,
     .look = look,
 };

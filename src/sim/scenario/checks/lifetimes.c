@@ -389,11 +389,16 @@ static bool misses_in_its_stop(const struct br_run *run, uint32_t observer, uint
            member.state != BRUIT_ALIVE && member.state != BRUIT_SUSPECT && !bruit_is_cut_off(engine);
 }
 
+void br_follow_health(const struct br_run *run, struct ledger *ledger, uint32_t node)
+{
+    if (guesses_cut(run, node))
+        ledger->guessed_cut_at[node] = br_run_now(run);
+}
+
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger)
 {
     for (uint32_t node = 0; node < run->count; node++) {
-        if (guesses_cut(run, node))
-            ledger->guessed_cut_at[node] = br_run_now(run);
+        br_follow_health(run, ledger, node);
         note_unlisted(run, ledger, node);
         follow_holding_back(run, ledger, node);
     }

@@ -105,6 +105,7 @@ struct ledger {
 
 /* lifetimes.c. Follow the clocks, the verdicts and the hiding at each look, before asking the other two. */
 void br_follow_clocks(const struct br_run *run, struct ledger *ledger); /* also at each action and write */
+void br_follow_health(const struct br_run *run, struct ledger *ledger, uint32_t node);
 void br_follow_verdicts(const struct br_run *run, struct ledger *ledger);
 void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t node, bool has_disk);
 void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value);
