@@ -117,6 +117,8 @@ static bool take_watch_ack(struct bruit_engine *engine, const struct br_ack *ack
         learn_from_sender(engine, slot, ack->capabilities, (struct br_life){ack->life, ack->more});
         br_life_answered(engine, slot, ack->life);
         tell_non_peer(engine, slot, ack);
+    } else if (br_view_is_live(&core->view, slot)) {
+        br_life_reached(engine, slot);
     }
     return true;
 }

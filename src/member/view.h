@@ -27,7 +27,7 @@ struct br_view {
     uint32_t *dirty_next;  /* the queue of members with news; see br_view_take_news */
     uint32_t *life;        /* codec/life.h; without BR_TRAIT_LINKS, only what an earlier incarnation said */
     uint16_t *more;        /* codec/life.h, and BR_MORE_RESTS_ON_LINK */
-    bool *has_answered;    /* it has acked a ping of ours since its latest alive */
+    bool *has_answered;    /* it has acked a ping of ours since its latest alive and its last missed roll call */
     bool *is_life_over;    /* of a member that has left: its goodbye has named the life that we hold */
     uint8_t *cause;        /* codec/life.h; of a live member: what is known against it so far */
     uint8_t *state;        /* enum bruit_state */

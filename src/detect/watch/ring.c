@@ -3,6 +3,7 @@
 #include "base/num.h"
 #include "codec/addr.h"
 #include "detect/watch/parts.h"
+#include "member/pick.h"
 #include "member/process.h"
 
 #include <string.h>
@@ -440,6 +441,21 @@ void br_watch_send(struct br_watch *w, struct br_send send)
 void br_watch_ping(struct br_watch *w, uint32_t slot)
 {
     br_watch_ping_as(w, slot, br_watch_seq(w, slot, false));
+}
+
+static bool is_answering_member(const void *context, uint32_t slot)
+{
+    const struct br_watch *w = context;
+    return slot != w->core->self && w->core->view.state[slot] == BRUIT_ALIVE && w->core->view.has_answered[slot];
+}
+
+void br_watch_ping_through_relay(struct br_watch *w, uint32_t slot)
+{
+    uint32_t relay;
+    BR_ASSERT(!is_answering_member(w, slot));
+    if (br_pick(&w->core->view, &w->rng, 1, is_answering_member, w, &relay) == 1)
+        br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relay, .about = slot,
+                                          .seq = br_watch_seq(w, slot, false)});
 }
 
 void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq)

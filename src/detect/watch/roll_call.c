@@ -405,6 +405,7 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
             br_watch_is_absent(w, slot) == (br_roll_call_is_cut_off(w) && is_silent(w, slot)))
             continue;
         view->cause[slot] ^= ABSENT_MARK;
+        view->has_answered[slot] &= !is_silent(w, slot); /* a majority ends its absence too, but not its silence */
         if (mark_of(w, slot) == HELD && br_watch_is_absent(w, slot))
             view->cause[slot] |= BRUIT_CAUSE_STALLED;
         else if (view->state[slot] == BRUIT_ALIVE)

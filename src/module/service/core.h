@@ -72,10 +72,11 @@ enum br_absence_phase {
     BR_ABSENCE_GRACE,
     BR_ABSENCE_RETURNED,
     BR_ABSENCE_RENEWING,
+    BR_ABSENCE_UNHEARD,
     BR_ABSENCE_STALE,
     BR_ABSENCE_DOWN,
     BR_ABSENCE_UNKNOWN,
-    BR_ABSENCE_UNREACHED /* only remembers that, and changes no answer */
+    BR_ABSENCE_UNREACHED
 };
 
 /* What we knew of a member's process when it failed. That tells its records from those of a successor. */
@@ -97,7 +98,7 @@ struct br_absence {
     bool is_cause_awaited; /* while DOWN: its services would have got a grace, had the verdict named a crash */
     uint8_t phase;       /* enum br_absence_phase */
     bool was_out_of_reach; /* during the present cut, and it has not returned since */
-    bool is_back_from_cut; /* while RENEWING or STALE: a cut had hidden it, so we saw no end of its services */
+    bool is_back_from_cut; /* from RENEWING to STALE: a cut had hidden it, so we saw no end of its services */
 };
 
 struct br_services {
@@ -174,6 +175,7 @@ void br_service_note_all_changed(struct br_services *services);
 
 /* presence.c: what the hooks report, and its timer `review_at`. */
 void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes);
+void br_service_follow_answer(void *self, bruit_node node); /* for br_host_set_on_reached() */
 void br_service_follow_process(struct br_services *services, bruit_node node);
 void br_service_follow_record(struct br_services *services, struct bruit_bytes name);
 void br_service_review_presence(struct br_services *services);

@@ -75,7 +75,7 @@ void br_service_follow_cut(struct br_services *services)
 
 bool br_service_is_awaited_after_cut(const struct br_absence *absence)
 {
-    return absence->is_back_from_cut && (absence->phase == BR_ABSENCE_RENEWING || absence->phase == BR_ABSENCE_STALE);
+    return absence->is_back_from_cut && absence->phase >= BR_ABSENCE_RENEWING && absence->phase <= BR_ABSENCE_STALE;
 }
 
 void br_service_follow_return(struct br_services *services)

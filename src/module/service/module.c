@@ -247,6 +247,7 @@ static int init_services(void *self, struct bruit_host *host)
     services->stale_since = services->met_at = BRUIT_NEVER;
     services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     br_kv_reserved_listen(services->kv, on_service_record, services);
+    br_host_set_on_reached(host, br_service_follow_answer);
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
                                                         .on_restart = on_service_restart,
                                                         .on_stop = on_service_stop,

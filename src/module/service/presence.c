@@ -22,7 +22,9 @@
  *     RETURNED    (none)      we know it
  *     (none)      UNREACHED   we are cut off from it, and it has not failed yet
  *     UNREACHED   DOWN        it fails, for any cause: a grace keeps a state, and must not bring one back
- *     UNREACHED   STALE       we reach it again
+ *     UNREACHED   UNHEARD     we have a majority again, which says nothing about this member; back with a new cut
+ *     DOWN        UNHEARD     instead of STALE, if a cut had hidden it
+ *     UNHEARD     STALE       it has answered, or UNHEARD_MAX is over; to DOWN if it fails
  *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
  *     RENEWING    (none)      we are synced, and the new process has written all its records
  *     DOWN        STALE       it returns in the same life, or in one whose records we have had for a while. Those
@@ -47,6 +49,9 @@
 
 /* A member whose life is unknown is pinged this often. Its probe may be a whole round away. */
 #define ASK_INTERVAL BRUIT_SECOND
+
+/* A member that has stayed beyond a cut fails within this time. It ends the wait if pings keep getting lost. */
+#define UNHEARD_MAX (10 * BRUIT_SECOND)
 
 /* An empty name stands for all members. */
 static bool may_have_records(const struct br_services *services, struct bruit_bytes name)
@@ -226,6 +231,24 @@ static void await_fresh_records(struct br_services *services, struct br_absence 
     services->stale_since = br_time_min(services->stale_since, bruit_host_now(services->host));
 }
 
+/* The comparison that a join has begun may be over by now. */
+static void accept_return(struct br_services *services, struct br_absence *absence, bruit_node node)
+{
+    BR_ASSERT(absence->phase == BR_ABSENCE_UNHEARD);
+    br_kv_reserved_refresh(services->kv, node);
+    await_fresh_records(services, absence);
+}
+
+/* A third member may bring old word of one that is still beyond the cut, and a majority says nothing of it at all. */
+static void await_answer(struct br_services *services, struct br_absence *absence, bruit_node node)
+{
+    enter_phase(services, absence, BR_ABSENCE_UNHEARD, UNHEARD_MAX);
+    if (br_host_awaits_answer(services->host, node))
+        services->review_at = services->ask_at = 0; /* for ask_for_lives() */
+    else
+        accept_return(services, absence, node);
+}
+
 /*
  * The absence of a member that joins, or NULL. If we have its records, it has been away, even if we have not seen it
  * go; they tell in which life. They have not passed until now, so nothing drops out. A store that is not synced meets
@@ -268,10 +291,23 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
     else if (absence->phase <= BR_ABSENCE_RETURNED && is_life_unknown(services, absence, member->node) &&
              br_service_has_tied(services, member->name))
         enter_phase(services, absence, BR_ABSENCE_RETURNED, BRUIT_NEVER);
-    else if (absence->phase == BR_ABSENCE_DOWN && may_records_be_outdated(services, absence, member))
-        await_fresh_records(services, absence);
-    else
+    else if (absence->phase != BR_ABSENCE_DOWN || !may_records_be_outdated(services, absence, member))
         br_service_remove_absence(services, absence);
+    else if (absence->is_back_from_cut && br_host_awaits_answer(services->host, member->node))
+        await_answer(services, absence, member->node);
+    else
+        await_fresh_records(services, absence);
+}
+
+void br_service_follow_answer(void *self, bruit_node node)
+{
+    struct br_services *services = self;
+    if (services->absence_count == 0)
+        return;
+    struct br_absence *absence =
+        br_service_find_absence(services, bruit_member_name(bruit_host_engine(services->host), node), NULL);
+    if (absence != NULL && absence->phase == BR_ABSENCE_UNHEARD)
+        accept_return(services, absence, node);
 }
 
 void br_service_follow_process(struct br_services *services, bruit_node node)
@@ -286,6 +322,8 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
         br_service_remove_absence(services, absence);
         return;
     }
+    if (absence != NULL && absence->phase == BR_ABSENCE_UNHEARD && !br_host_awaits_answer(services->host, node))
+        accept_return(services, absence, node);
     if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return;
     br_service_note_change(services, member.name);
@@ -299,21 +337,38 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
         br_service_remove_absence(services, absence);
 }
 
+/* Are we still a minority after cut_off_timeout? Short timeouts end before the verdicts. */
+static bool is_cut_overdue(const struct br_services *services)
+{
+    return services->cut_since == BRUIT_NEVER &&
+           bruit_status_is_in_doubt(bruit_host_engine(services->host), br_bytes(NULL, 0));
+}
+
+/* The services of a member that we do not reach turn critical before its verdict then, and after a force-leave. */
+static bool is_written_off(const struct br_services *services, struct bruit_bytes name)
+{
+    struct bruit_status_member member;
+    return is_cut_overdue(services) || (bruit_status_find(bruit_host_engine(services->host), name, &member) == 0 &&
+                                        member.status == BRUIT_STATUS_LEAVING);
+}
+
 /* A cut that ends before its verdicts has hidden as much as one that has failed the member. */
 static void follow_reach(struct br_services *services, const struct bruit_member *member)
 {
     uint32_t index;
     struct br_absence *absence = br_service_find_absence(services, member->name, &index);
-    bool is_out_of_reach = bruit_status_is_out_of_reach(bruit_host_engine(services->host), member->name);
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    bool is_out_of_reach = bruit_status_is_out_of_reach(engine, member->name) && !br_status_is_never_cut_off(engine);
     BR_ASSERT(member->state == BRUIT_ALIVE || member->state == BRUIT_SUSPECT);
     if (is_out_of_reach && absence == NULL && br_service_has_records(services, member->name) &&
         (absence = br_service_add_absence(services, member->name, index)) != NULL) {
         absence->ended.life = member->life;
         enter_phase(services, absence, BR_ABSENCE_UNREACHED, BRUIT_NEVER);
+    } else if (is_out_of_reach && absence != NULL && absence->phase == BR_ABSENCE_UNHEARD) {
+        enter_phase(services, absence, BR_ABSENCE_UNREACHED, BRUIT_NEVER);
     } else if (!is_out_of_reach && absence != NULL && absence->phase == BR_ABSENCE_UNREACHED) {
-        absence->is_back_from_cut = true;
-        br_kv_reserved_refresh(services->kv, member->node); /* no join makes the store do that */
-        await_fresh_records(services, absence);
+        absence->is_back_from_cut = !is_written_off(services, member->name);
+        await_answer(services, absence, member->node);
         br_service_note_change(services, member->name);
     }
 }
@@ -401,10 +456,13 @@ static void ask_for_lives(struct br_services *services)
     for (uint32_t i = 0; i < services->absence_count; i++) {
         const struct br_absence *absence = &services->absences[i];
         bruit_node node = bruit_member_find(bruit_host_engine(services->host), br_buf_bytes(absence->name));
-        if (!br_host_awaits_answer(services->host, node) || !is_life_unknown(services, absence, node))
+        if (!br_host_awaits_answer(services->host, node) ||
+            (absence->phase != BR_ABSENCE_UNHEARD && !is_life_unknown(services, absence, node)))
             continue;
         if (is_due) {
             br_host_ask_for_answer(services->host, node);
+            if (absence->phase == BR_ABSENCE_UNHEARD && now + UNHEARD_MAX >= absence->until + ASK_INTERVAL)
+                br_host_ask_through_relay(services->host, node);
             services->ask_at = br_time_add(now, ASK_INTERVAL);
         }
         services->review_at = br_time_min(services->review_at, services->ask_at);
@@ -428,7 +486,10 @@ void br_service_review_presence(struct br_services *services)
             absence->ended.horizon = 0;
             absence->until = BRUIT_NEVER;
         }
-        if (absence->phase == BR_ABSENCE_UNREACHED && services->cut_since == BRUIT_NEVER) {
+        if (absence->phase == BR_ABSENCE_UNHEARD && is_due)
+            accept_return(services, absence, bruit_member_find(bruit_host_engine(services->host), name));
+        if (absence->phase == BR_ABSENCE_UNREACHED && services->cut_since == BRUIT_NEVER &&
+            !is_written_off(services, name)) {
             br_service_remove_absence(services, absence);
         } else if (absence->phase == BR_ABSENCE_GRACE && is_due) {
             br_service_note_change(services, name);
@@ -527,6 +588,8 @@ enum bruit_presence br_service_presence(const struct br_services *services,
         return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;
     if (br_service_is_hidden_by_cut(services, member, absence) || is_replaced_without_module(services, member->name))
         return BRUIT_OUT_OF_REACH;
+    if (absence != NULL && absence->phase == BR_ABSENCE_UNREACHED && is_written_off(services, member->name))
+        return BRUIT_ABSENT;
     return member->status >= BRUIT_STATUS_LEFT ? BRUIT_ABSENT : BRUIT_PRESENT;
 }
 

@@ -112,6 +112,42 @@ static void test_without_a_cut_off_timeout_no_read_is_held_back(void **state)
     assert_int_equal(bruit_service_presence(w->nodes[0].engine, bruit_text("n4")), BRUIT_ABSENT);
 }
 
+static void set_cut_off_timeout(bruit_time timeout)
+{
+    struct bruit_status_options options;
+    bruit_status_options_default(&options);
+    options.cut_off_timeout = timeout;
+    assert_int_equal(bruit_status_configure(w->nodes[0].engine, &options), 0);
+}
+
+static void test_a_timeout_before_the_verdicts_turns_services_critical(void **state)
+{
+    (void)state;
+    set_cut_off_timeout(100 * MS);
+    world_partition(w, 2, true);
+    for (int i = 0; i < 100 && count_passing(0) == 1; i++)
+        world_run(w, 100 * MS);
+    assert_int_equal(count_passing(0), BRUIT_EUNREACHABLE);
+    for (int i = 0; i < 200; i++) {
+        world_run(w, 100 * MS);
+        assert_int_not_equal(count_passing(0), 1);
+    }
+    assert_int_equal(count_passing(0), 0);
+}
+
+static void test_without_a_cut_off_timeout_a_short_cut_fails_no_read(void **state)
+{
+    (void)state;
+    set_cut_off_timeout(0);
+    world_partition(w, 2, true);
+    world_run(w, 6 * S);
+    world_partition(w, 2, false);
+    for (int i = 0; i < 5000; i++) {
+        world_run(w, MS);
+        assert_int_not_equal(count_passing(0), BRUIT_EUNREACHABLE);
+    }
+}
+
 static void test_a_cut_lasts_for_readers_until_the_records_have_come(void **state)
 {
     (void)state;
@@ -406,6 +442,8 @@ int main(void)
         TEST(test_a_process_that_is_left_alone_in_its_wait_has_its_services),
         TEST(test_services_come_with_the_name_of_a_hung_process),
         TEST(test_without_a_cut_off_timeout_no_read_is_held_back),
+        TEST(test_a_timeout_before_the_verdicts_turns_services_critical),
+        TEST(test_without_a_cut_off_timeout_a_short_cut_fails_no_read),
         TEST(test_a_cut_lasts_for_readers_until_the_records_have_come),
         TEST(test_services_come_with_the_name_after_a_crash),
         TEST(test_services_come_with_the_name_after_an_announced_restart),

@@ -3,7 +3,8 @@
  *
  * Outage: once a node has failed a member that is gone (truth.h), and the grace is over, the service does not pass
  * there. If the process has ended, a critical service stays so, also for stale reads, until a new process has
- * published it. A tied service has no grace.
+ * published it. A tied service has no grace. A service that a cut has taken out of rotation does not pass again while
+ * its member stays beyond that cut.
  * Renewal: a node that lists a running member and has the same records shows its service as passing. And a node that
  * starts while a member is away for a restart keeps that member's service in rotation if all the others do.
  */
@@ -25,12 +26,17 @@
 
 /* ------------------------------------------------------------------ outage */
 
-/* By observer and subject: the observer has shown the service of the ended process as critical. */
+/* By observer and subject. */
+struct shown {
+    bool was_critical;    /* the service of the ended process */
+    bruit_time hidden_at; /* when it was last out of reach, with its member beyond a cut; 0: never */
+};
+
 static int begin_outage(struct br_run *run, void **state)
 {
     if (run->truth == NULL || !br_scenario_carries(run->scenario, &bruit_service_module))
         return 0;
-    *state = calloc((size_t)run->capacity * run->capacity, sizeof(bool));
+    *state = calloc((size_t)run->capacity * run->capacity, sizeof(struct shown));
     return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
@@ -125,17 +131,35 @@ static void judge_outage(struct br_run *run, bool *was_critical, uint32_t observ
     *was_critical = br_truth_is_sure_of_end(run, observer, subject) && !passes_stale && !is_awaited;
 }
 
+/* After a verdict, a member that has slept "may bring old word of the lost ones". So this judges the time before. */
+static void judge_hidden(struct br_run *run, bruit_time *hidden_at, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    struct bruit_bytes name = bruit_sim_name(run->sim, subject);
+    if (!pair->lists || pair->away_since == BRUIT_NEVER || pair->clear_since != BRUIT_NEVER)
+        return;
+    const struct bruit_instance *instance = br_offer_find(run, observer, subject);
+    bruit_time lost_since = br_time_max(br_time_max(pair->away_since, pair->lists_since), run->nodes[observer].started);
+    if (instance != NULL && instance->health == BRUIT_HEALTH_PASSING && lost_since < *hidden_at)
+        br_run_find(run, &br_check_outage, "at n%u the service of n%u passes again, which is still beyond the cut",
+                    (unsigned)observer, (unsigned)subject);
+    else if (bruit_is_cut_off(engine) && bruit_service_presence(engine, name) == BRUIT_OUT_OF_REACH)
+        *hidden_at = br_run_now(run);
+}
+
 static void look_at_outages(struct br_run *run, void *state)
 {
     for (uint32_t observer = 0; state != NULL && observer < run->count; observer++)
         for (uint32_t subject = 0; subject < run->count; subject++) {
-            bool *was_critical = (bool *)state + (size_t)observer * run->capacity + subject;
-            *was_critical = *was_critical && br_truth_pair(run, observer, subject)->is_witness &&
-                            !br_truth_runs(run, subject);
-            if (br_offers_are_read_by(run, observer) && run->truth->nodes[observer].is_sound &&
-                br_truth_gone_since(run, observer, subject) != BRUIT_NEVER && !run->nodes[subject].is_odd &&
-                bruit_sim_starts(run->sim, subject) > 0)
-                judge_outage(run, was_critical, observer, subject);
+            struct shown *shown = (struct shown *)state + (size_t)observer * run->capacity + subject;
+            shown->was_critical &= br_truth_pair(run, observer, subject)->is_witness && !br_truth_runs(run, subject);
+            if (!br_offers_are_read_by(run, observer) || !run->truth->nodes[observer].is_sound ||
+                run->nodes[subject].is_odd || bruit_sim_starts(run->sim, subject) == 0)
+                continue;
+            if (br_truth_gone_since(run, observer, subject) != BRUIT_NEVER)
+                judge_outage(run, &shown->was_critical, observer, subject);
+            judge_hidden(run, &shown->hidden_at, observer, subject);
         }
 }
 
