@@ -51,13 +51,17 @@ enum bruit_sim_path bruit_sim_path(const struct bruit_sim *sim, uint32_t from, u
     BR_ASSERT(to < sim->count);
     BR_ASSERT(traffic != 0);
     BR_ASSERT(traffic <= BRUIT_SIM_ALL);
-    struct harm harm = {0};
+    struct harm harm = {0}, back = {0};
     if (from == to)
         return BRUIT_SIM_PATH_CLEAR;
     add_rules(sim, from, to, &harm);
+    add_rules(sim, to, from, &back);
+    harm.touched |= (back.blocked | back.touched) & BRUIT_SIM_STREAMS; /* a stream needs the way back too */
     add_ends(br_sim_node(sim, from), br_sim_node(sim, to), &harm);
     if (br_sim_way_of(sim, from, to)->link.loss == BRUIT_SIM_MILLION)
         harm.blocked |= BRUIT_SIM_ALL;
+    if (br_sim_way_of(sim, to, from)->link.loss == BRUIT_SIM_MILLION)
+        harm.touched |= BRUIT_SIM_STREAMS;
     if ((harm.blocked & traffic) == traffic)
         return BRUIT_SIM_PATH_BLOCKED;
     return ((harm.blocked | harm.touched) & traffic) != 0 ? BRUIT_SIM_PATH_IMPAIRED : BRUIT_SIM_PATH_CLEAR;

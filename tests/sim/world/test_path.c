@@ -63,7 +63,7 @@ static void test_a_rule_blocks_its_direction_and_its_traffic(void **state)
     rule.traffic = BRUIT_SIM_STREAMS;
     assert_int_equal(bruit_sim_rule_add(*state, &rule, NULL), 0);
     assert_string_equal(path(*state, 0, 1), "bbb");
-    assert_string_equal(path(*state, 1, 0), "ccc");
+    assert_string_equal(path(*state, 1, 0), "cii");
     assert_string_equal(path(*state, 0, 2), "ccc");
     bruit_sim_heal(*state);
     assert_string_equal(path(*state, 0, 1), "ccc");
