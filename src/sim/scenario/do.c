@@ -52,6 +52,7 @@ void br_run_note_start(struct br_run *run, uint32_t node)
 void br_run_note_stop(struct br_run *run, uint32_t node)
 {
     br_faults_end_pauses(run, node);
+    run->nodes[node].is_frozen = false;
     run->nodes[node].stopped = run->nodes[node].last_stopped = run->changed = br_run_now(run);
 }
 
@@ -170,9 +171,10 @@ static void lose_keyring(struct br_run *run, uint32_t node)
 void br_run_start(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
-    note_join(st, node);
-    if (bruit_sim_engine(run->sim, node) == NULL)
+    if (bruit_sim_engine(run->sim, node) == NULL) {
+        note_join(st, node);
         lose_keyring(run, node);
+    }
     if (bruit_sim_start(run->sim, node) == 0)
         begin_program(run, node);
     else
@@ -335,6 +337,8 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     if (node >= run->count || run->nodes[node].is_retired) { /* not made yet, or gone */
         if (node < run->count)
             st->hindrance = "its nodes were replaced for good; a new host has a number of its own";
+        if (node < run->count && st->statement->verb == BR_ACT_RESTART && st->statement->after > 0)
+            st->shortfall = "a node was replaced for good before its start";
         br_faults_spare(st, node);
         return;
     }
@@ -448,8 +452,10 @@ static void take_down(struct bruit_sim *sim, void *context)
     uint32_t i = st->undone; /* not needed otherwise: restarts are not undone */
     br_truth_catch_up(st->run);
     for (; i < st->count && turn(st, i) - after <= now; i++)
-        if (st->nodes[i] < st->run->count)
+        if (st->nodes[i] < st->run->count) {
+            st->has_effect |= bruit_sim_engine(sim, st->nodes[i]) != NULL;
             bruit_sim_kill(sim, st->nodes[i]);
+        }
     st->undone = i;
     if (i < st->count)
         (void)br_sim_repeat_act(sim, turn(st, i) - after);

@@ -208,7 +208,10 @@ static bool is_witness(const struct br_run_statement *st, uint32_t node)
     /* `one view` is about all processes, and `memory` asks nothing of a process but its size. */
     bool is_asleep = bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED &&
                      st->statement->verb != BR_EXPECT_ONE_VIEW && st->statement->verb != BR_EXPECT_MEMORY;
-    return (st->observers == NULL || st->observers[node]) && br_run_is_member(st->run, node) && !is_asleep &&
+    /* A prohibition also counts a process that is leaving or stopping. */
+    bool is_there = st->statement->verb >= BR_NEVER_CHANGE ? bruit_sim_engine(st->run->sim, node) != NULL
+                                                           : br_run_is_member(st->run, node);
+    return (st->observers == NULL || st->observers[node]) && is_there && !is_asleep &&
            (module == NULL || br_run_has_module(st->run, node, module)) && has_subject(st, node);
 }
 

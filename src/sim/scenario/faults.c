@@ -66,7 +66,7 @@ const struct br_statement *br_run_fault_of(const struct br_run *run, enum br_ver
 
 void br_run_wake(struct br_run *run, uint32_t node)
 {
-    if (run->nodes[node].freezes > 0 || br_run_fault_of(run, BR_ACT_PAUSE, node) != NULL)
+    if (run->nodes[node].is_frozen || br_run_fault_of(run, BR_ACT_PAUSE, node) != NULL)
         return;
     bruit_sim_resume(run->sim, node);
     br_run_judge_process(run); /* it is an observer again, with what it believed before */

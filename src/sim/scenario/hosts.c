@@ -128,7 +128,7 @@ static void renew(struct br_run_statement *st, uint32_t old)
     run->nodes[old].is_retired = true;
     run->nodes[heir].seeds = run->nodes[old].seeds;
     run->nodes[heir].keep = run->nodes[old].keep;
-    run->nodes[heir].judge = run->nodes[old].judge;
+    memcpy(run->nodes[heir].judges, run->nodes[old].judges, sizeof run->nodes[heir].judges);
     br_run_start(st, heir);
 }
 

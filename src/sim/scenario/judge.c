@@ -308,6 +308,32 @@ static void disappointed(struct br_run_statement *st, const char *what, const ch
                      hint_of_missing_request(st));
 }
 
+static bool has_paused_observer(const struct br_run_statement *st)
+{
+    for (uint32_t node = 0; node < st->run->count; node++)
+        if ((st->observers == NULL || st->observers[node]) &&
+            bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED)
+            return true;
+    return false;
+}
+
+/*
+ * An expectation waits for a paused observer as long as it may, and does not fail for it, except by its size. The
+ * others may have met it only meanwhile, as with a member that is dead and then forgotten.
+ */
+static bool holds_but_for_paused(struct br_run_statement *st, bool is_wait_over, char why[WHY_MAX])
+{
+    if (st->statement->verb == BR_EXPECT_MEMORY || !has_paused_observer(st))
+        return false;
+    st->spares_paused = true;
+    bool is_held = holds(st, why);
+    st->spares_paused = false;
+    st->was_met_but_for_paused |= is_held && st->statement->stays == 0 && br_run_has_witness(st);
+    is_held = is_wait_over && (is_held || st->was_met_but_for_paused);
+    st->has_spared_paused |= is_held;
+    return is_held;
+}
+
 static void judge(struct br_run_statement *st, bool is_end)
 {
     const struct br_statement *s = st->statement;
@@ -321,13 +347,7 @@ static void judge(struct br_run_statement *st, bool is_end)
     }
     st->has_begun = true;
     bool is_held = st->is_seen || holds(st, why), is_due = is_end || now >= s->at + s->within;
-    /* An expectation waits for a paused observer as long as it may, and does not fail for it, except by its size. */
-    if (!is_held && (held_before || now >= s->at + s->within) && s->verb != BR_EXPECT_MEMORY) {
-        st->spares_paused = true;
-        is_held = holds(st, why);
-        st->spares_paused = false;
-        st->has_spared_paused |= is_held;
-    }
+    is_held = is_held || holds_but_for_paused(st, held_before || now >= s->at + s->within, why);
     if (!is_held && (held_before || is_due)) {
         if (s->verb == BR_EXPECT_ONE_VIEW)
             explain_dissent(st->run, why);

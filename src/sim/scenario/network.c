@@ -71,11 +71,12 @@ static void set_machines(struct br_run_statement *st, bool begins)
             bruit_sim_fail_sends(run->sim, i, node->unplugs > 0 ? BRUIT_EUNREACHABLE : 0);
         } else if (begins) {
             node->freezes++;
+            node->is_frozen = bruit_sim_engine(run->sim, i) != NULL;
             br_run_trouble(run, i);
             bruit_sim_pause(run->sim, i);
         } else {
             BR_ASSERT(node->freezes > 0);
-            node->freezes--;
+            node->is_frozen &= --node->freezes > 0;
             br_run_relief(run, i);
             br_run_wake(run, i);
         }

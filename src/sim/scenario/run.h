@@ -40,6 +40,8 @@ struct br_finding {
 
 #define BR_KEYRING_FILE_MAX 64 /* as many as bruit_key_add() takes */
 
+#define BR_RUN_JUDGES_MAX 4
+
 struct br_run_node {
     struct br_run *run;
     bruit_time started;    /* this life */
@@ -50,6 +52,7 @@ struct br_run_node {
     uint32_t troubles;     /* how many things are wrong with it */
     uint32_t unplugs;      /* how many statements have pulled its cable */
     uint32_t freezes;      /* and have frozen its machine */
+    bool is_frozen;        /* one of those has hit its present process */
     uint32_t incarnation;  /* the highest it ever gave itself, in all lives */
     bruit_time forced_out; /* when somebody last asked for its force-leave; 0: never */
     bruit_time forced_other; /* when it last asked for that of another node; 0: never */
@@ -71,7 +74,7 @@ struct br_run_node {
     const struct br_statement *seeds; /* the `seed` statement that applies to it, or NULL */
     bool lacks_seeds;                 /* its process was started `alone`, and has not been given them since */
     const struct br_statement *keep;  /* likewise `keep` and `judge` */
-    const struct br_statement *judge;
+    const struct br_statement *judges[BR_RUN_JUDGES_MAX]; /* one for each prefix; they fill from the first */
     const struct br_statement *woken_from; /* the last `suspend` that lay on it when it last started, or NULL */
     uint32_t cluster;                 /* an earlier node that it was told to belong with, or itself */
     bool is_contact;                  /* its address was given to somebody, for a join or as a seed */
@@ -120,6 +123,7 @@ struct br_run_statement {
     bool was_unobserved; /* expect: for a part of `stays` */
     bool spares_paused;  /* expect: while it is asked whether only paused observers disappoint it */
     bool has_spared_paused;
+    bool was_met_but_for_paused;
     const char *shortfall; /* why the action has failed for some of its nodes; or NULL */
     uint64_t counter;    /* expect drop: the sum of its observers, when it was last read */
 };

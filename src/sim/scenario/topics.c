@@ -1,6 +1,7 @@
 /* See topics.h. This file plays the program that publishes and judges; the check "topics" plays the reader. */
 #include "sim/scenario/topics.h"
 
+#include "base/check.h"
 #include "engine/engine.h"
 #include "sim/scenario/parts.h"
 #include "sim/scenario/record.h"
@@ -122,27 +123,45 @@ struct bruit_topic_options br_run_topic_options(const struct br_run *run, uint32
     return options;
 }
 
+static struct bruit_bytes prefix_of(const struct br_statement *judge)
+{
+    return br_bytes(judge->text, judge->text_size);
+}
+
 void br_run_topic_begin(struct br_run *run, uint32_t node)
 {
-    const struct br_statement *keep = run->nodes[node].keep, *judge = run->nodes[node].judge;
-    if (bruit_sim_engine(run->sim, node) == NULL || (keep == NULL && judge == NULL))
+    const struct br_statement *keep = run->nodes[node].keep, **judges = run->nodes[node].judges;
+    if (bruit_sim_engine(run->sim, node) == NULL || (keep == NULL && judges[0] == NULL))
         return;
     br_run_note_limits(run, node);
     if (keep != NULL)
         request_of(run, node,
                    (struct br_topic_request){BR_REQUEST_KEEP, {0}, {keep->time, keep->size, keep->number}});
-    if (judge != NULL)
-        request_of(run, node,
-                   (struct br_topic_request){BR_REQUEST_CHECK, {judge->text, judge->text_size}, {0}});
+    for (size_t i = 0; i < BR_RUN_JUDGES_MAX && judges[i] != NULL; i++)
+        request_of(run, node, (struct br_topic_request){BR_REQUEST_CHECK, prefix_of(judges[i]), {0}});
     bruit_sim_kick(run->sim, node);
+}
+
+static void add_judge(struct br_run_statement *st, uint32_t node)
+{
+    const struct br_statement **judges = st->run->nodes[node].judges;
+    for (size_t i = 0; i < BR_RUN_JUDGES_MAX; i++)
+        if (judges[i] == NULL || br_bytes_equal(prefix_of(judges[i]), prefix_of(st->statement))) {
+            judges[i] = st->statement;
+            return;
+        }
+    st->shortfall = "a node judges at most four prefixes";
 }
 
 void br_run_topic_act(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
     const struct br_statement *s = st->statement;
-    if (s->verb != BR_ACT_PUBLISH) {
-        *(s->verb == BR_ACT_KEEP ? &run->nodes[node].keep : &run->nodes[node].judge) = s;
+    if (s->verb == BR_ACT_KEEP) {
+        run->nodes[node].keep = s;
+        br_run_topic_begin(run, node);
+    } else if (s->verb == BR_ACT_JUDGE) {
+        add_judge(st, node);
         br_run_topic_begin(run, node);
     } else if (br_run_is_member(run, node) && bruit_sim_condition(run->sim, node) == BRUIT_SIM_RUNNING) {
         request_of(
@@ -169,6 +188,21 @@ static enum bruit_topic_verdict verdict_on(const struct br_statement *judge,
     return lot % 2 == 0 ? BRUIT_TOPIC_IGNORE : BRUIT_TOPIC_REJECT;
 }
 
+/* The line with the longest prefix of this topic. */
+static const struct br_statement *judge_of(const struct br_run_node *entry, struct bruit_bytes topic)
+{
+    const struct br_statement *best = NULL;
+    for (size_t i = 0; i < BR_RUN_JUDGES_MAX && entry->judges[i] != NULL; i++) {
+        const struct br_statement *judge = entry->judges[i];
+        bool matches = judge->text_size <= topic.size &&
+                       br_bytes_equal(prefix_of(judge), br_bytes(topic.data, judge->text_size));
+        if (matches && (best == NULL || judge->text_size > best->text_size))
+            best = judge;
+    }
+    BR_ASSERT(best != NULL);
+    return best;
+}
+
 static void judge_all(struct bruit_sim *sim, void *context)
 {
     struct br_run_node *entry = context;
@@ -178,7 +212,7 @@ static void judge_all(struct bruit_sim *sim, void *context)
         (void)bruit_sim_at(sim, br_run_now(entry->run) + 100 * BRUIT_MILLISECOND, judge_all, entry);
     while (bruit_sim_condition(sim, node) == BRUIT_SIM_RUNNING &&
            bruit_topic_next_unchecked(bruit_sim_engine(sim, node), &m)) {
-        enum bruit_topic_verdict verdict = verdict_on(entry->judge, &m);
+        enum bruit_topic_verdict verdict = verdict_on(judge_of(entry, m.topic), &m);
         if (verdict != BRUIT_TOPIC_ACCEPT)
             br_run_note_condemned(entry->run, &m);
         request_of(entry->run, node, (struct br_topic_request){BR_REQUEST_JUDGE, {0}, {m.cursor, verdict}});
@@ -188,8 +222,11 @@ static void judge_all(struct bruit_sim *sim, void *context)
 
 void br_run_topic_unchecked(struct br_run *run, uint32_t node)
 {
-    bruit_time due = br_run_now(run) + run->nodes[node].judge->time;
-    if (run->nodes[node].judge->time >= SLOW_VERDICT && due > run->slow_verdict_at)
+    bruit_time delay = 0;
+    for (size_t i = 0; i < BR_RUN_JUDGES_MAX && run->nodes[node].judges[i] != NULL; i++)
+        delay = br_time_max(delay, run->nodes[node].judges[i]->time);
+    bruit_time due = br_run_now(run) + delay;
+    if (delay >= SLOW_VERDICT && due > run->slow_verdict_at)
         run->slow_verdict_at = due;
     if (bruit_sim_at(run->sim, due, judge_all, &run->nodes[node]) != 0)
         br_run_stop_for_memory(run);

@@ -170,6 +170,23 @@ static void test_a_network_line_changes_one_thing_and_heal_ends_it(void **state)
     TRY_ALL(examples);
 }
 
+static void test_a_later_line_leaves_an_earlier_one_in_force(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 2;like agent;at 1s judge n1 a refuse 100%;at 2s judge n1 b;at 3s restart n1;at 15s publish n0 a 9;"
+         "at 18s expect gap at n1", PASSES},
+        {"nodes 2;like agent;at 1s judge n1 a;at 2s judge n1 b refuse 100%;at 5s publish n0 a 9;"
+         "at 8s expect messages 1 at n1", PASSES},
+        {"nodes 2;like agent;at 1s judge n1 a refuse 100%;at 2s judge n1 ab;at 5s publish n0 abc 9;"
+         "at 8s expect messages 1 at n1", PASSES},
+        {"nodes 3;begin stopped;like agent;at 1s start n1 join n0;at 5s start n0,n1 alone;"
+         "at 5s expect one view within 1m", PASSES},
+        {"nodes 3;like agent;at 1s freeze n1 for 20s;at 2s restart n1;at 3s pause n1 for 1s;at 9s put n1 k v", PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 static void test_an_expectation_is_judged_between_the_looks_too(void **state)
 {
     static const struct example examples[] = {
@@ -200,6 +217,9 @@ static void test_an_expectation_needs_somebody_who_could_disappoint_it(void **st
         {"nodes 3;at 1s expect n1 alive at n0 stays 9s;at 2s kill n0", "line 2 counts only in part: "},
         {"nodes 3;at 1s kill n0;never failed n1 at n0 from 2s until 4s;at 5s restart n0", "line 3 proves nothing: "},
         {"nodes 3;never failed n1 from 2100ms until 2200ms;never failed n1 until 1ms", PASSES},
+        {"nodes 3;like agent;at 5s leave n0;never failed n1 at n0 from 5100ms until 5900ms", PASSES},
+        {"nodes 4;like agent;at 1s pause n1 for 2m;at 10s kill n3;at 10s expect n3 dead within 90s",
+         "line 5 counts only in part: an observer"},
         {"nodes 3;at 1s kill n0;never failed n1 at n0 from 2s until 2500ms;at 2100ms restart n0", PASSES},
     };
     (void)state;
@@ -227,6 +247,7 @@ static void test_a_line_that_is_carried_out_in_part_gets_a_warning(void **state)
         {"nodes 3;for 10s;never failed n1 until 10s", PASSES},
         {"nodes 3;for 10s;at 1s kill all over 1m", "line 3 counts only in part: the run ends"},
         {"nodes 3;for 10s;at 1s restart n1 after 1m", "line 3 counts only in part: the run ends"},
+        {"nodes 3;for 40s;at 1s restart n1 after 30s;at 9s replace n1", "line 3 counts only in part: a node was"},
         {"nodes 3;begin alone;at 1s join n0 to n1,n2", "line 3 counts only in part: each node asks"},
         {"nodes 3;at 1s kill n0;at 2s start n0 join n1,n2", "line 3 counts only in part: each node asks"},
         {"nodes 3;begin alone;at 1s join all to n0;at 2s join n0 to n0,n1", PASSES},
@@ -656,6 +677,7 @@ int main(void)
         cmocka_unit_test(test_a_new_host_is_a_host_like_the_others),
         cmocka_unit_test(test_a_network_line_changes_one_thing_and_heal_ends_it),
         cmocka_unit_test(test_an_expectation_is_judged_between_the_looks_too),
+        cmocka_unit_test(test_a_later_line_leaves_an_earlier_one_in_force),
         cmocka_unit_test(test_an_expectation_needs_somebody_who_could_disappoint_it),
         cmocka_unit_test(test_a_later_turn_of_a_line_keeps_its_place_among_the_lines),
         cmocka_unit_test(test_the_end_of_the_run_is_no_deadline_and_hides_nothing),

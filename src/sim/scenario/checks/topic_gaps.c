@@ -198,7 +198,7 @@ static const char *judge_expired(const struct br_run *run, const struct br_topic
     bruit_time since = message->time - br_time_min(message->time, BR_TRUTH_REPAIR_TIME);
     if (gap->age == 0 && is_kept_by_neighbour(run, node, feed, gap->number))
         return "as expired, but a neighbour keeps it";
-    if (feed->is_ended && run->nodes[node].judge != NULL && feed->messages[gap->number - 1].is_condemned)
+    if (feed->is_ended && run->nodes[node].judges[0] != NULL && feed->messages[gap->number - 1].is_condemned)
         return NULL; /* its rejection has dropped them */
     if (feed->at[node].is_heir && last > feed->expired && last > feed->vanished && !message->is_spread)
         return "as expired: its publisher stopped in good order, and handed it to nobody";
@@ -224,7 +224,7 @@ static const char *judge_ignored(const struct br_run *run, const struct br_topic
     if (gap->lost != 1)
         return "as ignored, together with others";
     for (uint32_t judge = 0; judge < run->count; judge++)
-        if (run->nodes[judge].judge != NULL && (judge != feed->publisher || feed->is_ended) &&
+        if (run->nodes[judge].judges[0] != NULL && (judge != feed->publisher || feed->is_ended) &&
             has_lasted(run, judge, message->time, truth->readers[judge].least.keep_time))
             return NULL;
     return message->is_condemned ? NULL : "as ignored, but no verdict was against it";

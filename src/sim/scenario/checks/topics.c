@@ -317,7 +317,7 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
         struct br_true_feed *feed = &topics->feeds[i];
         if (feed->publisher != node || feed->is_ended) {
             if (!is_orderly) /* with a judge, it may hold more than it has read */
-                note_vanished(run, feed, run->nodes[node].judge != NULL ? feed->count : feed->at[node].passed);
+                note_vanished(run, feed, run->nodes[node].judges[0] != NULL ? feed->count : feed->at[node].passed);
             for (uint32_t other = 0; other < run->count && feed->at[node].passed == feed->count; other++)
                 feed->at[other].is_heir &= other == node || !counts_as_spread(run, feed, node, other);
             continue;
@@ -490,7 +490,7 @@ static void look(struct br_run *run, void *state)
     for (uint32_t node = 0; node < run->count; node++) {
         /* A slow program may still be working through its verdicts. */
         bool is_busy =
-            run->nodes[node].judge != NULL && topics->readers[node].read_at + BR_TRUTH_REPAIR_TIME > now;
+            run->nodes[node].judges[0] != NULL && topics->readers[node].read_at + BR_TRUTH_REPAIR_TIME > now;
         if (!is_current_member(run, node) || run->nodes[node].is_odd || is_busy ||
             has_met_memory_max(run, topics, node))
             continue;
