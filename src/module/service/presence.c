@@ -24,7 +24,7 @@
  *     UNREACHED   DOWN        it fails, for any cause: a grace keeps a state, and must not bring one back
  *     UNREACHED   UNHEARD     we have a majority again, which says nothing about this member; back with a new cut
  *     DOWN        UNHEARD     instead of STALE, if a cut had hidden it
- *     UNHEARD     STALE       it has answered, or UNHEARD_MAX is over; to DOWN if it fails
+ *     UNHEARD     STALE       it has answered, or is no suspect of a majority after UNHEARD_MAX; DOWN if it fails
  *     DOWN        RENEWING    it returns in a new life, or in one that we do not know yet: its services stay critical
  *     RENEWING    (none)      we are synced, and the new process has written all its records
  *     DOWN        STALE       it returns in the same life, or in one whose records we have had for a while. Those
@@ -50,7 +50,7 @@
 /* A member whose life is unknown is pinged this often. Its probe may be a whole round away. */
 #define ASK_INTERVAL BRUIT_SECOND
 
-/* A member that has stayed beyond a cut fails within this time. It ends the wait if pings keep getting lost. */
+/* A member that has stayed beyond a cut is a suspect by then. It ends the wait if pings keep getting lost. */
 #define UNHEARD_MAX (10 * BRUIT_SECOND)
 
 /* An empty name stands for all members. */
@@ -469,6 +469,18 @@ static void ask_for_lives(struct br_services *services)
     }
 }
 
+/* A suspect either fails or refutes, but that can take long. So can the probes of a member that is cut off. */
+static void review_silence(struct br_services *services, struct br_absence *absence)
+{
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    bruit_node node = bruit_member_find(engine, br_buf_bytes(absence->name));
+    struct bruit_member member;
+    if (bruit_is_cut_off(engine) || (bruit_member_get(engine, node, &member) == 0 && member.state == BRUIT_SUSPECT))
+        absence->until = br_time_add(bruit_host_now(services->host), ASK_INTERVAL);
+    else
+        accept_return(services, absence, node);
+}
+
 void br_service_review_presence(struct br_services *services)
 {
     bruit_time now = bruit_host_now(services->host);
@@ -487,7 +499,7 @@ void br_service_review_presence(struct br_services *services)
             absence->until = BRUIT_NEVER;
         }
         if (absence->phase == BR_ABSENCE_UNHEARD && is_due)
-            accept_return(services, absence, bruit_member_find(bruit_host_engine(services->host), name));
+            review_silence(services, absence);
         if (absence->phase == BR_ABSENCE_UNREACHED && services->cut_since == BRUIT_NEVER &&
             !is_written_off(services, name)) {
             br_service_remove_absence(services, absence);
