@@ -29,7 +29,7 @@
 /* By observer and subject. */
 struct shown {
     bool was_critical;    /* the service of the ended process */
-    bruit_time hidden_at; /* when it was last out of reach, with its member beyond a cut; 0: never */
+    bruit_time hidden_at; /* when its member was last out of reach beyond a cut; 0: never */
 };
 
 static int begin_outage(struct br_run *run, void **state)
@@ -141,10 +141,13 @@ static void judge_hidden(struct br_run *run, bruit_time *hidden_at, uint32_t obs
         return;
     const struct bruit_instance *instance = br_offer_find(run, observer, subject);
     bruit_time lost_since = br_time_max(br_time_max(pair->away_since, pair->lists_since), run->nodes[observer].started);
-    if (instance != NULL && instance->health == BRUIT_HEALTH_PASSING && lost_since < *hidden_at)
+    if (instance == NULL)
+        return;
+    /* An answer to a roll call shows only at the end of that call, which takes up to a window. */
+    if (instance->health == BRUIT_HEALTH_PASSING && br_time_add(lost_since, run->truth->window_max) < *hidden_at)
         br_run_find(run, &br_check_outage, "at n%u the service of n%u passes again, which is still beyond the cut",
                     (unsigned)observer, (unsigned)subject);
-    else if (bruit_is_cut_off(engine) && bruit_service_presence(engine, name) == BRUIT_OUT_OF_REACH)
+    else if (bruit_is_cut_off(engine) && bruit_status_is_out_of_reach(engine, name))
         *hidden_at = br_run_now(run);
 }
 

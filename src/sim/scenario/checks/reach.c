@@ -234,6 +234,13 @@ static bruit_time last_removal(const struct br_run *run, uint32_t node)
     return last;
 }
 
+static void note_end_of_cut(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
+{
+    (void)run;
+    if (event->type == BRUIT_EVENT_CUT_OFF)
+        ((struct past *)state)[node].looks_in_cut = 0;
+}
+
 /* Three looks leave the disk time to take the verdicts. */
 static void note_start(struct br_run *run, void *state, uint32_t node)
 {
@@ -310,5 +317,6 @@ const struct br_check br_check_minority = {
     .is_liveness = true,
     .begin = begin_minority,
     .on_start = note_start,
+    .on_event = note_end_of_cut,
     .look = look_at_minority,
 };
