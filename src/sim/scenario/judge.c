@@ -323,12 +323,17 @@ static bool has_paused_observer(const struct br_run_statement *st)
  */
 static bool holds_but_for_paused(struct br_run_statement *st, bool is_wait_over, char why[WHY_MAX])
 {
-    if (st->statement->verb == BR_EXPECT_MEMORY || !has_paused_observer(st))
+    if (st->statement->verb == BR_EXPECT_MEMORY || !has_paused_observer(st)) {
+        st->held_but_for_paused_since = BRUIT_NEVER;
         return false;
+    }
     st->spares_paused = true;
     bool is_held = holds(st, why);
     st->spares_paused = false;
-    st->was_met_but_for_paused |= is_held && st->statement->stays == 0 && br_run_has_witness(st);
+    bruit_time now = br_run_now(st->run), *since = &st->held_but_for_paused_since;
+    st->was_met_but_for_paused |= *since != BRUIT_NEVER && now - *since > st->statement->stays;
+    *since = is_held && br_run_has_witness(st) ? br_time_min(*since, now) : BRUIT_NEVER;
+    st->was_met_but_for_paused |= *since != BRUIT_NEVER && now - *since >= st->statement->stays;
     is_held = is_wait_over && (is_held || st->was_met_but_for_paused);
     st->has_spared_paused |= is_held;
     return is_held;
@@ -376,6 +381,7 @@ static void judge(struct br_run_statement *st, bool is_end)
     }
     st->was_unobserved |= held_before && !has_witness && now - st->held_since < s->stays;
     st->is_over = st->held_since == BRUIT_NEVER ? is_due : now - st->held_since >= s->stays;
+    st->is_over |= st->has_spared_paused && st->was_met_but_for_paused;
 }
 
 void br_run_judge(struct br_run *run, bool is_end)

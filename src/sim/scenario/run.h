@@ -123,7 +123,8 @@ struct br_run_statement {
     bool was_unobserved; /* expect: for a part of `stays` */
     bool spares_paused;  /* expect: while it is asked whether only paused observers disappoint it */
     bool has_spared_paused;
-    bool was_met_but_for_paused;
+    bool was_met_but_for_paused; /* for the whole of `stays` */
+    bruit_time held_but_for_paused_since;
     const char *shortfall; /* why the action has failed for some of its nodes; or NULL */
     uint64_t counter;    /* expect drop: the sum of its observers, when it was last read */
 };

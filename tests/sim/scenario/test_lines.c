@@ -220,6 +220,10 @@ static void test_an_expectation_needs_somebody_who_could_disappoint_it(void **st
         {"nodes 3;like agent;at 5s leave n0;never failed n1 at n0 from 5100ms until 5900ms", PASSES},
         {"nodes 4;like agent;at 1s pause n1 for 2m;at 10s kill n3;at 10s expect n3 dead within 90s",
          "line 5 counts only in part: an observer"},
+        {"nodes 3;like agent;at 5s pause n1;at 10s put n0 k v ttl 10s;at 11s expect values k 1 within 20s stays 2s",
+         "line 5 counts only in part: an observer"},
+        {"nodes 3;like agent;at 5s pause n1;at 10s put n0 k v ttl 10s;at 11s expect values k 1 within 20s stays 15s",
+         "is not so"},
         {"nodes 3;at 1s kill n0;never failed n1 at n0 from 2s until 2500ms;at 2100ms restart n0", PASSES},
     };
     (void)state;
