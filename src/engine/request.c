@@ -82,6 +82,19 @@ bool br_host_knows_only_rumours(const struct bruit_host *host)
     return host->engine->core.config.detector == BRUIT_DETECTOR_SWIM && !host->engine->join.has_list;
 }
 
+/* A sync whose connection does not open takes stream_timeout, and is not waited for. */
+#define LIST_ASK_INTERVAL (2 * BRUIT_SECOND)
+
+void br_host_ask_for_list(struct bruit_host *host, bruit_node node)
+{
+    struct bruit_engine *engine = host->engine;
+    const struct br_view *view = &engine->core.view;
+    if (engine->core.now < engine->join.list_ask_at || !br_view_is_known(view, node) || !br_view_is_live(view, node))
+        return;
+    engine->join.list_ask_at = br_time_add(engine->core.now, LIST_ASK_INTERVAL);
+    (void)br_stream_sync_with(engine, node); /* else the module asks again */
+}
+
 static void tell_joined(struct bruit_engine *engine, const struct br_join_request *request)
 {
     for (size_t i = 0; i < engine->host_count; i++)

@@ -378,8 +378,12 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     if (failed != NULL)
         failed->has_failed = true;
     /* The records of unknown members are hidden. The next round compares again. */
-    if (br_host_awaits_members(kv->host) || (c->is_awaited && br_host_knows_only_rumours(kv->host)))
+    if (br_host_awaits_members(kv->host))
         return;
+    if (c->is_awaited && br_host_knows_only_rumours(kv->host)) {
+        br_host_ask_for_list(kv->host, kv->sync.node);
+        return;
+    }
     if (br_remembered_is_unsure(bruit_host_engine(kv->host))) /* a synced store would answer as a majority */
         return;
     c->walks += is_walked && !is_complete;
