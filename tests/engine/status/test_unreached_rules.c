@@ -371,8 +371,9 @@ static void test_a_list_of_pruned_members_removes_only_those_that_we_have_not_se
     (void)sync_key(peer, "Pruned", &list);
     assert_true(status_of("a") == BRUIT_STATUS_ALIVE && status_of("b") == BRUIT_STATUS_FAILED);
     assert_true(status_of("x") == BRUIT_STATUS_NONE && status_of("z") == BRUIT_STATUS_FAILED);
-    tell("a", "qxy", lost);
-    assert_true(status_of("x") == BRUIT_STATUS_NONE && status_of("q") == BRUIT_STATUS_FAILED);
+    tell("a", "qrxy", lost);
+    assert_true(status_of("x") == BRUIT_STATUS_NONE && status_of("q") == BRUIT_STATUS_NONE);
+    assert_true(status_of("r") == BRUIT_STATUS_FAILED && !br_status_is_pruned(engine, bruit_text("q")));
 }
 
 /* An agent writes its file after that event. Without it, the next process would not know of the cut. */

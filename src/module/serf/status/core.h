@@ -81,7 +81,10 @@ struct br_status {
     struct br_rejoin *rejoin; /* owned; NULL unless remembered members are being joined */
     struct br_stored stored;
     struct br_intents intents;
-    /* For tombstone_timeout. Bits 63 to 32 of `time` are the prune's Lamport time, or 0; the rest, the incarnation. */
+    /*
+     * For tombstone_timeout. Bits 63 to 32 of `time` are the prune's Lamport time, or 0; the rest, the incarnation.
+     * Without `is_leave`, we never knew the member. That only keeps a peer's word from listing it as failed.
+     */
     struct br_intents pruned;
     struct br_missing *missing; /* owned, or NULL; failed members that only peers have listed (missing.c) */
     struct br_namelist left; /* the left list of the document that is being merged */

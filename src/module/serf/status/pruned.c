@@ -15,7 +15,7 @@
 static bool describe_pruned(const struct br_status *s, uint32_t index, struct bruit_bytes *name)
 {
     const struct br_intent *pruned = &s->pruned.items[index];
-    if (pruned->name == NULL)
+    if (pruned->name == NULL || !pruned->is_leave)
         return false;
     *name = br_bytes(pruned->name, pruned->name_size);
     return br_roll_find(&s->roll, *name) == BR_ROLL_NONE; /* else it has returned */
@@ -54,7 +54,7 @@ static bool is_only_heard_of(const struct br_roll_entry *e)
     return e->used && e->status == BRUIT_STATUS_FAILED && e->copy != NULL && e->copy->incarnation == 0;
 }
 
-/* We keep only the names that we had, so a list does not go from member to member for ever. */
+/* We pass on only the names that we had, so a list does not go from member to member for ever. */
 void br_pruned_merge(struct br_status *s, struct br_namelist *names)
 {
     struct br_remembered member;
@@ -67,8 +67,12 @@ void br_pruned_merge(struct br_status *s, struct br_namelist *names)
             (void)br_intents_put(&s->pruned, member.name, true, 0, bruit_host_now(s->host)); /* else it is listed */
             br_stored_forget(s, member.name);
         }
-    while (br_namelist_take_any(names, &other))
+    while (br_namelist_take_any(names, &other)) {
         br_missing_forget(s, other);
+        /* A peer that has missed the prune may name it later. Half of the room stays for prunes that we see. */
+        if (br_roll_find(&s->roll, other) == BR_ROLL_NONE && s->pruned.count < BR_INTENTS_MAX / 2)
+            (void)br_intents_put(&s->pruned, other, false, 0, bruit_host_now(s->host));
+    }
     br_status_arm_timers(s);
 }
 

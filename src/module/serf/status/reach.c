@@ -483,7 +483,8 @@ bool br_reach_is_disputed(const struct br_status *s, struct bruit_bytes name)
 /* Such a member is not listed, but we know that it has left. */
 static bool is_pruned(const struct br_status *s, struct bruit_bytes name)
 {
-    return name.size > 0 && s->pruned.count > 0 && br_intents_find(&s->pruned, name) != NULL;
+    const struct br_intent *pruned = name.size > 0 && s->pruned.count > 0 ? br_intents_find(&s->pruned, name) : NULL;
+    return pruned != NULL && pruned->is_leave;
 }
 
 bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes name)
