@@ -152,6 +152,7 @@ struct bruit_host {
     void (*on_silence)(void *self, bruit_node node); /* or NULL */
     void (*on_reached)(void *self, bruit_node node); /* or NULL */
     void (*on_force_leave)(void *self, struct bruit_bytes name); /* or NULL */
+    void (*on_dismissal)(void *self, struct bruit_bytes name);   /* or NULL */
     bool (*may_take_over)(const void *self, uint32_t number);    /* or NULL */
     bool (*is_sole_keeper)(const void *self, bool has_dialled);  /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */

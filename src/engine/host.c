@@ -343,6 +343,19 @@ void br_host_tell_force_leave(struct bruit_host *host, struct bruit_bytes name)
             engine->hosts[i].on_force_leave(engine->hosts[i].state, name);
 }
 
+void br_host_tell_dismissal(struct bruit_host *host, struct bruit_bytes name)
+{
+    const struct bruit_engine *engine = host->engine;
+    for (size_t i = 0; i < engine->host_count; i++)
+        if (engine->hosts[i].on_dismissal != NULL)
+            engine->hosts[i].on_dismissal(engine->hosts[i].state, name);
+}
+
+void br_host_set_on_dismissal(struct bruit_host *host, void (*on_dismissal)(void *self, struct bruit_bytes name))
+{
+    host->on_dismissal = on_dismissal;
+}
+
 void br_host_set_on_force_leave(struct bruit_host *host, void (*on_force_leave)(void *self, struct bruit_bytes name))
 {
     host->on_force_leave = on_force_leave;

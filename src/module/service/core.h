@@ -94,6 +94,7 @@ struct br_absence {
     bruit_time orphan_since; /* when a sweep first found that its records may go; 0 if the last one has not */
     bruit_time record_at;    /* when a record of the member last came during this absence, or 0 */
     bool has_crashed;
+    bool is_belief;        /* only our own side of a cut has taken it for failed */
     bool is_adopted;       /* in GRACE only by the word of a peer */
     bool is_cause_awaited; /* while DOWN: its services would have got a grace, had the verdict named a crash */
     uint8_t phase;       /* enum br_absence_phase */
@@ -175,6 +176,7 @@ void br_service_note_all_changed(struct br_services *services);
 
 /* presence.c: what the hooks report, and its timer `review_at`. */
 void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes);
+void br_service_follow_dismissal(void *self, struct bruit_bytes name); /* for br_host_set_on_dismissal() */
 void br_service_follow_answer(void *self, bruit_node node); /* for br_host_set_on_reached() */
 void br_service_follow_process(struct br_services *services, bruit_node node);
 void br_service_follow_record(struct br_services *services, struct bruit_bytes name);

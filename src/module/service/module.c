@@ -70,10 +70,7 @@ static bool may_be_in_a_minority(const struct br_services *services)
            bruit_status_is_in_doubt(bruit_host_engine(services->host), br_bytes_text(""));
 }
 
-/*
- * No hook tells of the removal of a failed member, which may so be only a moment old. Its time to refute that begins
- * with the first sweep that finds it removed.
- */
+/* The removal of a member may be only a moment old. Its time to refute begins with the first sweep after it. */
 static bool may_sweep_member(struct br_services *services, struct bruit_bytes name, enum bruit_status status)
 {
     if (status == BRUIT_STATUS_ALIVE)
@@ -247,6 +244,7 @@ static int init_services(void *self, struct bruit_host *host)
     services->stale_since = services->met_at = BRUIT_NEVER;
     services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     br_kv_reserved_listen(services->kv, on_service_record, services);
+    br_host_set_on_dismissal(host, br_service_follow_dismissal);
     br_host_set_on_reached(host, br_service_follow_answer);
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
                                                         .on_restart = on_service_restart,

@@ -17,7 +17,8 @@
  *     (none)      UNKNOWN     an early sync says that its services are critical, and we do not list it as live
  *     (none)      RENEWING    the same, and we list another life than the one that has ended; also from UNKNOWN
  *     DOWN        GRACE       the failure that has made them critical proves to be a crash; also from (none)
- *     GRACE       DOWN        the grace is over, or a sync ends one that a sync began; to (none) if it has no records
+ *     GRACE       DOWN        the grace is over, a force-leave ends it, or a sync ends one that a sync began; to (none)
+ *                             if it has no records
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
  *     (none)      UNREACHED   we are cut off from it, and it has not failed yet
@@ -58,6 +59,19 @@ static bool may_have_records(const struct br_services *services, struct bruit_by
 {
     return !bruit_kv_is_synced(bruit_host_engine(services->host)) ||
            (name.size == 0 ? br_kv_reserved_exists(services->kv) : br_service_has_records(services, name));
+}
+
+/* The empty name is in doubt in any minority, also after cut_off_timeout. */
+static bool is_minority(const struct br_services *services)
+{
+    return bruit_status_is_in_doubt(bruit_host_engine(services->host), br_bytes(NULL, 0));
+}
+
+static bool is_listed_as_gone(const struct br_services *services, struct bruit_bytes name)
+{
+    struct bruit_status_member member;
+    return bruit_status_find(bruit_host_engine(services->host), name, &member) == 0 &&
+           (member.status == BRUIT_STATUS_LEAVING || member.status == BRUIT_STATUS_LEFT);
 }
 
 /* ------------------------------------------------------------------ members go and return */
@@ -105,13 +119,30 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
         absence->ended =
             (struct br_ended_process){.horizon = br_service_newest_stamp(services, member->name), .life = member->life};
     absence->has_crashed = member->cause == BRUIT_CAUSE_CRASHED;
+    absence->is_belief = member->state == BRUIT_DEAD && !is_host_up && is_minority(services) &&
+                         !(member->evidence & BRUIT_EVIDENCE_WITNESSED) &&
+                         (absence->is_belief || absence->phase != BR_ABSENCE_RENEWING);
     absence->witnessed_at = member->evidence & BRUIT_EVIDENCE_WITNESSED ? bruit_host_now(services->host) : 0;
     absence->is_cause_awaited = !was_critical && member->state == BRUIT_DEAD && !is_host_up &&
                                 member->cause != BRUIT_CAUSE_STALLED;
-    bruit_time grace = is_host_up && !was_critical ? grace_of(services) : 0;
+    bool gets_grace = is_host_up && !was_critical && !is_listed_as_gone(services, member->name);
+    bruit_time grace = gets_grace ? grace_of(services) : 0;
     enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                 grace > 0 ? grace : BRUIT_NEVER);
     br_service_anticipate_cut(services, member->name);
+}
+
+/* Its services are hidden from now on, so its old records must not pass when it returns. */
+void br_service_follow_dismissal(void *self, struct bruit_bytes name)
+{
+    struct br_services *services = self;
+    struct br_absence *absence = br_service_find_absence(services, name, NULL);
+    if (absence == NULL)
+        return;
+    absence->is_cause_awaited = false;
+    if (absence->phase == BR_ABSENCE_GRACE)
+        enter_phase(services, absence, BR_ABSENCE_GRACE, 0);
+    br_service_note_change(services, name);
 }
 
 /* Members that do not watch pass a verdict on without its cause, and their copy may be the first. */
@@ -128,7 +159,7 @@ static void on_late_crash(struct br_services *services, const struct bruit_membe
     if (absence == NULL)
         return;
     absence->has_crashed = true;
-    absence->is_cause_awaited = false;
+    absence->is_cause_awaited = absence->is_belief = false;
     if (gets_grace)
         enter_phase(services, absence, BR_ABSENCE_GRACE, left);
 }
@@ -212,7 +243,7 @@ bool br_service_knows_outage(const struct br_services *services, const struct br
 {
     bool is_critical = absence->phase == BR_ABSENCE_DOWN || absence->phase == BR_ABSENCE_RENEWING ||
                        absence->phase == BR_ABSENCE_UNKNOWN;
-    return is_critical && absence->ended.life != 0 &&
+    return is_critical && !absence->is_belief && absence->ended.life != 0 &&
            (br_service_awaits_first_records(services) || br_service_has_records(services, br_buf_bytes(absence->name)));
 }
 
@@ -340,16 +371,13 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
 /* Are we still a minority after cut_off_timeout? Short timeouts end before the verdicts. */
 static bool is_cut_overdue(const struct br_services *services)
 {
-    return services->cut_since == BRUIT_NEVER &&
-           bruit_status_is_in_doubt(bruit_host_engine(services->host), br_bytes(NULL, 0));
+    return services->cut_since == BRUIT_NEVER && is_minority(services);
 }
 
 /* The services of a member that we do not reach turn critical before its verdict then, and after a force-leave. */
 static bool is_written_off(const struct br_services *services, struct bruit_bytes name)
 {
-    struct bruit_status_member member;
-    return is_cut_overdue(services) || (bruit_status_find(bruit_host_engine(services->host), name, &member) == 0 &&
-                                        member.status == BRUIT_STATUS_LEAVING);
+    return is_cut_overdue(services) || is_listed_as_gone(services, name);
 }
 
 /* A cut that ends before its verdicts has hidden as much as one that has failed the member. */

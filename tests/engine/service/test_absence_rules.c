@@ -216,6 +216,49 @@ static void test_an_outage_outweighs_a_grace_in_either_order(void **state)
     assert_int_equal(presence("y"), BRUIT_ABSENT);
 }
 
+static bool tells_outage_at_a_join(void)
+{
+    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    for (uint32_t i = 0; i < services->absence_count; i++)
+        if (br_service_knows_outage(services, &services->absences[i]))
+            return true;
+    return false;
+}
+
+/* The others may keep those services in a grace, which the word of an outage would end. */
+static void test_the_verdict_of_a_minority_is_not_told_as_an_outage(void **state)
+{
+    (void)state;
+    begin(0);
+    world_partition(w, 1, true);
+    run(20 * S);
+    assert_true(presence("n2") == BRUIT_OUT_OF_REACH && !tells_outage_at_a_join());
+}
+
+static void test_a_force_leave_ends_a_grace_for_good(void **state)
+{
+    (void)state;
+    begin(0);
+    crash_n2();
+    (void)has_changed("n2");
+    assert_int_equal(bruit_force_leave(engine, bruit_text("n2"), false, &(uint32_t){0}, w->now), 0);
+    run(MS);
+    assert_true(has_changed("n2") && tells_outage_at_a_join());
+}
+
+static void test_a_newcomer_takes_no_grace_of_a_member_that_was_pruned(void **state)
+{
+    struct strings names = {0};
+    (void)state;
+    begin(0);
+    become_newcomer();
+    add_string(&names, bruit_text("x"));
+    (void)sync_key(peer, "Pruned", &names);
+    tell_grace("x", crashed, GRACE);
+    tell_grace("y", crashed, GRACE);
+    assert_true(presence("x") == BRUIT_ABSENT && presence("y") == BRUIT_PRESENT);
+}
+
 /* A sweep can meet a running member between its prune and its refutation, which is no join. */
 static void test_a_refuted_prune_costs_no_grace(void **state)
 {
@@ -678,6 +721,9 @@ int main(void)
         TEST(test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours),
         TEST(test_an_outage_outweighs_a_grace_in_either_order),
         TEST(test_a_refuted_prune_costs_no_grace),
+        TEST(test_a_newcomer_takes_no_grace_of_a_member_that_was_pruned),
+        TEST(test_the_verdict_of_a_minority_is_not_told_as_an_outage),
+        TEST(test_a_force_leave_ends_a_grace_for_good),
         TEST(test_news_of_a_running_member_ends_what_a_sweep_has_noted),
         TEST(test_a_sync_prolongs_no_grace_and_renews_none),
         TEST(test_a_grace_that_is_over_or_damaged_or_about_a_live_member_changes_nothing),

@@ -141,6 +141,7 @@ void br_status_apply_leave(struct br_status *s, uint32_t entry, bool prune_too)
     if (status == BRUIT_STATUS_FAILED) {
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_LEFT);
         br_status_report_leave(s, entry, true);
+        br_host_tell_dismissal(s->host, br_roll_name(&s->roll, entry));
     }
     if (prune_too)
         br_status_prune(s, entry);
