@@ -296,7 +296,7 @@ const char *br_truth_judge_unknown(const struct br_run *run, const struct br_top
             return NULL;
     for (uint32_t i = 0; i < truth->count; i++) {
         bruit_time began = truth->feeds[i].messages[0].time;
-        for (uint32_t node = 0; node < run->count && br_run_still_since(run) > began; node++)
+        for (uint32_t node = 0; node < run->count && br_run_still_since(run) >= began; node++)
             if (has_lasted(run, node, began, FEED_LIFE))
                 return NULL;
     }
