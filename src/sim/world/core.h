@@ -133,6 +133,7 @@ struct br_sim_node {
     bool is_told;   /* a callback of the program is running */
     bool is_moved;  /* its address is not the one its number says */
     bool is_astray; /* its engine advertises an address that it no longer has */
+    bool is_disk_unread; /* its new process tells its first events, and has not got the members of `disk` yet */
     bool is_doomed; /* killed from one of its own callbacks: when that returns */
     bool is_suspended;
     bool has_firewall;

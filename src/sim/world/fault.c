@@ -76,7 +76,8 @@ void br_sim_disk_write(struct br_sim_node *node)
 {
     const struct bruit_engine *engine = node->engine;
     struct bruit_member member;
-    if (engine == NULL || (node->disk == NULL && (node->disk = calloc(1, sizeof *node->disk)) == NULL))
+    if (engine == NULL || node->is_disk_unread ||
+        (node->disk == NULL && (node->disk = calloc(1, sizeof *node->disk)) == NULL))
         return;
     struct br_sim_disk *disk = node->disk;
     struct br_remembered remembered;
@@ -162,8 +163,12 @@ int bruit_sim_restart(struct bruit_sim *sim, uint32_t index, bool state)
 {
     struct br_sim_node *node = br_sim_node(sim, index);
     bruit_sim_kill(sim, index);
+    uint64_t starts_before = node->starts;
+    node->is_disk_unread = state;
     int status = br_sim_start(node, state);
-    if (status == 0 && state && node->disk != NULL)
+    node->is_disk_unread = false;
+    bool has_survived = node->engine != NULL && node->starts == starts_before + 1; /* its first events may kill it */
+    if (status == 0 && has_survived && state && node->disk != NULL)
         status = rejoin(node);
     return status;
 }

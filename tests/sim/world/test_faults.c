@@ -23,6 +23,7 @@ struct told {
     uint32_t alarms;
     bruit_time alarm_at;
     uint32_t kill_on_join; /* this node kills itself when it hears of a member; NOBODY: none */
+    bool kills_at_start;
 };
 
 static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const struct bruit_event *event)
@@ -35,6 +36,8 @@ static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const 
     told->failed += (event->changes & BRUIT_CHANGE_FAILED) != 0;
     if (node == told->kill_on_join && event->changes & BRUIT_CHANGE_JOINED &&
         event->node != bruit_member_self(bruit_sim_engine(sim, node)))
+        bruit_sim_kill(sim, node);
+    if (told->kills_at_start && event->node == bruit_member_self(bruit_sim_engine(sim, node)))
         bruit_sim_kill(sim, node);
 }
 
@@ -392,9 +395,26 @@ static void test_kept_events_come_in_order(void **state)
     bruit_sim_free(sim);
 }
 
+static void test_a_node_that_is_killed_at_its_first_event_keeps_its_disk(void **state)
+{
+    struct told told;
+    struct bruit_sim *sim = world_of(3, &told, true);
+    (void)state;
+    bruit_sim_run(sim, S);
+    told.kills_at_start = true;
+    assert_int_equal(bruit_sim_restart(sim, 1, true), 0);
+    assert_null(bruit_sim_engine(sim, 1));
+    told.kills_at_start = false;
+    assert_int_equal(bruit_sim_restart(sim, 1, true), 0);
+    bruit_sim_run(sim, 100 * BRUIT_MILLISECOND);
+    assert_int_equal(bruit_member_alive_count(bruit_sim_engine(sim, 1)), 3);
+    bruit_sim_free(sim);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_node_that_is_killed_at_its_first_event_keeps_its_disk),
         cmocka_unit_test(test_a_death_is_noticed_by_all),
         cmocka_unit_test(test_a_disk_knows_the_others),
         cmocka_unit_test(test_a_program_may_end_itself),
