@@ -141,7 +141,7 @@ static void judge_hidden(struct br_run *run, bruit_time *hidden_at, uint32_t obs
         return;
     const struct bruit_instance *instance = br_offer_find(run, observer, subject);
     bruit_time lost_since = br_time_max(br_time_max(pair->away_since, pair->lists_since), run->nodes[observer].started);
-    if (instance == NULL)
+    if (instance == NULL || lost_since < run->held_until) /* a held packet may be an answer, or a new process */
         return;
     /* An answer to a roll call shows only at the end of that call, which takes up to a window. */
     if (instance->health == BRUIT_HEALTH_PASSING && br_time_add(lost_since, run->truth->window_max) < *hidden_at)
