@@ -46,6 +46,7 @@ void br_run_note_start(struct br_run *run, uint32_t node)
     entry->stopped = BRUIT_NEVER;
     entry->has_left = entry->has_announced = entry->has_ended_in_order = entry->is_wiped = false;
     entry->is_asking = entry->is_answered = false;
+    entry->verdicts_at = BRUIT_NEVER;
     entry->woken_from = br_run_fault_of(run, BR_ACT_SUSPEND, node);
 }
 

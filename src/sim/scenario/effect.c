@@ -1,7 +1,7 @@
 /*
  * Finds statements that prove nothing: faults that hit no node, and expectations that no node could disappoint.
  *
- * They are warnings and not findings, because a share such as 5% may be empty for one seed and not for the next.
+ * They are warnings and not findings, because a set such as "20% but n1" may be empty for one seed only.
  */
 #include "sim/scenario/run.h"
 
@@ -284,7 +284,7 @@ const char *br_run_warning(const struct br_run_statement *st)
     if (s->verb > BR_ACT_RULE)
         return NULL; /* heal, network and calm name no nodes */
     if (st->count == 0)
-        return "it names no node; a share is drawn from the seed and may be empty";
+        return "it names no node; a share is rounded, and what \"but\" leaves of it depends on the seed";
     if (br_statement_is_void(s))
         return "a fault of the size 0 changes nothing";
     if (s->verb == BR_ACT_REVOKE || s->verb == BR_ACT_UNREVOKE)

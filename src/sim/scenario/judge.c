@@ -252,10 +252,12 @@ static bool has_each_a_new_refusal(const struct br_run_statement *st)
         if (node->refused > node->refused_read)
             node->refused_at = br_run_now(st->run);
         node->refused_read = node->refused;
-        if (!is_observer(st, o) || !br_run_is_member(st->run, o))
+        bool is_fresh = node->refused > 0 && node->refused_at >= st->statement->at;
+        if (!is_observer(st, o) || !br_run_is_member(st->run, o) ||
+            (!is_fresh && bruit_sim_condition(st->run->sim, o) == BRUIT_SIM_PAUSED))
             continue;
         observers++;
-        fresh += node->refused > 0 && node->refused_at >= st->statement->at;
+        fresh += is_fresh;
     }
     return observers > 0 && fresh == observers;
 }
@@ -308,13 +310,24 @@ static void disappointed(struct br_run_statement *st, const char *what, const ch
                      hint_of_missing_request(st));
 }
 
-static bool has_paused_observer(const struct br_run_statement *st)
+/* Returns how many observers are paused. What has held without one counts only while that one stays paused. */
+static uint32_t follow_paused_observers(struct br_run_statement *st)
 {
+    uint32_t count = 0;
+    uint64_t sum = 0;
     for (uint32_t node = 0; node < st->run->count; node++)
         if ((st->observers == NULL || st->observers[node]) &&
-            bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED)
-            return true;
-    return false;
+            bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED) {
+            count++;
+            sum += (uint64_t)node * node + node;
+        }
+    if (count < st->paused_count || (count == st->paused_count && sum != st->paused_sum)) {
+        st->was_met_but_for_paused = false;
+        st->held_but_for_paused_since = BRUIT_NEVER;
+    }
+    st->paused_count = count;
+    st->paused_sum = sum;
+    return count;
 }
 
 /*
@@ -323,10 +336,8 @@ static bool has_paused_observer(const struct br_run_statement *st)
  */
 static bool holds_but_for_paused(struct br_run_statement *st, bool is_wait_over, char why[WHY_MAX])
 {
-    if (st->statement->verb == BR_EXPECT_MEMORY || !has_paused_observer(st)) {
-        st->held_but_for_paused_since = BRUIT_NEVER;
+    if (st->statement->verb == BR_EXPECT_MEMORY || follow_paused_observers(st) == 0)
         return false;
-    }
     st->spares_paused = true;
     bool is_held = holds(st, why);
     st->spares_paused = false;

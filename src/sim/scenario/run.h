@@ -75,6 +75,7 @@ struct br_run_node {
     bool lacks_seeds;                 /* its process was started `alone`, and has not been given them since */
     const struct br_statement *keep;  /* likewise `keep` and `judge` */
     const struct br_statement *judges[BR_RUN_JUDGES_MAX]; /* one for each prefix; they fill from the first */
+    bruit_time verdicts_at; /* when its present process judges the messages that wait; BRUIT_NEVER: none waits */
     const struct br_statement *woken_from; /* the last `suspend` that lay on it when it last started, or NULL */
     uint32_t cluster;                 /* an earlier node that it was told to belong with, or itself */
     bool is_contact;                  /* its address was given to somebody, for a join or as a seed */
@@ -125,6 +126,8 @@ struct br_run_statement {
     bool has_spared_paused;
     bool was_met_but_for_paused; /* for the whole of `stays` */
     bruit_time held_but_for_paused_since;
+    uint32_t paused_count; /* of its observers, when it was last judged */
+    uint64_t paused_sum;   /* tells them from as many others */
     const char *shortfall; /* why the action has failed for some of its nodes; or NULL */
     uint64_t counter;    /* expect drop: the sum of its observers, when it was last read */
 };

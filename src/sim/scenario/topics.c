@@ -208,8 +208,12 @@ static void judge_all(struct bruit_sim *sim, void *context)
     struct br_run_node *entry = context;
     uint32_t node = (uint32_t)(entry - entry->run->nodes);
     struct bruit_topic_message m;
+    if (br_run_now(entry->run) < entry->verdicts_at) /* an earlier process has set this timer */
+        return;
     if (bruit_sim_condition(sim, node) == BRUIT_SIM_PAUSED)
         (void)bruit_sim_at(sim, br_run_now(entry->run) + 100 * BRUIT_MILLISECOND, judge_all, entry);
+    else
+        entry->verdicts_at = BRUIT_NEVER;
     while (bruit_sim_condition(sim, node) == BRUIT_SIM_RUNNING &&
            bruit_topic_next_unchecked(bruit_sim_engine(sim, node), &m)) {
         enum bruit_topic_verdict verdict = verdict_on(judge_of(entry, m.topic), &m);
@@ -226,6 +230,7 @@ void br_run_topic_unchecked(struct br_run *run, uint32_t node)
     for (size_t i = 0; i < BR_RUN_JUDGES_MAX && run->nodes[node].judges[i] != NULL; i++)
         delay = br_time_max(delay, run->nodes[node].judges[i]->time);
     bruit_time due = br_run_now(run) + delay;
+    run->nodes[node].verdicts_at = br_time_min(run->nodes[node].verdicts_at, due);
     if (delay >= SLOW_VERDICT && due > run->slow_verdict_at)
         run->slow_verdict_at = due;
     if (bruit_sim_at(run->sim, due, judge_all, &run->nodes[node]) != 0)

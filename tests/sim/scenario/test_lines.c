@@ -179,6 +179,8 @@ static void test_a_later_line_leaves_an_earlier_one_in_force(void **state)
          "at 8s expect messages 1 at n1", PASSES},
         {"nodes 2;like agent;at 1s judge n1 a refuse 100%;at 2s judge n1 ab;at 5s publish n0 abc 9;"
          "at 8s expect messages 1 at n1", PASSES},
+        {"nodes 3;like agent;at 1s judge n1 t after 30s;at 10s publish n0 t;at 35s restart n1;at 38s publish n2 t;"
+         "at 36s expect messages 0 at n1 stays 25s", PASSES},
         {"nodes 3;begin stopped;like agent;at 1s start n1 join n0;at 5s start n0,n1 alone;"
          "at 5s expect one view within 1m", PASSES},
         {"nodes 3;like agent;at 1s freeze n1 for 20s;at 2s restart n1;at 3s pause n1 for 1s;at 9s put n1 k v", PASSES},
@@ -217,6 +219,10 @@ static void test_an_expectation_needs_somebody_who_could_disappoint_it(void **st
         {"nodes 3;at 1s expect n1 alive at n0 stays 9s;at 2s kill n0", "line 2 counts only in part: "},
         {"nodes 3;at 1s kill n0;never failed n1 at n0 from 2s until 4s;at 5s restart n0", "line 3 proves nothing: "},
         {"nodes 3;never failed n1 from 2100ms until 2200ms;never failed n1 until 1ms", PASSES},
+        {"nodes 4;like agent;at 5s partition n3;at 9s pause n3 for 3s;at 10s put n0 k v;"
+         "at 10s expect values k 1 within 20s;at 29s pause n1 for 2s", "is not so"},
+        {"nodes 3;like agent;at 5s pause n1 for 20s;at 12s event n0 e 100kB;at 10s expect refused at n0,n1 within 5s",
+         "line 5 counts only in part: an observer"},
         {"nodes 3;like agent;at 5s leave n0;never failed n1 at n0 from 5100ms until 5900ms", PASSES},
         {"nodes 4;like agent;at 1s pause n1 for 2m;at 10s kill n3;at 10s expect n3 dead within 90s",
          "line 5 counts only in part: an observer"},
