@@ -70,8 +70,9 @@ static bool is_minority(const struct br_services *services)
 static bool is_listed_as_gone(const struct br_services *services, struct bruit_bytes name)
 {
     struct bruit_status_member member;
-    return bruit_status_find(bruit_host_engine(services->host), name, &member) == 0 &&
-           (member.status == BRUIT_STATUS_LEAVING || member.status == BRUIT_STATUS_LEFT);
+    if (bruit_status_find(bruit_host_engine(services->host), name, &member) != 0)
+        return br_status_is_pruned(bruit_host_engine(services->host), name);
+    return member.status == BRUIT_STATUS_LEAVING || member.status == BRUIT_STATUS_LEFT;
 }
 
 /* ------------------------------------------------------------------ members go and return */
