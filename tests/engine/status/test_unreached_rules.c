@@ -357,6 +357,20 @@ static void test_a_list_counts_as_a_voice_only_for_as_long_as_a_cut_lasts(void *
     assert_int_equal(total(), 6);
 }
 
+static void test_lists_add_up_without_a_cut_off_timeout_too(void **state)
+{
+    struct bruit_status_options never = options;
+    (void)state;
+    begin("ab");
+    never.cut_off_timeout = 0;
+    assert_int_equal(bruit_status_configure(engine, &never), 0);
+    world_run(w, 2 * S);
+    tell("a", "xyz", lost);
+    world_run(w, 40 * S);
+    tell("b", "xyz", lost);
+    assert_int_equal(total(), 6);
+}
+
 static void test_a_list_of_pruned_members_removes_only_those_that_we_have_not_seen(void **state)
 {
     struct strings list = {0};
@@ -411,6 +425,7 @@ int main(void)
         TEST(test_strangers_that_found_no_memory_are_listed_by_the_next_sync),
         TEST(test_the_members_of_our_first_second_are_those_that_we_have_come_through),
         TEST(test_a_list_counts_as_a_voice_only_for_as_long_as_a_cut_lasts),
+        TEST(test_lists_add_up_without_a_cut_off_timeout_too),
         TEST(test_a_list_of_pruned_members_removes_only_those_that_we_have_not_seen),
         TEST(test_strangers_that_are_listed_are_announced_once),
     };

@@ -27,6 +27,9 @@
 /* The first sync brings its members at once. The joins of the other seeds end within stream_timeout. */
 #define FIRST_SYNC_TIME BRUIT_SECOND
 
+/* A report must outlast the syncs that repeat it. A short cut_off_timeout is about reads, and permits no delete. */
+#define REPORT_TIME_MIN (900 * BRUIT_SECOND)
+
 /* What a list has beside the members that are out of reach. */
 struct contest {
     bool has_names;
@@ -215,7 +218,7 @@ static void keep_in_doubt(struct br_status *s, struct br_mp_list records, uint32
         memset(s->reach.disputed_names, 0, sizeof s->reach.disputed_names);
     while (br_remembered_next_exported(&records, &member))
         br_reach_note_disputed(s, member.name);
-    s->reach.strangers_until = br_time_add(now, s->options.cut_off_timeout);
+    s->reach.strangers_until = br_time_add(now, br_time_max(s->options.cut_off_timeout, REPORT_TIME_MIN));
     s->reach.total_with_strangers = total;
     s->reach.left_at_report = s->roll.count[BRUIT_STATUS_LEFT];
     s->reach.pruned_since_report = 0;
