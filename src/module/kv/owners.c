@@ -131,7 +131,8 @@ static bool is_value_in_question(const struct br_kv *kv, uint32_t sibling)
 
 /*
  * The life in the view may be old news from a member that slept, so the owner must have answered. A successor continues
- * an announced life even without its disk. Then the life is the same, but the value has ended.
+ * an announced life even without its disk. Then the life is the same, but the value has ended, and only a comparison
+ * after that answer brings the delete.
  */
 static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner *owner, uint32_t sibling)
 {
@@ -142,8 +143,9 @@ static bool stays_hidden(const struct br_kv *kv, const struct br_kv_absent_owner
     bool is_hearsay = !owner->is_synced && br_host_awaits_answer(kv->host, node);
     /* An owner that has written a value without a life had none, so it is not the one that has failed with one. */
     uint32_t life = named.number != 0 || named.is_writer ? named.number : owner->life;
+    bool may_lack_delete = owner->is_synced && owner->phase == OWNER_RETURNED && kv->sync.fresh_since < owner->since;
     if (bruit_member_succession(engine, node, life) == BRUIT_PROCESS_SAME)
-        return is_hearsay || (lacks_answer && br_host_is_continued(kv->host, node));
+        return is_hearsay || ((lacks_answer || may_lack_delete) && br_host_is_continued(kv->host, node));
     return lacks_answer || owner->phase == OWNER_RETURNED;
 }
 
@@ -435,6 +437,15 @@ void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, bool is_settled)
     owner->is_synced = true;
     owner->is_awaited = false;
     br_kv_absent_enter_phase(kv, owner, OWNER_RETURNED);
+    if (br_host_is_continued(kv->host, from))
+        br_kv_sync_soon(kv, from, 0);
+}
+
+void br_kv_owners_on_compared(struct br_kv *kv)
+{
+    for (uint32_t i = 0; i < kv->owners.count; i++)
+        if (kv->owners.absent[i].phase == OWNER_RETURNED && kv->owners.absent[i].is_synced)
+            br_kv_owners_walk_by(kv, 0);
 }
 
 /*

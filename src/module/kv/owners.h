@@ -34,6 +34,8 @@ void br_kv_owners_on_force_leave(void *self, struct bruit_bytes name);
 void br_kv_owners_on_process(void *self, bruit_node node);
 /* `is_settled`: the member serves, and has removed what its earlier lives have owned. */
 void br_kv_owners_on_pong(struct br_kv *kv, bruit_node from, bool is_settled);
+/* A comparison has ended complete. */
+void br_kv_owners_on_compared(struct br_kv *kv);
 void br_kv_owners_on_stall(struct br_kv *kv, bruit_time gap);
 /* The store has got this value of another owner, by a write of ours or of a peer. */
 void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling);

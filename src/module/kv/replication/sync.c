@@ -545,6 +545,7 @@ static void note_complete(struct br_kv *kv)
     br_kv_sync_end_meeting(kv);
     sync->fresh_since = sync->began_at;
     sync->equal_at = br_kv_now(kv);
+    br_kv_owners_on_compared(kv);
     if (sync->lacks_archive)
         br_kv_sync_soon(kv, sync->node, ARCHIVE_PAUSE);
 }
