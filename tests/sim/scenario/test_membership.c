@@ -210,6 +210,8 @@ static void test_members_with_different_keys_stay_apart(void **state)
     expect_pass("nodes 2\nkeys 00112233445566778899aabbccddeeff\nat 0s seed all with all\n"
                 "at 0s key add n1 00112233445566778899aabbccddeef0\n"
                 "at 0s key use n1 00112233445566778899aabbccddeef0\nfor 482s\n");
+    expect_pass("nodes 3\nkeys 00112233445566778899aabbccddeeff\nat 5s key add n1 00112233445566778899aabbccddeef0\n"
+                "at 6s key use n1 00112233445566778899aabbccddeef0\nfor 15m\n");
 }
 
 static void test_settings_may_hide_a_pause_or_a_store(void **state)

@@ -122,7 +122,7 @@ const char *br_run_why_dissent_is_spared(const struct br_run *run)
         return "the check spares a clone, and a node after a \"move\"";
     if (!br_truth_runs(run, about) && !does_everybody_detect(run))
         return "without probes, a node that has ended may stay listed";
-    if (br_truth_runs(run, about) && br_truth_are_parted_by_settings(run, observer, about))
+    if (br_truth_runs(run, about) && !br_truth_understand_each_other(run, observer, about))
         return "the check spares nodes that their keys or settings keep apart";
     return "the check spares parts that know no address of each other or list each other as left, and a dissent of "
            "less than five minutes";
@@ -141,7 +141,7 @@ static bool looks_for(const struct br_run *run, uint32_t node, uint32_t other)
 /* Whether one of two remembers the other, if only as one who failed. */
 static bool remembers(const struct br_run *run, uint32_t a, uint32_t b)
 {
-    return (looks_for(run, a, b) || looks_for(run, b, a)) && !br_truth_are_parted_by_settings(run, a, b);
+    return (looks_for(run, a, b) || looks_for(run, b, a)) && br_truth_understand_each_other(run, a, b);
 }
 
 static bool needs_island(const struct br_run *run, const uint32_t *islands, uint32_t node)

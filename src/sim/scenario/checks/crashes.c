@@ -27,10 +27,18 @@ static bool is_recent(const struct br_run *run, bruit_time until)
     return until > br_time_since(EVIDENCE_LASTS, br_run_now(run));
 }
 
+static bool may_lose_pings(const struct br_run *run, uint32_t accuser, uint32_t node)
+{
+    if (!run->has_fair_network || br_scenario_loss(run->scenario) > 0)
+        return true;
+    if (run->truth == NULL)
+        return is_recent(run, run->network_well_since) || is_recent(run, run->misunderstood);
+    return is_recent(run, br_truth_pair(run, accuser, node)->clear_since);
+}
+
 static bool looks_crashed(const struct br_run *run, uint32_t accuser, uint32_t node)
 {
-    bool has_bad_path = is_recent(run, run->network_well_since) &&
-                        (run->truth == NULL || is_recent(run, br_truth_pair(run, accuser, node)->clear_since));
+    bool has_bad_path = may_lose_pings(run, accuser, node);
     bool has_second_fault = has_bad_path || is_recent(run, run->nodes[node].well_since) ||
                             is_recent(run, run->nodes[accuser].well_since) || run->nodes[accuser].is_odd;
     return (is_recent(run, run->nodes[node].proxy_dead_until) && has_second_fault) ||
