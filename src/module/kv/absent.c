@@ -192,7 +192,8 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
     bool is_listed = is_owner_listed(kv, name);
     /* Until we know the cluster, an owner that we have never heard of may well be alive. */
     bool is_stranger = !is_listed && !owner->was_listed && !owner->has_failed && !owner->had_left &&
-                       (kv->catchup.is_active || !br_kv_has_peer(kv)) && !br_status_is_pruned(engine, name);
+                       (kv->catchup.is_active || bruit_member_alive_count(engine) <= 1) &&
+                       !br_status_is_pruned(engine, name);
     struct bruit_status_member listed;
     if (bruit_status_find(engine, name, &listed) == 0) /* the table may forget it within the grace */
         owner->has_ended = listed.status == BRUIT_STATUS_LEFT || listed.cause == BRUIT_CAUSE_CRASHED;
