@@ -348,6 +348,13 @@ void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared)
     review_announcement(kv, false);
 }
 
+/* The others may fail us from now on, and what they then write for us names no life. */
+void br_kv_lives_on_separation(struct br_kv *kv)
+{
+    if (!kv->catchup.is_active && !kv->lives.has_first_sync_ended)
+        br_kv_lives_review_first_sync(kv, true);
+}
+
 static bool is_of_earlier_life(const struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
 {
     const struct br_kv_lives *lives = &kv->lives;

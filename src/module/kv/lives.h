@@ -44,6 +44,8 @@ void br_kv_lives_on_stall(struct br_kv *kv, bruit_time gap);
 void br_kv_lives_on_leave(struct br_kv *kv);
 /* Call this at each tick, and after each comparison; `has_compared`: that has gone through all keys. */
 void br_kv_lives_review_first_sync(struct br_kv *kv, bool has_compared);
+/* We have lost touch with a peer, or were stalled in company. That ends the first sync of a store that awaits none. */
+void br_kv_lives_on_separation(struct br_kv *kv);
 /* May this process take over the life `number`, which the cluster says has announced a restart? */
 bool br_kv_lives_may_take_over(const void *self, uint32_t number);
 /*

@@ -19,6 +19,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "module/search.h"
 
 /* Keeps the size of all runs within 32 bits. */
 #define RUN_KEYS_MAX (1u << 25)
@@ -85,6 +86,8 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     if (changes & BRUIT_CHANGE_JOINED)
         br_kv_drop_unheard_broadcasts(kv);
     br_kv_catchup_on_member(kv, node, changes);
+    if (changes & (BRUIT_CHANGE_SUSPECTED | BRUIT_CHANGE_FAILED) && br_host_has_module(kv->host, node))
+        br_kv_lives_on_separation(kv);
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
     br_kv_disks_on_member(kv, node, changes);
@@ -108,6 +111,8 @@ static void kv_on_stall(void *self, bruit_time gap)
     br_kv_actor_on_stall(self, gap);
     br_kv_catchup_on_stall(self, gap);
     br_kv_lives_on_stall(self, gap);
+    if (gap >= STALL_MIN && br_kv_next_peer(self, 0) != 0)
+        br_kv_lives_on_separation(self);
     if (gap >= STALL_MIN)
         br_kv_owners_on_stall(self, gap);
 }
