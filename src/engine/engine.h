@@ -412,6 +412,8 @@ void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const 
 void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_suspect *suspect);
 /* The same: tells the suspect of one that is news, if it comes from its accuser. */
 void br_hearsay_pass_suspicion_on(struct bruit_engine *engine, const struct br_suspect *suspect);
+/* Answers a suspicion of ourselves that we have refuted, if it has come from an address that we do not list. */
+void br_hearsay_refute_to_stranger(struct bruit_engine *engine, const struct br_suspect *suspect);
 
 /* ---- output.c ---- */
 

@@ -158,6 +158,23 @@ void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_su
     br_engine_send_raw(engine, engine->packet_from, is_home ? 0 : br_heartbeat_id(suspect->from), br_writer_bytes(&w));
 }
 
+/* Gossip misses a member that waits for its name here, since it goes to the old address. */
+void br_hearsay_refute_to_stranger(struct bruit_engine *engine, const struct br_suspect *suspect)
+{
+    const struct br_core *core = &engine->core;
+    uint8_t buffer[CORRECTION_SIZE_MAX];
+    struct br_writer w;
+    BR_ASSERT(engine->packet_from != NULL);
+    if (!br_watch_is_on(&engine->watch) || core->view.state[core->self] != BRUIT_ALIVE ||
+        core->view.incarnation[core->self] <= suspect->incarnation || br_ring_count(&engine->raw_sends) > 0 ||
+        br_view_find_text(&core->view, suspect->from) == 0 || br_engine_member_at(engine, engine->packet_from) != 0)
+        return;
+    br_writer_init(&w, buffer, sizeof buffer);
+    write_held_alive(core, core->self, &w);
+    BR_ASSERT(!w.failed);
+    br_engine_send_raw(engine, engine->packet_from, br_heartbeat_id(suspect->from), br_writer_bytes(&w));
+}
+
 /*
  * The accuser's line to the suspect may be broken, and gossip may end on other broken lines. Few members hear of a
  * suspicion from the accuser itself, so each of them can tell the suspect directly.

@@ -224,7 +224,10 @@ static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)
     }
     br_hearsay_answer_suspicion(engine, &suspect);
     br_hearsay_pass_suspicion_on(engine, &suspect);
-    return br_claim_suspect(engine, &suspect);
+    int status = br_claim_suspect(engine, &suspect);
+    if (br_bytes_equal(suspect.node, engine->core.config.name))
+        br_hearsay_refute_to_stranger(engine, &suspect);
+    return status;
 }
 
 static int take_dead(struct bruit_engine *engine, struct bruit_bytes body)
