@@ -211,21 +211,6 @@ static void test_watching_applies_only_while_a_verdict_could_be_wrong(void **sta
     assert_false(does_apply(br_check_id_watching, THREE "at 0s kill n0..n1\nfor 10s\n"));
 }
 
-/* A wrong key parts n4 from the others for good. */
-#define PARTED                                                     \
-    "nodes 5\nkeys 000102030405060708090a0b0c0d0e0f\nfor 1500s\n"  \
-    "at 10s key add n4 ff0102030405060708090a0b0c0d0e0f\n"         \
-    "at 11s key use n4 ff0102030405060708090a0b0c0d0e0f\n"         \
-    "at 12s key remove n4 000102030405060708090a0b0c0d0e0f\n"
-
-static void test_a_lost_node_excuses_no_dissent_of_others(void **state)
-{
-    (void)state;
-    expect_finding("convergence", PARTED "at 2s restart n1 at new address\n");
-    expect_finding("convergence", PARTED "at 2s restart n1 without state at new address alone\n");
-    expect_finding("convergence", PARTED "at 2s move n1\n");
-}
-
 static void test_members_that_were_forced_out_make_no_minority(void **state)
 {
     (void)state;
@@ -687,7 +672,6 @@ int main(void)
         cmocka_unit_test(test_a_check_goes_by_what_each_node_has_had),
         cmocka_unit_test(test_a_clone_that_never_starts_is_no_disagreement),
         cmocka_unit_test(test_watching_applies_only_while_a_verdict_could_be_wrong),
-        cmocka_unit_test(test_a_lost_node_excuses_no_dissent_of_others),
         cmocka_unit_test(test_members_that_were_forced_out_make_no_minority),
         cmocka_unit_test(test_a_clock_that_gains_may_end_a_value_early),
         cmocka_unit_test(test_a_host_without_power_excuses_no_lost_message),

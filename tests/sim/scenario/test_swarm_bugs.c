@@ -365,6 +365,23 @@ static void test_convergence_finds_the_dead_that_are_never_taken_back(void **sta
     expect_found(NEVER_FORGIVES, "convergence");
 }
 
+/* The others never take n4 back after its cut. That n1 is lost to them must not excuse it. */
+static void test_a_lost_node_excuses_no_dissent_of_others(void **state)
+{
+    static const char *const losses[] = {"restart n1 at new address", "restart n1 without state at new address alone",
+                                         "move n1"};
+    (void)state;
+    bug = NEVER_FORGIVES;
+    listen_only_to("convergence");
+    for (size_t i = 0; i < sizeof losses / sizeof losses[0]; i++) {
+        char text[200];
+        struct br_judgement verdict;
+        int size = snprintf(text, sizeof text, "nodes 5\nfor 1500s\nat 10s partition n4 for 1m\nat 2s %s\n", losses[i]);
+        judge_the_mistake(bytes(text, (size_t)size), &verdict);
+        assert_string_equal(verdict.check, "convergence");
+    }
+}
+
 static void test_incarnations_finds_old_news_that_is_believed(void **state)
 {
     (void)state;
@@ -475,6 +492,7 @@ int main(void)
         cmocka_unit_test_teardown(test_completeness_finds_deaths_that_are_not_declared, mend),
         cmocka_unit_test_teardown(test_accuracy_finds_refutations_that_are_ignored, mend),
         cmocka_unit_test_teardown(test_convergence_finds_the_dead_that_are_never_taken_back, mend),
+        cmocka_unit_test_teardown(test_a_lost_node_excuses_no_dissent_of_others, mend),
         cmocka_unit_test_teardown(test_incarnations_finds_old_news_that_is_believed, mend),
         cmocka_unit_test_teardown(test_resurrection_finds_the_dead_that_are_raised, mend),
         cmocka_unit_test_teardown(test_bounds_finds_memory_that_is_kept, mend),
