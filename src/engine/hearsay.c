@@ -270,13 +270,16 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
     /* Without an incarnation it was listed from a disk or a peer's word. We saw no end that the alive could precede. */
     if (!find_former(engine, alive, &former) || former.incarnation == 0)
         return false;
-    if (alive->incarnation > former.incarnation && br_process_is_last_word(former.life, br_alive_life(alive)))
+    bool has_ended = br_process_has_seen_end(&engine->core, br_alive_life(alive));
+    if (alive->incarnation > former.incarnation &&
+        br_process_is_last_word(has_ended ? 0 : former.life, br_alive_life(alive)))
         former.incarnation = alive->incarnation;
     /* Nobody can refute the highest incarnation. */
     if (alive->incarnation > former.incarnation || former.incarnation == UINT32_MAX)
         return false;
     /* A new process begins to count anew. Its join is gossiped, so another life in a later sync is an earlier one. */
-    if (!engine->is_repairing && br_process_is_another(former.life, br_alive_life(alive)))
+    bool may_be_new = !engine->is_repairing && !has_ended && !br_process_is_last_word(0, br_alive_life(alive));
+    if (may_be_new && br_process_is_another(former.life, br_alive_life(alive)))
         return false;
     ask_subject_to_speak(engine, alive, former.incarnation, partner);
     return true;

@@ -238,6 +238,11 @@ void br_process_note_end(struct br_core *core, uint32_t slot)
         core->ended_lives[core->ended_count++ % BR_ENDED_LIVES_KEPT] = number;
 }
 
+bool br_process_has_seen_end(const struct br_core *core, struct br_life heard)
+{
+    return br_life_number(heard.word) != 0 && has_seen_life_end(core, br_life_number(heard.word));
+}
+
 bool br_process_is_outlived(const struct br_core *core, uint32_t slot, uint32_t number)
 {
     return slot != core->self && br_process_succession(core, slot, number) == BRUIT_PROCESS_REPLACED &&

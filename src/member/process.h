@@ -83,6 +83,8 @@ bool br_process_is_another(uint32_t number, struct br_life heard);
 void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard);
 /* The member has failed or left. */
 void br_process_note_end(struct br_core *core, uint32_t slot);
+/* Is this among the last lives that we have seen end? */
+bool br_process_has_seen_end(const struct br_core *core, struct br_life heard);
 /* Have we seen the life `number` end, and does the view hold another one for this member? Lives have no order. */
 bool br_process_is_outlived(const struct br_core *core, uint32_t slot, uint32_t number);
 /* bruit_member_succession() for a known member. */
