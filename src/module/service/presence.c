@@ -171,13 +171,10 @@ static bool has_just_met(const struct br_services *services)
     return br_time_since(services->met_at, bruit_host_now(services->host)) <= grace_of(services);
 }
 
-/* Peers may differ about one end, because a sleeper begins its grace late. Their word of an outage then wins. */
-static bool is_same_end(const struct br_absence *absence, struct br_ended_process ended)
-{
-    return ended.life != 0 && absence->ended.life == ended.life;
-}
-
-/* Our own grace holds too. The age alone would not do: no failure is dated before the start of the sender's clock. */
+/*
+ * Our own grace holds too. The age alone would not do: no failure is dated before the start of the sender's clock.
+ * A sleeper begins its grace late, and perhaps for an earlier life. So the word of an outage wins, in either order.
+ */
 void br_service_adopt_grace(struct br_services *services, const struct br_remembered *member, bruit_time left,
                             struct br_ended_process ended)
 {
@@ -186,7 +183,7 @@ void br_service_adopt_grace(struct br_services *services, const struct br_rememb
     BR_ASSERT(member->has_failed);
     left = br_time_min(left, br_time_since(member->age, grace_of(services)));
     if (left == 0 || !has_just_met(services) ||
-        (absence != NULL && (absence->phase != BR_ABSENCE_UNKNOWN || is_same_end(absence, ended))) ||
+        (absence != NULL && (absence->phase != BR_ABSENCE_UNKNOWN || absence->ended.life != 0)) ||
         !br_remembered_adopt(bruit_host_engine(services->host), member))
         return;
     if (absence == NULL && (absence = br_service_add_absence(services, member->name, index)) == NULL)
@@ -220,7 +217,7 @@ void br_service_adopt_outage(struct br_services *services, struct bruit_bytes na
     struct br_absence *absence = br_service_find_absence(services, name, &index);
     struct bruit_member member;
     BR_ASSERT(name.size > 0 && name.size <= BRUIT_NAME_MAX);
-    if (absence != NULL && absence->is_adopted && is_same_end(absence, ended))
+    if (absence != NULL && absence->is_adopted && ended.life != 0)
         enter_phase(services, absence, BR_ABSENCE_GRACE, 0);
     bool is_news = br_service_awaits_first_records(services) ||
                    (has_just_met(services) && br_service_has_records(services, name));

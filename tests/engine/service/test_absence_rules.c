@@ -185,12 +185,12 @@ static void test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours(v
     expect_end_of_grace("y", told_at + GRACE - older.age);
 }
 
-/* It is about the life that add_grace() names. */
+/* It is about a later life than add_grace() names. */
 static void tell_outage(const char *name)
 {
     struct strings list = {0};
     uint8_t bytes[21] = {[20] = 2};
-    br_store_u32(bytes + 8, 0x12345600);
+    br_store_u32(bytes + 8, 0x65432100);
     add_string(&list, bruit_text(name));
     add_string(&list, bruit_text(""));
     add_string(&list, br_bytes(bytes, sizeof bytes));
