@@ -73,13 +73,14 @@ static void judge_majority(struct br_run *run, uint32_t node)
 /*
  * A restarted process whose first answer came from a minority was right to say that it is cut off, and the others
  * "count only once they have answered". A cut that begins in this time is still judged, by its event. Who meets them
- * later than a second after its start gets two rounds, but only if a look sees that, which may take another second.
+ * later than a second after its start gets two rounds, but only if a look sees that, which may take another second. On
+ * slow links, their answers also need their round trips.
  */
 static bool may_await_first_answers(const struct br_run *run, uint32_t node)
 {
     bruit_time since = run->truth->nodes[node].standing_since;
     return bruit_sim_starts(run->sim, node) > 1 && br_time_since(run->nodes[node].started, since) < 2 * BRUIT_SECOND &&
-           !br_truth_has_lasted(run, since, BRUIT_SECOND);
+           !br_truth_has_lasted(run, since, BRUIT_SECOND + 2 * br_truth_round_trip_max(run));
 }
 
 static void look_at_majority(struct br_run *run, void *state)
