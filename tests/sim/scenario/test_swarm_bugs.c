@@ -365,7 +365,7 @@ static void test_convergence_finds_the_dead_that_are_never_taken_back(void **sta
     expect_found(NEVER_FORGIVES, "convergence");
 }
 
-/* The others never take n4 back after its cut. That n1 is lost to them must not excuse it. */
+/* The others never take n3 back after its cut. That n1 is lost to them must not excuse it. */
 static void test_a_lost_node_excuses_no_dissent_of_others(void **state)
 {
     static const char *const losses[] = {"restart n1 at new address", "restart n1 without state at new address alone",
@@ -376,7 +376,7 @@ static void test_a_lost_node_excuses_no_dissent_of_others(void **state)
     for (size_t i = 0; i < sizeof losses / sizeof losses[0]; i++) {
         char text[200];
         struct br_judgement verdict;
-        int size = snprintf(text, sizeof text, "nodes 5\nfor 1500s\nat 10s partition n4 for 1m\nat 2s %s\n", losses[i]);
+        int size = snprintf(text, sizeof text, "nodes 4\nfor 1500s\nat 10s partition n3 for 1m\nat 2s %s\n", losses[i]);
         judge_the_mistake(bytes(text, (size_t)size), &verdict);
         assert_string_equal(verdict.check, "convergence");
     }
