@@ -68,6 +68,7 @@ package engine
 // #include "module/service/read.c"
 // #include "module/service/renewal.c"
 // #include "module/service/tied.c"
+// #include "module/service/unheard.c"
 // #include "module/service/verify.c"
 // #include "module/topic/counts.c"
 // #include "module/topic/feed.c"

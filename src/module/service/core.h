@@ -177,7 +177,7 @@ void br_service_note_all_changed(struct br_services *services);
 /* presence.c: what the hooks report, and its timer `review_at`. */
 void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes);
 void br_service_follow_dismissal(void *self, struct bruit_bytes name); /* for br_host_set_on_dismissal() */
-void br_service_follow_answer(void *self, bruit_node node); /* for br_host_set_on_reached() */
+void br_service_follow_answer(void *self, bruit_node node); /* unheard.c; for br_host_set_on_reached() */
 void br_service_follow_process(struct br_services *services, bruit_node node);
 void br_service_follow_record(struct br_services *services, struct bruit_bytes name);
 void br_service_review_presence(struct br_services *services);

@@ -48,12 +48,6 @@
 /* Gossip keeps no order, so the records of a new process can come this long before its join. */
 #define RECORD_LEAD_MAX BRUIT_SECOND
 
-/* A member whose life is unknown is pinged this often. Its probe may be a whole round away. */
-#define ASK_INTERVAL BRUIT_SECOND
-
-/* A member that has stayed beyond a cut is a suspect by then. It ends the wait if pings keep getting lost. */
-#define UNHEARD_MAX (10 * BRUIT_SECOND)
-
 /* An empty name stands for all members. */
 static bool may_have_records(const struct br_services *services, struct bruit_bytes name)
 {
@@ -61,24 +55,10 @@ static bool may_have_records(const struct br_services *services, struct bruit_by
            (name.size == 0 ? br_kv_reserved_exists(services->kv) : br_service_has_records(services, name));
 }
 
-/* The empty name is in doubt in any minority, also after cut_off_timeout. */
-static bool is_minority(const struct br_services *services)
-{
-    return bruit_status_is_in_doubt(bruit_host_engine(services->host), br_bytes(NULL, 0));
-}
-
-static bool is_listed_as_gone(const struct br_services *services, struct bruit_bytes name)
-{
-    struct bruit_status_member member;
-    if (bruit_status_find(bruit_host_engine(services->host), name, &member) != 0)
-        return br_status_is_pruned(bruit_host_engine(services->host), name);
-    return member.status == BRUIT_STATUS_LEAVING || member.status == BRUIT_STATUS_LEFT;
-}
-
 /* ------------------------------------------------------------------ members go and return */
 
-static void enter_phase(struct br_services *services, struct br_absence *absence, enum br_absence_phase phase,
-                        bruit_time duration)
+void br_service_enter_phase(struct br_services *services, struct br_absence *absence, enum br_absence_phase phase,
+                            bruit_time duration)
 {
     absence->phase = (uint8_t)phase;
     absence->orphan_since = 0;
@@ -107,7 +87,7 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     if (member->cause == BRUIT_CAUSE_RESTARTED && !was_critical) {
         if (absence == NULL && br_service_has_records(services, member->name) &&
             (absence = br_service_add_absence(services, member->name, index)) != NULL)
-            enter_phase(services, absence, BR_ABSENCE_GRACE, grace_of(services));
+            br_service_enter_phase(services, absence, BR_ABSENCE_GRACE, grace_of(services));
         return;
     }
     /* The check of any service may be an alias of this member. A cluster without services needs no grace. */
@@ -120,16 +100,16 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
         absence->ended =
             (struct br_ended_process){.horizon = br_service_newest_stamp(services, member->name), .life = member->life};
     absence->has_crashed = member->cause == BRUIT_CAUSE_CRASHED;
-    absence->is_belief = member->state == BRUIT_DEAD && !is_host_up && is_minority(services) &&
+    absence->is_belief = member->state == BRUIT_DEAD && !is_host_up && br_service_is_minority(services) &&
                          !(member->evidence & BRUIT_EVIDENCE_WITNESSED) &&
                          (absence->is_belief || absence->phase != BR_ABSENCE_RENEWING);
     absence->witnessed_at = member->evidence & BRUIT_EVIDENCE_WITNESSED ? bruit_host_now(services->host) : 0;
     absence->is_cause_awaited = !was_critical && member->state == BRUIT_DEAD && !is_host_up &&
                                 member->cause != BRUIT_CAUSE_STALLED;
-    bool gets_grace = is_host_up && !was_critical && !is_listed_as_gone(services, member->name);
+    bool gets_grace = is_host_up && !was_critical && !br_service_is_listed_as_gone(services, member->name);
     bruit_time grace = gets_grace ? grace_of(services) : 0;
-    enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
-                grace > 0 ? grace : BRUIT_NEVER);
+    br_service_enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
+                           grace > 0 ? grace : BRUIT_NEVER);
     br_service_anticipate_cut(services, member->name);
 }
 
@@ -142,7 +122,7 @@ void br_service_follow_dismissal(void *self, struct bruit_bytes name)
         return;
     absence->is_cause_awaited = false;
     if (absence->phase == BR_ABSENCE_GRACE)
-        enter_phase(services, absence, BR_ABSENCE_GRACE, 0);
+        br_service_enter_phase(services, absence, BR_ABSENCE_GRACE, 0);
     br_service_note_change(services, name);
 }
 
@@ -162,7 +142,7 @@ static void on_late_crash(struct br_services *services, const struct bruit_membe
     absence->has_crashed = true;
     absence->is_cause_awaited = absence->is_belief = false;
     if (gets_grace)
-        enter_phase(services, absence, BR_ABSENCE_GRACE, left);
+        br_service_enter_phase(services, absence, BR_ABSENCE_GRACE, left);
 }
 
 /* All that we have missed is over one grace after our first sync. Later news is that of a member that has slept. */
@@ -189,7 +169,7 @@ void br_service_adopt_grace(struct br_services *services, const struct br_rememb
     if (absence == NULL && (absence = br_service_add_absence(services, member->name, index)) == NULL)
         return;
     absence->ended = ended;
-    enter_phase(services, absence, BR_ABSENCE_GRACE, left);
+    br_service_enter_phase(services, absence, BR_ABSENCE_GRACE, left);
     absence->is_adopted = true;
     br_service_note_change(services, member->name);
 }
@@ -202,7 +182,7 @@ static bool is_life_unknown(const struct br_services *services, const struct br_
 
 static void await_renewal(struct br_services *services, struct br_absence *absence, bruit_node node)
 {
-    enter_phase(services, absence, BR_ABSENCE_RENEWING, UNNAMED_RENEWAL_MAX);
+    br_service_enter_phase(services, absence, BR_ABSENCE_RENEWING, UNNAMED_RENEWAL_MAX);
     absence->life_due = is_life_unknown(services, absence, node)
                             ? br_time_add(bruit_host_now(services->host), BR_SERVICE_STALE_MAX)
                             : BRUIT_NEVER;
@@ -218,7 +198,7 @@ void br_service_adopt_outage(struct br_services *services, struct bruit_bytes na
     struct bruit_member member;
     BR_ASSERT(name.size > 0 && name.size <= BRUIT_NAME_MAX);
     if (absence != NULL && absence->is_adopted && ended.life != 0)
-        enter_phase(services, absence, BR_ABSENCE_GRACE, 0);
+        br_service_enter_phase(services, absence, BR_ABSENCE_GRACE, 0);
     bool is_news = br_service_awaits_first_records(services) ||
                    (has_just_met(services) && br_service_has_records(services, name));
     if (!is_news || (absence != NULL && absence->phase != BR_ABSENCE_UNKNOWN) ||
@@ -254,28 +234,10 @@ static bool may_records_be_outdated(const struct br_services *services, const st
             br_service_has_records(services, member->name));
 }
 
-static void await_fresh_records(struct br_services *services, struct br_absence *absence)
+void br_service_await_fresh_records(struct br_services *services, struct br_absence *absence)
 {
-    enter_phase(services, absence, BR_ABSENCE_STALE, BR_SERVICE_STALE_MAX);
+    br_service_enter_phase(services, absence, BR_ABSENCE_STALE, BR_SERVICE_STALE_MAX);
     services->stale_since = br_time_min(services->stale_since, bruit_host_now(services->host));
-}
-
-/* The comparison that a join has begun may be over by now. */
-static void accept_return(struct br_services *services, struct br_absence *absence, bruit_node node)
-{
-    BR_ASSERT(absence->phase == BR_ABSENCE_UNHEARD);
-    br_kv_reserved_refresh(services->kv, node);
-    await_fresh_records(services, absence);
-}
-
-/* A third member may bring old word of one that is still beyond the cut, and a majority says nothing of it at all. */
-static void await_answer(struct br_services *services, struct br_absence *absence, bruit_node node)
-{
-    enter_phase(services, absence, BR_ABSENCE_UNHEARD, UNHEARD_MAX);
-    if (br_host_awaits_answer(services->host, node))
-        services->review_at = services->ask_at = 0; /* for ask_for_lives() */
-    else
-        accept_return(services, absence, node);
 }
 
 /*
@@ -319,24 +281,13 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
         await_renewal(services, absence, member->node);
     else if (absence->phase <= BR_ABSENCE_RETURNED && is_life_unknown(services, absence, member->node) &&
              br_service_has_tied(services, member->name))
-        enter_phase(services, absence, BR_ABSENCE_RETURNED, BRUIT_NEVER);
+        br_service_enter_phase(services, absence, BR_ABSENCE_RETURNED, BRUIT_NEVER);
     else if (absence->phase != BR_ABSENCE_DOWN || !may_records_be_outdated(services, absence, member))
         br_service_remove_absence(services, absence);
     else if (absence->is_back_from_cut && br_host_awaits_answer(services->host, member->node))
-        await_answer(services, absence, member->node);
+        br_service_await_answer(services, absence, member->node);
     else
-        await_fresh_records(services, absence);
-}
-
-void br_service_follow_answer(void *self, bruit_node node)
-{
-    struct br_services *services = self;
-    if (services->absence_count == 0)
-        return;
-    struct br_absence *absence =
-        br_service_find_absence(services, bruit_member_name(bruit_host_engine(services->host), node), NULL);
-    if (absence != NULL && absence->phase == BR_ABSENCE_UNHEARD)
-        accept_return(services, absence, node);
+        br_service_await_fresh_records(services, absence);
 }
 
 void br_service_follow_process(struct br_services *services, bruit_node node)
@@ -351,8 +302,8 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
         br_service_remove_absence(services, absence);
         return;
     }
-    if (absence != NULL && absence->phase == BR_ABSENCE_UNHEARD && !br_host_awaits_answer(services->host, node))
-        accept_return(services, absence, node);
+    if (!br_host_awaits_answer(services->host, node))
+        br_service_follow_answer(services, node);
     if (absence == NULL || absence->phase != BR_ABSENCE_RENEWING)
         return;
     br_service_note_change(services, member.name);
@@ -361,42 +312,9 @@ void br_service_follow_process(struct br_services *services, bruit_node node)
     if (br_service_needs_renewal(services, absence, &member))
         services->awaits_sync |= br_service_awaits_first_records(services);
     else if (may_records_be_outdated(services, absence, &member))
-        await_fresh_records(services, absence);
+        br_service_await_fresh_records(services, absence);
     else
         br_service_remove_absence(services, absence);
-}
-
-/* Are we still a minority after cut_off_timeout? Short timeouts end before the verdicts. */
-static bool is_cut_overdue(const struct br_services *services)
-{
-    return services->cut_since == BRUIT_NEVER && is_minority(services);
-}
-
-/* The services of a member that we do not reach turn critical before its verdict then, and after a force-leave. */
-static bool is_written_off(const struct br_services *services, struct bruit_bytes name)
-{
-    return is_cut_overdue(services) || is_listed_as_gone(services, name);
-}
-
-/* A cut that ends before its verdicts has hidden as much as one that has failed the member. */
-static void follow_reach(struct br_services *services, const struct bruit_member *member)
-{
-    uint32_t index;
-    struct br_absence *absence = br_service_find_absence(services, member->name, &index);
-    const struct bruit_engine *engine = bruit_host_engine(services->host);
-    bool is_out_of_reach = bruit_status_is_out_of_reach(engine, member->name) && !br_status_is_never_cut_off(engine);
-    BR_ASSERT(member->state == BRUIT_ALIVE || member->state == BRUIT_SUSPECT);
-    if (is_out_of_reach && absence == NULL && br_service_has_records(services, member->name) &&
-        (absence = br_service_add_absence(services, member->name, index)) != NULL) {
-        absence->ended.life = member->life;
-        enter_phase(services, absence, BR_ABSENCE_UNREACHED, BRUIT_NEVER);
-    } else if (is_out_of_reach && absence != NULL && absence->phase == BR_ABSENCE_UNHEARD) {
-        enter_phase(services, absence, BR_ABSENCE_UNREACHED, BRUIT_NEVER);
-    } else if (!is_out_of_reach && absence != NULL && absence->phase == BR_ABSENCE_UNREACHED) {
-        absence->is_back_from_cut = !is_written_off(services, member->name);
-        await_answer(services, absence, member->node);
-        br_service_note_change(services, member->name);
-    }
 }
 
 /* A sweep can miss a running member in the list, between a prune and its refutation. That is no absence. */
@@ -422,7 +340,7 @@ void br_service_follow_member(struct br_services *services, bruit_node node, uin
         on_member_back(services, &member);
     else if (!member.is_self && changes & (BRUIT_CHANGE_EVIDENCE | BRUIT_CHANGE_CLEARED) &&
              (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT))
-        follow_reach(services, &member);
+        br_service_follow_reach(services, &member);
     else if (changes & BRUIT_CHANGE_EVIDENCE && member.state == BRUIT_DEAD && member.cause == BRUIT_CAUSE_CRASHED)
         on_late_crash(services, &member);
     if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_EVIDENCE))
@@ -487,24 +405,12 @@ static void ask_for_lives(struct br_services *services)
             continue;
         if (is_due) {
             br_host_ask_for_answer(services->host, node);
-            if (absence->phase == BR_ABSENCE_UNHEARD && now + UNHEARD_MAX >= absence->until + ASK_INTERVAL)
-                br_host_ask_through_relay(services->host, node);
-            services->ask_at = br_time_add(now, ASK_INTERVAL);
+            if (absence->phase == BR_ABSENCE_UNHEARD)
+                br_service_ask_around(services, absence, node);
+            services->ask_at = br_time_add(now, BR_SERVICE_ASK_INTERVAL);
         }
         services->review_at = br_time_min(services->review_at, services->ask_at);
     }
-}
-
-/* A suspect either fails or refutes, but that can take long. So can the probes of a member that is cut off. */
-static void review_silence(struct br_services *services, struct br_absence *absence)
-{
-    const struct bruit_engine *engine = bruit_host_engine(services->host);
-    bruit_node node = bruit_member_find(engine, br_buf_bytes(absence->name));
-    struct bruit_member member;
-    if (bruit_is_cut_off(engine) || (bruit_member_get(engine, node, &member) == 0 && member.state == BRUIT_SUSPECT))
-        absence->until = br_time_add(bruit_host_now(services->host), ASK_INTERVAL);
-    else
-        accept_return(services, absence, node);
 }
 
 void br_service_review_presence(struct br_services *services)
@@ -525,14 +431,14 @@ void br_service_review_presence(struct br_services *services)
             absence->until = BRUIT_NEVER;
         }
         if (absence->phase == BR_ABSENCE_UNHEARD && is_due)
-            review_silence(services, absence);
+            br_service_review_silence(services, absence);
         if (absence->phase == BR_ABSENCE_UNREACHED && services->cut_since == BRUIT_NEVER &&
-            !is_written_off(services, name)) {
+            !br_service_is_written_off(services, name)) {
             br_service_remove_absence(services, absence);
         } else if (absence->phase == BR_ABSENCE_GRACE && is_due) {
             br_service_note_change(services, name);
             if (may_have_records(services, name))
-                enter_phase(services, absence, BR_ABSENCE_DOWN, BRUIT_NEVER);
+                br_service_enter_phase(services, absence, BR_ABSENCE_DOWN, BRUIT_NEVER);
             else
                 br_service_remove_absence(services, absence);
         } else if (are_records_current(services, absence)) {
@@ -626,7 +532,7 @@ enum bruit_presence br_service_presence(const struct br_services *services,
         return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;
     if (br_service_is_hidden_by_cut(services, member, absence) || is_replaced_without_module(services, member->name))
         return BRUIT_OUT_OF_REACH;
-    if (absence != NULL && absence->phase == BR_ABSENCE_UNREACHED && is_written_off(services, member->name))
+    if (absence != NULL && absence->phase == BR_ABSENCE_UNREACHED && br_service_is_written_off(services, member->name))
         return BRUIT_ABSENT;
     return member->status >= BRUIT_STATUS_LEFT ? BRUIT_ABSENT : BRUIT_PRESENT;
 }

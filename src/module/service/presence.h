@@ -4,6 +4,29 @@
 
 #include "module/service/core.h"
 
+/* A member whose life is unknown, or that is unheard, is pinged this often. Its probe may be a whole round away. */
+#define BR_SERVICE_ASK_INTERVAL BRUIT_SECOND
+
+/* ------------------------------------------------------------------ presence.c */
+
+void br_service_enter_phase(struct br_services *services, struct br_absence *absence, enum br_absence_phase phase,
+                            bruit_time duration);
+void br_service_await_fresh_records(struct br_services *services, struct br_absence *absence);
+
+/* ------------------------------------------------------------------ unheard.c */
+
+bool br_service_is_minority(const struct br_services *services);
+/* As leaving, left or pruned. */
+bool br_service_is_listed_as_gone(const struct br_services *services, struct bruit_bytes name);
+bool br_service_is_written_off(const struct br_services *services, struct bruit_bytes name);
+/* The evidence about a live member has changed. */
+void br_service_follow_reach(struct br_services *services, const struct bruit_member *member);
+/* Enters the phase UNHEARD. */
+void br_service_await_answer(struct br_services *services, struct br_absence *absence, bruit_node node);
+/* In that phase: at each ping, and when its time is over. */
+void br_service_ask_around(struct br_services *services, const struct br_absence *absence, bruit_node node);
+void br_service_review_silence(struct br_services *services, struct br_absence *absence);
+
 /* ------------------------------------------------------------------ absences.c */
 
 /* Sets `index`, which may be NULL, to the place that the name has or would have. */
