@@ -577,13 +577,17 @@ static void check_address(struct bruit_uv *uv, bruit_time now)
     if (now - uv->address_checked_at < ADDRESS_SILENCE)
         return;
     bruit_stats_get(uv->engine, &stats);
-    /* Datagrams may also arrive at a new address, above all those for the member that had it before. */
+    /*
+     * Datagrams may also arrive at a new address, above all those for the member that had it before. And a probe that
+     * is answered only by stream leaves the health as it is.
+     */
     bool is_in_doubt = now - uv->received_at >= ADDRESS_SILENCE || uv->address.is_gone || stats.health > 0 ||
-                       stats.drops[BRUIT_DROP_NOT_FOR_US] != uv->misaddressed;
+                       stats.drops[BRUIT_DROP_NOT_FOR_US] != uv->misaddressed || stats.streams_out != uv->dialled;
     if (!is_in_doubt && now - uv->address_checked_at < ADDRESS_CHECK_INTERVAL)
         return;
     uv->address_checked_at = now;
     uv->misaddressed = stats.drops[BRUIT_DROP_NOT_FOR_US];
+    uv->dialled = stats.streams_out;
     br_address_watch_check(&uv->address, uv->engine, now);
 }
 

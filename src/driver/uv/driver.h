@@ -48,6 +48,7 @@ struct bruit_uv {
     struct br_address_watch address;
     bruit_time address_checked_at;
     uint64_t misaddressed;  /* datagrams for other members, until then */
+    uint64_t dialled;       /* streams that the engine had opened, until then */
     bruit_time received_at; /* of the latest datagram */
     struct br_uv_streams streams;
     struct br_uv_refusals refusals;
