@@ -6,6 +6,7 @@
 #include "engine/sync_keys.h"
 #include "member/cause.h"
 #include "module/kv/core.h"
+#include "module/serf/status/core.h"
 #include "module/service/core.h"
 
 #include <stdio.h>
@@ -244,6 +245,21 @@ static void test_a_force_leave_ends_a_grace_for_good(void **state)
     assert_int_equal(bruit_force_leave(engine, bruit_text("n2"), false, &(uint32_t){0}, w->now), 0);
     run(MS);
     assert_true(has_changed("n2") && tells_outage_at_a_join());
+}
+
+static void test_a_member_that_was_pruned_before_its_verdict_gets_no_grace(void **state)
+{
+    struct bruit_status_member member;
+    (void)state;
+    begin(0);
+    w->nodes[2].is_paused = true;
+    assert_int_equal(bruit_force_leave(engine, bruit_text("n2"), true, &(uint32_t){0}, w->now), 0);
+    struct br_status *status = br_status_of(engine);
+    status->roll.entries[br_roll_find(&status->roll, bruit_text("n2"))].prune_at = w->now; /* its wait is over */
+    run(MS);
+    assert_int_not_equal(bruit_status_find(engine, bruit_text("n2"), &member), 0);
+    crash_n2();
+    assert_true(tells_outage_at_a_join());
 }
 
 static void test_a_newcomer_takes_no_grace_of_a_member_that_was_pruned(void **state)
@@ -721,6 +737,7 @@ int main(void)
         TEST(test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours),
         TEST(test_an_outage_outweighs_a_grace_in_either_order),
         TEST(test_a_refuted_prune_costs_no_grace),
+        TEST(test_a_member_that_was_pruned_before_its_verdict_gets_no_grace),
         TEST(test_a_newcomer_takes_no_grace_of_a_member_that_was_pruned),
         TEST(test_the_verdict_of_a_minority_is_not_told_as_an_outage),
         TEST(test_a_force_leave_ends_a_grace_for_good),
