@@ -10,6 +10,7 @@
  *     own.c      our services, and the repair of our records
  *     read.c     the services of all members, and which of them changed
  *     presence.c whether the services of a member count: failures, restarts, and cuts
+ *     unheard.c  the members that a cut has hidden, until each has answered
  *     absences.c the table that presence.c keeps
  *     renewal.c  which records of a member an earlier process has written
  *     cut.c      when a cut begins and ends, and whom it hides
@@ -176,6 +177,7 @@ void br_service_note_all_changed(struct br_services *services);
 
 /* presence.c: what the hooks report, and its timer `review_at`. */
 void br_service_follow_member(struct br_services *services, bruit_node node, uint32_t changes);
+bool br_service_is_minority(const struct br_services *services); /* unheard.c; also after cut_off_timeout */
 void br_service_follow_dismissal(void *self, struct bruit_bytes name); /* for br_host_set_on_dismissal() */
 void br_service_follow_answer(void *self, bruit_node node); /* unheard.c; for br_host_set_on_reached() */
 void br_service_follow_process(struct br_services *services, bruit_node node);

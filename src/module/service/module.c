@@ -60,14 +60,10 @@ static void postpone_service_sweep(struct br_services *services)
     schedule_service_sweep(services);
 }
 
-/*
- * Even a leave may have been refuted beyond a cut. The empty name is in doubt in any minority, also after
- * cut_off_timeout.
- */
+/* Even a leave may have been refuted beyond a cut. */
 static bool may_be_in_a_minority(const struct br_services *services)
 {
-    return services->cut_since != BRUIT_NEVER ||
-           bruit_status_is_in_doubt(bruit_host_engine(services->host), br_bytes_text(""));
+    return services->cut_since != BRUIT_NEVER || br_service_is_minority(services);
 }
 
 /* The removal of a member may be only a moment old. Its time to refute begins with the first sweep after it. */

@@ -15,7 +15,6 @@ void br_service_await_fresh_records(struct br_services *services, struct br_abse
 
 /* ------------------------------------------------------------------ unheard.c */
 
-bool br_service_is_minority(const struct br_services *services);
 /* As leaving, left or pruned. */
 bool br_service_is_listed_as_gone(const struct br_services *services, struct bruit_bytes name);
 bool br_service_is_written_off(const struct br_services *services, struct bruit_bytes name);
