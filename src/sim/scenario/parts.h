@@ -1,5 +1,5 @@
 /*
- * The declarations shared by the files of the parser: parse.c (lines and settings), keys.c (the
+ * The declarations shared by the files of the parser: parse.c (lines), settings.c, keys.c (the
  * engine's keys and the links), acts.c (actions), wants.c (expectations), sets.c (who is in a set).
  */
 #ifndef BR_SIM_SCENARIO_PARTS_H
@@ -38,6 +38,13 @@ void br_read_certify(struct br_words *w, struct br_statement *s);
 void br_read_trust(struct br_words *w, struct br_statement *s);
 void br_read_revoke(struct br_words *w, struct br_statement *s);
 void br_read_unrevoke(struct br_words *w, struct br_statement *s);
+
+/* A line that is a setting of any kind; false when its first word names none. */
+bool br_read_setting(struct br_words *w);
+/* The settings of settings.c, without the engine's keys and those of links. */
+extern const size_t br_setting_count;
+size_t br_setting_names(const char **names, size_t most);
+const char *br_setting_usage(size_t index, const char **meaning);
 
 /* One of the engine's keys by its name, behind which its value stands; false when it is none. */
 bool br_read_key(struct br_words *w, struct bruit_config *config, uint32_t *index);
