@@ -2,7 +2,7 @@
 #ifndef BR_SIM_COMMANDS_CAMPAIGN_H
 #define BR_SIM_COMMANDS_CAMPAIGN_H
 
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 #include "sim/tool/command.h"
 
 /* Reads names of checks with commas, or NULL, as bits. Returns false, with a sentence, if a name is unknown. */

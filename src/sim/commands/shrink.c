@@ -1,6 +1,6 @@
 /* bruit-sim shrink: finds the shortest scenario that fails in the same way as a given one. */
 #include "sim/scenario/report.h"
-#include "sim/scenario/shrink.h"
+#include "sim/scenario/swarm/shrink.h"
 #include "sim/tool/command.h"
 
 #include <errno.h>

@@ -19,7 +19,7 @@
 #define BR_SIM_STATE_CAMPAIGN_H
 
 #include "base/rng.h"
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <bruit/kv.h>
 #include <bruit/sim.h>

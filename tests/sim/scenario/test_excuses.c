@@ -3,7 +3,7 @@
  */
 #include "overlook.h"
 #include "sim/scenario/checks/topic_truth.h"
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

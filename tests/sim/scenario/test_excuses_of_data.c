@@ -1,7 +1,7 @@
 /*
  * The checks of services, values, topics and TLS blame no engine that follows the manual in an unusual scenario.
  */
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

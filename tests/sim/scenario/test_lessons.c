@@ -1,5 +1,5 @@
 /* The statements that lessons need: synchronous rounds, and writes to replicated keys. */
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

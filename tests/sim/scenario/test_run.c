@@ -3,7 +3,7 @@
  */
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
  * The swarm finds only what it draws. This counts, without running them, how many seeds have each situation in which
  * users have met faults. A change of the draws that makes one of them rare fails here.
  */
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <bruit/kv.h>
 #include <bruit/service.h>

@@ -2,7 +2,7 @@
  * A story has two players: bruit_sim_story_play(), and the runner of the scenario that it prints. Every packet and
  * every trace record must be the same in both, at the same time.
  */
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <bruit/status.h>
 

@@ -2,7 +2,7 @@
  * Many runs on several processes: what was cut short does not count, neither as good nor as bad.
  */
 #include "sim/state/campaign.h"
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

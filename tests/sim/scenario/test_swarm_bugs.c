@@ -11,8 +11,8 @@
 #include "member/transition.h"
 #include "module/kv/core.h"
 #include "module/topic/state.h"
-#include "sim/scenario/shrink.h"
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/shrink.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

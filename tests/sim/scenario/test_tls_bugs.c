@@ -4,7 +4,7 @@
  * docs/internals/promises.md says which promise each bug breaks.
  */
 #include "engine/tls/state.h"
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 #include "support/planted.h"
 
 #include <setjmp.h>

@@ -9,7 +9,7 @@
 #include "module/hearsay.h"
 #include "module/kv/core.h"
 #include "module/service/core.h"
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 #include "support/planted.h"
 
 #include <bruit/status.h>

@@ -12,7 +12,7 @@
 #define BR_SIM_SCENARIO_DRAW_DRAW_H
 
 #include "base/rng.h"
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <stdarg.h>
 #include <stdio.h>

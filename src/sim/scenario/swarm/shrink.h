@@ -9,7 +9,7 @@
 #ifndef BR_SIM_SCENARIO_SHRINK_H
 #define BR_SIM_SCENARIO_SHRINK_H
 
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 struct br_shrink_options {
     /* Runs a candidate. NULL: br_swarm_judge_apart(). */

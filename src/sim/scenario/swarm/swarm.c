@@ -4,7 +4,7 @@
  * The workers share a page with the parent: the next seed, the current seed of each worker, and the findings. If a
  * worker crashes, its current seed is a finding, and another worker replaces it.
  */
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include <errno.h>
 #include <poll.h>

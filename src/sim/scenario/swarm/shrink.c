@@ -1,5 +1,5 @@
 /* Shrinking; see shrink.h. */
-#include "sim/scenario/shrink.h"
+#include "sim/scenario/swarm/shrink.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  * Every process owns a key. Just before a process ends, it accepts a write and a message, since that is the worst
  * moment. With TLS there is one member more, which the story leaves alone and the operator revokes.
  */
-#include "sim/scenario/swarm.h"
+#include "sim/scenario/swarm/swarm.h"
 
 #include "base/check.h"
 
