@@ -210,7 +210,7 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
         br_name_claimed(engine, &event.addr);
         return;
     }
-    br_watch_hint(&engine->watch, slot, 0, "another address claims its name");
+    br_watch_name_claimed(&engine->watch, slot);
     br_claimant_note(engine, slot, &event.addr);
     br_hosts_conflict(engine, slot, &event.addr);
 }

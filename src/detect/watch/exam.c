@@ -217,7 +217,6 @@ static struct br_exam *new_exam(struct br_watch *w, uint32_t slot, bool doubts_o
 
 bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why)
 {
-    BR_ASSERT(since <= w->core->now);
     BR_ASSERT(evidence == 0 || evidence == BRUIT_EVIDENCE_CLOSED);
     BR_ASSERT(br_watch_takes_part(w, slot));
     struct br_exam *exam = find_exam(w, slot);
@@ -226,9 +225,11 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
     if (!exam->is_ours) {
         BR_TRACE(&w->core->tracer, examining, .node = br_core_name(w->core, slot), .why = why);
         exam->is_ours = true;
-        exam->silent_since = since; /* what we saw as a witness does not shorten the window */
-        exam->ends = br_time_add(w->core->now, br_time_mul(br_exam_window(w, slot), 3));
+        exam->silent_since = br_time_min(since, w->core->now); /* what we saw as a witness shortens no window */
+        exam->lead = since - exam->silent_since;
+        exam->ends = br_time_add(w->core->now + exam->lead, br_time_mul(br_exam_window(w, slot), 3));
     }
+    exam->lead = br_time_min(exam->lead, br_time_since(exam->silent_since, since));
     if (evidence != 0) {
         /* A connection that the process held open before its end proves no hang. */
         if (exam->is_open)

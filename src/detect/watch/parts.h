@@ -52,7 +52,7 @@ void br_watch_recall(struct br_watch *w);
 
 /* ---- exam.c ---- */
 
-/* Begins our examination of a member that has been silent since `since`. Returns false without room. */
+/* Begins our examination of a member. Its window counts from `since`, which may lie ahead. False: no room. */
 bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why);
 /* These end the examination of this member, if there is one, unless their news may be older than a crash. */
 void br_exam_acked(struct br_watch *w, uint32_t slot, bool is_fresh);

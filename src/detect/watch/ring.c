@@ -21,6 +21,8 @@
  * would all notice a dead host at the same moment, up to a second later than links that take turns.
  */
 #define SECOND_LINK_DELAY (500 * BRUIT_MILLISECOND)
+/* A link or a probe fails only after about this much silence. */
+#define LINK_NOTICE (900 * BRUIT_MILLISECOND)
 /* Each of 256 examinations sends a ping and five asks in a step. */
 #define WATCH_SENDS_MAX 4096
 #define WATCH_ACTS_MAX 1024
@@ -293,10 +295,22 @@ bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay)
 /* ---- inputs ---- */
 
 /* The silence of an absent member is no news. Its crash is, and that verdict needs no majority. */
-void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why)
+static void examine(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why)
 {
     if (br_watch_is_on(w) && br_watch_takes_part(w, slot) && (evidence != 0 || !br_watch_is_absent(w, slot)))
-        (void)br_exam_begin(w, slot, w->core->now, evidence, why); /* without room, SWIM decides */
+        (void)br_exam_begin(w, slot, since, evidence, why); /* without room, SWIM decides */
+}
+
+void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why)
+{
+    examine(w, slot, w->core->now, evidence, why);
+}
+
+/* Other hints come after a silence. This one does not, and it must not shorten the pause that the member may make. */
+void br_watch_name_claimed(struct br_watch *w, uint32_t slot)
+{
+    bool may_pause = w->core->config.watch != BRUIT_WATCH_FAST && !br_process_is_restarting(w->core, slot);
+    examine(w, slot, br_time_add(w->core->now, may_pause ? LINK_NOTICE : 0), 0, "another address claims its name");
 }
 
 void br_watch_accused(struct br_watch *w, const struct bruit_addr *from)

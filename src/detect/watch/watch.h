@@ -35,6 +35,7 @@
 struct br_exam {
     bruit_time started;
     bruit_time silent_since; /* not counting the time in which we were stalled */
+    bruit_time lead;         /* added to the window, if the examination began before any silence was noticed */
     bruit_time step_at;
     bruit_time ends; /* without a verdict */
     bruit_time dial_at;
@@ -245,6 +246,8 @@ bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay);
 void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq);
 /* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
+/* Another address claims the name of this member, which may have moved. */
+void br_watch_name_claimed(struct br_watch *w, uint32_t slot);
 /* Ends the examination of this member, if there is one, without a finding. */
 void br_watch_abandon_exam(struct br_watch *w, uint32_t slot);
 /* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */
