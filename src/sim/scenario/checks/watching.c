@@ -54,11 +54,19 @@ static struct outage *outage_of(const struct br_run *run, struct watching *watch
     return &watching->outages[(size_t)observer * run->capacity + subject];
 }
 
+/* A member that had failed before its line healed is no help until the node has found it again. */
+static bool can_help(const struct br_run *run, uint32_t helper, uint32_t node)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, node, helper);
+    bruit_time touch_since = br_truth_touch_since(run, node, helper);
+    return touch_since != BRUIT_NEVER && (pair->lists || pair->lists_since >= touch_since);
+}
+
 static bool does_majority_reach(const struct br_run *run, uint32_t node)
 {
     uint32_t in_touch = 1, others = 0;
     for (uint32_t i = 0; i < run->count; i++) {
-        if (i != node && br_truth_touch_since(run, node, i) != BRUIT_NEVER)
+        if (i != node && can_help(run, i, node))
             in_touch++;
         else if (i != node)
             others += br_truth_runs(run, i) || br_truth_pair(run, node, i)->path != BRUIT_SIM_PATH_CLEAR;
