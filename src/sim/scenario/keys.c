@@ -129,19 +129,8 @@ static void read_value(struct br_words *w, struct bruit_config *config, const st
     }
 }
 
-/* Users know these from the agent, where they stand beside the engine's keys. */
-static void refuse_status_option(struct br_words *w)
-{
-    static const char *const names[] = {"reconnect_timeout", "tombstone_timeout", "cut_off_timeout"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        if (br_words_accept(w, names[i]))
-            br_words_fail(w, "a scenario cannot set %s: it is an option of the status module, and keeps its default",
-                          names[i]);
-}
-
 bool br_read_key(struct br_words *w, struct bruit_config *config, uint32_t *index)
 {
-    refuse_status_option(w);
     for (uint32_t i = 0; i < KEYS; i++)
         if (br_words_accept(w, keys[i].name)) {
             read_value(w, config, &keys[i]);

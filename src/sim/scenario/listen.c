@@ -41,8 +41,11 @@ static void on_start(void *context, struct bruit_sim *sim, uint32_t node, struct
         br_run_align_rounds(sim, node, engine);
     if (run->observer.on_life != NULL)
         run->observer.on_life(run->observer.context, node, true);
-    if (run->recorder != NULL)
+    if (run->recorder != NULL) {
         br_recorder_started(run->recorder, node, bruit_sim_clock(sim, node));
+        br_recorder_timeouts(run->recorder, node, &run->scenario->timeouts, bruit_sim_clock(sim, node));
+    }
+    br_timeouts_apply(&run->scenario->timeouts, engine);
     br_run_begin_older(run, node);
     br_run_tls_started(run, node);
     br_run_tell_wall_time(run, node);

@@ -156,10 +156,15 @@ static void find_idle_settings(struct br_words *w)
 {
     struct br_scenario *scenario = w->scenario;
     struct br_scenario_error error;
-    if (!br_scenario_carries(scenario, &bruit_service_module))
-        br_note_idle(scenario, scenario->tied_line, "there are no services without \"modules status kv service\"");
-    else if (!check_set(scenario, &scenario->tied, 0, &error))
+    if (!br_scenario_carries(scenario, &bruit_status_module))
+        br_note_idle(scenario, scenario->status_timeout_line, "the nodes lack the module \"status\"");
+    if (!br_scenario_carries(scenario, &bruit_service_module)) {
+        static const char why[] = "there are no services without \"modules status kv service\"";
+        br_note_idle(scenario, scenario->tied_line, why);
+        br_note_idle(scenario, scenario->grace_line, why);
+    } else if (!check_set(scenario, &scenario->tied, 0, &error)) {
         br_note_idle(scenario, scenario->tied_line, "it names a node that does not exist");
+    }
     if (scenario->config.zones < 2) {
         br_note_idle(scenario, scenario->across_line, "there is only one zone; \"zones N\" sets how many");
         scenario->has_across = false; /* a link that does not exist must excuse nothing */
@@ -206,6 +211,7 @@ static struct br_scenario *new_scenario(void)
     bruit_sim_config_default(&scenario->config);
     scenario->config.nodes = 10;
     scenario->modules = 1;
+    scenario->timeouts = br_timeouts_default();
     scenario->retry_join = BR_SIM_RETRY_JOIN;
     return scenario;
 }

@@ -39,6 +39,9 @@ void br_recorder_key(struct br_recorder *recorder, uint32_t node, uint32_t how, 
 void br_recorder_forget(struct br_recorder *recorder, uint32_t node, struct bruit_bytes name, bool prunes,
                         bruit_time now);
 void br_recorder_wall(struct br_recorder *recorder, uint32_t node, uint64_t wall, bruit_time now);
+struct br_timeouts;
+void br_recorder_timeouts(struct br_recorder *recorder, uint32_t node, const struct br_timeouts *timeouts,
+                          bruit_time now);
 void br_recorder_older(struct br_recorder *recorder, uint32_t node, bruit_time now);
 void br_recorder_seeds(struct br_recorder *recorder, const struct bruit_sim *sim, uint32_t node,
                        const struct bruit_seed *seeds, size_t count);

@@ -65,6 +65,13 @@ static void describe_engine(struct br_report *report, const struct br_scenario *
     for (size_t i = 0; i < br_scenario_module_count; i++)
         if (scenario->modules >> i & 1u)
             br_report_set(report, br_scenario_modules[i].name, "loaded");
+    if (scenario->status_timeout_line != 0) {
+        set_time(report, "cut_off_timeout", scenario->timeouts.cut_off);
+        set_time(report, "reconnect_timeout", scenario->timeouts.reconnect);
+        set_time(report, "tombstone_timeout", scenario->timeouts.tombstone);
+    }
+    if (scenario->grace_line != 0)
+        set_time(report, "service_grace", scenario->timeouts.service_grace);
     for (uint32_t i = 0; i < scenario->node_setting_count; i++) {
         const struct br_node_setting *setting = &scenario->node_settings[i];
         (void)br_scenario_key(&setting->value, setting->key, &name, value, sizeof value);

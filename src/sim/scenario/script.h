@@ -17,6 +17,8 @@
 #ifndef BR_SIM_SCENARIO_SCRIPT_H
 #define BR_SIM_SCENARIO_SCRIPT_H
 
+#include "sim/scenario/timeouts.h"
+
 #include <bruit/sim.h>
 
 #define BR_SCENARIO_SIZE_MAX (1u << 20)
@@ -216,6 +218,7 @@ struct br_scenario {
     struct br_older_nodes older[BR_SCENARIO_OLDER_MAX];
     uint32_t older_count;
     struct br_node_set tied; /* their services are tied to their processes */
+    struct br_timeouts timeouts;
     char label[64];
     uint8_t keys[8][BRUIT_KEY_MAX];
     struct bruit_bytes key_bytes[8];
@@ -231,6 +234,7 @@ struct br_scenario {
     uint64_t keys_set;      /* a bit for each key of the engine that a line sets for all nodes */
     uint32_t settings_line; /* the last one with a setting */
     uint32_t tied_line, across_line, settle_line; /* the last of each; 0: none */
+    uint32_t status_timeout_line, grace_line;     /* the same */
     bool is_like_agent;
     struct br_idle_setting idle_settings[BR_SCENARIO_IDLE_MAX]; /* the first ones */
     uint32_t idle_count;                                        /* of all */

@@ -154,6 +154,33 @@ static void set_tied(struct br_words *w)
     w->scenario->tied_line = w->line;
 }
 
+static bruit_time read_status_timeout(struct br_words *w, const char *name)
+{
+    w->scenario->status_timeout_line = w->line;
+    return br_words_duration(w, name);
+}
+
+static void set_cut_off_timeout(struct br_words *w)
+{
+    w->scenario->timeouts.cut_off = read_status_timeout(w, "cut_off_timeout");
+}
+
+static void set_reconnect_timeout(struct br_words *w)
+{
+    w->scenario->timeouts.reconnect = read_status_timeout(w, "reconnect_timeout");
+}
+
+static void set_tombstone_timeout(struct br_words *w)
+{
+    w->scenario->timeouts.tombstone = read_status_timeout(w, "tombstone_timeout");
+}
+
+static void set_service_grace(struct br_words *w)
+{
+    w->scenario->timeouts.service_grace = br_words_duration(w, "service_grace");
+    w->scenario->grace_line = w->line;
+}
+
 static void set_keys(struct br_words *w)
 {
     struct br_scenario *scenario = w->scenario;
@@ -224,6 +251,15 @@ static void set_group(struct br_words *w)
     scenario->group_count++;
 }
 
+/* Users know these from the agent, where they stand beside the engine's keys. */
+static void refuse_timeout(struct br_words *w)
+{
+    static const char *const names[] = {"cut_off_timeout", "reconnect_timeout", "tombstone_timeout", "service_grace"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (br_words_accept(w, names[i]))
+            br_words_fail(w, "%s is the same for all nodes and the whole run; give it a line of its own", names[i]);
+}
+
 void br_read_node_setting(struct br_words *w, struct br_node_setting setting)
 {
     struct br_scenario *scenario = w->scenario;
@@ -232,6 +268,7 @@ void br_read_node_setting(struct br_words *w, struct br_node_setting setting)
         br_words_fail(w, "a scenario has at most 256 settings of single nodes");
         return;
     }
+    refuse_timeout(w);
     if (!br_read_key(w, &setting.value, &setting.key))
         br_words_expected(w, "a key of the engine's configuration", names, br_key_names(names, 64));
     if (w->failed)
@@ -298,6 +335,12 @@ static const struct setting settings[] = {
      "modules none | status event query coord kv service topic conflict keys owner direct aggregate",
      "what the engines carry; the default is status", set_modules},
     {"tied", "tied NODES", "their services are tied to their processes, and get no grace", set_tied},
+    {"cut_off_timeout", "cut_off_timeout D", "a minority fails reads for this long; the default is 15m",
+     set_cut_off_timeout},
+    {"reconnect_timeout", "reconnect_timeout D", "a failed member is forgotten after this; the default is 24h",
+     set_reconnect_timeout},
+    {"tombstone_timeout", "tombstone_timeout D", "the same for a member that has left", set_tombstone_timeout},
+    {"service_grace", "service_grace D", "services keep their state for this long after a crash", set_service_grace},
     {"keys", "keys HEX ...", "the first one seals", set_keys},
     {"tls", "tls off|accept|send|require [lifetime D]",
      "each node has a certificate of ca1, and begins in this mode; D is of the datagram key", br_read_tls_setting},

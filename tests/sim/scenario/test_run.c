@@ -60,9 +60,8 @@ static void test_a_mistake_is_told_with_line_expectation_and_nearest_word(void *
         {"group slow n1\nat 1s kill slwo", 2, "nodes", "\"slow\""},
         {"at 1s pause n1 fro 3s", 1, "the end of the line", "\"for\""},
         {"modules statsu", 1, "none, status", "\"status\""},
-        {"reconnect_timeout 1m", 1, "cannot set reconnect_timeout", "keeps its default"},
-        {"tombstone_timeout 1m", 1, "cannot set tombstone_timeout", "keeps its default"},
-        {"nodes 3\nnode n1 cut_off_timeout 1m", 2, "cannot set cut_off_timeout", "keeps its default"},
+        {"nodes 3\nnode n1 cut_off_timeout 1m", 2, "cut_off_timeout is the same for all", "a line of its own"},
+        {"at 1s restart n1 with service_grace 0s", 1, "service_grace is the same for all", "a line of its own"},
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -300,6 +299,9 @@ static void test_a_replayed_engine_decides_the_same(void **state)
         assert_int_equal(result.lives, node == 5 ? 3 : node == 3 ? 2 : 1);
     }
     record("nodes 3\nmodules kv\nat 1s put n1 colour red\nfor 30s\n", 1, path, &hash);
+    assert_int_equal(br_replay(path, NULL, NULL, &result, why, sizeof why), 0);
+    assert_int_equal(result.hash, hash);
+    record("nodes 3\nreconnect_timeout 5s\nat 1s kill n2\nfor 1m\n", 1, path, &hash); /* it forgets n2 */
     assert_int_equal(br_replay(path, NULL, NULL, &result, why, sizeof why), 0);
     assert_int_equal(result.hash, hash);
     record("nodes 3\nat 5s unplug n1 for 1m\n", 1, path, &hash); /* send errors are inputs too */

@@ -40,6 +40,14 @@ static int begin_outage(struct br_run *run, void **state)
     return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
+/* "By default the grace is as long as the shortest suspicion", which grows with the members that a node knows. */
+static bruit_time grace_among(const struct br_run *run, const struct bruit_config *config, uint32_t members)
+{
+    if (run->scenario->timeouts.service_grace != BRUIT_SERVICE_GRACE_DEFAULT)
+        return run->scenario->timeouts.service_grace;
+    return br_num_suspicion_timeout(config->suspicion_mult, members, config->probe_interval);
+}
+
 static bool shows_crash(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     struct bruit_status_member member;
@@ -65,7 +73,7 @@ static bruit_time grace_of(const struct br_run *run, uint32_t observer, uint32_t
                              : run->nodes[subject].has_announced || truth->has_ever_announced;
     if (br_run_is_tied(run, subject) || !(has_crashed || has_announced))
         return 0;
-    return br_num_suspicion_timeout(run->limits.suspicion_mult, run->count, run->limits.probe_interval);
+    return grace_among(run, &run->limits, run->count);
 }
 
 /* The timers of a node that is slow, or whose clock stands, run late. One that is paused tells nobody of its grace. */
@@ -216,16 +224,11 @@ static bool has_all_it_needs(const struct br_run *run, uint32_t observer, uint32
            root_of(run, observer) == root_of(run, subject) && bruit_kv_is_synced(bruit_sim_engine(run->sim, observer));
 }
 
-/*
- * "Each reader applies its own grace". The default one grows with the members that a node knows, and a newcomer knows
- * none that have failed before.
- */
+/* "Each reader applies its own grace". A newcomer knows no members that have failed before, so its may be shorter. */
 static bool is_own_grace_over(const struct br_run *run, uint32_t observer, const struct br_truth_pair *keeper)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
-    bruit_time grace = br_num_suspicion_timeout(engine->core.config.suspicion_mult,
-                                                (uint32_t)bruit_member_count(engine),
-                                                engine->core.config.probe_interval);
+    bruit_time grace = grace_among(run, &engine->core.config, (uint32_t)bruit_member_count(engine));
     return !keeper->lists && br_truth_has_lasted(run, keeper->lists_since, grace);
 }
 

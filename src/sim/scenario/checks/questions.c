@@ -5,8 +5,6 @@
 
 #include <bruit/kv.h>
 
-/* A little less than cut_off_timeout, which counts from a verdict. */
-#define CUT_MAX (14 * 60 * BRUIT_SECOND)
 /* An examination waits a quarter of the window for a connection, but "150 ms with -watch=fast". */
 #define DIAL_TIME_FAST (150 * BRUIT_MILLISECOND)
 /* "The window is at least six round trips." */
@@ -134,11 +132,21 @@ bruit_time br_truth_gone_since(const struct br_run *run, uint32_t observer, uint
     return br_time_max(br_truth_pair(run, observer, subject)->away_since, truth->standing_since);
 }
 
+bool br_truth_is_past_retention(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    const struct br_timeouts *timeouts = &run->scenario->timeouts;
+    bruit_time kept = run->nodes[subject].has_left ? timeouts->tombstone : timeouts->reconnect;
+    return !pair->lists && br_truth_has_lasted(run, pair->lists_since, kept);
+}
+
 bool br_truth_is_cut_off(const struct br_run *run, uint32_t node)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
+    bruit_time timeout = run->scenario->timeouts.cut_off;
+    bruit_time surely_lasts = timeout - timeout / 15; /* the timeout counts from a verdict, which may be an early one */
     return truth->standing == BR_STANDING_MINORITY &&
-           !br_truth_has_lasted(run, truth->cut_since, br_time_since(truth->cut_lead, CUT_MAX));
+           !br_truth_has_lasted(run, truth->cut_since, br_time_since(truth->cut_lead, surely_lasts));
 }
 
 /* An agent is synced "after 30 s, with a warning, if its seeds stay silent". Only a fault or an end silences them. */

@@ -9,7 +9,7 @@
 /* Most clusters are in one data center, whose network is sound until something happens to it. */
 static void draw_site(struct br_draw *d)
 {
-    if (d->may_be_far && br_rng_below(&d->distance, 10) == 0) { /* such round trips need a longer window */
+    if (d->is_beyond_mixed && br_rng_below(&d->distance, 10) == 0) { /* such round trips need a longer window */
         say(d, "profile wan\nlatency %ums\n", 150 + br_rng_below(&d->distance, 251));
         return;
     }
@@ -36,12 +36,24 @@ static void draw_mixed_settings(struct br_draw *d)
     }
 }
 
+/* The manual advises to shorten these where names never return. The defaults outlast every seed. */
+static void draw_timeouts(struct br_draw *d)
+{
+    static const char *const names[] = {"cut_off_timeout", "reconnect_timeout", "tombstone_timeout", "service_grace"};
+    static const uint32_t seconds[] = {0, 5, 20, 60};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        if (br_rng_below(&d->timeouts, 12) == 0)
+            say(d, "%s %us\n", names[i], seconds[br_rng_below(&d->timeouts, 4)]);
+}
+
 static void draw_settings(struct br_draw *d)
 {
     say(d, "nodes %u\nlike agent\n", d->nodes);
     if (d->nodes % 2 == 1)
         say(d, "tied 50%%\n");
     draw_site(d);
+    if (d->is_beyond_mixed)
+        draw_timeouts(d);
     d->has_keys = one_in(d, 5);
     if (d->has_keys)
         say(d, "keys 000102030405060708090a0b0c0d0e0f\n");

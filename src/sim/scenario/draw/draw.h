@@ -20,7 +20,8 @@
 struct br_draw {
     struct br_rng rng;
     struct br_rng distance; /* a stream of its own for far clusters and silent seeds, which leaves the others alone */
-    bool may_be_far;        /* not among the mixed seeds, half of which must have the agent's defaults */
+    struct br_rng timeouts; /* the same for the timeouts of modules */
+    bool is_beyond_mixed;   /* of the mixed seeds, half must have the agent's defaults */
     char *text; /* borrowed; BR_SWARM_TEXT_MAX bytes */
     size_t size;
     uint32_t nodes;

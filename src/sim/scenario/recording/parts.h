@@ -12,6 +12,7 @@
  *     PRELUDE    comes before START: the counter of the node's entropy u64; then what is no key:
  *                profile_suspicion u64, and the generation of heartbeats u64
  *     PULLING    u32: the next entry came in the middle of a pull, after so many outputs
+ *     TIMEOUTS   the fields of struct br_timeouts, u64 each; without this entry they have their defaults
  *     OLDER      nothing: the process acts as an older release
  *     WALL       the wall clock u64                FORCE_LEAVE  bytes: FORGET without pruning
  *     CLOCKS     member u64, event u64: what the disk remembered
@@ -58,6 +59,7 @@ enum br_record_type {
     BR_RECORD_KNOWN_LIVES,
     BR_RECORD_PRELUDE,
     BR_RECORD_PULLING,
+    BR_RECORD_TIMEOUTS,
 };
 
 #endif

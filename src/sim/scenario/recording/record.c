@@ -343,6 +343,17 @@ void br_recorder_wall(struct br_recorder *r, uint32_t node, uint64_t wall, bruit
     put_u64(r, wall);
 }
 
+void br_recorder_timeouts(struct br_recorder *r, uint32_t node, const struct br_timeouts *timeouts, bruit_time now)
+{
+    if (node != r->node)
+        return;
+    put_head(r, BR_RECORD_TIMEOUTS, now);
+    put_u64(r, timeouts->cut_off);
+    put_u64(r, timeouts->reconnect);
+    put_u64(r, timeouts->tombstone);
+    put_u64(r, timeouts->service_grace);
+}
+
 void br_recorder_older(struct br_recorder *r, uint32_t node, bruit_time now)
 {
     if (node == r->node)

@@ -438,6 +438,16 @@ static void stop(struct replay *p)
     p->engine = NULL;
 }
 
+static void set_timeouts(struct replay *p)
+{
+    struct br_timeouts timeouts;
+    timeouts.cut_off = br_read_u64(&p->reader);
+    timeouts.reconnect = br_read_u64(&p->reader);
+    timeouts.tombstone = br_read_u64(&p->reader);
+    timeouts.service_grace = br_read_u64(&p->reader);
+    br_timeouts_apply(&timeouts, p->engine);
+}
+
 static void end(struct replay *p)
 {
     p->result->recorded_hash = br_read_u64(&p->reader);
@@ -470,6 +480,7 @@ static void replay_entry(struct replay *p)
             know(p);
             break;
         case BR_RECORD_PULLING: pull(p, br_read_u32(r), now); break;
+        case BR_RECORD_TIMEOUTS: set_timeouts(p); break;
         case BR_RECORD_OLDER: br_scenario_make_older(p->engine); break;
         case BR_RECORD_WALL: bruit_kv_wall_time(p->engine, br_read_u64(r), now); break;
         case BR_RECORD_CLOCKS: set_clocks(p); break;
