@@ -195,8 +195,10 @@ static void review_missing_owner(struct br_kv *kv, struct br_kv_absent_owner *ow
                        (kv->catchup.is_active || bruit_member_alive_count(engine) <= 1) &&
                        !br_status_is_pruned(engine, name);
     struct bruit_status_member listed;
-    if (bruit_status_find(engine, name, &listed) == 0) /* the table may forget it within the grace */
+    if (bruit_status_find(engine, name, &listed) == 0) /* the table may forget it, or its prune, within the grace */
         owner->has_ended = listed.status == BRUIT_STATUS_LEFT || listed.cause == BRUIT_CAUSE_CRASHED;
+    else
+        owner->has_ended |= br_status_is_pruned(engine, name);
     bool is_in_doubt = is_stranger || (!owner->had_left && !owner->has_ended && bruit_status_is_in_doubt(engine, name));
     owner->was_listed |= is_listed;
     if (owner->was_held && owner->phase == OWNER_GRACE) /* the cut may have ended only since the last review */
