@@ -222,11 +222,12 @@ static bool may_speak_as_minority(const struct br_run *run, uint32_t node)
            !br_truth_has_lasted(run, truth->standing_since, BRUIT_SECOND + br_truth_round_trip_max(run));
 }
 
-/* A node that knows nothing of the subject takes over what a minority that it has joined knows. */
+/* A node that has never known the subject, or has forgotten it, takes over what a minority that it meets knows. */
 static void inherit_count(const struct br_run *run, uint32_t heir, uint32_t subject)
 {
     struct br_truth_pair *pair = br_truth_pair(run, heir, subject);
-    if (heir == subject || pair->lists || pair->lists_since != run->nodes[heir].started)
+    if (heir == subject || pair->lists ||
+        (pair->lists_since != run->nodes[heir].started && !br_truth_is_past_retention(run, heir, subject)))
         return;
     for (uint32_t i = 0; i < run->count && !pair->may_count; i++)
         pair->may_count = i != subject && br_truth_pair(run, heir, i)->lists && br_truth_runs(run, i) &&
@@ -308,6 +309,14 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
     }
 }
 
+/* An observer that has forgotten an end takes a minority's word that the subject is lost. */
+static bool may_count_as_lost(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    return (pair->may_count || pair->lists) &&
+           (!br_truth_saw_end(run, observer, subject) || br_truth_is_past_retention(run, observer, subject));
+}
+
 /* Neither a short pause is a cut, nor the moment that a new process needs to meet the others. */
 static void update_wholeness(const struct br_run *run, uint32_t node)
 {
@@ -322,7 +331,7 @@ static void update_wholeness(const struct br_run *run, uint32_t node)
         if (is_met && br_run_is_member(run, i) && br_truth_is_awake(run, i) && pair->path == BRUIT_SIM_PATH_CLEAR)
             in += (pair->lists || pair->may_count) && !br_truth_is_forced_out(run, node, i);
         else
-            out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
+            out += may_count_as_lost(run, node, i);
     }
     bool is_whole = truth->standing == BR_STANDING_MAJORITY || (br_truth_is_awake(run, node) && in > out);
     truth->whole_since = is_whole ? br_time_min(truth->whole_since, br_run_now(run)) : BRUIT_NEVER;
@@ -362,7 +371,7 @@ static void update_standing(const struct br_run *run, uint32_t node)
         if (br_run_is_member(run, i) && br_truth_known_since(run, node, i) != BRUIT_NEVER)
             surely_in += !br_truth_is_forced_out(run, node, i) && !awaits_successor(run, node, i);
         else
-            maybe_out += (pair->may_count || pair->lists) && !br_truth_saw_end(run, node, i);
+            maybe_out += may_count_as_lost(run, node, i);
         bool hangs = pair->must_count && run->truth->nodes[i].paused_since != BRUIT_NEVER;
         hanging += hangs && run->truth->nodes[i].side == truth->side;
         if (pair->lists && is_name_on_side(run, node, i) && !hangs) {
@@ -470,7 +479,10 @@ void br_truth_status(struct br_run *run, uint32_t node, uint32_t about, uint32_t
     if (run->truth == NULL)
         return;
     struct br_truth_pair *pair = br_truth_pair(run, node, about);
-    if (change == BRUIT_MEMBER_LEAVE || change == BRUIT_MEMBER_REAP)
+    /* A minority may forget only the members that were pruned, unless it carries nothing but Serf's modules. */
+    bool must_remember = run->truth->nodes[node].standing == BR_STANDING_MINORITY &&
+                         run->nodes[about].forced_out == 0 && bruit_sim_engine(run->sim, node)->core.capabilities != 0;
+    if (change == BRUIT_MEMBER_LEAVE || (change == BRUIT_MEMBER_REAP && !must_remember))
         pair->must_count = false;
     if (change == BRUIT_MEMBER_JOIN && may_have_forgotten(run, node, about))
         pair->is_witness = false;

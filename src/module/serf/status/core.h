@@ -156,6 +156,8 @@ void br_reach_review(struct br_status *s);
 void br_reach_member_failed(struct br_status *s, uint32_t entry);
 /* For br_host_set_on_reached(). */
 void br_reach_member_answered(void *self, bruit_node node);
+/* Call it at each reap. */
+void br_reach_hasten_forgetting(struct br_status *s);
 /* Does this member stay on the roll beyond reconnect_timeout? */
 bool br_reach_must_remember(const struct br_status *s, uint32_t entry);
 /* This entry is about to be erased by a prune. Old news must not bring its member back. */

@@ -500,6 +500,7 @@ static void reap(struct br_status *s)
     for (uint32_t i = 0; i < s->roll.used; i++)
         if (s->roll.entries[i].used && is_expired(s, i))
             erase(s, i, false);
+    br_reach_hasten_forgetting(s);
     if (bruit_host_now(s->host) > s->options.intent_timeout)
         br_intents_expire(&s->intents, bruit_host_now(s->host) - s->options.intent_timeout);
     br_intents_expire(&s->pruned, br_time_since(s->options.tombstone_timeout, bruit_host_now(s->host)));

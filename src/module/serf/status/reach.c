@@ -180,6 +180,14 @@ void br_status_hasten_proof(struct bruit_host *host, bruit_time left)
     }
 }
 
+/* A failure that still counts is not forgotten. Without probes, nothing else would bring the answers that settle it. */
+void br_reach_hasten_forgetting(struct br_status *s)
+{
+    bruit_time age = br_time_since(s->reach.tally_since, bruit_host_now(s->host));
+    if (br_host_has_capabilities(s->host))
+        br_status_hasten_proof(s->host, br_time_since(age, s->options.reconnect_timeout));
+}
+
 /* With heartbeats, all members behind a cut fail within seconds. So a majority that outlasts a failure settles it. */
 void br_reach_settle(struct br_status *s)
 {
@@ -399,16 +407,16 @@ bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct brui
 }
 
 /*
- * Once it had forgotten the others, a minority would take itself for the cluster and delete what they own. An engine
- * that carries only Serf's modules has nothing to delete, and forgets as Serf does. A member that may have
- * restarted beyond the cut matters only to readers, and so only until `cut_off_timeout`.
+ * A failure is kept for as long as it counts. A minority that forgot the others, even before it knew that it is one,
+ * would take itself for the cluster and delete what they own. An engine that carries only Serf's modules has nothing to
+ * delete, and forgets as Serf does. A member that may have restarted beyond the cut matters only to readers, and so
+ * only until `cut_off_timeout`.
  */
 bool br_reach_must_remember(const struct br_status *s, uint32_t entry)
 {
     const struct br_roll_entry *e = &s->roll.entries[entry];
     bool may_have_restarted = s->reach.is_cut_off && e->status == BRUIT_STATUS_FAILED && e->is_beyond_cut;
-    return br_host_has_capabilities(s->host) && s->reach.is_minority &&
-           (may_have_restarted || standing_of(s, entry) == BR_OUT_OF_REACH);
+    return br_host_has_capabilities(s->host) && (may_have_restarted || standing_of(s, entry) == BR_OUT_OF_REACH);
 }
 
 /* Without room the member is forgotten altogether, as in Serf. */

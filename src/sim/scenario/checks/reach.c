@@ -288,6 +288,17 @@ static void judge_restart_in_cut(struct br_run *run, uint32_t node, struct past 
                     (unsigned)node, (unsigned)unheard);
 }
 
+/* A minority "keeps them in its list, even beyond reconnect_timeout", and so does one that is yet to notice the cut. */
+static void judge_memory_of_the_lost(struct br_run *run, uint32_t node)
+{
+    for (uint32_t i = 0; i < run->count && judged_engine(run, node) != NULL; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, node, i);
+        if (pair->must_count && pair->is_erased && !pair->lists)
+            br_run_find(run, &br_check_minority, "n%u has no majority, and has forgotten n%u beyond the cut",
+                        (unsigned)node, (unsigned)i);
+    }
+}
+
 static void look_at_minority(struct br_run *run, void *state)
 {
     const struct bruit_config *config = &run->weakest;
@@ -302,6 +313,7 @@ static void look_at_minority(struct br_run *run, void *state)
         note_healing(run, node, &pasts[node].healed_at);
         note_wait_for_name(run, node, &pasts[node].nameless_at);
         judge_restart_in_cut(run, node, &pasts[node]);
+        judge_memory_of_the_lost(run, node);
         if (engine == NULL || !br_truth_is_cut_off(run, node) || !must_have_noticed(run, node, since, &pasts[node]))
             continue;
         br_run_applies(run, &br_check_minority);
