@@ -76,6 +76,12 @@ static bruit_time grace_of(const struct br_services *services)
     return br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)count, config->probe_interval);
 }
 
+/* A force-leave may come before the verdict, or before its cause. */
+static bruit_time grace_for(const struct br_services *services, struct bruit_bytes name)
+{
+    return br_service_is_listed_as_gone(services, name) ? 0 : grace_of(services);
+}
+
 static void on_member_gone(struct br_services *services, const struct bruit_member *member)
 {
     uint32_t index;
@@ -106,8 +112,7 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     absence->witnessed_at = member->evidence & BRUIT_EVIDENCE_WITNESSED ? bruit_host_now(services->host) : 0;
     absence->is_cause_awaited = !was_critical && member->state == BRUIT_DEAD && !is_host_up &&
                                 member->cause != BRUIT_CAUSE_STALLED;
-    bool gets_grace = is_host_up && !was_critical && !br_service_is_listed_as_gone(services, member->name);
-    bruit_time grace = gets_grace ? grace_of(services) : 0;
+    bruit_time grace = is_host_up && !was_critical ? grace_for(services, member->name) : 0;
     br_service_enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                            grace > 0 ? grace : BRUIT_NEVER);
     br_service_anticipate_cut(services, member->name);
@@ -131,7 +136,8 @@ static void on_late_crash(struct br_services *services, const struct bruit_membe
 {
     uint32_t index;
     struct br_absence *absence = br_service_find_absence(services, member->name, &index);
-    bruit_time left = br_time_since(br_time_since(member->since, bruit_host_now(services->host)), grace_of(services));
+    bruit_time age = br_time_since(member->since, bruit_host_now(services->host));
+    bruit_time left = br_time_since(age, grace_for(services, member->name));
     BR_ASSERT(member->state == BRUIT_DEAD && member->cause == BRUIT_CAUSE_CRASHED);
     bool gets_grace = left > 0 && (absence == NULL ? may_have_records(services, br_bytes(NULL, 0))
                                                    : absence->phase == BR_ABSENCE_DOWN && absence->is_cause_awaited);

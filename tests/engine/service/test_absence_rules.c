@@ -3,6 +3,7 @@
  * relayed, and the end of records whose member nobody knows. Also our own records when memory or the disk
  * falls short.
  */
+#include "engine/engine.h"
 #include "engine/sync_keys.h"
 #include "member/cause.h"
 #include "module/kv/core.h"
@@ -245,6 +246,20 @@ static void test_a_force_leave_ends_a_grace_for_good(void **state)
     assert_int_equal(bruit_force_leave(engine, bruit_text("n2"), false, &(uint32_t){0}, w->now), 0);
     run(MS);
     assert_true(has_changed("n2") && tells_outage_at_a_join());
+}
+
+static void test_a_late_cause_gives_no_grace_after_a_force_leave(void **state)
+{
+    (void)state;
+    begin(0);
+    w->nodes[2].is_paused = true;
+    assert_int_equal(bruit_force_leave(engine, bruit_text("n2"), false, &(uint32_t){0}, w->now), 0);
+    struct br_dead dead = {
+        .incarnation = world_incarnation_of(w, 0, "n2"), .node = bruit_text("n2"), .from = bruit_text("n1")};
+    assert_int_equal(br_claim_dead(engine, &dead), 0);
+    run(MS);
+    crash_n2();
+    assert_true(tells_outage_at_a_join());
 }
 
 static void test_a_member_that_was_pruned_before_its_verdict_gets_no_grace(void **state)
@@ -737,6 +752,7 @@ int main(void)
         TEST(test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours),
         TEST(test_an_outage_outweighs_a_grace_in_either_order),
         TEST(test_a_refuted_prune_costs_no_grace),
+        TEST(test_a_late_cause_gives_no_grace_after_a_force_leave),
         TEST(test_a_member_that_was_pruned_before_its_verdict_gets_no_grace),
         TEST(test_a_newcomer_takes_no_grace_of_a_member_that_was_pruned),
         TEST(test_the_verdict_of_a_minority_is_not_told_as_an_outage),
