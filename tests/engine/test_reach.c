@@ -1,4 +1,6 @@
 /* Who counts for a majority, when a failure is settled, and what of that is stored and told to newcomers. */
+#include "engine/engine.h"
+#include "member/cause.h"
 #include "module/remembered.h"
 #include "support/peer.h"
 
@@ -67,6 +69,15 @@ static void fail_members(const char *names)
         peer_dead(peer, (char[]){*names, 0}, 1, "accuser");
     assert_int_equal(peer_send(peer), 0);
     world_run(w, 10 * MS);
+}
+
+static void crash_member(const char *name)
+{
+    struct br_dead dead = {.incarnation = 1,
+                           .node = bruit_text(name),
+                           .from = bruit_text("accuser"),
+                           .cause = br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_REFUSED)};
+    assert_int_equal(br_claim_dead(engine, &dead), 0);
 }
 
 static void revive(const char *name, uint32_t incarnation)
@@ -181,7 +192,8 @@ static void test_the_store_follows_each_change_of_a_member(void **state)
     begin(4);
     assert_true(is_stored(0, "a", &member) && !member.has_failed && member.addr.ip[3] == 1);
     assert_false(is_stored(0, "n0", &member));
-    fail_members("ab");
+    crash_member("a"); /* another failure would stay, since nobody here answers a ping */
+    fail_members("b");
     world_run(w, 10 * S);
     assert_true(is_stored(0, "a", &member) && member.has_failed && member.age == 10010 * MS);
     revive("b", 2);
