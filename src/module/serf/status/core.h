@@ -131,6 +131,7 @@ static inline bruit_time br_status_leave_duration(const struct br_status *s)
 void br_status_arm_timers(struct br_status *s);
 /* Erases a member from the roll; one that is still leaving gets the time to be seen to leave (section 5.8). */
 void br_status_prune(struct br_status *s, uint32_t entry);
+void br_status_cancel_prune(struct br_status *s, uint32_t entry);
 /* Adds a live member of the engine to the table, or makes its entry alive, and reports the join. */
 void br_status_add_member(struct br_status *s, bruit_node node);
 /* Tries a state exchange with a failed member. */

@@ -96,6 +96,8 @@ static bool handle_join(struct br_status *s, uint64_t time, struct bruit_bytes n
         e->is_unconfirmed = route == BY_SYNC && may_times_be_raised(s);
         br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
         br_reach_review_soon(s);
+        if (!e->is_unconfirmed) /* the prune is refuted, and must not erase a later leave */
+            br_status_cancel_prune(s, entry);
     }
     if (e->status != BRUIT_STATUS_LEFT)
         br_stored_note(s, entry);

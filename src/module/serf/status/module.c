@@ -180,6 +180,11 @@ static void erase(struct br_status *s, uint32_t entry, bool forced)
     br_roll_erase(&s->roll, entry);
 }
 
+void br_status_cancel_prune(struct br_status *s, uint32_t entry)
+{
+    set_prune(s, entry, BRUIT_NEVER);
+}
+
 /* Section 5.8: a member that is still leaving gets the time to be seen to leave. */
 void br_status_prune(struct br_status *s, uint32_t entry)
 {
