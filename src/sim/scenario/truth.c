@@ -359,6 +359,19 @@ static bool is_name_on_side(const struct br_run *run, uint32_t observer, uint32_
     return nodes[subject].side == nodes[observer].side;
 }
 
+/* A node may rightly know of a cut before the truth is sure of it. The check "majority" judges whether it is right. */
+static void follow_word_of_cut(const struct br_run *run, uint32_t node)
+{
+    struct br_truth_node *truth = &run->truth->nodes[node];
+    if (br_truth_runs(run, node) && bruit_is_cut_off(bruit_sim_engine(run->sim, node))) {
+        struct bruit_reach reach;
+        bruit_reach_get(bruit_sim_engine(run->sim, node), &reach);
+        truth->said_cut_at = br_time_since(br_time_since(reach.since, truth->clock), truth->clock_read_at);
+    } else if (truth->standing == BR_STANDING_MAJORITY || !br_truth_runs(run, node)) {
+        truth->said_cut_at = BRUIT_NEVER;
+    }
+}
+
 static void update_standing(const struct br_run *run, uint32_t node)
 {
     struct br_truth_node *truth = &run->truth->nodes[node];
@@ -392,6 +405,7 @@ static void update_standing(const struct br_run *run, uint32_t node)
                               ? br_time_max(br_time_min(truth->parted_since, br_run_now(run)), truth->standing_since)
                               : BRUIT_NEVER;
     update_wholeness(run, node);
+    follow_word_of_cut(run, node);
     /* A node that may be in the majority may write off every member that it does not reach. */
     for (uint32_t i = 0; i < run->count && !br_truth_is_cut_off(run, node); i++)
         if (br_truth_known_since(run, node, i) == BRUIT_NEVER)
@@ -648,8 +662,8 @@ int br_truth_begin(struct br_run *run)
     if (truth == NULL || (truth->nodes = calloc(count, sizeof *truth->nodes)) == NULL ||
         (truth->pairs = calloc(count * count, sizeof *truth->pairs)) == NULL)
         return BRUIT_ENOMEM;
-    for (size_t i = 0; i < count; i++)
-        truth->nodes[i].sound_since = truth->nodes[i].paused_since = truth->nodes[i].exposed_from = BRUIT_NEVER;
+    for (struct br_truth_node *node = truth->nodes; node < truth->nodes + count; node++)
+        node->sound_since = node->paused_since = node->exposed_from = node->said_cut_at = BRUIT_NEVER;
     for (size_t i = 0; i < count * count; i++) {
         truth->pairs[i].away_since = BRUIT_NEVER;
         truth->pairs[i].silence =

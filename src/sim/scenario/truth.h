@@ -43,6 +43,7 @@ struct br_truth_node {
     bruit_time standing_since;
     bruit_time sound_since;
     bruit_time cut_since;     /* in a minority: when it lost the first of those who must count */
+    bruit_time said_cut_at;   /* when its last cut began by its own word; BRUIT_NEVER: a majority has followed that */
     bruit_time cut_lead;      /* what clocks have gained since it was last in the majority */
     bruit_time parted_since;  /* it would be in a minority even if all on its side woke; BRUIT_NEVER: it would not */
     bruit_time exposed_until; /* until then somebody may rightly say that it has failed */

@@ -146,7 +146,8 @@ bool br_truth_is_cut_off(const struct br_run *run, uint32_t node)
     bruit_time timeout = run->scenario->timeouts.cut_off;
     bruit_time surely_lasts = timeout - timeout / 15; /* the timeout counts from a verdict, which may be an early one */
     return truth->standing == BR_STANDING_MINORITY &&
-           !br_truth_has_lasted(run, truth->cut_since, br_time_since(truth->cut_lead, surely_lasts));
+           !br_truth_has_lasted(run, br_time_min(truth->cut_since, truth->said_cut_at),
+                                br_time_since(truth->cut_lead, surely_lasts));
 }
 
 /* An agent is synced "after 30 s, with a warning, if its seeds stay silent". Only a fault or an end silences them. */
