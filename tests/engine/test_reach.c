@@ -1,5 +1,4 @@
 /* Who counts for a majority, when a failure is settled, and what of that is stored and told to newcomers. */
-#include "engine/engine.h"
 #include "member/cause.h"
 #include "module/remembered.h"
 #include "support/peer.h"
@@ -77,7 +76,12 @@ static void crash_member(const char *name)
                            .node = bruit_text(name),
                            .from = bruit_text("accuser"),
                            .cause = br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_REFUSED)};
-    assert_int_equal(br_claim_dead(engine, &dead), 0);
+    uint8_t bytes[64];
+    struct br_writer out;
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_dead_encode(&out, &dead);
+    peer_raw(peer, br_writer_bytes(&out));
+    assert_int_equal(peer_send(peer), 0);
 }
 
 static void revive(const char *name, uint32_t incarnation)
