@@ -64,6 +64,7 @@ static int take_indirect_ping(struct bruit_engine *engine, struct bruit_bytes bo
     struct br_indirect_ping request;
     if (br_indirect_ping_decode(&request, body) != 0)
         return malformed(engine);
+    engine->answer.round_trip = br_watch_is_on(&engine->watch) ? br_watch_round_trip(&engine->watch) : 0;
     (void)br_answer_indirect(&engine->answer, &request, engine->packet_from, engine->core.now); /* likewise */
     br_watch_relaying(&engine->watch, request.node);
     return 0;

@@ -144,6 +144,16 @@ static bool reserve_relay(struct br_answer *a, struct bruit_bytes node, uint32_t
     return node.size == 0 || (*name = br_roster_name_intern(a->core->roster, node)) != 0;
 }
 
+/* Where a round trip outlasts probe_timeout, that alone would drop every ack. */
+static bruit_time next_relay_deadline(const struct br_answer *a, bruit_time now)
+{
+    bruit_time deadline = br_time_add(now, br_time_max(a->core->config.probe_timeout, a->round_trip / 2 * 3));
+    if (a->relays.count == 0)
+        return deadline;
+    const struct br_relay *last = br_ring_at(&a->relays, a->relays.count - 1);
+    return br_time_max(deadline, last->deadline);
+}
+
 enum bruit_drop br_answer_indirect(struct br_answer *a, const struct br_indirect_ping *request,
                                    const struct bruit_addr *from, bruit_time now)
 {
@@ -166,12 +176,13 @@ enum bruit_drop br_answer_indirect(struct br_answer *a, const struct br_indirect
     if (!reserve_relay(a, request->node, &name))
         return refuse_ping(a, BRUIT_DROP_RELAYS_FULL);
 
+    bruit_time deadline = next_relay_deadline(a, now);
     struct br_relay *relay = br_ring_push(&a->relays);
     BR_ASSERT_SLOW(relay != NULL);
     BR_ASSERT_SLOW(a->seq % 2 == 1);
     struct source source = {request->source_addr, request->source_port, request->source_node};
     *relay = (struct br_relay){
-        .deadline = br_time_add(now, config->probe_timeout),
+        .deadline = deadline,
         .seq = a->seq,
         .their_seq = request->seq,
         .name = name,

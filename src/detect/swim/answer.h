@@ -42,6 +42,7 @@ struct br_answer {
     /* struct br_relay. Sequence numbers and deadlines ascend, so the ring is both an index and a queue. */
     struct br_ring relays;
     uint32_t seq; /* of the next relayed ping; odd */
+    bruit_time round_trip; /* as watching has measured it, or 0; a relay on slow links waits longer */
 };
 
 void br_answer_init(struct br_answer *a, struct br_core *core);

@@ -31,8 +31,6 @@ static inline uint32_t br_watch_slot_of(const struct br_watch *w, uint32_t seq)
     return (seq - w->seq) & ~BR_SEQ_WATCH_FRESH;
 }
 
-/* How long an answer takes, as our latest probes show; 0 until two have been answered. */
-bruit_time br_watch_round_trip(const struct br_watch *w);
 /* Is `slot` ahead of us on the ring before `other`, which may be nobody? */
 bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other);
 /* Drops what finds no room: every step repeats it. */

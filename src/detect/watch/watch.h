@@ -264,6 +264,8 @@ void br_watch_accused(struct br_watch *w, const struct bruit_addr *from);
 uint32_t br_watch_ack(struct br_watch *w, uint32_t seq);
 /* A member has answered a probe itself, after this time. On slow links, that makes the window longer. */
 void br_watch_probe_answered(struct br_watch *w, bruit_time round_trip);
+/* How long an answer takes, as our latest probes show; 0 until two have been answered. */
+bruit_time br_watch_round_trip(const struct br_watch *w);
 /* How long the answer to one datagram is waited for: a step, or more on slow links. */
 bruit_time br_watch_answer_time(const struct br_watch *w);
 /* A member has answered a probe in any way, or the hello of a link. If it was absent, the cut may be over. */
