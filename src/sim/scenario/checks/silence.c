@@ -26,7 +26,7 @@ bool br_truth_is_awake(const struct br_run *run, uint32_t node)
     return (truth->is_sound || truth->paused_since != BRUIT_NEVER) && !br_truth_was_silent(run, node, node, 1);
 }
 
-/* "It has less time if another member fails meanwhile, because a roll call waits only for the window." */
+/* "It has less time if another member fails or pauses meanwhile, because a roll call waits only for the window." */
 static bool may_roll_be_called(const struct br_run *run, uint32_t node)
 {
     for (uint32_t other = 0; other < run->count; other++) {
