@@ -404,8 +404,11 @@ void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct b
 /* Sends a member a suspicion of itself. */
 void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes name,
                               const struct bruit_addr *to, uint32_t incarnation);
-/* Tells a member that examines `subject` if that has announced a restart. */
-void br_hearsay_answer_ask(struct bruit_engine *engine, uint32_t asker, uint32_t subject);
+/*
+ * Repeats the announcement of a restart, if `subject` has made one, to a member that has missed it: one that examines
+ * `subject`, or its successor. Either goes on showing that until it has heard.
+ */
+void br_hearsay_tell_restart(struct bruit_engine *engine, uint32_t listener, uint32_t subject);
 /* A ping names `slot`, which may be 0, as its source. If we list that name at another address, the sender is told. */
 void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const struct br_ping *ping);
 /* If the subject of this suspicion has left or refuted it, tells the sender of the present packet. */

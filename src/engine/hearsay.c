@@ -72,19 +72,18 @@ static void write_held_alive(const struct br_core *core, uint32_t slot, struct b
                             core->view.capabilities[slot], br_core_life(core, slot));
 }
 
-/* Nobody examines a member that has announced a restart, so the asker has missed that. It repeats its ask. */
-void br_hearsay_answer_ask(struct bruit_engine *engine, uint32_t asker, uint32_t subject)
+void br_hearsay_tell_restart(struct bruit_engine *engine, uint32_t listener, uint32_t subject)
 {
     const struct br_core *core = &engine->core;
     uint8_t buffer[CORRECTION_SIZE_MAX];
     struct br_writer w;
-    BR_ASSERT(br_view_is_live(&core->view, asker));
+    BR_ASSERT(br_view_is_live(&core->view, listener));
     if (!br_view_is_live(&core->view, subject) || !br_process_is_restarting(core, subject))
         return;
     br_writer_init(&w, buffer, sizeof buffer);
     write_held_alive(core, subject, &w);
     BR_ASSERT(!w.failed);
-    struct bruit_addr to = br_core_addr(core, asker);
+    struct bruit_addr to = br_core_addr(core, listener);
     br_engine_send_raw(engine, &to, 0, br_writer_bytes(&w));
 }
 

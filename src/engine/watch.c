@@ -119,7 +119,7 @@ static void answer_ask(struct bruit_engine *engine, const struct br_note *ask)
     if (subject == 0)
         report_unknown_subject(engine, asker, ask);
     else
-        br_hearsay_answer_ask(engine, asker, subject);
+        br_hearsay_tell_restart(engine, asker, subject);
 }
 
 int br_engine_watch_take(struct bruit_engine *engine, struct bruit_bytes body)

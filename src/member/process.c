@@ -209,6 +209,13 @@ bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br
     return heard.word & BR_TRAIT_CONTINUED || (heard.word & BR_TRAIT_LINKS && br_life_number(heard.word) == 0);
 }
 
+bool br_process_has_missed_announcement(const struct br_core *core, uint32_t slot, struct br_life heard)
+{
+    uint32_t known = core->view.life[slot];
+    return known & BR_TRAIT_RESTARTING && !(heard.word & (BR_TRAIT_RESTARTING | BR_TRAIT_CONTINUED)) &&
+           br_process_is_another(br_life_number(known), heard);
+}
+
 bool br_process_is_another(uint32_t number, struct br_life heard)
 {
     return number != 0 && br_life_number(heard.word) != 0 && br_life_number(heard.word) != number;

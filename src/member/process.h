@@ -77,6 +77,8 @@ bool br_process_runs_0_4(const struct br_core *core, uint32_t slot);
 bool br_process_is_unmet(const struct br_core *core, uint32_t slot);
 /* The member itself tells `heard`. Is that a later process than the one whose alive we have? */
 bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br_life heard);
+/* The same, but we have the announcement of a restart, and that process does not know of it. */
+bool br_process_has_missed_announcement(const struct br_core *core, uint32_t slot, struct br_life heard);
 /* Do both have a number, and is that of `heard` not `number`? */
 bool br_process_is_another(uint32_t number, struct br_life heard);
 /* The member has left, and a goodbye names the life `heard`, or 0. A bare number does not prove it over. */

@@ -272,7 +272,7 @@ static bool may_hear_of_loss(const struct br_run *run, uint32_t observer, uint32
     return false;
 }
 
-static bool holds_announcement(const struct br_run *run, uint32_t observer, uint32_t subject)
+bool br_truth_holds_announcement(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
     uint32_t slot = br_view_find_text(&engine->core.view, bruit_sim_name(run->sim, subject));
@@ -300,7 +300,7 @@ static void update_pair(const struct br_run *run, uint32_t observer, uint32_t su
             pair->may_miss_restart && !br_truth_has_lasted(run, run->nodes[subject].started, BRUIT_SECOND);
         /* An announced restart does not count, and a successor that has not met the observer cannot end that. */
         bool lists_predecessor =
-            !br_truth_pair(run, subject, observer)->lists && holds_announcement(run, observer, subject);
+            !br_truth_pair(run, subject, observer)->lists && br_truth_holds_announcement(run, observer, subject);
         pair->must_count |= !may_find_crash && !lists_predecessor;
         pair->lost_at = br_run_now(run);
         pair->was_in_touch = true;
@@ -344,7 +344,7 @@ static bool awaits_successor(const struct br_run *run, uint32_t observer, uint32
     bool has_left = run->truth->nodes[subject].has_ever_left && !br_truth_pair(run, subject, observer)->lists &&
                     lists_as_leaving(run, observer, subject);
     return has_left || (!br_truth_has_lasted(run, run->nodes[subject].started, BRUIT_SECOND) &&
-                        holds_announcement(run, observer, subject));
+                        br_truth_holds_announcement(run, observer, subject));
 }
 
 /* A minority "does let a new process join under a failed member's name", and then reaches that member again. */

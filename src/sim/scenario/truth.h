@@ -207,6 +207,8 @@ bool br_truth_is_sure_of_end(const struct br_run *run, uint32_t observer, uint32
 bruit_time br_truth_gone_since(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* Whether the node is in a minority, and for a shorter time than cut_off_timeout. */
 bool br_truth_is_cut_off(const struct br_run *run, uint32_t node);
+/* The last word of the subject that the observer has is the announcement of a restart. */
+bool br_truth_holds_announcement(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* The observer has taken the subject for gone for as long as such members stay listed. */
 bool br_truth_is_past_retention(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* Whether a silence of the subject has been too long for the observer, now or less than `duration` ago. */

@@ -3,7 +3,8 @@
  * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
  *
  * A member may also answer each suspicion with the suspect's alive, or with its goodbye, and so may a witness each ask.
- * Its own goodbye, or the alive that announces its restart, may go once more to each other member.
+ * Its own goodbye, or the alive that announces its restart, may go once more to each other member. Such an
+ * announcement is no rumour when it goes to the successor, which gets it as an answer.
  *
  * Packets that a keyring encrypts are measured but not decoded. If the same news returns because the member was
  * forgotten or dead meanwhile, it has a new limit.
@@ -80,6 +81,8 @@ static void count(struct budget *budget, struct bruit_bytes name, uint32_t incar
     uint32_t about = bruit_sim_named(run->sim, name);
     if (about == BRUIT_SIM_NOBODY || run->nodes[about].is_odd || run->nodes[about].has_moved)
         return; /* another address is other news of the same incarnation */
+    if (is_last_word && !is_dead && about == budget->to)
+        return;
     struct told_count *told = &budget->counts[(size_t)budget->from * run->capacity + about];
     if (told->incarnation != incarnation)
         *told = (struct told_count){.incarnation = incarnation, .unanswered = told->unanswered};

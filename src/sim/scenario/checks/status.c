@@ -124,11 +124,24 @@ static void look_at_restart(struct br_run *run, struct restart *restart, uint32_
                     (unsigned)subject, (unsigned)observer, (unsigned)restart->failures, (unsigned)restart->joins);
 }
 
+/* Within two rounds the observer has probed the successor, and so has had its own word. */
+static void look_at_announcement(struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    if (observer != subject && br_run_is_member(run, subject) && run->truth->is_lossless &&
+        run->truth->nodes[observer].watches && run->truth->nodes[subject].watches &&
+        run->weakest.probe_interval != 0 && br_truth_holds_announcement(run, observer, subject) &&
+        br_truth_has_lasted(run, br_truth_known_since(run, observer, subject), br_truth_two_rounds(run)))
+        br_run_find(run, &br_check_restarts, "n%u still waits for the restart of n%u, which is long back",
+                    (unsigned)observer, (unsigned)subject);
+}
+
 static void look_at_restarts(struct br_run *run, void *state)
 {
     for (uint32_t observer = 0; state != NULL && observer < run->count; observer++)
-        for (uint32_t subject = 0; subject < run->count && br_run_is_member(run, observer); subject++)
+        for (uint32_t subject = 0; subject < run->count && br_run_is_member(run, observer); subject++) {
             look_at_restart(run, restart_of(run, state, observer, subject), observer, subject);
+            look_at_announcement(run, observer, subject);
+        }
 }
 
 const struct br_check br_check_restarts = {
