@@ -27,7 +27,7 @@
 
 #define TOO_SMALL "this agent has no room for all keys and services of its cluster: raise kv_memory, or delete keys"
 #define ADDRESS_GONE "this host no longer has the address that the agent advertises, so no member can reach it"
-#define NAME_HELD "the cluster still lists this agent's name at another address: it waits until that member has failed"
+#define NAME_HELD "this agent's name was listed at another address: it waits until the members say that this has failed"
 
 struct readiness {
     uv_timer_t retry_timer, discovery_timer;

@@ -61,6 +61,7 @@ struct br_kv_handover {
     uint64_t heir_keys;    /* its keys when it last took some of ours, */
     uint32_t heir_fetches; /* and its fetches since then */
     bruit_time heir_moved_at;
+    bruit_time newcomer_until; /* see awaits_newcomer(); 0: no such wait has begun */
     bruit_time ask_at;
     bruit_time pause; /* between rounds of questions */
 };

@@ -33,6 +33,8 @@
 #define HANDOVER_HEIR_PATIENCE (3 * BRUIT_SECOND)
 /* So many fetches count as work before one must show an effect. On a slow link a peer asks so often for one key. */
 #define HANDOVER_FETCHES_MAX 4
+/* Several of the rounds in which a newcomer looks for a source. A store that is full would never get complete. */
+#define HANDOVER_NEWCOMER_TIME BRUIT_SECOND
 /* How soon an heir passes on what it has fetched. Values that come by a comparison are not gossiped. */
 #define HANDOVER_SPREAD_DELAY (500 * BRUIT_MILLISECOND)
 
@@ -512,6 +514,17 @@ static bool is_only_disk_ours(const struct br_kv *kv, bruit_node peer)
     return bruit_member_has_trait(engine, bruit_member_self(engine), BRUIT_TRAIT_DISK) && br_kv_lacks_disk(kv, peer);
 }
 
+/* A newcomer that has all our writes knows that only by a comparison of its own, and we may be its last source. */
+static bool awaits_newcomer(struct br_kv *kv, const struct peer_context *theirs)
+{
+    struct br_kv_handover *h = &kv->handover;
+    if (!theirs->is_incomplete || br_kv_catchup_flags(kv) & BR_KV_UNSYNCED)
+        return false;
+    if (h->newcomer_until == 0)
+        h->newcomer_until = br_time_add(br_kv_now(kv), HANDOVER_NEWCOMER_TIME);
+    return br_kv_now(kv) < h->newcomer_until;
+}
+
 bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
                                 bruit_node from, struct br_reader *r)
 {
@@ -534,7 +547,7 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
     missing = missing > 0 ? missing : theirs.lacks_removal;
     h->progress += missing < h->missing;
     h->missing = missing < h->missing ? missing : h->missing;
-    h->is_done = missing == 0;
+    h->is_done = missing == 0 && !awaits_newcomer(kv, &theirs);
     if (h->is_done)
         h->is_in_memory = may_hold_writes_of_programs(kv) && is_only_disk_ours(kv, from);
     else
