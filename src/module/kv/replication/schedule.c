@@ -213,7 +213,9 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
 /* The question keeps its number, because its answer may just be slow. */
 void br_kv_sync_on_first_answer(struct br_kv *kv, bruit_node node)
 {
-    if (!br_kv_sync_is_unanswered(kv) || kv->sync.node != node)
+    /* The answer has gone to our former address if we have asked while the peer still listed that. */
+    bool is_misdirected = kv->sync.state == BR_KV_SYNC_DIGEST && br_host_is_name_held(kv->host);
+    if (!(br_kv_sync_is_unanswered(kv) || is_misdirected) || kv->sync.node != node)
         return;
     kv->sync.attempts = 0;
     kv->sync.repeat_at = br_kv_now(kv);
