@@ -310,6 +310,12 @@ static bool has_reached_kernel(struct br_sim_node *node, struct br_sim_packet *p
     return false;
 }
 
+/* BRUIT_NEVER would say that the node is not busy. */
+static bruit_time end_of_work(const struct br_sim_node *node, bruit_time now)
+{
+    return br_time_min(br_time_add(now, node->cpu), BRUIT_NEVER - 1);
+}
+
 void br_sim_arrive(struct br_sim_node *node, struct br_sim_packet *packet)
 {
     node->shard->in_flight--;
@@ -342,7 +348,7 @@ void br_sim_arrive(struct br_sim_node *node, struct br_sim_packet *packet)
         br_sim_stream_queue(node, packet);
         enqueue(node, packet);
         if (node->cpu > 0 && node->busy_until == BRUIT_NEVER)
-            node->busy_until = node->shard->now + node->cpu;
+            node->busy_until = end_of_work(node, node->shard->now);
     } else {
         take(node, packet);
         br_sim_settle(node);
@@ -417,7 +423,7 @@ static void work_slowly(struct br_sim_node *node)
         br_sim_settle(node);
     }
     if (node->inbox != NULL || node->due <= now)
-        node->busy_until = now + node->cpu;
+        node->busy_until = end_of_work(node, now);
 }
 
 static void work(struct br_sim_node *node)

@@ -253,7 +253,7 @@ int bruit_sim_story_play(struct bruit_sim *sim, const struct bruit_sim_story *st
     pass_until(&play, bruit_sim_now(sim) + AFTERWARDS);
     sim->on_story_event = NULL;
     sim->story = NULL;
-    return play.error;
+    return play.error == 0 && atomic_load(&sim->interrupted) ? BRUIT_ETIMEOUT : play.error;
 }
 
 /* ---- telling ---- */

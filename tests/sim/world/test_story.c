@@ -223,6 +223,38 @@ static void test_an_interrupt_ends_a_story(void **state)
     bruit_sim_free(sim);
 }
 
+/* `context` counts the calls down. */
+static bool interrupt_at_zero(struct bruit_sim *sim, void *context)
+{
+    return --*(uint32_t *)context != 0 || interrupt(sim, NULL);
+}
+
+static void test_an_interrupt_in_the_last_look_is_reported(void **state)
+{
+    (void)state;
+    struct bruit_sim_story story = find_story(3, "nodes 3\nat 12000ms kill n0\n");
+    uint32_t left = UINT32_MAX;
+    struct bruit_sim *sim = new_slow_world(1);
+    assert_int_equal(bruit_sim_story_play(sim, &story, interrupt_at_zero, &left), 0);
+    bruit_sim_free(sim);
+    left = UINT32_MAX - left;
+    sim = new_slow_world(1);
+    assert_int_equal(bruit_sim_story_play(sim, &story, interrupt_at_zero, &left), BRUIT_ETIMEOUT);
+    bruit_sim_free(sim);
+}
+
+static void test_a_node_whose_work_never_ends_fails(void **state)
+{
+    (void)state;
+    struct bruit_sim *sim = new_slow_world(1);
+    bruit_sim_run_until(sim, 10 * BRUIT_SECOND);
+    assert_int_equal(bruit_sim_belief(sim, 0, 1), BRUIT_ALIVE);
+    bruit_sim_set_cpu(sim, 1, BRUIT_NEVER);
+    bruit_sim_run_until(sim, 35 * BRUIT_SECOND);
+    assert_int_equal(bruit_sim_belief(sim, 0, 1), BRUIT_DEAD);
+    bruit_sim_free(sim);
+}
+
 static void test_a_loop_that_could_test_nothing_fails(void **state)
 {
     static const uint32_t wrong[][2] = {
@@ -281,6 +313,8 @@ int main(void)
         cmocka_unit_test(test_a_played_story_does_what_its_text_says),
         cmocka_unit_test(test_a_stop_in_a_story_lasts_until_all_is_handed_over),
         cmocka_unit_test(test_an_interrupt_ends_a_story),
+        cmocka_unit_test(test_an_interrupt_in_the_last_look_is_reported),
+        cmocka_unit_test(test_a_node_whose_work_never_ends_fails),
         cmocka_unit_test(test_a_loop_that_could_test_nothing_fails),
         cmocka_unit_test(test_a_malformed_story_is_refused),
     };
