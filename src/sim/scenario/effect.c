@@ -295,7 +295,7 @@ const char *br_run_warning(const struct br_run_statement *st)
         return "none of its nodes runs at that time; one that is paused or stops already does not take it";
     return s->verb == BR_ACT_START    ? "all of its nodes run already, or were replaced for good"
            : s->verb == BR_ACT_RESUME ? "none of its nodes is paused or suspended; \"heal\" ends a freeze"
-                                      : "none of its nodes runs at that time, or it names no other node";
+                                      : "none of its nodes runs at that time, or it names no other one that exists";
 }
 
 /* The other side of these is one node. */

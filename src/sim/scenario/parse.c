@@ -152,6 +152,14 @@ static bool check_sets(struct br_scenario *scenario, struct br_scenario_error *e
     return true;
 }
 
+static void note_if_empty(struct br_scenario *scenario, const struct br_node_set *set, uint32_t line)
+{
+    for (uint32_t node = 0; node < scenario->config.nodes + scenario->clones; node++)
+        if (br_scenario_has(scenario, set, scenario->config.seed, node))
+            return;
+    br_note_idle(scenario, line, "it names no node; a share is rounded");
+}
+
 static void find_idle_settings(struct br_words *w)
 {
     struct br_scenario *scenario = w->scenario;
@@ -164,7 +172,14 @@ static void find_idle_settings(struct br_words *w)
         br_note_idle(scenario, scenario->grace_line, why);
     } else if (!check_set(scenario, &scenario->tied, 0, &error)) {
         br_note_idle(scenario, scenario->tied_line, "it names a node that does not exist");
+    } else {
+        note_if_empty(scenario, &scenario->tied, scenario->tied_line);
     }
+    for (uint32_t i = 0; i < scenario->older_count; i++)
+        note_if_empty(scenario, &scenario->older[i].who, scenario->older[i].line);
+    for (uint32_t i = 0; i < scenario->node_setting_count; i++)
+        if (!scenario->node_settings[i].is_of_restart)
+            note_if_empty(scenario, &scenario->node_settings[i].who, scenario->node_settings[i].line);
     if (scenario->config.zones < 2) {
         br_note_idle(scenario, scenario->across_line, "there is only one zone; \"zones N\" sets how many");
         scenario->has_across = false; /* a link that does not exist must excuse nothing */
