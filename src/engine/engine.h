@@ -390,6 +390,9 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
  * sync with it, and otherwise NULL.
  */
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner);
+/* The same for a member that is in the view. True if we have seen that life end, and have met another since. */
+bool br_hearsay_is_outlived(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
+                            const struct bruit_addr *partner);
 /* The same for the entry of a live member in another's state. True if its other life may be an earlier one. */
 bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
                                    const struct bruit_addr *partner);

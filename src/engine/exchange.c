@@ -210,6 +210,8 @@ static bool is_senders_entry(const struct br_pushpull_header *header, uint32_t i
 static bool is_old_news(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
                         const struct bruit_addr *partner)
 {
+    if (slot != 0 && br_hearsay_is_outlived(engine, slot, alive, partner))
+        return true;
     if (slot == 0 || !br_view_is_live(&engine->core.view, slot))
         return br_hearsay_is_stale(engine, alive, partner) ||
                (slot != 0 && br_hearsay_is_last_word(engine, slot, alive));

@@ -10,8 +10,9 @@
  * The same holds while the view still has the member, if the alive names another address. A name may move with any
  * incarnation, so the view alone would take the address before the last move for a new one.
  *
- * It also holds if a sync tells of another life than that of a live member. A process that has never heard of its
- * predecessor counts anew, so the higher incarnation may be the older one.
+ * A process that has never heard of its predecessor counts anew, so the higher incarnation may be the older one. So the
+ * same holds if a sync tells of another life than that of a live member, and for any word of a life whose end we have
+ * seen before we met another.
  *
  * The announcement of a restart is an alive with a new incarnation too. If only a paused member got it, it arrives
  * after the verdict. It is the last word of a process, and no sign that one runs.
@@ -263,6 +264,12 @@ static void ask_subject_to_speak(struct bruit_engine *engine, struct br_alive *a
     br_hearsay_ask_to_refute(engine, alive->node, partner, incarnation);
 }
 
+static bool is_of_outlived_process(const struct br_core *core, uint32_t last_life, const struct br_alive *alive)
+{
+    return br_process_is_another(last_life, br_alive_life(alive)) &&
+           br_process_has_seen_end(core, br_alive_life(alive));
+}
+
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner)
 {
     struct br_former former;
@@ -271,7 +278,8 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
         return false;
     bool has_ended = br_process_has_seen_end(&engine->core, br_alive_life(alive));
     if (alive->incarnation > former.incarnation &&
-        br_process_is_last_word(has_ended ? 0 : former.life, br_alive_life(alive)))
+        (br_process_is_last_word(has_ended ? 0 : former.life, br_alive_life(alive)) ||
+         is_of_outlived_process(&engine->core, former.life, alive)))
         former.incarnation = alive->incarnation;
     /* Nobody can refute the highest incarnation. */
     if (alive->incarnation > former.incarnation || former.incarnation == UINT32_MAX)
@@ -284,15 +292,33 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
     return true;
 }
 
+/* Ignores an alive that would replace what the view has. If it was right after all, its subject then says so. */
+static bool doubt_newer_alive(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
+                              const struct bruit_addr *partner)
+{
+    const struct br_core *core = &engine->core;
+    if (slot == core->self || alive->incarnation <= core->view.incarnation[slot] || alive->incarnation == UINT32_MAX ||
+        !br_fragment_same_address(br_core_fragment(core, slot), alive))
+        return false;
+    ask_subject_to_speak(engine, alive, alive->incarnation, partner);
+    return true;
+}
+
+bool br_hearsay_is_outlived(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
+                            const struct bruit_addr *partner)
+{
+    const struct br_core *core = &engine->core;
+    BR_ASSERT(slot != 0);
+    return is_of_outlived_process(core, br_life_number(core->view.life[slot]), alive) &&
+           doubt_newer_alive(engine, slot, alive, partner);
+}
+
+/* That the other life has continued an announced restart says nothing: it keeps that trait until its end. */
 bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
                                    const struct bruit_addr *partner)
 {
     const struct br_core *core = &engine->core;
     BR_ASSERT(br_view_is_live(&core->view, slot));
-    if (slot == core->self || alive->incarnation <= core->view.incarnation[slot] || alive->incarnation == UINT32_MAX ||
-        br_kinship_of(core->view.life[slot], br_alive_life(alive).word) != BR_KIN_REPLACED ||
-        !br_fragment_same_address(br_core_fragment(core, slot), alive))
-        return false;
-    ask_subject_to_speak(engine, alive, alive->incarnation, partner);
-    return true;
+    return br_process_is_another(br_life_number(core->view.life[slot]), br_alive_life(alive)) &&
+           !br_process_is_restarting(core, slot) && doubt_newer_alive(engine, slot, alive, partner);
 }

@@ -193,12 +193,14 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
     if (br_alive_decode(&alive, body) != 0)
         return malformed(engine);
     uint32_t slot = br_view_find_text(&engine->core.view, alive.node);
-    if (slot != 0 && br_hearsay_is_last_word(engine, slot, &alive) && !is_about_sender(engine, &alive))
+    bool is_hearsay = !is_about_sender(engine, &alive);
+    if (slot != 0 && is_hearsay &&
+        (br_hearsay_is_last_word(engine, slot, &alive) || br_hearsay_is_outlived(engine, slot, &alive, NULL)))
         return 0;
     bool is_live = slot != 0 && br_view_is_live(&engine->core.view, slot);
-    if (!is_live && !is_about_sender(engine, &alive) && br_hearsay_is_stale(engine, &alive, NULL))
+    if (!is_live && is_hearsay && br_hearsay_is_stale(engine, &alive, NULL))
         return 0;
-    if (slot != 0 && !is_about_sender(engine, &alive))
+    if (slot != 0 && is_hearsay)
         br_hearsay_follow_move(engine, slot, &alive);
     return br_claim_alive_of(engine, slot, &alive);
 }
