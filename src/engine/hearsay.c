@@ -223,18 +223,33 @@ void br_hearsay_examine_outdated_crash(struct bruit_engine *engine, uint32_t slo
     br_engine_watch_settle(engine);
 }
 
+static bool is_of_outlived_process(const struct br_core *core, uint32_t last_life, const struct br_alive *alive)
+{
+    return br_process_is_another(last_life, br_alive_life(alive)) &&
+           br_process_has_seen_end(core, br_alive_life(alive));
+}
+
+/* A successor that continues a life outbids its announcement. */
+static bool precedes_announcement(const struct br_core *core, uint32_t slot, const struct br_alive *alive)
+{
+    uint32_t held = core->view.life[slot];
+    return is_of_outlived_process(core, br_life_number(held), alive) ||
+           (br_kinship_of(held, br_alive_life(alive).word) == BR_KIN_SAME &&
+            alive->incarnation <= core->view.incarnation[slot]);
+}
+
 /*
  * A member that has announced a restart is not examined, so no witness would tell us of its move, and nobody confirms
  * our suspicion of the old address. The word of a third member takes the place of both. An alive that announces a
- * restart itself may be from before the move that we know.
+ * restart itself may be from before the move that we know, and so may that of a member that has slept.
  */
 void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive)
 {
     const struct br_core *core = &engine->core;
     BR_ASSERT(slot != 0);
     if (slot != core->self && br_view_is_live(&core->view, slot) && br_process_is_restarting(core, slot) &&
-        !br_process_is_last_word(0, br_alive_life(alive)) && br_claim_is_fit(engine, alive) &&
-        !br_fragment_same_address(br_core_fragment(core, slot), alive))
+        !br_process_is_last_word(0, br_alive_life(alive)) && !precedes_announcement(core, slot, alive) &&
+        br_claim_is_fit(engine, alive) && !br_fragment_same_address(br_core_fragment(core, slot), alive))
         br_life_end(engine, slot);
 }
 
@@ -262,12 +277,6 @@ static void ask_subject_to_speak(struct bruit_engine *engine, struct br_alive *a
         return;
     BR_TRACE(&engine->core.tracer, end_recalled, .partner = *partner, .node = alive->node, .incarnation = incarnation);
     br_hearsay_ask_to_refute(engine, alive->node, partner, incarnation);
-}
-
-static bool is_of_outlived_process(const struct br_core *core, uint32_t last_life, const struct br_alive *alive)
-{
-    return br_process_is_another(last_life, br_alive_life(alive)) &&
-           br_process_has_seen_end(core, br_alive_life(alive));
 }
 
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner)
