@@ -223,18 +223,16 @@ void br_hearsay_examine_outdated_crash(struct bruit_engine *engine, uint32_t slo
     br_engine_watch_settle(engine);
 }
 
-static bool is_of_outlived_process(const struct br_core *core, uint32_t last_life, const struct br_alive *alive)
+static bool is_of_outlived_process(const struct br_core *core, uint32_t slot, const struct br_alive *alive)
 {
-    return br_process_is_another(last_life, br_alive_life(alive)) &&
-           br_process_has_seen_end(core, br_alive_life(alive));
+    return br_process_differs(core, slot, br_alive_life(alive)) && br_process_has_seen_end(core, br_alive_life(alive));
 }
 
 /* A successor that continues a life outbids its announcement. */
 static bool precedes_announcement(const struct br_core *core, uint32_t slot, const struct br_alive *alive)
 {
-    uint32_t held = core->view.life[slot];
-    return is_of_outlived_process(core, br_life_number(held), alive) ||
-           (br_kinship_of(held, br_alive_life(alive).word) == BR_KIN_SAME &&
+    return is_of_outlived_process(core, slot, alive) ||
+           (br_kinship_of(core->view.life[slot], br_alive_life(alive).word) == BR_KIN_SAME &&
             alive->incarnation <= core->view.incarnation[slot]);
 }
 
@@ -288,7 +286,7 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
     bool has_ended = br_process_has_seen_end(&engine->core, br_alive_life(alive));
     if (alive->incarnation > former.incarnation &&
         (br_process_is_last_word(has_ended ? 0 : former.life, br_alive_life(alive)) ||
-         is_of_outlived_process(&engine->core, former.life, alive)))
+         (has_ended && br_process_is_another(former.life, br_alive_life(alive)))))
         former.incarnation = alive->incarnation;
     /* Nobody can refute the highest incarnation. */
     if (alive->incarnation > former.incarnation || former.incarnation == UINT32_MAX)
@@ -318,8 +316,7 @@ bool br_hearsay_is_outlived(struct bruit_engine *engine, uint32_t slot, struct b
 {
     const struct br_core *core = &engine->core;
     BR_ASSERT(slot != 0);
-    return is_of_outlived_process(core, br_life_number(core->view.life[slot]), alive) &&
-           doubt_newer_alive(engine, slot, alive, partner);
+    return is_of_outlived_process(core, slot, alive) && doubt_newer_alive(engine, slot, alive, partner);
 }
 
 /* That the other life has continued an announced restart says nothing: it keeps that trait until its end. */
@@ -328,6 +325,6 @@ bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, s
 {
     const struct br_core *core = &engine->core;
     BR_ASSERT(br_view_is_live(&core->view, slot));
-    return br_process_is_another(br_life_number(core->view.life[slot]), br_alive_life(alive)) &&
-           !br_process_is_restarting(core, slot) && doubt_newer_alive(engine, slot, alive, partner);
+    return br_process_differs(core, slot, br_alive_life(alive)) && !br_process_is_restarting(core, slot) &&
+           doubt_newer_alive(engine, slot, alive, partner);
 }

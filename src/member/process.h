@@ -62,6 +62,8 @@ bool br_process_is_restarting(const struct br_core *core, uint32_t slot);
 bool br_process_is_continued(const struct br_core *core, uint32_t slot);
 /* Does `heard` announce a restart of the life `number`? */
 bool br_process_is_last_word(uint32_t number, struct br_life heard);
+/* Does `heard` have another number than the one that the view has for this member, even if that is in doubt? */
+bool br_process_differs(const struct br_core *core, uint32_t slot, struct br_life heard);
 /* Does `heard` only tell of the restart that we know the member to have announced? */
 bool br_process_repeats_restart(const struct br_core *core, uint32_t slot, struct br_life heard);
 /* Heartbeats carry no life, so the member's protocol version tells its traits. Returns true if they have changed. */
