@@ -296,9 +296,10 @@ static bruit_time listed_since(const struct br_run *run, uint32_t observer, uint
     bruit_time since = br_truth_known_since(run, observer, subject);
     if (since != BRUIT_NEVER || !pair->lists || nodes[observer].side != nodes[subject].side ||
         bruit_sim_starts(run->sim, subject) > 1 || br_run_is_tied(run, subject) || pair->lists_old_address ||
-        nodes[observer].standing != BR_STANDING_MAJORITY)
+        nodes[observer].standing != BR_STANDING_MAJORITY || nodes[subject].standing != BR_STANDING_MAJORITY)
         return since;
-    return br_time_max(br_time_max(pair->lists_since, nodes[observer].standing_since),
+    bruit_time in_majority_since = br_time_max(nodes[observer].standing_since, nodes[subject].standing_since);
+    return br_time_max(br_time_max(pair->lists_since, in_majority_since),
                        br_time_max(nodes[observer].sound_since, nodes[subject].sound_since));
 }
 
