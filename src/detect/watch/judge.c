@@ -33,6 +33,15 @@ bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *ex
                        br_time_add(exam->started, least));
 }
 
+bruit_time br_exams_longest_lead(const struct br_watch *w)
+{
+    bruit_time longest = 0;
+    for (uint32_t i = 0; i < w->exam_count; i++)
+        if (w->exams[i].slot != 0)
+            longest = br_time_max(longest, w->exams[i].lead);
+    return longest;
+}
+
 bruit_time br_exam_reports_due(const struct br_watch *w)
 {
     return br_time_since(br_time_max(w->window / 4, 3 * w->step), w->core->now);

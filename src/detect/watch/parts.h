@@ -69,6 +69,7 @@ bruit_time br_exams_tick(struct br_watch *w);
 /* For how long this member may be silent, and when that time is over in an examination. */
 bruit_time br_exam_window(const struct br_watch *w, uint32_t slot);
 bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *exam);
+bruit_time br_exams_longest_lead(const struct br_watch *w);
 /* A witness that has not reported since this time is missing. */
 bruit_time br_exam_reports_due(const struct br_watch *w);
 /* The witnesses that have found at least `finding`, for at least `silence`. */

@@ -417,6 +417,16 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
     return 0;
 }
 
+/* How much more than a window the examination of some absent member would have waited. */
+static bruit_time longest_extra_wait(const struct br_watch *w)
+{
+    bruit_time longest = br_exams_longest_lead(w);
+    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
+        if (is_silent(w, slot) && br_watch_takes_part(w, slot))
+            longest = br_time_max(longest, br_exam_window(w, slot) - w->window);
+    return longest;
+}
+
 static void become_cut_off(struct br_watch *w, bruit_time fail_after)
 {
     BR_ASSERT(w->roll.stage == BR_ROLL_CALL_ALL);
@@ -424,7 +434,7 @@ static void become_cut_off(struct br_watch *w, bruit_time fail_after)
     if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
     if (!br_roll_call_is_cut_off(w))
-        br_watch_set_timer(w, &roll->fail_at, fail_after);
+        br_watch_set_timer(w, &roll->fail_at, br_time_max(fail_after, longest_extra_wait(w)));
     roll->stage = BR_ROLL_CALL_IDLE; /* the marks stay until the view has them */
     roll->step_at = BRUIT_NEVER;
     roll->rest_until = br_time_add(w->core->now, w->window / 2);
