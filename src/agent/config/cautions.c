@@ -79,7 +79,6 @@ void br_options_note_ineffective(struct br_options *options)
         {beats && options->watch_window != 0, "-watch-window", no_watching},
         {beats && options->service_grace != NULL, "-service-grace",
          "Heartbeats cannot tell a crash or a restart from a dead host."},
-        {is_swim && is_watch_off && options->watch_window != 0, "-watch-window", "Watching is off."},
         {is_swim && is_watch_off && options->service_grace != NULL, "for this agent's own services, -service-grace",
          "Without watching, the others cannot tell its crash or restart from a dead host."},
         {is_swim && options->generation_file != NULL, "-generation-file", no_heartbeats},

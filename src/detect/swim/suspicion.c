@@ -107,11 +107,12 @@ static uint64_t *accusers_of(const struct br_suspicion *s, uint32_t index)
 /*
  * A window that the user has set promises how long a host may pause, so no suspicion may end sooner. A paused host may
  * be suspected at once, and gossip needs some rounds for its refutation. A default window is short enough anyway.
+ * A member that does not watch waits too, since all take its verdict.
  */
 static bruit_time pause_allowed(const struct br_core *core, uint32_t slot, bruit_time interval)
 {
     const struct bruit_config *config = &core->config;
-    if (config->watch_window == 0 || !br_core_watches(core) ||
+    if (config->watch_window == 0 ||
         !(br_has_trait(core, slot, BRUIT_TRAIT_WATCHING) || br_process_is_restarting(core, slot)))
         return 0;
     bruit_time refutation = br_time_mul(config->gossip_interval, REFUTATION_ROUNDS);
@@ -227,7 +228,10 @@ bool br_suspicion_extend(struct br_suspicion *s, uint32_t slot, bruit_time until
 {
     uint32_t index = s->core->view.suspicion[slot];
     BR_ASSERT(index != 0);
-    if (br_time_since(s->entries[index].start, until) > s->entries[index].max)
+    const struct br_suspicion_entry *entry = &s->entries[index];
+    /* A window that the user has set makes a roll call longer, but not the longest suspicion. */
+    bruit_time most = br_time_max(entry->max, br_time_add(entry->min, br_time_mul(s->core->config.watch_window, 2)));
+    if (br_time_since(entry->start, until) > most)
         return false;
     br_heap_set(&s->deadlines, index, until);
     return true;

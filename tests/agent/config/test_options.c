@@ -226,6 +226,8 @@ static void test_options_without_effect_are_told(void **state)
     assert_int_equal(check(WORDS("-node=n", "-watch=off", "-service-grace=2m")), 0);
     assert_non_null(strstr(notes, "own services, -service-grace has no effect"));
     assert_int_equal(check(WORDS("-node=n", "-watch=off", "-watch-window=1s")), 0);
+    assert_null(strstr(notes, "-watch-window has no effect")); /* its suspicions wait for members that watch */
+    assert_int_equal(check(WORDS("-node=n", "-detector=heartbeat", "-watch-window=1s")), 0);
     assert_non_null(strstr(notes, "-watch-window has no effect"));
     assert_int_equal(
         check(WORDS("-node=n", "-http-addr=:1", "-https-client-ca-file=a", "-http-token-file=b")), 0);
