@@ -62,7 +62,7 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
         break;
     case BR_WATCH_DECLARE:
         if (is_listed && br_view_is_live(&core->view, act->slot))
-            (void)br_claim_verdict(engine, act->slot, act->cause, BR_TELL_DEAD);
+            (void)br_claim_verdict(engine, act->slot, act->cause, act->is_private ? BR_TELL_NOTHING : BR_TELL_DEAD);
         break;
     case BR_WATCH_MOVED:
         if (is_listed && br_view_is_live(&core->view, act->slot))
@@ -158,10 +158,10 @@ void br_engine_watch_link_down(struct bruit_engine *engine, const struct br_link
     br_engine_watch_settle(engine);
 }
 
-void br_host_set_is_dismissed(struct bruit_host *host, bool (*is_dismissed)(const void *self, bruit_node node))
+void br_host_set_count_keeper(struct bruit_host *host, const struct br_count_keeper *keeper)
 {
-    host->engine->watch.is_dismissed = is_dismissed;
-    host->engine->watch.dismissal_context = host->state;
+    host->engine->watch.keeper = keeper;
+    host->engine->watch.keeper_state = host->state;
 }
 
 void br_host_review_cut(struct bruit_host *host)

@@ -12,6 +12,13 @@ enum br_standing { BR_UNCOUNTED, BR_REACHED, BR_OUT_OF_REACH };
  */
 enum br_standing br_standing_of(enum bruit_state state, uint8_t cause, bool is_settled);
 
+/* What a module knows that keeps the members for longer than the view does. Each function gets its state. */
+struct br_count_keeper {
+    bool (*is_dismissed)(const void *self, uint32_t slot); /* it is leaving, has left or was pruned */
+    bool (*is_settled)(const void *self, uint32_t slot);   /* it has failed, and no longer counts */
+    bool (*is_minority)(const void *self);
+};
+
 /* Exactly half is no majority: the other half may think the same. */
 bool br_is_majority(uint32_t reached, uint32_t total);
 

@@ -151,8 +151,9 @@ struct br_former {
 /* Returns true and fills `out` if the module knows that the member of this name has ended (engine/hearsay.c). */
 typedef bool (*br_recall_fn)(const void *self, struct bruit_bytes name, struct br_former *out);
 void br_host_set_recall(struct bruit_host *host, br_recall_fn recall);
-/* The roll call does not count a silent member if `is_dismissed` is true: the member is leaving, left or pruned. */
-void br_host_set_is_dismissed(struct bruit_host *host, bool (*is_dismissed)(const void *self, bruit_node node));
+/* Watching asks this module who counts (member/reach.h). `keeper` must outlive the engine. */
+struct br_count_keeper;
+void br_host_set_count_keeper(struct bruit_host *host, const struct br_count_keeper *keeper);
 /* Makes watching count again. Call it when our cut has ended, because a force-leave ends one without any answer. */
 void br_host_review_cut(struct bruit_host *host);
 /* Has a note of <bruit/tls.h> revoked this name? `on_revocation` is called when that may have become true of some. */

@@ -542,6 +542,7 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
     BR_ASSERT(exam->step_at <= w->core->now);
     bruit_time now = w->core->now;
     bruit_time lateness = br_time_since(exam->step_at, now);
+    br_exam_drop_ended_witnesses(w, exam);
     if (lateness > w->step) /* we were stalled, and could hear no answer */
         exam->silent_since = br_time_min(now, br_time_add(exam->silent_since, lateness));
     else

@@ -68,6 +68,14 @@ static unsigned count_recent(const struct br_exam *exam, bruit_time since, enum 
     return count;
 }
 
+/* The last one stays, since an examination without witnesses has other rules. */
+void br_exam_drop_ended_witnesses(const struct br_watch *w, struct br_exam *exam)
+{
+    for (unsigned i = exam->witness_count; i-- > 0 && exam->witness_count > 1;)
+        if (!br_watch_takes_part(w, exam->witnesses[i].slot) && exam->witnesses[i].finding < BR_FOUND_REFUSED)
+            exam->witnesses[i] = exam->witnesses[--exam->witness_count];
+}
+
 static bool do_most_confirm(const struct br_exam *exam, enum br_testimony finding, bruit_time silence)
 {
     return exam->witness_count == 0 || 2 * br_exam_count_witnesses(exam, finding, silence) > exam->witness_count;
@@ -162,10 +170,11 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
     if (!is_crash && !is_unreachable(w, exam))
         return;
     bool is_alone = is_without_witnesses(w, exam) || (is_crash && are_witnesses_blind(w, exam));
-    uint32_t evidence = exam->evidence | (is_alone ? 0 : BRUIT_EVIDENCE_WITNESSED);
+    bool is_belief = !is_crash && br_minority_lasts(w); /* our witnesses are on our side of the cut */
+    uint32_t evidence = exam->evidence | (is_alone || is_belief ? 0 : BRUIT_EVIDENCE_WITNESSED);
     uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
-    (void)br_watch_act(w,
-                       (struct br_watch_act){.kind = BR_WATCH_DECLARE, .slot = exam->slot, .cause = cause});
+    (void)br_watch_act(w, (struct br_watch_act){
+                              .kind = BR_WATCH_DECLARE, .slot = exam->slot, .cause = cause, .is_private = is_belief});
 }
 
 void br_exam_review_majority(struct br_watch *w, const struct br_exam *exam)

@@ -61,7 +61,18 @@ void br_minority_fail_absent(struct br_watch *w)
 bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot)
 {
     BR_ASSERT(slot != w->core->self);
-    return w->is_dismissed != NULL && w->is_dismissed(w->dismissal_context, slot);
+    return w->keeper != NULL && w->keeper->is_dismissed(w->keeper_state, slot);
+}
+
+bool br_minority_is_settled(const struct br_watch *w, uint32_t slot)
+{
+    BR_ASSERT(!br_view_is_live(&w->core->view, slot));
+    return w->keeper != NULL && w->keeper->is_settled(w->keeper_state, slot);
+}
+
+bool br_minority_lasts(const struct br_watch *w)
+{
+    return w->keeper != NULL && w->keeper->is_minority(w->keeper_state);
 }
 
 /*
@@ -128,5 +139,5 @@ bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot)
 {
     BR_ASSERT(slot != w->core->self);
     return br_watch_is_on(w) && !br_process_is_restarting(w->core, slot) &&
-           w->outnumbered_at >= w->core->view.since[slot];
+           (w->outnumbered_at >= w->core->view.since[slot] || br_minority_lasts(w));
 }

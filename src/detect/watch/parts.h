@@ -70,6 +70,8 @@ bruit_time br_exams_tick(struct br_watch *w);
 bruit_time br_exam_window(const struct br_watch *w, uint32_t slot);
 bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *exam);
 bruit_time br_exams_longest_lead(const struct br_watch *w);
+/* A witness that has left or failed can confirm nothing, and must not count against those that do. */
+void br_exam_drop_ended_witnesses(const struct br_watch *w, struct br_exam *exam);
 /* A witness that has not reported since this time is missing. */
 bruit_time br_exam_reports_due(const struct br_watch *w);
 /* The witnesses that have found at least `finding`, for at least `silence`. */
@@ -127,6 +129,10 @@ bruit_time br_minority_absence_time(const struct br_watch *w, uint32_t present, 
 void br_minority_fail_absent(struct br_watch *w);
 /* A force-leave takes a member that does not answer out of the count, as in the status module. */
 bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot);
+/* Has a majority answered since we failed this member as a minority? */
+bool br_minority_is_settled(const struct br_watch *w, uint32_t slot);
+/* Are we still a minority, although the absent have failed, and the view alone looks whole? */
+bool br_minority_lasts(const struct br_watch *w);
 
 /* ---- verdicts.c ---- */
 

@@ -142,14 +142,16 @@ struct br_watch_act {
     uint32_t witness; /* TELL */
     uint8_t kind;     /* enum br_watch_act_kind */
     uint8_t cause;
+    bool is_private; /* DECLARE: nobody is told */
 };
+
+struct br_count_keeper;
 
 struct br_watch {
     struct br_core *core;
     struct br_links *links;
-    /* Has an operator removed this member? Only the status module knows. NULL: there is none. */
-    bool (*is_dismissed)(const void *context, uint32_t slot);
-    const void *dismissal_context;
+    const struct br_count_keeper *keeper; /* the status module, or NULL */
+    const void *keeper_state;
     struct br_rng rng;
     bruit_time window;                           /* window_min, or more on slow links */
     bruit_time window_min;                       /* from the settings */

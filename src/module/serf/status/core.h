@@ -163,8 +163,8 @@ void br_reach_hasten_forgetting(struct br_status *s);
 bool br_reach_must_remember(const struct br_status *s, uint32_t entry);
 /* This entry is about to be erased by a prune. Old news must not bring its member back. */
 void br_reach_note_pruned(struct br_status *s, uint32_t entry);
+extern const struct br_count_keeper br_reach_keeper;
 /* For br_host_set_recall(). */
-bool br_reach_is_dismissed(const void *self, bruit_node node);
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out);
 /*
  * At each reap, and when the remembered members are listed: settles old failures if the detector has no acks, and

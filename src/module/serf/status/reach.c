@@ -501,7 +501,7 @@ bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes n
     return s != NULL && is_pruned(s, name);
 }
 
-bool br_reach_is_dismissed(const void *self, bruit_node node)
+static bool keeper_is_dismissed(const void *self, bruit_node node)
 {
     const struct br_status *s = self;
     uint32_t entry = br_roll_of_node(&s->roll, node);
@@ -509,6 +509,21 @@ bool br_reach_is_dismissed(const void *self, bruit_node node)
         return is_pruned(s, bruit_member_name(s->roll.engine, node));
     return s->roll.entries[entry].status == BRUIT_STATUS_LEAVING || s->roll.entries[entry].status == BRUIT_STATUS_LEFT;
 }
+
+static bool keeper_is_settled(const void *self, bruit_node node)
+{
+    const struct br_status *s = self;
+    uint32_t entry = br_roll_of_node(&s->roll, node);
+    return entry == BR_ROLL_NONE || standing_of(s, entry) == BR_UNCOUNTED;
+}
+
+static bool keeper_is_minority(const void *self)
+{
+    const struct br_status *s = self;
+    return s->reach.is_minority;
+}
+
+const struct br_count_keeper br_reach_keeper = {keeper_is_dismissed, keeper_is_settled, keeper_is_minority};
 
 /* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
 bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_bytes name)
