@@ -153,12 +153,15 @@ static void end_wait(struct br_kv *kv)
 
 /*
  * A store that began empty has the mark before its first write, whatever its seeds do. One that began with keys and
- * without the mark has been complete, and lacks something only if it has company.
+ * without the mark has been complete, and lacks something only if it has company, or has lost a source.
  */
 void br_kv_catchup_mark_disk(struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    if (c->is_active && br_kv_is_newcomer(kv) && ((c->is_ignorant && kv->is_started) || br_kv_next_peer(kv, 0) != 0))
+    if (!c->is_active)
+        return;
+    bool may_lack_keys = (c->is_ignorant && kv->is_started) || br_kv_next_peer(kv, 0) != 0;
+    if ((br_kv_is_newcomer(kv) && may_lack_keys) || br_kv_doubt_flags(kv) & BR_KV_LOST_SOURCE)
         br_kv_disk_mark_incomplete(&kv->disk);
 }
 
