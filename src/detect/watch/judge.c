@@ -13,6 +13,7 @@
  */
 #include "base/check.h"
 #include "detect/watch/parts.h"
+#include "member/process.h"
 
 #define WITHOUT_ICMP (200 * BRUIT_MILLISECOND)
 /* No verdict of silence comes earlier, so that relays and the suspicion get their turn. Each window has so many. */
@@ -114,12 +115,25 @@ static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
            do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
 }
 
+/* Witnesses are drawn among the members that watch, so they do not show a cut that takes mostly others. */
+static bool is_unwatched_member_suspect(const struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    for (uint32_t place = 0; place < view->count && view->state_count[BRUIT_SUSPECT] > 0; place++) {
+        uint32_t slot = view->order[place];
+        if (view->state[slot] == BRUIT_SUSPECT && !br_watch_takes_part(w, slot) &&
+            !br_process_is_restarting(w->core, slot))
+            return true;
+    }
+    return false;
+}
+
 /* If all of five random members answer, we are hardly in a minority. They must still answer: a cut may have begun. */
 static bool have_all_reported(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
 {
     uint32_t others = br_view_live_count(&w->core->view) - 2;
     unsigned count = count_recent(exam, since, BR_FOUND_NOTHING_YET, 0);
-    return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES);
+    return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES) && !is_unwatched_member_suspect(w);
 }
 
 /* A member that can send and not receive calls the roll too, and will not judge itself. */
