@@ -21,6 +21,8 @@
  * would all notice a dead host at the same moment, up to a second later than links that take turns.
  */
 #define SECOND_LINK_DELAY (500 * BRUIT_MILLISECOND)
+/* Few members may bridge a broken line. */
+#define RELAYS_OF_A_PING 3
 /* A link or a probe fails only after about this much silence. */
 #define LINK_NOTICE (900 * BRUIT_MILLISECOND)
 /* Each of 256 examinations sends a ping and five asks in a step. */
@@ -465,10 +467,11 @@ static bool is_answering_member(const void *context, uint32_t slot)
 
 void br_watch_ping_through_relay(struct br_watch *w, uint32_t slot)
 {
-    uint32_t relay;
+    uint32_t relays[RELAYS_OF_A_PING];
     BR_ASSERT(!is_answering_member(w, slot));
-    if (br_pick(&w->core->view, &w->rng, 1, is_answering_member, w, &relay) == 1)
-        br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relay, .about = slot,
+    uint32_t count = br_pick(&w->core->view, &w->rng, RELAYS_OF_A_PING, is_answering_member, w, relays);
+    for (uint32_t i = 0; i < count; i++)
+        br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relays[i], .about = slot,
                                           .seq = br_watch_seq(w, slot, false)});
 }
 

@@ -237,7 +237,7 @@ bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot);
 
 /* Pings another member, unless the queue is full. Its ack comes to br_watch_ack(). */
 void br_watch_ping(struct br_watch *w, uint32_t slot);
-/* The same for one that has not answered yet, through a random member that has. */
+/* The same for one that has not answered yet, through some random members that have. */
 void br_watch_ping_through_relay(struct br_watch *w, uint32_t slot);
 /*
  * An alive of the process that has just been found crashed may have been on its way. Returns true if so, and then
