@@ -250,7 +250,10 @@ static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, u
         return false;
     /* Later it may have seen the failure itself, and earlier than the others, so that its grace ends first. */
     const struct bruit_config *config = &bruit_sim_engine(run->sim, observer)->core.config;
-    if (br_truth_has_lasted(run, run->nodes[observer].started, config->suspicion_mult * config->probe_interval))
+    bruit_time suspicion = config->suspicion_mult * config->probe_interval, ended = run->nodes[observer].last_stopped;
+    if (br_truth_has_lasted(run, run->nodes[observer].started, suspicion))
+        return false;
+    if (ended != BRUIT_NEVER && ended > br_time_add(run->nodes[subject].stopped, suspicion)) /* or its predecessor */
         return false;
     for (uint32_t other = 0; other < run->count; other++) {
         if (other == observer || !br_truth_runs(run, other))
