@@ -83,6 +83,19 @@ static void test_a_seed_that_refuses_us_is_an_obstacle_for_two_rounds_and_a_sile
     expect_obstacle(0, false, "");
 }
 
+static void test_the_holder_of_our_name_is_no_seed_that_could_refuse_us(void **state)
+{
+    (void)state;
+    begin();
+    struct bruit_addr holder = address_of(1);
+    br_name_claimed(engine, &holder);
+    world_settle(w, 0);
+    struct world_line *line = world_line_to(w, &holder);
+    world_line_opened(w, line);
+    world_line_close(w, line, BRUIT_ERESET);
+    assert_int_equal(br_host_obstacle(host).until, 0);
+}
+
 static void test_an_obstacle_repeats_what_the_seed_has_said(void **state)
 {
     (void)state;
@@ -456,6 +469,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_a_seed_that_refuses_us_is_an_obstacle_for_two_rounds_and_a_silent_one_is_none),
+        TEST(test_the_holder_of_our_name_is_no_seed_that_could_refuse_us),
         TEST(test_an_obstacle_repeats_what_the_seed_has_said),
         TEST(test_the_ninth_obstacle_replaces_the_one_that_ends_first),
         TEST(

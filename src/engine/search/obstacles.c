@@ -100,6 +100,9 @@ void br_obstacles_note_contact(struct bruit_engine *engine, const struct br_stre
     struct br_text why;
     BR_ASSERT(stream->purpose == BR_STREAM_JOIN || stream->purpose == BR_STREAM_LOOK ||
               stream->purpose == BR_STREAM_SYNC);
+    /* The holder of our name is no seed. If it hangs and is killed, its kernel resets the connection like a refusal. */
+    if (stream->purpose == BR_STREAM_LOOK && stream->look.reason == BR_LOOK_RIVAL)
+        return;
     /* A seed that we have revoked is in no cluster of ours, so it counts as silent. */
     bool is_revoked = error == BRUIT_EKEY && br_bytes_equal(text, br_bytes_text(BR_TLS_PEER_IS_REVOKED));
     bool is_refused = !is_revoked && is_refusal(stream, error);
@@ -175,7 +178,8 @@ struct br_obstacle br_host_lasting_obstacle(const struct bruit_host *host)
     if (other.is_certain || !host->engine->name_wait.has_live_holder)
         return other;
     /* The holder may be alone with the state, and is no peer of ours. Or it has died, and nobody has noticed yet. */
-    return (struct br_obstacle){.until = BRUIT_NEVER, .why = br_bytes_text("a member at another address has its name")};
+    return (struct br_obstacle){.until = BRUIT_NEVER,
+                                .why = br_bytes_text("a member at another address had its name when last asked")};
 }
 
 struct br_obstacle br_search_obstacle(const struct bruit_engine *engine)
