@@ -112,7 +112,6 @@ struct br_services {
     struct br_service_reader *reader; /* owned, or NULL */
     struct br_absence *absences;      /* owned; sorted by name */
     uint32_t absence_count, absence_capacity;
-    bruit_time grace;
     bruit_time met_at;      /* of our first sync with another member, or BRUIT_NEVER */
     bruit_time cut_since;   /* BRUIT_NEVER: we are not cut off */
     bruit_time cut_until;   /* BRUIT_NEVER while the status module says that we are */

@@ -238,7 +238,6 @@ static int init_services(void *self, struct bruit_host *host)
         return BRUIT_ENOENT;
     services->repair_at = services->sweep_at = services->review_at = services->cut_since = BRUIT_NEVER;
     services->stale_since = services->met_at = BRUIT_NEVER;
-    services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     br_kv_reserved_listen(services->kv, on_service_record, services);
     br_host_set_on_dismissal(host, br_service_follow_dismissal);
     br_host_set_on_reached(host, br_service_follow_answer);

@@ -35,7 +35,6 @@
  *     STALE       (none)      a comparison of stores has brought its records, or BR_SERVICE_STALE_MAX is over
  *     any other   (none)      it returns, or its records are gone
  */
-#include "base/num.h"
 #include "module/hearsay.h"
 #include "module/service/presence.h"
 
@@ -69,11 +68,7 @@ void br_service_enter_phase(struct br_services *services, struct br_absence *abs
 
 static bruit_time grace_of(const struct br_services *services)
 {
-    const struct bruit_config *config = bruit_host_config(services->host);
-    size_t count = bruit_member_count(bruit_host_engine(services->host));
-    if (services->grace != BRUIT_SERVICE_GRACE_DEFAULT)
-        return services->grace;
-    return br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)count, config->probe_interval);
+    return br_status_grace(bruit_host_engine(services->host));
 }
 
 /* A force-leave may come before the verdict, or before its cause. */
@@ -561,9 +556,8 @@ enum bruit_presence bruit_service_presence(const struct bruit_engine *engine, st
 
 int bruit_service_set_grace(struct bruit_engine *engine, bruit_time grace)
 {
-    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    if (services == NULL)
+    if (bruit_engine_module(engine, &bruit_service_module) == NULL)
         return br_module_missing(engine, &bruit_service_module);
-    services->grace = grace;
+    br_status_set_grace(engine, grace);
     return 0;
 }

@@ -262,6 +262,19 @@ static void test_a_newcomer_learns_that_a_restart_may_have_ended_beyond_the_cut(
     assert_int_equal(count_passing(newcomer, "n2"), BRUIT_EUNREACHABLE);
 }
 
+static void test_a_restart_whose_long_grace_still_runs_may_have_ended_beyond_the_cut(void **state)
+{
+    (void)state;
+    assert_int_equal(bruit_service_set_grace(w->nodes[0].engine, 40 * S), 0);
+    stop(2, 2);
+    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 60 * S));
+    world_run(w, 10 * S);
+    cut_n0_off();
+    start(2);
+    world_run(w, 40 * S);
+    assert_int_equal(count_passing(0, "n2"), BRUIT_EUNREACHABLE);
+}
+
 static void test_a_restart_that_had_long_failed_stays_critical_in_a_cut(void **state)
 {
     (void)state;
@@ -288,6 +301,7 @@ int main(void)
         TEST(test_a_restart_that_fails_just_before_a_cut_is_known_may_have_ended_beyond_it),
         TEST(test_the_disk_knows_that_a_restart_may_have_ended_beyond_the_cut),
         TEST(test_a_newcomer_learns_that_a_restart_may_have_ended_beyond_the_cut),
+        TEST(test_a_restart_whose_long_grace_still_runs_may_have_ended_beyond_the_cut),
         TEST(test_a_restart_that_had_long_failed_stays_critical_in_a_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
 /* The service module among real engines: ownership, failures, restarts, and its distance from the users of kv. */
+#include "module/serf/status/core.h"
 #include "module/service/core.h"
 #include "sim/world/services.h"
 #include "support/planted.h"
@@ -576,7 +577,7 @@ enum bug {
 PLANT(void, br_service_follow_member, struct br_services *services, bruit_node node, uint32_t changes)
 {
     if (planted_bug == GIVES_NO_GRACE)
-        services->grace = 0;
+        br_status_of(bruit_host_engine(services->host))->grace = 0;
     __real_br_service_follow_member(services, node, changes);
 }
 

@@ -94,6 +94,7 @@ struct br_status {
     uint32_t prune_count; /* entries whose prune_at is set */
     bruit_handle goodbye;
     bruit_time goodbye_deadline;
+    bruit_time grace; /* see br_status_set_grace() */
     bruit_time reap_at;
     bruit_time reconnect_at;
     bruit_time remind_at; /* unrefuted.c */

@@ -606,6 +606,7 @@ static int status_init(void *self, struct bruit_host *host)
     s->tracer = br_host_tracer(host);
     bruit_status_options_default(&s->options);
     br_host_set_recall(host, br_reach_recall);
+    s->grace = BRUIT_NEVER;
     br_host_set_count_keeper(host, &br_reach_keeper);
     br_host_set_on_reached(host, br_reach_member_answered);
     br_host_set_on_revocation(host, br_status_dismiss_revoked);

@@ -277,21 +277,34 @@ static bool awaits_proof(struct br_status *s, const struct bruit_reach *count)
     return now < reach->proof_until && !br_is_majority(count->reached - unproven, count->total);
 }
 
+void br_status_set_grace(struct bruit_engine *engine, bruit_time grace)
+{
+    br_status_of(engine)->grace = grace;
+}
+
+bruit_time br_status_grace(const struct bruit_engine *engine)
+{
+    const struct br_status *s = br_status_of(engine);
+    const struct bruit_config *config = bruit_host_config(s->host);
+    uint32_t count = (uint32_t)bruit_member_count(engine);
+    return s->grace != BRUIT_NEVER ? s->grace
+                                   : br_num_suspicion_timeout(config->suspicion_mult, count, config->probe_interval);
+}
+
 /*
  * A member that fails in an announced restart does not count, but only the cut may have kept its successor from us.
  * Readers must not take it for gone then, nor must our own successor or a newcomer. A cut is noticed late, so failures
- * of the last suspicion count too. Services turn critical after that time, and a cut must not bring them back.
+ * of the last grace count too. Services turn critical after that time, and a cut must not bring them back.
  */
 static void review_restarts(struct br_status *s, bool is_minority)
 {
-    const struct bruit_config *config = bruit_host_config(s->host);
-    bruit_time suspicion = br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval);
+    bruit_time grace = br_status_grace(s->roll.engine);
     bool has_cut_begun = is_minority && !s->reach.is_minority;
     for (uint32_t entry = 0; entry < s->roll.used && (has_cut_begun || !is_minority); entry++) {
         struct br_roll_entry *e = &s->roll.entries[entry];
         if (!e->used || e->status != BRUIT_STATUS_FAILED)
             continue;
-        bool is_recent = e->has_announced && br_time_since(e->leave_time, bruit_host_now(s->host)) < suspicion;
+        bool is_recent = e->has_announced && br_time_since(e->leave_time, bruit_host_now(s->host)) < grace;
         bool is_beyond_cut = is_minority && (e->is_beyond_cut || is_recent);
         if (is_beyond_cut != e->is_beyond_cut)
             br_stored_note(s, entry);
