@@ -331,6 +331,10 @@ void br_kv_owners_on_value(struct br_kv *kv, uint32_t sibling)
     uint32_t absence = held_absence(kv, sibling) & ~BR_KV_LEFT;
     if (owner == NULL)
         return;
+    /* The sender has counted an end that we have not. So the life that we know may be a later one. */
+    if (absence & BR_KV_HIDDEN && (owner->phase == OWNER_GRACE || owner->phase >= OWNER_RETURNED) &&
+        br_kv_named_life(kv, sibling).number == 0)
+        owner->life = 0;
     bruit_time goodbye = goodbye_time_of(kv, sibling);
     if (goodbye != BRUIT_NEVER && kv->owners.count > known_count)
         count_from_goodbye(kv, owner, goodbye);
