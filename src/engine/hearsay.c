@@ -225,7 +225,8 @@ void br_hearsay_examine_outdated_crash(struct bruit_engine *engine, uint32_t slo
 
 static bool is_of_outlived_process(const struct br_core *core, uint32_t slot, const struct br_alive *alive)
 {
-    return br_process_differs(core, slot, br_alive_life(alive)) && br_process_has_seen_end(core, br_alive_life(alive));
+    return br_process_differs(core, slot, br_alive_life(alive)) &&
+           br_process_precedes_end(core, br_alive_life(alive), alive->incarnation);
 }
 
 /* A successor that continues a life outbids its announcement. */
@@ -286,7 +287,8 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
     bool has_ended = br_process_has_seen_end(&engine->core, br_alive_life(alive));
     if (alive->incarnation > former.incarnation &&
         (br_process_is_last_word(has_ended ? 0 : former.life, br_alive_life(alive)) ||
-         (has_ended && br_process_is_another(former.life, br_alive_life(alive)))))
+         (br_process_is_another(former.life, br_alive_life(alive)) &&
+          br_process_precedes_end(&engine->core, br_alive_life(alive), alive->incarnation))))
         former.incarnation = alive->incarnation;
     /* Nobody can refute the highest incarnation. */
     if (alive->incarnation > former.incarnation || former.incarnation == UINT32_MAX)

@@ -38,7 +38,9 @@ struct br_core {
     uint32_t incarnation; /* the highest number we ever used for ourselves */
     uint32_t life;        /* our own (codec/life.h); 0: we neither keep nor pass on those of others */
     uint32_t more;        /* our further traits, which we tell only beside a life */
-    uint32_t ended_lives[BR_ENDED_LIVES_KEPT]; /* the numbers of others whose end we have seen last; process.c */
+    struct br_ended_life {
+        uint32_t number, incarnation;
+    } ended_lives[BR_ENDED_LIVES_KEPT]; /* of others, whose end we have seen last; process.c */
     uint32_t ended_count;                      /* may wrap */
     uint8_t capabilities; /* of our own modules; 0: it does not matter who else runs bruit */
     bool leaving;         /* we said goodbye: news that we are alive is not ours any more */

@@ -234,20 +234,36 @@ void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard
     core->view.is_life_over[slot] |= br_core_watches(core) && is_proof && held != 0 && held == br_life_number(heard);
 }
 
+/* BR_ENDED_LIVES_KEPT if we have not seen it end. */
+static unsigned place_of_ended_life(const struct br_core *core, uint32_t number)
+{
+    unsigned place = 0;
+    while (place < BR_ENDED_LIVES_KEPT && core->ended_lives[place].number != number)
+        place++;
+    return place;
+}
+
 static bool has_seen_life_end(const struct br_core *core, uint32_t number)
 {
-    for (unsigned i = 0; i < BR_ENDED_LIVES_KEPT; i++)
-        if (core->ended_lives[i] == number)
-            return true;
-    return false;
+    return place_of_ended_life(core, number) < BR_ENDED_LIVES_KEPT;
 }
 
 void br_process_note_end(struct br_core *core, uint32_t slot)
 {
     BR_ASSERT_SLOW(!br_view_is_live(&core->view, slot));
     uint32_t number = core->life == 0 || slot == core->self ? 0 : br_life_number(core->view.life[slot]);
-    if (number != 0 && !has_seen_life_end(core, number))
-        core->ended_lives[core->ended_count++ % BR_ENDED_LIVES_KEPT] = number;
+    if (number == 0)
+        return;
+    unsigned place = place_of_ended_life(core, number);
+    if (place == BR_ENDED_LIVES_KEPT)
+        place = core->ended_count++ % BR_ENDED_LIVES_KEPT;
+    core->ended_lives[place] = (struct br_ended_life){number, core->view.incarnation[slot]};
+}
+
+bool br_process_precedes_end(const struct br_core *core, struct br_life heard, uint32_t incarnation)
+{
+    return br_process_has_seen_end(core, heard) &&
+           incarnation <= core->ended_lives[place_of_ended_life(core, br_life_number(heard.word))].incarnation;
 }
 
 bool br_process_has_seen_end(const struct br_core *core, struct br_life heard)

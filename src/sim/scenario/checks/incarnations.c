@@ -4,7 +4,10 @@
  *
  * If a name returns at another address, memberlist's rules start again (docs/internals/wire/memberlist.md 6.3, step 5),
  * so such names are excluded. The second rule requires that messages cannot be forged: no corruption, or encryption.
+ *
+ * Nor does a member refute without end, as it would if another ignored each refutation and asked for the next.
  */
+#include "engine/engine.h"
 #include "sim/scenario/run.h"
 
 #include <stdlib.h>
@@ -12,6 +15,9 @@
 #define LOOK_EVERY 5 /* looks */
 /* Larger clusters are examined in turns, so that a look costs O(n). */
 #define OBSERVERS_MAX 200
+/* Suspicions come at the pace of probes. Only a loop of round trips makes a member refute this often in a second. */
+#define REFUTATIONS_MAX 20
+#define REFUTATIONS_MIN 1000 /* in all, before that pace is judged */
 
 struct seen {
     uint32_t looks;
@@ -63,8 +69,18 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
         judge(run, seen, node, told->about, told->member.incarnation);
 }
 
+static void judge_refutations(struct br_run *run, uint32_t node)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    uint64_t seconds = (br_run_now(run) - run->nodes[node].started) / BRUIT_SECOND;
+    if (engine != NULL && !run->is_forgeable && engine->core.incarnation > REFUTATIONS_MIN &&
+        bruit_sim_starts(run->sim, node) == 1 && engine->core.incarnation > seconds * REFUTATIONS_MAX)
+        br_run_find(run, &br_check_incarnations, "n%u refutes without end", (unsigned)node);
+}
+
 static void look_at(struct br_run *run, struct seen *seen, uint32_t node)
 {
+    judge_refutations(run, node);
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     struct bruit_member member;
     for (bruit_node n = 0; engine != NULL && (n = bruit_member_next(engine, n)) != 0;) {
