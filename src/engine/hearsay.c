@@ -223,14 +223,14 @@ void br_hearsay_examine_outdated_crash(struct bruit_engine *engine, uint32_t slo
     br_engine_watch_settle(engine);
 }
 
-static bool is_of_outlived_process(const struct br_core *core, uint32_t slot, const struct br_alive *alive)
+static bool is_of_outlived_process(struct br_core *core, uint32_t slot, const struct br_alive *alive)
 {
     return br_process_differs(core, slot, br_alive_life(alive)) &&
-           br_process_precedes_end(core, br_alive_life(alive), alive->incarnation);
+           br_process_doubt_ended(core, br_alive_life(alive), alive->incarnation);
 }
 
 /* A successor that continues a life outbids its announcement. */
-static bool precedes_announcement(const struct br_core *core, uint32_t slot, const struct br_alive *alive)
+static bool precedes_announcement(struct br_core *core, uint32_t slot, const struct br_alive *alive)
 {
     return is_of_outlived_process(core, slot, alive) ||
            (br_kinship_of(core->view.life[slot], br_alive_life(alive).word) == BR_KIN_SAME &&
@@ -244,7 +244,7 @@ static bool precedes_announcement(const struct br_core *core, uint32_t slot, con
  */
 void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive)
 {
-    const struct br_core *core = &engine->core;
+    struct br_core *core = &engine->core;
     BR_ASSERT(slot != 0);
     if (slot != core->self && br_view_is_live(&core->view, slot) && br_process_is_restarting(core, slot) &&
         !br_process_is_last_word(0, br_alive_life(alive)) && !precedes_announcement(core, slot, alive) &&
@@ -288,7 +288,7 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
     if (alive->incarnation > former.incarnation &&
         (br_process_is_last_word(has_ended ? 0 : former.life, br_alive_life(alive)) ||
          (br_process_is_another(former.life, br_alive_life(alive)) &&
-          br_process_precedes_end(&engine->core, br_alive_life(alive), alive->incarnation))))
+          br_process_doubt_ended(&engine->core, br_alive_life(alive), alive->incarnation))))
         former.incarnation = alive->incarnation;
     /* Nobody can refute the highest incarnation. */
     if (alive->incarnation > former.incarnation || former.incarnation == UINT32_MAX)
@@ -316,9 +316,10 @@ static bool doubt_newer_alive(struct bruit_engine *engine, uint32_t slot, struct
 bool br_hearsay_is_outlived(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
                             const struct bruit_addr *partner)
 {
-    const struct br_core *core = &engine->core;
+    struct br_core *core = &engine->core;
     BR_ASSERT(slot != 0);
-    return is_of_outlived_process(core, slot, alive) && doubt_newer_alive(engine, slot, alive, partner);
+    return alive->incarnation > core->view.incarnation[slot] && is_of_outlived_process(core, slot, alive) &&
+           doubt_newer_alive(engine, slot, alive, partner);
 }
 
 /* That the other life has continued an announced restart says nothing: it keeps that trait until its end. */

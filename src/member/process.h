@@ -89,8 +89,11 @@ void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard
 void br_process_note_end(struct br_core *core, uint32_t slot);
 /* Is this among the last lives that we have seen end? */
 bool br_process_has_seen_end(const struct br_core *core, struct br_life heard);
-/* The same, unless this incarnation is later than that end. A verdict may be wrong, and the life then refutes it. */
-bool br_process_precedes_end(const struct br_core *core, struct br_life heard, uint32_t incarnation);
+/*
+ * The same, unless the life has shown that it runs, as after a wrong verdict. The first higher incarnation does not
+ * show that, because we may have missed the last words of the process. It is noted, and one beyond it is believed.
+ */
+bool br_process_doubt_ended(struct br_core *core, struct br_life heard, uint32_t incarnation);
 /* Have we seen the life `number` end, and does the view hold another one for this member? Lives have no order. */
 bool br_process_is_outlived(const struct br_core *core, uint32_t slot, uint32_t number);
 /* bruit_member_succession() for a known member. */
