@@ -266,8 +266,8 @@ def test_an_agent_that_waits_for_its_name_says_so(lab: Any) -> None:
     lab.agree()
     holder.kill()
     node = Node(lab, "beta", ["-watch=off", "-retry-join=" + seed.gossip_address])
-    becomes(lambda: "name at another address" in node.get("bruit/ready").json.get("Why", ""), True)
-    fails(run(node, "wait", "-synced", "-timeout=0s"), "name at another address")
+    becomes(lambda: "name was listed at another address" in node.get("bruit/ready").json.get("Why", ""), True)
+    fails(run(node, "wait", "-synced", "-timeout=0s"), "name was listed at another address")
 
 
 @discovery()

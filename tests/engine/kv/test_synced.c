@@ -820,7 +820,7 @@ static void wait_beside_lone_namesake(bool has_key, const char *reason)
 static void test_an_empty_store_waits_while_a_lone_seed_has_its_name(void **state)
 {
     (void)state;
-    wait_beside_lone_namesake(false, "has its name");
+    wait_beside_lone_namesake(false, "had its name");
     wait_beside_lone_namesake(true, "two members have one name");
 }
 
