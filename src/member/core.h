@@ -39,8 +39,9 @@ struct br_core {
     uint32_t life;        /* our own (codec/life.h); 0: we neither keep nor pass on those of others */
     uint32_t more;        /* our further traits, which we tell only beside a life */
     struct br_ended_life {
-        uint32_t number, incarnation;
-        bool is_raised; /* the incarnation is that of later hearsay, and not that of the end */
+        uint32_t incarnation;
+        unsigned number : 24;
+        unsigned is_raised : 1; /* the incarnation is that of later hearsay, and not that of the end */
     } ended_lives[BR_ENDED_LIVES_KEPT]; /* of others, whose end we have seen last; process.c */
     uint32_t ended_count;                      /* may wrap */
     uint8_t capabilities; /* of our own modules; 0: it does not matter who else runs bruit */

@@ -257,7 +257,8 @@ void br_process_note_end(struct br_core *core, uint32_t slot)
     unsigned place = place_of_ended_life(core, number);
     if (place == BR_ENDED_LIVES_KEPT)
         place = core->ended_count++ % BR_ENDED_LIVES_KEPT;
-    core->ended_lives[place] = (struct br_ended_life){.number = number, .incarnation = core->view.incarnation[slot]};
+    core->ended_lives[place] =
+        (struct br_ended_life){.number = number & BR_LIFE_NUMBER_MAX, .incarnation = core->view.incarnation[slot]};
 }
 
 bool br_process_doubt_ended(struct br_core *core, struct br_life heard, uint32_t incarnation)
@@ -265,8 +266,10 @@ bool br_process_doubt_ended(struct br_core *core, struct br_life heard, uint32_t
     if (!br_process_has_seen_end(core, heard))
         return false;
     struct br_ended_life *ended = &core->ended_lives[place_of_ended_life(core, br_life_number(heard.word))];
-    if (incarnation > ended->incarnation && !ended->is_raised)
-        *ended = (struct br_ended_life){.number = ended->number, .incarnation = incarnation, .is_raised = true};
+    if (incarnation > ended->incarnation && !ended->is_raised) {
+        ended->incarnation = incarnation;
+        ended->is_raised = 1;
+    }
     return incarnation <= ended->incarnation;
 }
 
