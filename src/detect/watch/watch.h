@@ -142,7 +142,7 @@ struct br_watch_act {
     uint32_t witness; /* TELL */
     uint8_t kind;     /* enum br_watch_act_kind */
     uint8_t cause;
-    bool is_private; /* DECLARE: nobody is told */
+    bool is_private; /* DECLARE: the engine records the verdict, and does not gossip it */
 };
 
 struct br_count_keeper;
