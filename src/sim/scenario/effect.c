@@ -15,7 +15,9 @@
 static const struct bruit_module *module_of(enum br_verb verb)
 {
     switch (verb) {
-    case BR_ACT_FORGET: return &bruit_status_module;
+    case BR_ACT_FORGET:
+    case BR_EXPECT_LISTED: return &bruit_status_module;
+    case BR_EXPECT_SERVICE: return &bruit_service_module;
     case BR_ACT_EVENT: return &bruit_event_module;
     case BR_ACT_QUERY: return &bruit_query_module;
     case BR_ACT_PUT:
@@ -188,7 +190,8 @@ void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *
 static bool has_subject(const struct br_run_statement *st, uint32_t observer)
 {
     enum br_verb verb = st->statement->verb;
-    bool names_subjects = verb == BR_EXPECT_STATE || verb == BR_NEVER_CHANGE;
+    bool names_subjects =
+        verb == BR_EXPECT_STATE || verb == BR_EXPECT_LISTED || verb == BR_EXPECT_SERVICE || verb == BR_NEVER_CHANGE;
     if (verb == BR_EXPECT_ANSWERED)
         return bruit_member_alive_count(bruit_sim_engine(st->run->sim, observer)) > 1;
     if (!names_subjects && verb != BR_EXPECT_ONE_VIEW)
@@ -273,6 +276,8 @@ const char *br_run_warning(const struct br_run_statement *st)
         return NULL;
     if (st->hindrance != NULL)
         return st->hindrance;
+    if (s->verb == BR_EXPECT_LISTED || s->verb == BR_EXPECT_SERVICE)
+        return "it is about no other node, or none of its observers runs and has the module for it";
     if (is_expectation && module_of(s->verb) != NULL)
         return "none of its observers runs and has the module for it; a paused one does not count";
     if (s->verb == BR_NEVER_CHANGE)

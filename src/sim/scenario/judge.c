@@ -217,6 +217,8 @@ static bool holds(const struct br_run_statement *st, char why[WHY_MAX])
     switch (st->statement->verb) {
     case BR_EXPECT_ONE_VIEW: return bruit_sim_all_agree(st->run->sim, NULL);
     case BR_EXPECT_STATE: return holds_state(st, why);
+    case BR_EXPECT_LISTED:
+    case BR_EXPECT_SERVICE: return br_run_lists_hold(st, why, WHY_MAX);
     case BR_EXPECT_VALUES: return holds_values(st, why);
     case BR_EXPECT_MESSAGES:
     case BR_EXPECT_GAP: return br_run_topic_holds(st, why, WHY_MAX);

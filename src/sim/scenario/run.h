@@ -363,6 +363,11 @@ void br_run_note_takeover(struct br_run *run, uint32_t node, uint32_t loser);
 uint32_t br_run_cluster_of(const struct br_run *run, uint32_t node);
 
 /* services.c */
+struct bruit_instance;
+/* The name and the ID of the node's service. */
+const char *br_offer_name(const struct br_run *run, uint32_t node, char name[BRUIT_NAME_MAX + 1]);
+/* The subject's service as the observer has it, or NULL. Valid until the next read of that observer. */
+const struct bruit_instance *br_offer_find(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* Tells the store of the new process of `node` whether it will join, and offers its service, if it has the modules. */
 void br_run_offer(struct br_run *run, uint32_t node, bool will_join);
 bool br_run_is_tied(const struct br_run *run, uint32_t node);
@@ -406,6 +411,10 @@ bool br_run_has_witness(const struct br_run_statement *st);
 const char *br_run_warning(const struct br_run_statement *st);
 /* Likewise why only a part of it was carried out or judged. */
 const char *br_run_shortfall(const struct br_run_statement *st);
+
+/* lists.c */
+/* Whether `expect listed` or `expect service` is so now. If not, `why` says where. */
+bool br_run_lists_hold(const struct br_run_statement *st, char *why, size_t why_size);
 
 /* judge.c */
 void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_change *told);

@@ -8,6 +8,8 @@
 #include <bruit/kv.h>
 #include <bruit/service.h>
 
+#include <string.h>
+
 void br_scenario_offer(struct bruit_engine *engine, uint8_t flags, bruit_time now)
 {
     char name[BRUIT_NAME_MAX + 1];
@@ -19,6 +21,21 @@ void br_scenario_offer(struct bruit_engine *engine, uint8_t flags, bruit_time no
         (void)bruit_kv_expect_join(engine, true, now); /* the caller has checked for the module */
     if (bruit_engine_module(engine, &bruit_service_module) != NULL)
         (void)bruit_service_put(engine, &service, now); /* without memory this life offers nothing */
+}
+
+const char *br_offer_name(const struct br_run *run, uint32_t node, char name[BRUIT_NAME_MAX + 1])
+{
+    struct bruit_bytes bytes = bruit_sim_name(run->sim, node);
+    memcpy(name, bytes.data, bytes.size);
+    name[bytes.size] = 0;
+    return name;
+}
+
+const struct bruit_instance *br_offer_find(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    char name[BRUIT_NAME_MAX + 1];
+    return bruit_service_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject),
+                              br_offer_name(run, subject, name));
 }
 
 bool br_run_is_tied(const struct br_run *run, uint32_t node)

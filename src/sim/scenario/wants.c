@@ -145,12 +145,29 @@ static void expect_of_topics(struct br_words *w, struct br_statement *s, enum br
     end_expect(w, s);
 }
 
+static void expect_in_list(struct br_words *w, struct br_statement *s, enum br_verb verb)
+{
+    static const char *const statuses[] = {"alive", "leaving", "left", "failed", "gone"};
+    static const char *const healths[] = {"passing", "critical", "gone"};
+    bool is_service = verb == BR_EXPECT_SERVICE;
+    const char *const *words = is_service ? healths : statuses;
+    size_t count = is_service ? sizeof healths / sizeof healths[0] : sizeof statuses / sizeof statuses[0];
+    s->verb = verb;
+    br_words_nodes(w, &s->who);
+    size_t choice = br_words_choice(
+        w, is_service ? "passing, critical or gone" : "alive, leaving, left, failed or gone", words, count);
+    if (choice < count)
+        (void)strncpy(s->word, words[choice], sizeof s->word - 1);
+    read_observers(w, s);
+    end_expect(w, s);
+}
+
 static const char *const states[] = {"alive", "suspect", "dead", "left", "unknown", "gone", "here"};
 
 static void expect_state(struct br_words *w, struct br_statement *s)
 {
-    static const char *const firsts[] = {"one",      "trace",   "quiet",  "memory",   "drop", "heard",
-                                         "answered", "refused", "values", "messages", "gap"};
+    static const char *const firsts[] = {"one",     "trace",  "quiet",    "memory", "drop",   "heard",  "answered",
+                                         "refused", "values", "messages", "gap",    "listed", "service"};
     s->verb = BR_EXPECT_STATE;
     if (br_words_more(w) && w->words[w->next].text[0] != 'n' && !br_words_peek(w, "all")) {
         uint32_t word = w->next;
@@ -221,6 +238,10 @@ void br_read_expect(struct br_words *w, struct br_statement *s)
         expect_drop(w, s);
     else if (br_words_accept(w, "heard"))
         expect_heard(w, s);
+    else if (br_words_accept(w, "listed"))
+        expect_in_list(w, s, BR_EXPECT_LISTED);
+    else if (br_words_accept(w, "service"))
+        expect_in_list(w, s, BR_EXPECT_SERVICE);
     else if (br_words_accept(w, "values"))
         expect_values(w, s);
     else if (br_words_accept(w, "messages"))
@@ -242,6 +263,10 @@ const struct br_form br_forms_want[] = {
      "all who run, or those named, believe this of them. gone: dead, left or unknown, since the dead are "
      "forgotten; here: alive or suspect",
      NULL, 0},
+    {"listed", "at T expect listed NODES alive|leaving|left|failed|gone [at NODES] [within D] [stays D]",
+     "the others show them so in \"bruit members\"; gone: not at all", NULL, 0},
+    {"service", "at T expect service NODES passing|critical|gone [at NODES] [within D] [stays D]",
+     "the others show the service of each of them so, as a stale read would", NULL, 0},
     {"trace", "at T expect trace RECORD [at NODES] [within D]",
      "one of them writes the record at T or later", NULL, 0},
     {"quiet", "at T expect quiet [at NODES] [within D] [stays D]",

@@ -236,6 +236,24 @@ static void test_an_expectation_needs_somebody_who_could_disappoint_it(void **st
     TRY_ALL(examples);
 }
 
+static void test_lists_are_judged_as_a_user_reads_them(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;like agent;at 5s kill n2;at 5s expect listed n2 failed within 1s stays 1m", PASSES},
+        {"nodes 3;like agent;at 5s kill n2;at 6s force-leave n2 by n0;at 9s expect listed n2 left", PASSES},
+        {"nodes 3;like agent;at 5s kill n2;at 6s force-leave n2 by n0 prune;at 20s expect listed n2 gone", PASSES},
+        {"nodes 3;like agent;at 5s leave n2;at 20s expect listed n2 failed", "at n0, the status of n2 is left"},
+        {"nodes 3;like agent;at 5s expect service all passing stays 5s", PASSES},
+        {"nodes 3;like agent;at 5s kill n2;at 5s expect service n2 critical within 20s", PASSES},
+        {"nodes 3;like agent;at 5s leave n2;at 5s expect service n2 gone within 20s", PASSES},
+        {"nodes 3;like agent;at 5s expect service n2 passing stays 1m;at 9s kill n2", "the service of n2 is critical"},
+        {"nodes 3;at 5s expect service n2 gone", "line 2 proves nothing: "},
+        {"nodes 3;like agent;at 5s expect listed n2 failed at n2", "line 3 proves nothing: "},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 static void test_what_came_before_its_time_meets_an_expectation_only_with_a_warning(void **state)
 {
     static const struct example examples[] = {
@@ -698,6 +716,7 @@ int main(void)
         cmocka_unit_test(test_slow_verdicts_and_failed_members_are_no_fault_of_the_engine),
         cmocka_unit_test(test_records_of_every_level_are_seen),
         cmocka_unit_test(test_the_verdict_is_that_of_the_worst_finding),
+        cmocka_unit_test(test_lists_are_judged_as_a_user_reads_them),
         cmocka_unit_test(test_what_came_before_its_time_meets_an_expectation_only_with_a_warning),
         cmocka_unit_test(test_a_line_that_is_carried_out_in_part_gets_a_warning),
         cmocka_unit_test(test_a_line_that_can_do_nothing_gets_a_warning),

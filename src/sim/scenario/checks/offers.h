@@ -6,29 +6,9 @@
 
 #include <bruit/service.h>
 
-#include <string.h>
-
 static inline bool br_offers_are_read_by(const struct br_run *run, uint32_t node)
 {
     return br_run_is_member(run, node) && br_run_has_module(run, node, &bruit_service_module);
-}
-
-/* The name and the ID of the node's service. */
-static inline const char *br_offer_name(const struct br_run *run, uint32_t node, char name[BRUIT_NAME_MAX + 1])
-{
-    struct bruit_bytes bytes = bruit_sim_name(run->sim, node);
-    memcpy(name, bytes.data, bytes.size);
-    name[bytes.size] = 0;
-    return name;
-}
-
-/* The subject's service as the observer has it, or NULL. Valid until the next read of that observer. */
-static inline const struct bruit_instance *br_offer_find(const struct br_run *run, uint32_t observer,
-                                                         uint32_t subject)
-{
-    char name[BRUIT_NAME_MAX + 1];
-    return bruit_service_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject),
-                              br_offer_name(run, subject, name));
 }
 
 static inline bool br_offer_passes(const struct br_run *run, uint32_t observer, uint32_t subject)
