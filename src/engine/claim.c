@@ -125,12 +125,13 @@ static int refute(struct bruit_engine *engine, uint32_t accused, const char *wha
         br_core_drop(core, BRUIT_DROP_INCARNATION_MAX);
         return 0;
     }
-    uint32_t incarnation = (accused > core->incarnation ? accused : core->incarnation) + 1;
+    core->has_met_predecessor |= core->view.count == 1; /* nobody can know this process yet */
+    uint32_t incarnation = br_process_next_incarnation(core, accused);
     int status = br_gossip_refute(&engine->gossip, core->view.record[slot], incarnation, core->now);
     if (status != 0)
         return status;
     BR_TRACE(&core->tracer, refuting, .what = what, .from = from, .theirs = accused, .ours = incarnation);
-    core->incarnation = incarnation;
+    br_process_take_incarnation(core, incarnation);
     br_awareness_apply(&engine->awareness, BR_AWARENESS_REFUTED);
     br_engine_watch_refuted(engine, cause);
     br_view_believe(&core->view, slot, (enum bruit_state)core->view.state[slot], incarnation, core->now);
@@ -306,6 +307,7 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
         return status;
     if (slot != 0 && br_process_step(core, slot, BR_HEARD_ALIVE, life) == BR_PROCESS_END)
         br_life_end(engine, slot);
+    br_hearsay_tell_of_predecessor(engine, slot, alive);
     uint64_t checksum_before = core->view.checksum;
     engine->is_join_displacing = slot != 0 && displaces_silent_member(core, slot, alive);
     if (slot == 0) {
@@ -467,12 +469,12 @@ int br_claim_alive_self(struct bruit_engine *engine, const struct br_alive *iden
     struct br_alive alive = *identity;
     if (core->incarnation == UINT32_MAX)
         return BRUIT_EFULL;
-    alive.incarnation = core->incarnation + 1;
+    alive.incarnation = br_process_next_incarnation(core, core->incarnation);
     int status = core->self == 0 ? add_own_record(engine, &alive) : 0;
     if (status == 0)
         status = become_alive(engine, core->self, &alive);
     if (status == 0)
-        core->incarnation = alive.incarnation;
+        br_process_take_incarnation(core, alive.incarnation);
     return status;
 }
 
@@ -661,7 +663,9 @@ int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
         return br_claim_suspect(engine, &(struct br_suspect){dead.incarnation, dead.node, dead.from, 0});
     switch (verdict_of(engine, slot, state, dead.incarnation)) {
     case BR_BECOME: return become_dead(engine, slot, &dead, state, BR_TELL_DEAD);
-    case BR_REFUTE: return refute(engine, dead.incarnation, "a dead", dead.from, dead.cause);
+    case BR_REFUTE:
+        engine->core.has_met_predecessor |= br_process_is_mistaken(&engine->core, dead.life);
+        return refute(engine, dead.incarnation, "a dead", dead.from, dead.cause);
     case BR_CONFIRM:
     case BR_IGNORE:
         learn_cause(engine, slot, &dead);

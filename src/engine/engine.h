@@ -390,9 +390,6 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
  * sync with it, and otherwise NULL.
  */
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner);
-/* The same for a member that is in the view. True if we have seen that life end, and have met another since. */
-bool br_hearsay_is_outlived(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
-                            const struct bruit_addr *partner);
 /* The same for the entry of a live member in another's state. True if its other life may be an earlier one. */
 bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
                                    const struct bruit_addr *partner);
@@ -404,6 +401,8 @@ bool br_hearsay_may_precede_crash(struct bruit_engine *engine, uint32_t slot, co
 void br_hearsay_examine_outdated_crash(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead);
 /* A third member tells of one that has announced a restart. If that runs elsewhere now, its old process ends. */
 void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive);
+/* We are about to accept this alive. If we know a higher incarnation of its name, we make its subject outbid that. */
+void br_hearsay_tell_of_predecessor(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
 /* Sends a member a suspicion of itself. */
 void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes name,
                               const struct bruit_addr *to, uint32_t incarnation);

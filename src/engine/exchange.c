@@ -210,8 +210,6 @@ static bool is_senders_entry(const struct br_pushpull_header *header, uint32_t i
 static bool is_old_news(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
                         const struct bruit_addr *partner)
 {
-    if (slot != 0 && br_hearsay_is_outlived(engine, slot, alive, partner))
-        return true;
     if (slot == 0 || !br_view_is_live(&engine->core.view, slot))
         return br_hearsay_is_stale(engine, alive, partner) ||
                (slot != 0 && br_hearsay_is_last_word(engine, slot, alive));
@@ -227,6 +225,13 @@ static bool is_lifeless_copy_of_us(const struct bruit_engine *engine, const stru
     return !br_life_has_trait(br_alive_life(&entry->alive), BRUIT_TRAIT_LINKS) &&
            entry->alive.incarnation == core->incarnation &&
            br_fragment_same_address(br_core_fragment(core, core->self), &entry->alive);
+}
+
+/* Nobody can have accused us before our first list of members, so there an entry without a life tells enough. */
+static bool is_end_of_predecessor(const struct bruit_engine *engine, const struct br_entry *entry)
+{
+    return entry->state != BR_ENTRY_ALIVE && entry->alive.incarnation >= engine->core.incarnation &&
+           (!engine->join.has_list || br_process_is_mistaken(&engine->core, br_alive_life(&entry->alive).word));
 }
 
 /* Step by step through a body that was read to its end before. */
@@ -261,6 +266,8 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         if ((is_added || entry.state == BR_ENTRY_ALIVE) && !is_senders_entry(&reader.header, index, &entry, peer) &&
             is_old_news(engine, known, &entry.alive, purpose == BR_STREAM_SYNC ? peer : NULL))
             continue;
+        if (known == engine->core.self && is_end_of_predecessor(engine, &entry))
+            engine->core.has_met_predecessor = true;
         int status = is_added ? br_claim_alive_of(engine, 0, &entry.alive) : 0;
         if (status == 0)
             status = merge_entry(engine, known, &entry);
@@ -272,6 +279,14 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
             slot += skip_agreed(&engine->core, slot, &reader, &r);
     }
     return 0;
+}
+
+/* The state lacks our predecessor if the peer's view has forgotten it. Without memory, the next state tries again. */
+static void refute_put_off_accusation(struct bruit_engine *engine)
+{
+    struct bruit_bytes self = engine->core.config.name;
+    if (engine->join.put_off_accusation > engine->core.incarnation)
+        (void)br_claim_suspect(engine, &(struct br_suspect){engine->join.put_off_accusation, self, self, 0});
 }
 
 int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer,
@@ -290,6 +305,8 @@ int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer
     int status = merge_entries(engine, peer, purpose, body, &state);
     engine->suspicion.members_min = 0;
     engine->is_catching_up = false;
+    if (status == 0)
+        refute_put_off_accusation(engine);
     engine->join.has_answer |= status == 0 && purpose == BR_STREAM_SYNC && header->sums.size == 0;
     engine->join.has_list |= status == 0 && header->nodes > 0 && header->sums.size == 0;
     if (header->join)

@@ -10,9 +10,9 @@
  * The same holds while the view still has the member, if the alive names another address. A name may move with any
  * incarnation, so the view alone would take the address before the last move for a new one.
  *
- * A process that has never heard of its predecessor counts anew, so the higher incarnation may be the older one. So the
- * same holds if a sync tells of another life than that of a live member, and for any word of a life whose end we have
- * seen before we met another.
+ * All of this needs incarnations that rise from one process of a name to the next. A new process counts from 1, so
+ * whoever remembers a higher number tells it, and it skips beyond that (member/process.h). Nobody may remember one. So
+ * if a sync tells of another life than that of a live member, we ask that member too.
  *
  * The announcement of a restart is an alive with a new incarnation too. If only a paused member got it, it arrives
  * after the verdict. It is the last word of a process, and no sign that one runs.
@@ -223,20 +223,6 @@ void br_hearsay_examine_outdated_crash(struct bruit_engine *engine, uint32_t slo
     br_engine_watch_settle(engine);
 }
 
-static bool is_of_outlived_process(struct br_core *core, uint32_t slot, const struct br_alive *alive)
-{
-    return br_process_differs(core, slot, br_alive_life(alive)) &&
-           br_process_doubt_ended(core, br_alive_life(alive), alive->incarnation);
-}
-
-/* A successor that continues a life outbids its announcement. */
-static bool precedes_announcement(struct br_core *core, uint32_t slot, const struct br_alive *alive)
-{
-    return is_of_outlived_process(core, slot, alive) ||
-           (br_kinship_of(core->view.life[slot], br_alive_life(alive).word) == BR_KIN_SAME &&
-            alive->incarnation <= core->view.incarnation[slot]);
-}
-
 /*
  * A member that has announced a restart is not examined, so no witness would tell us of its move, and nobody confirms
  * our suspicion of the old address. The word of a third member takes the place of both. An alive that announces a
@@ -247,7 +233,7 @@ void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct b
     struct br_core *core = &engine->core;
     BR_ASSERT(slot != 0);
     if (slot != core->self && br_view_is_live(&core->view, slot) && br_process_is_restarting(core, slot) &&
-        !br_process_is_last_word(0, br_alive_life(alive)) && !precedes_announcement(core, slot, alive) &&
+        !br_process_is_last_word(0, br_alive_life(alive)) && alive->incarnation > core->view.incarnation[slot] &&
         br_claim_is_fit(engine, alive) && !br_fragment_same_address(br_core_fragment(core, slot), alive))
         br_life_end(engine, slot);
 }
@@ -284,42 +270,27 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
     /* Without an incarnation it was listed from a disk or a peer's word. We saw no end that the alive could precede. */
     if (!find_former(engine, alive, &former) || former.incarnation == 0)
         return false;
-    bool has_ended = br_process_has_seen_end(&engine->core, br_alive_life(alive));
-    if (alive->incarnation > former.incarnation &&
-        (br_process_is_last_word(has_ended ? 0 : former.life, br_alive_life(alive)) ||
-         (br_process_is_another(former.life, br_alive_life(alive)) &&
-          br_process_doubt_ended(&engine->core, br_alive_life(alive), alive->incarnation))))
+    if (alive->incarnation > former.incarnation && br_process_is_last_word(former.life, br_alive_life(alive)))
         former.incarnation = alive->incarnation;
     /* Nobody can refute the highest incarnation. */
     if (alive->incarnation > former.incarnation || former.incarnation == UINT32_MAX)
-        return false;
-    /* A new process begins to count anew. Its join is gossiped, so another life in a later sync is an earlier one. */
-    bool may_be_new = !engine->is_repairing && !has_ended && !br_process_is_last_word(0, br_alive_life(alive));
-    if (may_be_new && br_process_is_another(former.life, br_alive_life(alive)))
         return false;
     ask_subject_to_speak(engine, alive, former.incarnation, partner);
     return true;
 }
 
-/* Ignores an alive that would replace what the view has. If it was right after all, its subject then says so. */
-static bool doubt_newer_alive(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
-                              const struct bruit_addr *partner)
+/* We name one more than we know, because only an incarnation above its own shows it that another process is meant. */
+void br_hearsay_tell_of_predecessor(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
 {
     const struct br_core *core = &engine->core;
-    if (slot == core->self || alive->incarnation <= core->view.incarnation[slot] || alive->incarnation == UINT32_MAX ||
-        !br_fragment_same_address(br_core_fragment(core, slot), alive))
-        return false;
-    ask_subject_to_speak(engine, alive, alive->incarnation, partner);
-    return true;
-}
-
-bool br_hearsay_is_outlived(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
-                            const struct bruit_addr *partner)
-{
-    struct br_core *core = &engine->core;
-    BR_ASSERT(slot != 0);
-    return alive->incarnation > core->view.incarnation[slot] && is_of_outlived_process(core, slot, alive) &&
-           doubt_newer_alive(engine, slot, alive, partner);
+    struct br_former former = {.incarnation = slot == 0 ? 0 : core->view.incarnation[slot]};
+    struct bruit_addr addr;
+    if (!br_core_keeps_lives(core) || !br_life_has_trait(br_alive_life(alive), BRUIT_TRAIT_LINKS) ||
+        (slot == 0 && !recall_former(engine, alive->node, &former)))
+        return;
+    if (alive->incarnation <= former.incarnation && former.incarnation < BR_INCARNATION_SKIP_BELOW &&
+        br_addr_make(&addr, alive->addr, alive->port) == 0)
+        br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation + 1);
 }
 
 /* That the other life has continued an announced restart says nothing: it keeps that trait until its end. */
@@ -328,6 +299,10 @@ bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, s
 {
     const struct br_core *core = &engine->core;
     BR_ASSERT(br_view_is_live(&core->view, slot));
-    return br_process_differs(core, slot, br_alive_life(alive)) && !br_process_is_restarting(core, slot) &&
-           doubt_newer_alive(engine, slot, alive, partner);
+    if (slot == core->self || !br_process_differs(core, slot, br_alive_life(alive)) ||
+        br_process_is_restarting(core, slot) || alive->incarnation <= core->view.incarnation[slot] ||
+        alive->incarnation == UINT32_MAX || !br_fragment_same_address(br_core_fragment(core, slot), alive))
+        return false;
+    ask_subject_to_speak(engine, alive, alive->incarnation, partner);
+    return true;
 }

@@ -194,8 +194,7 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
         return malformed(engine);
     uint32_t slot = br_view_find_text(&engine->core.view, alive.node);
     bool is_hearsay = !is_about_sender(engine, &alive);
-    if (slot != 0 && is_hearsay &&
-        (br_hearsay_is_last_word(engine, slot, &alive) || br_hearsay_is_outlived(engine, slot, &alive, NULL)))
+    if (slot != 0 && is_hearsay && br_hearsay_is_last_word(engine, slot, &alive))
         return 0;
     bool is_live = slot != 0 && br_view_is_live(&engine->core.view, slot);
     if (!is_live && is_hearsay && br_hearsay_is_stale(engine, &alive, NULL))
@@ -207,7 +206,7 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
 
 /*
  * An incarnation above ours is that of an earlier process, which may have announced a restart. A refutation would
- * spread our own life before we can continue that one. The answer to our join brings the suspicion with its life.
+ * spread our own life before we can continue that one. So it waits for the answer to our join, which brings that life.
  */
 static bool awaits_predecessor(const struct bruit_engine *engine, const struct br_suspect *suspect)
 {
@@ -221,8 +220,11 @@ static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)
     if (br_suspect_decode(&suspect, body) != 0)
         return malformed(engine);
     if (br_bytes_equal(suspect.node, engine->core.config.name)) {
-        if (awaits_predecessor(engine, &suspect))
+        if (awaits_predecessor(engine, &suspect)) {
+            if (suspect.incarnation > engine->join.put_off_accusation)
+                engine->join.put_off_accusation = suspect.incarnation;
             return 0;
+        }
         br_watch_accused(&engine->watch, engine->packet_from);
     }
     br_hearsay_answer_suspicion(engine, &suspect);

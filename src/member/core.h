@@ -38,14 +38,11 @@ struct br_core {
     uint32_t incarnation; /* the highest number we ever used for ourselves */
     uint32_t life;        /* our own (codec/life.h); 0: we neither keep nor pass on those of others */
     uint32_t more;        /* our further traits, which we tell only beside a life */
-    struct br_ended_life {
-        uint32_t incarnation;
-        unsigned number : 24;
-        unsigned is_raised : 1; /* the incarnation is that of later hearsay, and not that of the end */
-    } ended_lives[BR_ENDED_LIVES_KEPT]; /* of others, whose end we have seen last; process.c */
+    uint32_t ended_lives[BR_ENDED_LIVES_KEPT]; /* the numbers of others, whose end we have seen last; process.c */
     uint32_t ended_count;                      /* may wrap */
     uint8_t capabilities; /* of our own modules; 0: it does not matter who else runs bruit */
     bool leaving;         /* we said goodbye: news that we are alive is not ours any more */
+    bool has_met_predecessor; /* and our incarnation has not skipped for that yet (member/process.h) */
     bool is_address_gone; /* the host lacks ours at present, whether or not the program has given it up */
     struct br_counters counters;
 };

@@ -234,48 +234,20 @@ void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard
     core->view.is_life_over[slot] |= br_core_watches(core) && is_proof && held != 0 && held == br_life_number(heard);
 }
 
-/* BR_ENDED_LIVES_KEPT if we have not seen it end. */
-static unsigned place_of_ended_life(const struct br_core *core, uint32_t number)
-{
-    unsigned place = 0;
-    while (place < BR_ENDED_LIVES_KEPT && core->ended_lives[place].number != number)
-        place++;
-    return place;
-}
-
 static bool has_seen_life_end(const struct br_core *core, uint32_t number)
 {
-    return place_of_ended_life(core, number) < BR_ENDED_LIVES_KEPT;
+    for (unsigned place = 0; place < BR_ENDED_LIVES_KEPT; place++)
+        if (core->ended_lives[place] == number)
+            return true;
+    return false;
 }
 
 void br_process_note_end(struct br_core *core, uint32_t slot)
 {
     BR_ASSERT_SLOW(!br_view_is_live(&core->view, slot));
     uint32_t number = core->life == 0 || slot == core->self ? 0 : br_life_number(core->view.life[slot]);
-    if (number == 0)
-        return;
-    unsigned place = place_of_ended_life(core, number);
-    if (place == BR_ENDED_LIVES_KEPT)
-        place = core->ended_count++ % BR_ENDED_LIVES_KEPT;
-    core->ended_lives[place] =
-        (struct br_ended_life){.number = number & BR_LIFE_NUMBER_MAX, .incarnation = core->view.incarnation[slot]};
-}
-
-bool br_process_doubt_ended(struct br_core *core, struct br_life heard, uint32_t incarnation)
-{
-    if (!br_process_has_seen_end(core, heard))
-        return false;
-    struct br_ended_life *ended = &core->ended_lives[place_of_ended_life(core, br_life_number(heard.word))];
-    if (incarnation > ended->incarnation && !ended->is_raised) {
-        ended->incarnation = incarnation;
-        ended->is_raised = 1;
-    }
-    return incarnation <= ended->incarnation;
-}
-
-bool br_process_has_seen_end(const struct br_core *core, struct br_life heard)
-{
-    return br_life_number(heard.word) != 0 && has_seen_life_end(core, br_life_number(heard.word));
+    if (number != 0 && !has_seen_life_end(core, number))
+        core->ended_lives[core->ended_count++ % BR_ENDED_LIVES_KEPT] = number;
 }
 
 bool br_process_is_outlived(const struct br_core *core, uint32_t slot, uint32_t number)
@@ -354,7 +326,7 @@ void br_process_follow_restart(struct br_core *core)
         core->life |= BR_TRAIT_CONTINUED;
 }
 
-bool br_process_meet_predecessor(struct br_core *core, uint32_t known, bool takes_number)
+static bool follow_predecessor(struct br_core *core, uint32_t known, bool takes_number)
 {
     if (core->life == 0 || core->life & BR_TRAIT_RESTARTING)
         return false;
@@ -365,4 +337,26 @@ bool br_process_meet_predecessor(struct br_core *core, uint32_t known, bool take
     uint32_t number_from = takes_number ? known : core->life;
     core->life = (number_from & ~BR_TRAITS) | (core->life & BR_TRAITS) | BR_TRAIT_CONTINUED;
     return true;
+}
+
+bool br_process_meet_predecessor(struct br_core *core, uint32_t known, bool takes_number)
+{
+    bool is_predecessor = follow_predecessor(core, known, takes_number);
+    core->has_met_predecessor |= is_predecessor;
+    return is_predecessor;
+}
+
+uint32_t br_process_next_incarnation(const struct br_core *core, uint32_t accused)
+{
+    uint32_t highest = accused > core->incarnation ? accused : core->incarnation;
+    BR_ASSERT(highest < UINT32_MAX);
+    bool skips = core->has_met_predecessor || accused > core->incarnation;
+    return highest + (skips && core->life != 0 && highest < BR_INCARNATION_SKIP_BELOW ? BR_INCARNATION_SKIP : 1);
+}
+
+void br_process_take_incarnation(struct br_core *core, uint32_t incarnation)
+{
+    BR_ASSERT(incarnation > core->incarnation);
+    core->incarnation = incarnation;
+    core->has_met_predecessor = false;
 }

@@ -87,13 +87,6 @@ bool br_process_is_another(uint32_t number, struct br_life heard);
 void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard);
 /* The member has failed or left. */
 void br_process_note_end(struct br_core *core, uint32_t slot);
-/* Is this among the last lives that we have seen end? */
-bool br_process_has_seen_end(const struct br_core *core, struct br_life heard);
-/*
- * The same, unless the life has shown that it runs, as after a wrong verdict. The first higher incarnation does not
- * show that, because we may have missed the last words of the process. It is noted, and one beyond it is believed.
- */
-bool br_process_doubt_ended(struct br_core *core, struct br_life heard, uint32_t incarnation);
 /* Have we seen the life `number` end, and does the view hold another one for this member? Lives have no order. */
 bool br_process_is_outlived(const struct br_core *core, uint32_t slot, uint32_t number);
 /* bruit_member_succession() for a known member. */
@@ -122,5 +115,15 @@ void br_process_follow_restart(struct br_core *core);
  * announcement. Returns true if `known` belongs to an earlier process, so that we have to refute.
  */
 bool br_process_meet_predecessor(struct br_core *core, uint32_t known, bool takes_number);
+
+/*
+ * The last alives of a predecessor may have reached only a member that sleeps, or may still be on their way. So a
+ * process that learns of one skips ahead of them. They are then old news everywhere, also to Serf agents.
+ */
+#define BR_INCARNATION_SKIP 100
+#define BR_INCARNATION_SKIP_BELOW (UINT32_MAX / 2) /* or a crash loop could use up the numbers */
+/* Our next incarnation, which refutes `accused`. If that is above ours, it was a predecessor's. */
+uint32_t br_process_next_incarnation(const struct br_core *core, uint32_t accused);
+void br_process_take_incarnation(struct br_core *core, uint32_t incarnation);
 
 #endif

@@ -387,7 +387,11 @@ static void test_a_sweep_spares_the_new_records_of_a_member_that_had_left(void *
     world_run(w, 5 * S);
     world_kill(w, 2);
     world_cut(w, 0, 2, true);
-    world_run_until(w, services->sweep_at - 3 * S);
+    world_run_until(w, services->sweep_at - 10 * S);
+    world_kill(w, 1); /* or it would tell n2 of its old incarnation, and n0 would believe the next one */
+    assert_int_equal(world_start(w, 1), 0);
+    assert_int_equal(world_join(w, 1, 0), 0);
+    world_run(w, 7 * S);
     assert_int_equal(world_start(w, 2), 0);
     assert_int_equal(world_join(w, 2, 1), 0);
     world_run(w, S);

@@ -184,6 +184,23 @@ static void test_we_continue_only_an_announced_life(void **state)
     assert_int_equal(t.core.life, OLD | WATCHES | BR_TRAIT_CONTINUED);
 }
 
+static void test_only_a_predecessor_makes_the_incarnation_skip(void **state)
+{
+    (void)state;
+    br_process_take_incarnation(&t.core, 5);
+    assert_int_equal(br_process_next_incarnation(&t.core, 5), 6);
+    assert_int_equal(br_process_next_incarnation(&t.core, 6), 106);
+    assert_false(br_process_meet_predecessor(&t.core, t.core.life, false));
+    assert_int_equal(br_process_next_incarnation(&t.core, 5), 6);
+    assert_true(br_process_meet_predecessor(&t.core, OLD | WATCHES, false));
+    assert_int_equal(br_process_next_incarnation(&t.core, 5), 105);
+    br_process_take_incarnation(&t.core, 105);
+    assert_int_equal(br_process_next_incarnation(&t.core, 105), 106);
+    assert_int_equal(br_process_next_incarnation(&t.core, UINT32_MAX / 2), UINT32_MAX / 2 + 1);
+    t.core.life = 0; /* as memberlist */
+    assert_int_equal(br_process_next_incarnation(&t.core, 200), 201);
+}
+
 static void test_traits_are_counted_among_the_living(void **state)
 {
     (void)state;
@@ -234,6 +251,7 @@ int main(void)
         TEST(test_a_successor_without_a_life_ends_the_restart),
         TEST(test_a_late_ack_without_a_life_keeps_the_number),
         TEST(test_we_continue_only_an_announced_life),
+        TEST(test_only_a_predecessor_makes_the_incarnation_skip),
         TEST(test_traits_are_counted_among_the_living),
         TEST(test_further_traits_survive_a_relay_by_release_0_3),
     };
