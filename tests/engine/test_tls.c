@@ -507,8 +507,5 @@ int main(void)
         TEST(test_a_stranger_gets_few_handshakes),
         TEST(test_a_renewal_loses_no_message),
     };
-#ifdef BRUIT_STATIC
-    return 0; /* its OpenSSL is built without TLS */
-#endif
     return cmocka_run_group_tests(tests, make_files, remove_files);
 }

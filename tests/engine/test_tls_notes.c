@@ -446,8 +446,5 @@ int main(void)
         TEST(test_a_replaced_note_stays_on_the_disk_until_its_successor_is_there),
         TEST(test_the_notes_of_a_dropped_authority_give_way),
     };
-#ifdef BRUIT_STATIC
-    return 0; /* its OpenSSL is built without TLS */
-#endif
     return cmocka_run_group_tests(tests, make_files, remove_files);
 }

@@ -150,7 +150,11 @@ static void test_a_failing_family_is_no_answer(void **state)
     (void)state;
     assert_true(is_unanswered("v4.test."));
     assert_true(is_unanswered("v6.test."));
+#ifdef __GLIBC__
     assert_true(is_unanswered_with("half.test.", 1));
+#else
+    assert_true(is_unanswered("half.test.")); /* musl gives no address if either family fails */
+#endif
     assert_false(is_unanswered_with("six.test.", 1));
 }
 
