@@ -251,13 +251,37 @@ static bool find_former(const struct bruit_engine *engine, const struct br_alive
            has_memory(engine) && br_claim_may_move(engine, slot);
 }
 
-static void ask_subject_to_speak(struct bruit_engine *engine, struct br_alive *alive, uint32_t incarnation,
+/* May this alive be that of a new process, which has not skipped past the former one yet? */
+static bool counts_anew(const struct br_core *core, struct br_former former, const struct br_alive *alive)
+{
+    struct br_life life = br_alive_life(alive);
+    return br_core_keeps_lives(core) && br_life_has_trait(life, BRUIT_TRAIT_LINKS) &&
+           alive->incarnation <= former.incarnation && former.incarnation < BR_INCARNATION_SKIP_BELOW &&
+           !br_process_is_same(former.life, life);
+}
+
+/* We name one more than we know, because only an incarnation above its own shows it that another process is meant. */
+void br_hearsay_tell_of_predecessor(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
+{
+    const struct br_core *core = &engine->core;
+    struct br_former former = {0};
+    struct bruit_addr addr;
+    if (slot != 0)
+        former = (struct br_former){core->view.incarnation[slot], br_process_number(core, slot)};
+    else if (!recall_former(engine, alive->node, &former))
+        return;
+    if (counts_anew(core, former, alive) && br_addr_make(&addr, alive->addr, alive->port) == 0)
+        br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation + 1);
+}
+
+static void ask_subject_to_speak(struct bruit_engine *engine, struct br_alive *alive, struct br_former former,
                                  const struct bruit_addr *partner)
 {
     struct bruit_addr addr;
+    uint32_t incarnation = former.incarnation;
     if (!br_claim_is_fit(engine, alive) || br_addr_make(&addr, alive->addr, alive->port) != 0)
         return;
-    br_hearsay_ask_to_refute(engine, alive->node, &addr, incarnation);
+    br_hearsay_ask_to_refute(engine, alive->node, &addr, incarnation + counts_anew(&engine->core, former, alive));
     if (partner == NULL)
         return;
     BR_TRACE(&engine->core.tracer, end_recalled, .partner = *partner, .node = alive->node, .incarnation = incarnation);
@@ -275,22 +299,8 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
     /* Nobody can refute the highest incarnation. */
     if (alive->incarnation > former.incarnation || former.incarnation == UINT32_MAX)
         return false;
-    ask_subject_to_speak(engine, alive, former.incarnation, partner);
+    ask_subject_to_speak(engine, alive, former, partner);
     return true;
-}
-
-/* We name one more than we know, because only an incarnation above its own shows it that another process is meant. */
-void br_hearsay_tell_of_predecessor(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
-{
-    const struct br_core *core = &engine->core;
-    struct br_former former = {.incarnation = slot == 0 ? 0 : core->view.incarnation[slot]};
-    struct bruit_addr addr;
-    if (!br_core_keeps_lives(core) || !br_life_has_trait(br_alive_life(alive), BRUIT_TRAIT_LINKS) ||
-        (slot == 0 && !recall_former(engine, alive->node, &former)))
-        return;
-    if (alive->incarnation <= former.incarnation && former.incarnation < BR_INCARNATION_SKIP_BELOW &&
-        br_addr_make(&addr, alive->addr, alive->port) == 0)
-        br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation + 1);
 }
 
 /* That the other life has continued an announced restart says nothing: it keeps that trait until its end. */
@@ -303,6 +313,6 @@ bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, s
         br_process_is_restarting(core, slot) || alive->incarnation <= core->view.incarnation[slot] ||
         alive->incarnation == UINT32_MAX || !br_fragment_same_address(br_core_fragment(core, slot), alive))
         return false;
-    ask_subject_to_speak(engine, alive, alive->incarnation, partner);
+    ask_subject_to_speak(engine, alive, (struct br_former){alive->incarnation, br_process_number(core, slot)}, partner);
     return true;
 }

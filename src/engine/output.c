@@ -167,7 +167,8 @@ static void fill(struct bruit_engine *engine, const struct br_send *send, struct
  */
 static bool is_long_dead(const struct br_core *core, uint32_t slot)
 {
-    bruit_time wait = br_time_mul(core->config.probe_interval, core->view.incarnation[slot]);
+    uint32_t used = br_process_incarnations_used(core->view.incarnation[slot]);
+    bruit_time wait = br_time_mul(core->config.probe_interval, used);
     return core->view.state[slot] >= BRUIT_DEAD && br_time_since(core->view.since[slot], core->now) > wait;
 }
 

@@ -220,6 +220,11 @@ bool br_process_is_another(uint32_t number, struct br_life heard)
     return number != 0 && br_life_number(heard.word) != 0 && br_life_number(heard.word) != number;
 }
 
+bool br_process_is_same(uint32_t number, struct br_life heard)
+{
+    return number != 0 && br_life_number(heard.word) == number;
+}
+
 bool br_process_differs(const struct br_core *core, uint32_t slot, struct br_life heard)
 {
     BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
@@ -351,7 +356,14 @@ uint32_t br_process_next_incarnation(const struct br_core *core, uint32_t accuse
     uint32_t highest = accused > core->incarnation ? accused : core->incarnation;
     BR_ASSERT(highest < UINT32_MAX);
     bool skips = core->has_met_predecessor || accused > core->incarnation;
-    return highest + (skips && core->life != 0 && highest < BR_INCARNATION_SKIP_BELOW ? BR_INCARNATION_SKIP : 1);
+    if (!skips || core->life == 0 || highest >= BR_INCARNATION_SKIP_BELOW)
+        return highest + 1;
+    return (highest + BR_INCARNATION_BLOCK * 3 / 2) / BR_INCARNATION_BLOCK * BR_INCARNATION_BLOCK + 1;
+}
+
+uint32_t br_process_incarnations_used(uint32_t incarnation)
+{
+    return incarnation == 0 ? 0 : (incarnation - 1) % BR_INCARNATION_BLOCK + 1;
 }
 
 void br_process_take_incarnation(struct br_core *core, uint32_t incarnation)

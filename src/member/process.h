@@ -83,6 +83,8 @@ bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br
 bool br_process_has_missed_announcement(const struct br_core *core, uint32_t slot, struct br_life heard);
 /* Do both have a number, and is that of `heard` not `number`? */
 bool br_process_is_another(uint32_t number, struct br_life heard);
+/* Do both have a number, and are they equal? */
+bool br_process_is_same(uint32_t number, struct br_life heard);
 /* The member has left, and a goodbye names the life `heard`, or 0. A bare number does not prove it over. */
 void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard);
 /* The member has failed or left. */
@@ -118,12 +120,15 @@ bool br_process_meet_predecessor(struct br_core *core, uint32_t known, bool take
 
 /*
  * The last alives of a predecessor may have reached only a member that sleeps, or may still be on their way. So a
- * process that learns of one skips ahead of them. They are then old news everywhere, also to Serf agents.
+ * process that learns of one skips to the first incarnation of a later block (101, 201, ...), at least half a block
+ * ahead. Those alives are then old news everywhere, also to Serf agents.
  */
-#define BR_INCARNATION_SKIP 100
+#define BR_INCARNATION_BLOCK 100
 #define BR_INCARNATION_SKIP_BELOW (UINT32_MAX / 2) /* or a crash loop could use up the numbers */
 /* Our next incarnation, which refutes `accused`. If that is above ours, it was a predecessor's. */
 uint32_t br_process_next_incarnation(const struct br_core *core, uint32_t accused);
 void br_process_take_incarnation(struct br_core *core, uint32_t incarnation);
+/* How many incarnations a process has had in the block of this one. */
+uint32_t br_process_incarnations_used(uint32_t incarnation);
 
 #endif

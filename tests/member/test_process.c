@@ -189,13 +189,16 @@ static void test_only_a_predecessor_makes_the_incarnation_skip(void **state)
     (void)state;
     br_process_take_incarnation(&t.core, 5);
     assert_int_equal(br_process_next_incarnation(&t.core, 5), 6);
-    assert_int_equal(br_process_next_incarnation(&t.core, 6), 106);
+    assert_int_equal(br_process_next_incarnation(&t.core, 6), 101);
+    assert_int_equal(br_process_next_incarnation(&t.core, 50), 201);
     assert_false(br_process_meet_predecessor(&t.core, t.core.life, false));
     assert_int_equal(br_process_next_incarnation(&t.core, 5), 6);
     assert_true(br_process_meet_predecessor(&t.core, OLD | WATCHES, false));
-    assert_int_equal(br_process_next_incarnation(&t.core, 5), 105);
-    br_process_take_incarnation(&t.core, 105);
-    assert_int_equal(br_process_next_incarnation(&t.core, 105), 106);
+    assert_int_equal(br_process_next_incarnation(&t.core, 5), 101);
+    br_process_take_incarnation(&t.core, 101);
+    assert_int_equal(br_process_next_incarnation(&t.core, 101), 102);
+    assert_int_equal(br_process_incarnations_used(101), 1);
+    assert_int_equal(br_process_incarnations_used(200), 100);
     assert_int_equal(br_process_next_incarnation(&t.core, UINT32_MAX / 2), UINT32_MAX / 2 + 1);
     t.core.life = 0; /* as memberlist */
     assert_int_equal(br_process_next_incarnation(&t.core, 200), 201);
