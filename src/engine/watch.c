@@ -192,8 +192,8 @@ void br_engine_watch_tick(struct bruit_engine *engine)
     const struct br_core *core = &engine->core;
     br_watch_tick(&engine->watch);
     br_engine_watch_settle(engine);
-    /* Without memory, the next tick tries again. */
-    if (br_patience_of(core, core->self) > 0 && core->now >= engine->patient_until &&
+    /* Without memory, the next tick tries again. While our address is gone, the alive would undo a true verdict. */
+    if (br_patience_of(core, core->self) > 0 && core->now >= engine->patient_until && !core->is_address_gone &&
         br_watch_is_on(&engine->watch))
         (void)br_life_announce(engine, br_life_with_patience(br_core_own_life(core), 0));
 }

@@ -592,10 +592,12 @@ static void test_a_member_that_was_found_unreachable_asks_for_patience_for_an_ho
         play(0);
         assert_int_equal(br_patience_of(&engine->core, engine->core.self), round - 1);
     }
-    for (unsigned hours = 0; hours <= 1; hours++) {
-        world_run(w, hours == 0 ? 3599 * S : S);
+    for (unsigned step = 0; step < 3; step++) {
+        /* The end of patience is an alive, which would revive a member that nobody can reach. */
+        bruit_address_present(engine, step != 1, w->now);
+        world_run(w, step == 0 ? 3599 * S : S);
         assert_int_equal(bruit_tick(engine, w->now), 0);
-        assert_int_equal(br_patience_of(&engine->core, engine->core.self), hours == 0 ? 3 : 0);
+        assert_int_equal(br_patience_of(&engine->core, engine->core.self), step < 2 ? 3 : 0);
     }
 }
 
