@@ -72,11 +72,23 @@ static uint32_t life_in_view(const struct br_run *run, uint32_t observer, uint32
     return bruit_member_get(engine, node, &member) == 0 ? member.life : 0;
 }
 
+#define PROMPT_ACK (100 * BRUIT_MILLISECOND)
+
+/* The end of any process may begin a roll call, which dials those whose acks are late. That needs slow links. */
+static bool may_have_called_roll(const struct br_run *run, bruit_time cut_at)
+{
+    for (uint32_t i = 0; i < run->count && br_truth_round_trip_now(run) > PROMPT_ACK; i++)
+        if (run->nodes[i].last_stopped <= cut_at && cut_at - run->nodes[i].last_stopped < BR_TRUTH_STEADY)
+            return true;
+    return false;
+}
+
 /* A probe that has failed, or a link that was reset, opens a connection for a cut to fall into. */
 static bool may_have_doubted(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
-    bruit_time ended = br_truth_pair(run, observer, subject)->silence.ended;
-    return run->truth->has_resets || (ended != BRUIT_NEVER && !br_truth_has_lasted(run, ended, BR_TRUTH_STEADY));
+    const struct br_silence *silence = &br_truth_pair(run, observer, subject)->silence;
+    return run->truth->has_resets || (silence->due != BRUIT_NEVER && may_have_called_roll(run, silence->since)) ||
+           (silence->ended != BRUIT_NEVER && !br_truth_has_lasted(run, silence->ended, BR_TRUTH_STEADY));
 }
 
 /* Any node may be the one that gives the verdict, so the paths and faults of all count. */
