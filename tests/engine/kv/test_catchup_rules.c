@@ -93,18 +93,32 @@ static void test_another_join_brings_another_whole_wait(void **state)
     assert_gives_up_at(start + GIVE_UP);
 }
 
-static void test_only_the_first_answer_of_a_peer_is_progress_unless_it_has_a_source(void **state)
+static void test_a_peer_that_catches_up_too_is_progress_only_with_a_source(void **state)
 {
     (void)state;
     begin_waiting(2);
     world_run(w, 10 * S);
     pong(1, BR_KV_UNSYNCED, 9);
-    world_run(w, 25 * S);
+    world_run(w, 15 * S);
     pong(1, BR_KV_UNSYNCED | BR_KV_HAS_SOURCE, 9);
     bruit_time progress = w->now;
     world_run(w, 10 * S);
     pong(1, BR_KV_UNSYNCED, 9);
+    pong(2, BR_KV_UNSYNCED, 9);
     assert_gives_up_at(progress + GIVE_UP);
+}
+
+static void test_only_the_first_peer_that_answers_gets_ten_seconds(void **state)
+{
+    (void)state;
+    begin_waiting(2);
+    world_run(w, 25 * S);
+    br_kv_of(engine)->catchup.has_any_answer = false;
+    pong(1, BR_KV_UNSYNCED, 9);
+    bruit_time first = w->now;
+    world_run(w, 5 * S);
+    pong(2, BR_KV_UNSYNCED, 9);
+    assert_gives_up_at(first + 10 * S);
 }
 
 static void test_two_stores_with_a_source_do_not_prolong_each_others_wait(void **state)
@@ -430,7 +444,8 @@ int main(void)
         TEST(test_silent_peers_are_pinged_five_times_a_second_and_rarely_after_the_wait),
         TEST(test_another_join_brings_another_whole_wait),
         TEST(test_an_empty_store_that_no_answer_has_ever_reached_is_held_back),
-        TEST(test_only_the_first_answer_of_a_peer_is_progress_unless_it_has_a_source),
+        TEST(test_a_peer_that_catches_up_too_is_progress_only_with_a_source),
+        TEST(test_only_the_first_peer_that_answers_gets_ten_seconds),
         TEST(test_two_stores_with_a_source_do_not_prolong_each_others_wait),
         TEST(test_a_peer_that_has_given_up_prolongs_no_wait_by_its_source),
         TEST(test_a_store_that_serves_in_company_goes_on_when_a_stranger_pings_it),

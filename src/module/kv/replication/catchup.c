@@ -21,8 +21,8 @@
  *
  * An empty store does not give up while it is *held back*; obstacles.c says when that is.
  *
- * *Progress* is keys that arrive, or the first answer of a peer. For a store without a source, it is also a peer that
- * still waits for its own. Such a peer is held by nobody in turn, so waits form no circle.
+ * *Progress* is keys that arrive, or the first answer of a synced peer. For a store without a source, it is also a peer
+ * that still waits for its own. Such a peer is held by nobody in turn, so waits form no circle.
  *
  * It pings its seeds first, and a round later all other peers, a part in each round. It compares at once with the first
  * synced peer that answers, so dead members cost no time. A seed that stays silent is waited for as long as it lives:
@@ -38,6 +38,8 @@
 #include "module/search.h"
 
 #define GIVE_UP (30 * BRUIT_SECOND)
+/* The first peer that answers gets this long, also if it is as empty as we are: together we may found the cluster. */
+#define FIRST_COMPARISON (10 * BRUIT_SECOND)
 /* A lookup of the seeds precedes most joins. One that ends this soon leaves them enough of GIVE_UP. */
 #define USUAL_LOOKUP (2 * BRUIT_SECOND)
 /* Members that run answer a join well within this. A dead host would take stream_timeout. */
@@ -337,8 +339,10 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     if (contact == NULL)
         return;
     bool awaits_source = (flags & BR_KV_HAS_SOURCE) && !(flags & BR_KV_ACCEPTS);
-    if (!contact->has_answered || (awaits_source && !has_source(kv)))
+    if ((!contact->has_answered && !(flags & BR_KV_UNSYNCED)) || (awaits_source && !has_source(kv)))
         br_kv_catchup_on_progress(kv);
+    if (!kv->catchup.has_any_answer)
+        kv->catchup.give_up_at = br_time_max(kv->catchup.give_up_at, br_time_add(br_kv_now(kv), FIRST_COMPARISON));
     if (!contact->has_answered) /* its answers may have gone to our former address so far */
         br_kv_sync_on_first_answer(kv, from);
     contact->has_answered = kv->catchup.has_any_answer = true;
