@@ -89,7 +89,7 @@ void br_swarm_judge_without(struct bruit_bytes text, uint64_t checks, struct br_
 static void limit_time(unsigned seconds)
 {
     (void)signal(SIGVTALRM, SIG_DFL);
-    (void)setitimer(ITIMER_VIRTUAL, &(struct itimerval){.it_value.tv_sec = seconds}, NULL);
+    (void)setitimer(ITIMER_VIRTUAL, &(struct itimerval){.it_value.tv_sec = (time_t)seconds}, NULL);
 }
 
 /* No run sends these to itself: they come from a user, or from a kernel that is short of memory. */
