@@ -238,15 +238,20 @@ void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct b
         br_life_end(engine, slot);
 }
 
+static struct br_former former_in_view(const struct br_core *core, uint32_t slot)
+{
+    return (struct br_former){.incarnation = core->view.incarnation[slot], .life = br_process_number(core, slot)};
+}
+
 /* At the address that the view has, the table of transitions decides. A name that may not move is a conflict. */
 static bool find_former(const struct bruit_engine *engine, const struct br_alive *alive, struct br_former *out)
 {
     const struct br_core *core = &engine->core;
     uint32_t slot = br_view_find_text(&core->view, alive->node);
     if (slot == 0)
-        return recall_former(engine, alive->node, out);
+        return recall_former(engine, alive->node, out) && !out->may_run;
     BR_ASSERT(!br_view_is_live(&core->view, slot));
-    *out = (struct br_former){core->view.incarnation[slot], br_process_number(core, slot)};
+    *out = former_in_view(core, slot);
     return slot != core->self && !br_fragment_same_address(br_core_fragment(core, slot), alive) &&
            has_memory(engine) && br_claim_may_move(engine, slot);
 }
@@ -255,9 +260,11 @@ static bool find_former(const struct bruit_engine *engine, const struct br_alive
 static bool counts_anew(const struct br_core *core, struct br_former former, const struct br_alive *alive)
 {
     struct br_life life = br_alive_life(alive);
+    /* Without a number, only an incarnation that has not risen shows another process. */
+    uint32_t margin = former.life != 0 ? BR_INCARNATION_BLOCK / 2 : 0;
     return br_core_keeps_lives(core) && br_life_has_trait(life, BRUIT_TRAIT_LINKS) &&
-           alive->incarnation <= former.incarnation && former.incarnation < BR_INCARNATION_SKIP_BELOW &&
-           !br_process_is_same(former.life, life);
+           !br_process_is_same(former.life, life) && former.incarnation != 0 &&
+           former.incarnation < BR_INCARNATION_SKIP_BELOW && alive->incarnation <= former.incarnation + margin;
 }
 
 /* We name one more than we know, because only an incarnation above its own shows it that another process is meant. */
@@ -266,12 +273,15 @@ void br_hearsay_tell_of_predecessor(struct bruit_engine *engine, uint32_t slot, 
     const struct br_core *core = &engine->core;
     struct br_former former = {0};
     struct bruit_addr addr;
+    if (slot != 0 && slot == core->self)
+        return;
     if (slot != 0)
-        former = (struct br_former){core->view.incarnation[slot], br_process_number(core, slot)};
+        former = former_in_view(core, slot);
     else if (!recall_former(engine, alive->node, &former))
         return;
+    uint32_t highest = alive->incarnation > former.incarnation ? alive->incarnation : former.incarnation;
     if (counts_anew(core, former, alive) && br_addr_make(&addr, alive->addr, alive->port) == 0)
-        br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation + 1);
+        br_hearsay_ask_to_refute(engine, alive->node, &addr, highest + 1);
 }
 
 static void ask_subject_to_speak(struct bruit_engine *engine, struct br_alive *alive, struct br_former former,
@@ -313,6 +323,7 @@ bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, s
         br_process_is_restarting(core, slot) || alive->incarnation <= core->view.incarnation[slot] ||
         alive->incarnation == UINT32_MAX || !br_fragment_same_address(br_core_fragment(core, slot), alive))
         return false;
-    ask_subject_to_speak(engine, alive, (struct br_former){alive->incarnation, br_process_number(core, slot)}, partner);
+    struct br_former held = {.incarnation = alive->incarnation, .life = br_process_number(core, slot)};
+    ask_subject_to_speak(engine, alive, held, partner);
     return true;
 }

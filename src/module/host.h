@@ -147,8 +147,9 @@ int br_host_set_trait(struct bruit_host *host, enum bruit_trait trait, bool is_s
 struct br_former {
     uint32_t incarnation;
     uint32_t life; /* as in struct bruit_member */
+    bool may_run;  /* we have lost it together with the majority, so the others know more than we do */
 };
-/* Returns true and fills `out` if the module knows that the member of this name has ended (engine/hearsay.c). */
+/* Returns true and fills `out` if the module remembers that this member has failed or left (engine/hearsay.c). */
 typedef bool (*br_recall_fn)(const void *self, struct bruit_bytes name, struct br_former *out);
 void br_host_set_recall(struct bruit_host *host, br_recall_fn recall);
 /* Watching asks this module who counts (member/reach.h). `keeper` must outlive the engine. */

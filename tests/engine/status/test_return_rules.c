@@ -54,8 +54,14 @@ static void test_one_that_a_third_member_tells_of_is_only_told(void **state)
 static void test_one_that_is_ahead_is_told_nothing(void **state)
 {
     (void)state;
-    assert_int_equal(accusation_after(BY_ANOTHER, LAST + 1, NEW_LIFE), 0);
+    assert_int_equal(accusation_after(BY_ANOTHER, LAST + 51, NEW_LIFE), 0);
     assert_int_equal(status_of("a"), BRUIT_STATUS_ALIVE);
+}
+
+static void test_one_that_is_ahead_by_too_little_is_told(void **state)
+{
+    (void)state;
+    assert_int_equal(accusation_after(BY_ANOTHER, LAST + 50, NEW_LIFE), LAST + 51);
 }
 
 static void test_the_same_process_is_not_made_to_skip(void **state)
@@ -76,6 +82,7 @@ int main(void)
         TEST(test_a_new_process_is_listed_and_told_of_its_predecessor),
         TEST(test_one_that_a_third_member_tells_of_is_only_told),
         TEST(test_one_that_is_ahead_is_told_nothing),
+        TEST(test_one_that_is_ahead_by_too_little_is_told),
         TEST(test_the_same_process_is_not_made_to_skip),
         TEST(test_old_news_of_the_same_process_ask_for_a_plain_refutation),
     };

@@ -446,7 +446,6 @@ void br_reach_note_pruned(struct br_status *s, uint32_t entry)
     br_status_arm_timers(s);
 }
 
-/* Of those that we have lost together with the majority, the others know more than we do. */
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out)
 {
     const struct br_status *s = self;
@@ -456,10 +455,10 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
         return true;
     }
     uint32_t entry = br_roll_kept(&s->roll) == 0 ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
-    if (entry == BR_ROLL_NONE || !br_roll_is_kept(&s->roll, entry) || standing_of(s, entry) != BR_UNCOUNTED)
+    if (entry == BR_ROLL_NONE || !br_roll_is_kept(&s->roll, entry))
         return false;
     const struct br_roll_copy *copy = s->roll.entries[entry].copy;
-    *out = (struct br_former){copy->incarnation, copy->life};
+    *out = (struct br_former){copy->incarnation, copy->life, standing_of(s, entry) != BR_UNCOUNTED};
     return true;
 }
 
