@@ -17,7 +17,7 @@ static rlim_t limit_of_files(void)
 size_t br_files_share(enum br_files_share share, size_t max)
 {
     rlim_t count = limit_of_files() / (rlim_t)share;
-    return count == 0 ? 1 : count < max ? (size_t)count : max;
+    return count == 0 ? 1 : count < (rlim_t)max ? (size_t)count : max;
 }
 
 /* The kernel gives out the lowest free descriptor, so `fd` shows that all lower ones are in use. */

@@ -503,7 +503,7 @@ static bool may_end_belief(const struct br_run_statement *st, uint32_t node, uin
     int state = bruit_sim_belief(st->run->sim, node, about);
     if (st->statement->verb == BR_EXPECT_STATE)
         return st->subjects[about] && !fits(st->statement->number, state);
-    return !fits(bruit_sim_engine(st->run->sim, about) != NULL ? BRUIT_ALIVE : BR_STATE_GONE, state);
+    return !fits(bruit_sim_engine(st->run->sim, about) != NULL ? (uint32_t)BRUIT_ALIVE : BR_STATE_GONE, state);
 }
 
 /* ------------------------------------------------------------------ what must never be */
