@@ -15,6 +15,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
+from datetime import datetime, timezone
 
 from lab import BRIDGE, Host, Lab, say
 from rig.linux import enter, inside
@@ -82,6 +83,7 @@ class Asker(threading.Thread):
         super().__init__(daemon=True)
         self.namespace, self.question = host.network(), question
         self.outcomes: list[str] = []
+        self.failed_at: list[str] = []   # by the clock of the agents' logs
         self.is_done = False
 
     def run(self) -> None:
@@ -94,6 +96,8 @@ class Asker(threading.Thread):
                 self.outcomes.append(TIMEOUT)
             except (OSError, http.client.HTTPException) as error:
                 self.outcomes.append(type(error).__name__)
+            if self.outcomes[-1] != RIGHT:
+                self.failed_at.append(datetime.now(timezone.utc).strftime("%H:%M:%S.%f")[:-5])
             time.sleep(max(0.0, next_at - now()))
 
     def wait_until_right(self) -> None:
@@ -123,11 +127,13 @@ def asking(trial: str, host: Host, questions: list[Question]) -> Iterator[None]:
     say(f"{trial}: {describe(sum(counts, Counter()))}")
     for asker, count in zip(askers, counts, strict=True):
         print(f"           {asker.question.text}: {describe(count)}")
-    for question, count in zip(questions, counts, strict=True):
+    for asker, count in zip(askers, counts, strict=True):
+        question = asker.question
         error_count = count.total() - count[RIGHT] - count[EMPTY] - count[TIMEOUT]
         has_failed = error_count > 0 or count[TIMEOUT] > 1 + TIMEOUT_SHARE_MAX * count.total()
         if count[EMPTY] or (has_failed and not question.may_fail):
-            raise Failure(f"{trial}: {question.text}: {describe(count)}")
+            times = " ".join(asker.failed_at[-20:])
+            raise Failure(f"{trial}: {question.text}: {describe(count)}. The last failures were at {times} UTC")
 
 
 def describe(count: Counter[str]) -> str:
