@@ -27,13 +27,21 @@ void br_kv_ping(struct br_kv *kv, bruit_node to)
     (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* lost: the peer counts as silent */
 }
 
+/* The last byte of the answer to a ping. */
+enum {
+    SETTLED = 1,
+    UNCOMPARED = 2, /* it would be, but has not compared with the asker yet; that takes no earlier answer back */
+};
+
 /* What `asker` must know before it shows our hidden values again. Being complete is no part of that. */
-static bool is_settled_for(struct br_kv *kv, bruit_node asker)
+static uint8_t settlement_for(struct br_kv *kv, bruit_node asker)
 {
     /* Alarms renew that time. After a pause, a ping that has waited in the socket comes before them. */
     bool is_overdue = kv->lives.hides_until != 0 && br_kv_store_next_alarm(&kv->store) <= br_kv_now(kv);
     bool has_ended_values = br_kv_now(kv) < kv->lives.hides_until || is_overdue;
-    return !has_ended_values && br_kv_catchup_has_caught_up_with(kv, asker);
+    if (has_ended_values || kv->catchup.is_awaited)
+        return 0;
+    return br_kv_catchup_has_caught_up_with(kv, asker) ? SETTLED : UNCOMPARED;
 }
 
 void br_kv_write_pong(struct br_kv *kv, struct br_writer *w, bruit_node asker)
@@ -41,7 +49,7 @@ void br_kv_write_pong(struct br_kv *kv, struct br_writer *w, bruit_node asker)
     uint8_t flags = br_kv_catchup_flags(kv) | br_kv_doubt_flags(kv) | br_kv_obstacle_acceptance(kv);
     br_kv_begin_session(kv, w, BR_KV_LEAVES, 0, BR_KV_ANSWER | BR_KV_LAST | flags);
     br_write_u32(w, kv->catchup.is_active ? (uint32_t)bruit_member_alive_count(bruit_host_engine(kv->host)) : 0);
-    br_write_u8(w, is_settled_for(kv, asker));
+    br_write_u8(w, settlement_for(kv, asker));
 }
 
 static void send_hop(struct br_kv *kv, bruit_node to, enum hop hop, bool is_settled, struct bruit_bytes far_end)
@@ -74,7 +82,7 @@ void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r)
     if (r->failed)
         return;
     if (hop == HOP_RELAY_TO_OWNER) { /* we need not know the asker */
-        send_hop(kv, from, HOP_OWNER_TO_RELAY, is_settled_for(kv, from), name);
+        send_hop(kv, from, HOP_OWNER_TO_RELAY, settlement_for(kv, from) == SETTLED, name);
         return;
     }
     bruit_node far_end = br_kv_peer(kv, name);
@@ -106,8 +114,9 @@ void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_r
 {
     uint32_t members = br_reader_left(r) >= 4 ? br_read_u32(r) : 0;
     /* Older releases lack the byte. But they drop the flag as soon as they serve, also when full or without a seed. */
-    bool is_settled = br_reader_left(r) > 0 ? br_read_u8(r) & 1 : !(flags & BR_KV_UNSYNCED);
-    br_kv_owners_on_pong(kv, from, is_settled);
+    uint8_t settlement = br_reader_left(r) > 0 ? br_read_u8(r) : flags & BR_KV_UNSYNCED ? 0 : SETTLED;
+    if (settlement != UNCOMPARED)
+        br_kv_owners_on_pong(kv, from, settlement & SETTLED);
     if (kv->catchup.is_active)
         br_kv_catchup_on_answer(kv, from, flags, members);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)
