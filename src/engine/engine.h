@@ -390,6 +390,8 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
  * sync with it, and otherwise NULL.
  */
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner);
+/* The same for a member's word about itself. True if it would move a name with an incarnation that has not risen. */
+bool br_hearsay_is_late_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive);
 /* The same for the entry of a live member in another's state. True if its other life may be an earlier one. */
 bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
                                    const struct bruit_addr *partner);

@@ -263,8 +263,10 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         entry.alive.more = life.more;
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
         bool is_added = known == 0 && is_worth_adding(engine, reader.header.join || is_new, &entry);
-        if ((is_added || entry.state == BR_ENTRY_ALIVE) && !is_senders_entry(&reader.header, index, &entry, peer) &&
-            is_old_news(engine, known, &entry.alive, purpose == BR_STREAM_SYNC ? peer : NULL))
+        if ((is_added || entry.state == BR_ENTRY_ALIVE) &&
+            (is_senders_entry(&reader.header, index, &entry, peer)
+                 ? br_hearsay_is_late_move(engine, known, &entry.alive)
+                 : is_old_news(engine, known, &entry.alive, purpose == BR_STREAM_SYNC ? peer : NULL)))
             continue;
         if (known == engine->core.self && is_end_of_predecessor(engine, &entry))
             engine->core.has_met_predecessor = true;

@@ -8,7 +8,8 @@
  * line to the member may be broken. The partner of the sync then gets the suspicion too, and passes it on.
  *
  * The same holds while the view still has the member, if the alive names another address. A name may move with any
- * incarnation, so the view alone would take the address before the last move for a new one.
+ * incarnation, so the view alone would take the address before the last move for a new one. Here even the word of the
+ * member itself may be a late one of an earlier process.
  *
  * All of this needs incarnations that rise from one process of a name to the next. A new process counts from 1, so
  * whoever remembers a higher number tells it, and it skips beyond that (member/process.h). Nobody may remember one. So
@@ -311,6 +312,13 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
         return false;
     ask_subject_to_speak(engine, alive, former, partner);
     return true;
+}
+
+/* A Serf agent may move with any incarnation, as in memberlist. */
+bool br_hearsay_is_late_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive)
+{
+    return slot != 0 && !br_view_is_live(&engine->core.view, slot) &&
+           br_life_has_trait(br_alive_life(alive), BRUIT_TRAIT_LINKS) && br_hearsay_is_stale(engine, alive, NULL);
 }
 
 /* That the other life has continued an announced restart says nothing: it keeps that trait until its end. */

@@ -197,7 +197,8 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
     if (slot != 0 && is_hearsay && br_hearsay_is_last_word(engine, slot, &alive))
         return 0;
     bool is_live = slot != 0 && br_view_is_live(&engine->core.view, slot);
-    if (!is_live && is_hearsay && br_hearsay_is_stale(engine, &alive, NULL))
+    if (is_hearsay ? !is_live && br_hearsay_is_stale(engine, &alive, NULL)
+                   : br_hearsay_is_late_move(engine, slot, &alive))
         return 0;
     if (slot != 0 && is_hearsay)
         br_hearsay_follow_move(engine, slot, &alive);
