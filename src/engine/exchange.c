@@ -310,7 +310,9 @@ int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer
     if (status == 0)
         refute_put_off_accusation(engine);
     engine->join.has_answer |= status == 0 && purpose == BR_STREAM_SYNC && header->sums.size == 0;
-    engine->join.has_list |= status == 0 && header->nodes > 0 && header->sums.size == 0;
+    bool is_list = status == 0 && header->nodes > 0 && header->sums.size == 0;
+    engine->join.has_list |= is_list;
+    engine->join.is_list_behind &= !is_list;
     if (header->join)
         br_path_joined(&engine->path);
     if (status == 0 && header->user_state_size > 0)

@@ -79,7 +79,14 @@ bool br_host_awaits_members(const struct bruit_host *host)
 
 bool br_host_knows_only_rumours(const struct bruit_host *host)
 {
-    return host->engine->core.config.detector == BRUIT_DETECTOR_SWIM && !host->engine->join.has_list;
+    const struct bruit_engine *engine = host->engine;
+    return engine->core.config.detector == BRUIT_DETECTOR_SWIM &&
+           (!engine->join.has_list || engine->join.is_list_behind);
+}
+
+void br_host_doubt_list(struct bruit_host *host)
+{
+    host->engine->join.is_list_behind = true;
 }
 
 /* A sync whose connection does not open takes stream_timeout, and is not waited for. */

@@ -226,7 +226,7 @@ static void test_a_full_store_says_that_it_is_settled(void **state)
     say(1);
     struct heard *h = EXPECT_ONE(1, BR_KV_LEAVES);
     assert_true(stat_now().is_incomplete && (h->session.flags & BR_KV_UNSYNCED));
-    assert_int_equal(br_read_u32(&h->body), 0);
+    assert_int_equal(br_read_u32(&h->body), 2); /* the members that it lists */
     assert_int_equal(br_read_u8(&h->body), 1);
 }
 

@@ -366,6 +366,15 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     br_kv_sync_with(kv, from);
 }
 
+/* Our list may be that of another newcomer, who has met the cluster since. An old answer has an old count. */
+static bool may_source_know_more(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    const struct br_kv_contact *source = kv->sync.node < c->contact_count ? &c->contacts[kv->sync.node] : NULL;
+    return source != NULL && source->has_answered &&
+           (!source->is_synced || source->members > bruit_member_alive_count(bruit_host_engine(kv->host)));
+}
+
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked)
 {
     struct br_kv_catchup *c = &kv->catchup;
@@ -387,6 +396,10 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     /* The records of unknown members are hidden. The next round compares again. */
     if (br_host_awaits_members(kv->host))
         return;
+    if (c->is_awaited && is_source && !c->has_doubted_list && may_source_know_more(kv)) {
+        c->has_doubted_list = true;
+        br_host_doubt_list(kv->host);
+    }
     if (c->is_awaited && br_host_knows_only_rumours(kv->host)) {
         br_host_ask_for_list(kv->host, kv->sync.node);
         return;

@@ -48,7 +48,7 @@ void br_kv_write_pong(struct br_kv *kv, struct br_writer *w, bruit_node asker)
 {
     uint8_t flags = br_kv_catchup_flags(kv) | br_kv_doubt_flags(kv) | br_kv_obstacle_acceptance(kv);
     br_kv_begin_session(kv, w, BR_KV_LEAVES, 0, BR_KV_ANSWER | BR_KV_LAST | flags);
-    br_write_u32(w, kv->catchup.is_active ? (uint32_t)bruit_member_alive_count(bruit_host_engine(kv->host)) : 0);
+    br_write_u32(w, (uint32_t)bruit_member_alive_count(bruit_host_engine(kv->host)));
     br_write_u8(w, settlement_for(kv, asker));
 }
 

@@ -12,7 +12,7 @@
  * A new process owes from its first instant what all nodes of the clusters that it may join owe: any synced member may
  * be its source. The manual's exception is an agent whose "seeds stay silent". So a process that is not synced owes
  * nothing once another has ended or has started alone, since that may have been its source. Nor does one that a fault
- * has made give up.
+ * has made give up. Once it is synced, it owes what all the synced members that it lists do.
  *
  * In a run that is too large for a truth, any fault ends all debts, and a verdict ends those about its subject.
  */
@@ -237,6 +237,26 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
             narrow_debts(run, state, node, other);
 }
 
+/* One of the synced members that it lists has been its source, so it owes what all of them do. */
+static void inherit_debts(const struct br_run *run, void *state, uint32_t node)
+{
+    for (uint32_t subject = 0; subject < run->count && run->truth != NULL; subject++) {
+        uint32_t sources = 0, debtors = 0;
+        for (uint32_t other = 0; other < run->count; other++) {
+            if (other == node || !br_offers_are_read_by(run, other) ||
+                !bruit_service_is_synced(bruit_sim_engine(run->sim, other)) ||
+                bruit_sim_belief(run->sim, node, other) < 0)
+                continue;
+            sources++;
+            debtors += !br_run_has_given_up(run, other) && debts_of(run, state, other)[subject] &&
+                       (other == subject || is_handed_on(run, other, subject)) &&
+                       br_truth_touch_since(run, node, other) != BRUIT_NEVER;
+        }
+        debts_of(run, state, node)[subject] |=
+            subject != node && sources > 0 && debtors == sources && does_debt_last(run, state, node, subject);
+    }
+}
+
 /* ------------------------------------------------------------------ asking */
 
 /* By today's count: after a force-leave, the cut may date from a later loss than the one that began the minority. */
@@ -327,6 +347,8 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
     if (state == NULL || (event->type != BRUIT_EVENT_KV_SYNCED && event->type != BRUIT_EVENT_CUT_OFF))
         return;
     follow_faults(run, state);
+    if (event->type == BRUIT_EVENT_KV_SYNCED && !br_run_has_given_up(run, node))
+        inherit_debts(run, state, node);
     if (event->type == BRUIT_EVENT_KV_SYNCED && br_run_has_given_up(run, node))
         memset(debts_of(run, state, node), 0, run->capacity * sizeof(bool));
     ask_node(run, state, node);
