@@ -312,7 +312,8 @@ int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer
     engine->join.has_answer |= status == 0 && purpose == BR_STREAM_SYNC && header->sums.size == 0;
     bool is_list = status == 0 && header->nodes > 0 && header->sums.size == 0;
     engine->join.has_list |= is_list;
-    engine->join.is_list_behind &= !is_list;
+    if (is_list && br_addr_equal(peer, &engine->join.list_wanted_from))
+        engine->join.list_wanted_from = (struct bruit_addr){.size = 0};
     if (header->join)
         br_path_joined(&engine->path);
     if (status == 0 && header->user_state_size > 0)

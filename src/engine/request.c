@@ -81,12 +81,14 @@ bool br_host_knows_only_rumours(const struct bruit_host *host)
 {
     const struct bruit_engine *engine = host->engine;
     return engine->core.config.detector == BRUIT_DETECTOR_SWIM &&
-           (!engine->join.has_list || engine->join.is_list_behind);
+           (!engine->join.has_list || engine->join.list_wanted_from.size != 0);
 }
 
-void br_host_doubt_list(struct bruit_host *host)
+void br_host_require_list(struct bruit_host *host, bruit_node node)
 {
-    host->engine->join.is_list_behind = true;
+    const struct br_core *core = &host->engine->core;
+    if (br_view_is_known(&core->view, node))
+        host->engine->join.list_wanted_from = br_core_addr(core, node);
 }
 
 /* A sync whose connection does not open takes stream_timeout, and is not waited for. */

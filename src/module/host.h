@@ -42,8 +42,8 @@ bool br_host_is_join_target(const struct bruit_host *host, bruit_node node);
 bool br_host_awaits_members(const struct bruit_host *host);
 /* Has no member given us its list yet? That can outlast all joins, as when the only seed stops. */
 bool br_host_knows_only_rumours(const struct bruit_host *host);
-/* Makes that true again until the next list has come. */
-void br_host_doubt_list(struct bruit_host *host);
+/* Makes that true again, until a sync that we begin with this member has brought its list. */
+void br_host_require_list(struct bruit_host *host, bruit_node node);
 /* Syncs with this member for its list, unless it has just done that. The periodic sync may be a minute away. */
 void br_host_ask_for_list(struct bruit_host *host, bruit_node node);
 

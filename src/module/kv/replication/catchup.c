@@ -348,6 +348,7 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     contact->has_answered = kv->catchup.has_any_answer = true;
     contact->members = members;
     contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
+    kv->catchup.has_met_newcomer |= !contact->is_synced;
     contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
     contact->doubt = flags & (BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE);
     if (flags & (BR_KV_HELD_BACK | BR_KV_IN_DOUBT) && !contact->is_synced)
@@ -366,13 +367,12 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     br_kv_sync_with(kv, from);
 }
 
-/* Our list may be that of another newcomer, who has met the cluster since. An old answer has an old count. */
+/* Our list of members may be that of another newcomer. Those who have joined since can hide that in the count. */
 static bool may_source_know_more(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    const struct br_kv_contact *source = kv->sync.node < c->contact_count ? &c->contacts[kv->sync.node] : NULL;
-    return source != NULL && source->has_answered &&
-           (!source->is_synced || source->members > bruit_member_alive_count(bruit_host_engine(kv->host)));
+    uint32_t members = kv->sync.node < c->contact_count ? c->contacts[kv->sync.node].members : 0;
+    return c->has_met_newcomer || members > bruit_member_alive_count(bruit_host_engine(kv->host));
 }
 
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked)
@@ -396,9 +396,11 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     /* The records of unknown members are hidden. The next round compares again. */
     if (br_host_awaits_members(kv->host))
         return;
-    if (c->is_awaited && is_source && !c->has_doubted_list && may_source_know_more(kv)) {
-        c->has_doubted_list = true;
-        br_host_doubt_list(kv->host);
+    /* A later source takes the place of one whose list has not come. */
+    if (c->is_awaited && is_source &&
+        (c->has_required_list ? br_host_knows_only_rumours(kv->host) : may_source_know_more(kv))) {
+        c->has_required_list = true;
+        br_host_require_list(kv->host, kv->sync.node);
     }
     if (c->is_awaited && br_host_knows_only_rumours(kv->host)) {
         br_host_ask_for_list(kv->host, kv->sync.node);

@@ -237,7 +237,10 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
             narrow_debts(run, state, node, other);
 }
 
-/* One of the synced members that it lists has been its source, so it owes what all of them do. */
+/*
+ * One of the synced members that it lists has been its source, so it owes what all of them do. The records of a process
+ * that has only just started may have reached the source after the comparison.
+ */
 static void inherit_debts(const struct br_run *run, void *state, uint32_t node)
 {
     for (uint32_t subject = 0; subject < run->count && run->truth != NULL; subject++) {
@@ -252,8 +255,9 @@ static void inherit_debts(const struct br_run *run, void *state, uint32_t node)
                        (other == subject || is_handed_on(run, other, subject)) &&
                        br_truth_touch_since(run, node, other) != BRUIT_NEVER;
         }
-        debts_of(run, state, node)[subject] |=
-            subject != node && sources > 0 && debtors == sources && does_debt_last(run, state, node, subject);
+        debts_of(run, state, node)[subject] |= subject != node && sources > 0 && debtors == sources &&
+                                               br_truth_has_lasted(run, run->nodes[subject].started, BR_TRUTH_STEADY) &&
+                                               does_debt_last(run, state, node, subject);
     }
 }
 
