@@ -220,6 +220,7 @@ static void answer_ping(struct bruit_engine *engine, struct br_stream *stream, c
         return;
     }
     br_path_doubt(&engine->path, find_pinger(&engine->core, ping));
+    br_attempts_note_caller(engine, ping);
     uint8_t buffer[32];
     struct br_writer w;
     br_writer_init(&w, buffer, sizeof buffer);
