@@ -81,6 +81,28 @@ int br_carry_send(struct bruit_engine *engine, const struct bruit_addr *to, stru
     return br_courier_send(&engine->courier, &plain, message, until);
 }
 
+/* ---- suspects that no datagram reaches ---- */
+
+/* The end of a cut can bring hundreds of suspicions at once, and each sync carries the whole state. */
+#define STREAMS_WHILE_ACCUSING_MAX 32
+
+void br_carry_suspicion(struct bruit_engine *engine, uint32_t slot)
+{
+    const struct br_core *core = &engine->core;
+    BR_ASSERT(core->view.state[slot] == BRUIT_SUSPECT);
+    struct bruit_addr addr = br_core_addr(core, slot);
+    if (br_core_keeps_lives(core) && br_path_is_silent(&engine->path, &addr) &&
+        engine->streams.count < STREAMS_WHILE_ACCUSING_MAX && br_stream_sync_with(engine, slot) == 0)
+        engine->streams.items[engine->streams.count - 1]->is_to_suspect = true;
+}
+
+/* A member answers a sync before it merges it, so only the next one has its refutation. */
+void br_carry_fetch_refutation(struct bruit_engine *engine, uint32_t slot)
+{
+    if (br_view_is_known(&engine->core.view, slot) && engine->core.view.state[slot] == BRUIT_SUSPECT)
+        (void)br_stream_sync_with(engine, slot); /* without memory it fails, and returns with a later sync */
+}
+
 /* ---- life and time ---- */
 
 void br_carry_init(struct bruit_engine *engine)

@@ -506,6 +506,7 @@ static int become_suspect(struct bruit_engine *engine, uint32_t slot, const stru
     core->counters.suspect++;
     br_watch_suspected(&engine->watch);
     br_suspicion_start(&engine->suspicion, slot, suspect->from, core->now);
+    br_carry_suspicion(engine, slot);
     if (!was_suspect)
         br_hosts_changed(engine, slot, BRUIT_CHANGE_SUSPECTED);
     return 0;
