@@ -148,9 +148,16 @@ static bool is_other_live(const void *context, uint32_t slot)
     return br_view_is_live(&core->view, slot) && !is_home(core, &addr);
 }
 
+/* When several members move at once, each still lists the others where nobody answers. */
+static bool is_other_running(const void *context, uint32_t slot)
+{
+    const struct br_core *core = context;
+    return is_other_live(core, slot) && core->view.state[slot] == BRUIT_ALIVE && !br_process_is_restarting(core, slot);
+}
+
 static bool is_other_with_life(const void *context, uint32_t slot)
 {
-    return is_other_live(context, slot) && br_has_trait(context, slot, BRUIT_TRAIT_LINKS);
+    return is_other_running(context, slot) && br_has_trait(context, slot, BRUIT_TRAIT_LINKS);
 }
 
 /* A Serf agent refuses a move until it has forgotten the holder. So after a refusal we ask one of our kind. */
@@ -159,6 +166,7 @@ static bool pick_member_to_ask(struct bruit_engine *engine, uint32_t *slot)
     struct br_core *core = &engine->core;
     return (engine->name_wait.free_answers == 0 &&
             br_pick(&core->view, &engine->rng, 1, is_other_with_life, core, slot) != 0) ||
+           br_pick(&core->view, &engine->rng, 1, is_other_running, core, slot) != 0 ||
            br_pick(&core->view, &engine->rng, 1, is_other_live, core, slot) != 0;
 }
 
