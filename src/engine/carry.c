@@ -86,10 +86,16 @@ int br_carry_send(struct bruit_engine *engine, const struct bruit_addr *to, stru
 /* The end of a cut can bring hundreds of suspicions at once, and each sync carries the whole state. */
 #define STREAMS_WHILE_ACCUSING_MAX 32
 
+static bool is_listed_as_suspect(const struct br_view *view, uint32_t slot)
+{
+    return br_view_is_known(view, slot) && view->state[slot] == BRUIT_SUSPECT;
+}
+
 void br_carry_suspicion(struct bruit_engine *engine, uint32_t slot)
 {
     const struct br_core *core = &engine->core;
-    BR_ASSERT(core->view.state[slot] == BRUIT_SUSPECT);
+    if (!is_listed_as_suspect(&core->view, slot))
+        return;
     struct bruit_addr addr = br_core_addr(core, slot);
     if (br_core_keeps_lives(core) && br_path_is_silent(&engine->path, &addr) &&
         engine->streams.count < STREAMS_WHILE_ACCUSING_MAX && br_stream_sync_with(engine, slot) == 0)
@@ -99,7 +105,7 @@ void br_carry_suspicion(struct bruit_engine *engine, uint32_t slot)
 /* A member answers a sync before it merges it, so only the next one has its refutation. */
 void br_carry_fetch_refutation(struct bruit_engine *engine, uint32_t slot)
 {
-    if (br_view_is_known(&engine->core.view, slot) && engine->core.view.state[slot] == BRUIT_SUSPECT)
+    if (is_listed_as_suspect(&engine->core.view, slot))
         (void)br_stream_sync_with(engine, slot); /* without memory it fails, and returns with a later sync */
 }
 

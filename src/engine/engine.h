@@ -320,7 +320,7 @@ void br_carry_init(struct bruit_engine *engine);
 void br_carry_fini(struct bruit_engine *engine);
 bruit_time br_carry_deadline(const struct bruit_engine *engine);
 void br_carry_tick(struct bruit_engine *engine);
-/* We suspect this member. If no datagram reaches it, one sync tells it so, and a second fetches its answer. */
+/* If we suspect this member and no datagram reaches it, one sync tells it so, and a second fetches its answer. */
 void br_carry_suspicion(struct bruit_engine *engine, uint32_t slot);
 void br_carry_fetch_refutation(struct bruit_engine *engine, uint32_t slot);
 /* Gives the free streams to the courier. */

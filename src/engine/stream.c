@@ -156,6 +156,8 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
     if (error != 0 && stream->purpose == BR_STREAM_PING)
         BR_TRACE(&engine->core.tracer, stream_ping_failed, .addr = stream->peer,
                  .why = bruit_strerror(error));
+    if (error == 0 && (stream->purpose == BR_STREAM_PING || stream->purpose == BR_STREAM_EXAM))
+        br_carry_suspicion(engine, stream->index); /* it may have been away when we first tried */
     if (error == 0 && stream->is_to_suspect)
         br_carry_fetch_refutation(engine, stream->index);
     if (error != 0 && stream->purpose == BR_STREAM_SYNC)
