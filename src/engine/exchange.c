@@ -150,7 +150,8 @@ static bool is_newcomer(const struct bruit_engine *engine)
 {
     const struct br_core *core = &engine->core;
     bruit_time youth = br_time_mul(core->config.probe_interval, core->config.suspicion_mult);
-    return core->view.count == 1 || br_time_since(engine->misuse.started_at, core->now) < youth;
+    return core->view.count == 1 || engine->join.awaits_state ||
+           br_time_since(engine->misuse.started_at, core->now) < youth;
 }
 
 static uint8_t capabilities_at(const struct br_pushpull_header *header, uint32_t index)

@@ -84,6 +84,16 @@ bool br_host_knows_only_rumours(const struct bruit_host *host)
            (!engine->join.has_list || engine->join.list_wanted_from.size != 0);
 }
 
+void br_host_set_awaits_state(struct bruit_host *host, bool awaits_state)
+{
+    host->engine->join.awaits_state = awaits_state;
+}
+
+bool br_host_awaits_state(const struct bruit_host *host)
+{
+    return host->engine->join.awaits_state;
+}
+
 void br_host_require_list(struct bruit_host *host, bruit_node node)
 {
     const struct br_core *core = &host->engine->core;

@@ -127,6 +127,12 @@ static bool knows_others(const struct br_kv *kv)
     return bruit_member_alive_count(bruit_host_engine(kv->host)) > 1 || br_kv_next_peer(kv, 0) != 0;
 }
 
+static void set_awaited(struct br_kv *kv, bool is_awaited)
+{
+    kv->catchup.is_awaited = is_awaited;
+    br_host_set_awaits_state(kv->host, is_awaited);
+}
+
 /* From now on the program is told that the store is not synced, unless it has caught up before. */
 static void await_catchup(struct br_kv *kv)
 {
@@ -134,7 +140,7 @@ static void await_catchup(struct br_kv *kv)
     begin_catchup(kv);
     if (c->has_given_up && !c->is_awaited)
         br_kv_catchup_on_progress(kv);
-    c->is_awaited = c->is_active;
+    set_awaited(kv, c->is_active);
     if (knows_others(kv) || kv->has_joined)
         c->round_at = br_kv_now(kv);
 }
@@ -144,7 +150,7 @@ static void become_synced(struct br_kv *kv)
     if (kv->catchup.is_awaited) /* without memory the program finds it when it reads */
         (void)br_host_conclude(kv->host, &(struct bruit_event){.type = BRUIT_EVENT_KV_SYNCED});
     kv->catchup.has_waited |= kv->catchup.is_awaited;
-    kv->catchup.is_awaited = false;
+    set_awaited(kv, false);
 }
 
 static void end_wait(struct br_kv *kv)
@@ -653,7 +659,7 @@ void bruit_kv_join_ended(struct bruit_engine *engine, bruit_time now)
     await_catchup(kv);
     if (!kv->catchup.is_active || !is_only_store(kv))
         return;
-    kv->catchup.is_awaited = was_awaited; /* else the program has not seen it unsynced, and needs no event */
+    set_awaited(kv, was_awaited); /* else the program has not seen it unsynced, and needs no event */
     end_as_only_store(kv);
 }
 

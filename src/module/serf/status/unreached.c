@@ -161,6 +161,8 @@ static uint32_t look_for_rivals(struct br_status *s, struct br_mp_list records)
 static bool have_we_come_through(const struct br_status *s, struct bruit_bytes sender, bool is_our_join)
 {
     struct bruit_member member;
+    if (br_host_awaits_state(s->host))
+        return true;
     if (is_our_join && br_time_since(s->reach.company_since, bruit_host_now(s->host)) <=
                            bruit_host_config(s->host)->stream_timeout)
         return true;
