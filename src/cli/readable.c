@@ -14,6 +14,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#ifdef __APPLE__
+typedef int group_of_initgroups;
+#else
+typedef gid_t group_of_initgroups;
+#endif
+
 #define PACKAGE_FOLDER "/etc/bruit"
 #define PACKAGE_USER "bruit"
 
@@ -86,7 +92,7 @@ void br_note_unreadable_files(const struct br_options *options, br_options_note_
     if (user == NULL)
         return;
     /* Root of a container may be unable to become another user. Then there is nothing to say. */
-    if (user->pw_uid == own_uid || (initgroups(user->pw_name, user->pw_gid) == 0 &&
+    if (user->pw_uid == own_uid || (initgroups(user->pw_name, (group_of_initgroups)user->pw_gid) == 0 &&
                                     setegid(user->pw_gid) == 0 && seteuid(user->pw_uid) == 0))
         inspect_files(&(struct inspection){user->pw_name, note, context}, options);
     /* A user that its namespace does not map cannot even become itself. */

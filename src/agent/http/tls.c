@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include <uv.h>
 
 /* Folders within ca_path. Links to folders are not followed, so this only bounds the stack. */
 #define FOLDER_DEPTH_MAX 16
@@ -258,7 +259,7 @@ int br_tls_try_handshake(const struct br_tls *tls, char why[BR_WHY_MAX])
 {
     void *sessions[2] = {NULL, NULL};
     int ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) != 0)
+    if (uv_socketpair(SOCK_STREAM, 0, ends, UV_NONBLOCK_PIPE, UV_NONBLOCK_PIPE) != 0)
         return 0; /* a lack of descriptors says nothing about the certificate */
     int result = open_trial_session(&sessions[0], BR_GNUTLS_CLIENT, tls, ends[0]);
     if (result >= 0)
