@@ -21,6 +21,8 @@ bool br_kv_is_overfull(const struct bruit_engine *engine);
 bool br_kv_is_cut_off(const struct bruit_engine *engine);
 /* Is there a sign that peers have writes which we lack? Unlike BRUIT_KV_BEHIND, being ahead of them does not count. */
 bool br_kv_is_catching_up(const struct bruit_engine *engine);
+/* Has an empty store that founded a cluster met members that it has not compared with? They may be the real cluster. */
+bool br_kv_may_lack_all(const struct bruit_engine *engine);
 /* Of many members that came at once, the store has compared with a sample. It is catching up until this has run. */
 void br_kv_compare_with_rest(struct bruit_engine *engine, bruit_time now);
 

@@ -40,6 +40,7 @@
 #define NAMES_MAX 10
 
 #define STREAM_COUNT 2
+#define STILL_FETCHING "; the agent is still fetching the keys of its cluster"
 
 struct options {
     bool converged, synced;
@@ -195,8 +196,7 @@ static bool check_first_fetch(struct waiter *w)
     bool is_first =
         br_reply_is(stat, "seeds", "silent") || br_reply_type(stat, "synced_seconds_ago") == BR_MP_INVALID;
     bool is_fetching = is_first && br_store_is_fetching(stat);
-    br_blob_text(&w->seen, is_fetching ? "; the agent is still fetching the keys of its cluster"
-                                       : "; the agent is synced");
+    br_blob_text(&w->seen, is_fetching ? STILL_FETCHING : "; the agent is synced");
     return !is_fetching;
 }
 
@@ -206,9 +206,12 @@ static bool check_synced(struct waiter *w)
     struct br_session *session = &w->cli->session;
     struct br_reply reply;
     int error = br_session_request(session, "readiness", NULL, &reply);
-    if (error == 0 && br_reply_bool(reply, "Synced"))
+    bool is_synced = error == 0 && br_reply_bool(reply, "Synced");
+    if (is_synced && !br_reply_bool(reply, "Fetching"))
         return check_first_fetch(w);
-    if (error == BRUIT_EREMOTE) {
+    if (is_synced) {
+        br_blob_text(&w->seen, STILL_FETCHING);
+    } else if (error == BRUIT_EREMOTE) {
         br_blob_text(&w->seen, "; the agent cannot tell whether it is synced: that needs bruit 0.3");
         w->deadline = 0;
     } else if (error != 0) {

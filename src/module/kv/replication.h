@@ -344,6 +344,7 @@ struct br_kv_sync {
     bruit_time failed_at;    /* when a member last failed */
     uint32_t failed_members; /* in a row, with short pauses */
     struct br_kv_meeting meetings[BR_KV_MEETINGS_MAX];
+    bool met_while_empty; /* some of these were due when our store was complete and had no key */
     uint32_t crowd_count; /* peers that have found `meetings` full, since it last had room */
     bruit_node rest_first, rest_last; /* the peers that the sample has left out lie between these; 0, 0: none */
     bool is_rest_wanted;              /* they go into `meetings`, one after another */
@@ -489,6 +490,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
 void br_kv_catchup_on_hidden(struct br_kv *kv);
 /* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
+bool br_kv_catchup_is_store_empty(const struct br_kv *kv);
 /* Do we serve, and has our catching up ended, or at least brought what `peer` holds? */
 bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);

@@ -14,6 +14,7 @@
 static struct {
     const char *members, *later_members; /* before and after `change_at`, which sends a log line */
     const char *acks;
+    bool may_lack_all;
     bool has_given_up, has_compared; /* the store is behind until `change_at` */
     bruit_time start_at, change_at;
     bool is_stopped;
@@ -74,7 +75,8 @@ static void answer_request(int fd)
     if (br_reply_is(header, "Command", "kv-stat"))
         pack_store(&out);
     if (br_reply_is(header, "Command", "readiness")) {
-        br_pack_map(&out, NULL, 1);
+        br_pack_map(&out, NULL, 2);
+        br_pack_bool(&out, "Fetching", agent.may_lack_all);
         br_pack_bool(&out, "Synced", true);
     }
     for (const char *from = agent.acks; *from != 0 && br_reply_is(header, "Command", "query"); from++) {
@@ -185,6 +187,9 @@ static void test_synced_waits_for_the_fetch_of_an_agent_that_gave_up(void **stat
     expect(1, WORDS("-synced", "-timeout=0s"), fetching);
     agent.has_compared = true;
     expect(0, WORDS("-synced", "-timeout=0s"), "the agent is synced.\n");
+    agent.may_lack_all = true;
+    expect(1, WORDS("-synced", "-timeout=0s"), fetching);
+    agent.may_lack_all = false;
     agent.has_given_up = true;
     expect(1, WORDS("-synced", "-timeout=0s"), fetching);
     expect(0, WORDS("-synced"), "the agent is synced.\n");

@@ -1,6 +1,7 @@
 /* How a store catches up (module/kv/replication/catchup.c): its pings, what it tells, and how long it waits. */
 #include "engine/engine.h"
 #include "engine/kv/puppets.h"
+#include "module/kv_hidden.h"
 
 #define GIVE_UP (30 * S)
 
@@ -119,6 +120,20 @@ static void test_only_the_first_peer_that_answers_gets_ten_seconds(void **state)
     world_run(w, 5 * S);
     pong(2, BR_KV_UNSYNCED, 9);
     assert_gives_up_at(first + 10 * S);
+}
+
+static void test_an_empty_store_may_lack_all_until_it_has_met_those_that_came_later(void **state)
+{
+    (void)state;
+    begin(1);
+    assert_false(br_kv_may_lack_all(engine));
+    br_kv_of(engine)->options.sync_interval = 10 * S;
+    br_kv_sync_member(br_kv_of(engine), bruit_member_find(engine, bruit_text("n1")), BRUIT_CHANGE_JOINED);
+    assert_true(bruit_kv_is_synced(engine) && br_kv_may_lack_all(engine));
+    assert_int_equal(await(BR_KV_DIGEST, 2 * S), 1);
+    assert_true(br_kv_may_lack_all(engine));
+    answer_equal(1);
+    assert_false(br_kv_may_lack_all(engine));
 }
 
 static void test_two_stores_with_a_source_do_not_prolong_each_others_wait(void **state)
@@ -446,6 +461,7 @@ int main(void)
         TEST(test_an_empty_store_that_no_answer_has_ever_reached_is_held_back),
         TEST(test_a_peer_that_catches_up_too_is_progress_only_with_a_source),
         TEST(test_only_the_first_peer_that_answers_gets_ten_seconds),
+        TEST(test_an_empty_store_may_lack_all_until_it_has_met_those_that_came_later),
         TEST(test_two_stores_with_a_source_do_not_prolong_each_others_wait),
         TEST(test_a_peer_that_has_given_up_prolongs_no_wait_by_its_source),
         TEST(test_a_store_that_serves_in_company_goes_on_when_a_stranger_pings_it),

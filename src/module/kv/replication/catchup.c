@@ -97,7 +97,7 @@ void br_kv_catchup_fini(struct br_kv *kv)
 }
 
 /* Members write their services at each start, and newcomers exchange them. So they show no state of a cluster. */
-static bool is_store_empty(const struct br_kv *kv)
+bool br_kv_catchup_is_store_empty(const struct br_kv *kv)
 {
     struct bruit_kv_entry entry;
     struct bruit_bytes none = br_bytes_text("");
@@ -115,7 +115,8 @@ static void begin_catchup(struct br_kv *kv)
                                .has_waited = c->has_waited,
                                .has_heard_doubt = c->has_heard_doubt,
                                .is_active = true,
-                               .is_ignorant = !bruit_host_config(kv->host)->start_empty && is_store_empty(kv),
+                               .is_ignorant =
+                                   !bruit_host_config(kv->host)->start_empty && br_kv_catchup_is_store_empty(kv),
                                .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP),
                                .begun_at = br_kv_now(kv),
                                .round_at = BRUIT_NEVER};
@@ -187,6 +188,7 @@ static void end_catchup(struct br_kv *kv)
     br_kv_catchup_fini(kv);
     end_wait(kv);
     kv->catchup.is_active = kv->catchup.has_given_up = false;
+    kv->sync.met_while_empty = br_kv_catchup_is_store_empty(kv); /* our source may be as new as we are */
     unmark_if_complete(kv);
     br_kv_health_review_room(kv);
     br_kv_sync_plan_meeting(kv);
@@ -243,8 +245,8 @@ static bool is_alone_with_keys(const void *self, bool has_dialled)
 {
     const struct br_kv *kv = self;
     bool is_starting = !kv->catchup.has_waited && br_time_since(kv->owners.awake_since, br_kv_now(kv)) < GIVE_UP;
-    return !kv->catchup.is_awaited && !(has_dialled && is_starting) && !knows_others(kv) && !is_store_empty(kv) &&
-           !br_kv_has_failed_member(kv, 0);
+    return !kv->catchup.is_awaited && !(has_dialled && is_starting) && !knows_others(kv) &&
+           !br_kv_catchup_is_store_empty(kv) && !br_kv_has_failed_member(kv, 0);
 }
 
 void br_kv_catchup_init(struct br_kv *kv)

@@ -155,6 +155,12 @@ bool br_kv_sync_has_meetings(const struct br_kv *kv)
     return next_meeting(kv) != NULL;
 }
 
+bool br_kv_may_lack_all(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    return kv != NULL && kv->sync.met_while_empty && br_kv_sync_has_meetings(kv);
+}
+
 /* Makes a meeting with the next peer of the rest, unless another one is due. */
 static void take_from_rest(struct br_kv *kv)
 {
@@ -205,6 +211,8 @@ void br_kv_sync_member(struct br_kv *kv, bruit_node node, uint32_t changes)
     if (!(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) || !bruit_host_is_peer(kv->host, node))
         return;
     kv->sync.met_at = br_kv_now(kv);
+    kv->sync.met_while_empty = (kv->sync.met_while_empty && br_kv_sync_has_meetings(kv)) ||
+                               (!kv->catchup.is_active && br_kv_catchup_is_store_empty(kv));
     if (kv->options.sync_interval != 0)
         add_meeting(kv, node);
     br_kv_sync_soon(kv, node, 500 * BRUIT_MILLISECOND);
