@@ -125,7 +125,7 @@ static int refute(struct bruit_engine *engine, uint32_t accused, const char *wha
         br_core_drop(core, BRUIT_DROP_INCARNATION_MAX);
         return 0;
     }
-    core->has_met_predecessor |= core->view.count == 1; /* nobody can know this process yet */
+    core->has_met_predecessor |= core->view.count == 1; /* we have met nobody, so nobody can mean us */
     uint32_t incarnation = br_process_next_incarnation(core, accused);
     int status = br_gossip_refute(&engine->gossip, core->view.record[slot], incarnation, core->now);
     if (status != 0)

@@ -284,7 +284,10 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
     return 0;
 }
 
-/* The state lacks our predecessor if the peer's view has forgotten it. Without memory, the next state tries again. */
+/*
+ * An answer has come, but it lacks our predecessor if the peer's view has forgotten that. So we refute what
+ * awaits_predecessor() in swim.c has put off. Without memory, the next answer tries again.
+ */
 static void refute_put_off_accusation(struct bruit_engine *engine)
 {
     struct bruit_bytes self = engine->core.config.name;
@@ -308,11 +311,11 @@ int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer
     int status = merge_entries(engine, peer, purpose, body, &state);
     engine->suspicion.members_min = 0;
     engine->is_catching_up = false;
-    if (status == 0)
-        refute_put_off_accusation(engine);
     engine->join.has_answer |= status == 0 && purpose == BR_STREAM_SYNC && header->sums.size == 0;
     bool is_list = status == 0 && header->nodes > 0 && header->sums.size == 0;
     engine->join.has_list |= is_list;
+    if (is_list && purpose != BR_STREAM_THEIRS)
+        refute_put_off_accusation(engine);
     if (is_list && br_addr_equal(peer, &engine->join.list_wanted_from))
         engine->join.list_wanted_from = (struct bruit_addr){.size = 0};
     if (header->join)

@@ -12,8 +12,8 @@
  * member itself may be a late one of an earlier process.
  *
  * All of this needs incarnations that rise from one process of a name to the next. A new process counts from 1, so
- * whoever remembers a higher number tells it, and it skips beyond that (member/process.h). Nobody may remember one. So
- * if a sync tells of another life than that of a live member, we ask that member too.
+ * whoever remembers a higher number tells it, and it skips beyond that (member/process.h). If all have restarted
+ * since, nobody tells it. So when a sync has another life than that of a live member, we ask that member too.
  *
  * The announcement of a restart is an alive with a new incarnation too. If only a paused member got it, it arrives
  * after the verdict. It is the last word of a process, and no sign that one runs.

@@ -1,4 +1,4 @@
-/* What a member says to a process that returns with an old incarnation (docs/internals/wire/watch.md). */
+/* How a process that returns learns of the incarnation of its predecessor (docs/internals/wire/watch.md). */
 #include "codec/addr.h"
 #include "engine/status/others.h"
 
@@ -76,6 +76,27 @@ static void test_old_news_of_the_same_process_ask_for_a_plain_refutation(void **
     assert_int_equal(accusation_after(BY_ANOTHER, LAST, OLD_LIFE), LAST);
 }
 
+/* Only the answer to our own join is sure to bring the announcement of a restart that we may have to continue. */
+static void test_a_suspicion_of_our_predecessor_waits_for_the_answer_to_our_join(void **state)
+{
+    uint8_t message[512];
+    struct peer_answer answer;
+    uint32_t request;
+    (void)state;
+    w->config.watch = BRUIT_WATCH_ON;
+    begin("");
+    struct br_entry other = peer_entry(peer, "a", 1, 1, BR_ENTRY_ALIVE);
+    assert_int_equal(bruit_join(engine, &(struct bruit_join_target){.addr = peer->addr}, 1, 0, &request, w->now), 0);
+    world_settle(w, 0);
+    peer_suspect(peer, "n0", LAST, "p");
+    deliver();
+    peer_sync(peer, true, &other, 1, &answer);
+    assert_int_equal(world_incarnation_of(w, 0, "n0"), 1);
+    size_t size = peer_write_state(message, sizeof message, true, &other, 1, bruit_text(""));
+    assert_true(peer_serve(peer, br_bytes(message, size), &answer));
+    assert_int_equal(world_incarnation_of(w, 0, "n0"), 101);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -85,6 +106,7 @@ int main(void)
         TEST(test_one_that_is_ahead_by_too_little_is_told),
         TEST(test_the_same_process_is_not_made_to_skip),
         TEST(test_old_news_of_the_same_process_ask_for_a_plain_refutation),
+        TEST(test_a_suspicion_of_our_predecessor_waits_for_the_answer_to_our_join),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
