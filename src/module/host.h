@@ -44,7 +44,7 @@ bool br_host_awaits_members(const struct bruit_host *host);
 bool br_host_knows_only_rumours(const struct bruit_host *host);
 /* Makes that true again, until a sync that we begin with this member has brought its list. */
 void br_host_require_list(struct bruit_host *host, bruit_node node);
-/* A member that waits for the state of its cluster is a newcomer at any age: those that it has met may be new too. */
+/* A member that still lacks the state of its cluster is a newcomer at any age: those that it has met may be new too. */
 void br_host_set_awaits_state(struct bruit_host *host, bool awaits_state);
 bool br_host_awaits_state(const struct bruit_host *host);
 /* Syncs with this member for its list, unless it has just done that. The periodic sync may be a minute away. */

@@ -96,7 +96,7 @@ bruit_time br_kv_lives_wait_to_delete(struct br_kv *kv)
 {
     if (kv->lives.reviewed_at != br_kv_now(kv)) /* also before the sync, which may come with the end of a cut */
         review_name(kv);
-    if (kv->catchup.is_awaited)
+    if (br_kv_catchup_may_learn_more(kv)) /* a source may tell of a cut, or of a rival */
         return SYNC_REVIEW_EVERY;
     return kv->lives.sure_at > br_kv_now(kv) ? NAME_REVIEW_EVERY : 0;
 }

@@ -491,6 +491,8 @@ void br_kv_catchup_on_hidden(struct br_kv *kv);
 /* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */
 uint8_t br_kv_catchup_flags(const struct br_kv *kv);
 bool br_kv_catchup_is_store_empty(const struct br_kv *kv);
+/* Are we still to hear what our cluster knows? After a give-up that is so only while a new peer may be a source. */
+bool br_kv_catchup_may_learn_more(const struct br_kv *kv);
 /* Do we serve, and has our catching up ended, or at least brought what `peer` holds? */
 bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer);
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv);

@@ -149,7 +149,8 @@ static void on_late_crash(struct br_services *services, const struct bruit_membe
 /* All that we have missed is over one grace after our first sync. Later news is that of a member that has slept. */
 static bool has_just_met(const struct br_services *services)
 {
-    return br_time_since(services->met_at, bruit_host_now(services->host)) <= grace_of(services);
+    return br_host_awaits_state(services->host) ||
+           br_time_since(services->met_at, bruit_host_now(services->host)) <= grace_of(services);
 }
 
 /*

@@ -119,6 +119,8 @@ static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const 
     if (run->observer.on_event != NULL)
         run->observer.on_event(run->observer.context, sim, node, event);
     run->has_news |= event->type == BRUIT_EVENT_MEMBER;
+    if (event->type == BRUIT_EVENT_KV_SYNCED)
+        run->nodes[node].synced_at = br_run_now(run);
     if (event->type == BRUIT_EVENT_MEMBER)
         tell_change(run, node, event);
     if (event->type == BRUIT_EVENT_STATUS)

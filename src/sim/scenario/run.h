@@ -46,6 +46,7 @@ struct br_run_node {
     struct br_run *run;
     bruit_time started;    /* this life */
     bruit_time stopped;    /* BRUIT_NEVER while it runs */
+    bruit_time synced_at;  /* when a process of it last said that its store is synced; 0: none has */
     bruit_time last_stopped; /* when a process of it last ended; BRUIT_NEVER: none has */
     bruit_time well_since; /* nothing is wrong with it since; BRUIT_NEVER while something is */
     bruit_time proxy_dead_until; /* 0: its proxy never died; BRUIT_NEVER: it is dead */

@@ -128,10 +128,16 @@ static bool knows_others(const struct br_kv *kv)
     return bruit_member_alive_count(bruit_host_engine(kv->host)) > 1 || br_kv_next_peer(kv, 0) != 0;
 }
 
+/* An empty store that has given up serves, but knows its cluster no better than before. */
+static bool awaits_state(const struct br_kv_catchup *c)
+{
+    return c->is_awaited || (c->has_given_up && c->is_ignorant);
+}
+
 static void set_awaited(struct br_kv *kv, bool is_awaited)
 {
     kv->catchup.is_awaited = is_awaited;
-    br_host_set_awaits_state(kv->host, is_awaited);
+    br_host_set_awaits_state(kv->host, awaits_state(&kv->catchup));
 }
 
 /* From now on the program is told that the store is not synced, unless it has caught up before. */
@@ -188,6 +194,7 @@ static void end_catchup(struct br_kv *kv)
     br_kv_catchup_fini(kv);
     end_wait(kv);
     kv->catchup.is_active = kv->catchup.has_given_up = false;
+    br_host_set_awaits_state(kv->host, false);
     kv->sync.met_while_empty = br_kv_catchup_is_store_empty(kv); /* our source may be as new as we are */
     unmark_if_complete(kv);
     br_kv_health_review_room(kv);
@@ -405,12 +412,12 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     if (br_host_awaits_members(kv->host))
         return;
     /* A later source takes the place of one whose list has not come. */
-    if (c->is_awaited && is_source &&
+    if (awaits_state(c) && is_source &&
         (c->has_required_list ? br_host_knows_only_rumours(kv->host) : may_source_know_more(kv))) {
         c->has_required_list = true;
         br_host_require_list(kv->host, kv->sync.node);
     }
-    if (c->is_awaited && br_host_knows_only_rumours(kv->host)) {
+    if ((c->is_awaited || c->has_required_list) && br_host_knows_only_rumours(kv->host)) {
         br_host_ask_for_list(kv->host, kv->sync.node);
         return;
     }
@@ -434,6 +441,13 @@ void br_kv_catchup_on_hidden(struct br_kv *kv)
     if (contact != NULL)
         *contact = (struct br_kv_contact){.has_answered = true, .is_compared = true, .is_outdated = true};
     kv->catchup.source = 0;
+}
+
+bool br_kv_catchup_may_learn_more(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    bool has_met_lately = br_time_since(kv->sync.met_at, br_kv_now(kv)) < 2 * GIVEN_UP_ROUND;
+    return c->is_awaited || (awaits_state(c) && (has_met_lately || has_source(kv)));
 }
 
 /* An incomplete store compares with each peer that answers, so this needs no seed that may stay down for a day. */

@@ -108,7 +108,9 @@ static bruit_time end_known_since(const struct br_run *run, uint32_t observer, u
         if (other != observer && br_truth_runs(run, other) && path->path == BRUIT_SIM_PATH_IMPAIRED)
             travel = br_time_max(travel, br_run_delay_max(run));
     }
-    bruit_time new_until = br_time_add(in_company_since(run, observer), grace_of(run, observer, subject) + 2 * travel);
+    /* Its first company may have been another newcomer, so it is new until its store is synced. */
+    bruit_time arrived_at = br_time_max(in_company_since(run, observer), run->nodes[observer].synced_at);
+    bruit_time new_until = br_time_add(arrived_at, grace_of(run, observer, subject) + 2 * travel);
     for (uint32_t other = 0; other < run->count; other++) {
         const struct br_truth_pair *theirs = br_truth_pair(run, other, subject);
         if (other != observer && other != subject && !theirs->lists && theirs->lists_since <= new_until)
