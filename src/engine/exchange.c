@@ -88,12 +88,23 @@ void br_exchange_follow_up(struct bruit_engine *engine, uint32_t slot, struct br
     br_buffer_free(&buffer, &engine->core.alloc);
 }
 
-/* One entry of theirs (section 6.7 step 3). Numbers that mean no state we know are ignored. */
-static int merge_entry(struct bruit_engine *engine, uint32_t slot, struct br_entry *entry)
+/*
+ * In whose name a state accuses a member: in ours, as in memberlist. But while we wait for our name, gossip goes to our
+ * old address and brings neither confirmations nor verdicts. The sender of a state then confirms what we suspect.
+ */
+static struct bruit_bytes accuser_in_state(const struct bruit_engine *engine, uint32_t slot, struct bruit_bytes sender)
 {
-    struct bruit_bytes self = br_core_name(&engine->core, engine->core.self);
+    const struct br_core *core = &engine->core;
+    bool confirms = engine->name_wait.since != BRUIT_NEVER && br_core_keeps_lives(core) && sender.size > 0 &&
+                    slot != 0 && slot != core->self && core->view.state[slot] == BRUIT_SUSPECT;
+    return confirms ? sender : br_core_name(core, core->self);
+}
+
+/* One entry of theirs (section 6.7 step 3). Numbers that mean no state we know are ignored. */
+static int merge_entry(struct bruit_engine *engine, uint32_t slot, struct br_entry *entry, struct bruit_bytes sender)
+{
     uint32_t incarnation = entry->alive.incarnation;
-    struct br_suspect suspect = {incarnation, entry->alive.node, self, 0};
+    struct br_suspect suspect = {incarnation, entry->alive.node, accuser_in_state(engine, slot, sender), 0};
     switch (entry->state) {
     case BR_ENTRY_ALIVE: return br_claim_alive_of(engine, slot, &entry->alive);
     case BR_ENTRY_LEFT:
@@ -245,6 +256,7 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
     uint32_t slot = 0;
     bool is_run = false;
     bool is_new = is_newcomer(engine);
+    struct bruit_bytes sender = {0};
     br_pushpull_reader_init(&reader);
     br_reader_init(&r, body);
     for (;;) {
@@ -264,16 +276,17 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
         entry.alive.more = life.more;
         uint32_t known = find_next(&engine->core, &slot, &is_run, entry.alive.node);
         bool is_added = known == 0 && is_worth_adding(engine, reader.header.join || is_new, &entry);
+        bool is_sender = is_senders_entry(&reader.header, index, &entry, peer);
+        sender = is_sender && index == 0 ? entry.alive.node : sender;
         if ((is_added || entry.state == BR_ENTRY_ALIVE) &&
-            (is_senders_entry(&reader.header, index, &entry, peer)
-                 ? br_hearsay_is_late_move(engine, known, &entry.alive)
-                 : is_old_news(engine, known, &entry.alive, purpose == BR_STREAM_SYNC ? peer : NULL)))
+            (is_sender ? br_hearsay_is_late_move(engine, known, &entry.alive)
+                       : is_old_news(engine, known, &entry.alive, purpose == BR_STREAM_SYNC ? peer : NULL)))
             continue;
         if (known == engine->core.self && is_end_of_predecessor(engine, &entry))
             engine->core.has_met_predecessor = true;
         int status = is_added ? br_claim_alive_of(engine, 0, &entry.alive) : 0;
         if (status == 0)
-            status = merge_entry(engine, known, &entry);
+            status = merge_entry(engine, known, &entry, sender);
         if (status != 0)
             return status;
         if (purpose == BR_STREAM_JOIN && known == engine->core.self && is_lifeless_copy_of_us(engine, &entry))
