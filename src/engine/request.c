@@ -97,8 +97,8 @@ bool br_host_awaits_state(const struct bruit_host *host)
 void br_host_require_list(struct bruit_host *host, bruit_node node)
 {
     const struct br_core *core = &host->engine->core;
-    if (br_view_is_known(&core->view, node))
-        host->engine->join.list_wanted_from = br_core_addr(core, node);
+    host->engine->join.list_wanted_from =
+        br_view_is_known(&core->view, node) ? br_core_addr(core, node) : (struct bruit_addr){.size = 0};
 }
 
 /* A sync whose connection does not open takes stream_timeout, and is not waited for. */

@@ -390,6 +390,16 @@ static bool may_source_know_more(const struct br_kv *kv)
     return c->has_met_newcomer || members > bruit_member_alive_count(bruit_host_engine(kv->host));
 }
 
+/* A source may end before its list has come. So each comparison replaces the demand of the last, or withdraws it. */
+static void require_list_of_source(struct br_kv *kv, bool is_source)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    if (c->has_required_list && !br_host_knows_only_rumours(kv->host))
+        return;
+    c->has_required_list = awaits_state(c) && is_source && may_source_know_more(kv);
+    br_host_require_list(kv->host, c->has_required_list ? kv->sync.node : 0);
+}
+
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked)
 {
     struct br_kv_catchup *c = &kv->catchup;
@@ -411,12 +421,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     /* The records of unknown members are hidden. The next round compares again. */
     if (br_host_awaits_members(kv->host))
         return;
-    /* A later source takes the place of one whose list has not come. */
-    if (awaits_state(c) && is_source &&
-        (c->has_required_list ? br_host_knows_only_rumours(kv->host) : may_source_know_more(kv))) {
-        c->has_required_list = true;
-        br_host_require_list(kv->host, kv->sync.node);
-    }
+    require_list_of_source(kv, is_source);
     if ((c->is_awaited || c->has_required_list) && br_host_knows_only_rumours(kv->host)) {
         br_host_ask_for_list(kv->host, kv->sync.node);
         return;
