@@ -503,7 +503,8 @@ def test_a_name_without_a_banned_key_is_not_readmitted(lab: Any) -> None:
         peer.kill()
     for peer in (alpha, beta):
         peer.start()
-    until(lambda: "gamma" in alpha.members() and "beta" in alpha.alive(), SECONDS, "alpha knows its members again")
+    await_cluster([alpha, beta])
+    until(lambda: "gamma" in alpha.members(), SECONDS, "alpha knows its members again")
     text = alpha.says(2, "Nobody knows its key", "revoke", "-signer=" + root.certificate, "gamma")
     assert "2 of 2 live members" in text, text
     renewed = "-cert=" + root.issue("gamma").certificate
