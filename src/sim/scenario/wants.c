@@ -174,7 +174,7 @@ static void expect_state(struct br_words *w, struct br_statement *s)
         br_words_nodes(w, &s->who);
         if (w->failed && w->next == word) {
             w->failed = false;
-            br_words_expected(w, "nodes, or one view, trace, quiet, memory, drop, heard, answered or refused",
+            br_words_expected(w, "nodes, or a word such as listed, service, values, trace or one view",
                               firsts, sizeof firsts / sizeof firsts[0]);
         }
     } else {
@@ -266,7 +266,7 @@ const struct br_form br_forms_want[] = {
     {"listed", "at T expect listed NODES alive|leaving|left|failed|gone [at NODES] [within D] [stays D]",
      "the others show them so in \"bruit members\"; gone: not at all", NULL, 0},
     {"service", "at T expect service NODES passing|critical|gone [at NODES] [within D] [stays D]",
-     "the others show the service of each of them so, as a stale read would", NULL, 0},
+     "the others list the service of each of them so; one behind a cut is critical", NULL, 0},
     {"trace", "at T expect trace RECORD [at NODES] [within D]",
      "one of them writes the record at T or later", NULL, 0},
     {"quiet", "at T expect quiet [at NODES] [within D] [stays D]",
