@@ -214,6 +214,24 @@ def test_a_restarted_agent_still_says_how_a_command_has_ended_that(lab: Any, fla
 
 
 @discovery()
+def test_the_end_of_a_command_outlasts_an_agent_that_stops_before_the_wrapper(lab: Any) -> None:
+    node = Node(lab, flags=["-data-dir=" + folder(lab)])
+    connection = lab.cleanup.enter_context(contextlib.closing(Rpc(node.rpc_address)))
+    connection.call("service-wrap", {"Definitions": '{"service": {"name": "web"}}', "Token": "c0ffee"})
+    child, ending = sleeper(lab), "The command has exited with code 3"
+    start_ticks = Path(f"/proc/{child.pid}/stat").read_text(encoding="ascii").rsplit(")", 1)[1].split()[19]
+    connection.send("service-process", {"Runs": True, "Output": "The command runs", "Pid": child.pid,
+                                        "PidIdentity": f"{child.pid}/{start_ticks}/"})
+    await_passing(node)
+    child.kill()
+    child.wait()
+    connection.send("service-process", {"Runs": False, "Output": ending})
+    becomes(lambda: tie(node), ("critical", ending))
+    restart(node)
+    same(tie(node), ("critical", ending))
+
+
+@discovery()
 def test_a_second_restart_knows_that_a_command_has_ended(lab: Any) -> None:
     node = Node(lab, flags=["-data-dir=" + folder(lab)])
     web = Wrapped(lab, node)

@@ -12,7 +12,7 @@
  *      "pid_files": {ID of a check with a tie: the PID file that it followed, or ""},
  *      "writes": {ID of a check with "pid_file": "NUMBER@TIME" of the last write of that file},
  *      "commands": {ID of the check of a wrapper: the identity of its command, if the agent can see that},
- *      "connected": {ID of the check of a wrapper that is connected, or still awaited: true},
+ *      "connected": {ID of the check of a wrapper that will dial again: true},
  *      "starting": {ID of the check of a wrapper: ID of its service, which has not been published yet},
  *      "hold_ms": what is left of HOLD_TIME, only while a check is pending or a wrapper is awaited}
  *
@@ -134,7 +134,7 @@ static void print_processes(struct br_json *json, const struct br_local *local)
     br_json_close(json);
     br_json_object(json, "connected");
     for (size_t i = 0; i < local->check_count; i++)
-        if (local->checks[i]->wrapper != NULL || local->checks[i]->is_awaited)
+        if (br_local_wrapper_would_return(local->checks[i]))
             br_json_bool(json, local->checks[i]->id, true);
     br_json_close(json);
     br_json_object(json, "starting");

@@ -287,6 +287,9 @@ void br_local_release_wrapper(struct br_local_check *check);
 /* The error for a request that would remove or replace only the check of a wrapper. */
 int br_local_refuse_untying(const struct br_local_check *check, char why[BR_WHY_MAX]);
 
+/* Would the check's wrapper dial our successor, if we stopped now? Not once it has reported its command's end. */
+bool br_local_wrapper_would_return(const struct br_local_check *check);
+
 /* The connection of the check's wrapper has ended. The service stays, and is critical. */
 void br_local_lose_wrapper(struct br_local_check *check);
 

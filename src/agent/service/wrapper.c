@@ -290,22 +290,33 @@ bool br_local_tells_end(enum bruit_health health, const char *output)
     return health == BRUIT_HEALTH_CRITICAL && strcmp(output, COMMAND_STARTS) != 0;
 }
 
+static bool has_told_end(const struct br_local_check *check)
+{
+    const struct bruit_check *view = br_local_check_view(check);
+    return br_local_tells_end(view->health, view->output);
+}
+
+bool br_local_wrapper_would_return(const struct br_local_check *check)
+{
+    return check->wrapper != NULL ? !has_told_end(check) : check->is_awaited;
+}
+
 void br_local_lose_wrapper(struct br_local_check *check)
 {
     struct br_local *local = check->local;
     bool has_waited = !check->is_confirmed;
     BR_ASSERT(check->wrapper != NULL);
+    bool is_stopped = local->agent->state == BR_AGENT_STOPPED;
+    check->is_awaited = is_stopped && br_local_wrapper_would_return(check);
     check->wrapper = NULL;
     check->is_confirmed = false;
-    check->is_awaited = local->agent->state == BR_AGENT_STOPPED; /* the wrapper will find our successor */
-    if (check->is_awaited)
+    if (is_stopped)
         return;
     br_local_note_state(local, true);
     if (has_waited) /* the time of a slow start does not count */
         br_local_delay_deregistration(local, check->service);
     /* The command may still run, so the results of its checks stay until another registration takes the ID. */
-    const struct bruit_check *view = br_local_check_view(check);
-    if (!br_local_tells_end(view->health, view->output))
+    if (!has_told_end(check))
         br_local_set_health(check, BRUIT_HEALTH_CRITICAL,
                             br_bytes_text("\"bruit service run\" has ended, or has lost its connection"));
     check->service->publish_at = 0;
