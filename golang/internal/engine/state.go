@@ -23,6 +23,7 @@ package engine
 // #include "module/kv/module.c"
 // #include "module/kv/owners.c"
 // #include "module/kv/replication/catchup.c"
+// #include "module/kv/replication/contacts.c"
 // #include "module/kv/replication/doubt.c"
 // #include "module/kv/replication/feed.c"
 // #include "module/kv/replication/gossip.c"

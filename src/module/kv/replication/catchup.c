@@ -24,16 +24,15 @@
  * *Progress* is keys that arrive, or the first answer of a synced peer. For a store without a source, it is also a peer
  * that still waits for its own. Such a peer is held by nobody in turn, so waits form no circle.
  *
- * It pings its seeds first, and a round later all other peers, a part in each round. It compares at once with the first
- * synced peer that answers, so dead members cost no time. A seed that stays silent is waited for as long as it lives:
- * the others may be newcomers like us. A source that does not begin to answer makes way for the next, which gets twice
- * the time: the links may just be slow.
+ * It compares at once with the first synced peer that answers a ping (contacts.c), so dead members cost no time. A
+ * source that does not begin to answer makes way for the next, which gets twice the time: the links may just be slow.
  *
  * The program sees "not synced" only if it or the engine expects a join. An agent that has served for a week must not
  * stop because somebody joins it to another one.
  */
 #include "base/check.h"
 #include "module/kv/core.h"
+#include "module/kv/replication/contacts.h"
 #include "module/remembered.h"
 #include "module/search.h"
 
@@ -49,43 +48,10 @@
 #define DOUBLINGS_MAX 5
 /* A store that has given up may stay incomplete for a day. */
 #define GIVEN_UP_ROUND (5 * BRUIT_SECOND)
-#define PINGS_A_ROUND 64
-/* A peer counts as out of reach after so many pings. Gossip needs about that long to tell it that we exist. */
-#define PINGS_MAX 5
 /* A busy peer always has a key that waits for its disk, and a full store never completes a comparison. */
 #define WALKS_MAX 3
 /* After so many comparisons with new or stale peers, we assume that there are no others. */
 #define MEETINGS 6
-
-struct br_kv_contact {
-    uint32_t members; /* that it lists. One that we have not heard of yet may have keys, or a doubt */
-    uint8_t pings;
-    bool is_seed;
-    bool has_answered;
-    bool is_synced;
-    bool has_source; /* it is catching up, and has found a synced peer */
-    uint8_t doubt;   /* its BR_KV_IN_DOUBT and BR_KV_LOST_SOURCE */
-    bool is_compared;
-    bool has_failed;  /* a comparison with it has ended incomplete */
-    bool is_outdated; /* it hides its state from us (module/kv/upgrade.c) */
-};
-
-/* NULL without memory: the peer is then ignored. */
-static struct br_kv_contact *contact_of(struct br_kv *kv, bruit_node node)
-{
-    struct br_kv_catchup *c = &kv->catchup;
-    if (node >= c->contact_count) {
-        size_t count = 2 * (size_t)node, size = sizeof *c->contacts;
-        struct br_kv_contact *more =
-            br_alloc_resize(kv->alloc, c->contacts, c->contact_count * size, count * size);
-        if (more == NULL)
-            return NULL;
-        memset(more + c->contact_count, 0, (count - c->contact_count) * size);
-        c->contacts = more;
-        c->contact_count = count;
-    }
-    return &c->contacts[node];
-}
 
 void br_kv_catchup_fini(struct br_kv *kv)
 {
@@ -276,7 +242,7 @@ static bool takes_census(const struct br_kv *kv)
 static bool may_have_keys_for_us(const struct br_kv *kv, bruit_node node)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    struct br_kv_contact contact = node < c->contact_count ? c->contacts[node] : (struct br_kv_contact){0};
+    struct br_kv_contact contact = br_kv_contact_peek(kv, node);
     bool may_have_store =
         br_host_has_module(kv->host, node) || (takes_census(kv) && br_host_is_hearsay(kv->host, node));
     bool lacks_keys = c->is_ignorant || c->source != 0;
@@ -298,7 +264,7 @@ void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes
     bool is_seed = br_host_is_join_target(kv->host, node);
     if (is_seed || kv->has_joined)
         begin_catchup(kv);
-    struct br_kv_contact *contact = c->is_active ? contact_of(kv, node) : NULL;
+    struct br_kv_contact *contact = c->is_active ? br_kv_contact_of(kv, node) : NULL;
     if (contact == NULL)
         return;
     *contact = (struct br_kv_contact){.is_seed = is_seed || contact->is_seed};
@@ -350,7 +316,7 @@ void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap)
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)
 {
     BR_ASSERT(kv->catchup.is_active);
-    struct br_kv_contact *contact = contact_of(kv, from);
+    struct br_kv_contact *contact = br_kv_contact_of(kv, from);
     if (contact == NULL)
         return;
     bool awaits_source = (flags & BR_KV_HAS_SOURCE) && !(flags & BR_KV_ACCEPTS);
@@ -382,24 +348,6 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     br_kv_sync_with(kv, from);
 }
 
-/* Our list of members may be that of another newcomer. Those who have joined since can hide that in the count. */
-static bool may_source_know_more(const struct br_kv *kv)
-{
-    const struct br_kv_catchup *c = &kv->catchup;
-    uint32_t members = kv->sync.node < c->contact_count ? c->contacts[kv->sync.node].members : 0;
-    return c->has_met_newcomer || members > bruit_member_alive_count(bruit_host_engine(kv->host));
-}
-
-/* A source may end before its list has come. So each comparison replaces the demand of the last, or withdraws it. */
-static void require_list_of_source(struct br_kv *kv, bool is_source)
-{
-    struct br_kv_catchup *c = &kv->catchup;
-    if (c->has_required_list && !br_host_knows_only_rumours(kv->host))
-        return;
-    c->has_required_list = awaits_state(c) && is_source && may_source_know_more(kv);
-    br_host_require_list(kv->host, c->has_required_list ? kv->sync.node : 0);
-}
-
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked)
 {
     struct br_kv_catchup *c = &kv->catchup;
@@ -413,7 +361,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         return;
     }
     /* A source that falls silent in the middle has used up GIVE_UP, and the other peers need time too. */
-    struct br_kv_contact *failed = is_complete ? NULL : contact_of(kv, kv->sync.node);
+    struct br_kv_contact *failed = is_complete ? NULL : br_kv_contact_of(kv, kv->sync.node);
     if (kv->sync.has_brought_keys || (failed != NULL && failed->is_synced && !failed->has_failed))
         br_kv_catchup_on_progress(kv);
     if (failed != NULL)
@@ -421,7 +369,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     /* The records of unknown members are hidden. The next round compares again. */
     if (br_host_awaits_members(kv->host))
         return;
-    require_list_of_source(kv, is_source);
+    br_kv_contacts_require_list(kv, is_source);
     if ((c->is_awaited || c->has_required_list) && br_host_knows_only_rumours(kv->host)) {
         br_host_ask_for_list(kv->host, kv->sync.node);
         return;
@@ -431,7 +379,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     c->walks += is_walked && !is_complete;
     if (!is_complete && !(is_walked && c->walks >= WALKS_MAX))
         return;
-    struct br_kv_contact *contact = is_source ? NULL : contact_of(kv, kv->sync.node);
+    struct br_kv_contact *contact = is_source ? NULL : br_kv_contact_of(kv, kv->sync.node);
     if (contact != NULL) /* it has not answered thereby: only the answer to a ping tells its doubts */
         contact->is_compared = true;
     if (is_source)
@@ -442,7 +390,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
 
 void br_kv_catchup_on_hidden(struct br_kv *kv)
 {
-    struct br_kv_contact *contact = kv->catchup.is_active ? contact_of(kv, kv->sync.node) : NULL;
+    struct br_kv_contact *contact = kv->catchup.is_active ? br_kv_contact_of(kv, kv->sync.node) : NULL;
     if (contact != NULL)
         *contact = (struct br_kv_contact){.has_answered = true, .is_compared = true, .is_outdated = true};
     kv->catchup.source = 0;
@@ -459,7 +407,7 @@ bool br_kv_catchup_may_learn_more(const struct br_kv *kv)
 bool br_kv_catchup_has_caught_up_with(const struct br_kv *kv, bruit_node peer)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    return !c->is_active || (!c->is_awaited && peer < c->contact_count && c->contacts[peer].is_compared);
+    return !c->is_active || (!c->is_awaited && br_kv_contact_peek(kv, peer).is_compared);
 }
 
 uint8_t br_kv_catchup_flags(const struct br_kv *kv)
@@ -519,62 +467,6 @@ static bool is_only_store(const struct br_kv *kv)
 }
 
 /* ------------------------------------------------------------------ rounds */
-
-static bool is_settled_contact(const struct br_kv *kv, const struct br_kv_contact *contact)
-{
-    if (contact->has_answered)
-        return contact->is_compared && !contact->is_synced && !contact->has_source &&
-               !br_kv_shares_doubt(kv, contact->doubt) &&
-               contact->members <= bruit_member_alive_count(bruit_host_engine(kv->host));
-    return !br_kv_shares_doubt(kv, BR_KV_IN_DOUBT) && !contact->is_seed && contact->pings > PINGS_MAX;
-}
-
-/* Compares with the next peer that has answered. Returns whether all peers are compared or out of reach. */
-static bool compare_with_next(struct br_kv *kv)
-{
-    bool is_settled = true, has_compared = false;
-    bruit_node next = 0;
-    uint64_t count = 0;
-    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
-        const struct br_kv_contact *contact = contact_of(kv, node);
-        if (contact == NULL)
-            continue;
-        is_settled = is_settled && is_settled_contact(kv, contact);
-        has_compared = has_compared || contact->is_compared;
-        if (contact->has_answered && !contact->is_compared && !contact->is_synced && !contact->has_source &&
-            bruit_host_random_below(kv->host, ++count) == 0)
-            next = node;
-    }
-    if (next != 0 && kv->sync.state == BR_KV_SYNC_IDLE)
-        br_kv_sync_with(kv, next);
-    return is_settled && has_compared;
-}
-
-/* Pings the seeds, and the next part of the others. Peers that have answered may be synced by now. */
-static void ping_round(struct br_kv *kv)
-{
-    struct br_kv_catchup *c = &kv->catchup;
-    uint32_t left = c->seeds_go_first ? 0 : PINGS_A_ROUND;
-    bruit_node from = c->cursor;
-    if (!c->seeds_go_first && c->source == 0 && awaits_census(kv))
-        br_host_census_round(kv->host);
-    c->seeds_go_first = false;
-    c->cursor = 0;
-    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
-        struct br_kv_contact *contact = contact_of(kv, node);
-        from = from == node ? 0 : from;
-        if (contact == NULL || (!contact->is_seed && from != 0))
-            continue;
-        if (!contact->is_seed && left == 0) {
-            c->cursor = c->cursor == 0 ? node : c->cursor;
-            continue;
-        }
-        left -= !contact->is_seed;
-        if (contact->pings <= PINGS_MAX)
-            contact->pings++;
-        br_kv_ping(kv, node);
-    }
-}
 
 static bool is_fetching(const struct br_kv *kv)
 {
@@ -643,11 +535,13 @@ void br_kv_catchup_tick(struct br_kv *kv)
         give_up(kv);
     } else if (!knows_others(kv)) {
         review_alone(kv);
-    } else if (compare_with_next(kv) && !awaits_census(kv) && alone_synced_at(kv) <= now) {
+    } else if (br_kv_contacts_compare_next(kv) && !awaits_census(kv) && alone_synced_at(kv) <= now) {
         complete_catchup(kv);
     } else if (c->round_at <= now) {
         c->round_at = br_time_add(now, time_of_round(kv));
-        ping_round(kv);
+        if (!c->seeds_go_first && c->source == 0 && awaits_census(kv))
+            br_host_census_round(kv->host);
+        br_kv_contacts_ping_round(kv);
     }
 }
 

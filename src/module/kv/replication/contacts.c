@@ -1,0 +1,104 @@
+/*
+ * Whom a store asks while it catches up, and when it has asked enough.
+ *
+ * It pings its seeds first, and a round later all other peers, a part in each round. A seed that stays silent is waited
+ * for as long as it lives: the others may be newcomers like us.
+ *
+ * Newcomers also know only a part of the members, and records of unknown members are hidden. So a store that may have
+ * its list of members from a newcomer takes that of its source too, before it counts as synced.
+ */
+#include "module/kv/replication/contacts.h"
+
+#define PINGS_A_ROUND 64
+/* A peer counts as out of reach after so many pings. Gossip needs about that long to tell it that we exist. */
+#define PINGS_MAX 5
+
+struct br_kv_contact *br_kv_contact_of(struct br_kv *kv, bruit_node node)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    if (node >= c->contact_count) {
+        size_t count = 2 * (size_t)node, size = sizeof *c->contacts;
+        struct br_kv_contact *more =
+            br_alloc_resize(kv->alloc, c->contacts, c->contact_count * size, count * size);
+        if (more == NULL)
+            return NULL;
+        memset(more + c->contact_count, 0, (count - c->contact_count) * size);
+        c->contacts = more;
+        c->contact_count = count;
+    }
+    return &c->contacts[node];
+}
+
+struct br_kv_contact br_kv_contact_peek(const struct br_kv *kv, bruit_node node)
+{
+    return node < kv->catchup.contact_count ? kv->catchup.contacts[node] : (struct br_kv_contact){0};
+}
+
+/* Our list of members may be that of another newcomer. Those who have joined since can hide that in the count. */
+static bool may_source_know_more(const struct br_kv *kv)
+{
+    uint32_t members = br_kv_contact_peek(kv, kv->sync.node).members;
+    return kv->catchup.has_met_newcomer || members > bruit_member_alive_count(bruit_host_engine(kv->host));
+}
+
+/* A source may end before its list has come. So each comparison replaces the demand of the last, or withdraws it. */
+void br_kv_contacts_require_list(struct br_kv *kv, bool is_source)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    if (c->has_required_list && !br_host_knows_only_rumours(kv->host))
+        return;
+    c->has_required_list = br_host_awaits_state(kv->host) && is_source && may_source_know_more(kv);
+    br_host_require_list(kv->host, c->has_required_list ? kv->sync.node : 0);
+}
+
+static bool is_settled_contact(const struct br_kv *kv, const struct br_kv_contact *contact)
+{
+    if (contact->has_answered)
+        return contact->is_compared && !contact->is_synced && !contact->has_source &&
+               !br_kv_shares_doubt(kv, contact->doubt) &&
+               contact->members <= bruit_member_alive_count(bruit_host_engine(kv->host));
+    return !br_kv_shares_doubt(kv, BR_KV_IN_DOUBT) && !contact->is_seed && contact->pings > PINGS_MAX;
+}
+
+bool br_kv_contacts_compare_next(struct br_kv *kv)
+{
+    bool is_settled = true, has_compared = false;
+    bruit_node next = 0;
+    uint64_t count = 0;
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
+        const struct br_kv_contact *contact = br_kv_contact_of(kv, node);
+        if (contact == NULL)
+            continue;
+        is_settled = is_settled && is_settled_contact(kv, contact);
+        has_compared = has_compared || contact->is_compared;
+        if (contact->has_answered && !contact->is_compared && !contact->is_synced && !contact->has_source &&
+            bruit_host_random_below(kv->host, ++count) == 0)
+            next = node;
+    }
+    if (next != 0 && kv->sync.state == BR_KV_SYNC_IDLE)
+        br_kv_sync_with(kv, next);
+    return is_settled && has_compared;
+}
+
+void br_kv_contacts_ping_round(struct br_kv *kv)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    uint32_t left = c->seeds_go_first ? 0 : PINGS_A_ROUND;
+    bruit_node from = c->cursor;
+    c->seeds_go_first = false;
+    c->cursor = 0;
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
+        struct br_kv_contact *contact = br_kv_contact_of(kv, node);
+        from = from == node ? 0 : from;
+        if (contact == NULL || (!contact->is_seed && from != 0))
+            continue;
+        if (!contact->is_seed && left == 0) {
+            c->cursor = c->cursor == 0 ? node : c->cursor;
+            continue;
+        }
+        left -= !contact->is_seed;
+        if (contact->pings <= PINGS_MAX)
+            contact->pings++;
+        br_kv_ping(kv, node);
+    }
+}

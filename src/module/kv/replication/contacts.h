@@ -1,0 +1,32 @@
+/* What a store that catches up knows of each peer. Only catchup.c uses this. */
+#ifndef BR_MODULE_KV_REPLICATION_CONTACTS_H
+#define BR_MODULE_KV_REPLICATION_CONTACTS_H
+
+#include "module/kv/core.h"
+
+struct br_kv_contact {
+    uint32_t members; /* that it lists. One that we have not heard of yet may have keys, or a doubt */
+    uint8_t pings;
+    bool is_seed;
+    bool has_answered;
+    bool is_synced;
+    bool has_source; /* it is catching up, and has found a synced peer */
+    uint8_t doubt;   /* its BR_KV_IN_DOUBT and BR_KV_LOST_SOURCE */
+    bool is_compared;
+    bool has_failed;  /* a comparison with it has ended incomplete */
+    bool is_outdated; /* it hides its state from us (module/kv/upgrade.c) */
+};
+
+/* NULL without memory: the peer is then ignored. */
+struct br_kv_contact *br_kv_contact_of(struct br_kv *kv, bruit_node node);
+/* All zero for a peer of which nothing is known. */
+struct br_kv_contact br_kv_contact_peek(const struct br_kv *kv, bruit_node node);
+
+/* Pings the seeds, and the next part of the others. Peers that have answered may be synced by now. */
+void br_kv_contacts_ping_round(struct br_kv *kv);
+/* Compares with the next peer that has answered. Returns whether all peers are compared or out of reach. */
+bool br_kv_contacts_compare_next(struct br_kv *kv);
+/* Call it as a comparison ends. If its peer is a source that may know more members, we wait for its list. */
+void br_kv_contacts_require_list(struct br_kv *kv, bool is_source);
+
+#endif
