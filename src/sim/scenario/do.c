@@ -475,7 +475,7 @@ static uint8_t *bits_of(const struct br_run *run, const struct br_node_set *set)
 static int schedule(struct br_run *run, struct br_run_statement *st)
 {
     const struct br_statement *s = st->statement;
-    st->held_since = st->held_but_for_paused_since = BRUIT_NEVER;
+    st->held_since = BRUIT_NEVER;
     if (s->verb >= BR_EXPECT_ONE_VIEW) {
         if (s->has_whom && (st->observers = bits_of(run, &s->whom)) == NULL)
             return BRUIT_ENOMEM;

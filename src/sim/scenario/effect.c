@@ -330,8 +330,6 @@ const char *br_run_shortfall(const struct br_run_statement *st)
         return "for some of \"stays\", none of its observers runs";
     if (st->shortfall != NULL)
         return st->shortfall;
-    if (st->has_spared_paused)
-        return "an observer that does not meet it is paused, and does not count";
     if (s->verb >= BR_NEVER_CHANGE && s->until == BRUIT_NEVER && st->run->was_decided_early &&
         st->run->scenario->settle == 0)
         return "\"until decided\" ends the run without waiting for it; give it an \"until\"";

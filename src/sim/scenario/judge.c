@@ -30,14 +30,9 @@ static const char *state_name(int state)
     return state >= 0 && state < 4 ? names[state] : "unknown";
 }
 
-static bool is_observer(const struct br_run_statement *st, uint32_t node)
+bool br_run_is_observer(const struct br_run_statement *st, uint32_t node)
 {
     return st->observers == NULL || st->observers[node] != 0;
-}
-
-bool br_run_must_meet(const struct br_run_statement *st, uint32_t node)
-{
-    return is_observer(st, node) && !(st->spares_paused && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED);
 }
 
 static bool fits(uint32_t wanted, int state)
@@ -64,7 +59,7 @@ static bool holds_state(const struct br_run_statement *st, char why[WHY_MAX])
     BR_ASSERT(st->subjects != NULL);
     const struct br_run *run = st->run;
     for (uint32_t o = 0; o < run->count; o++) {
-        if (!br_run_must_meet(st, o) || !br_run_is_member(run, o))
+        if (!br_run_is_observer(st, o) || !br_run_is_member(run, o))
             continue;
         for (uint32_t x = 0; x < run->count; x++) {
             int state = x == o || !st->subjects[x] ? -2 : bruit_sim_belief(run->sim, o, x);
@@ -112,7 +107,7 @@ static bool holds_of_stats(const struct br_run_statement *st, char why[WHY_MAX])
     const struct br_statement *s = st->statement;
     struct bruit_stats stats;
     for (uint32_t o = 0; o < run->count; o++) {
-        if (!br_run_must_meet(st, o) || !br_run_is_member(run, o))
+        if (!br_run_is_observer(st, o) || !br_run_is_member(run, o))
             continue;
         bruit_stats_get(bruit_sim_engine(run->sim, o), &stats);
         /* Its own birth is news that somebody alone keeps for the first who comes. */
@@ -137,7 +132,7 @@ static uint64_t count_drops(const struct br_run_statement *st)
     uint64_t sum = 0;
     for (uint32_t o = 0; o < run->count; o++) {
         struct bruit_stats stats = {0};
-        if (!is_observer(st, o))
+        if (!br_run_is_observer(st, o))
             continue;
         if (bruit_sim_engine(run->sim, o) != NULL)
             bruit_stats_get(bruit_sim_engine(run->sim, o), &stats);
@@ -172,7 +167,7 @@ static bool holds_of_requests(const struct br_run_statement *st, char why[WHY_MA
     const struct br_run *run = st->run;
     for (uint32_t o = 0; o < run->count; o++) {
         const struct br_run_node *node = &run->nodes[o];
-        if (!br_run_must_meet(st, o) || !br_run_is_member(run, o))
+        if (!br_run_is_observer(st, o) || !br_run_is_member(run, o))
             continue;
         bool is_so = st->statement->verb == BR_EXPECT_HEARD      ? st->subjects[o] == BR_RUN_HEARD_IN_TIME
                      : st->statement->verb == BR_EXPECT_ANSWERED ? node->is_answered
@@ -197,7 +192,7 @@ static bool holds_values(const struct br_run_statement *st, char why[WHY_MAX])
         struct bruit_kv_entry entry;
         bool is_older = br_scenario_carries(run->scenario, &bruit_kv_module) &&
                         !br_run_has_module(run, o, &bruit_kv_module);
-        if (!br_run_must_meet(st, o) || !br_run_is_member(run, o) || is_older)
+        if (!br_run_is_observer(st, o) || !br_run_is_member(run, o) || is_older)
             continue;
         uint32_t count =
             bruit_kv_get(bruit_sim_engine(run->sim, o), key, 0, &entry) == 0 ? entry.sibling_count : 0;
@@ -255,8 +250,7 @@ static bool has_each_a_new_refusal(const struct br_run_statement *st)
             node->refused_at = br_run_now(st->run);
         node->refused_read = node->refused;
         bool is_fresh = node->refused > 0 && node->refused_at >= st->statement->at;
-        if (!is_observer(st, o) || !br_run_is_member(st->run, o) ||
-            (!is_fresh && bruit_sim_condition(st->run->sim, o) == BRUIT_SIM_PAUSED))
+        if (!br_run_is_observer(st, o) || !br_run_is_member(st->run, o))
             continue;
         observers++;
         fresh += is_fresh;
@@ -304,52 +298,22 @@ static const char *hint_of_missing_request(const struct br_run_statement *st)
     }
 }
 
+static const char *hint_of_pause(const struct br_run_statement *st)
+{
+    bool is_of_each = st->statement->verb != BR_EXPECT_ONE_VIEW && st->statement->verb != BR_EXPECT_DROP &&
+                      st->statement->verb != BR_EXPECT_TRACE;
+    for (uint32_t node = 0; node < st->run->count && is_of_each; node++)
+        if (br_run_is_observer(st, node) && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED)
+            return "; a paused node counts too, unless \"at\" names only others";
+    return "";
+}
+
 static void disappointed(struct br_run_statement *st, const char *what, const char *why)
 {
     BR_ASSERT(!st->is_over);
     st->is_over = st->has_effect = true;
-    br_run_find_line(st->run, st->statement, BR_OUTCOME_STUCK, "what was expected %s: %s%s", what, why,
-                     hint_of_missing_request(st));
-}
-
-/* Returns how many observers are paused. What has held without one counts only while that one stays paused. */
-static uint32_t follow_paused_observers(struct br_run_statement *st)
-{
-    uint32_t count = 0;
-    uint64_t sum = 0;
-    for (uint32_t node = 0; node < st->run->count; node++)
-        if ((st->observers == NULL || st->observers[node]) &&
-            bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED) {
-            count++;
-            sum += (uint64_t)node * node + node;
-        }
-    if (count < st->paused_count || (count == st->paused_count && sum != st->paused_sum)) {
-        st->was_met_but_for_paused = false;
-        st->held_but_for_paused_since = BRUIT_NEVER;
-    }
-    st->paused_count = count;
-    st->paused_sum = sum;
-    return count;
-}
-
-/*
- * An expectation waits for a paused observer as long as it may, and does not fail for it, except by its size. The
- * others may have met it only meanwhile, as with a member that is dead and then forgotten.
- */
-static bool holds_but_for_paused(struct br_run_statement *st, bool is_wait_over, char why[WHY_MAX])
-{
-    if (st->statement->verb == BR_EXPECT_MEMORY || follow_paused_observers(st) == 0)
-        return false;
-    st->spares_paused = true;
-    bool is_held = holds(st, why);
-    st->spares_paused = false;
-    bruit_time now = br_run_now(st->run), *since = &st->held_but_for_paused_since;
-    st->was_met_but_for_paused |= *since != BRUIT_NEVER && now - *since > st->statement->stays;
-    *since = is_held && br_run_has_witness(st) ? br_time_min(*since, now) : BRUIT_NEVER;
-    st->was_met_but_for_paused |= *since != BRUIT_NEVER && now - *since >= st->statement->stays;
-    is_held = is_wait_over && (is_held || st->was_met_but_for_paused);
-    st->has_spared_paused |= is_held;
-    return is_held;
+    br_run_find_line(st->run, st->statement, BR_OUTCOME_STUCK, "what was expected %s: %s%s%s", what, why,
+                     hint_of_missing_request(st), hint_of_pause(st));
 }
 
 static void judge(struct br_run_statement *st, bool is_end)
@@ -365,7 +329,6 @@ static void judge(struct br_run_statement *st, bool is_end)
     }
     st->has_begun = true;
     bool is_held = st->is_seen || holds(st, why), is_due = is_end || now >= s->at + s->within;
-    is_held = is_held || holds_but_for_paused(st, held_before || now >= s->at + s->within, why);
     if (!is_held && (held_before || is_due)) {
         if (s->verb == BR_EXPECT_ONE_VIEW)
             explain_dissent(st->run, why);
@@ -394,7 +357,6 @@ static void judge(struct br_run_statement *st, bool is_end)
     }
     st->was_unobserved |= held_before && !has_witness && now - st->held_since < s->stays;
     st->is_over = st->held_since == BRUIT_NEVER ? is_due : now - st->held_since >= s->stays;
-    st->is_over |= st->has_spared_paused && st->was_met_but_for_paused;
 }
 
 void br_run_judge(struct br_run *run, bool is_end)
@@ -498,7 +460,7 @@ bruit_time br_run_next_judging(const struct br_run *run)
 /* One look-up tells whether this change may end a belief that must stay. */
 static bool may_end_belief(const struct br_run_statement *st, uint32_t node, uint32_t about)
 {
-    if (!is_staying_belief(st) || about == BRUIT_SIM_NOBODY || about == node || !is_observer(st, node))
+    if (!is_staying_belief(st) || about == BRUIT_SIM_NOBODY || about == node || !br_run_is_observer(st, node))
         return false;
     int state = bruit_sim_belief(st->run->sim, node, about);
     if (st->statement->verb == BR_EXPECT_STATE)
@@ -533,7 +495,7 @@ void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_c
             judge(st, false);
         if (s->verb != BR_NEVER_CHANGE || !(told->changes & s->number) || told->about == BRUIT_SIM_NOBODY)
             continue;
-        if (!is_name_of_subject(st, told->about) || !is_observer(st, node) || node == told->about ||
+        if (!is_name_of_subject(st, told->about) || !br_run_is_observer(st, node) || node == told->about ||
             !is_in_time(run, s))
             continue;
         st->has_effect = true; /* also at a process that is leaving */
@@ -548,7 +510,7 @@ void br_run_judge_trace(struct br_run *run, uint32_t node, const struct bruit_tr
         struct br_run_statement *st = &run->statements[i];
         const struct br_statement *s = st->statement;
         if ((s->verb != BR_NEVER_TRACE && s->verb != BR_EXPECT_TRACE) || s->number != record->id ||
-            !is_observer(st, node))
+            !br_run_is_observer(st, node))
             continue;
         if (s->verb == BR_EXPECT_TRACE) {
             st->is_seen = st->is_seen || br_run_now(run) >= s->at;

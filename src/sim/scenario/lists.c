@@ -27,7 +27,7 @@ bool br_run_lists_hold(const struct br_run_statement *st, char *why, size_t why_
     const struct bruit_module *module = is_service ? &bruit_service_module : &bruit_status_module;
     BR_ASSERT(is_service || st->statement->verb == BR_EXPECT_LISTED);
     for (uint32_t observer = 0; observer < run->count; observer++) {
-        if (!br_run_must_meet(st, observer) || !br_run_is_member(run, observer) ||
+        if (!br_run_is_observer(st, observer) || !br_run_is_member(run, observer) ||
             !br_run_has_module(run, observer, module))
             continue;
         for (uint32_t subject = 0; subject < run->count; subject++) {

@@ -123,12 +123,6 @@ struct br_run_statement {
     const char *hindrance; /* why it has had none, if the general reasons do not say; or NULL */
     bool is_seen;    /* expect: something has happened that meets it for good */
     bool was_unobserved; /* expect: for a part of `stays` */
-    bool spares_paused;  /* expect: while it is asked whether only paused observers disappoint it */
-    bool has_spared_paused;
-    bool was_met_but_for_paused; /* for the whole of `stays` */
-    bruit_time held_but_for_paused_since;
-    uint32_t paused_count; /* of its observers, when it was last judged */
-    uint64_t paused_sum;   /* tells them from as many others */
     const char *shortfall; /* why the action has failed for some of its nodes; or NULL */
     uint64_t counter;    /* expect drop: the sum of its observers, when it was last read */
 };
@@ -420,8 +414,8 @@ bool br_run_lists_hold(const struct br_run_statement *st, char *why, size_t why_
 /* judge.c */
 void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_change *told);
 void br_run_judge_trace(struct br_run *run, uint32_t node, const struct bruit_trace_record *record);
-/* Whether the node is one of the observers that the expectation asks now. */
-bool br_run_must_meet(const struct br_run_statement *st, uint32_t node);
+/* Whether the line's `at` names the node, or the line has no `at`. */
+bool br_run_is_observer(const struct br_run_statement *st, uint32_t node);
 /* Looks at what is expected now; at the end of the run, nothing is left to hope for. */
 void br_run_judge(struct br_run *run, bool is_end);
 /* The same after one moment of the world, for what may have changed in it. */

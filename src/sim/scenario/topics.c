@@ -244,7 +244,7 @@ bool br_run_topic_holds(const struct br_run_statement *st, char *why, size_t why
     const struct br_run *run = st->run;
     for (uint32_t node = 0; node < run->count; node++) {
         struct bruit_topic_stats stats;
-        if (!br_run_must_meet(st, node) || !br_run_is_member(run, node) ||
+        if (!br_run_is_observer(st, node) || !br_run_is_member(run, node) ||
             bruit_topic_stats_get(bruit_sim_engine(run->sim, node), &stats) != 0)
             continue;
         uint64_t messages = stats.published + stats.received;

@@ -222,12 +222,12 @@ static void test_an_expectation_needs_somebody_who_could_disappoint_it(void **st
         {"nodes 4;like agent;at 5s partition n3;at 9s pause n3 for 3s;at 10s put n0 k v;"
          "at 10s expect values k 1 within 20s;at 29s pause n1 for 2s", "is not so"},
         {"nodes 3;like agent;at 5s pause n1 for 20s;at 12s event n0 e 100kB;at 10s expect refused at n0,n1 within 5s",
-         "line 5 counts only in part: an observer"},
+         "a paused node counts too"},
         {"nodes 3;like agent;at 5s leave n0;never failed n1 at n0 from 5100ms until 5900ms", PASSES},
         {"nodes 4;like agent;at 1s pause n1 for 2m;at 10s kill n3;at 10s expect n3 dead within 90s",
-         "line 5 counts only in part: an observer"},
+         "a paused node counts too"},
         {"nodes 3;like agent;at 5s pause n1;at 10s put n0 k v ttl 10s;at 11s expect values k 1 within 20s stays 2s",
-         "line 5 counts only in part: an observer"},
+         "a paused node counts too"},
         {"nodes 3;like agent;at 5s pause n1;at 10s put n0 k v ttl 10s;at 11s expect values k 1 within 20s stays 15s",
          "is not so"},
         {"nodes 3;at 1s kill n0;never failed n1 at n0 from 2s until 2500ms;at 2100ms restart n0", PASSES},
@@ -553,11 +553,21 @@ static void test_a_check_that_cannot_judge_says_so(void **state)
     TRY_ALL(examples);
 }
 
-static void test_a_paused_node_observes_nothing(void **state)
+static void test_a_paused_node_is_waited_for_and_is_no_witness(void **state)
 {
     static const struct example examples[] = {
         {"nodes 5;like agent;at 5s pause n0;at 6s kill n1;at 6s expect n1 dead within 20s",
-         "part: an observer that does not meet it is paused"},
+         "is not so: to n0, n1 is alive; a paused node counts too"},
+        {"nodes 5;like agent;at 5s pause n0;at 6s kill n1;at 6s expect n1 dead at n2,n3,n4 within 20s", PASSES},
+        {"nodes 5;at 1s pause n1 for 100s;at 2s kill n4;at 2s expect n4 gone within 90s stays 20s;at 20s restart n4;"
+         "at 30s kill n4",
+         "is not so: to n1, n4 is alive"},
+        {"nodes 7;at 1s pause n1 for 60s;at 2s kill n6;at 2s expect n6 dead within 70s;at 61s pause n2,n3 for 30s;"
+         "at 61s partition n1",
+         "what was expected is not so"},
+        {"nodes 4;like agent;at 1s event n0,n1 x 60000;at 5s pause n1 for 5s;at 6s event n0 x 60000;"
+         "at 6s expect refused at n0,n1 within 20s",
+         "nothing: only what happened before its time"},
         {"nodes 3;at 5s pause n0;at 6s kill n1;at 7s expect n1 alive at n0", "nothing: it is about no other node"},
         {"nodes 3;at 5s pause n0;never failed n1 at n0 from 6s until 9s", "nothing: it is about no other node"},
         {"nodes 3;at 1s expect n1 alive at n0 stays 5s;at 2s pause n0", "part: for some of"},
@@ -634,7 +644,7 @@ static void test_a_warning_comes_exactly_where_a_line_has_done_less_than_it_says
         {"nodes 3;at 1s replace n0 by n1,n2", "part: it takes only the first"},
         {"nodes 70;like agent;for 21s;at 5s clog of n2 for 10060ms;at 5s pause n2 for 10020ms;at 6s kill n1;"
          "at 12s expect n1 gone stays 8s",
-         "part: an observer that does not meet it is paused, and does not count.\nVerdict: liveness"},
+         "is not so: to n2, n1 is alive; a paused node counts too"},
         {"nodes 3;like agent;at 1s clone n1;at 2s start n3;at 10s freeze n2;at 10s kill n2;at 10s expect one view",
          "expected is not so: "},
         {"nodes 3;like agent;at 1s clone n1;at 5s query n0 q;at 5s expect answered at n0 within 5s", PASSES},
@@ -729,7 +739,7 @@ int main(void)
         cmocka_unit_test(test_settings_that_cannot_work_are_not_blamed_on_the_engine),
         cmocka_unit_test(test_every_action_may_begin_rumours),
         cmocka_unit_test(test_a_check_that_cannot_judge_says_so),
-        cmocka_unit_test(test_a_paused_node_observes_nothing),
+        cmocka_unit_test(test_a_paused_node_is_waited_for_and_is_no_witness),
         cmocka_unit_test(test_a_warning_names_the_real_reason),
         cmocka_unit_test(test_a_word_out_of_its_place_is_not_its_own_correction),
         cmocka_unit_test(test_a_setting_that_a_later_line_takes_back_gets_a_warning),
