@@ -73,10 +73,24 @@ static bool holds_state(const struct br_run_statement *st, char why[WHY_MAX])
     return true;
 }
 
+/* The first process that is leaving or stopping, or BRUIT_SIM_NOBODY. */
+static uint32_t first_departing(const struct br_run *run)
+{
+    for (uint32_t node = 0; node < run->count; node++)
+        if (bruit_sim_engine(run->sim, node) != NULL && !br_run_is_member(run, node))
+            return node;
+    return BRUIT_SIM_NOBODY;
+}
+
 /* Costs one look-up for each pair, so it runs only for a finding. */
 static void explain_dissent(const struct br_run *run, char why[WHY_MAX])
 {
-    (void)snprintf(why, WHY_MAX, "some know members that no node is");
+    uint32_t departing = first_departing(run);
+    if (departing != BRUIT_SIM_NOBODY) {
+        (void)snprintf(why, WHY_MAX, "n%u is still leaving or stopping", (unsigned)departing);
+        return;
+    }
+    (void)snprintf(why, WHY_MAX, "two processes have one name, or some know a member that no node is");
     for (uint32_t o = 0; o < run->count; o++)
         for (uint32_t x = 0; x < run->count && bruit_sim_engine(run->sim, o) != NULL; x++) {
             int state = bruit_sim_belief(run->sim, o, x);
@@ -210,7 +224,8 @@ static bool holds_values(const struct br_run_statement *st, char why[WHY_MAX])
 static bool holds(const struct br_run_statement *st, char why[WHY_MAX])
 {
     switch (st->statement->verb) {
-    case BR_EXPECT_ONE_VIEW: return bruit_sim_all_agree(st->run->sim, NULL);
+    case BR_EXPECT_ONE_VIEW:
+        return first_departing(st->run) == BRUIT_SIM_NOBODY && bruit_sim_all_agree(st->run->sim, NULL);
     case BR_EXPECT_STATE: return holds_state(st, why);
     case BR_EXPECT_LISTED:
     case BR_EXPECT_SERVICE: return br_run_lists_hold(st, why, WHY_MAX);
