@@ -228,12 +228,34 @@ bool br_run_has_witness(const struct br_run_statement *st)
     return false;
 }
 
-void br_run_note_observers(struct br_run_statement *st)
+static bool is_unobserved_prohibition(const struct br_run_statement *st)
 {
     const struct br_statement *s = st->statement;
     bruit_time now = br_run_now(st->run);
-    if (s->verb >= BR_NEVER_CHANGE && !st->has_effect && now >= s->at && now < s->until)
+    return s->verb >= BR_NEVER_CHANGE && !st->has_effect && now >= s->at && now < s->until;
+}
+
+void br_run_note_observers(struct br_run_statement *st)
+{
+    if (is_unobserved_prohibition(st))
         st->has_effect = br_run_has_witness(st);
+}
+
+static void note_all_observers(struct bruit_sim *sim, void *context)
+{
+    struct br_run *run = context;
+    (void)sim;
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
+        br_run_note_observers(&run->statements[i]);
+}
+
+void br_run_note_observers_after_moment(struct br_run *run)
+{
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
+        if (is_unobserved_prohibition(&run->statements[i])) {
+            (void)bruit_sim_at(run->sim, br_run_now(run), note_all_observers, run); /* else the next look notes them */
+            return;
+        }
 }
 
 static bool has_turns_left(const struct br_run_statement *st)

@@ -135,8 +135,7 @@ void br_run_note_acted(struct br_run *run)
 {
     run->has_news = true;
     br_truth_update(run);
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
-        br_run_note_observers(&run->statements[i]);
+    br_run_note_observers_after_moment(run);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->on_act != NULL)
             br_checks[i]->on_act(run, run->check_state[i]);

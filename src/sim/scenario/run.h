@@ -400,6 +400,8 @@ void br_run_note_faults_felt(struct br_run *run, uint32_t node);
 void br_run_note_refusal(struct br_run_statement *st, uint32_t node);
 /* Notes whether a prohibition has an observer, while it applies. */
 void br_run_note_observers(struct br_run_statement *st);
+/* The same for all lines, once the other actions of this moment are done: they may end the observers. */
+void br_run_note_observers_after_moment(struct br_run *run);
 /* Whether a node runs now that could disappoint the expectation or prohibition. */
 bool br_run_has_witness(const struct br_run_statement *st);
 /* After a whole run: why the statement proved nothing, or NULL. */

@@ -639,6 +639,7 @@ static void test_a_warning_comes_exactly_where_a_line_has_done_less_than_it_says
         {"nodes 3;like agent;at 1s leave n2;at 1s expect one view within 10s stays 5s", PASSES},
         {"nodes 3;like agent;latency 100ms;at 1s put n2 k v;at 1s stop n2;at 1s expect one view within 1m stays 5s",
          PASSES},
+        {"nodes 3;at 5s kill n2;at 5s kill n0;never failed n2 at n0 from 5s", "line 4 proves nothing: "},
         {"nodes 3;at 1s replace n1 by n1", "line 2 proves nothing: it names no other node"},
         {"nodes 3;begin stopped;at 1s start n0,n1;never failed n2", "nothing: it is about no other node that has run"},
         {"nodes 3;begin stopped;at 1s start n0,n1;at 5s start n2;never failed n2", PASSES},
