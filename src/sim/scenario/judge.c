@@ -432,15 +432,22 @@ void br_run_judge_process(struct br_run *run)
         }
 }
 
+bruit_time br_run_undecided_until(const struct br_run *run)
+{
+    bruit_time until = 0;
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
+        const struct br_statement *s = run->statements[i].statement;
+        if (!is_expectation(&run->statements[i]))
+            until = br_time_max(until, br_time_max(br_statement_end(s), 1)); /* a run must take its first step */
+    }
+    return until;
+}
+
 bool br_run_is_decided(const struct br_run *run)
 {
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
-        const struct br_run_statement *st = &run->statements[i];
-        bruit_time now = br_run_now(run), end = br_statement_end(st->statement);
-        bool has_expired = st->statement->verb >= BR_NEVER_CHANGE && now == st->statement->until;
-        if (is_expectation(st) ? !st->is_over : now <= end && !has_expired)
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
+        if (is_expectation(&run->statements[i]) && !run->statements[i].is_over)
             return false;
-    }
     return true;
 }
 

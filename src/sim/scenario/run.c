@@ -15,8 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* How often `until decided` asks, and checkers look. */
-#define LOOK_EVERY (100 * BRUIT_MILLISECOND)
+/* How often checkers look. */
 #define CHECK_EVERY BRUIT_SECOND
 /* What a run without `for` goes on after its last statement. */
 #define AFTERWARDS (10 * BRUIT_SECOND)
@@ -504,11 +503,11 @@ static void look(struct br_run *run)
     count_coverage(run, 1);
 }
 
-/* To `until`, stopping to look. False: interrupted. */
-static bool run_until(struct br_run *run, bruit_time until)
+/* To `until`, stopping to look; or only until `is_enough`, which may be NULL. False: interrupted. */
+static bool run_until(struct br_run *run, bruit_time until, bool (*is_enough)(const struct br_run *run))
 {
     bruit_time next_look = (br_run_now(run) / CHECK_EVERY + 1) * CHECK_EVERY;
-    while (br_run_now(run) < until) {
+    while (br_run_now(run) < until && (is_enough == NULL || !is_enough(run))) {
         bruit_time next = br_time_min(br_time_min(next_look, until), br_run_next_judging(run));
         if (run->capacity <= BR_TRUTH_NODES_MAX && br_run_has_pending(run))
             (void)bruit_sim_step(run->sim, next); /* the time tells how far it came */
@@ -544,7 +543,7 @@ static bool settle(struct br_run *run)
     while (agreed == BRUIT_NEVER || br_run_now(run) < agreed + run->scenario->settle) {
         if (run->finding_total > findings || (agreed == BRUIT_NEVER && br_run_now(run) > start + SETTLE_MAX))
             return true;
-        if (!run_until(run, br_run_now(run) + BRUIT_SECOND))
+        if (!run_until(run, br_run_now(run) + BRUIT_SECOND, NULL))
             return false;
         if (agreed == BRUIT_NEVER && br_run_agrees(run))
             agreed = br_run_now(run);
@@ -554,10 +553,8 @@ static bool settle(struct br_run *run)
 
 static bool run_until_decided(struct br_run *run, bruit_time end)
 {
-    while (br_run_now(run) < end && !br_run_is_decided(run))
-        if (!run_until(run, br_time_min(end, br_run_now(run) + LOOK_EVERY)))
-            return false;
-    return true;
+    return run_until(run, br_time_min(end, br_run_undecided_until(run)), NULL) &&
+           run_until(run, end, br_run_is_decided);
 }
 
 bool br_run_all(struct br_run *run)
@@ -569,7 +566,7 @@ bool br_run_all(struct br_run *run)
     else if (scenario->settle == 0)
         end += AFTERWARDS;
     run->end = end + scenario->settle;
-    bool is_whole = scenario->ends_when_decided ? run_until_decided(run, end) : run_until(run, end);
+    bool is_whole = scenario->ends_when_decided ? run_until_decided(run, end) : run_until(run, end, NULL);
     run->was_decided_early = br_run_now(run) < end;
     run->end = br_run_now(run) + scenario->settle;
     is_whole = is_whole && (scenario->settle == 0 || settle(run));

@@ -428,7 +428,9 @@ void br_run_judge_process(struct br_run *run);
 bool br_run_has_pending(const struct br_run *run);
 /* When br_run_judge() is due at the latest, which may be now; or BRUIT_NEVER. */
 bruit_time br_run_next_judging(const struct br_run *run);
-/* Are all actions and timed prohibitions over, and is each expectation met or failed? */
+/* When the last action or timed prohibition is over. */
+bruit_time br_run_undecided_until(const struct br_run *run);
+/* Is each expectation met or failed? */
 bool br_run_is_decided(const struct br_run *run);
 
 void br_run_find_line(struct br_run *run, const struct br_statement *s, enum br_outcome kind,

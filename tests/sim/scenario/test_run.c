@@ -438,6 +438,20 @@ static void test_until_decided_waits_only_for_actions_and_expectations(void **st
     }
 }
 
+static void test_until_decided_ends_at_the_deciding_moment(void **state)
+{
+    char error[200];
+    struct br_run *run;
+    struct br_scenario *scenario =
+        parse("nodes 4\nlike agent\nuntil decided\nat 1s expect n3 dead within 20s\nat 1s kill n3\n");
+    (void)state;
+    assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, error, sizeof error), 0);
+    assert_true(br_run_all(run));
+    assert_int_equal(br_run_now(run), run->statements[0].held_since);
+    br_run_free(run);
+    br_scenario_free(scenario);
+}
+
 static void test_stored_values_are_no_leak(void **state)
 {
     static char text[80000];
@@ -470,6 +484,7 @@ int main(void)
         cmocka_unit_test(test_drawn_scenarios_replay),
         cmocka_unit_test(test_a_damaged_recording_is_refused_or_shows),
         cmocka_unit_test(test_a_statement_without_effect_gets_a_warning),
+        cmocka_unit_test(test_until_decided_ends_at_the_deciding_moment),
         cmocka_unit_test(test_stored_values_are_no_leak),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
