@@ -10,7 +10,7 @@
 static uint8_t mask_of_byte(unsigned prefix, unsigned index)
 {
     unsigned bits = prefix <= 8 * index ? 0 : prefix - 8 * index;
-    return bits >= 8 ? 0xff : (uint8_t)(0xff00 >> bits);
+    return (uint8_t)(bits >= 8 ? 0xff : 0xff00 >> bits);
 }
 
 static void keep_prefix(struct bruit_addr *addr, unsigned prefix)
@@ -26,7 +26,7 @@ static void add_behind_prefix(struct bruit_addr *addr, unsigned prefix, long lon
     BR_ASSERT(addr->size <= sizeof addr->ip);
     for (unsigned place = 0; place < addr->size; place++) {
         unsigned index = addr->size - 1u - place, mask = mask_of_byte(prefix, index);
-        uint8_t digit = place < 8 ? (uint8_t)((uint64_t)number >> 8 * place) : number < 0 ? 0xff : 0;
+        uint8_t digit = (uint8_t)(place < 8 ? (uint64_t)number >> 8 * place : number < 0 ? 0xff : 0);
         unsigned sum = addr->ip[index] + digit + carry;
         carry = sum >> 8;
         addr->ip[index] = (uint8_t)((addr->ip[index] & mask) | (sum & ~mask));
