@@ -46,7 +46,7 @@ static void set_begin(struct br_words *w)
 static void finish_profile(struct br_scenario *scenario)
 {
     struct bruit_config *engine = &scenario->config.engine;
-    engine->compression = false; /* it changes no decision, and would take most of the time */
+    engine->compression = scenario->is_like_agent; /* it takes much of the time of a large run */
     if (scenario->is_like_agent) {
         engine->watch = BRUIT_WATCH_ON;
         engine->has_store = true;

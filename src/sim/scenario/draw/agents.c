@@ -27,8 +27,8 @@ static void draw_site(struct br_draw *d)
 static void draw_mixed_settings(struct br_draw *d)
 {
     static const char *const settings[] = {
-        "watch off",       "watch off",      "watch fast",           "has_store no",          "has_store no",
-        "compression yes", "gossip_nodes 1", "packet_size_max 1152", "push_pull_interval 10s"};
+        "watch off",      "watch off",      "watch fast",           "has_store no",          "has_store no",
+        "compression no", "gossip_nodes 1", "packet_size_max 1152", "push_pull_interval 10s"};
     for (uint32_t count = between(d, 1, 2); count > 0; count--) {
         say(d, "node ");
         br_draw_nodes(d);
