@@ -165,6 +165,7 @@ struct br_sim_node {
     struct bruit_addr addr;
     struct bruit_addr source; /* the same as packets show it: IPv4 in 4 bytes */
     bruit_time addr_since;
+    bruit_time old_links_until; /* a link that it opens or accepts before then stands for one that is old */
     uint8_t *name;
     uint32_t name_size;
     uint32_t starts;

@@ -102,6 +102,7 @@ static int introduce(struct br_sim_node *node, const struct guests *guests, cons
     int status =
         br_engine_preload(node->engine, records, guests->incarnations, guests->capabilities, guests->count);
     br_engine_preload_lives(node->engine, records, guests->lives, guests->count);
+    node->old_links_until = node->shard->now + BRUIT_SECOND;
     settle_quietly(node);
     return status;
 }

@@ -257,6 +257,18 @@ static void take_more(struct br_sim_node *node, struct br_sim_line *line)
         br_sim_input(node, (struct bruit_sim_input){.type = BRUIT_SIM_IN_SENT, .stream = line->stream});
 }
 
+/*
+ * The members of a preloaded cluster all open their links at once. Real ones have started at any time, and the phase of
+ * keepalive decides how soon a cut is noticed. So the links of each dialler get a phase from the seed.
+ */
+static bruit_time first_keepalive(const struct br_sim_node *node, const struct br_sim_line *line)
+{
+    uint32_t dialler = line->is_dialler ? node->index : line->peer;
+    if (node->shard->now >= node->old_links_until)
+        return KEEPALIVE;
+    return KEEPALIVE - br_sim_mix(br_sim_mix(node->sim->config.seed) + dialler) % KEEPALIVE;
+}
+
 static void send_chunk(struct br_sim_node *node, const struct bruit_stream_op *op)
 {
     struct br_sim_line *line = find_stream(node, op->stream);
@@ -267,7 +279,7 @@ static void send_chunk(struct br_sim_node *node, const struct bruit_stream_op *o
     line->unread += packet->size;
     if (op->is_watched && !line->is_watched) {
         line->is_watched = true;
-        tell_ourselves(node, line->number, BR_SIM_KEEPALIVE, 0, node->shard->now + KEEPALIVE);
+        tell_ourselves(node, line->number, BR_SIM_KEEPALIVE, 0, node->shard->now + first_keepalive(node, line));
     }
     br_sim_stream_transmit(node, packet);
     line = find_stream(node, op->stream);

@@ -1,6 +1,7 @@
 /*
  * Scenarios: what their text says, what a mistake in it is told, and that a run does what it says.
  */
+#include "base/time.h"
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/swarm/swarm.h"
@@ -452,6 +453,28 @@ static void test_until_decided_ends_at_the_deciding_moment(void **state)
     br_scenario_free(scenario);
 }
 
+/* A keepalive may have passed just before the cut, or be due just after it. */
+static void test_seeds_differ_in_how_soon_a_cut_at_a_whole_second_is_known(void **state)
+{
+    bruit_time soonest = BRUIT_NEVER, latest = 0;
+    (void)state;
+    for (unsigned seed = 1; seed <= 10; seed++) {
+        char text[200];
+        struct br_run *run;
+        (void)snprintf(text, sizeof text,
+                       "seed %u\nnodes 3\nlike agent\nuntil decided\nat 2s partition n0\n"
+                       "at 2s expect n0 dead at n1 within 9s\n", seed);
+        struct br_scenario *scenario = parse(text);
+        assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, text, sizeof text), 0);
+        assert_true(br_run_all(run));
+        soonest = br_time_min(soonest, br_run_now(run));
+        latest = br_time_max(latest, br_run_now(run));
+        br_run_free(run);
+        br_scenario_free(scenario);
+    }
+    assert_true(latest - soonest > 300 * BRUIT_MILLISECOND);
+}
+
 static void test_stored_values_are_no_leak(void **state)
 {
     static char text[80000];
@@ -485,6 +508,7 @@ int main(void)
         cmocka_unit_test(test_a_damaged_recording_is_refused_or_shows),
         cmocka_unit_test(test_a_statement_without_effect_gets_a_warning),
         cmocka_unit_test(test_until_decided_ends_at_the_deciding_moment),
+        cmocka_unit_test(test_seeds_differ_in_how_soon_a_cut_at_a_whole_second_is_known),
         cmocka_unit_test(test_stored_values_are_no_leak),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
