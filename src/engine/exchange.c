@@ -329,8 +329,6 @@ int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer
     engine->join.has_list |= is_list;
     if (is_list && purpose != BR_STREAM_THEIRS)
         refute_put_off_accusation(engine);
-    if (is_list && br_addr_equal(peer, &engine->join.list_wanted_from))
-        engine->join.list_wanted_from = (struct bruit_addr){.size = 0};
     if (header->join)
         br_path_joined(&engine->path);
     if (status == 0 && header->user_state_size > 0)

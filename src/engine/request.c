@@ -81,7 +81,7 @@ bool br_host_knows_only_rumours(const struct bruit_host *host)
 {
     const struct bruit_engine *engine = host->engine;
     return engine->core.config.detector == BRUIT_DETECTOR_SWIM &&
-           (!engine->join.has_list || engine->join.list_wanted_from.size != 0);
+           (!engine->join.has_list || engine->join.requires_list);
 }
 
 void br_host_set_awaits_state(struct bruit_host *host, bool awaits_state)
@@ -94,11 +94,9 @@ bool br_host_awaits_state(const struct bruit_host *host)
     return host->engine->join.awaits_state;
 }
 
-void br_host_require_list(struct bruit_host *host, bruit_node node)
+void br_host_require_list(struct bruit_host *host, bool is_required)
 {
-    const struct br_core *core = &host->engine->core;
-    host->engine->join.list_wanted_from =
-        br_view_is_known(&core->view, node) ? br_core_addr(core, node) : (struct bruit_addr){.size = 0};
+    host->engine->join.requires_list = is_required;
 }
 
 /* A sync whose connection does not open takes stream_timeout, and is not waited for. */
@@ -111,7 +109,8 @@ void br_host_ask_for_list(struct bruit_host *host, bruit_node node)
     if (engine->core.now < engine->join.list_ask_at || !br_view_is_known(view, node) || !br_view_is_live(view, node))
         return;
     engine->join.list_ask_at = br_time_add(engine->core.now, LIST_ASK_INTERVAL);
-    (void)br_stream_sync_with(engine, node); /* else the module asks again */
+    if (br_stream_sync_with(engine, node) == 0) /* else the module asks again */
+        engine->streams.items[engine->streams.count - 1]->is_for_list = engine->join.requires_list;
 }
 
 static void tell_joined(struct bruit_engine *engine, const struct br_join_request *request)

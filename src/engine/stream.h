@@ -77,6 +77,7 @@ struct br_stream {
     bool is_chunk_out; /* the driver has a chunk and has not said that it is sent */
     bool is_reconnect; /* SYNC: with an address, not with a member of the view */
     bool is_with_heir; /* SYNC: of br_host_ask_heir() */
+    bool is_for_list;  /* SYNC: its answer meets br_host_require_list() */
     bool is_to_suspect; /* SYNC: the first of br_carry_suspicion() */
     bool has_offer;    /* the peer's state has the offer of TLS */
     bool is_syncing;   /* THEIRS: counted as a push/pull */

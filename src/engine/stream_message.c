@@ -286,8 +286,11 @@ static int merge_state(struct bruit_engine *engine, struct br_stream *stream,
     bool is_our_join = stream->purpose == BR_STREAM_JOIN;
     if (state->heartbeats != NULL)
         return br_heartbeat_state_merge(engine, state->heartbeats, state->body, is_our_join);
-    return br_exchange_merge(engine, &stream->peer, &stream->pushpull.header, state->body, &stream->versions,
-                             (enum br_stream_purpose)stream->purpose);
+    int status = br_exchange_merge(engine, &stream->peer, &stream->pushpull.header, state->body, &stream->versions,
+                                   (enum br_stream_purpose)stream->purpose);
+    if (status == 0 && stream->is_for_list && stream->pushpull.header.nodes > 0)
+        engine->join.requires_list = false;
+    return status;
 }
 
 /* Warns at 60 % of a limit, as memberlist does: above the limit nobody can join any more. */

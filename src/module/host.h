@@ -42,8 +42,8 @@ bool br_host_is_join_target(const struct bruit_host *host, bruit_node node);
 bool br_host_awaits_members(const struct bruit_host *host);
 /* Has no member given us its list yet? That can outlast all joins, as when the only seed stops. */
 bool br_host_knows_only_rumours(const struct bruit_host *host);
-/* Makes that true again, until a sync that we begin with this member has brought its list. 0 withdraws that. */
-void br_host_require_list(struct bruit_host *host, bruit_node node);
+/* Makes that true again, until any member answers that br_host_ask_for_list() has asked meanwhile. */
+void br_host_require_list(struct bruit_host *host, bool is_required);
 /* A member that still lacks the state of its cluster is a newcomer at any age: those that it has met may be new too. */
 void br_host_set_awaits_state(struct bruit_host *host, bool awaits_state);
 bool br_host_awaits_state(const struct bruit_host *host);

@@ -35,7 +35,7 @@ struct br_join {
     bool has_answer; /* another member has answered a join or a sync, with all members that it knows */
     bool has_list; /* we have merged the whole state of another member, whichever side dialled */
     bool awaits_state; /* br_host_set_awaits_state() */
-    struct bruit_addr list_wanted_from; /* a module trusts no list until this member's has come; size 0: none does */
+    bool requires_list; /* br_host_require_list() */
     uint32_t put_off_accusation; /* the highest incarnation of a suspicion of us that came before has_answer */
     bruit_time list_ask_at; /* until then no module gets another sync for that */
 };

@@ -41,14 +41,14 @@ static bool may_source_know_more(const struct br_kv *kv)
     return kv->catchup.has_met_newcomer || members > bruit_member_alive_count(bruit_host_engine(kv->host));
 }
 
-/* A source may end before its list has come. So each comparison replaces the demand of the last, or withdraws it. */
+/* All sources may end before a list has come. So a comparison with any other peer withdraws the demand. */
 void br_kv_contacts_require_list(struct br_kv *kv, bool is_source)
 {
     struct br_kv_catchup *c = &kv->catchup;
     if (c->has_required_list && !br_host_knows_only_rumours(kv->host))
         return;
     c->has_required_list = br_host_awaits_state(kv->host) && is_source && may_source_know_more(kv);
-    br_host_require_list(kv->host, c->has_required_list ? kv->sync.node : 0);
+    br_host_require_list(kv->host, c->has_required_list);
 }
 
 static bool is_settled_contact(const struct br_kv *kv, const struct br_kv_contact *contact)
