@@ -33,9 +33,16 @@ struct ssl_session {
 /* A BIO's functions get nothing but the BIO. The library is never unloaded, so all providers find the same address. */
 static void *(*_Atomic data_of_bio)(void *);
 
+/* gcc calls through an atomic pointer with a plain load. An assignment makes the load atomic. */
+static struct ssl_session *session_of(void *bio)
+{
+    void *(*get_data)(void *) = data_of_bio;
+    return get_data(bio);
+}
+
 static int read_transport(void *bio, char *buffer, int capacity)
 {
-    struct ssl_session *session = data_of_bio(bio);
+    struct ssl_session *session = session_of(bio);
     size_t size = session->input.size < (size_t)capacity ? session->input.size : (size_t)capacity;
     if (size == 0) {
         session->ssl->BIO_set_flags(bio, BIO_RETRY_READ);
@@ -49,7 +56,7 @@ static int read_transport(void *bio, char *buffer, int capacity)
 
 static int write_transport(void *bio, const char *bytes, int size)
 {
-    const struct ssl_session *session = data_of_bio(bio);
+    const struct ssl_session *session = session_of(bio);
     session->ssl->BIO_clear_flags(bio, BIO_RETRY_READ);
     return session->send(session->owner, br_bytes(bytes, (size_t)size)) == 0 ? size : -1;
 }
