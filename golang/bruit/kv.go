@@ -112,8 +112,10 @@ func (m *Member) Get(ctx context.Context, key string) (entry Entry, err error) {
 		if err := m.needModules(); err != nil {
 			return false, err
 		}
-		if entry, isFound = m.entryOf(key); isFound {
-			return true, nil
+		if C.bruit_kv_can_answer(m.engine, borrow(key), false) {
+			if entry, isFound = m.entryOf(key); isFound {
+				return true, nil
+			}
 		}
 		if isCertain, err := m.hasState(); !isCertain {
 			return false, err

@@ -238,3 +238,13 @@ func TestAllMembersChangeTheirKey(t *testing.T) {
 	stranger := start(t, bruit.Config{Name: "c", Keys: [][]byte{key}})
 	expectError(t, stranger.Join(ctx, a.Addr().String()), bruit.ErrKey, "another key")
 }
+
+func TestAMemberThatHasLostItsNameAnswersForNoKey(t *testing.T) {
+	ctx := begin(t)
+	_, b := pair(ctx, t)
+	twin := start(t, bruit.Config{Name: "a", Keys: [][]byte{key}})
+	expect(t, twin.Put(ctx, "order", []byte("old"), nil), nil)
+	go func() { _ = twin.Join(ctx, b.Addr().String()) }() // it may wait for a sync that never comes
+	next[bruit.NameLost](ctx, t, twin)
+	expect(t, errorOf(twin.Get(soon(t), "order")) != nil, true)
+}

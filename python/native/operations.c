@@ -118,7 +118,8 @@ static int read_key(struct br_py_context *c)
     struct bruit_kv_entry entry;
     for (uint32_t sibling = 0; bruit_kv_get(c->engine, c->call->name, sibling, &entry) == 0; sibling++)
         pack_entry(c->out, &entry);
-    return c->out->size == 0 && c->call->number != 0 ? require_whole_state(c) : 0;
+    bool is_certain = c->out->size > 0 && bruit_kv_can_answer(c->engine, c->call->name, false);
+    return !is_certain && c->call->number != 0 ? require_whole_state(c) : 0;
 }
 
 static int list_keys(struct br_py_context *c)

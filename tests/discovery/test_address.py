@@ -1,10 +1,11 @@
-"""An agent whose host loses the address that it was told to bind."""
+"""An agent that loses the address that it was told to bind, or its name."""
+import os
 import socket
 import time
 from typing import Any
 
 from dns_client import resolve
-from harness import SECONDS, Node, becomes, discovery, same
+from harness import SECONDS, Node, becomes, cluster, discovery, same
 from rig.linux import inside
 from support import GOSSIP_PORT, PATIENCE, Network
 
@@ -88,3 +89,17 @@ def test_an_agent_follows_its_host_although_datagrams_go_on_arriving(lab: Any) -
         return node.read("agent/self")["Member"]["Addr"]
     becomes(own_address, new_address)
     same(time.monotonic() - started < 25, True)
+
+
+@discovery()
+def test_an_agent_that_has_lost_its_name_answers_for_no_key_and_no_node(lab: Any) -> None:
+    """The others send their news to the holder of the name. Its unsent write keeps the loser running."""
+    beta = cluster(lab, 2)[1]
+    twin = Node(lab, "alpha", ["-stop-timeout=1m"], dns=True)
+    twin.put("kv/order", os.urandom(3000))
+    lab.command("ours", "join", "-rpc-addr=" + twin.rpc_text, beta.address)
+    becomes(lambda: "has got this agent's name" in twin.get("bruit/ready").text, True, 3 * SECONDS)
+    code, _, complaint = lab.command("ours", "kv", "get", "-rpc-addr=" + twin.rpc_text, "order")
+    same((code, "has got this agent's name" in complaint), (1, True))
+    same(resolve(twin, "alpha.node.consul").rcode, "SERVFAIL")
+    twin.kill()

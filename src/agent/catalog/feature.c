@@ -3,6 +3,7 @@
 
 #include "agent/core/gate.h"
 #include "module/kv_hidden.h"
+#include "module/search.h"
 
 struct catalog {
     struct br_catalog model; /* its index is 0 until the first use */
@@ -51,6 +52,7 @@ const struct br_catalog *br_agent_catalog(struct br_agent *agent)
          agent->engine != NULL && bruit_service_next_change(agent->engine, &member);)
         update_catalog(agent, catalog, member, bruit_service_changed_ids(agent->engine));
     catalog->model.is_unsynced = agent->engine != NULL && !br_agent_is_synced(agent);
+    catalog->model.is_name_lost = agent->engine != NULL && br_reception_of(agent->engine) == BR_RECEPTION_NAME_LOST;
     catalog->model.is_too_small = agent->engine != NULL && br_kv_is_too_small(agent->engine);
     return &catalog->model;
 }

@@ -396,7 +396,7 @@ static struct lookup add_service(struct br_dns_reply *reply, const struct br_dns
 static enum br_dns_rcode add_node(struct br_dns_reply *reply, const char *name, size_t owner, uint16_t type)
 {
     const struct br_catalog_node *node = find_node_in_any_case(reply, name);
-    if (node == NULL)
+    if (node == NULL || reply->request->catalog->is_name_lost)
         return reply->request->catalog->is_unsynced ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
     add_address(reply, owner, type, &node->addr);
     if (owner == QUESTION_NAME && (type == BR_DNS_TXT || type == BR_DNS_ANY))
@@ -591,7 +591,7 @@ static enum br_dns_rcode answer_reverse(struct br_dns_reply *reply, const struct
     struct br_dns_name name;
     /* Most addresses are not ours, and must still get to the recursors. */
     bool is_in_doubt = reply->request->catalog->is_unsynced && reply->request->zone->recursor_count == 0;
-    if (addr->size == 0 || !find_name_of_address(reply, addr, &name))
+    if (addr->size == 0 || reply->request->catalog->is_name_lost || !find_name_of_address(reply, addr, &name))
         return is_in_doubt ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
     (void)add_record(reply, QUESTION_NAME, BR_DNS_PTR, br_dns_name_bytes(&name));
     return BR_DNS_NOERROR;

@@ -156,7 +156,8 @@ static const char *execute_kv_get(struct br_request *request)
 {
     const struct read_args *args = request->args;
     br_pack_map(request->out, NULL, 1);
-    if (write_key_entries(request->out, request->agent->engine, args->key, args->all ? UINT32_MAX : 1) > 0)
+    if (bruit_kv_can_answer(request->agent->engine, args->key, false) &&
+        write_key_entries(request->out, request->agent->engine, args->key, args->all ? UINT32_MAX : 1) > 0)
         return NULL;
     const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
     return unsynced != NULL ? unsynced : explain_missing_key(request->agent->engine);

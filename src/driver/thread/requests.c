@@ -207,7 +207,8 @@ static int copy_value(void *context, struct bruit_engine *engine, bruit_time now
     struct bruit_kv_entry entry;
     (void)now;
     int error = bruit_kv_get(engine, read->key, 0, &entry);
-    int doubt = error == BRUIT_ENOENT ? br_thread_doubt_state(engine, read->why) : 0;
+    bool is_certain = error == 0 ? bruit_kv_can_answer(engine, read->key, false) : error != BRUIT_ENOENT;
+    int doubt = is_certain ? 0 : br_thread_doubt_state(engine, read->why);
     if (doubt != 0)
         return doubt;
     if (error == BRUIT_ETOOBIG)

@@ -1,5 +1,6 @@
 /* Members with their own threads, over loopback, used as a program would use them. */
 #include <bruit/cipher.h>
+#include <bruit/conflict.h>
 #include <bruit/thread.h>
 
 #include <setjmp.h>
@@ -23,6 +24,7 @@ struct program {
     struct bruit_thread *member;
     atomic_int user_events;
     atomic_int leaves;
+    atomic_int lost_names;
     atomic_int result; /* of a call on another thread */
     char seed[BRUIT_ADDR_TEXT_MAX];
 };
@@ -39,6 +41,7 @@ static void on_event(struct bruit_thread *member, void *context, const struct br
         program->result = bruit_thread_wait(member, 9, PATIENCE);
         program->user_events++;
     }
+    program->lost_names += event->type == BRUIT_EVENT_NAME_LOST;
     program->leaves += event->type == BRUIT_EVENT_STATUS && event->changes == BRUIT_MEMBER_LEAVE;
 }
 
@@ -379,6 +382,21 @@ static void test_stop_reports_a_removed_database(void **state)
     (void)snprintf(path, sizeof path, "%s/state.db-wal", folder);
     (void)unlink(path);
     assert_int_equal(rmdir(folder), 0);
+}
+
+static void test_a_member_that_has_lost_its_name_answers_for_no_key(void **state)
+{
+    struct program a = {0}, b = {0}, twin = {0};
+    (void)state;
+    start_pair(&a, &b);
+    start_program(&twin, "a", ANY_PORT);
+    assert_int_equal(bruit_thread_put(twin.member, KEY, KEY, 1, PATIENCE), 0);
+    (void)bruit_thread_join(twin.member, bruit_thread_address(b.member), SHORT, NULL, 0);
+    wait_for_one(&twin.lost_names);
+    assert_int_equal(bruit_thread_get(twin.member, KEY, NULL, 0), BRUIT_EBUSY);
+    bruit_thread_free(twin.member);
+    bruit_thread_free(a.member);
+    bruit_thread_free(b.member);
 }
 
 static void test_large_values_on_a_disk_show_with_their_option(void **state)
@@ -737,6 +755,7 @@ int main(void)
         cmocka_unit_test(test_a_standard_module_may_be_added_again),
         cmocka_unit_test(test_state_on_a_disk_outlives_its_member),
         cmocka_unit_test(test_stop_reports_a_removed_database),
+        cmocka_unit_test(test_a_member_that_has_lost_its_name_answers_for_no_key),
         cmocka_unit_test(test_large_values_on_a_disk_show_with_their_option),
         cmocka_unit_test(test_a_publisher_waits_for_room_and_a_reader_gets_copies),
         cmocka_unit_test(test_senders_wait_for_room_and_for_their_answers),
