@@ -404,6 +404,13 @@ static void test_budget_finds_rumours_that_are_told_too_often(void **state)
 {
     (void)state;
     expect_found(TALKS_TOO_MUCH, "budget");
+    static const char *const hidden[] = {"nodes 4\nkeys 000102030405060708090a0b0c0d0e0f\nat 1s meta n1 x\n",
+                                         "nodes 4\nlabel \"a\"\nat 1s meta n1 x\n"};
+    for (size_t i = 0; i < sizeof hidden / sizeof hidden[0]; i++) {
+        struct br_judgement verdict;
+        judge_the_mistake(bytes(hidden[i], strlen(hidden[i])), &verdict);
+        assert_string_equal(verdict.check, "budget");
+    }
 }
 
 static void test_evidence_finds_verdicts_without_suspicion(void **state)

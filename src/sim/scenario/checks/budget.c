@@ -6,8 +6,7 @@
  * Its own goodbye, or the alive that announces its restart, may go once more to each other member. Such an
  * announcement is no rumour when it goes to the successor, which gets it as an answer.
  *
- * Packets that a keyring encrypts are measured but not decoded. If the same news returns because the member was
- * forgotten or dead meanwhile, it has a new limit.
+ * If the same news returns because the member was forgotten or dead meanwhile, it has a new limit.
  */
 #include "sim/scenario/run.h"
 
@@ -152,17 +151,19 @@ static void on_packet(struct br_run *run, void *state, const struct bruit_sim_pa
     if (packet->bytes.size > config->packet_size_max + EXTRA)
         br_run_find(run, &br_check_budget, "n%u sent a datagram of %zu bytes: packet_size_max is %u",
                     (unsigned)packet->from, packet->bytes.size, (unsigned)config->packet_size_max);
-    if (run->scenario->key_count > 0 || run->scenario->config.engine.label.size > 0)
-        return;
     struct br_wire wire = {0};
+    if (sender != NULL) /* without a sender, what has a key or a label stays unread */
+        wire = (struct br_wire){.label.label = sender->wire.label.label, .keyring = sender->wire.keyring};
     struct br_packet_sink sink = {.context = budget, .leaf = leaf, .drop = drop};
     budget->limit = br_num_retransmit_limit(config->retransmit_mult, run->capacity);
     budget->from = packet->from;
     budget->to = packet->to;
     struct br_reader r;
     struct bruit_bytes plain = packet->bytes;
-    if (br_envelope_begins(plain) && plain.size > BR_ENVELOPE_OVERHEAD) /* the stand-in for TLS hides nothing */
+    if (br_envelope_begins(plain) && plain.size > BR_ENVELOPE_OVERHEAD) { /* the stand-in for TLS hides nothing */
         plain = br_bytes(plain.data + BR_ENVELOPE_LEAD, plain.size - BR_ENVELOPE_OVERHEAD);
+        wire.keyring = NULL;
+    }
     br_reader_init(&r, plain);
     if (plain.size > CRC_SIZE && plain.data[0] == BR_HAS_CRC)
         (void)br_read_bytes(&r, CRC_SIZE); /* the receiver verifies the checksum */
