@@ -141,10 +141,12 @@ static bool await_answers(struct br_run *run, uint32_t node)
     struct br_run_node *asker = &run->nodes[node];
     if (asker->awaited == NULL && (asker->awaited = calloc(run->capacity, sizeof *asker->awaited)) == NULL)
         return false;
+    asker->has_asked_others = false;
     for (uint32_t i = 0; i < run->count; i++) {
         int state = bruit_sim_belief(run->sim, node, i);
         bool is_first_of_name = bruit_sim_named(run->sim, bruit_sim_name(run->sim, i)) == i; /* answers carry names */
         asker->awaited[i] = is_first_of_name && (state == BRUIT_ALIVE || state == BRUIT_SUSPECT);
+        asker->has_asked_others |= asker->awaited[i] && i != node;
     }
     return true;
 }

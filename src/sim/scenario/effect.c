@@ -165,6 +165,17 @@ void br_run_note_refusal(struct br_run_statement *st, uint32_t node)
         st->hindrance = "the engines refused it, for example for its size; if that is meant, write \"expect refused\"";
 }
 
+/* Has a replacement deleted all hosts on this side of a rule? */
+static bool is_deleted(const struct br_run *run, const struct bruit_sim_set *side)
+{
+    uint32_t named = 0, all = 0;
+    for (size_t i = 0; i < side->count; i++)
+        named += !run->nodes[side->nodes[i]].is_retired;
+    for (uint32_t node = 0; node < run->count && side->complement; node++)
+        all += !run->nodes[node].is_retired;
+    return side->complement ? named == all && side->count < run->count : named == 0 && side->count > 0;
+}
+
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule)
 {
     const struct bruit_sim_set *from = &rule->from, *to = &rule->to;
@@ -174,6 +185,8 @@ void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *
         st->hindrance = "a fault of the size 0 changes no packet";
     else if (!harms_streams && rule->traffic == BRUIT_SIM_STREAMS)
         st->hindrance = "simulated streams do not suffer from this fault; use \"lose\" or \"delay\" for them";
+    else if (is_deleted(st->run, from) || is_deleted(st->run, to))
+        st->hindrance = "its nodes were replaced for good; a new host has a number of its own";
     if (st->hindrance != NULL || from->count == 0 || to->count == 0 || rule->pairs == 0)
         return;
     if (to->complement)
@@ -193,7 +206,7 @@ static bool has_subject(const struct br_run_statement *st, uint32_t observer)
     bool names_subjects =
         verb == BR_EXPECT_STATE || verb == BR_EXPECT_LISTED || verb == BR_EXPECT_SERVICE || verb == BR_NEVER_CHANGE;
     if (verb == BR_EXPECT_ANSWERED)
-        return bruit_member_alive_count(bruit_sim_engine(st->run->sim, observer)) > 1;
+        return !st->run->nodes[observer].is_asking || st->run->nodes[observer].has_asked_others;
     if (!names_subjects && verb != BR_EXPECT_ONE_VIEW)
         return true;
     /* Nobody is told anything of a node that has never run, unless it is forged. */

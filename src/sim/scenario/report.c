@@ -260,7 +260,10 @@ static bool list_settings(struct br_report *report, const struct br_run *run)
     bool is_blind = run->weakest.probe_interval == 0 && run->weakest.detector == BRUIT_DETECTOR_SWIM;
     if (is_blind)
         br_report_note(report, "Not checked: completeness and minority, at all nodes, because one does not probe.");
-    return why != NULL || do_rumours_stay || is_blind;
+    bool is_retry_off = run->weakest.retry_interval == 0;
+    if (is_retry_off)
+        br_report_note(report, "Not checked: reunion, because a node does not ask its seeds again.");
+    return why != NULL || do_rumours_stay || is_blind || is_retry_off;
 }
 
 /* Returns whether there was a node or a path of which the checks could demand nothing. */

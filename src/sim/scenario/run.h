@@ -82,6 +82,7 @@ struct br_run_node {
     bool is_contact;                  /* its address was given to somebody, for a join or as a seed */
     bool has_retry;
     bool is_asking, is_answered;                     /* the last query of its process: was taken; by everybody */
+    bool has_asked_others;                           /* that query awaits somebody else than the asker */
     uint32_t query;                                  /* the request of that query */
     bool *awaited;                                   /* owned, or NULL; by node: it owes an answer to that query */
     uint64_t refused;                                /* events and queries that its engine did not take */
