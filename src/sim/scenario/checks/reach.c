@@ -17,6 +17,7 @@
 #include <stdlib.h>
 
 #define SOON_AFTER (30 * BRUIT_SECOND)
+#define LINKS_REOPEN (100 * BRUIT_MILLISECOND)
 /* The manual promises no earlier notice for shorter timers. */
 #define DEFAULT_WINDOW (2 * BRUIT_SECOND)
 
@@ -161,6 +162,11 @@ static bool accepts_connections(const struct br_run *run, uint32_t node, uint32_
     return truth->paused_since != BRUIT_NEVER || run->nodes[other].proxy_dead_until != 0;
 }
 
+static bool is_cut_as_it_wakes(const struct br_truth_node *truth)
+{
+    return truth->sound_since < truth->cut_since && truth->cut_since - truth->sound_since < LINKS_REOPEN;
+}
+
 /* The other side cannot know of a process that has only begun to watch behind the cut. */
 static bool has_watched_since(const struct br_run *run, uint32_t node, bruit_time cut_since)
 {
@@ -171,8 +177,8 @@ static bool has_watched_since(const struct br_run *run, uint32_t node, bruit_tim
 /*
  * "A minority knows within 5 s that it is cut off, or within 6 s if there was another cut in the last 30 s." That is
  * for the default window. Probes have to fail one member after the other, also "if the others stand behind TCP proxies
- * that go on accepting connections, or do not watch, if the network loses packets, or in the first 5 s of a process".
- * "At a new address, these 5 s begin when the member has its name."
+ * that go on accepting connections, or do not watch, or if the network loses packets", and "in the first 5 s of a
+ * process, or within 0.1 s after it wakes. At a new address, these 5 s begin when the member has its name."
  * "It holds too if the processes of the others hang." If a cut follows the hang, the 5 s begin with the cut.
  */
 static bool must_have_noticed(const struct br_run *run, uint32_t node, bruit_time since, const struct past *past)
@@ -181,7 +187,7 @@ static bool must_have_noticed(const struct br_run *run, uint32_t node, bruit_tim
     bruit_time linked_from = br_time_max(run->nodes[node].started, past->nameless_at);
     bool is_watched = run->truth->is_lossless && !has_slow_neighbour(run, node) &&
                       !br_truth_recovers_from_no_memory(run, node) &&
-                      br_time_since(linked_from, truth->cut_since) >= BR_TRUTH_STEADY;
+                      br_time_since(linked_from, truth->cut_since) >= BR_TRUTH_STEADY && !is_cut_as_it_wakes(truth);
     for (uint32_t i = 0; i < run->count; i++)
         if (i == node || br_truth_pair(run, node, i)->must_count)
             is_watched &= has_watched_since(run, i, truth->cut_since) && !accepts_connections(run, node, i);
