@@ -112,7 +112,7 @@ const struct br_check br_check_majority = {
 /* By node. */
 struct past {
     bruit_time healed_at;   /* the last of its lines, before a cut took its majority; 0: none was ever broken */
-    bruit_time nameless_at; /* when it last waited for its name before such a cut */
+    bruit_time linkless_at; /* when its links last could not open before such a cut */
     uint32_t looks_in_cut;  /* the last ones in a row at which it was cut off, and had failed the lost members */
     bool resumes_cut;       /* its last process ended like that */
 };
@@ -132,12 +132,32 @@ static void note_healing(const struct br_run *run, uint32_t node, bruit_time *he
 }
 
 /* Those that list a member at its old address refuse its links. */
-static void note_wait_for_name(const struct br_run *run, uint32_t node, bruit_time *nameless_at)
+static bool waits_for_name(const struct br_run *run, uint32_t node)
 {
-    for (uint32_t i = 0; i < run->count && run->truth->nodes[node].parted_since == BRUIT_NEVER; i++)
+    for (uint32_t i = 0; i < run->count; i++)
         if (i != node && br_truth_known_since(run, node, i) != BRUIT_NEVER &&
             br_truth_pair(run, i, node)->lists_old_address)
-            *nameless_at = br_run_now(run);
+            return true;
+    return false;
+}
+
+static bool reaches_nobody_that_it_watches(const struct br_run *run, uint32_t node)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
+    for (size_t i = 0; i < 2; i++) {
+        uint32_t slot = engine == NULL ? 0 : engine->watch.successors[i];
+        uint32_t other = slot == 0 ? BRUIT_SIM_NOBODY : bruit_sim_named(run->sim, br_core_name(&engine->core, slot));
+        if (other == BRUIT_SIM_NOBODY || br_truth_pair(run, node, other)->clear_since != BRUIT_NEVER)
+            return false;
+    }
+    return true;
+}
+
+static void note_lack_of_links(const struct br_run *run, uint32_t node, bruit_time *linkless_at)
+{
+    if (run->truth->nodes[node].parted_since == BRUIT_NEVER &&
+        (waits_for_name(run, node) || reaches_nobody_that_it_watches(run, node)))
+        *linkless_at = br_run_now(run);
 }
 
 /* "Among more than 32 members if one on its own side is slow, because the others wait for its roll call." */
@@ -179,12 +199,13 @@ static bool has_watched_since(const struct br_run *run, uint32_t node, bruit_tim
  * for the default window. Probes have to fail one member after the other, also "if the others stand behind TCP proxies
  * that go on accepting connections, or do not watch, or if the network loses packets", and "in the first 5 s of a
  * process, or within 0.1 s after it wakes. At a new address, these 5 s begin when the member has its name."
+ * "The same goes for a member whose lines to both members that it watches were broken already."
  * "It holds too if the processes of the others hang." If a cut follows the hang, the 5 s begin with the cut.
  */
 static bool must_have_noticed(const struct br_run *run, uint32_t node, bruit_time since, const struct past *past)
 {
     const struct br_truth_node *truth = &run->truth->nodes[node];
-    bruit_time linked_from = br_time_max(run->nodes[node].started, past->nameless_at);
+    bruit_time linked_from = br_time_max(run->nodes[node].started, past->linkless_at);
     bool is_watched = run->truth->is_lossless && !has_slow_neighbour(run, node) &&
                       !br_truth_recovers_from_no_memory(run, node) &&
                       br_time_since(linked_from, truth->cut_since) >= BR_TRUTH_STEADY && !is_cut_as_it_wakes(truth);
@@ -317,7 +338,7 @@ static void look_at_minority(struct br_run *run, void *state)
         bruit_time since = br_time_max(br_time_max(truth->standing_since, truth->sound_since), last_return(run, node));
         since = br_time_max(since, last_removal(run, node));
         note_healing(run, node, &pasts[node].healed_at);
-        note_wait_for_name(run, node, &pasts[node].nameless_at);
+        note_lack_of_links(run, node, &pasts[node].linkless_at);
         judge_restart_in_cut(run, node, &pasts[node]);
         judge_memory_of_the_lost(run, node);
         if (engine == NULL || !br_truth_is_cut_off(run, node) || !must_have_noticed(run, node, since, &pasts[node]))
