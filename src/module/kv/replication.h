@@ -451,7 +451,8 @@ struct br_kv_catchup {
     bool is_ignorant;     /* the store was empty at the beginning, and config.start_empty is not set */
     bool has_any_answer;  /* a peer has answered a ping of this store */
     bool has_met_newcomer;  /* a peer has answered that it is not synced */
-    bool has_required_list; /* of the members, from a source; once is enough, because counts may differ for long */
+    bool has_required_list; /* of the members, from a source, */
+    uint32_t members_required; /* which then listed so many */
     bool has_met_current; /* we have compared with a peer that was not new, or with many that were */
     uint32_t new_meetings;
     bool seeds_go_first;

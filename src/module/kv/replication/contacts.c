@@ -34,21 +34,28 @@ struct br_kv_contact br_kv_contact_peek(const struct br_kv *kv, bruit_node node)
     return node < kv->catchup.contact_count ? kv->catchup.contacts[node] : (struct br_kv_contact){0};
 }
 
-/* Our list of members may be that of another newcomer. Those who have joined since can hide that in the count. */
-static bool may_source_know_more(const struct br_kv *kv)
+/*
+ * Our list may be that of another newcomer, and those who have joined since can hide that in the count. After a
+ * source's list, only a larger count than before is news: counts may differ for long.
+ */
+static bool may_source_know_more(const struct br_kv *kv, uint32_t members)
 {
-    uint32_t members = br_kv_contact_peek(kv, kv->sync.node).members;
-    return kv->catchup.has_met_newcomer || members > bruit_member_alive_count(bruit_host_engine(kv->host));
+    const struct br_kv_catchup *c = &kv->catchup;
+    bool lists_more = members > bruit_member_alive_count(bruit_host_engine(kv->host));
+    return c->has_required_list ? lists_more && members > c->members_required : lists_more || c->has_met_newcomer;
 }
 
 /* All sources may end before a list has come. So a comparison with any other peer withdraws the demand. */
 void br_kv_contacts_require_list(struct br_kv *kv, bool is_source)
 {
     struct br_kv_catchup *c = &kv->catchup;
-    if (c->has_required_list && !br_host_knows_only_rumours(kv->host))
-        return;
-    c->has_required_list = br_host_awaits_state(kv->host) && is_source && may_source_know_more(kv);
-    br_host_require_list(kv->host, c->has_required_list);
+    uint32_t members = br_kv_contact_peek(kv, kv->sync.node).members;
+    if (br_host_knows_only_rumours(kv->host)) /* an earlier demand is not met, so this one replaces it */
+        c->has_required_list = false;
+    bool is_required = br_host_awaits_state(kv->host) && is_source && may_source_know_more(kv, members);
+    c->has_required_list |= is_required;
+    c->members_required = is_required ? members : c->members_required;
+    br_host_require_list(kv->host, is_required);
 }
 
 static bool is_settled_contact(const struct br_kv *kv, const struct br_kv_contact *contact)
