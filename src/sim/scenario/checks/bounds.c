@@ -112,10 +112,23 @@ static uint64_t bytes_of_module_streams(const struct br_run *run, const struct b
     return count * (sizeof(struct br_stream) + engine->core.config.packet_size_max);
 }
 
-/* Connections that a clog has held back arrive at once, and each has its buffers until it is answered. */
-static uint64_t bytes_of_their_streams(const struct bruit_engine *engine)
+/*
+ * Connections that a clog has held back arrive at once, and each has its buffers until it is answered. The early syncs
+ * after a join may all hang too.
+ */
+static uint64_t bytes_of_other_streams(const struct bruit_engine *engine)
 {
-    return engine->streams.theirs * (sizeof(struct br_stream) + (uint64_t)4096);
+    uint64_t syncs = 0;
+    for (uint32_t i = 0; i < engine->streams.count && syncs < BR_SYNC_EARLY_MAX; i++)
+        syncs += engine->streams.items[i]->purpose == BR_STREAM_SYNC;
+    return (engine->streams.theirs + syncs) * (sizeof(struct br_stream) + (uint64_t)4096);
+}
+
+/* Where datagrams seem blocked, each rumour waits for a stream to each member. That queue has a limit of its own. */
+static uint64_t bytes_of_carried_rumours(const struct br_run *run, const struct bruit_engine *engine)
+{
+    const struct br_ring *queue = &engine->courier.deliveries;
+    return run->had_odd_network || !run->has_fair_network ? (uint64_t)queue->capacity * queue->item_size : 0;
 }
 
 /* The status module goes on listing failed members after the view has forgotten them. */
@@ -141,7 +154,8 @@ static void look_at(struct br_run *run, const struct bounds *bounds, uint32_t no
     if (engine->core.config.compression)
         limit += sizeof(struct br_lzw_encoder);
     limit += br_run_topic_memory_max(run, node) + bytes_of_comparison(engine) + bytes_of_tls(engine->tls);
-    limit += bytes_of_module_streams(run, engine) + bytes_of_their_streams(engine);
+    limit += bytes_of_module_streams(run, engine) + bytes_of_other_streams(engine);
+    limit += bytes_of_carried_rumours(run, engine);
     br_run_applies(run, &br_check_bounds);
     if (stats.memory > limit)
         br_run_find(run, &br_check_bounds,
