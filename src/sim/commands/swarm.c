@@ -139,7 +139,7 @@ static bool has_fallen_idle(const struct br_coverage *coverage, size_t check)
 {
     uint64_t runs_min = judges_rare_faults(check) ? RUNS_FOR_RARE_FAULTS : IDLE_RUNS;
     bool does_time_count = !judges_instants(check) && coverage->runs >= runs_min;
-    return coverage->checks[check].runs == 0 || coverage->checks[check].runs < coverage->runs / IDLE_RUNS ||
+    return coverage->checks[check].runs == 0 || coverage->checks[check].runs * IDLE_RUNS < coverage->runs ||
            (does_time_count && coverage->checks[check].seconds * IDLE_SECONDS < coverage->seconds);
 }
 
