@@ -126,8 +126,12 @@ static int open_record(const char *text, const struct br_scenario *scenario, str
     return 0;
 }
 
-static bool is_short_of_memory(const struct br_scenario *scenario, uint32_t node)
+/* A replayed engine shares no roster, so it meets a limit of its own at another moment. */
+static bool is_short_of_memory(const struct br_run *run, uint32_t node)
 {
+    const struct br_scenario *scenario = run->scenario;
+    if (node < run->count && run->nodes[node].has_low_memory_max)
+        return true;
     for (uint32_t i = 0; i < scenario->statement_count; i++) {
         const struct br_statement *s = &scenario->statements[i];
         if (s->verb == BR_ACT_MEMORY && br_scenario_has(scenario, &s->who, scenario->config.seed, node))
@@ -177,8 +181,8 @@ static int run_scenario(const struct options *options, const char *path, const s
     bool is_whole = br_run_all(run);
     running = NULL;
     br_tool_progress_end();
-    if (run_options.recorder != NULL && is_short_of_memory(scenario, br_recorder_node(run_options.recorder)))
-        br_report_note(report, "Warning: a replay may decide otherwise, because the fault \"memory\" is not recorded.");
+    if (run_options.recorder != NULL && is_short_of_memory(run, br_recorder_node(run_options.recorder)))
+        br_report_note(report, "Warning: a replay may decide otherwise, because a shortage of memory is not recorded.");
     if (options->records.count > 1)
         br_report_note(report, "Warning: only the last --record counts. Run it again for each other node.");
     br_run_summarize(report, run, is_whole);

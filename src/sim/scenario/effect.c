@@ -133,6 +133,9 @@ void br_run_note_act(struct br_run_statement *st, uint32_t node)
     if (!act_has_effect(st, node)) {
         if (is_request(st->statement->verb) && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED)
             st->hindrance = "its node is paused at that time, and takes no request";
+        else if (is_request(st->statement->verb) && bruit_sim_engine(st->run->sim, node) != NULL &&
+                 !br_run_is_member(st->run, node))
+            st->hindrance = "its node is leaving or stopping at that time, and takes no request";
         return;
     }
     st->has_effect = module == NULL || br_run_has_module(st->run, node, module);

@@ -29,6 +29,9 @@ static int on_configure(void *context, struct bruit_sim *sim, uint32_t node, str
     if (scenario->is_unwatched)
         engine->watch = BRUIT_WATCH_OFF;
     br_run_configure_older(run, node, engine);
+    struct bruit_config usual;
+    bruit_config_lan(&usual);
+    run->nodes[node].has_low_memory_max |= engine->memory_max != 0 && engine->memory_max < usual.memory_max;
     if (run->recorder != NULL)
         br_recorder_configured(run->recorder, sim, node, engine);
     return 0;
@@ -133,7 +136,7 @@ static void on_event(void *context, struct bruit_sim *sim, uint32_t node, const 
 
 void br_run_note_acted(struct br_run *run)
 {
-    run->has_news = true;
+    br_run_judge_process(run);
     br_truth_update(run);
     br_run_note_observers_after_moment(run);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)

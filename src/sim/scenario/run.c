@@ -538,12 +538,13 @@ static bool run_until(struct br_run *run, bruit_time until, bool (*is_enough)(co
  */
 static bool settle(struct br_run *run)
 {
-    bruit_time agreed = BRUIT_NEVER, start = br_run_now(run);
+    bruit_time start = br_run_now(run), agreed = br_run_agrees(run) ? start : BRUIT_NEVER;
     uint64_t findings = run->finding_total;
     while (agreed == BRUIT_NEVER || br_run_now(run) < agreed + run->scenario->settle) {
         if (run->finding_total > findings || (agreed == BRUIT_NEVER && br_run_now(run) > start + SETTLE_MAX))
             return true;
-        if (!run_until(run, br_run_now(run) + BRUIT_SECOND, NULL))
+        bruit_time end = br_time_add(agreed, run->scenario->settle);
+        if (!run_until(run, br_time_min(end, br_run_now(run) + BRUIT_SECOND), NULL))
             return false;
         if (agreed == BRUIT_NEVER && br_run_agrees(run))
             agreed = br_run_now(run);

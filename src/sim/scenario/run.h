@@ -62,6 +62,7 @@ struct br_run_node {
     bool is_retired;       /* a new host has replaced it, and it never starts again */
     bool has_left;         /* it said goodbye */
     bool has_announced;    /* it has announced a restart */
+    bool has_low_memory_max; /* below the default, in any of its processes */
     bool has_ended_in_order; /* after one of these two it ended by itself, and was not killed */
     bool is_wiped;           /* its disk was lost while it ran */
     bool has_moved;        /* came back at another address */
@@ -423,7 +424,7 @@ bool br_run_is_observer(const struct br_run_statement *st, uint32_t node);
 void br_run_judge(struct br_run *run, bool is_end);
 /* The same after one moment of the world, for what may have changed in it. */
 void br_run_judge_moment(struct br_run *run);
-/* A process has started or ended, which may end a state or a view that must stay. */
+/* A process has started or ended, or an action is done, which may end a state or a view that must stay. */
 void br_run_judge_process(struct br_run *run);
 /* Whether an expectation has begun and is not decided. */
 bool br_run_has_pending(const struct br_run *run);

@@ -232,6 +232,10 @@ def a_recording_is_replayed_with_the_same_hash(lab):
     beats = lab.write("beats.scn", "nodes 2\ndetector heartbeat\nat 5s restart n1\n")
     assert lab.run("run", "--record", "n1=" + lab.path("n1.rec"), beats).returncode == GOOD
     assert lab.run("replay", lab.path("n1.rec")).returncode == GOOD
+    tight = lab.write("tight.scn", "nodes 2\nnode n1 memory_max 220000\nat 1s meta n0 x\n")
+    for node in "01":
+        said = lab.run("run", "--record", f"n{node}=" + lab.path("tight.rec"), tight).stdout
+        assert ("a replay may decide otherwise" in said) == (node == "1"), said
 
 
 def stories_are_counted_shown_and_replayed(lab):

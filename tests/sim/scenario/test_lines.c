@@ -419,7 +419,7 @@ static void test_what_harms_no_packet_silences_no_check(void **state)
         {"#overlook;nodes 3;latency 3s;for 40s;at 1s network duplicate 0%", "accuracy: "},
         {"#overlook;nodes 3;latency 3s;for 40s;at 0s cpu all 0s",
          "proves nothing: a fault of the size 0 changes nothing.\nVerdict: correctness"},
-        {"#overlook;nodes 3;latency 1h;without accuracy;settle 1s;at 1s calm;mtu 9000", "convergence: n0"},
+        {"#overlook;nodes 3;latency 1h;without accuracy;settle 1s;at 3s calm;mtu 9000", "convergence: n0"},
         {"#overlook;nodes 3;latency 1h;without accuracy;settle 1s;at 1s network loss 50%;at 2s network loss 0%",
          "convergence: n0"},
     };
@@ -647,6 +647,8 @@ static void test_a_warning_comes_exactly_where_a_line_has_done_less_than_it_says
         {"nodes 3;like agent;at 5s replace n1;at 6s cut of n1", "line 4 proves nothing: its nodes were replaced"},
         {"nodes 3;like agent;at 5s replace n1;at 6s cut of n1,n3 for 1s", PASSES},
         {"nodes 3;like agent;retry_interval 0;at 1s calm", "Not checked: reunion"},
+        {"nodes 3;like agent;at 5s leave n1;at 5001ms put n1 k v", "line 4 proves nothing: its node is leaving"},
+        {"nodes 65;at 1s expect n1 alive at n0 stays 8s;at 5020ms pause n0 for 50ms;for 10s", "part: for some of"},
         {"nodes 3;at 1s replace n1 by n1", "line 2 proves nothing: it names no other node"},
         {"nodes 3;begin stopped;at 1s start n0,n1;never failed n2", "nothing: it is about no other node that has run"},
         {"nodes 3;begin stopped;at 1s start n0,n1;at 5s start n2;never failed n2", PASSES},
