@@ -307,7 +307,7 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
         return status;
     if (slot != 0 && br_process_step(core, slot, BR_HEARD_ALIVE, life) == BR_PROCESS_END)
         br_life_end(engine, slot);
-    br_hearsay_tell_of_predecessor(engine, slot, alive);
+    br_hearsay_ask_to_rise(engine, slot, alive);
     uint64_t checksum_before = core->view.checksum;
     engine->is_join_displacing = slot != 0 && displaces_silent_member(core, slot, alive);
     if (slot == 0) {

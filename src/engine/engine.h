@@ -406,8 +406,8 @@ bool br_hearsay_may_precede_crash(struct bruit_engine *engine, uint32_t slot, co
 void br_hearsay_examine_outdated_crash(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead);
 /* A third member tells of one that has announced a restart. If that runs elsewhere now, its old process ends. */
 void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive);
-/* We are about to accept this alive. If it is of a new process that has not skipped yet, we make that skip. */
-void br_hearsay_tell_of_predecessor(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
+/* We are about to accept this alive. If its incarnation is not beyond what we remember of the name, we make it rise. */
+void br_hearsay_ask_to_rise(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
 /* Sends a member a suspicion of itself. */
 void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes name,
                               const struct bruit_addr *to, uint32_t incarnation);

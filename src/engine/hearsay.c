@@ -268,8 +268,14 @@ static bool counts_anew(const struct br_core *core, struct br_former former, con
            former.incarnation < BR_INCARNATION_SKIP_BELOW && alive->incarnation <= former.incarnation + margin;
 }
 
+/* We take its own word that it runs. But a sleeper may still hold our verdict, and that would fail it once more. */
+static bool has_not_refuted(struct br_former former, const struct br_alive *alive)
+{
+    return alive->incarnation <= former.incarnation && br_process_is_same(former.life, br_alive_life(alive));
+}
+
 /* We name one more than we know, because only an incarnation above its own shows it that another process is meant. */
-void br_hearsay_tell_of_predecessor(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
+void br_hearsay_ask_to_rise(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
 {
     const struct br_core *core = &engine->core;
     struct br_former former = {0};
@@ -281,8 +287,12 @@ void br_hearsay_tell_of_predecessor(struct bruit_engine *engine, uint32_t slot, 
     else if (!recall_former(engine, alive->node, &former))
         return;
     uint32_t highest = alive->incarnation > former.incarnation ? alive->incarnation : former.incarnation;
-    if (counts_anew(core, former, alive) && br_addr_make(&addr, alive->addr, alive->port) == 0)
+    if (br_addr_make(&addr, alive->addr, alive->port) != 0)
+        return;
+    if (counts_anew(core, former, alive))
         br_hearsay_ask_to_refute(engine, alive->node, &addr, highest + 1);
+    else if (slot == 0 && has_not_refuted(former, alive))
+        br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation);
 }
 
 static void ask_subject_to_speak(struct bruit_engine *engine, struct br_alive *alive, struct br_former former,
