@@ -329,6 +329,7 @@ static void test_drawn_scenarios_replay(void **state)
     (void)state;
     assert_true(fd >= 0);
     assert_replays("nodes 3\nlike agent\nkeys 000102030405060708090a0b0c0d0e0f\nfor 10s\n", path);
+    assert_replays("like agent\nat 41001ms restart n0 alone\nat 41001ms event n0 e\nfor 45s\n", path);
     assert_replays("nodes 4\nprofile wan\nwatch on\nat 5s pause n0 for 20s\nat 30s unplug n0\nfor 2m\n", path);
     assert_replays("modules status topic\nwatch on\nat 1219ms bandwidth n0 75kB for 29154ms\n"
                    "at 7419ms publish n1 t2 16382 every 405ms for 3240ms\nat 12641ms network loss 36%\n",

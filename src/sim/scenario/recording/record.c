@@ -224,7 +224,7 @@ void br_recorder_preloaded(struct br_recorder *r, const struct bruit_sim *sim)
 
 /* ------------------------------------------------------------------ inputs */
 
-/* A life that found a disk was told the clocks on it before its first input. */
+/* A life that found a disk was told the clocks on it before its first input. Call this before one moves them. */
 static void put_clocks(struct br_recorder *r, const struct bruit_sim *sim, bruit_time now)
 {
     const struct bruit_engine *engine = bruit_sim_engine(sim, r->node);
@@ -331,6 +331,7 @@ void br_recorder_forget(struct br_recorder *r, uint32_t node, struct bruit_bytes
 {
     if (node != r->node)
         return;
+    put_clocks(r, r->sim, now);
     put_head(r, prunes ? BR_RECORD_FORGET : BR_RECORD_FORCE_LEAVE, now);
     put_bytes(r, name);
 }
@@ -412,6 +413,7 @@ void br_recorder_event(struct br_recorder *r, uint32_t node, struct bruit_bytes 
 {
     if (node != r->node)
         return;
+    put_clocks(r, r->sim, now);
     put_head(r, BR_RECORD_EVENT, now);
     put_bytes(r, name);
     put_u32(r, (uint32_t)size);
