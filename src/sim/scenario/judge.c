@@ -73,8 +73,7 @@ static bool holds_state(const struct br_run_statement *st, char why[WHY_MAX])
     return true;
 }
 
-/* The first process that is leaving or stopping, or BRUIT_SIM_NOBODY. */
-static uint32_t first_departing(const struct br_run *run)
+uint32_t br_run_first_departing(const struct br_run *run)
 {
     for (uint32_t node = 0; node < run->count; node++)
         if (bruit_sim_engine(run->sim, node) != NULL && !br_run_is_member(run, node))
@@ -85,7 +84,7 @@ static uint32_t first_departing(const struct br_run *run)
 /* Costs one look-up for each pair, so it runs only for a finding. */
 static void explain_dissent(const struct br_run *run, char why[WHY_MAX])
 {
-    uint32_t departing = first_departing(run);
+    uint32_t departing = br_run_first_departing(run);
     if (departing != BRUIT_SIM_NOBODY) {
         (void)snprintf(why, WHY_MAX, "n%u is still leaving or stopping", (unsigned)departing);
         return;
@@ -225,7 +224,7 @@ static bool holds(const struct br_run_statement *st, char why[WHY_MAX])
 {
     switch (st->statement->verb) {
     case BR_EXPECT_ONE_VIEW:
-        return first_departing(st->run) == BRUIT_SIM_NOBODY && bruit_sim_all_agree(st->run->sim, NULL);
+        return br_run_first_departing(st->run) == BRUIT_SIM_NOBODY && bruit_sim_all_agree(st->run->sim, NULL);
     case BR_EXPECT_STATE: return holds_state(st, why);
     case BR_EXPECT_LISTED:
     case BR_EXPECT_SERVICE: return br_run_lists_hold(st, why, WHY_MAX);
@@ -355,9 +354,10 @@ static void judge(struct br_run_statement *st, bool is_end)
     }
     if (awaits_counter(s) && !held_before) {
         st->has_effect |= has_counter_risen(st);
-        st->is_seen = is_held && br_run_has_witness(st);
+        bool is_met_by_old = is_held && br_run_has_witness(st);
+        st->is_seen = is_met_by_old && s->verb == BR_EXPECT_DROP; /* a refusal is asked of each, also at the deadline */
         is_held = is_held && st->has_effect;
-        if (st->is_seen)
+        if (is_met_by_old)
             st->hindrance = "only what happened before its time meets it; leave \"within\" out if that is meant";
     }
     /* What is true only because nobody is there to say otherwise is not met. At its deadline it gets a warning. */

@@ -532,13 +532,19 @@ static bool run_until(struct br_run *run, bruit_time until, bool (*is_enough)(co
     return true;
 }
 
+/* At time 0 no action has happened yet. */
+static bool is_settled(const struct br_run *run)
+{
+    return br_run_now(run) > 0 && br_run_first_departing(run) == BRUIT_SIM_NOBODY && br_run_agrees(run);
+}
+
 /*
  * Until all agree, and for a while longer. The convergence check ends this when it takes too long; when that is
  * switched off, or trouble never ends, a while does.
  */
 static bool settle(struct br_run *run)
 {
-    bruit_time start = br_run_now(run), agreed = br_run_agrees(run) ? start : BRUIT_NEVER;
+    bruit_time start = br_run_now(run), agreed = is_settled(run) ? start : BRUIT_NEVER;
     uint64_t findings = run->finding_total;
     while (agreed == BRUIT_NEVER || br_run_now(run) < agreed + run->scenario->settle) {
         if (run->finding_total > findings || (agreed == BRUIT_NEVER && br_run_now(run) > start + SETTLE_MAX))
@@ -546,8 +552,8 @@ static bool settle(struct br_run *run)
         bruit_time end = br_time_add(agreed, run->scenario->settle);
         if (!run_until(run, br_time_min(end, br_run_now(run) + BRUIT_SECOND), NULL))
             return false;
-        if (agreed == BRUIT_NEVER && br_run_agrees(run))
-            agreed = br_run_now(run);
+        if (agreed == BRUIT_NEVER || run->acted > agreed) /* `for` may have ended before the last action */
+            agreed = is_settled(run) ? br_time_min(agreed, br_run_now(run)) : BRUIT_NEVER;
     }
     return true;
 }

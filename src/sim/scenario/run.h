@@ -430,6 +430,8 @@ void br_run_judge_process(struct br_run *run);
 bool br_run_has_pending(const struct br_run *run);
 /* When br_run_judge() is due at the latest, which may be now; or BRUIT_NEVER. */
 bruit_time br_run_next_judging(const struct br_run *run);
+/* The first process that is leaving or stopping, or BRUIT_SIM_NOBODY. */
+uint32_t br_run_first_departing(const struct br_run *run);
 /* When the last action or timed prohibition is over. */
 bruit_time br_run_undecided_until(const struct br_run *run);
 /* Is each expectation met or failed? */

@@ -649,6 +649,10 @@ static void test_a_warning_comes_exactly_where_a_line_has_done_less_than_it_says
         {"nodes 3;like agent;retry_interval 0;at 1s calm", "Not checked: reunion"},
         {"nodes 3;like agent;at 5s leave n1;at 5001ms put n1 k v", "line 4 proves nothing: its node is leaving"},
         {"nodes 65;at 1s expect n1 alive at n0 stays 8s;at 5020ms pause n0 for 50ms;for 10s", "part: for some of"},
+        {"nodes 3;like agent;at 1s event n0 x 100kB;at 4s expect refused at n0,n1 within 10s;"
+         "at 5s restart n1 after 1ms",
+         "is not so: not at n1"},
+        {"nodes 3;like agent;profile wan;at 85800ms restart n0 at new address;at 85850ms kill n1", PASSES},
         {"nodes 3;at 1s replace n1 by n1", "line 2 proves nothing: it names no other node"},
         {"nodes 3;begin stopped;at 1s start n0,n1;never failed n2", "nothing: it is about no other node that has run"},
         {"nodes 3;begin stopped;at 1s start n0,n1;at 5s start n2;never failed n2", PASSES},

@@ -423,6 +423,8 @@ static void test_until_decided_waits_only_for_actions_and_expectations(void **st
         {"never failed n1 from 5s until 30s\nfor 1m", 30, 30, 0},
         {"never failed n1\nat 2s expect one view\nfor 1m", 2, 2, 0},
         {"at 1s expect one view\nsettle 5s", 6, 6, 0},
+        {"at 0s kill n1\nsettle 1s", 5, 30, 0},
+        {"at 1s stop n1\nsettle 1s", 5, 30, 0},
         {"at 1s expect n1 dead within 5s", 6, 6, 1},
         {"at 1s expect n1 dead within 5s\nfor 3s", 3, 3, 1},
     };

@@ -287,7 +287,7 @@ static bruit_time time_to_learn(const struct br_run *run, uint32_t observer, uin
     bruit_time waits = is_watcher && is_calm ? WATCHER_WAITS : GOSSIP_WAITS;
     /* "If no witness answers, the watcher waits a quarter of the window." */
     for (uint32_t i = 0; i < run->count && run->truth->window_max / 2 > waits; i++)
-        if (i != subject && (!is_calm || !br_truth_runs(run, i)))
+        if (i != subject && (!is_calm || !br_truth_runs(run, i) || br_truth_pair(run, observer, i)->lists_old_address))
             waits = run->truth->window_max / 2;
     return ROUND_TRIPS * br_truth_round_trip_max(run) + waits;
 }
