@@ -47,6 +47,9 @@
 /* Gossip keeps no order, so the records of a new process can come this long before its join. */
 #define RECORD_LEAD_MAX BRUIT_SECOND
 
+/* So many rounds of gossip may lie between two copies of one verdict. */
+#define COPY_ROUNDS_MAX 10
+
 /* An empty name stands for all members. */
 static bool may_have_records(const struct br_services *services, struct bruit_bytes name)
 {
@@ -126,13 +129,18 @@ void br_service_follow_dismissal(void *self, struct bruit_bytes name)
     br_service_note_change(services, name);
 }
 
-/* Members that do not watch pass a verdict on without its cause, and their copy may be the first. */
+/*
+ * Members that do not watch pass a verdict on without its cause, and their copy may be the first. A crash that comes
+ * later than gossip takes, or after a cut, may also have followed the failure: a grace must not bring a state back.
+ */
 static void on_late_crash(struct br_services *services, const struct bruit_member *member)
 {
     uint32_t index;
     struct br_absence *absence = br_service_find_absence(services, member->name, &index);
     bruit_time age = br_time_since(member->since, bruit_host_now(services->host));
-    bruit_time left = br_time_since(age, grace_for(services, member->name));
+    bool is_same_verdict = services->cut_since == BRUIT_NEVER &&
+                           age <= COPY_ROUNDS_MAX * bruit_host_config(services->host)->gossip_interval;
+    bruit_time left = is_same_verdict ? br_time_since(age, grace_for(services, member->name)) : 0;
     BR_ASSERT(member->state == BRUIT_DEAD && member->cause == BRUIT_CAUSE_CRASHED);
     bool gets_grace = left > 0 && (absence == NULL ? may_have_records(services, br_bytes(NULL, 0))
                                                    : absence->phase == BR_ABSENCE_DOWN && absence->is_cause_awaited);
