@@ -538,6 +538,9 @@ enum bruit_presence br_service_presence(const struct br_services *services,
     const struct br_absence *absence = absence_for_reads(services, member->name);
     if (absence != NULL && br_service_is_awaited_after_cut(absence))
         return BRUIT_OUT_OF_REACH;
+    if (absence != NULL && absence->phase == BR_ABSENCE_GRACE && bruit_is_cut_off(bruit_host_engine(services->host)) &&
+        br_service_is_hidden_by_cut(services, member, absence))
+        return BRUIT_OUT_OF_REACH;
     if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
         return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;
     if (br_service_is_hidden_by_cut(services, member, absence) || is_replaced_without_module(services, member->name))
