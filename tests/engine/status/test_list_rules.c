@@ -2,7 +2,7 @@
 #include "engine/engine.h"
 #include "engine/status/others.h"
 
-static void test_a_required_list_comes_only_from_its_member(void **state)
+static void test_a_required_list_comes_only_from_a_member_asked_for_it(void **state)
 {
     uint8_t message[512];
     struct peer_answer answer;
@@ -16,20 +16,21 @@ static void test_a_required_list_comes_only_from_its_member(void **state)
     peer_sync(peer, false, &other, 1, &answer);
     assert_false(br_host_knows_only_rumours(host));
 
-    for (int is_sender = 0; is_sender <= 1; is_sender++) {
-        br_host_require_list(host, bruit_member_find(engine, bruit_text(is_sender ? "p" : "a")));
+    for (int is_asked_after = 0; is_asked_after <= 1; is_asked_after++) {
+        br_host_require_list(host, is_asked_after);
         world_run(w, 3 * S);
         br_host_ask_for_list(host, bruit_member_find(engine, bruit_text("p")));
+        br_host_require_list(host, true); /* as each further comparison does */
         world_settle(w, 0);
         world_run(w, 10 * MS);
         size_t size = peer_write_state(message, sizeof message, false, &other, 1, bruit_text(""));
         assert_true(peer_serve(peer, br_bytes(message, size), &answer));
-        assert_int_equal(br_host_knows_only_rumours(host), !is_sender);
+        assert_int_equal(br_host_knows_only_rumours(host), !is_asked_after);
     }
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(test_a_required_list_comes_only_from_its_member)};
+    const struct CMUnitTest tests[] = {TEST(test_a_required_list_comes_only_from_a_member_asked_for_it)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -64,10 +64,10 @@ static void test_one_that_is_ahead_by_too_little_is_told(void **state)
     assert_int_equal(accusation_after(BY_ANOTHER, LAST + 50, NEW_LIFE), LAST + 51);
 }
 
-static void test_the_same_process_is_not_made_to_skip(void **state)
+static void test_the_same_process_is_asked_to_refute_and_not_to_skip(void **state)
 {
     (void)state;
-    assert_int_equal(accusation_after(BY_ITSELF, LAST, OLD_LIFE), 0);
+    assert_int_equal(accusation_after(BY_ITSELF, LAST, OLD_LIFE), LAST);
 }
 
 static void test_old_news_of_the_same_process_ask_for_a_plain_refutation(void **state)
@@ -104,7 +104,7 @@ int main(void)
         TEST(test_one_that_a_third_member_tells_of_is_only_told),
         TEST(test_one_that_is_ahead_is_told_nothing),
         TEST(test_one_that_is_ahead_by_too_little_is_told),
-        TEST(test_the_same_process_is_not_made_to_skip),
+        TEST(test_the_same_process_is_asked_to_refute_and_not_to_skip),
         TEST(test_old_news_of_the_same_process_ask_for_a_plain_refutation),
         TEST(test_a_suspicion_of_our_predecessor_waits_for_the_answer_to_our_join),
     };
