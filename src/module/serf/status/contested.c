@@ -80,6 +80,7 @@ void br_contested_note_rival(struct br_status *s, uint32_t entry)
 {
     BR_ASSERT(s->roll.entries[entry].used);
     s->roll.entries[entry].has_rival = s->reach.has_rivals = true;
+    br_status_arm_timers(s); /* for br_contested_review() */
 }
 
 /* Unless the roll has a copy, the view has just overwritten the old address. */

@@ -149,7 +149,7 @@ void br_status_arm_timers(struct br_status *s)
     if (count[BRUIT_STATUS_FAILED] > 0)
         arm(&s->reconnect_at, bruit_host_now(s->host), s->options.reconnect_interval);
     if (count[BRUIT_STATUS_FAILED] > 0 || count[BRUIT_STATUS_LEFT] > 0 || s->intents.count > 0 ||
-        s->pruned.count > 0 || s->is_behind || s->has_untold)
+        s->pruned.count > 0 || s->is_behind || s->has_untold || s->reach.has_rivals)
         arm(&s->reap_at, bruit_host_now(s->host), s->options.reap_interval);
 }
 
