@@ -449,10 +449,24 @@ static int load_left(struct br_status *s, struct br_mp_list left)
     return status;
 }
 
+/*
+ * Serf announces only the joins that it begins. A member that others have found would then have no time, and any old
+ * leave or prune of its name would be news. An engine that carries only Serf's modules does as Serf does.
+ */
+static void announce_first_company(struct br_status *s)
+{
+    uint32_t self = br_roll_of_node(&s->roll, bruit_member_self(s->roll.engine));
+    if (self != BR_ROLL_NONE && s->roll.entries[self].status_time == 0 && !s->leaving &&
+        br_host_has_capabilities(s->host))
+        br_status_announce(s);
+}
+
 void br_status_merge_sections(void *self, const struct bruit_document *document, bool join, bool active)
 {
     struct br_status *s = self;
     (void)br_lamport_merge(&s->clock, document, "LTime");
+    if (join && !active)
+        announce_first_company(s);
     if (load_left(s, list_of(document, "LeftMembers", false)) == 0)
         merge_intents(s, list_of(document, "StatusLTimes", true));
     br_namelist_end(&s->left);
