@@ -458,7 +458,11 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
     if (entry == BR_ROLL_NONE || !br_roll_is_kept(&s->roll, entry))
         return false;
     const struct br_roll_copy *copy = s->roll.entries[entry].copy;
-    *out = (struct br_former){copy->incarnation, copy->life, standing_of(s, entry) != BR_UNCOUNTED};
+    struct bruit_status_member member;
+    br_roll_describe(&s->roll, entry, &member);
+    /* In a large cluster a failure still counts when the view forgets it. But witnesses speak for a majority. */
+    bool may_run = standing_of(s, entry) != BR_UNCOUNTED && !(member.evidence & BRUIT_EVIDENCE_WITNESSED);
+    *out = (struct br_former){copy->incarnation, copy->life, may_run};
     return true;
 }
 
