@@ -294,7 +294,8 @@ static void on_member_back(struct br_services *services, const struct bruit_memb
         br_service_enter_phase(services, absence, BR_ABSENCE_RETURNED, BRUIT_NEVER);
     else if (absence->phase != BR_ABSENCE_DOWN || !may_records_be_outdated(services, absence, member))
         br_service_remove_absence(services, absence);
-    else if (absence->is_back_from_cut && br_host_awaits_answer(services->host, member->node))
+    else if ((absence->is_back_from_cut || br_service_is_minority(services)) &&
+             br_host_awaits_answer(services->host, member->node))
         br_service_await_answer(services, absence, member->node);
     else
         br_service_await_fresh_records(services, absence);

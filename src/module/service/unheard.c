@@ -84,13 +84,14 @@ void br_service_follow_answer(void *self, bruit_node node)
         accept_return(services, absence, node);
 }
 
-/* A suspect either fails or refutes, but that can take long. So can the probes of a member that is cut off. */
+/* A suspect either fails or refutes, but that can take long. So can the probes of a minority. */
 void br_service_review_silence(struct br_services *services, struct br_absence *absence)
 {
     const struct bruit_engine *engine = bruit_host_engine(services->host);
     bruit_node node = bruit_member_find(engine, br_buf_bytes(absence->name));
     struct bruit_member member;
-    if (bruit_is_cut_off(engine) || (bruit_member_get(engine, node, &member) == 0 && member.state == BRUIT_SUSPECT))
+    if (br_service_is_minority(services) ||
+        (bruit_member_get(engine, node, &member) == 0 && member.state == BRUIT_SUSPECT))
         absence->until = br_time_add(bruit_host_now(services->host), BR_SERVICE_ASK_INTERVAL);
     else
         accept_return(services, absence, node);
