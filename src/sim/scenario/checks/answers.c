@@ -107,6 +107,15 @@ static bool is_forced_out_on_side(const struct br_run *run, uint32_t observer, u
     return false;
 }
 
+/* cut_off_timeout may end between the heal and the next attempt to meet. The check "minority" holds its length. */
+static bool has_timed_out_after_heal(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
+    return engine != NULL && run->truth->nodes[observer].standing != BR_STANDING_MINORITY &&
+           br_truth_known_since(run, observer, subject) == BRUIT_NEVER &&
+           bruit_status_is_in_doubt(engine, br_bytes(NULL, 0)) && !bruit_is_cut_off(engine);
+}
+
 static bool does_debt_last(const struct br_run *run, const struct debts *debts, uint32_t observer, uint32_t subject)
 {
     if (run->truth == NULL)
@@ -117,7 +126,8 @@ static bool does_debt_last(const struct br_run *run, const struct debts *debts, 
     if (br_run_is_tied(run, subject) && !br_offer_is_established(run, subject))
         return false;
     /* A force-leave may wait out a cut on one side, and so arrive long after its subject was exposed. */
-    if (is_forced_out_on_side(run, observer, subject) || br_truth_holds_false_crash(run, observer, subject))
+    if (is_forced_out_on_side(run, observer, subject) || br_truth_holds_false_crash(run, observer, subject) ||
+        has_timed_out_after_heal(run, observer, subject))
         return false;
     return is_behind_cut(run, observer, subject) ||
            (!br_truth_is_exposed(run, subject) &&
