@@ -60,6 +60,20 @@ void br_service_follow_suspicion(struct br_services *services)
         br_service_anticipate_cut(services, br_buf_bytes(services->absences[i].name));
 }
 
+static void end_graces_of_restarts(struct br_services *services)
+{
+    struct bruit_status_member member;
+    for (uint32_t i = 0; i < services->absence_count; i++) {
+        struct br_absence *absence = &services->absences[i];
+        if (absence->phase == BR_ABSENCE_GRACE &&
+            bruit_status_find(bruit_host_engine(services->host), br_buf_bytes(absence->name), &member) == 0 &&
+            member.status == BRUIT_STATUS_FAILED && member.cause != BRUIT_CAUSE_CRASHED) {
+            br_service_enter_phase(services, absence, BR_ABSENCE_DOWN, BRUIT_NEVER);
+            absence->was_out_of_reach = true;
+        }
+    }
+}
+
 /*
  * A restart that finds some of the remembered members missing is like the end of a cut: they may be on their way. Above
  * all those that have announced a restart, although they do not count as out of reach.
@@ -69,6 +83,8 @@ void br_service_follow_cut(struct br_services *services)
     const struct bruit_engine *engine = bruit_host_engine(services->host);
     struct bruit_reach reach;
     bruit_reach_get(engine, &reach);
+    if (reach.is_cut_off)
+        end_graces_of_restarts(services);
     if (services->cut_until == BRUIT_NEVER || reach.reached < reach.total || br_remembered_has_just_missed(engine))
         begin_cut(services, reach.is_cut_off ? BRUIT_NEVER : bruit_host_now(services->host) + HEALING_TIME);
 }

@@ -19,6 +19,7 @@
  *     DOWN        GRACE       the failure that has made them critical proves to be a crash; also from (none)
  *     GRACE       DOWN        the grace is over, a force-leave ends it, or a sync ends one that a sync began; to (none)
  *                             if it has no records
+ *     GRACE       DOWN        we are cut off, and it has not crashed: its successor may run beyond the cut
  *     GRACE       RETURNED    it returns with tied services (tied.c), and we do not know its life yet
  *     RETURNED    (none)      we know it
  *     (none)      UNREACHED   we are cut off from it, and it has not failed yet
@@ -110,7 +111,8 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
     absence->witnessed_at = member->evidence & BRUIT_EVIDENCE_WITNESSED ? bruit_host_now(services->host) : 0;
     absence->is_cause_awaited = !was_critical && member->state == BRUIT_DEAD && !is_host_up &&
                                 member->cause != BRUIT_CAUSE_STALLED;
-    bruit_time grace = is_host_up && !was_critical ? grace_for(services, member->name) : 0;
+    bool may_run_beyond_cut = !absence->has_crashed && bruit_is_cut_off(bruit_host_engine(services->host));
+    bruit_time grace = is_host_up && !was_critical && !may_run_beyond_cut ? grace_for(services, member->name) : 0;
     br_service_enter_phase(services, absence, grace > 0 ? BR_ABSENCE_GRACE : BR_ABSENCE_DOWN,
                            grace > 0 ? grace : BRUIT_NEVER);
     br_service_anticipate_cut(services, member->name);
@@ -538,9 +540,6 @@ enum bruit_presence br_service_presence(const struct br_services *services,
     BR_ASSERT(member->status != BRUIT_STATUS_LEFT);
     const struct br_absence *absence = absence_for_reads(services, member->name);
     if (absence != NULL && br_service_is_awaited_after_cut(absence))
-        return BRUIT_OUT_OF_REACH;
-    if (absence != NULL && absence->phase == BR_ABSENCE_GRACE && bruit_is_cut_off(bruit_host_engine(services->host)) &&
-        br_service_is_hidden_by_cut(services, member, absence))
         return BRUIT_OUT_OF_REACH;
     if (absence != NULL && absence->phase < BR_ABSENCE_DOWN)
         return absence->phase <= BR_ABSENCE_RETURNED ? BRUIT_PRESENT : BRUIT_ABSENT;
