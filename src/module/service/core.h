@@ -113,6 +113,7 @@ struct br_services {
     struct br_absence *absences;      /* owned; sorted by name */
     uint32_t absence_count, absence_capacity;
     bruit_time met_at;      /* of our first sync with another member, or BRUIT_NEVER */
+    bruit_time woke_at, slept; /* the end of our last stall, and its length (grace.c) */
     bruit_time cut_since;   /* BRUIT_NEVER: we are not cut off */
     bruit_time cut_until;   /* BRUIT_NEVER while the status module says that we are */
     bruit_time repair_at, repair_allowed_at, sweep_at, review_at;
@@ -204,6 +205,7 @@ bool br_service_knows_outage(const struct br_services *services, const struct br
 /* grace.c: hooks of the module. */
 int br_service_export_graces(void *self, struct bruit_document *document, const char *key, bool join);
 void br_service_merge_graces(void *self, const struct bruit_document *document, bool join, bool active);
+void br_service_note_stall(struct br_services *services, bruit_time gap);
 
 /* tied.c */
 bool br_service_is_tied(struct bruit_bytes record);

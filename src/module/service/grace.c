@@ -15,12 +15,31 @@
 
 #define GRACE_SIZE 21
 #define GRACE_OUTAGE 2u
+/* A member that wakes has failed the ended ones by then, also those that had announced a restart. */
+#define CATCHING_UP (30 * BRUIT_SECOND)
 
-static bool describe_grace(const struct br_services *services, const struct br_absence *absence,
-                           struct br_remembered *out)
+void br_service_note_stall(struct br_services *services, bruit_time gap)
 {
-    return absence->phase == BR_ABSENCE_GRACE &&
-           br_remembered_find(bruit_host_engine(services->host), br_buf_bytes(absence->name), out) && out->has_failed;
+    bruit_time now = bruit_host_now(services->host);
+    bool is_same_sleep = br_time_since(services->woke_at, br_time_since(gap, now)) < CATCHING_UP;
+    services->slept = is_same_sleep ? br_time_max(services->slept, gap) : gap;
+    services->woke_at = now;
+}
+
+/*
+ * What we tell others is left of a grace; 0 if nothing is. An end of which we have learnt just after a sleep may be as
+ * old as that sleep, and its services may long be critical at the others.
+ */
+static bruit_time describe_grace(const struct br_services *services, const struct br_absence *absence,
+                                 struct br_remembered *out)
+{
+    bruit_time now = bruit_host_now(services->host);
+    if (absence->phase != BR_ABSENCE_GRACE ||
+        !br_remembered_find(bruit_host_engine(services->host), br_buf_bytes(absence->name), out) || !out->has_failed)
+        return 0;
+    bruit_time failed_at = br_time_since(out->age, now), left = br_time_since(now, absence->until);
+    bool may_be_late = failed_at >= services->woke_at && failed_at - services->woke_at < CATCHING_UP;
+    return may_be_late ? br_time_since(services->slept, left) : left;
 }
 
 static int export_string(struct bruit_document *document, struct bruit_bytes string)
@@ -62,7 +81,7 @@ int br_service_export_graces(void *self, struct bruit_document *document, const 
     uint32_t count = 0;
     (void)key;
     for (uint32_t i = 0; i < services->absence_count; i++)
-        count += describe_grace(services, &services->absences[i], &member) ||
+        count += describe_grace(services, &services->absences[i], &member) > 0 ||
                  (join && br_service_knows_outage(services, &services->absences[i]));
     if (count == 0)
         return 0;
@@ -71,11 +90,11 @@ int br_service_export_graces(void *self, struct bruit_document *document, const 
     int status = bruit_document_write(document, br_writer_bytes(&w));
     for (uint32_t i = 0; i < services->absence_count && status == 0; i++) {
         const struct br_absence *absence = &services->absences[i];
+        bruit_time left = describe_grace(services, absence, &member);
         if (join && br_service_knows_outage(services, absence))
             status = export_outage(document, absence);
-        else if (describe_grace(services, absence, &member) && (status = br_remembered_export(document, &member)) == 0)
-            status = export_end(document, absence->ended,
-                                br_time_since(bruit_host_now(services->host), absence->until), 0);
+        else if (left > 0 && (status = br_remembered_export(document, &member)) == 0)
+            status = export_end(document, absence->ended, left, 0);
     }
     return status;
 }

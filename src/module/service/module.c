@@ -170,6 +170,7 @@ static void on_serviceless(void *self, bruit_node node)
 
 static void on_service_stall(void *self, bruit_time gap)
 {
+    br_service_note_stall(self, gap);
     if (gap >= SWEEP_STALL_MIN)
         postpone_service_sweep(self);
 }
