@@ -174,6 +174,12 @@ static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
            (exam->witness_count == 0 ? !br_roll_call_has_stream_answer(w) : 2 * confirming > exam->witness_count);
 }
 
+/* A member that refuses stops counting at once (member/reach.h), and a firewall may reject only us. */
+static bool do_most_find_refusal(const struct br_exam *exam)
+{
+    return 2 * (1 + br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0)) > 1u + exam->witness_count;
+}
+
 void br_exam_judge(struct br_watch *w, struct br_exam *exam)
 {
     BR_ASSERT(exam->slot != 0);
@@ -186,6 +192,8 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
     bool is_alone = is_without_witnesses(w, exam) || (is_crash && are_witnesses_blind(w, exam));
     bool is_belief = !is_crash && br_minority_lasts(w); /* our witnesses are on our side of the cut */
     uint32_t evidence = exam->evidence | (is_alone || is_belief ? 0 : BRUIT_EVIDENCE_WITNESSED);
+    if (!is_crash && !do_most_find_refusal(exam))
+        evidence &= ~(uint32_t)BRUIT_EVIDENCE_REFUSED;
     uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
     (void)br_watch_act(w, (struct br_watch_act){
                               .kind = BR_WATCH_DECLARE, .slot = exam->slot, .cause = cause, .is_private = is_belief});
