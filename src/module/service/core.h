@@ -94,6 +94,7 @@ struct br_absence {
     bruit_time witnessed_at; /* when witnesses confirmed its failure; 0 if they have not */
     bruit_time orphan_since; /* when a sweep first found that its records may go; 0 if the last one has not */
     bruit_time record_at;    /* when a record of the member last came during this absence, or 0 */
+    bruit_time spared_until; /* no sweep deletes its records before: it has run after the end that we know */
     bool has_crashed;
     bool is_belief;        /* only our own side of a cut has taken it for failed */
     bool is_adopted;       /* in GRACE only by the word of a peer */
@@ -219,6 +220,8 @@ void br_service_end_own_process(struct br_services *services);
 
 /* For a sweep: whether the records of a failed or unknown member may go. An unknown one's time begins now. */
 bool br_service_is_given_up(struct br_services *services, struct bruit_bytes name, enum bruit_status status);
+/* A record has come of a member that has failed or left, or that we do not list. */
+void br_service_spare_later_process(struct br_services *services, struct bruit_bytes name);
 /* Notes what a sweep has found. Returns for how long sweeps have found this member's records to be orphans. */
 bruit_time br_service_note_orphan(struct br_services *services, struct bruit_bytes name, bool is_orphan);
 void br_service_prune_absences(struct br_services *services);

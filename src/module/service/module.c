@@ -112,6 +112,9 @@ static void on_service_record(void *self, struct bruit_bytes key)
         return;
     }
     enum bruit_status status = status_of_name(services, name);
+    bool has_ended = status != BRUIT_STATUS_ALIVE && status != BRUIT_STATUS_LEAVING;
+    if (has_ended && name.size > 0 && br_service_record(services, key).size > 0)
+        br_service_spare_later_process(services, name);
     /* Either another member has swept, or this one is back. The delay begins anew, so that a sync can tell us. */
     if (status == BRUIT_STATUS_LEFT)
         services->sweep_at = BRUIT_NEVER;

@@ -47,6 +47,8 @@
 
 /* Gossip keeps no order, so the records of a new process can come this long before its join. */
 #define RECORD_LEAD_MAX BRUIT_SECOND
+/* And the last records of one that has ended, this long after its end. */
+#define RECORD_LAG_MAX (10 * BRUIT_SECOND)
 
 /* So many rounds of gossip may lie between two copies of one verdict. */
 #define COPY_ROUNDS_MAX 10
@@ -105,6 +107,7 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
         absence->ended =
             (struct br_ended_process){.horizon = br_service_newest_stamp(services, member->name), .life = member->life};
     absence->has_crashed = member->cause == BRUIT_CAUSE_CRASHED;
+    absence->spared_until = 0;
     absence->is_belief = member->state == BRUIT_DEAD && !is_host_up && br_service_is_minority(services) &&
                          !(member->evidence & BRUIT_EVIDENCE_WITNESSED) &&
                          (absence->is_belief || absence->phase != BR_ABSENCE_RENEWING);
@@ -126,6 +129,7 @@ void br_service_follow_dismissal(void *self, struct bruit_bytes name)
     if (absence == NULL)
         return;
     absence->is_cause_awaited = false;
+    absence->spared_until = 0;
     if (absence->phase == BR_ABSENCE_GRACE)
         br_service_enter_phase(services, absence, BR_ABSENCE_GRACE, 0);
     br_service_note_change(services, name);
@@ -491,6 +495,23 @@ bool br_service_is_given_up(struct br_services *services, struct bruit_bytes nam
     return false;
 }
 
+/* We may have slept through a return and a second end. The others then count reconnect_timeout from that one. */
+void br_service_spare_later_process(struct br_services *services, struct bruit_bytes name)
+{
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    bruit_time now = bruit_host_now(services->host);
+    struct bruit_status_member member;
+    uint32_t index;
+    struct br_absence *absence = br_service_find_absence(services, name, &index);
+    if (!bruit_kv_is_synced(engine) ||
+        (bruit_status_find(engine, name, &member) == 0 && br_time_since(member.leave_time, now) < RECORD_LAG_MAX))
+        return;
+    if (absence == NULL && (absence = br_service_add_absence(services, name, index)) != NULL)
+        absence->phase = BR_ABSENCE_UNKNOWN;
+    if (absence != NULL)
+        absence->spared_until = br_time_add(now, bruit_status_reconnect_timeout(engine));
+}
+
 bruit_time br_service_note_orphan(struct br_services *services, struct bruit_bytes name, bool is_orphan)
 {
     uint32_t index;
@@ -500,6 +521,7 @@ bruit_time br_service_note_orphan(struct br_services *services, struct bruit_byt
         absence->phase = BR_ABSENCE_UNKNOWN;
     if (absence == NULL)
         return 0;
+    is_orphan &= absence->spared_until <= now;
     if (!is_orphan || absence->orphan_since == 0)
         absence->orphan_since = is_orphan ? now : 0;
     return is_orphan ? now - absence->orphan_since : 0;
