@@ -211,6 +211,9 @@ void br_claim_conflict(struct bruit_engine *engine, uint32_t slot, const struct 
         br_name_claimed(engine, &event.addr);
         return;
     }
+    /* The claimant asks again only until the others have given it the name. If we are later, we must ask them. */
+    if (engine->core.view.state[slot] == BRUIT_DEAD && engine->core.config.dead_reclaim > 0)
+        br_sync_doubt(&engine->sync, br_successors_first(&engine->gossip.successors), engine->core.now);
     br_watch_name_claimed(&engine->watch, slot);
     br_claimant_note(engine, slot, &event.addr);
     br_hosts_conflict(engine, slot, &event.addr);
