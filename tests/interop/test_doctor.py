@@ -1,7 +1,9 @@
 """`bruit doctor`: real troubles, each made on purpose, and the finding that names it; and none where all is well."""
 import json
 import os
+import signal
 import tempfile
+import time
 
 from support import CONFLICT_TALK, KEY_TALK, Failure, interop, random_key, step, until
 from test_network import agent_on
@@ -102,6 +104,30 @@ def test_a_process_that_is_stopped(lab, network):
     third.resume()
     lab.agree(what="it is back")
     expect(lab, third, "starved", third.name)
+
+
+# Who: an agent that starts slowly after SIGTERM. It refutes a suspicion, but that was about its predecessor.
+@interop(ours_only=True)
+def test_a_slow_start_is_not_blamed_for_the_suspicion_of_a_restart(lab, network):
+    first = lab.agent("ours")
+    second = lab.agent("ours", join=first)
+    lab.agree(what="joined")
+    second.stop(signal.SIGTERM)
+    until(lambda: first.log_since(0, "Suspect %s has failed" % second.name), 30, "it is suspected")
+    first.pause()       # or it finds the new process before the stall
+    second.start()
+
+    def has_stalled():
+        second.pause()
+        time.sleep(0.5)
+        second.resume()
+        return second.log_since(0, "was stalled")
+    until(has_stalled, 30, "it notices a stall")
+    first.resume()
+    lab.command("ours", "join", "-rpc-addr=" + second.rpc_text, first.address)
+    until(lambda: second.log_since(0, "Refuting"), 30, "it refutes")
+    if second.name in findings(lab, second).get("starved", ""):
+        raise Failure("it is called starved")
 
 
 # Who: an agent that tells an address that is not its own. It comes back with each of its exchanges of state.
