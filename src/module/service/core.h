@@ -94,7 +94,7 @@ struct br_absence {
     bruit_time witnessed_at; /* when witnesses confirmed its failure; 0 if they have not */
     bruit_time orphan_since; /* when a sweep first found that its records may go; 0 if the last one has not */
     bruit_time record_at;    /* when a record of the member last came during this absence, or 0 */
-    bruit_time spared_until; /* no sweep deletes its records before: it has run after the end that we know */
+    bruit_time outlived_at;  /* when a record showed that it has run after the end that we know, or 0 */
     bool has_crashed;
     bool is_belief;        /* only our own side of a cut has taken it for failed */
     bool is_adopted;       /* in GRACE only by the word of a peer */

@@ -107,7 +107,7 @@ static void on_member_gone(struct br_services *services, const struct bruit_memb
         absence->ended =
             (struct br_ended_process){.horizon = br_service_newest_stamp(services, member->name), .life = member->life};
     absence->has_crashed = member->cause == BRUIT_CAUSE_CRASHED;
-    absence->spared_until = 0;
+    absence->outlived_at = 0;
     absence->is_belief = member->state == BRUIT_DEAD && !is_host_up && br_service_is_minority(services) &&
                          !(member->evidence & BRUIT_EVIDENCE_WITNESSED) &&
                          (absence->is_belief || absence->phase != BR_ABSENCE_RENEWING);
@@ -129,7 +129,7 @@ void br_service_follow_dismissal(void *self, struct bruit_bytes name)
     if (absence == NULL)
         return;
     absence->is_cause_awaited = false;
-    absence->spared_until = 0;
+    absence->outlived_at = 0;
     if (absence->phase == BR_ABSENCE_GRACE)
         br_service_enter_phase(services, absence, BR_ABSENCE_GRACE, 0);
     br_service_note_change(services, name);
@@ -509,7 +509,7 @@ void br_service_spare_later_process(struct br_services *services, struct bruit_b
     if (absence == NULL && (absence = br_service_add_absence(services, name, index)) != NULL)
         absence->phase = BR_ABSENCE_UNKNOWN;
     if (absence != NULL)
-        absence->spared_until = br_time_add(now, bruit_status_reconnect_timeout(engine));
+        absence->outlived_at = now;
 }
 
 bruit_time br_service_note_orphan(struct br_services *services, struct bruit_bytes name, bool is_orphan)
@@ -521,7 +521,8 @@ bruit_time br_service_note_orphan(struct br_services *services, struct bruit_byt
         absence->phase = BR_ABSENCE_UNKNOWN;
     if (absence == NULL)
         return 0;
-    is_orphan &= absence->spared_until <= now;
+    bruit_time kept = bruit_status_reconnect_timeout(bruit_host_engine(services->host));
+    is_orphan &= absence->outlived_at == 0 || br_time_since(absence->outlived_at, now) >= kept;
     if (!is_orphan || absence->orphan_since == 0)
         absence->orphan_since = is_orphan ? now : 0;
     return is_orphan ? now - absence->orphan_since : 0;
