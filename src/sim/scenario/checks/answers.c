@@ -247,6 +247,16 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
             narrow_debts(run, state, node, other);
 }
 
+/* A newcomer that is no minority "does not know the node, and hides" its services, if its source has failed it. */
+static bool is_yet_to_meet(const struct br_run *run, uint32_t node, uint32_t source, uint32_t subject)
+{
+    const bruit_time comparison = 100 * BRUIT_MILLISECOND; /* the source may have met it again meanwhile */
+    const struct br_truth_pair *pair = br_truth_pair(run, source, subject);
+    bool was_lost = !pair->lists || !br_truth_has_lasted(run, pair->lists_since, comparison);
+    return run->truth->nodes[node].standing != BR_STANDING_MINORITY && was_lost &&
+           bruit_sim_belief(run->sim, node, subject) < 0;
+}
+
 /*
  * One of the synced members that it lists has been its source, so it owes what all of them do. The records of a process
  * that has only just started may have reached the source after the comparison.
@@ -255,6 +265,7 @@ static void inherit_debts(const struct br_run *run, void *state, uint32_t node)
 {
     for (uint32_t subject = 0; subject < run->count && run->truth != NULL; subject++) {
         uint32_t sources = 0, debtors = 0;
+        bool is_unmet = false;
         for (uint32_t other = 0; other < run->count; other++) {
             if (other == node || !br_offers_are_read_by(run, other) ||
                 !bruit_service_is_synced(bruit_sim_engine(run->sim, other)) ||
@@ -264,10 +275,12 @@ static void inherit_debts(const struct br_run *run, void *state, uint32_t node)
             debtors += !br_run_has_given_up(run, other) && debts_of(run, state, other)[subject] &&
                        (other == subject || is_handed_on(run, other, subject)) &&
                        br_truth_touch_since(run, node, other) != BRUIT_NEVER;
+            is_unmet |= is_yet_to_meet(run, node, other, subject);
         }
         debts_of(run, state, node)[subject] |= subject != node && sources > 0 && debtors == sources &&
                                                br_truth_has_lasted(run, run->nodes[subject].started, BR_TRUTH_STEADY) &&
                                                does_debt_last(run, state, node, subject);
+        debts_of(run, state, node)[subject] &= !is_unmet;
     }
 }
 
