@@ -119,7 +119,7 @@ def test_a_slow_start_is_not_blamed_for_the_suspicion_of_a_restart(lab, network)
 
     def has_stalled():
         second.pause()
-        time.sleep(0.5)
+        time.sleep(0.5)     # the length of the stall; until() waits for its effect
         second.resume()
         return second.log_since(0, "was stalled")
     until(has_stalled, 30, "it notices a stall")
