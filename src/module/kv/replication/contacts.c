@@ -9,12 +9,15 @@
  */
 #include "module/kv/replication/contacts.h"
 
+#include "base/check.h"
+
 #define PINGS_A_ROUND 64
 /* A peer counts as out of reach after so many pings. Gossip needs about that long to tell it that we exist. */
 #define PINGS_MAX 5
 
 struct br_kv_contact *br_kv_contact_of(struct br_kv *kv, bruit_node node)
 {
+    BR_ASSERT(kv->catchup.is_active);
     struct br_kv_catchup *c = &kv->catchup;
     if (node >= c->contact_count) {
         size_t count = 2 * (size_t)node, size = sizeof *c->contacts;
@@ -48,6 +51,7 @@ static bool may_source_know_more(const struct br_kv *kv, uint32_t members)
 /* All sources may end before a list has come. So a comparison with any other peer withdraws the demand. */
 void br_kv_contacts_require_list(struct br_kv *kv, bool is_source)
 {
+    BR_ASSERT(kv->catchup.is_active);
     struct br_kv_catchup *c = &kv->catchup;
     uint32_t members = br_kv_contact_peek(kv, kv->sync.node).members;
     if (br_host_knows_only_rumours(kv->host)) /* an earlier demand is not met, so this one replaces it */
@@ -69,6 +73,7 @@ static bool is_settled_contact(const struct br_kv *kv, const struct br_kv_contac
 
 bool br_kv_contacts_compare_next(struct br_kv *kv)
 {
+    BR_ASSERT(kv->catchup.is_active);
     bool is_settled = true, has_compared = false;
     bruit_node next = 0;
     uint64_t count = 0;
@@ -89,6 +94,7 @@ bool br_kv_contacts_compare_next(struct br_kv *kv)
 
 void br_kv_contacts_ping_round(struct br_kv *kv)
 {
+    BR_ASSERT(kv->catchup.is_active);
     struct br_kv_catchup *c = &kv->catchup;
     uint32_t left = c->seeds_go_first ? 0 : PINGS_A_ROUND;
     bruit_node from = c->cursor;
