@@ -14,6 +14,9 @@ bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct brui
  */
 void br_status_hasten_proof(struct bruit_host *host, bruit_time left);
 
+/* Do we list this member as left, although a peer has told of a later join? We have then missed how it ended. */
+bool br_status_is_leave_outdated(const struct bruit_engine *engine, struct bruit_bytes name);
+
 /* Has a force-leave removed this name from our list? That is remembered for tombstone_timeout. */
 bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes name);
 

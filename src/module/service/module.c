@@ -4,7 +4,7 @@
  *     the member                        its records are    and are deleted
  *     is alive                          shown              only by itself
  *     has failed                        see presence.c     no
- *     has left                          hidden             by itself, or else by a sweep
+ *     has left                          hidden             by itself, or else by a sweep, unless it has joined since
  *     was reaped                        hidden             by a sweep
  *     is unknown                        hidden             by a sweep, once it has been unknown for reconnect_timeout
  *     came back without this module     shown              by the first member that it answers
@@ -71,6 +71,8 @@ static bool may_sweep_member(struct br_services *services, struct bruit_bytes na
 {
     if (status == BRUIT_STATUS_ALIVE)
         return true;
+    if (br_status_is_leave_outdated(bruit_host_engine(services->host), name))
+        status = BRUIT_STATUS_FAILED;
     bool is_orphan = status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED
                          ? br_service_is_given_up(services, name, status)
                          : status == BRUIT_STATUS_LEFT;

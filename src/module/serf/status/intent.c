@@ -168,6 +168,14 @@ bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct brui
     return e->copy != NULL && e->copy->is_life_over && e->copy->life == life ? e->leave_time : BRUIT_NEVER;
 }
 
+bool br_status_is_leave_outdated(const struct bruit_engine *engine, struct bruit_bytes name)
+{
+    const struct br_status *s = br_status_of(engine);
+    uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    return entry != BR_ROLL_NONE && s->roll.entries[entry].status == BRUIT_STATUS_LEFT &&
+           s->roll.entries[entry].is_superseded;
+}
+
 static bool is_new_leave(const struct br_roll_entry *e, uint64_t time, bool prune_too, enum route route)
 {
     if (time > e->status_time)
