@@ -91,6 +91,21 @@ static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t 
            !has_neighbour_in_majority(run, observer);
 }
 
+/* The records of a node that a member has forgotten "are deleted after a minute or more", even if the node runs. */
+static bool is_given_up_on_side(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    bruit_time kept = br_time_add(run->scenario->timeouts.reconnect, 60 * BRUIT_SECOND);
+    for (uint32_t i = 0; i < run->count; i++) {
+        const struct br_truth_pair *pair = br_truth_pair(run, i, subject);
+        if (i == observer || !pair->is_erased || pair->lists || !br_truth_runs(run, i) ||
+            run->truth->nodes[i].side != run->truth->nodes[observer].side)
+            continue;
+        if (br_truth_has_lasted(run, pair->lists_since, kept))
+            return true;
+    }
+    return false;
+}
+
 /*
  * Whoever has heard of a force-leave and has lost its subject may delete the records "after a minute or more", and the
  * others on its side get that delete. A prune leaves nothing in the list that would show the force-leave.
@@ -126,8 +141,8 @@ static bool does_debt_last(const struct br_run *run, const struct debts *debts, 
     if (br_run_is_tied(run, subject) && !br_offer_is_established(run, subject))
         return false;
     /* A force-leave may wait out a cut on one side, and so arrive long after its subject was exposed. */
-    if (is_forced_out_on_side(run, observer, subject) || br_truth_holds_false_crash(run, observer, subject) ||
-        has_timed_out_after_heal(run, observer, subject))
+    if (is_forced_out_on_side(run, observer, subject) || is_given_up_on_side(run, observer, subject) ||
+        br_truth_holds_false_crash(run, observer, subject) || has_timed_out_after_heal(run, observer, subject))
         return false;
     return is_behind_cut(run, observer, subject) ||
            (!br_truth_is_exposed(run, subject) &&
