@@ -357,13 +357,13 @@ static void test_a_damaged_recording_is_refused_or_shows(void **state)
     assert_int_equal(pread(fd, data, (size_t)size, 0), size);
     for (long at = 0; at < size; at += 1 + size / 400) {
         uint8_t kept = data[at];
-        data[at] ^= 0xff;
+        data[at] ^= at % 2 == 0 ? 0xff : 1;
         assert_int_equal(pwrite(fd, data, (size_t)size, 0), size);
-        (void)br_replay(path, NULL, NULL, &result, why, sizeof why);
+        assert_int_equal(br_replay(path, NULL, NULL, &result, why, sizeof why), BRUIT_EFORMAT);
         data[at] = kept;
     }
     assert_int_equal(pwrite(fd, data, (size_t)size, 0), size);
-    assert_int_equal(ftruncate(fd, size - 17), 0);
+    assert_int_equal(ftruncate(fd, size - 33), 0);
     assert_true(br_replay(path, NULL, NULL, &result, why, sizeof why) != 0 || !result.has_end);
     free(data);
     (void)close(fd);

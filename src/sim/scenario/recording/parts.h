@@ -25,6 +25,7 @@
  *     TOPIC      enum br_topic_request_kind u8; name: bytes; three values u64
  *     STOP       the view's checksum u64
  *     END        hash of the trace u64, number of its records u64
+ *     SEALED_END the same, and the checksum u64 of all bytes before it; since 0.4 it is written in the place of END
  *
  * Bytes are a u32 and so many bytes; an address is its size u8, 16 bytes, port u16.
  */
@@ -60,6 +61,17 @@ enum br_record_type {
     BR_RECORD_PRELUDE,
     BR_RECORD_PULLING,
     BR_RECORD_TIMEOUTS,
+    BR_RECORD_SEALED_END,
 };
+
+/* FNV-1a, which can be continued. A file begins with BR_RECORD_CHECKSUM_BASIS. */
+#define BR_RECORD_CHECKSUM_BASIS UINT64_C(0xcbf29ce484222325)
+
+static inline uint64_t br_record_checksum(uint64_t checksum, const uint8_t *bytes, size_t size)
+{
+    for (size_t i = 0; i < size; i++)
+        checksum = (checksum ^ bytes[i]) * UINT64_C(0x100000001b3);
+    return checksum;
+}
 
 #endif

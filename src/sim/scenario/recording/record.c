@@ -25,47 +25,54 @@ struct br_recorder {
     uint64_t hash;
     uint64_t records;
     uint64_t inputs;
+    uint64_t checksum; /* of the file so far */
 };
 
 /* ------------------------------------------------------------------ parts */
 
+static void put_raw(struct br_recorder *r, const void *bytes, size_t size)
+{
+    r->checksum = br_record_checksum(r->checksum, bytes, size);
+    (void)fwrite(bytes, 1, size, r->file);
+}
+
 static void put_u8(struct br_recorder *r, uint8_t v)
 {
-    (void)putc(v, r->file);
+    put_raw(r, &v, 1);
 }
 
 static void put_u16(struct br_recorder *r, uint16_t v)
 {
     uint8_t bytes[2];
     br_store_u16(bytes, v);
-    (void)fwrite(bytes, 1, sizeof bytes, r->file);
+    put_raw(r, bytes, sizeof bytes);
 }
 
 static void put_u32(struct br_recorder *r, uint32_t v)
 {
     uint8_t bytes[4];
     br_store_u32(bytes, v);
-    (void)fwrite(bytes, 1, sizeof bytes, r->file);
+    put_raw(r, bytes, sizeof bytes);
 }
 
 static void put_u64(struct br_recorder *r, uint64_t v)
 {
     uint8_t bytes[8];
     br_store_u64(bytes, v);
-    (void)fwrite(bytes, 1, sizeof bytes, r->file);
+    put_raw(r, bytes, sizeof bytes);
 }
 
 static void put_bytes(struct br_recorder *r, struct bruit_bytes v)
 {
     put_u32(r, (uint32_t)v.size);
     if (v.size > 0)
-        (void)fwrite(v.data, 1, v.size, r->file);
+        put_raw(r, v.data, v.size);
 }
 
 static void put_addr(struct br_recorder *r, const struct bruit_addr *addr)
 {
     put_u8(r, addr->size);
-    (void)fwrite(addr->ip, 1, sizeof addr->ip, r->file);
+    put_raw(r, addr->ip, sizeof addr->ip);
     put_u16(r, addr->port);
 }
 
@@ -97,8 +104,8 @@ int br_recorder_new(struct br_recorder **out, uint32_t node, const char *path, c
         free(r);
         return BRUIT_EIO;
     }
-    *r = (struct br_recorder){.file = file, .node = node};
-    (void)fwrite(BR_RECORD_MAGIC, 1, BR_RECORD_MAGIC_SIZE, file);
+    *r = (struct br_recorder){.file = file, .node = node, .checksum = BR_RECORD_CHECKSUM_BASIS};
+    put_raw(r, BR_RECORD_MAGIC, BR_RECORD_MAGIC_SIZE);
     *out = r;
     return 0;
 }
@@ -107,9 +114,10 @@ int br_recorder_close(struct br_recorder *r)
 {
     if (r == NULL)
         return 0;
-    put_type(r, BR_RECORD_END, 0);
+    put_type(r, BR_RECORD_SEALED_END, 0);
     put_u64(r, r->hash);
     put_u64(r, r->records);
+    put_u64(r, r->checksum);
     bool is_bad = ferror(r->file) != 0;
     is_bad = fclose(r->file) != 0 || is_bad;
     free(r);

@@ -33,6 +33,7 @@ struct pull {
 };
 
 struct replay {
+    struct bruit_bytes file;
     struct br_reader reader;
     struct bruit_engine *engine;
     struct br_replay_result *result;
@@ -448,10 +449,15 @@ static void set_timeouts(struct replay *p)
     br_timeouts_apply(&timeouts, p->engine);
 }
 
-static void end(struct replay *p)
+static void end(struct replay *p, bool is_sealed)
 {
     p->result->recorded_hash = br_read_u64(&p->reader);
     (void)br_read_u64(&p->reader);
+    size_t size = p->file.size - br_reader_left(&p->reader);
+    bool is_whole =
+        !is_sealed || br_read_u64(&p->reader) == br_record_checksum(BR_RECORD_CHECKSUM_BASIS, p->file.data, size);
+    if (!p->reader.failed && (!is_whole || br_reader_left(&p->reader) > 0))
+        p->mistake = "the file is damaged: it has changed since it was recorded";
     p->result->has_end = !p->reader.failed;
 }
 
@@ -467,8 +473,8 @@ static void replay_entry(struct replay *p)
         p->entropy_counter = br_read_u64(r);
         p->profile_suspicion = br_read_u64(r);
         p->generation = br_read_u64(r);
-    } else if (type == BR_RECORD_END) {
-        end(p);
+    } else if (type == BR_RECORD_END || type == BR_RECORD_SEALED_END) {
+        end(p, type == BR_RECORD_SEALED_END);
     } else if (p->engine == NULL || now < p->engine->core.now * (type != BR_RECORD_STOP)) {
         p->mistake = "an input to no engine, or from the past";
     } else {
@@ -551,7 +557,8 @@ int br_replay(const char *path, void (*on_trace)(void *context, const struct bru
         p->result = result;
         p->on_trace = on_trace;
         p->context = context;
-        br_reader_init(&p->reader, br_bytes(data, size));
+        p->file = br_bytes(data, size);
+        br_reader_init(&p->reader, p->file);
         struct bruit_bytes magic = br_read_bytes(&p->reader, BR_RECORD_MAGIC_SIZE);
         if (!br_bytes_equal(magic, br_bytes_text(BR_RECORD_MAGIC)))
             p->mistake =
