@@ -11,6 +11,7 @@
 #include "sim/world/process.h"
 #include "sim/world/story.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 /* Members that have failed each other try again every 30 s, and by chance. */
@@ -27,18 +28,9 @@ static bool is_step_valid(const struct bruit_sim_step *step, uint32_t nodes)
     return step->action != BRUIT_SIM_SPLIT || (step->side > 0 && step->side < (1u << nodes) - 1);
 }
 
-/* The struct is public, so a story may be made by hand. */
-static bool is_valid(const struct bruit_sim_story *story)
+static bool has_end(enum bruit_sim_action action)
 {
-    if (story->nodes < 2 || story->nodes > BRUIT_SIM_STORY_NODES_MAX || story->count == 0 ||
-        story->count > BRUIT_SIM_STORY_STEPS_MAX || story->end == BRUIT_NEVER)
-        return false;
-    for (uint32_t i = 0; i < story->count; i++) {
-        bruit_time next = i + 1 < story->count ? story->steps[i + 1].at : story->end;
-        if (!is_step_valid(&story->steps[i], story->nodes) || story->steps[i].at > next)
-            return false;
-    }
-    return true;
+    return br_story_is_fault(action) || action == BRUIT_SIM_POWER_OFF;
 }
 
 /* When the fault of step `index` ends. A dead host returns only with a start. */
@@ -55,6 +47,22 @@ static bruit_time end_of_fault(const struct bruit_sim_story *story, uint32_t ind
             return step->at;
     }
     return is_dead_host ? BRUIT_NEVER : story->end;
+}
+
+/* The struct is public, so a story may be made by hand. */
+static bool is_valid(const struct bruit_sim_story *story)
+{
+    if (story->nodes < 2 || story->nodes > BRUIT_SIM_STORY_NODES_MAX || story->count == 0 ||
+        story->count > BRUIT_SIM_STORY_STEPS_MAX || story->end == BRUIT_NEVER)
+        return false;
+    for (uint32_t i = 0; i < story->count; i++) {
+        bruit_time next = i + 1 < story->count ? story->steps[i + 1].at : story->end;
+        if (!is_step_valid(&story->steps[i], story->nodes) || story->steps[i].at > next)
+            return false;
+        if (has_end(story->steps[i].action) && end_of_fault(story, i) == story->steps[i].at)
+            return false;
+    }
+    return true;
 }
 
 /* ---- playing ---- */
@@ -209,8 +217,7 @@ static void end_faults(const struct play *play, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         const struct bruit_sim_step *step = &play->story->steps[i];
-        bool is_fault = br_story_is_fault(step->action) || step->action == BRUIT_SIM_POWER_OFF;
-        if (!is_fault || end_of_fault(play->story, i) != bruit_sim_now(play->sim))
+        if (!has_end(step->action) || end_of_fault(play->story, i) != bruit_sim_now(play->sim))
             continue;
         if (step->action == BRUIT_SIM_PAUSE)
             bruit_sim_resume(play->sim, step->node);
@@ -229,6 +236,14 @@ static void play_step(struct play *play, uint32_t index)
     play->error = act(play, index);
 }
 
+static bool has_settled(const struct play *play)
+{
+    for (uint32_t node = 0; node < play->story->nodes; node++)
+        if (is_stopping(play, node))
+            return false;
+    return bruit_sim_all_agree(play->sim, NULL);
+}
+
 int bruit_sim_story_play(struct bruit_sim *sim, const struct bruit_sim_story *story,
                          bruit_sim_predicate holds, void *context)
 {
@@ -236,7 +251,7 @@ int bruit_sim_story_play(struct bruit_sim *sim, const struct bruit_sim_story *st
     if (!is_valid(story) || bruit_sim_count(sim) != story->nodes || bruit_sim_now(sim) > story->steps[0].at)
         return BRUIT_EINVAL;
     for (uint32_t node = 0; node < story->nodes; node++) {
-        if (bruit_sim_condition(sim, node) == BRUIT_SIM_STOPPED)
+        if (bruit_sim_condition(sim, node) != BRUIT_SIM_RUNNING)
             return BRUIT_EINVAL;
         play.processes[node] = (struct process){.exit_at = BRUIT_NEVER, .retry_at = BRUIT_NEVER};
     }
@@ -247,8 +262,7 @@ int bruit_sim_story_play(struct bruit_sim *sim, const struct bruit_sim_story *st
     pass_until(&play, story->end);
     if (play.error == 0)
         end_faults(&play, story->count);
-    while (play.error == 0 && !bruit_sim_all_agree(sim, NULL) &&
-           bruit_sim_now(sim) < story->end + AGREEMENT_MAX)
+    while (play.error == 0 && !has_settled(&play) && bruit_sim_now(sim) < story->end + AGREEMENT_MAX)
         pass_until(&play, bruit_sim_now(sim) + BRUIT_SECOND);
     pass_until(&play, bruit_sim_now(sim) + AFTERWARDS);
     sim->on_story_event = NULL;
@@ -291,28 +305,33 @@ static void tell_action(const struct bruit_sim_step *step, char *text, size_t si
     (void)br_text_end(&out); /* the longest has 25 bytes */
 }
 
-static unsigned milliseconds(bruit_time time)
+#define TIME_TEXT_MAX 24
+
+/* Exactly, since a story that is made by hand may have any times. */
+static const char *tell_time(bruit_time time, char text[TIME_TEXT_MAX])
 {
-    return (unsigned)(time / BRUIT_MILLISECOND);
+    bool is_whole = time % BRUIT_MILLISECOND == 0;
+    (void)snprintf(text, TIME_TEXT_MAX, "%" PRIu64 "%s", is_whole ? time / BRUIT_MILLISECOND : time,
+                   is_whole ? "ms" : "ns");
+    return text;
 }
 
 /* HEAL needs no line: each fault says how long it lasts. */
 static void tell_step(const struct bruit_sim_story *story, uint32_t index, struct br_text *text)
 {
     const struct bruit_sim_step *step = &story->steps[index];
-    char action[48], line[128];
+    char action[48], at[TIME_TEXT_MAX], length[TIME_TEXT_MAX], line[128];
     if (step->action == BRUIT_SIM_HEAL)
         return;
-    bool is_fault = br_story_is_fault(step->action) || step->action == BRUIT_SIM_POWER_OFF;
-    bruit_time end = is_fault ? end_of_fault(story, index) : BRUIT_NEVER;
+    bruit_time end = has_end(step->action) ? end_of_fault(story, index) : BRUIT_NEVER;
     tell_action(step, action, sizeof action);
+    tell_time(step->at, at);
     if (end == BRUIT_NEVER)
-        (void)snprintf(line, sizeof line, "at %ums %s\n", milliseconds(step->at), action);
+        (void)snprintf(line, sizeof line, "at %s %s\n", at, action);
     else
-        (void)snprintf(line, sizeof line, "at %ums %s for %ums\n", milliseconds(step->at), action,
-                       milliseconds(end - step->at));
+        (void)snprintf(line, sizeof line, "at %s %s for %s\n", at, action, tell_time(end - step->at, length));
     br_text_string(text, line);
-    (void)snprintf(line, sizeof line, "at %ums kill n%u\n", milliseconds(step->at), (unsigned)step->node);
+    (void)snprintf(line, sizeof line, "at %s kill n%u\n", at, (unsigned)step->node);
     if (step->action == BRUIT_SIM_POWER_OFF)
         br_text_string(text, line);
 }

@@ -279,7 +279,7 @@ static void test_a_loop_that_could_test_nothing_fails(void **state)
 
 static void test_a_malformed_story_is_refused(void **state)
 {
-    struct bruit_sim_story wrong[10];
+    struct bruit_sim_story wrong[11];
     char text[BRUIT_SIM_STORY_TEXT_MAX];
     (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
@@ -294,12 +294,36 @@ static void test_a_malformed_story_is_refused(void **state)
     wrong[7].steps[0].other = 3;
     wrong[8].steps[0].other = 1;
     wrong[9].count = 2; /* the second step is at 0 */
+    wrong[10].steps[0].action = BRUIT_SIM_PAUSE;
+    wrong[10].end = wrong[10].steps[0].at;
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         struct seconds seconds = {0};
         assert_int_equal(play(&wrong[i], 3, &seconds), BRUIT_EINVAL);
         (void)bruit_sim_story_text(&wrong[i], text);
         assert_string_equal(text, "nodes 3\n");
     }
+}
+
+static void test_the_text_of_a_story_has_its_exact_times(void **state)
+{
+    struct bruit_sim_story story = find_story(3, "nodes 3\nat 12000ms kill n0\n");
+    char text[BRUIT_SIM_STORY_TEXT_MAX];
+    (void)state;
+    story.steps[0].action = BRUIT_SIM_PAUSE;
+    story.steps[0].at += 400 * BRUIT_MICROSECOND;
+    story.end = story.steps[0].at + 500 * BRUIT_MICROSECOND;
+    (void)bruit_sim_story_text(&story, text);
+    assert_string_equal(text, "nodes 3\nat 12000400000ns pause n0 for 500000ns\n");
+}
+
+static void test_a_story_needs_nodes_that_are_not_paused(void **state)
+{
+    struct bruit_sim_story story = find_story(3, "nodes 3\nat 12000ms kill n0\n");
+    struct bruit_sim *sim = new_slow_world(1);
+    (void)state;
+    bruit_sim_pause(sim, 1);
+    assert_int_equal(bruit_sim_story_play(sim, &story, NULL, NULL), BRUIT_EINVAL);
+    bruit_sim_free(sim);
 }
 
 int main(void)
@@ -317,6 +341,8 @@ int main(void)
         cmocka_unit_test(test_a_node_whose_work_never_ends_fails),
         cmocka_unit_test(test_a_loop_that_could_test_nothing_fails),
         cmocka_unit_test(test_a_malformed_story_is_refused),
+        cmocka_unit_test(test_the_text_of_a_story_has_its_exact_times),
+        cmocka_unit_test(test_a_story_needs_nodes_that_are_not_paused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
