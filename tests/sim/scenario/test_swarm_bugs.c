@@ -340,6 +340,18 @@ static void expect_found(enum bug which, const char *check)
     free(result.text);
 }
 
+static void test_shrinking_keeps_quoted_texts_and_comments_apart(void **state)
+{
+    static const char text[] = "nodes 2\nmodules kv\nat 0s put n0 \"a b#c\" \"x y\" # c\n"
+                               "at 0s expect values \"a b#c\" 2 at n0\n";
+    struct br_shrink_options options = {.judge = judge_small, .runs_max = RUNS};
+    struct br_shrink_result result;
+    (void)state;
+    assert_int_equal(br_shrink(bytes(text, sizeof text - 1), &options, &result), 0);
+    assert_non_null(strstr(result.text, " put n0 \"a b#c\" \"x y\""));
+    free(result.text);
+}
+
 static int mend(void **state)
 {
     (void)state;
@@ -514,6 +526,7 @@ int main(void)
         cmocka_unit_test_teardown(test_separation_finds_gossip_that_is_taken_by_another_member, mend),
         cmocka_unit_test_teardown(test_answers_finds_a_store_that_counts_as_synced_too_early, mend),
         cmocka_unit_test_teardown(test_topics_finds_each_breach_of_the_promise, mend),
+        cmocka_unit_test_teardown(test_shrinking_keeps_quoted_texts_and_comments_apart, mend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,16 @@
 /* Shrinking; see shrink.h. */
 #include "sim/scenario/swarm/shrink.h"
 
+#include "base/bytes.h"
+#include "base/check.h"
+#include "sim/scenario/words.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define LINE_MAX 4096
-#define WORDS_MAX 64
+#define COPY_MAX (LINE_MAX + BR_WORDS_MAX)
 /* Candidates are judged apart for this long. */
 #define SECONDS_MAX 60
 
@@ -193,15 +197,23 @@ static bool replace(struct shrink *s, uint32_t place, const char *line)
     return true;
 }
 
-/* The places where words begin; a text in quotes may be cut, and is then refused by the parser. */
-static uint32_t split(char *line, char *words[WORDS_MAX])
+/* The words as the parser sees them, but with their quotes, and each ended by a zero in `copy`. */
+static uint32_t split(const char *line, char copy[COPY_MAX], char *words[BR_WORDS_MAX])
 {
-    uint32_t count = 0;
-    char *state = NULL;
-    for (char *word = strtok_r(line, " \t\r", &state); word != NULL && count < WORDS_MAX;
-         word = strtok_r(NULL, " \t\r", &state))
-        words[count++] = word;
-    return count;
+    struct br_scenario_error error;
+    struct br_words parsed = {.error = &error};
+    if (strlen(line) >= LINE_MAX)
+        return 0;
+    br_words_cut(&parsed, br_bytes(line, strlen(line)));
+    BR_ASSERT(!parsed.failed); /* only lines of a scenario that has run come here */
+    for (uint32_t i = 0; i < parsed.count; i++) {
+        const struct br_word *word = &parsed.words[i];
+        size_t size = word->size + (word->is_quoted ? 2 : 0);
+        words[i] = memcpy(copy, word->text - word->is_quoted, size);
+        copy[size] = 0;
+        copy += size + 1;
+    }
+    return parsed.count;
 }
 
 /* The line without `size` words from `from` on; `instead` in the place of word `place`. */
@@ -223,10 +235,9 @@ static void join(char out[LINE_MAX], char *const words[], uint32_t count, uint32
 
 static bool try_fewer_words(struct shrink *s, uint32_t place)
 {
-    char copy[LINE_MAX], line[LINE_MAX];
-    char *words[WORDS_MAX];
-    (void)snprintf(copy, sizeof copy, "%s", s->lines[place]);
-    uint32_t count = split(copy, words);
+    char copy[COPY_MAX], line[LINE_MAX];
+    char *words[BR_WORDS_MAX];
+    uint32_t count = split(s->lines[place], copy, words);
     for (uint32_t size = 3; size > 0; size--)
         for (uint32_t from = count; from-- > 2;) {
             if (from + size > count)
@@ -284,10 +295,9 @@ static bool simpler_number(const char *word, uint32_t number, char out[LINE_MAX]
 
 static bool try_simpler_words(struct shrink *s, uint32_t place)
 {
-    char copy[LINE_MAX], line[LINE_MAX], word[LINE_MAX];
-    char *words[WORDS_MAX];
-    (void)snprintf(copy, sizeof copy, "%s", s->lines[place]);
-    uint32_t count = split(copy, words);
+    char copy[COPY_MAX], line[LINE_MAX], word[LINE_MAX];
+    char *words[BR_WORDS_MAX];
+    uint32_t count = split(s->lines[place], copy, words);
     for (uint32_t i = 1; i < count; i++) {
         if (strcmp(words[0], "seed") == 0 || strcmp(words[0], "keys") == 0)
             return false;
