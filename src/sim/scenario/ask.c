@@ -18,14 +18,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void set_meta(struct br_run *run, uint32_t node, struct bruit_bytes meta)
+static void set_meta(struct br_run_statement *st, uint32_t node, struct bruit_bytes meta)
 {
+    struct br_run *run = st->run;
     struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     if (!br_run_is_member(run, node) || bruit_sim_condition(run->sim, node) != BRUIT_SIM_RUNNING)
         return;
     if (run->recorder != NULL)
         br_recorder_meta(run->recorder, node, meta, bruit_sim_clock(run->sim, node));
-    (void)bruit_set_meta(engine, meta, bruit_sim_clock(run->sim, node));
+    if (bruit_set_meta(engine, meta, bruit_sim_clock(run->sim, node)) != 0)
+        st->shortfall = "an engine has refused the metadata";
     bruit_sim_kick(run->sim, node);
 }
 
@@ -225,7 +227,7 @@ void br_run_ask(struct br_run_statement *st, uint32_t node)
     bool can_ask =
         br_run_is_member(st->run, node) && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_RUNNING;
     switch (s->verb) {
-    case BR_ACT_META: set_meta(st->run, node, text); break;
+    case BR_ACT_META: set_meta(st, node, text); break;
     case BR_ACT_KEY: change_key(st, node, text); break;
     case BR_ACT_THROW: throw_at(st, node); break;
     case BR_ACT_FORGET: forget(st, node); break;

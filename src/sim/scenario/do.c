@@ -419,6 +419,15 @@ static void set_right(struct bruit_sim *sim, void *context)
     br_run_note_acted(st->run);
 }
 
+/* An action that takes time is for the nodes that exist when it begins. Later ones would also shift its turns. */
+static void fix_turns(struct br_run_statement *st)
+{
+    const struct br_statement *s = st->statement;
+    bool takes_time = s->over > 0 || (s->verb == BR_ACT_RESTART && s->after > 0);
+    if (takes_time && st->next == 0 && st->undone == 0 && st->rounds == 0)
+        st->count = br_run_count_existing(st->run, st->nodes, st->count);
+}
+
 static void act(struct bruit_sim *sim, void *context)
 {
     struct br_run_statement *st = context;
@@ -431,6 +440,7 @@ static void act(struct bruit_sim *sim, void *context)
         return;
     }
     bruit_time now = br_run_now(st->run);
+    fix_turns(st);
     while (st->next < st->count && turn(st, st->next) <= now)
         do_to(st, st->nodes[st->next++]);
     if (st->statement->every == 0) /* what is repeated is a request, and no fault */
@@ -452,6 +462,7 @@ static void take_down(struct bruit_sim *sim, void *context)
     bruit_time now = br_run_now(st->run), after = st->statement->after;
     uint32_t i = st->undone; /* not needed otherwise: restarts are not undone */
     br_truth_catch_up(st->run);
+    fix_turns(st);
     for (; i < st->count && turn(st, i) - after <= now; i++)
         if (st->nodes[i] < st->run->count) {
             st->has_effect |= bruit_sim_engine(sim, st->nodes[i]) != NULL;

@@ -322,6 +322,8 @@ static const char *hint_of_pause(const struct br_run_statement *st)
     return "";
 }
 
+#define CUT_SHORT "is not so yet, and the run ends before \"within\" is over (make \"for\" longer)"
+
 static void disappointed(struct br_run_statement *st, const char *what, const char *why)
 {
     BR_ASSERT(!st->is_over);
@@ -347,7 +349,7 @@ static void judge(struct br_run_statement *st, bool is_end)
         if (s->verb == BR_EXPECT_ONE_VIEW)
             explain_dissent(st->run, why);
         if (!held_before && now < s->at + s->within)
-            disappointed(st, "is not so yet, and the run ends before \"within\" is over (make \"for\" longer)", why);
+            disappointed(st, CUT_SHORT, why);
         else
             disappointed(st, held_before ? "did not last" : "is not so", why);
         return;
@@ -359,6 +361,10 @@ static void judge(struct br_run_statement *st, bool is_end)
         is_held = is_held && st->has_effect;
         if (is_met_by_old)
             st->hindrance = "only what happened before its time meets it; leave \"within\" out if that is meant";
+        if (is_met_by_old && !is_held && is_end && now < s->at + s->within) {
+            disappointed(st, CUT_SHORT, "there is only a case from before its time");
+            return;
+        }
     }
     /* What is true only because nobody is there to say otherwise is not met. At its deadline it gets a warning. */
     bool has_witness = is_held && br_run_has_witness(st);

@@ -49,8 +49,7 @@ static void set_odd(struct br_run *run, bool is_odd)
     network_changed(run);
 }
 
-/* Clones that do not exist yet cannot be in a rule. */
-static uint32_t that_exist(const struct br_run *run, const uint32_t *nodes, uint32_t count)
+uint32_t br_run_count_existing(const struct br_run *run, const uint32_t *nodes, uint32_t count)
 {
     while (count > 0 && nodes[count - 1] >= run->count)
         count--;
@@ -70,13 +69,15 @@ static void set_machines(struct br_run_statement *st, bool begins)
             node->unplugs = begins ? node->unplugs + 1 : node->unplugs - 1;
             bruit_sim_fail_sends(run->sim, i, node->unplugs > 0 ? BRUIT_EUNREACHABLE : 0);
         } else if (begins) {
+            bruit_time end = s->length == 0 ? BRUIT_NEVER : br_run_now(run) + s->length;
             node->freezes++;
+            node->frozen_until = node->is_frozen ? br_time_max(node->frozen_until, end) : end;
             node->is_frozen = bruit_sim_engine(run->sim, i) != NULL;
             br_run_trouble(run, i);
             bruit_sim_pause(run->sim, i);
         } else {
             BR_ASSERT(node->freezes > 0);
-            node->is_frozen &= --node->freezes > 0;
+            node->is_frozen &= --node->freezes > 0 && br_run_now(run) < node->frozen_until;
             br_run_relief(run, i);
             br_run_wake(run, i);
         }
@@ -99,9 +100,9 @@ void br_run_add_rule(struct br_run_statement *st)
     uint32_t from_count = 0, to_count = 0;
     uint32_t *from = st->nodes = br_run_nodes_of(run, &s->who, &from_count);
     uint32_t *to = s->has_whom ? br_run_nodes_of(run, &s->whom, &to_count) : NULL;
-    st->count = that_exist(run, from, from_count);
+    st->count = br_run_count_existing(run, from, from_count);
     rule.from = (struct bruit_sim_set){.nodes = from, .count = st->count};
-    rule.to = (struct bruit_sim_set){.nodes = to, .count = that_exist(run, to, to_count)};
+    rule.to = (struct bruit_sim_set){.nodes = to, .count = br_run_count_existing(run, to, to_count)};
     if (!s->has_whom) {
         rule.to = rule.from; /* a partition: all but them */
         rule.to.complement = true;

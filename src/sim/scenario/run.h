@@ -54,6 +54,7 @@ struct br_run_node {
     uint32_t unplugs;      /* how many statements have pulled its cable */
     uint32_t freezes;      /* and have frozen its machine */
     bool is_frozen;        /* one of those has hit its present process */
+    bruit_time frozen_until; /* the last of those that have ends then */
     uint32_t incarnation;  /* the highest it ever gave itself, in all lives */
     bruit_time forced_out; /* when somebody last asked for its force-leave; 0: never */
     bruit_time forced_other; /* when it last asked for that of another node; 0: never */
@@ -306,6 +307,8 @@ uint32_t br_run_first(const struct br_run *run, const struct br_node_set *set, u
 
 /* The nodes of a set in ascending order, for the caller to free(); NULL without memory. */
 uint32_t *br_run_nodes_of(const struct br_run *run, const struct br_node_set *set, uint32_t *count);
+/* How many of such nodes exist now. Those that a later line adds come last. */
+uint32_t br_run_count_existing(const struct br_run *run, const uint32_t *nodes, uint32_t count);
 /* Whether the check with this enum br_check_id takes part in the run. */
 bool br_run_is_checking(const struct br_run *run, size_t check);
 

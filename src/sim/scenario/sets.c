@@ -41,12 +41,15 @@ bool br_place_added_nodes(struct br_scenario *scenario)
     if (ok)
         memset(scenario->added_zones, scenario->config.zones == 1 ? 0 : NO_ZONE, scenario->clones);
     const struct br_statement *s = NULL;
-    while (ok && scenario->config.zones > 1 && (s = next_adder(scenario, s)) != NULL)
-        for (uint32_t node = 0; node < nodes + added && added < scenario->clones; node++)
-            if (!is_retired[node] && br_scenario_has(scenario, &s->who, scenario->config.seed, node)) {
-                is_retired[node] = s->verb == BR_ACT_RENEW;
-                scenario->added_zones[added++] = (uint8_t)zone_of(scenario, node);
-            }
+    while (ok && scenario->config.zones > 1 && (s = next_adder(scenario, s)) != NULL) {
+        uint32_t node = 0; /* a statement is about the first node of its set */
+        while (node < nodes + added && !br_scenario_has(scenario, &s->who, scenario->config.seed, node))
+            node++;
+        if (node == nodes + added || is_retired[node])
+            continue;
+        is_retired[node] = s->verb == BR_ACT_RENEW;
+        scenario->added_zones[added++] = (uint8_t)zone_of(scenario, node);
+    }
     free(is_retired);
     return ok;
 }

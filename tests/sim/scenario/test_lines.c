@@ -71,6 +71,9 @@ static void test_a_fault_ends_only_what_it_began(void **state)
     static const struct example examples[] = {
         {"nodes 3;for 40s;at 1s pause n1 for 5m;at 2s pause n1 for 1s;never failed n1", "Verdict: correctness"},
         {"nodes 3;for 40s;at 1s pause n1 for 5m;at 2s freeze n1 for 1s;never failed n1", "Verdict: correctness"},
+        {"nodes 3;like agent;at 1s freeze n1 for 1m;at 2s restart n1;at 3s freeze n1 for 1s;at 5s put n1 k v;"
+         "at 90s expect values k 1",
+         PASSES},
         {"nodes 3;for 40s;at 1s freeze n1;at 2s pause n1 for 1s;never trace suspected at n1", PASSES},
         {"nodes 3;for 40s;at 1s suspend n1 for 5m;at 2s suspend n1 for 1s;never failed n1", "Verdict: correctness"},
         {"nodes 3;for 40s;at 1s cpu n1 30s;at 1s cpu n1 1us for 1s;never failed n1", "Verdict: correctness"},
@@ -151,6 +154,12 @@ static void test_a_new_host_is_a_host_like_the_others(void **state)
         {"nodes 4;zones 2;at 1s replace n3;at 20s kill zone1;at 20s expect n4 gone within 30s", PASSES},
         {"nodes 4;zones 2;at 2s replace n4;at 1s replace n0;at 20s kill zone0;at 20s expect n5 gone within 30s",
          PASSES},
+        {"nodes 6;zones 2;at 1s clone n0,n1;at 5s replace n5;at 20s kill zone1;at 20s expect n7 gone within 1m",
+         "part: "},
+        {"nodes 6;zones 2;at 1s clone n0,n1;at 5s replace n5;at 20s kill zone0;never failed n7;for 1m", "part: "},
+        {"nodes 5;like agent;at 10s restart all over 50s;at 25s replace n0;never failed n5;for 2m", PASSES},
+        {"nodes 5;like agent;at 10s restart all after 9s;at 12s replace n0;never failed n5;for 1m", "part: "},
+        {"nodes 5;like agent;at 10s restart all over 40s;never failed n4 until 49s;at 100s replace n0", PASSES},
     };
     (void)state;
     TRY_ALL(examples);
@@ -306,6 +315,8 @@ static void test_the_end_of_the_run_is_no_deadline_and_hides_nothing(void **stat
 {
     static const struct example examples[] = {
         {"nodes 3;at 1s pause n0 for 20s;at 2s expect n2 dead at n0 within 5m;for 5s", "is not so yet"},
+        {"nodes 3;like agent;at 1s event n0 a 60000;at 5s expect refused at n0 within 1m;for 9s", "only a case from"},
+        {"nodes 3;at 1s throw \"\" at n0;at 5s expect drop EMPTY within 1m;for 9s", "only a case from"},
     };
     char told[16384];
     (void)state;
