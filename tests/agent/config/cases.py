@@ -71,6 +71,8 @@ class Case:
         self.net = "127.%d.%d." % (100 + os.getpid() % 100, index + 1)
         self.folder = os.path.join(folder, self.name)
         self.port = 0
+        # Before any agent starts: a fork would hold the sockets of free_port() until its exec.
+        self.arguments = self.words()
         self.text, self.arrived = "", threading.Condition()
 
     def words(self):
@@ -104,7 +106,7 @@ class Case:
             os.makedirs(os.path.dirname(os.path.join(self.folder, path)), exist_ok=True)
             with open(os.path.join(self.folder, path), "w", encoding="utf-8") as file:
                 file.write(text)
-        self.process = subprocess.Popen([self.bruit, "agent"] + self.words(), stdout=subprocess.PIPE,
+        self.process = subprocess.Popen([self.bruit, "agent"] + self.arguments, stdout=subprocess.PIPE,
                                         stderr=subprocess.STDOUT, cwd=self.folder, text=True, errors="replace")
         reader = threading.Thread(target=self.read, daemon=True)
         reader.start()
