@@ -215,12 +215,11 @@ static int run_file(const struct options *options, const char *path)
     char *text = br_scenario_read(path, &size, &error);
     if (text == NULL)
         return refuse(path, &error);
-    int status = br_scenario_parse(&scenario, (struct bruit_bytes){(const uint8_t *)text, size}, &error);
+    int status = br_scenario_parse_seeded(&scenario, (struct bruit_bytes){(const uint8_t *)text, size},
+                                          options->seed == NO_SEED ? NULL : &options->seed, &error);
     free(text);
     if (status != 0)
         return refuse(path, &error);
-    if (options->seed != NO_SEED)
-        scenario->config.seed = options->seed;
     int code = run_scenario(options, path, scenario);
     br_scenario_free(scenario);
     return code;

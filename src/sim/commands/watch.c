@@ -245,13 +245,10 @@ static int read_scenario(const char *path, uint64_t seed, struct br_scenario **s
     char *text = br_scenario_read(path, &size, &error);
     if (text == NULL)
         return refuse(path, &error);
-    int status = br_scenario_parse(scenario, (struct bruit_bytes){(const uint8_t *)text, size}, &error);
+    int status = br_scenario_parse_seeded(scenario, (struct bruit_bytes){(const uint8_t *)text, size},
+                                          seed == NO_SEED ? NULL : &seed, &error);
     free(text);
-    if (status != 0)
-        return refuse(path, &error);
-    if (seed != NO_SEED)
-        (*scenario)->config.seed = seed;
-    return 0;
+    return status == 0 ? 0 : refuse(path, &error);
 }
 
 static int make_config(const struct options *options, struct bruit_sim_config *config)

@@ -243,7 +243,8 @@ void br_scenario_free(struct br_scenario *scenario)
     free(scenario);
 }
 
-int br_scenario_parse(struct br_scenario **out, struct bruit_bytes text, struct br_scenario_error *error)
+int br_scenario_parse_seeded(struct br_scenario **out, struct bruit_bytes text, const uint64_t *seed,
+                             struct br_scenario_error *error)
 {
     *error = (struct br_scenario_error){0};
     struct br_words *w = calloc(1, sizeof *w);
@@ -268,6 +269,8 @@ int br_scenario_parse(struct br_scenario **out, struct bruit_bytes text, struct 
         ok = !w->failed;
         at += size + 1;
     }
+    if (ok && seed != NULL)
+        scenario->config.seed = *seed;
     ok = ok && check_sets(scenario, error) && check_config(scenario, error) && br_place_added_nodes(scenario);
     if (ok)
         find_idle_settings(w);
@@ -278,6 +281,11 @@ int br_scenario_parse(struct br_scenario **out, struct bruit_bytes text, struct 
     }
     *out = scenario;
     return 0;
+}
+
+int br_scenario_parse(struct br_scenario **out, struct bruit_bytes text, struct br_scenario_error *error)
+{
+    return br_scenario_parse_seeded(out, text, NULL, error);
 }
 
 /* Editors may write a byte order mark, or end all lines with CR, which would make the file one comment. */

@@ -258,6 +258,9 @@ struct br_scenario_error {
  *   BRUIT_ENOMEM
  */
 int br_scenario_parse(struct br_scenario **out, struct bruit_bytes text, struct br_scenario_error *error);
+/* The same with `*seed`, unless NULL, in the place of the text's. Later is too late: it decides who is in a share. */
+int br_scenario_parse_seeded(struct br_scenario **out, struct bruit_bytes text, const uint64_t *seed,
+                             struct br_scenario_error *error);
 void br_scenario_free(struct br_scenario *scenario);
 
 /* The file's text, to be freed; NULL with a sentence in `error` (line 0). "-" is the standard input. */

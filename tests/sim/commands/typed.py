@@ -71,6 +71,10 @@ def what_a_run_is_made_of_comes_first(lab):
         assert words in head, (words, head)
     assert any(line[0] == "revision" for line in head), head
     assert ["seed", "7"] in [line.split() for line in lab.run("run", "--seed", "7", path).stdout.splitlines()]
+    share = "nodes 4\nnode 25% but n0,n1 probe_interval 2s\nfor 1s\nseed "
+    empty, full = lab.write("empty.scn", share + "1\n"), lab.write("full.scn", share + "3\n")
+    assert "names no node" in lab.run("run", "--seed", "1", full).stdout
+    assert "names no node" not in lab.run("run", "--seed", "3", empty).stdout
 
 
 def json_is_json(lab):
