@@ -32,9 +32,9 @@ static const struct br_tool_usage usage = {
     .command = COMMAND,
     .synopsis = "[FLAGS] [FILE.scn]",
     .about =
-        "  Removes lines, words and nodes from a failing scenario as long as the same check, or the same\n"
-        "  line, still fails. The result is short enough to understand, and to keep as a test. A run that takes a\n"
-        "  minute of CPU time counts as a crash.\n\n"
+        "  Removes lines, words and nodes from a failing scenario, and makes its numbers smaller, as long as the\n"
+        "  same check, or the same line, still fails. The result is short enough to understand, and to keep as a\n"
+        "  test. A run that takes a minute of CPU time counts as a crash.\n\n"
         "  The exit code is 0 if there is a result, 1 if the scenario does not fail or the result cannot be\n"
         "  written, 4 if the scenario or a flag was refused, and 130 after Ctrl-C.\n",
     .flags = flags,
