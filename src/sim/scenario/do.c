@@ -403,7 +403,8 @@ static bruit_time turn(const struct br_run_statement *st, uint32_t index)
 {
     const struct br_statement *s = st->statement;
     bruit_time after = s->verb == BR_ACT_RESTART ? s->after : 0;
-    return s->at + st->rounds * s->every + after + (st->count < 2 ? 0 : s->over / (st->count - 1) * index);
+    uint32_t gaps = st->count < 2 ? 1 : st->count - 1;
+    return s->at + st->rounds * s->every + after + s->over / gaps * index + s->over % gaps * index / gaps;
 }
 
 static void set_right(struct bruit_sim *sim, void *context)

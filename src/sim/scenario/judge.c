@@ -523,8 +523,8 @@ void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_c
             judge(st, false);
         if (s->verb != BR_NEVER_CHANGE || !(told->changes & s->number) || told->about == BRUIT_SIM_NOBODY)
             continue;
-        if (!is_name_of_subject(st, told->about) || !br_run_is_observer(st, node) || node == told->about ||
-            !is_in_time(run, s))
+        if (!is_name_of_subject(st, told->about) || !br_run_is_observer(st, node) || !is_in_time(run, s) ||
+            bruit_sim_named(run->sim, bruit_sim_name(run->sim, node)) == told->about)
             continue;
         st->has_effect = true; /* also at a process that is leaving */
         br_run_find_line(run, s, BR_OUTCOME_WRONG, "n%u was told: n%u %s (incarnation %u)", (unsigned)node,

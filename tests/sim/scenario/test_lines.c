@@ -150,6 +150,8 @@ static void test_a_new_host_is_a_host_like_the_others(void **state)
 {
     static const struct example examples[] = {
         {"nodes 3;at 1s clone n2;at 2s kill n2,n3;never failed n3;for 20s", "was told: n2 failed"},
+        {"nodes 4;at 1s kill n1;at 2s clone n1;at 50s start n4;never joined n1 at n3,n4 from 3s until 50000001us",
+         PASSES},
         {"nodes 3;at 1s replace n2;at 20s freeze n3;never trace suspected at n3 from 19s;for 40s", PASSES},
         {"nodes 4;zones 2;at 1s replace n3;at 20s kill zone1;at 20s expect n4 gone within 30s", PASSES},
         {"nodes 4;zones 2;at 2s replace n4;at 1s replace n0;at 20s kill zone0;at 20s expect n5 gone within 30s",
@@ -302,6 +304,8 @@ static void test_a_line_that_is_carried_out_in_part_gets_a_warning(void **state)
 static void test_a_later_turn_of_a_line_keeps_its_place_among_the_lines(void **state)
 {
     static const struct example examples[] = {
+        {"nodes 6;at 20s start n4;at 10s kill n1..n4 over 10s;at 25s expect n4 gone within 30s",
+         "line 2 proves nothing: "},
         {"nodes 4;at 1s kill n1,n2 over 1s;at 2s restart n2;at 12s expect n2 alive;for 13s", PASSES},
         {"nodes 3;modules status topic;at 1s publish n0 a 10 every 1s for 3s;at 3s pause n0 for 1s;"
          "at 8s expect messages 3",
