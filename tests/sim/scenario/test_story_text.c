@@ -2,6 +2,7 @@
  * A story has two players: bruit_sim_story_play(), and the runner of the scenario that it prints. Every packet and
  * every trace record must be the same in both, at the same time.
  */
+#include "base/bytes.h"
 #include "sim/scenario/swarm/swarm.h"
 
 #include <bruit/status.h>
@@ -101,11 +102,42 @@ static void test_a_paused_process_is_not_asked_for_a_last_write(void **state)
     assert_non_null(strstr(text, "put n0 last"));
 }
 
+static void assert_each_line_acts(const char *text)
+{
+    struct br_scenario *scenario;
+    struct br_scenario_error error;
+    struct br_run *run;
+    char why[300];
+    assert_int_equal(br_scenario_parse(&scenario, br_bytes(text, strlen(text)), &error), 0);
+    assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, why, sizeof why), 0);
+    assert_true(br_run_all(run));
+    for (uint32_t i = 0; i < scenario->statement_count; i++)
+        if (scenario->statements[i].verb < BR_EXPECT_ONE_VIEW && br_run_warning(&run->statements[i]) != NULL)
+            fail_msg("line %u: %s\n%s", (unsigned)scenario->statements[i].line, br_run_warning(&run->statements[i]),
+                     text);
+    br_run_free(run);
+    br_scenario_free(scenario);
+}
+
+static void test_somebody_takes_the_revocation_of_a_story(void **state)
+{
+    (void)state;
+    char text[BR_SWARM_TEXT_MAX];
+    struct bruit_sim_story story = {.nodes = 2};
+    for (unsigned number = 0; bruit_sim_story_next(&story, 2); number++) {
+        if (number % 11 != 0)
+            continue;
+        (void)br_swarm_story_text(&story, number, true, true, text);
+        assert_each_line_acts(text);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_story_and_its_scenario_are_the_same_run),
         cmocka_unit_test(test_a_paused_process_is_not_asked_for_a_last_write),
+        cmocka_unit_test(test_somebody_takes_the_revocation_of_a_story),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -42,20 +42,49 @@ static void write_beginning(struct writer *w, uint32_t nodes)
     write_line(w, "at 8s put n%u job-for-n0 x owned by n0\n", (unsigned)nodes - 1);
 }
 
+static bool takes_requests(const struct bruit_sim_story *story, unsigned node, unsigned at_ms)
+{
+    bool runs = true, is_awake = true;
+    for (unsigned i = 0; i < story->count && in_ms(story->steps[i].at) <= at_ms; i++) {
+        const struct bruit_sim_step *step = &story->steps[i];
+        bool is_about_process = step->action <= BRUIT_SIM_PAUSE && step->node == node;
+        if (is_about_process)
+            runs = step->action > BRUIT_SIM_POWER_OFF;
+        if (is_about_process || step->action == BRUIT_SIM_HEAL)
+            is_awake = step->action != BRUIT_SIM_PAUSE;
+    }
+    return runs && (is_awake || at_ms > in_ms(story->end));
+}
+
+/* The last node of the story that takes a request then, or BRUIT_SIM_NOBODY. */
+static unsigned pick_member(const struct bruit_sim_story *story, unsigned at_ms)
+{
+    for (unsigned node = story->nodes; node-- > 0;)
+        if (takes_requests(story, node, at_ms))
+            return node;
+    return BRUIT_SIM_NOBODY;
+}
+
 /*
  * The seed chooses the moment of the revocation: before the story, just before its first step, or just after its last.
- * All certificates are renewed at the last step, and the revocation is undone at the end.
+ * It comes earlier if nobody would take it, or the secret a second later. All certificates are renewed at the last
+ * step, and the revocation is undone at the end.
  */
 static void write_tls(struct writer *w, const struct bruit_sim_story *story, uint64_t seed)
 {
     unsigned thief = story->nodes, last = in_ms(story->steps[story->count - 1].at);
     const unsigned moments[] = {9000, in_ms(story->steps[0].at) - 1, last + 1};
-    unsigned revoked = moments[seed % 3], end = in_ms(story->end);
+    unsigned choice = (unsigned)(seed % 3), undone = in_ms(story->end) + 10000;
+    while (choice > 0 && (pick_member(story, moments[choice]) == BRUIT_SIM_NOBODY ||
+                          pick_member(story, moments[choice] + 1000) == BRUIT_SIM_NOBODY))
+        choice--;
+    unsigned revoked = moments[choice];
     write_line(w, "tls require lifetime 1m\n");
     write_line(w, "at %ums revoke n%u by all but n%u\n", revoked, thief, thief);
-    write_line(w, "at %ums put n%u secret x\n", revoked + 1000, thief - 1);
+    write_line(w, "at %ums put n%u secret x\n", revoked + 1000, pick_member(story, revoked + 1000));
     write_line(w, "at %ums certify all\n", last);
-    write_line(w, "at %ums unrevoke n%u by all but n%u\n", end + 10000, thief, thief);
+    if (pick_member(story, undone) != BRUIT_SIM_NOBODY)
+        write_line(w, "at %ums unrevoke n%u by all but n%u\n", undone, thief, thief);
 }
 
 /* Whether the node of step `index` is paused then. */
