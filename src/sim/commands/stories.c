@@ -323,6 +323,7 @@ static int run_command(int argc, char **argv)
     int words = br_tool_parse(&usage, &options, argc, argv);
     if (words < 0)
         return words == -1 ? 0 : BR_OUTCOME_REFUSED;
+    options.jobs = options.jobs > BR_SWARM_JOBS_MAX ? BR_SWARM_JOBS_MAX : options.jobs;
     if (argc > words)
         (void)br_tool_fail(COMMAND, "it takes flags alone: \"%s\" is none.", argv[words]);
     else if (find_mistake(&options) != NULL)

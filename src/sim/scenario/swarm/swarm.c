@@ -19,7 +19,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#define JOBS_MAX 64
 #define FAILURES_OF_A_CHECK 3
 /* A run takes milliseconds; one that takes this much CPU time will not end. */
 #define SECONDS_MAX 120
@@ -174,7 +173,7 @@ struct board {
     struct {
         atomic_ullong seed; /* and 1; 0: none */
         struct br_coverage coverage; /* read when all workers have ended */
-    } at[JOBS_MAX];
+    } at[BR_SWARM_JOBS_MAX];
     struct br_swarm_failure list[BR_SWARM_FAILURES_MAX];
     atomic_bool is_written[BR_SWARM_FAILURES_MAX];
 };
@@ -366,7 +365,7 @@ static void collect(struct board *board, const struct br_swarm_options *options,
     result->killed_by = board->killed_by;
     for (size_t i = 0; i < BR_FIGURES_MAX; i++)
         result->figures[i] = atomic_load(&board->figures[i]);
-    for (uint32_t job = 0; job < JOBS_MAX; job++)
+    for (uint32_t job = 0; job < BR_SWARM_JOBS_MAX; job++)
         add_coverage(&result->coverage, &board->at[job].coverage);
     for (uint32_t i = 0; i < BR_SWARM_FAILURES_MAX; i++)
         if (atomic_load(&board->is_written[i]))
@@ -376,8 +375,8 @@ static void collect(struct board *board, const struct br_swarm_options *options,
 
 int br_swarm(const struct br_swarm_options *options, struct br_swarm_result *result)
 {
-    pid_t workers[JOBS_MAX] = {0};
-    uint32_t jobs = options->jobs > JOBS_MAX ? JOBS_MAX : options->jobs, started = 0;
+    pid_t workers[BR_SWARM_JOBS_MAX] = {0};
+    uint32_t jobs = options->jobs > BR_SWARM_JOBS_MAX ? BR_SWARM_JOBS_MAX : options->jobs, started = 0;
     struct board *board =
         mmap(NULL, sizeof *board, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (board == MAP_FAILED)

@@ -10,6 +10,7 @@
 #include "sim/scenario/run.h"
 
 #define BR_SWARM_TEXT_MAX 8192
+#define BR_SWARM_JOBS_MAX 64
 #define BR_SWARM_FAILURES_MAX 32
 #define BR_FIGURES_MAX 32
 
