@@ -317,8 +317,9 @@ static bool list_unserved(struct br_report *report, const struct br_run *run)
                        "Not checked: the delivery of topics. n%u lacks a message at the end, but that is due only "
                        "after 50 s in which the running nodes agree and have no fault, or later if slow links "
                        "have much to carry. \"calm\" and \"settle 1m\" give it that time, unless a node is in "
-                       "another cluster or at its memory_max.",
-                       (unsigned)node);
+                       "another cluster or at its memory_max.%s",
+                       (unsigned)node,
+                       run->slow_verdict_at == 0 ? "" : " Each verdict of a slow \"judge\" begins those 50 s anew.");
     return node != BRUIT_SIM_NOBODY;
 }
 

@@ -29,7 +29,7 @@ void br_read_keep(struct br_words *w, struct br_statement *s)
     s->number =
         br_words_accept(w, "feeds") ? (uint32_t)br_words_number(w, "feeds", 1, 1048576) : defaults.feeds_max;
     if (s->time < BRUIT_SECOND || s->time > 1800 * BRUIT_SECOND || s->size < 65536 || s->size > UINT32_MAX)
-        br_words_fail(w, "members keep messages for 1s to 30m, in 64KiB to 4GiB");
+        br_words_fail(w, "members keep messages for 1s to 30m, in at least 64KiB and less than 4GiB");
     br_words_end(w, options, 1);
 }
 

@@ -246,7 +246,7 @@ bruit_time br_words_duration(struct br_words *w, const char *after)
     uint64_t value = 0;
     if (w->failed || take_sum(w, units, sizeof units / sizeof units[0], DURATION_MAX, &value))
         return value;
-    (void)snprintf(what, sizeof what, "a duration after \"%.30s\", such as 500ms, 1.5s, 2m or 1h", after);
+    (void)snprintf(what, sizeof what, "a duration after \"%.30s\", such as 500ms, 1.5s, 2m or 1h, up to 732d", after);
     br_words_expected(w, what, NULL, 0);
     return 0;
 }

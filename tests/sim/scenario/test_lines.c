@@ -601,6 +601,8 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 3;like agent;at 1s replace n1;at 2s restart n1", "nothing: its nodes were replaced"},
         {"nodes 3;like agent;for 9s;at 1s move n2;at 1s partition n2;at 2s publish n0 news 9", "nothing is owed to"},
         {"nodes 3;like agent;for 9s;at 1s partition n2;at 2s publish n0 news 9", "the delivery of topics. n2 lacks"},
+        {"nodes 4;like agent;latency 100ms;at 9900ms publish n3 t 10;for 9950ms", "the delivery of topics. n0 lacks"},
+        {"nodes 4;like agent;at 1s judge n1 t after 70s;at 2s publish n0 t 10;settle 1m", "a slow \"judge\" begins"},
     };
     (void)state;
     TRY_ALL(examples);

@@ -438,6 +438,13 @@ static bool is_current_member(const struct br_run *run, uint32_t node)
     return br_run_is_member(run, node) && br_scenario_release(run->scenario, node) == BR_RELEASE_CURRENT;
 }
 
+/* Also the messages that its program has not read yet. */
+static uint32_t count_had(const struct br_run *run, const struct br_true_feed *feed, uint32_t node)
+{
+    uint64_t head = br_truth_listed(run, node, feed->id).head;
+    return head > feed->count ? feed->count : head > feed->at[node].passed ? (uint32_t)head : feed->at[node].passed;
+}
+
 uint32_t br_run_unserved_reader(const struct br_run *run)
 {
     const struct br_topic_truth *topics = run->check_state[br_check_id_topics];
@@ -445,12 +452,11 @@ uint32_t br_run_unserved_reader(const struct br_run *run)
         const struct br_true_feed *feed = &topics->feeds[i];
         uint32_t held = 0;
         for (uint32_t node = 0; node < run->count; node++)
-            if (br_run_is_member(run, node) && feed->at[node].passed > held)
-                held = feed->at[node].passed;
+            if (br_run_is_member(run, node) && count_had(run, feed, node) > held)
+                held = count_had(run, feed, node);
         for (uint32_t node = 0; node < run->count; node++) {
             uint32_t owed = feed->at[node].is_heir && feed->count > feed->lost_by_heirs ? feed->count : held;
-            if (is_current_member(run, node) && owed > feed->at[node].passed &&
-                owed > br_truth_listed(run, node, feed->id).head &&
+            if (is_current_member(run, node) && owed > count_had(run, feed, node) &&
                 !is_excused(run, topics, node, &feed->messages[owed - 1]))
                 return node;
         }
