@@ -8,6 +8,7 @@
  * It also measures how long lasting failures stay unknown. `bruit sim stories` sums both figures over all its runs.
  */
 #include "base/time.h"
+#include "codec/addr.h"
 #include "sim/scenario/truth.h"
 
 #include <stdlib.h>
@@ -148,8 +149,10 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
     struct outage *outage = outage_of(run, watching, node, told->about);
     struct subject *subject = &watching->subjects[told->about];
     outage->known_at = br_time_min(outage->known_at, br_run_now(run));
-    if (was_always_reachable(run, subject) && was_always_reachable(run, &watching->subjects[node]) &&
-        br_run_now(run) >= subject->counts_from) {
+    struct bruit_addr addr = bruit_sim_addr(run->sim, told->about);
+    bool is_about_running_process = br_addr_equal(&told->member.addr, &addr); /* not one at an earlier address */
+    if (is_about_running_process && was_always_reachable(run, subject) &&
+        was_always_reachable(run, &watching->subjects[node]) && br_run_now(run) >= subject->counts_from) {
         subject->counts_from = br_run_now(run) + SAME_VERDICT;
         run->detection.wrong_verdicts++;
     }
