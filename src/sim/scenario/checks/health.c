@@ -23,6 +23,7 @@
 #define RENEWAL_MAX (5 * BRUIT_SECOND)
 /* The wait for a member's records ends "after 3 s at the latest". */
 #define RECORDS_WAIT_MAX (3 * BRUIT_SECOND)
+#define JUST_PAUSED (30 * BRUIT_SECOND)
 
 /* ------------------------------------------------------------------ outage */
 
@@ -234,6 +235,14 @@ static bool is_own_grace_over(const struct br_run *run, uint32_t observer, const
     return !keeper->lists && br_truth_has_lasted(run, keeper->lists_since, grace);
 }
 
+/* "A reader that has been paused in the 30 s before its verdict passes a grace on to newcomers only less" its pause. */
+static bool passes_on_less(const struct br_run *run, uint32_t keeper, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, keeper, subject);
+    bruit_time woke_at = br_truth_pair(run, keeper, keeper)->silence.ended;
+    return !pair->lists && woke_at <= pair->lists_since && pair->lists_since - woke_at < JUST_PAUSED;
+}
+
 /*
  * Whether the observer has started during the subject's restart, among nodes that all let its service pass, and has the
  * same records as one of them. Older releases neither pass a grace on nor take one over.
@@ -263,7 +272,7 @@ static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, u
         if (!br_offers_are_read_by(run, other) || run->nodes[other].is_odd ||
             br_truth_known_since(run, observer, other) == BRUIT_NEVER || !br_offer_passes(run, other, subject) ||
             br_truth_touch_since(run, observer, other) > run->nodes[observer].started + BRUIT_SECOND ||
-            is_own_grace_over(run, observer, br_truth_pair(run, other, subject)))
+            is_own_grace_over(run, observer, br_truth_pair(run, other, subject)) || passes_on_less(run, other, subject))
             return false;
         keepers += br_scenario_release(run->scenario, other) == BR_RELEASE_CURRENT &&
                    root_of(run, other) == root_of(run, observer);
