@@ -27,8 +27,8 @@ static const struct br_tool_usage usage = {
     .about =
         "  Repeats the recording of one engine, made by \"bruit sim run --record\", without a network and other\n"
         "  nodes. It checks that the engine decides the same: its trace must have the recorded hash.\n\n"
-        "  The exit code is 0 if it has, and 1 if it has not, or the recording ends early after a whole entry.\n"
-        "  It is 4 if a flag was refused, or the recording is damaged or ends within an entry.\n",
+        "  The exit code is 0 if it has. It is 1 if the engine decides otherwise, or the recording ends early after\n"
+        "  a whole entry. It is 4 if a flag was refused, or the recording is damaged or ends within an entry.\n",
     .flags = flags,
     .flag_count = sizeof flags / sizeof flags[0],
     .examples = "  bruit sim run --record n5=n5.rec FILE.scn\n"
@@ -59,7 +59,7 @@ static int run_command(int argc, char **argv)
     }
     if (br_replay(argv[words], options.trace ? print_record : NULL, NULL, &result, why, sizeof why) != 0) {
         (void)br_tool_fail(COMMAND, "%s.", why);
-        return BR_OUTCOME_REFUSED;
+        return result.has_diverged ? BR_OUTCOME_WRONG : BR_OUTCOME_REFUSED;
     }
     bool is_same = result.has_end && result.hash == result.recorded_hash;
     struct br_report *report = br_report_new("replay", argv[words]);

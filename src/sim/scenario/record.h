@@ -63,6 +63,7 @@ struct br_replay_result {
     uint64_t hash;          /* of the replay */
     uint64_t recorded_hash; /* of the recording */
     bool has_end;           /* the recording was closed in good order */
+    bool has_diverged;      /* with BRUIT_EFORMAT: the file is whole, and it is the engine that cannot follow it */
 };
 
 /*

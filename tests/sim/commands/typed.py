@@ -240,6 +240,10 @@ def a_recording_is_replayed_with_the_same_hash(lab):
     for node in "01":
         said = lab.run("run", "--record", f"n{node}=" + lab.path("tight.rec"), tight).stdout
         assert ("a replay may decide otherwise" in said) == (node == "1"), said
+    short = lab.write("short.scn", "like agent\nnodes 3\nat 1s memory n1 90% for 20s\nfor 30s\n")
+    lab.run("run", "--record", "n1=" + lab.path("short.rec"), short)
+    replay = lab.run("replay", lab.path("short.rec"))
+    assert replay.returncode == WRONG and "at byte" in replay.stderr, replay
 
 
 def stories_are_counted_shown_and_replayed(lab):

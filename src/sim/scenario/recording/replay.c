@@ -33,7 +33,8 @@ struct pull {
 };
 
 struct replay {
-    struct bruit_bytes file;
+    bool is_whole; /* the file ends with its checksum */
+    bool lacks_cipher;
     struct br_reader reader;
     struct bruit_engine *engine;
     struct br_replay_result *result;
@@ -187,6 +188,7 @@ static void start(struct replay *p, bruit_time now)
         p->has_cipher = bruit_cipher_openssl(&p->cipher) == 0;
         if (!p->has_cipher) {
             p->mistake = bruit_cipher_openssl_hint();
+            p->lacks_cipher = true;
             return;
         }
     }
@@ -449,14 +451,20 @@ static void set_timeouts(struct replay *p)
     br_timeouts_apply(&timeouts, p->engine);
 }
 
+static bool is_sealed_whole(struct bruit_bytes file)
+{
+    size_t size = file.size - sizeof(uint64_t);
+    return file.size >= sizeof(uint64_t) &&
+           br_load_u64(file.data + size) == br_record_checksum(BR_RECORD_CHECKSUM_BASIS, file.data, size);
+}
+
 static void end(struct replay *p, bool is_sealed)
 {
     p->result->recorded_hash = br_read_u64(&p->reader);
     (void)br_read_u64(&p->reader);
-    size_t size = p->file.size - br_reader_left(&p->reader);
-    bool is_whole =
-        !is_sealed || br_read_u64(&p->reader) == br_record_checksum(BR_RECORD_CHECKSUM_BASIS, p->file.data, size);
-    if (!p->reader.failed && (!is_whole || br_reader_left(&p->reader) > 0))
+    if (is_sealed)
+        (void)br_read_u64(&p->reader);
+    if (!p->reader.failed && ((is_sealed && !p->is_whole) || br_reader_left(&p->reader) > 0))
         p->mistake = "the file is damaged: it has changed since it was recorded";
     p->result->has_end = !p->reader.failed;
 }
@@ -557,8 +565,8 @@ int br_replay(const char *path, void (*on_trace)(void *context, const struct bru
         p->result = result;
         p->on_trace = on_trace;
         p->context = context;
-        p->file = br_bytes(data, size);
-        br_reader_init(&p->reader, p->file);
+        p->is_whole = is_sealed_whole(br_bytes(data, size));
+        br_reader_init(&p->reader, br_bytes(data, size));
         struct bruit_bytes magic = br_read_bytes(&p->reader, BR_RECORD_MAGIC_SIZE);
         if (!br_bytes_equal(magic, br_bytes_text(BR_RECORD_MAGIC)))
             p->mistake =
@@ -569,6 +577,7 @@ int br_replay(const char *path, void (*on_trace)(void *context, const struct bru
             (void)snprintf(why, why_size, "%s, at byte %zu: %s", path, size - br_reader_left(&p->reader),
                            p->mistake);
             status = BRUIT_EFORMAT;
+            result->has_diverged = p->is_whole && !p->lacks_cipher;
         }
         bruit_engine_free(p->engine);
         if (p->has_cipher)
