@@ -21,8 +21,6 @@
 #define STORING (12 * BRUIT_SECOND)
 /* A member that had failed before we started is listed late, and is found to be revoked at the next reconnect. */
 #define LISTING (35 * BRUIT_SECOND)
-/* For a refused handshake, a refutation, and the urgent key that follows it. */
-#define RENEWING (20 * BRUIT_SECOND)
 /* Rounds of the seeds, as in reunion.c. */
 #define ROUNDS 4
 
@@ -70,13 +68,6 @@ static bool is_same_put(const struct br_statement *a, const struct br_statement 
            br_bytes_equal(br_bytes(a->text, a->text_size), br_bytes(b->text, b->text_size));
 }
 
-/* "A member that has only just renewed may still have connections from that one". */
-static bool may_use_earlier_certificate(const struct br_run *run, uint32_t node)
-{
-    bruit_time renewed_at = run->tls->hosts[node].renewed_at;
-    return renewed_at != BRUIT_NEVER && !br_truth_has_lasted(run, renewed_at, RENEWING);
-}
-
 static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owner, const struct br_statement *put)
 {
     const struct br_scenario *scenario = run->scenario;
@@ -89,7 +80,7 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
     for (uint32_t i = 0; i < run->count; i++)
         outside |= (uint64_t)br_tls_shuts_out(run, node, i) << i;
     for (uint32_t i = 0; i < run->count; i++)
-        secret->is_spoiled |= outside >> i & 1 && may_use_earlier_certificate(run, i);
+        secret->is_spoiled |= outside >> i & 1 && br_tls_may_use_earlier_certificate(run, i);
     secret->is_spoiled |= outside == 0 || outside >> node & 1 || (secret->outside != 0 && secret->outside != outside) ||
                           !are_all_informed(run, outside);
     for (uint32_t i = 0; i < scenario->statement_count; i++)

@@ -134,6 +134,9 @@ void br_tls_note_seal(struct br_run *run, uint32_t node, uint32_t number)
     br_run_applies(run, &br_check_secrecy);
     for (uint32_t holder = 0; holder < run->count; holder++) {
         struct br_sim_certificate told = {.node = holder, .serial = key->told[holder]};
+        if (holder == key->maker && br_tls_may_use_earlier_certificate(run, holder) &&
+            !br_tls_is_banned(run, bans, &told)) /* a ban of the name also hits the earlier certificate */
+            continue;
         const struct br_sim_certificate *its = holder == key->maker ? &run->tls->hosts[holder].provider.own : &told;
         if (holder != node && its->serial != 0 && br_tls_is_banned(run, bans, its))
             br_run_find(run, &br_check_secrecy, "n%u knows that n%u is revoked, and seals with a key that n%u has",

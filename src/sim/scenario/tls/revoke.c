@@ -5,6 +5,8 @@
 #include "sim/scenario/truth.h"
 
 #define NOTE_SIZE_MAX 2048
+/* For a refused handshake, a refutation, and the urgent key that follows it. */
+#define RENEWING (20 * BRUIT_SECOND)
 
 /* ---- what engines know ---- */
 
@@ -69,6 +71,12 @@ bool br_tls_is_banned(const struct br_run *run, uint32_t revocations, const stru
             return true;
     }
     return false;
+}
+
+bool br_tls_may_use_earlier_certificate(const struct br_run *run, uint32_t node)
+{
+    bruit_time renewed_at = run->tls->hosts[node].renewed_at;
+    return renewed_at != BRUIT_NEVER && !br_truth_has_lasted(run, renewed_at, RENEWING);
 }
 
 void br_tls_find_disputes(struct br_run *run)
@@ -191,12 +199,12 @@ void br_tls_revoke(struct br_run_statement *st, uint32_t node)
 void br_tls_unrevoke(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
-    uint32_t taker = find_taker(st);
+    uint32_t taker = find_taker(st), named = bruit_sim_named(run->sim, bruit_sim_name(run->sim, node));
     if (taker == BRUIT_SIM_NOBODY)
         return;
     for (uint32_t i = 0; i < run->tls->revocation_count; i++) {
         struct br_revocation *revocation = &run->tls->revocations[i];
-        if (revocation->certificate.node != node || revocation->is_undone)
+        if (revocation->certificate.node != named || revocation->is_undone)
             continue;
         revocation->is_undone = true;
         revocation->is_undone = give_note(run, i, taker);

@@ -80,6 +80,8 @@ uint64_t br_tls_notes_of(const struct br_run *run, uint32_t node);
 uint64_t br_tls_notes_signed_by(const struct br_run *run, uint8_t authorities);
 /* The revocations that `node` knows of, without those that it knows to be undone. */
 uint32_t br_tls_bans_of(const struct br_run *run, uint32_t node);
+/* "A member that has only just renewed may still have connections from that one". */
+bool br_tls_may_use_earlier_certificate(const struct br_run *run, uint32_t node);
 /* Whether one of these revocations is about the certificate or its name. */
 bool br_tls_is_banned(const struct br_run *run, uint32_t revocations, const struct br_sim_certificate *certificate);
 /* Brings `disputed` up to date. Call it whenever a note is signed, or a process reads its files. */
