@@ -161,6 +161,8 @@ static void note_failed_start(struct br_run_statement *st, uint32_t node)
     br_run_note_faults_felt(st->run, node);
     if (bruit_sim_addr(st->run->sim, node).size == 0)
         st->shortfall = "a node did not start, because another has taken its address; restart it \"at new address\"";
+    else if (bruit_sim_engine(st->run->sim, node) == NULL)
+        st->shortfall = "a node did not start, as when \"memory\" is short; restart it later";
 }
 
 static void lose_keyring(struct br_run *run, uint32_t node)
@@ -305,6 +307,21 @@ static void give_seeds(struct br_run_statement *st, uint32_t node)
     br_run_look_up_seeds(st->run, node);
 }
 
+static void copy_keyring(struct br_run *run, uint32_t node, uint32_t copy)
+{
+    const struct br_keyring_file *file = run->nodes[node].keyring;
+    if (file == NULL)
+        return;
+    struct br_keyring_file *its = run->nodes[copy].keyring = malloc(sizeof *its);
+    if (its == NULL) {
+        br_run_stop_for_memory(run);
+        return;
+    }
+    *its = *file;
+    for (size_t i = 0; i < its->count; i++)
+        its->keys[i].data = its->bytes[i];
+}
+
 /* The run has room for one node more for each statement. */
 static void clone(struct br_run_statement *st, uint32_t node)
 {
@@ -316,6 +333,11 @@ static void clone(struct br_run_statement *st, uint32_t node)
     run->nodes[node].is_only_copied |= !run->nodes[node].is_odd;
     run->nodes[copy].is_odd = run->nodes[node].is_odd = true;
     run->nodes[copy].stopped = 0;
+    run->nodes[copy].is_wiped = run->nodes[node].is_wiped;
+    copy_keyring(run, node, copy);
+    /* The faults of the original are on no list for the copy, so nothing would end them there. */
+    bruit_sim_set_cpu(run->sim, copy, 0);
+    bruit_sim_set_bandwidth(run->sim, copy, run->scenario->config.bandwidth_up, run->scenario->config.bandwidth_down);
     br_run_note_contact(run, copy, node); /* they have one name */
 }
 
@@ -332,12 +354,14 @@ static void join(struct br_run_statement *st, uint32_t node)
     join_as_told(run, node);
 }
 
+static const char replaced_for_good[] = "its nodes were replaced for good; a new host has a number of its own";
+
 static void do_to(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
     if (node >= run->count || run->nodes[node].is_retired) { /* not made yet, or gone */
         if (node < run->count)
-            st->hindrance = "its nodes were replaced for good; a new host has a number of its own";
+            st->hindrance = replaced_for_good;
         if (node < run->count && st->statement->verb == BR_ACT_RESTART && st->statement->after > 0)
             st->shortfall = "a node was replaced for good before its start";
         br_faults_spare(st, node);
@@ -420,13 +444,20 @@ static void set_right(struct bruit_sim *sim, void *context)
     br_run_note_acted(st->run);
 }
 
-/* An action that takes time is for the nodes that exist when it begins. Later ones would also shift its turns. */
+/* An action that takes time is for the nodes that exist when it begins. Others would also shift its turns. */
 static void fix_turns(struct br_run_statement *st)
 {
     const struct br_statement *s = st->statement;
     bool takes_time = s->over > 0 || (s->verb == BR_ACT_RESTART && s->after > 0);
-    if (takes_time && st->next == 0 && st->undone == 0 && st->rounds == 0)
-        st->count = br_run_count_existing(st->run, st->nodes, st->count);
+    if (!takes_time || st->next > 0 || st->undone > 0 || st->rounds > 0)
+        return;
+    uint32_t count = br_run_count_existing(st->run, st->nodes, st->count);
+    st->count = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (st->run->nodes[st->nodes[i]].is_retired)
+            st->hindrance = replaced_for_good;
+        else
+            st->nodes[st->count++] = st->nodes[i];
 }
 
 static void act(struct bruit_sim *sim, void *context)

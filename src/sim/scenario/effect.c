@@ -3,6 +3,7 @@
  *
  * They are warnings and not findings, because a set such as "20% but n1" may be empty for one seed only.
  */
+#include "sim/scenario/faults.h"
 #include "sim/scenario/run.h"
 
 #include "base/bytes.h"
@@ -48,8 +49,11 @@ static bool replaces_fault(const struct br_run_statement *st, uint32_t node)
     enum br_verb verb = st->statement->verb;
     for (uint32_t i = 0; i < scenario->statement_count && verb != BR_ACT_CLOCK; i++) {
         const struct br_statement *s = &scenario->statements[i];
-        if (s->verb == verb && !br_statement_is_void(s) && s->at <= br_run_now(st->run) &&
-            br_scenario_has(scenario, &s->who, scenario->config.seed, node))
+        if (s->verb != verb || br_statement_is_void(s))
+            continue;
+        if (verb == BR_ACT_WALL /* it never ends */
+                ? s->at <= br_run_now(st->run) && br_scenario_has(scenario, &s->who, scenario->config.seed, node)
+                : br_faults_lies_on(&st->run->statements[i], node))
             return true;
     }
     return verb == BR_ACT_BANDWIDTH && scenario->config.bandwidth_up != 0;
@@ -301,7 +305,8 @@ const char *br_run_warning(const struct br_run_statement *st)
     bool is_prohibition = s->verb >= BR_NEVER_CHANGE;
     bool is_expectation = s->verb >= BR_EXPECT_ONE_VIEW && !is_prohibition;
     if (s->at >= br_run_now(st->run) && !st->is_over && !(is_prohibition && st->has_effect))
-        return "the run ends before its time, or at that instant; make \"for\" longer";
+        return st->run->was_decided_early ? "\"until decided\" ends the run at that instant; expect something later"
+                                          : "the run ends before its time, or at that instant; make \"for\" longer";
     if (is_expectation && !st->is_over)
         return "the run ends before \"stays\" is over; make \"for\" longer";
     if (is_prohibition && s->until <= s->at)

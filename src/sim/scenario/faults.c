@@ -40,6 +40,11 @@ static uint32_t place_of(const struct br_run_statement *st, uint32_t node)
     return place;
 }
 
+bool br_faults_lies_on(const struct br_run_statement *st, uint32_t node)
+{
+    return is_lasting(st->statement) && place_of(st, node) < st->next;
+}
+
 /* Takes `node` off the statement, without touching the world. False: it was not on it. */
 static bool release(struct br_run_statement *st, uint32_t node)
 {
@@ -57,8 +62,7 @@ const struct br_statement *br_run_fault_of(const struct br_run *run, enum br_ver
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         const struct br_run_statement *st = &run->statements[i];
         const struct br_statement *s = &run->scenario->statements[i];
-        if (s->verb == verb && is_lasting(s) && place_of(st, node) < st->next &&
-            (latest == NULL || s->at >= latest->at))
+        if (s->verb == verb && br_faults_lies_on(st, node) && (latest == NULL || s->at >= latest->at))
             latest = s;
     }
     return latest;

@@ -22,4 +22,7 @@ void br_faults_heal(struct br_run *run);
 /* Ends every fault. */
 void br_faults_calm(struct br_run *run);
 
+/* Whether the statement is a lasting fault that has hit `node`, and has not ended there. */
+bool br_faults_lies_on(const struct br_run_statement *st, uint32_t node);
+
 #endif

@@ -152,12 +152,38 @@ static bool check_sets(struct br_scenario *scenario, struct br_scenario_error *e
     return true;
 }
 
-static void note_if_empty(struct br_scenario *scenario, const struct br_node_set *set, uint32_t line)
+static bool is_set_again(const struct br_scenario *scenario, uint32_t index, uint32_t node)
 {
-    for (uint32_t node = 0; node < scenario->config.nodes + scenario->clones; node++)
-        if (br_scenario_has(scenario, set, scenario->config.seed, node))
+    for (uint32_t i = index + 1; i < scenario->node_setting_count; i++) {
+        const struct br_node_setting *later = &scenario->node_settings[i];
+        if (!later->is_of_restart && later->key == scenario->node_settings[index].key &&
+            br_scenario_has(scenario, &later->who, scenario->config.seed, node))
+            return true;
+    }
+    return false;
+}
+
+static bool is_made_older_again(const struct br_scenario *scenario, uint32_t index, uint32_t node)
+{
+    for (uint32_t i = index + 1; i < scenario->older_count; i++)
+        if (br_scenario_has(scenario, &scenario->older[i].who, scenario->config.seed, node))
+            return true;
+    return false;
+}
+
+static void note_if_unused(struct br_scenario *scenario, const struct br_node_set *set, uint32_t line, uint32_t index,
+                           bool (*is_replaced)(const struct br_scenario *scenario, uint32_t index, uint32_t node))
+{
+    bool is_empty = true;
+    for (uint32_t node = 0; node < scenario->config.nodes + scenario->clones; node++) {
+        if (!br_scenario_has(scenario, set, scenario->config.seed, node))
+            continue;
+        if (is_replaced == NULL || !is_replaced(scenario, index, node))
             return;
-    br_note_idle(scenario, line, "it names no node; a share is rounded");
+        is_empty = false;
+    }
+    br_note_idle(scenario, line,
+                 is_empty ? "it names no node; a share is rounded" : "a later line sets the same for all its nodes");
 }
 
 static void find_idle_settings(struct br_words *w)
@@ -173,13 +199,13 @@ static void find_idle_settings(struct br_words *w)
     } else if (!check_set(scenario, &scenario->tied, 0, &error)) {
         br_note_idle(scenario, scenario->tied_line, "it names a node that does not exist");
     } else {
-        note_if_empty(scenario, &scenario->tied, scenario->tied_line);
+        note_if_unused(scenario, &scenario->tied, scenario->tied_line, 0, NULL);
     }
     for (uint32_t i = 0; i < scenario->older_count; i++)
-        note_if_empty(scenario, &scenario->older[i].who, scenario->older[i].line);
+        note_if_unused(scenario, &scenario->older[i].who, scenario->older[i].line, i, is_made_older_again);
     for (uint32_t i = 0; i < scenario->node_setting_count; i++)
         if (!scenario->node_settings[i].is_of_restart)
-            note_if_empty(scenario, &scenario->node_settings[i].who, scenario->node_settings[i].line);
+            note_if_unused(scenario, &scenario->node_settings[i].who, scenario->node_settings[i].line, i, is_set_again);
     if (scenario->config.zones < 2) {
         br_note_idle(scenario, scenario->across_line, "there is only one zone; \"zones N\" sets how many");
         scenario->has_across = false; /* a link that does not exist must excuse nothing */
