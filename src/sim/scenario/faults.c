@@ -83,20 +83,24 @@ void br_faults_end_pauses(struct br_run *run, uint32_t node)
             br_run_relief(run, node);
 }
 
+static bool begins_later(const struct br_statement *a, const struct br_statement *b)
+{
+    return a->at != b->at ? a->at > b->at : a->line > b->line;
+}
+
 /* A start wakes the host for good. The suspensions from before stay on their lists only for the checks. */
 static bool keeps_asleep(const struct br_run_node *node, const struct br_statement *suspension)
 {
     const struct br_statement *over = node->woken_from;
     if (suspension == NULL || over == NULL)
         return suspension != NULL;
-    return suspension->at != over->at ? suspension->at > over->at : suspension->line > over->line;
+    return begins_later(suspension, over);
 }
 
-/* The statement no longer lies on `node`. Another one of its kind may, and then that one applies again. */
-static void undo(struct br_run_statement *st, uint32_t node)
+/* `other` is the fault of the same kind that still lies on `node`, or NULL. */
+static void set_machine_right(struct br_run_statement *st, uint32_t node, const struct br_statement *other)
 {
     struct br_run *run = st->run;
-    const struct br_statement *other = br_run_fault_of(run, st->statement->verb, node);
     switch (st->statement->verb) {
     case BR_ACT_PAUSE: br_run_wake(run, node); break;
     case BR_ACT_SUSPEND: bruit_sim_suspend(run->sim, node, keeps_asleep(&run->nodes[node], other)); break;
@@ -115,13 +119,21 @@ static void undo(struct br_run_statement *st, uint32_t node)
     case BR_ACT_PROXY:
         if (other == NULL)
             br_run_set_proxy(run, node, BRUIT_SIM_PROXY_RUNS);
-        return;
-    default: return;
+        break;
+    default: break;
     }
     if (other != NULL)
         impose(run, other, node);
-    if (!br_statement_is_void(st->statement))
-        br_run_relief(run, node);
+}
+
+/* The statement no longer lies on `node`. Another one of its kind may, and then that one applies, again or still. */
+static void undo(struct br_run_statement *st, uint32_t node)
+{
+    const struct br_statement *s = st->statement, *other = br_run_fault_of(st->run, s->verb, node);
+    if (other == NULL || !begins_later(other, s))
+        set_machine_right(st, node, other);
+    if (s->verb != BR_ACT_PROXY && !br_statement_is_void(s))
+        br_run_relief(st->run, node);
 }
 
 void br_faults_undo_all(struct br_run_statement *st)
