@@ -312,6 +312,8 @@ static void read_event(struct br_words *w, struct br_statement *s)
         s->length = br_words_duration(w, "for");
         if (!w->failed && s->every == 0)
             br_words_fail(w, "\"every 0\" is without end");
+        if (!w->failed && s->length == 0)
+            br_words_fail(w, "\"for 0\" is no time");
     }
     br_words_end(w, options, 2);
 }
@@ -490,8 +492,10 @@ const struct br_form br_forms_act[] = {
      "they can only dial out; or what is sent on their open connections vanishes, or is reset",
      br_read_firewall, BR_ACT_FIREWALL},
     {"meta", "meta NODES TEXT", "they change their metadata", read_meta, BR_ACT_META},
-    {"key", "key add|use|remove NODES HEX", "they change the keyrings on their disks", read_secret, BR_ACT_KEY},
-    {"throw", "throw TEXT at NODES [from NODE]", "a datagram of any bytes", read_throw, BR_ACT_THROW},
+    {"key", "key add|use|remove NODES HEX", "those that run change their keyrings, also on disk", read_secret,
+     BR_ACT_KEY},
+    {"throw", "throw TEXT at NODES [from NODE]", "a datagram of any bytes, which no fault of the network stops",
+     read_throw, BR_ACT_THROW},
     {"force-leave", "force-leave NODES by NODE [prune]", "the second declares that they have left",
      read_force_leave, BR_ACT_FORGET},
     {"forget", "forget NODES by NODE", "force-leave with prune", read_forget, BR_ACT_FORGET},

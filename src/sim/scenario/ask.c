@@ -51,8 +51,10 @@ static void change_key(struct br_run_statement *st, uint32_t node, struct bruit_
     struct br_run *run = st->run;
     enum br_secret_how how = st->statement->key;
     struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
-    if (engine == NULL)
+    if (engine == NULL) {
+        st->shortfall = "only a running process changes its keyring, and one of its nodes has none at that time";
         return;
+    }
     if (run->recorder != NULL)
         br_recorder_key(run->recorder, node, (uint32_t)how, key, bruit_sim_clock(run->sim, node));
     int status = how == BR_SECRET_ADD   ? bruit_key_add(engine, key)
@@ -60,6 +62,8 @@ static void change_key(struct br_run_statement *st, uint32_t node, struct bruit_
                                         : bruit_key_remove(engine, key);
     if (status == 0)
         save_keyring(run, node, engine);
+    else
+        st->shortfall = "one of its nodes has refused it: a key is added before it is used, and the one in use stays";
     st->has_effect |= status == 0 && bruit_key_get(engine, 0).size != 0;
     st->hindrance = "no engine took it: that needs the setting \"keys\", a key is added before it is used, and the one "
                     "in use cannot be removed";

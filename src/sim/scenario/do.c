@@ -284,8 +284,12 @@ static void replace(struct br_run_statement *st, uint32_t old)
     struct br_run *run = st->run;
     uint32_t heir = br_run_first(run, &st->statement->whom, old);
     struct bruit_addr addr = bruit_sim_addr(run->sim, old), elsewhere = br_run_new_address(run);
-    if (heir == BRUIT_SIM_NOBODY || addr.size == 0 || run->nodes[heir].is_retired)
+    if (heir == BRUIT_SIM_NOBODY || run->nodes[heir].is_retired)
         return;
+    if (addr.size == 0) {
+        st->shortfall = "a node was not replaced, because another has taken its address";
+        return;
+    }
     bruit_sim_kill(run->sim, old);
     bruit_sim_kill(run->sim, heir);
     (void)bruit_sim_set_addr(run->sim, old, &elsewhere);
@@ -298,6 +302,8 @@ static void replace(struct br_run_statement *st, uint32_t old)
     lose_keyring(run, heir);
     if (bruit_sim_restart(run->sim, heir, false) == 0)
         begin_program(run, heir);
+    else
+        note_failed_start(st, heir);
 }
 
 static void give_seeds(struct br_run_statement *st, uint32_t node)
@@ -370,6 +376,8 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     bool had_effect = st->has_effect;
     uint64_t refused = run->nodes[node].refused;
     br_run_note_act(st, node);
+    if (br_run_lacks_module_for(st, node))
+        return;
     switch (st->statement->verb) {
     case BR_ACT_START: br_run_start(st, node); break;
     case BR_ACT_KILL: bruit_sim_kill(run->sim, node); break;

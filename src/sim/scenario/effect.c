@@ -91,6 +91,7 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     bool takes_requests = is_awake && br_run_is_member(run, node);
     switch (st->statement->verb) {
     case BR_ACT_START: return !runs;
+    case BR_ACT_CLONE: return node == st->nodes[0];
     case BR_ACT_KILL:
     case BR_ACT_PAUSE:
     case BR_ACT_FLUSH: return runs;
@@ -119,10 +120,15 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     }
 }
 
+bool br_run_lacks_module_for(const struct br_run_statement *st, uint32_t node)
+{
+    const struct bruit_module *module = module_of(st->statement->verb);
+    return module != NULL && !br_run_has_module(st->run, node, module);
+}
+
 void br_run_note_act(struct br_run_statement *st, uint32_t node)
 {
     BR_ASSERT(node < st->run->count);
-    const struct bruit_module *module = module_of(st->statement->verb);
     if (st->has_effect)
         return;
     if (needs_current_release(st->statement->verb) &&
@@ -142,8 +148,11 @@ void br_run_note_act(struct br_run_statement *st, uint32_t node)
             st->hindrance = "its node is leaving or stopping at that time, and takes no request";
         return;
     }
-    st->has_effect = module == NULL || br_run_has_module(st->run, node, module);
-    st->hindrance = "its nodes lack the module for it; name that in \"modules\", or write \"like agent\"";
+    st->has_effect = !br_run_lacks_module_for(st, node);
+    if (br_scenario_release(st->run->scenario, node) != BR_RELEASE_CURRENT && st->run->scenario->is_like_agent)
+        st->hindrance = "its nodes lack the module for it, since they are like Serf or 0.2";
+    else
+        st->hindrance = "its nodes lack the module for it; name that in \"modules\", or write \"like agent\"";
 }
 
 void br_run_note_faults_felt(struct br_run *run, uint32_t node)
@@ -206,6 +215,21 @@ void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *
     }
 }
 
+bool br_run_have_one_name(const struct br_run *run, uint32_t a, uint32_t b)
+{
+    uint32_t nodes = run->scenario->config.nodes; /* a clone is an added node */
+    return a == b ||
+           ((a >= nodes || b >= nodes) && br_bytes_equal(bruit_sim_name(run->sim, a), bruit_sim_name(run->sim, b)));
+}
+
+static bool has_name_run(const struct br_run *run, uint32_t node)
+{
+    bool has_run = bruit_sim_starts(run->sim, node) > 0;
+    for (uint32_t i = 0; i < run->count && run->scenario->clones > 0 && !has_run; i++)
+        has_run = br_run_have_one_name(run, i, node) && bruit_sim_starts(run->sim, i) > 0;
+    return has_run;
+}
+
 /* Some statements are about other nodes than the observer: is there one? */
 static bool has_subject(const struct br_run_statement *st, uint32_t observer)
 {
@@ -219,15 +243,14 @@ static bool has_subject(const struct br_run_statement *st, uint32_t observer)
     /* Nobody is told anything of a node that has never run, unless it is forged. */
     bool needs_start = verb == BR_NEVER_CHANGE && !st->run->is_forgeable;
     for (uint32_t i = 0; i < st->run->count; i++)
-        if (i != observer && (!names_subjects || st->subjects[i]) &&
-            (!needs_start || bruit_sim_starts(st->run->sim, i) > 0))
+        if ((names_subjects ? st->subjects[i] && !br_run_have_one_name(st->run, i, observer) : i != observer) &&
+            (!needs_start || has_name_run(st->run, i)))
             return true;
     return false;
 }
 
 static bool is_witness(const struct br_run_statement *st, uint32_t node)
 {
-    const struct bruit_module *module = module_of(st->statement->verb);
     /* `one view` is about all processes, and `memory` asks nothing of a process but its size. */
     bool is_asleep = bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED &&
                      st->statement->verb != BR_EXPECT_ONE_VIEW && st->statement->verb != BR_EXPECT_MEMORY;
@@ -235,7 +258,7 @@ static bool is_witness(const struct br_run_statement *st, uint32_t node)
     bool is_there = st->statement->verb >= BR_NEVER_CHANGE ? bruit_sim_engine(st->run->sim, node) != NULL
                                                            : br_run_is_member(st->run, node);
     return (st->observers == NULL || st->observers[node]) && is_there && !is_asleep &&
-           (module == NULL || br_run_has_module(st->run, node, module)) && has_subject(st, node);
+           !br_run_lacks_module_for(st, node) && has_subject(st, node);
 }
 
 bool br_run_has_witness(const struct br_run_statement *st)
@@ -374,7 +397,7 @@ const char *br_run_shortfall(const struct br_run_statement *st)
     if (st->shortfall != NULL)
         return st->shortfall;
     if (s->verb >= BR_NEVER_CHANGE && s->until == BRUIT_NEVER && st->run->was_decided_early &&
-        st->run->scenario->settle == 0)
+        (st->run->scenario->settle == 0 || st->run->scenario->length > 0))
         return "\"until decided\" ends the run without waiting for it; give it an \"until\"";
     if (s->verb >= BR_NEVER_CHANGE && s->until != BRUIT_NEVER && s->until > br_run_now(st->run))
         return "the run ends before \"until\"; make \"for\" longer";

@@ -62,7 +62,7 @@ static bool holds_state(const struct br_run_statement *st, char why[WHY_MAX])
         if (!br_run_is_observer(st, o) || !br_run_is_member(run, o))
             continue;
         for (uint32_t x = 0; x < run->count; x++) {
-            int state = x == o || !st->subjects[x] ? -2 : bruit_sim_belief(run->sim, o, x);
+            int state = !st->subjects[x] || br_run_have_one_name(run, x, o) ? -2 : bruit_sim_belief(run->sim, o, x);
             if (state == -2 || fits(st->statement->number, state))
                 continue;
             (void)snprintf(why, WHY_MAX, "to n%u, n%u is %s%s", (unsigned)o, (unsigned)x, state_name(state),
@@ -524,7 +524,7 @@ void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_c
         if (s->verb != BR_NEVER_CHANGE || !(told->changes & s->number) || told->about == BRUIT_SIM_NOBODY)
             continue;
         if (!is_name_of_subject(st, told->about) || !br_run_is_observer(st, node) || !is_in_time(run, s) ||
-            bruit_sim_named(run->sim, bruit_sim_name(run->sim, node)) == told->about)
+            br_run_have_one_name(run, node, told->about))
             continue;
         st->has_effect = true; /* also at a process that is leaving */
         br_run_find_line(run, s, BR_OUTCOME_WRONG, "n%u was told: n%u %s (incarnation %u)", (unsigned)node,

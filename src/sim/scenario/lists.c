@@ -31,7 +31,7 @@ bool br_run_lists_hold(const struct br_run_statement *st, char *why, size_t why_
             !br_run_has_module(run, observer, module))
             continue;
         for (uint32_t subject = 0; subject < run->count; subject++) {
-            if (subject == observer || !st->subjects[subject])
+            if (!st->subjects[subject] || br_run_have_one_name(run, subject, observer))
                 continue;
             const char *found = (is_service ? service_health : listed_status)(run, observer, subject);
             if (strcmp(found, st->statement->word) == 0)

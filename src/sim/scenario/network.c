@@ -4,6 +4,7 @@
 #include "sim/scenario/run.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 /* Links that lose more than this may give false verdicts their due. report.c and the manual name the figure. */
 #define FAIR_LOSS 100000u
@@ -195,9 +196,13 @@ void br_run_set_proxy(struct br_run *run, uint32_t node, enum bruit_sim_proxy pr
 void br_run_change_network(struct br_run_statement *st)
 {
     struct br_run *run = st->run;
-    struct bruit_sim_link inside = run->link, across = run->across;
+    struct bruit_sim_link inside, across;
+    memcpy(&inside, &run->link, sizeof inside); /* with its padding, for the comparison */
+    memcpy(&across, &run->across, sizeof across);
     br_link_copy(&inside, &st->statement->link, st->statement->number);
     br_link_copy(&across, &st->statement->link, st->statement->number);
+    if (memcmp(&inside, &run->link, sizeof inside) == 0 && memcmp(&across, &run->across, sizeof across) == 0)
+        st->hindrance = "the links have that setting already";
     if (inside.latency < run->scenario->config.link.latency ||
         across.latency < br_scenario_across(run->scenario)->latency)
         run->had_faster_links = true;

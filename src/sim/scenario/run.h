@@ -396,6 +396,10 @@ void br_run_put(struct br_run_statement *st, uint32_t node);
 /* effect.c */
 /* Whether it is a fault of a host with the size 0, which can at most take the place of another. */
 bool br_statement_is_void(const struct br_statement *s);
+/* Whether the statement is a request or an expectation, and no process with its module runs on `node`. */
+bool br_run_lacks_module_for(const struct br_run_statement *st, uint32_t node);
+/* Whether the two are the same node, or one is a clone of the other, or both of a third. */
+bool br_run_have_one_name(const struct br_run *run, uint32_t a, uint32_t b);
 /* Note whether a statement has an effect: an action just before it reaches `node`, a rule when it begins. */
 void br_run_note_act(struct br_run_statement *st, uint32_t node);
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule);

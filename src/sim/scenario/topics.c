@@ -55,6 +55,8 @@ void br_read_publish(struct br_words *w, struct br_statement *s)
         s->length = br_words_duration(w, "for");
         if (s->every == 0)
             br_words_fail(w, "\"every 0\" is without end");
+        if (!w->failed && s->length == 0)
+            br_words_fail(w, "\"for 0\" is no time");
     }
     br_words_end(w, options, 1);
 }

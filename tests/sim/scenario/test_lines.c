@@ -74,6 +74,9 @@ static void test_a_fault_ends_only_what_it_began(void **state)
         {"nodes 3;like agent;at 1s freeze n1 for 1m;at 2s restart n1;at 3s freeze n1 for 1s;at 5s put n1 k v;"
          "at 90s expect values k 1",
          PASSES},
+        {"nodes 3;like agent;at 1s starve n1 run 1s stall 1ms for 10s;at 2s starve n1 run 1s stall 60s;"
+         "at 5s put n0 k v;at 5s expect values k 0 at n1 stays 20s",
+         PASSES},
         {"nodes 3;for 40s;at 1s freeze n1;at 2s pause n1 for 1s;never trace suspected at n1", PASSES},
         {"nodes 3;for 40s;at 1s suspend n1 for 5m;at 2s suspend n1 for 1s;never failed n1", "Verdict: correctness"},
         {"nodes 3;for 40s;at 1s cpu n1 30s;at 1s cpu n1 1us for 1s;never failed n1", "Verdict: correctness"},
@@ -446,7 +449,7 @@ static void test_what_harms_no_packet_silences_no_check(void **state)
     static const struct example examples[] = {
         {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm", "accuracy: "},
         {"#overlook;nodes 3;latency 3s;for 40s;at 1s calm;mtu 9000", "accuracy: "},
-        {"#overlook;nodes 3;latency 3s;for 40s;at 1s network duplicate 0%", "accuracy: "},
+        {"#overlook;nodes 3;latency 3s;duplicate 1%;for 40s;at 1s network duplicate 0%", "accuracy: "},
         {"#overlook;nodes 3;latency 3s;for 40s;at 0s cpu all 0s",
          "proves nothing: a fault of the size 0 changes nothing.\nVerdict: correctness"},
         {"#overlook;nodes 3;latency 1h;without accuracy;settle 1s;at 3s calm;mtu 9000", "convergence: n0"},
@@ -615,6 +618,19 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 3;like agent;at 1s pause n1;at 2s put n1 k v", "nothing: its node is paused"},
         {"nodes 3;at 1s cpu n1 1ms for 1s;at 10s cpu n1 0ms", "line 3 proves nothing: a fault of the size 0"},
         {"nodes 3;at 1s cpu n1 1ms;at 10s cpu n1 0ms", PASSES},
+        {"nodes 5;for 10m;until decided;settle 1s;at 1s partition n1;never failed n1", "part: \"until decided\" ends"},
+        {"nodes 4;at 1s move n1 to n2;at 2s replace n2 by n3", "part: a node was not replaced"},
+        {"nodes 4;at 1s memory n2 100%;at 2s replace n1 by n2", "part: a node did not start"},
+        {"nodes 3;like agent;node n1 like serf;at 1s put n0,n1 k v;at 1s expect refused at n1", "Verdict: liveness"},
+        {"nodes 3;like agent;node n1 like serf;at 1s put n1 k v", "nothing: its nodes lack the module for it, since"},
+        {"nodes 3;keys 000102030405060708090a0b0c0d0e0f;at 1s kill n1;"
+         "at 2s key add all 100102030405060708090a0b0c0d0e0f",
+         "part: only a running process"},
+        {"nodes 4;at 1s clone n1;never failed n4", PASSES},
+        {"nodes 3;at 1s kill n1;at 1s clone n1;at 2s start n3;never failed n1 at n3", "nothing: it is about no other"},
+        {"nodes 3;at 1s kill n1;at 1s clone n1;at 2s start n3;at 3s expect n1 alive at n3", "nothing: it is about no"},
+        {"nodes 3;at 1s replace n1;at 2s clone n1,n2", "nothing: its nodes were replaced"},
+        {"nodes 3;at 1s network loss 0%", "nothing: the links have that setting"},
         {"nodes 3;like agent;at 1s memory n1 99% for 2s;at 2s restart n1", "part: a node did not start"},
         {"nodes 3;until decided;at 1s kill n1;at 1s expect n0 alive", "nothing: \"until decided\" ends the run"},
         {"nodes 5;like agent;tls require;at 30s certify n4;at 30s revoke n4 by n4 key;for 90s", PASSES},
