@@ -64,7 +64,9 @@ static void describe_engine(struct br_report *report, const struct br_scenario *
         br_report_set(report, name, "%s", value);
     for (size_t i = 0; i < br_scenario_module_count; i++)
         if (scenario->modules >> i & 1u)
-            br_report_set(report, br_scenario_modules[i].name, "loaded");
+            br_report_set(report, strcmp(br_scenario_modules[i].name, "keys") == 0 ? "module keys" /* not the setting */
+                                                                                   : br_scenario_modules[i].name,
+                          "loaded");
     if (scenario->status_timeout_line != 0) {
         set_time(report, "cut_off_timeout", scenario->timeouts.cut_off);
         set_time(report, "reconnect_timeout", scenario->timeouts.reconnect);
@@ -72,12 +74,43 @@ static void describe_engine(struct br_report *report, const struct br_scenario *
     }
     if (scenario->grace_line != 0)
         set_time(report, "service_grace", scenario->timeouts.service_grace);
+}
+
+/* JSON wants each key once. */
+static void set_own(struct br_report *report, unsigned *count, uint32_t line, const char *name, const char *value)
+{
+    char key[64] = "line of a node's own setting";
+    if (++*count > 1)
+        (void)snprintf(key + strlen(key), sizeof key - strlen(key), " (%u)", *count);
+    br_report_set(report, key, "%u: %s %s", (unsigned)line, name, value);
+}
+
+static void describe_own_settings(struct br_report *report, const struct br_scenario *scenario)
+{
+    const char *name;
+    char value[300];
+    unsigned count = 0;
     for (uint32_t i = 0; i < scenario->node_setting_count; i++) {
         const struct br_node_setting *setting = &scenario->node_settings[i];
         (void)br_scenario_key(&setting->value, setting->key, &name, value, sizeof value);
-        br_report_set(report, "line of a node's own setting", "%u: %s %s", (unsigned)setting->line, name,
-                      value);
+        set_own(report, &count, setting->line, name, value);
     }
+    for (uint32_t i = 0; i < scenario->older_count; i++)
+        set_own(report, &count, scenario->older[i].line, "like",
+                scenario->older[i].release == BR_RELEASE_SERF ? "serf" : "0.2");
+    if (scenario->tied_line != 0)
+        set_own(report, &count, scenario->tied_line, "tied", "service");
+}
+
+static void describe_checks(struct br_report *report, const struct br_scenario *scenario)
+{
+    char names[BR_CHECK_COUNT * 16] = "";
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        if (scenario->checks_off >> i & 1u)
+            (void)snprintf(names + strlen(names), sizeof names - strlen(names), "%s%s", names[0] ? ", " : "",
+                           br_checks[i]->name);
+    if (names[0] != 0)
+        br_report_set(report, "without", "%s", names);
 }
 
 void br_run_describe(struct br_report *report, const struct br_scenario *scenario)
@@ -100,15 +133,14 @@ void br_run_describe(struct br_report *report, const struct br_scenario *scenari
         br_report_set(report, "in_rounds", "yes");
     set_time(report, "retry_join", scenario->retry_join);
     describe_engine(report, scenario);
+    describe_own_settings(report, scenario);
     br_report_set_number(report, "keys", scenario->key_count);
     if (scenario->has_tls) {
         br_report_set(report, "tls", "%s", br_scenario_tls_modes[scenario->tls_mode]);
         set_time(report, "key lifetime", scenario->key_lifetime);
     }
     br_report_set_number(report, "statements", scenario->statement_count);
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (scenario->checks_off >> i & 1u)
-            br_report_set(report, "without", "%s", br_checks[i]->name);
+    describe_checks(report, scenario);
 }
 
 /* ------------------------------------------------------------------ afterwards */
@@ -369,6 +401,9 @@ static void name_own_settings(struct br_report *report, const struct br_run *run
     for (size_t i = 0; br_scenario_key(&scenario->config.engine, i, &name, value, sizeof value); i++)
         if (keys >> i & 1 && strcmp(name, "watch") != 0 && strcmp(name, "has_store") != 0)
             (void)snprintf(names + strlen(names), sizeof names - strlen(names), "%s%s", names[0] ? ", " : "", name);
+    if (scenario->status_timeout_line != 0 || scenario->grace_line != 0)
+        (void)snprintf(names + strlen(names), sizeof names - strlen(names), "%stimeouts of the modules",
+                       names[0] ? ", " : "");
     if (has_check_failed && names[0] != 0)
         br_report_note(report,
                        "The scenario sets %s. The manual's promises are for the defaults, so see whether "
