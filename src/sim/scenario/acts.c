@@ -177,7 +177,9 @@ static void read_clock(struct br_words *w, struct br_statement *s)
 {
     static const char *const words[] = {"forward", "back", "drift", "slow"};
     br_words_nodes(w, &s->who);
-    switch (br_words_choice(w, "forward, back, drift or slow", words, 4)) {
+    size_t kind = br_words_choice(w, "forward, back, drift or slow", words, 4);
+    s->sets_drift = kind >= 2;
+    switch (kind) {
     case 0: s->jump = (int64_t)br_words_duration(w, "forward"); break;
     case 1: s->jump = -(int64_t)br_words_duration(w, "back"); break;
     case 2: s->drift = (int32_t)br_words_fraction(w, "drift"); break;

@@ -47,6 +47,7 @@ void br_run_note_start(struct br_run *run, uint32_t node)
     entry->has_left = entry->has_announced = entry->has_ended_in_order = entry->is_wiped = false;
     entry->is_asking = entry->is_answered = false;
     entry->verdicts_at = BRUIT_NEVER;
+    entry->retry_at = 0;
     entry->woken_from = br_run_fault_of(run, BR_ACT_SUSPEND, node);
 }
 
@@ -65,10 +66,10 @@ static void retry_join(struct bruit_sim *sim, void *context);
 static void ask_again(struct br_run *run, uint32_t node)
 {
     struct br_run_node *entry = &run->nodes[node];
-    if (entry->has_retry || run->scenario->retry_join == 0 || entry->join == BR_JOIN_ALONE)
+    if (entry->retry_at != 0 || run->scenario->retry_join == 0 || entry->join == BR_JOIN_ALONE)
         return;
-    entry->has_retry =
-        bruit_sim_at(run->sim, br_run_now(run) + run->scenario->retry_join, retry_join, entry) == 0;
+    bruit_time at = br_run_now(run) + run->scenario->retry_join;
+    entry->retry_at = bruit_sim_at(run->sim, at, retry_join, entry) == 0 ? at : 0;
 }
 
 static size_t contacts(struct br_run *run, uint32_t node, uint32_t targets[2])
@@ -109,7 +110,9 @@ static void retry_join(struct bruit_sim *sim, void *context)
     struct br_run_node *entry = context;
     struct br_run *run = entry->run;
     uint32_t node = (uint32_t)(entry - run->nodes);
-    entry->has_retry = false;
+    if (entry->retry_at != br_run_now(run))
+        return; /* that of an earlier process */
+    entry->retry_at = 0;
     if (br_run_is_member(run, node) && bruit_member_alive_count(bruit_sim_engine(sim, node)) == 1)
         join_as_told(run, node);
 }
@@ -341,6 +344,7 @@ static void clone(struct br_run_statement *st, uint32_t node)
     run->nodes[copy].stopped = 0;
     run->nodes[copy].is_wiped = run->nodes[node].is_wiped;
     copy_keyring(run, node, copy);
+    br_run_tls_cloned(run, node, copy);
     /* The faults of the original are on no list for the copy, so nothing would end them there. */
     bruit_sim_set_cpu(run->sim, copy, 0);
     bruit_sim_set_bandwidth(run->sim, copy, run->scenario->config.bandwidth_up, run->scenario->config.bandwidth_down);

@@ -47,7 +47,7 @@ static bool replaces_fault(const struct br_run_statement *st, uint32_t node)
 {
     const struct br_scenario *scenario = st->run->scenario;
     enum br_verb verb = st->statement->verb;
-    for (uint32_t i = 0; i < scenario->statement_count && verb != BR_ACT_CLOCK; i++) {
+    for (uint32_t i = 0; i < scenario->statement_count && (verb != BR_ACT_CLOCK || st->statement->sets_drift); i++) {
         const struct br_statement *s = &scenario->statements[i];
         if (s->verb != verb || br_statement_is_void(s))
             continue;
@@ -167,7 +167,8 @@ void br_run_note_faults_felt(struct br_run *run, uint32_t node)
 void br_run_note_refusal(struct br_run_statement *st, uint32_t node)
 {
     const struct br_scenario *scenario = st->run->scenario;
-    if (br_run_fault_of(st->run, BR_ACT_MEMORY, node) != NULL)
+    const struct br_statement *shortage = br_run_fault_of(st->run, BR_ACT_MEMORY, node);
+    if (shortage != NULL && !br_statement_is_void(shortage))
         return; /* the scenario has asked for that */
     for (uint32_t i = 0; i < scenario->statement_count; i++)
         if (scenario->statements[i].verb == BR_EXPECT_REFUSED && st->run->statements[i].observers[node])
@@ -230,8 +231,7 @@ static bool has_name_run(const struct br_run *run, uint32_t node)
     return has_run;
 }
 
-/* Some statements are about other nodes than the observer: is there one? */
-static bool has_subject(const struct br_run_statement *st, uint32_t observer)
+bool br_run_has_subject(const struct br_run_statement *st, uint32_t observer)
 {
     enum br_verb verb = st->statement->verb;
     bool names_subjects =
@@ -258,7 +258,7 @@ static bool is_witness(const struct br_run_statement *st, uint32_t node)
     bool is_there = st->statement->verb >= BR_NEVER_CHANGE ? bruit_sim_engine(st->run->sim, node) != NULL
                                                            : br_run_is_member(st->run, node);
     return (st->observers == NULL || st->observers[node]) && is_there && !is_asleep &&
-           !br_run_lacks_module_for(st, node) && has_subject(st, node);
+           !br_run_lacks_module_for(st, node) && br_run_has_subject(st, node);
 }
 
 bool br_run_has_witness(const struct br_run_statement *st)

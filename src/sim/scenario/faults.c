@@ -11,6 +11,10 @@ static void impose(struct br_run *run, const struct br_statement *s, uint32_t no
     case BR_ACT_STARVE: bruit_sim_starve(run->sim, node, s->time, s->stall); break;
     case BR_ACT_MEMORY: bruit_sim_fail_memory(run->sim, node, s->number); break;
     case BR_ACT_BANDWIDTH: bruit_sim_set_bandwidth(run->sim, node, s->size, s->size); break;
+    case BR_ACT_CLOCK:
+        if (s->sets_drift)
+            bruit_sim_set_clock(run->sim, node, 0, s->drift);
+        break;
     default: break;
     }
 }
@@ -25,7 +29,7 @@ static bool is_lasting(const struct br_statement *s)
     case BR_ACT_STARVE:
     case BR_ACT_MEMORY:
     case BR_ACT_BANDWIDTH: return true;
-    case BR_ACT_CLOCK: return s->drift != 0;
+    case BR_ACT_CLOCK: return s->sets_drift;
     case BR_ACT_PROXY: return s->number == BRUIT_SIM_PROXY_DEAD;
     default: return false;
     }
@@ -110,7 +114,7 @@ static void set_machine_right(struct br_run_statement *st, uint32_t node, const 
         break;
     case BR_ACT_CPU: bruit_sim_set_cpu(run->sim, node, 0); break;
     case BR_ACT_STARVE: bruit_sim_starve(run->sim, node, 0, 0); break;
-    case BR_ACT_CLOCK: bruit_sim_set_clock(run->sim, node, 0, other == NULL ? 0 : other->drift); break;
+    case BR_ACT_CLOCK: bruit_sim_set_clock(run->sim, node, 0, 0); break;
     case BR_ACT_MEMORY: bruit_sim_fail_memory(run->sim, node, 0); break;
     case BR_ACT_BANDWIDTH:
         bruit_sim_set_bandwidth(run->sim, node, run->scenario->config.bandwidth_up,

@@ -317,7 +317,8 @@ static const char *hint_of_pause(const struct br_run_statement *st)
     bool is_of_each = st->statement->verb != BR_EXPECT_ONE_VIEW && st->statement->verb != BR_EXPECT_DROP &&
                       st->statement->verb != BR_EXPECT_TRACE;
     for (uint32_t node = 0; node < st->run->count && is_of_each; node++)
-        if (br_run_is_observer(st, node) && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED)
+        if (br_run_is_observer(st, node) && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED &&
+            br_run_has_subject(st, node))
             return "; a paused node counts too, unless \"at\" names only others";
     return "";
 }
@@ -485,6 +486,16 @@ bruit_time br_run_next_judging(const struct br_run *run)
     return br_time_max(next, br_run_now(run));
 }
 
+/* Events name a member, and `first` is the first node with that name. Its clones have it too. */
+static bool is_name_of_subject(const struct br_run_statement *st, uint32_t first)
+{
+    const struct br_run *run = st->run;
+    for (uint32_t i = run->scenario->config.nodes; i < run->count; i++)
+        if (st->subjects[i] && bruit_sim_named(run->sim, bruit_sim_name(run->sim, i)) == first)
+            return true;
+    return st->subjects[first];
+}
+
 /* One look-up tells whether this change may end a belief that must stay. */
 static bool may_end_belief(const struct br_run_statement *st, uint32_t node, uint32_t about)
 {
@@ -492,7 +503,7 @@ static bool may_end_belief(const struct br_run_statement *st, uint32_t node, uin
         return false;
     int state = bruit_sim_belief(st->run->sim, node, about);
     if (st->statement->verb == BR_EXPECT_STATE)
-        return st->subjects[about] && !fits(st->statement->number, state);
+        return is_name_of_subject(st, about) && !fits(st->statement->number, state);
     return !fits(bruit_sim_engine(st->run->sim, about) != NULL ? (uint32_t)BRUIT_ALIVE : BR_STATE_GONE, state);
 }
 
@@ -502,16 +513,6 @@ static bool is_in_time(const struct br_run *run, const struct br_statement *s)
 {
     bruit_time now = br_run_now(run);
     return now >= s->at && now < s->until;
-}
-
-/* Events name a member, and `first` is the first node with that name. Its clones have it too. */
-static bool is_name_of_subject(const struct br_run_statement *st, uint32_t first)
-{
-    const struct br_run *run = st->run;
-    for (uint32_t i = run->scenario->config.nodes; i < run->count; i++)
-        if (st->subjects[i] && bruit_sim_named(run->sim, bruit_sim_name(run->sim, i)) == first)
-            return true;
-    return st->subjects[first];
 }
 
 void br_run_judge_told(struct br_run *run, uint32_t node, const struct br_told_change *told)

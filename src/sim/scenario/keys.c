@@ -166,18 +166,11 @@ static uint64_t magnitude_of(const struct bruit_config *config, const struct key
         return *(const size_t *)at;
     if (key->kind == NUMBER8)
         return *(const uint8_t *)at;
+    if (key->kind == DETECTOR)
+        return config->detector == BRUIT_DETECTOR_HEARTBEAT;
+    if (key->kind == RULE)
+        return config->heartbeat.rule == BRUIT_HEARTBEAT_ROUNDS;
     return key->kind == NUMBER32 || key->kind == SIZE32 ? *(const uint32_t *)at : 0;
-}
-
-struct bruit_config br_scenario_limits(const struct br_scenario *scenario)
-{
-    struct bruit_config limits = scenario->config.engine;
-    for (uint32_t i = 0; i < scenario->node_setting_count; i++) {
-        const struct br_node_setting *setting = &scenario->node_settings[i];
-        if (magnitude_of(&setting->value, &keys[setting->key]) > magnitude_of(&limits, &keys[setting->key]))
-            br_scenario_key_copy(&limits, &setting->value, setting->key);
-    }
-    return limits;
 }
 
 static bool is_weaker(const struct bruit_config *a, const struct bruit_config *b, const struct key *key)
@@ -189,63 +182,14 @@ static bool is_weaker(const struct bruit_config *a, const struct bruit_config *b
     return magnitude_of(a, key) < magnitude_of(b, key);
 }
 
-struct bruit_config br_scenario_weakest(const struct br_scenario *scenario)
+void br_scenario_widen(struct bruit_config *limits, struct bruit_config *weakest, const struct bruit_config *config)
 {
-    struct bruit_config weakest = scenario->config.engine;
-    for (int pass = 0; pass < 2; pass++) /* a restart overrides the lines with "node", wherever they stand */
-        for (uint32_t i = 0; i < scenario->node_setting_count; i++) {
-            const struct br_node_setting *setting = &scenario->node_settings[i];
-            bool replaces = pass == 0 && setting->who.count == 1 && setting->who.items[0].kind == BR_SET_ALL;
-            if (setting->is_of_restart == (pass == 1) &&
-                (replaces || is_weaker(&setting->value, &weakest, &keys[setting->key])))
-                br_scenario_key_copy(&weakest, &setting->value, setting->key);
-        }
-    return weakest;
-}
-
-bruit_time br_scenario_shortest_probe(const struct br_scenario *scenario)
-{
-    struct bruit_config config = br_scenario_weakest(scenario);
-    if (config.probe_interval != 0)
-        return config.probe_interval;
-    bruit_time shortest = scenario->config.engine.probe_interval;
-    for (uint32_t i = 0; i < scenario->node_setting_count; i++) {
-        config.probe_interval = 0;
-        br_scenario_key_copy(&config, &scenario->node_settings[i].value, scenario->node_settings[i].key);
-        if (config.probe_interval != 0 && (shortest == 0 || config.probe_interval < shortest))
-            shortest = config.probe_interval;
+    for (uint32_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        if (magnitude_of(config, &keys[i]) > magnitude_of(limits, &keys[i]))
+            br_scenario_key_copy(limits, config, i);
+        if (is_weaker(config, weakest, &keys[i]))
+            br_scenario_key_copy(weakest, config, i);
     }
-    return shortest;
-}
-
-static bool is_for(const struct br_scenario *scenario, const struct br_node_setting *setting, uint32_t node)
-{
-    const struct br_node_set *who = &setting->who;
-    for (uint32_t i = 0; i < scenario->statement_count && setting->is_of_restart; i++)
-        if (scenario->statements[i].line == setting->line)
-            who = &scenario->statements[i].who;
-    return br_scenario_has(scenario, who, scenario->config.seed, node);
-}
-
-bool br_scenario_fits_merged(const struct br_scenario *scenario, const struct br_node_setting *last)
-{
-    bool has_node = false;
-    for (uint32_t node = 0; node < scenario->config.nodes; node++) {
-        struct bruit_sim_config config = scenario->config;
-        if (!is_for(scenario, last, node))
-            continue;
-        for (int pass = 0; pass <= last->is_of_restart; pass++)
-            for (uint32_t i = 0; i < scenario->node_setting_count; i++) {
-                const struct br_node_setting *setting = &scenario->node_settings[i];
-                if (setting->is_of_restart == (pass == 1) && (pass == 0 || setting <= last) &&
-                    is_for(scenario, setting, node))
-                    br_scenario_key_copy(&config.engine, &setting->value, setting->key);
-            }
-        if (bruit_sim_config_check(&config) != NULL)
-            return false;
-        has_node = true;
-    }
-    return has_node;
 }
 
 static void print_time(char *out, size_t size, bruit_time time)
@@ -451,9 +395,15 @@ void br_note_profile(struct br_words *w, bool has_modules)
 void br_note_link(struct br_words *w, uint32_t index, bool is_across)
 {
     struct br_setting_lines *set_by = &w->set_by;
-    if (is_across && !w->scenario->has_across)
+    if (is_across && !w->scenario->has_across) {
+        memcpy(set_by->both, set_by->link, sizeof set_by->both);
         memset(set_by->link, 0, sizeof set_by->link);
+    }
     br_note_set(w, is_across ? &set_by->across[index] : &set_by->link[index]);
+    if (set_by->across[index] != 0 && set_by->link[index] != 0) {
+        br_note_set(w, &set_by->both[index]);
+        set_by->both[index] = 0;
+    }
 }
 
 void br_note_late_links(struct br_words *w)

@@ -225,17 +225,8 @@ static bool check_config(struct br_scenario *scenario, struct br_scenario_error 
         config.link = scenario->across;
         why = bruit_sim_config_check(&config);
     }
-    for (uint32_t i = 0; i < scenario->node_setting_count && why == NULL; i++) {
-        const struct br_node_setting *setting = &scenario->node_settings[i];
-        br_scenario_key_copy(&config.engine, &setting->value, setting->key);
-        if (i + 1 < scenario->node_setting_count && setting[1].line == setting->line)
-            continue; /* the keys of one restart change together */
-        why = bruit_sim_config_check(&config);
-        if (why != NULL && br_scenario_fits_merged(scenario, setting))
-            why = NULL;
-        error->line = setting->line;
-        config.engine = scenario->config.engine;
-    }
+    if (why == NULL)
+        why = br_scenario_check_node_configs(scenario, &error->line);
     if (why != NULL)
         (void)snprintf(error->text, sizeof error->text, "the settings up to here do not go together: %s",
                        why);
@@ -297,7 +288,7 @@ int br_scenario_parse_seeded(struct br_scenario **out, struct bruit_bytes text, 
     }
     if (ok && seed != NULL)
         scenario->config.seed = *seed;
-    ok = ok && check_sets(scenario, error) && check_config(scenario, error) && br_place_added_nodes(scenario);
+    ok = ok && check_sets(scenario, error) && br_place_added_nodes(scenario) && check_config(scenario, error);
     if (ok)
         find_idle_settings(w);
     free(w);

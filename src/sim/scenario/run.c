@@ -267,15 +267,16 @@ static int check_memory(const struct bruit_sim_config *config, const struct br_r
 }
 
 /* Whether somebody might be told what nobody said. */
-static bool is_forgeable(const struct br_scenario *scenario)
+static bool is_forgeable(const struct br_run *run)
 {
+    const struct br_scenario *scenario = run->scenario;
     bool is = scenario->config.link.corrupt > 0 || (scenario->has_across && scenario->across.corrupt > 0);
     for (uint32_t i = 0; i < scenario->statement_count; i++) {
         const struct br_statement *s = &scenario->statements[i];
         is = is || s->verb == BR_ACT_THROW || (s->verb == BR_ACT_NETWORK && s->link.corrupt > 0) ||
              (s->verb == BR_ACT_RULE && s->rule.corrupt > 0);
     }
-    return is && (scenario->key_count == 0 || !br_scenario_weakest(scenario).verify_incoming);
+    return is && (scenario->key_count == 0 || !run->weakest.verify_incoming);
 }
 
 /* The scenario's configuration, and the runner's ears. Module pointers and keys live in the run's frame. */
@@ -364,6 +365,7 @@ static int fill(struct br_run *run, const struct br_run_options *options, char *
             return fail(why, why_size, BRUIT_ENOSYS, bruit_cipher_openssl_hint());
     }
     fill_config(run, &config, modules);
+    config.seed += options->seed_shift;
     int status = check_memory(&config, options, run->capacity, why, why_size);
     if (status != 0)
         return status;
@@ -379,7 +381,7 @@ static int fill(struct br_run *run, const struct br_run_options *options, char *
     }
     run->link = config.link;
     run->across = *br_scenario_across(run->scenario);
-    run->is_forgeable = is_forgeable(run->scenario);
+    run->is_forgeable = is_forgeable(run);
     for (uint32_t i = 0; i < run->scenario->statement_count; i++)
         run->has_events = run->has_events || run->scenario->statements[i].verb == BR_ACT_EVENT ||
                           run->scenario->statements[i].verb == BR_ACT_QUERY;
@@ -418,8 +420,10 @@ int br_run_new(struct br_run **out, const struct br_scenario *scenario, const st
     if (run == NULL)
         return fail(why, why_size, BRUIT_ENOMEM, "there is not enough memory for this run");
     run->scenario = scenario;
-    run->limits = br_scenario_limits(scenario);
-    run->weakest = br_scenario_weakest(scenario);
+    struct br_config_range range = br_scenario_config_range(scenario);
+    run->limits = range.limits;
+    run->weakest = range.weakest;
+    run->shortest_probe = range.shortest_probe;
     run->wants_stop = options->stop_at_first;
     run->outlasts_expectations = options->outlasts_expectations;
     run->checks_muted = options->checks_muted;

@@ -82,7 +82,7 @@ struct br_run_node {
     const struct br_statement *woken_from; /* the last `suspend` that lay on it when it last started, or NULL */
     uint32_t cluster;                 /* an earlier node that it was told to belong with, or itself */
     bool is_contact;                  /* its address was given to somebody, for a join or as a seed */
-    bool has_retry;
+    bruit_time retry_at;              /* of the join of its present process; 0: none is due */
     bool is_asking, is_answered;                     /* the last query of its process: was taken; by everybody */
     bool has_asked_others;                           /* that query awaits somebody else than the asker */
     uint32_t query;                                  /* the request of that query */
@@ -174,6 +174,7 @@ struct br_run {
     uint32_t addresses;    /* new ones given so far */
     struct bruit_config limits; /* for checks: of times and budgets, the largest that any node has */
     struct bruit_config weakest; /* and of what lets the checks demand something, the least that any node has */
+    bruit_time shortest_probe;   /* of those that probe */
     void *check_state[BR_CHECK_COUNT];
     uint64_t checks_on;       /* bits of enum br_check_id */
     uint64_t checks_muted;    /* they run, but what they find is dropped */
@@ -204,6 +205,7 @@ struct br_run_options {
     bool stop_at_first;
     bool outlasts_expectations; /* with stop_at_first: a failed expectation does not stop it */
     uint64_t checks_muted;
+    uint64_t seed_shift;               /* other random numbers, but the same nodes in each share */
     uint64_t memory_max;               /* 0: what the machine has free */
     FILE *trace;                       /* or NULL: every record as a line */
     void (*on_progress)(double share); /* or NULL: once a second of virtual time */
@@ -374,6 +376,7 @@ bool br_run_is_tied(const struct br_run *run, uint32_t node);
 
 /* tls/files.c. All but br_run_tls_act() do nothing in a run without TLS. */
 int br_run_tls_begin(struct br_run *run); /* 0, or BRUIT_ENOMEM; free() ends run->tls */
+void br_run_tls_cloned(struct br_run *run, uint32_t node, uint32_t copy);
 void br_run_tls_started(struct br_run *run, uint32_t node);
 void br_run_tls_stopped(struct br_run *run, uint32_t node);
 void br_run_tls_act(struct br_run_statement *st, uint32_t node);
@@ -398,6 +401,8 @@ void br_run_put(struct br_run_statement *st, uint32_t node);
 bool br_statement_is_void(const struct br_statement *s);
 /* Whether the statement is a request or an expectation, and no process with its module runs on `node`. */
 bool br_run_lacks_module_for(const struct br_run_statement *st, uint32_t node);
+/* Some statements are about other nodes than the observer: is there one? */
+bool br_run_has_subject(const struct br_run_statement *st, uint32_t observer);
 /* Whether the two are the same node, or one is a clone of the other, or both of a third. */
 bool br_run_have_one_name(const struct br_run *run, uint32_t a, uint32_t b);
 /* Note whether a statement has an effect: an action just before it reaches `node`, a rule when it begins. */

@@ -30,6 +30,7 @@
 #define BR_SCENARIO_IDLE_MAX 8
 #define BR_SET_ITEMS_MAX 12
 #define BR_SCENARIO_KEYS_MAX 64 /* of the engine's configuration */
+#define BR_SCENARIO_NODE_SETTINGS_MAX 256
 #define BR_SCENARIO_LINK_KEYS_MAX 16
 
 /* ------------------------------------------------------------------ which nodes */
@@ -156,6 +157,7 @@ struct br_statement {
     bool resets;    /* FLUSH */
     bool prunes;    /* FORGET */
     bool unplugs;   /* RULE: sends of `who` fail too */
+    bool sets_drift; /* CLOCK: it is no jump */
     bool freezes;   /* RULE: `who` are paused too */
     enum br_join_how join;
     enum br_secret_how key;
@@ -282,14 +284,18 @@ void br_scenario_key_copy(struct bruit_config *to, const struct bruit_config *fr
 /* Copies setting number `index` of a link, as br_link_names() counts. */
 void br_link_copy(struct bruit_sim_link *to, const struct bruit_sim_link *from, uint32_t index);
 
-/* The engine's configuration, with the largest value of any node for each time and number. */
-struct bruit_config br_scenario_limits(const struct br_scenario *scenario);
-/* Whether the nodes of a setting are valid with all that they have: their own lines, and the restarts up to it. */
-bool br_scenario_fits_merged(const struct br_scenario *scenario, const struct br_node_setting *last);
-/* The least times and numbers that any node has, with a flag off if any has it off, and with the slowest gossip. */
-struct bruit_config br_scenario_weakest(const struct br_scenario *scenario);
-/* The least probe_interval above 0 that the scenario names; 0 if there is none. */
-bruit_time br_scenario_shortest_probe(const struct br_scenario *scenario);
+/* Over all processes of a scenario. Heartbeats count as more than SWIM, and the rule "rounds" as more than phi. */
+struct br_config_range {
+    struct bruit_config limits;  /* the largest value of each time and number */
+    struct bruit_config weakest; /* the least ones, with a flag off if any has it off, and with the slowest gossip */
+    bruit_time shortest_probe;   /* the least probe_interval but 0; 0 if nobody probes */
+};
+
+struct br_config_range br_scenario_config_range(const struct br_scenario *scenario);
+/* Changes the two so that they cover `config` too. */
+void br_scenario_widen(struct bruit_config *limits, struct bruit_config *weakest, const struct bruit_config *config);
+/* NULL, or why the configuration that some node has after `*line` is not valid. */
+const char *br_scenario_check_node_configs(const struct br_scenario *scenario, uint32_t *line);
 
 /* One line for each statement of the language: `usage` NULL past the last. */
 const char *br_scenario_usage(size_t index, const char **meaning);

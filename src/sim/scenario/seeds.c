@@ -94,7 +94,7 @@ static void end_lookup(struct bruit_sim *sim, void *context)
     struct bruit_seed found[ADDRESSES_MAX];
     uint32_t others[ADDRESSES_MAX];
     size_t count = 0, other_count = 0;
-    if (!br_run_is_member(run, node))
+    if (!br_run_is_member(run, node) || entry->lacks_seeds) /* the lookup may be that of an earlier process */
         return;
     if (bruit_sim_condition(sim, node) == BRUIT_SIM_PAUSED) {
         (void)bruit_sim_at(sim, br_run_now(run) + BRUIT_SECOND, end_lookup, entry);

@@ -206,6 +206,10 @@ static bool is_new_name(struct br_words *w, const char *name, size_t size)
             return false;
     if (word.size == 3 && (memcmp(name, "all", 3) == 0 || memcmp(name, "but", 3) == 0))
         return false;
+    if (size > 4 && memcmp(name, "zone", 4) == 0 && name[4] >= '0' && name[4] <= '9')
+        return false;
+    if (name[0] >= '0' && name[0] <= '9' && name[size - 1] == '%')
+        return false;
     return !(name[0] == 'n' && size > 1 && name[1] >= '0' && name[1] <= '9');
 }
 
@@ -224,8 +228,7 @@ static void set_group(struct br_words *w)
     if (w->failed)
         return;
     if (size == 0 || memchr(name, ',', size) != NULL || !is_new_name(w, (const char *)name, size)) {
-        br_words_fail(
-            w, "a group needs a name of its own, which is not all, nor n and a number, nor has commas");
+        br_words_fail(w, "a group needs a name of its own, without commas, and unlike all, n3, zone1 and 5%%");
         return;
     }
     if (scenario->group_count == BR_SCENARIO_GROUPS_MAX) {
@@ -264,8 +267,8 @@ void br_read_node_setting(struct br_words *w, struct br_node_setting setting)
 {
     struct br_scenario *scenario = w->scenario;
     const char *names[64];
-    if (scenario->node_setting_count == 256) {
-        br_words_fail(w, "a scenario has at most 256 settings of single nodes");
+    if (scenario->node_setting_count == BR_SCENARIO_NODE_SETTINGS_MAX) {
+        br_words_fail(w, "a scenario has at most %d settings of single nodes", BR_SCENARIO_NODE_SETTINGS_MAX);
         return;
     }
     refuse_timeout(w);

@@ -287,7 +287,7 @@ const struct br_form br_forms_want[] = {
     {"answered", "at T expect answered at NODES [within D]",
      "the last query of each present process was answered by all whom it listed as alive or suspect", NULL, 0},
     {"refused", "at T expect refused at NODES [within D]",
-     "each of them was refused an event, a query, a write or a message", NULL, 0},
+     "each of them was refused an event, a query, a write, a message or a note of TLS", NULL, 0},
     {"never", "never joined|failed|suspected|left|cleared|forgotten NODES [at NODES] [from T] [until T]",
      "nobody, or none of those behind at, is told this of them", NULL, 0},
     {"never", "never trace RECORD [at NODES] [from T] [until T]", "nobody writes it", NULL, 0},

@@ -22,6 +22,7 @@ struct br_setting_lines {
     uint32_t named[32]; /* in the order of the table in parse.c */
     uint32_t keys[BR_SCENARIO_KEYS_MAX];
     uint32_t link[BR_SCENARIO_LINK_KEYS_MAX], across[BR_SCENARIO_LINK_KEYS_MAX];
+    uint32_t both[BR_SCENARIO_LINK_KEYS_MAX]; /* before the first `across`, and so for both kinds of links */
     uint32_t profile, modules;
 };
 

@@ -176,6 +176,7 @@ static int start(struct play *play, const struct bruit_sim_step *step)
 {
     int error = 0;
     bruit_sim_kill(play->sim, step->node); /* it may still be handing over */
+    play->processes[step->node].retry_at = BRUIT_NEVER;
     if (step->action == BRUIT_SIM_START_ELSEWHERE) {
         struct bruit_addr elsewhere = br_sim_spare_address(play->addresses++);
         error = bruit_sim_set_addr(play->sim, step->node, &elsewhere);

@@ -77,6 +77,9 @@ static void test_a_fault_ends_only_what_it_began(void **state)
         {"nodes 3;like agent;at 1s starve n1 run 1s stall 1ms for 10s;at 2s starve n1 run 1s stall 60s;"
          "at 5s put n0 k v;at 5s expect values k 0 at n1 stays 20s",
          PASSES},
+        {"nodes 3;like agent;at 1s clock n1 drift 50%;at 2s clock n1 drift 0%;at 5s put n1 k v ttl 30s;"
+         "at 33s expect values k 1 at n1",
+         PASSES},
         {"nodes 3;for 40s;at 1s freeze n1;at 2s pause n1 for 1s;never trace suspected at n1", PASSES},
         {"nodes 3;for 40s;at 1s suspend n1 for 5m;at 2s suspend n1 for 1s;never failed n1", "Verdict: correctness"},
         {"nodes 3;for 40s;at 1s cpu n1 30s;at 1s cpu n1 1us for 1s;never failed n1", "Verdict: correctness"},
@@ -169,6 +172,12 @@ static void test_a_new_host_is_a_host_like_the_others(void **state)
          "at 70s unrevoke n3 by n0;at 71s join n3 to n0;at 71s expect listed n3 alive at n0 within 5m;until decided",
          PASSES},
         {"nodes 3;like agent;at 1s replace n0;at 40s kill all over 20s;at 40s expect n1 gone at n3 within 6s", PASSES},
+        {"nodes 4;like agent;tls require;at 5s clone n1;at 6s kill n1,n3;at 7s trust n3 ca2;at 10s restart n4;"
+         "at 10s expect n0 alive at n4 within 20s",
+         PASSES},
+        {"nodes 65;seed 6;probe_interval 200ms;probe_timeout 100ms;gossip_interval 5ms;at 1s clone n1;for 4s;"
+         "at 1s starve n1 run 1s stall 240ms;at 1s expect n65 alive at n0 stays 3s",
+         "did not last"},
         {"nodes 3;at 1s replace n0;at 5s kill n0 over 2s", "nothing: its nodes were replaced"},
         {"nodes 3;at 1s replace n2;at 20s freeze n3;never trace suspected at n3 from 19s;for 40s", PASSES},
         {"nodes 4;zones 2;at 1s replace n3;at 20s kill zone1;at 20s expect n4 gone within 30s", PASSES},
@@ -533,6 +542,45 @@ static void test_settings_that_cannot_work_are_not_blamed_on_the_engine(void **s
     TRY_ALL(examples);
 }
 
+static void test_the_checks_go_by_the_settings_that_nodes_really_have(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 5;node all detector heartbeat;heartbeat_rule rounds;heartbeat_rounds 40;at 10s kill n1;for 2m", PASSES},
+        {"nodes 5;node n0..n4 detector heartbeat;heartbeat_threshold 500;at 1m calm", "is below 4000"},
+        {"nodes 5;heartbeat_threshold 500;at 1s restart all with detector heartbeat;for 1m", "is below 4000"},
+        {"nodes 5;detector heartbeat;probe_interval 0;at 1s restart all with detector swim;at 20s kill n1;for 5m",
+         "because one does not probe"},
+        {"nodes 5;probe_interval 0;node n0..n4 probe_interval 1s;at 1s kill n1;for 1m", PASSES "."},
+        {"nodes 3;node n3 probe_timeout 2s;node n3 probe_interval 5s;at 1s replace n1", PASSES},
+        {"nodes 3;at 20s restart n1 with probe_timeout 2s;at 10s restart n1 with probe_interval 5s", PASSES},
+    };
+    static const char *const refused[] = {
+        "nodes 3\nat 1s replace n1\nnode n3 probe_interval 600ms\nnode n3 probe_timeout 900ms\n",
+        "nodes 3\nat 1s calm\nnode n1 probe_interval 600ms\nnode n1 probe_timeout 900ms\n",
+        "nodes 3\nzones 2\nat 1s calm\ngroup zone1 n0\n",
+    };
+    (void)state;
+    TRY_ALL(examples);
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
+        struct br_scenario *scenario;
+        struct br_scenario_error error;
+        assert_int_equal(br_scenario_parse(&scenario, br_bytes(refused[i], strlen(refused[i])), &error), BRUIT_EFORMAT);
+        assert_int_equal(error.line, 4);
+    }
+}
+
+static void test_a_process_inherits_no_lookup_and_no_retry(void **state)
+{
+    static const struct example examples[] = {
+        {"nodes 3;begin stopped;at 0s seed all with all;at 0s start all alone;never joined all", PASSES},
+        {"nodes 2;begin stopped;at 1s start n1 join n0;at 3s restart n1 join n0;at 5s start n0 alone;"
+         "never joined n1 until 13s;at 13s expect one view within 1s",
+         PASSES},
+    };
+    (void)state;
+    TRY_ALL(examples);
+}
+
 static void test_every_action_may_begin_rumours(void **state)
 {
     static const struct example examples[] = {
@@ -630,6 +678,8 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 3;at 1s kill n1;at 1s clone n1;at 2s start n3;never failed n1 at n3", "nothing: it is about no other"},
         {"nodes 3;at 1s kill n1;at 1s clone n1;at 2s start n3;at 3s expect n1 alive at n3", "nothing: it is about no"},
         {"nodes 3;at 1s replace n1;at 2s clone n1,n2", "nothing: its nodes were replaced"},
+        {"nodes 3;like agent;at 1s memory n0 0%;at 2s event n0 a 60000", "line 4 proves nothing: the engines refused"},
+        {"nodes 3;zones 2;latency 5ms;across latency 30ms;latency 9ms;at 1s calm", "line 3 proves nothing: a later"},
         {"nodes 3;at 1s network loss 0%", "nothing: the links have that setting"},
         {"nodes 3;like agent;at 1s memory n1 99% for 2s;at 2s restart n1", "part: a node did not start"},
         {"nodes 3;until decided;at 1s kill n1;at 1s expect n0 alive", "nothing: \"until decided\" ends the run"},
@@ -812,6 +862,8 @@ int main(void)
         cmocka_unit_test(test_answered_judges_the_query_that_was_asked_last),
         cmocka_unit_test(test_each_observer_needs_a_new_refusal),
         cmocka_unit_test(test_settings_that_cannot_work_are_not_blamed_on_the_engine),
+        cmocka_unit_test(test_the_checks_go_by_the_settings_that_nodes_really_have),
+        cmocka_unit_test(test_a_process_inherits_no_lookup_and_no_retry),
         cmocka_unit_test(test_every_action_may_begin_rumours),
         cmocka_unit_test(test_a_check_that_cannot_judge_says_so),
         cmocka_unit_test(test_a_paused_node_is_waited_for_and_is_no_witness),

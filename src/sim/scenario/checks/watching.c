@@ -158,6 +158,24 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
     }
 }
 
+static int measure_probes(const struct br_scenario *scenario, uint64_t seed_shift, struct br_detection *out)
+{
+    struct br_scenario twin = *scenario;
+    struct br_run_options options = {.checks_muted = UINT64_MAX, .seed_shift = seed_shift};
+    struct br_run *run;
+    char why[BR_FINDING_TEXT_MAX];
+    twin.config.engine.watch = BRUIT_WATCH_OFF;
+    twin.is_unwatched = true;
+    twin.checks_off = ~(UINT64_C(1) << br_check_id_watching);
+    int status = br_run_new(&run, &twin, &options, why, sizeof why);
+    if (status != 0)
+        return status;
+    (void)br_run_all(run); /* nothing interrupts it */
+    *out = run->detection;
+    br_run_free(run);
+    return 0;
+}
+
 static void finish(struct br_run *run, void *state)
 {
     struct watching *watching = state;
@@ -169,8 +187,11 @@ static void finish(struct br_run *run, void *state)
         return;
     struct br_scenario twin = *run->scenario;
     uint64_t most = 0;
-    for (unsigned i = 0; i < PROBE_RUNS; i++, twin.config.seed++) {
-        if (br_run_measure_probes(&twin, &probes) != 0) {
+    twin.length = br_run_now(run); /* as long as this run, whatever has ended that */
+    twin.settle = 0;
+    twin.ends_when_decided = false;
+    for (unsigned i = 0; i < PROBE_RUNS; i++) {
+        if (measure_probes(&twin, i, &probes) != 0) {
             br_run_stop_for_memory(run);
             return;
         }
@@ -186,20 +207,7 @@ static void finish(struct br_run *run, void *state)
 
 int br_run_measure_probes(const struct br_scenario *scenario, struct br_detection *out)
 {
-    struct br_scenario twin = *scenario;
-    struct br_run_options options = {.checks_muted = UINT64_MAX};
-    struct br_run *run;
-    char why[BR_FINDING_TEXT_MAX];
-    twin.config.engine.watch = BRUIT_WATCH_OFF;
-    twin.is_unwatched = true;
-    twin.checks_off = ~(UINT64_C(1) << br_check_id_watching);
-    int status = br_run_new(&run, &twin, &options, why, sizeof why);
-    if (status != 0)
-        return status;
-    (void)br_run_all(run); /* nothing interrupts it */
-    *out = run->detection;
-    br_run_free(run);
-    return 0;
+    return measure_probes(scenario, 0, out);
 }
 
 const struct br_check br_check_watching = {

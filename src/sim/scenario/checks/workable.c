@@ -47,7 +47,7 @@ static bool are_beats_too_rare(const struct br_run *run)
 static bool is_refutation_too_late(const struct br_run *run)
 {
     const struct bruit_config *config = &run->weakest;
-    bruit_time trip = br_truth_round_trip_max(run), probe = br_scenario_shortest_probe(run->scenario);
+    bruit_time trip = br_truth_round_trip_max(run), probe = run->shortest_probe;
     if (run->limits.probe_interval == 0 || trip < probe)
         return false; /* every probe is answered, so there is nothing to refute */
     return !br_truth_do_refutations_arrive(run) ||
@@ -56,12 +56,14 @@ static bool is_refutation_too_late(const struct br_run *run)
 
 const char *br_run_flaw_of_timers(const struct br_run *run)
 {
-    if (run->weakest.detector == BRUIT_DETECTOR_HEARTBEAT && are_beats_too_rare(run))
+    bool do_some_beat = run->limits.detector == BRUIT_DETECTOR_HEARTBEAT;
+    if (do_some_beat && are_beats_too_rare(run))
         return "\"heartbeat_deviation_min\" and \"heartbeat_first_interval\" have not grown with the interval";
-    if (run->weakest.detector == BRUIT_DETECTOR_HEARTBEAT)
-        return is_phi_too_eager(run) ? "\"heartbeat_threshold\" is below 4000" : NULL;
-    return is_refutation_too_late(run) ? "a round trip takes longer than a probe, and gossip has no time to refute"
-                                       : NULL;
+    if (do_some_beat && is_phi_too_eager(run))
+        return "\"heartbeat_threshold\" is below 4000";
+    if (run->weakest.detector == BRUIT_DETECTOR_SWIM && is_refutation_too_late(run))
+        return "a round trip takes longer than a probe, and gossip has no time to refute";
+    return NULL;
 }
 
 /* Not all pairs, since the run is large: a node that seals with the key of the one before it is compared with that. */

@@ -90,6 +90,15 @@ struct br_tls_files *br_tls_files_of(struct br_run *run, uint32_t node)
     return files;
 }
 
+void br_run_tls_cloned(struct br_run *run, uint32_t node, uint32_t copy)
+{
+    if (run->tls == NULL)
+        return;
+    struct br_tls_files *files = &run->tls->hosts[copy].files;
+    *files = *br_tls_files_of(run, node);
+    files->certificate = issue(run, copy, files->certificate.authority, 0);
+}
+
 /* ---- processes ---- */
 
 /* Returns 0, or BRUIT_ENOMEM. Serf and older releases have no TLS. */
