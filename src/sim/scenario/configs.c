@@ -2,7 +2,10 @@
 #include "base/time.h"
 #include "sim/scenario/parts.h"
 
-/* `line` has changed it last, or is 0. Returns false to end the walk. */
+/*
+ * `line` has changed it last; 0 if none has, or if only the run can tell which restarts have come by then.
+ * Returns false to end the walk.
+ */
 typedef bool visitor(void *context, const struct bruit_config *config, uint32_t line);
 
 struct restart {
@@ -47,13 +50,15 @@ static bool walk_node(const struct br_scenario *scenario, uint32_t node, const s
             line = settings[i].line;
         }
     bool goes_on = visit(context, &config, line);
+    bool is_sure = node < scenario->config.nodes; /* an added one may not exist yet at a restart */
     for (uint32_t r = 0; r < count && goes_on; r++) {
         if (!br_scenario_has(scenario, &restarts[r].statement->who, scenario->config.seed, node))
             continue;
         line = restarts[r].statement->line;
         for (uint32_t i = restarts[r].first; i < scenario->node_setting_count && settings[i].line == line; i++)
             br_scenario_key_copy(&config, &settings[i].value, settings[i].key);
-        goes_on = visit(context, &config, line);
+        is_sure &= count == 1 || restarts[r].statement->over == 0; /* the node's turn may come after a later line */
+        goes_on = visit(context, &config, is_sure ? line : 0);
     }
     return goes_on;
 }

@@ -268,6 +268,10 @@ static void move(struct br_run_statement *st, uint32_t node)
         st->statement->has_whom ? br_run_first(run, &st->statement->whom, node) : BRUIT_SIM_NOBODY;
     if (st->statement->has_whom && loser == BRUIT_SIM_NOBODY)
         return; /* it has that address already */
+    if (loser != BRUIT_SIM_NOBODY && bruit_sim_addr(run->sim, loser).size == 0) {
+        st->shortfall = "a node has not moved, because another has taken that address";
+        return;
+    }
     if (loser != BRUIT_SIM_NOBODY) {
         addr = bruit_sim_addr(run->sim, loser);
         br_run_note_takeover(run, node, loser);
@@ -366,10 +370,17 @@ static void join(struct br_run_statement *st, uint32_t node)
 
 static const char replaced_for_good[] = "its nodes were replaced for good; a new host has a number of its own";
 
+/* A host that was replaced for good can still be revoked, because another node does that. */
+static bool is_beyond(const struct br_run_statement *st, uint32_t node)
+{
+    enum br_verb verb = st->statement->verb;
+    return st->run->nodes[node].is_retired && verb != BR_ACT_REVOKE && verb != BR_ACT_UNREVOKE;
+}
+
 static void do_to(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
-    if (node >= run->count || run->nodes[node].is_retired) { /* not made yet, or gone */
+    if (node >= run->count || is_beyond(st, node)) { /* not made yet, or gone */
         if (node < run->count)
             st->hindrance = replaced_for_good;
         if (node < run->count && st->statement->verb == BR_ACT_RESTART && st->statement->after > 0)
@@ -466,7 +477,7 @@ static void fix_turns(struct br_run_statement *st)
     uint32_t count = br_run_count_existing(st->run, st->nodes, st->count);
     st->count = 0;
     for (uint32_t i = 0; i < count; i++)
-        if (st->run->nodes[st->nodes[i]].is_retired)
+        if (is_beyond(st, st->nodes[i]))
             st->hindrance = replaced_for_good;
         else
             st->nodes[st->count++] = st->nodes[i];
@@ -506,6 +517,7 @@ static void take_down(struct bruit_sim *sim, void *context)
     bruit_time now = br_run_now(st->run), after = st->statement->after;
     uint32_t i = st->undone; /* not needed otherwise: restarts are not undone */
     br_truth_catch_up(st->run);
+    st->run->acted = now;
     fix_turns(st);
     for (; i < st->count && turn(st, i) - after <= now; i++)
         if (st->nodes[i] < st->run->count) {

@@ -193,7 +193,19 @@ static bool is_deleted(const struct br_run *run, const struct bruit_sim_set *sid
     return side->complement ? named == all && side->count < run->count : named == 0 && side->count > 0;
 }
 
-void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule)
+static bool is_node_added_during(const struct br_scenario *scenario, const struct br_statement *fault)
+{
+    for (uint32_t i = 0; i < scenario->statement_count; i++) {
+        const struct br_statement *s = &scenario->statements[i];
+        bool is_later = s->at > fault->at || (s->at == fault->at && s->line > fault->line);
+        if ((s->verb == BR_ACT_CLONE || s->verb == BR_ACT_RENEW) && is_later &&
+            (fault->length == 0 || s->at < fault->at + fault->length))
+            return true;
+    }
+    return false;
+}
+
+void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule, bool covers_later_nodes)
 {
     const struct bruit_sim_set *from = &rule->from, *to = &rule->to;
     BR_ASSERT(!from->complement);
@@ -204,7 +216,12 @@ void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *
         st->hindrance = "simulated streams do not suffer from this fault; use \"lose\" or \"delay\" for them";
     else if (is_deleted(st->run, from) || is_deleted(st->run, to))
         st->hindrance = "its nodes were replaced for good; a new host has a number of its own";
-    if (st->hindrance != NULL || from->count == 0 || to->count == 0 || rule->pairs == 0)
+    else if (rule->pairs == 0)
+        st->hindrance = "it hits no link; the share of \"pairs\" is 0";
+    if (st->hindrance != NULL || from->count == 0 || to->count == 0)
+        return;
+    st->has_effect = covers_later_nodes && is_node_added_during(st->run->scenario, st->statement);
+    if (st->has_effect)
         return;
     if (to->complement)
         st->has_effect = to->count < st->run->count;
@@ -328,7 +345,7 @@ const char *br_run_warning(const struct br_run_statement *st)
     bool is_prohibition = s->verb >= BR_NEVER_CHANGE;
     bool is_expectation = s->verb >= BR_EXPECT_ONE_VIEW && !is_prohibition;
     if (s->at >= br_run_now(st->run) && !st->is_over && !(is_prohibition && st->has_effect))
-        return st->run->was_decided_early ? "\"until decided\" ends the run at that instant; expect something later"
+        return st->run->was_decided_early ? "\"until decided\" ends the run by its time; expect something later"
                                           : "the run ends before its time, or at that instant; make \"for\" longer";
     if (is_expectation && !st->is_over)
         return "the run ends before \"stays\" is over; make \"for\" longer";
@@ -355,7 +372,8 @@ const char *br_run_warning(const struct br_run_statement *st)
     if (s->verb > BR_ACT_RULE)
         return NULL; /* heal, network and calm name no nodes */
     if (st->count == 0)
-        return "it names no node; a share is rounded, and what \"but\" leaves of it depends on the seed";
+        return "it names no node; a share is rounded, a zone may be empty, and what \"but\" leaves depends on "
+               "the seed";
     if (br_statement_is_void(s))
         return "a fault of the size 0 changes nothing";
     if (s->verb == BR_ACT_REVOKE || s->verb == BR_ACT_UNREVOKE)

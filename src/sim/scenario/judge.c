@@ -444,8 +444,9 @@ bruit_time br_run_undecided_until(const struct br_run *run)
     bruit_time until = 0;
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         const struct br_statement *s = run->statements[i].statement;
+        bool is_endless = s->verb >= BR_NEVER_CHANGE && s->until == BRUIT_NEVER;
         if (!is_expectation(&run->statements[i]))
-            until = br_time_max(until, br_time_max(br_statement_end(s), 1)); /* a run must take its first step */
+            until = br_time_max(until, br_time_max(is_endless ? 0 : br_statement_end(s), 1)); /* at least one step */
     }
     return until;
 }

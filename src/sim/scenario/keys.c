@@ -99,7 +99,7 @@ static void read_label(struct br_words *w, struct bruit_config *config)
     uint8_t text[63];
     size_t size = br_words_text(w, "a label", text, sizeof text);
     if (scenario->label_count == sizeof scenario->labels / sizeof scenario->labels[0]) {
-        br_words_fail(w, "a scenario has at most 8 labels");
+        br_words_fail(w, "a scenario has at most 8 lines with a label");
         return;
     }
     char *label = scenario->labels[scenario->label_count++];
@@ -370,6 +370,11 @@ void br_note_idle(struct br_scenario *scenario, uint32_t line, const char *why)
     add_idle(scenario, (struct br_idle_setting){line, why, false});
 }
 
+void br_note_partial(struct br_scenario *scenario, uint32_t line, const char *why)
+{
+    add_idle(scenario, (struct br_idle_setting){line, why, true});
+}
+
 void br_note_set(struct br_words *w, uint32_t *last)
 {
     br_note_idle(w->scenario, *last, "a later line sets the same again, and replaces it");
@@ -411,5 +416,5 @@ void br_note_late_links(struct br_words *w)
     static const char why[] = "it stands behind \"across\", so it applies only within the zones; move it up";
     for (size_t i = 0; i < BR_SCENARIO_LINK_KEYS_MAX && w->scenario->has_across; i++)
         if (w->set_by.across[i] == 0)
-            add_idle(w->scenario, (struct br_idle_setting){w->set_by.link[i], why, true});
+            br_note_partial(w->scenario, w->set_by.link[i], why);
 }

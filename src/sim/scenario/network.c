@@ -114,7 +114,7 @@ void br_run_add_rule(struct br_run_statement *st)
     }
     struct bruit_sim_rule wide = rule;
     if (s->has_whom) {
-        wide.from = with_later_nodes(rule.from, &s->who);
+        wide.from = s->unplugs || s->freezes ? rule.from : with_later_nodes(rule.from, &s->who);
         wide.to = with_later_nodes(rule.to, &s->whom);
     }
     bool has_sets = from != NULL && (to != NULL || !s->has_whom);
@@ -125,7 +125,7 @@ void br_run_add_rule(struct br_run_statement *st)
         st->hindrance = "it was dropped, because a delay and its jitter are at most 1h each";
     } else {
         st->has_rule = true;
-        br_run_note_rule(st, &rule);
+        br_run_note_rule(st, &rule, wide.from.complement || wide.to.complement);
         set_machines(st, true);
         run->rules++;
         network_changed(run);

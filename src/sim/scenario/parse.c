@@ -144,6 +144,8 @@ static bool check_sets(struct br_scenario *scenario, struct br_scenario_error *e
     for (uint32_t i = 0; i < scenario->older_count; i++)
         if (!check_set(scenario, &scenario->older[i].who, scenario->older[i].line, error))
             return false;
+    if (!check_set(scenario, &scenario->tied, scenario->tied_line, error))
+        return false;
     for (uint32_t i = 0; i < scenario->statement_count; i++) {
         const struct br_statement *s = &scenario->statements[i];
         if (!check_set(scenario, &s->who, s->line, error) || !check_set(scenario, &s->whom, s->line, error))
@@ -189,15 +191,12 @@ static void note_if_unused(struct br_scenario *scenario, const struct br_node_se
 static void find_idle_settings(struct br_words *w)
 {
     struct br_scenario *scenario = w->scenario;
-    struct br_scenario_error error;
     if (!br_scenario_carries(scenario, &bruit_status_module))
         br_note_idle(scenario, scenario->status_timeout_line, "the nodes lack the module \"status\"");
     if (!br_scenario_carries(scenario, &bruit_service_module)) {
         static const char why[] = "there are no services without \"modules status kv service\"";
         br_note_idle(scenario, scenario->tied_line, why);
         br_note_idle(scenario, scenario->grace_line, why);
-    } else if (!check_set(scenario, &scenario->tied, 0, &error)) {
-        br_note_idle(scenario, scenario->tied_line, "it names a node that does not exist");
     } else {
         note_if_unused(scenario, &scenario->tied, scenario->tied_line, 0, NULL);
     }

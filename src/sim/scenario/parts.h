@@ -70,6 +70,7 @@ void br_read_older(struct br_words *w, const struct br_node_set *who);
 
 /* Notes a setting that has no effect. Line 0 is none. */
 void br_note_idle(struct br_scenario *scenario, uint32_t line, const char *why);
+void br_note_partial(struct br_scenario *scenario, uint32_t line, const char *why); /* it counts only in part */
 /* This line sets what the line in `*last` has set, and takes its place there. */
 void br_note_set(struct br_words *w, uint32_t *last);
 /* This line replaces the whole configuration of the engine, and with `has_modules` its modules too. */

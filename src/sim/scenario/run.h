@@ -407,7 +407,7 @@ bool br_run_has_subject(const struct br_run_statement *st, uint32_t observer);
 bool br_run_have_one_name(const struct br_run *run, uint32_t a, uint32_t b);
 /* Note whether a statement has an effect: an action just before it reaches `node`, a rule when it begins. */
 void br_run_note_act(struct br_run_statement *st, uint32_t node);
-void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule);
+void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule, bool covers_later_nodes);
 /* A process starts on `node`, or fails to, and so meets the faults of that machine. */
 void br_run_note_faults_felt(struct br_run *run, uint32_t node);
 /* The engine has refused the request that br_run_note_act() took for its first effect. */

@@ -248,7 +248,7 @@ static void set_group(struct br_words *w)
     while (twin < scenario->group_count && !is_same_share(&scenario->groups[twin].set, &group->set))
         twin++;
     if (twin < scenario->group_count)
-        br_note_idle(scenario, w->line, "equal shares are the same nodes; for others write \"20% but GROUP\"");
+        br_note_partial(scenario, w->line, "equal shares are the same nodes; for others write \"20% but GROUP\"");
     memcpy(group->name, name, size);
     group->line = w->line;
     scenario->group_count++;

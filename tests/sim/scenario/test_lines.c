@@ -427,7 +427,6 @@ static void test_a_line_that_can_do_nothing_gets_a_warning(void **state)
         {"nodes 3;like agent;at 1s put n0 k v owned by 0%", "line 3 proves nothing: "},
         {"nodes 3;at 1s delay 2h of n1", "line 2 proves nothing: it was dropped"},
         {"nodes 3;at 1s network latency 2h", "line 2 proves nothing: it was dropped"},
-        {"nodes 3;like agent;tied n99;at 1s calm", "line 3 proves nothing: it names a node that does not exist"},
         {"nodes 3;tied n1;at 1s calm", "line 2 proves nothing: there are no services"},
         {"nodes 4;node 10% like serf;at 1s calm", "line 2 proves nothing: it names no node"},
         {"nodes 4;node 10% gossip_nodes 1;at 1s calm", "line 2 proves nothing: it names no node"},
@@ -437,7 +436,7 @@ static void test_a_line_that_can_do_nothing_gets_a_warning(void **state)
         {"nodes 3;probe_interval 2s;profile wan;at 1s calm", "line 2 proves nothing: a later"},
         {"nodes 3;profile wan;like agent;at 1s calm", "line 2 proves nothing: a later"},
         {"nodes 3;modules kv;like agent;at 1s calm", "line 2 proves nothing: a later"},
-        {"nodes 20;group a 10%;group b 10%;at 1s calm", "line 3 proves nothing: equal shares"},
+        {"nodes 20;group a 10%;group b 10%;at 1s calm", "line 3 counts only in part: equal shares"},
         {"nodes 20;group a 10%;group b 20% but a;at 1s calm", PASSES},
     };
     (void)state;
@@ -558,6 +557,7 @@ static void test_the_checks_go_by_the_settings_that_nodes_really_have(void **sta
         "nodes 3\nat 1s replace n1\nnode n3 probe_interval 600ms\nnode n3 probe_timeout 900ms\n",
         "nodes 3\nat 1s calm\nnode n1 probe_interval 600ms\nnode n1 probe_timeout 900ms\n",
         "nodes 3\nzones 2\nat 1s calm\ngroup zone1 n0\n",
+        "nodes 3\nlike agent\nat 1s calm\ntied n1,n9\n",
     };
     (void)state;
     TRY_ALL(examples);
@@ -680,6 +680,23 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 3;at 1s replace n1;at 2s clone n1,n2", "nothing: its nodes were replaced"},
         {"nodes 3;like agent;at 1s memory n0 0%;at 2s event n0 a 60000", "line 4 proves nothing: the engines refused"},
         {"nodes 3;zones 2;latency 5ms;across latency 30ms;latency 9ms;at 1s calm", "line 3 proves nothing: a later"},
+        {"nodes 3;at 1s restart all with probe_interval 600ms over 60s;at 10s restart n2 with probe_timeout 800ms;"
+         "at 20s restart n2 with probe_timeout 300ms",
+         PASSES},
+        {"nodes 3;at 1s restart all with probe_interval 600ms;at 5s replace n1;"
+         "at 9s restart n3 with probe_timeout 800ms",
+         PASSES},
+        {"nodes 4;like agent;tls require;at 5s clone n3;at 6s replace n3;at 7s revoke n3 by n0;at 20s restart n4;"
+         "never joined n3 from 9s",
+         PASSES},
+        {"nodes 3;like agent;tls accept;node n1 like serf;at 1s revoke n2 by n1;at 2s expect refused at n1",
+         "line 5 proves nothing: no node has taken"},
+        {"nodes 3;at 1s unplug all for 60s;at 2s replace n0;at 3s replace n1;at 4s join n4 to n3;"
+         "at 4s expect n4 alive at n3 within 5s",
+         PASSES},
+        {"nodes 5;at 1s kill n3;at 2s move n1 to n3;at 3s move n2 to n3", "part: a node has not moved"},
+        {"nodes 3;at 1s partition all for 20s;at 2s replace n0", PASSES},
+        {"nodes 3;until decided;at 1s expect one view;never failed n2 from 5m", "nothing: \"until decided\" ends"},
         {"nodes 3;at 1s network loss 0%", "nothing: the links have that setting"},
         {"nodes 3;like agent;at 1s memory n1 99% for 2s;at 2s restart n1", "part: a node did not start"},
         {"nodes 3;until decided;at 1s kill n1;at 1s expect n0 alive", "nothing: \"until decided\" ends the run"},

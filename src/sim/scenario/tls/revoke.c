@@ -150,7 +150,7 @@ static bool give_note(struct br_run *run, uint32_t index, uint32_t taker)
     int status =
         bruit_tls_add_note(bruit_sim_engine(run->sim, taker), br_writer_bytes(&w), bruit_sim_clock(run->sim, taker));
     tls->note_count -= status != 0;
-    run->nodes[taker].refused += status != 0;
+    run->nodes[taker].refused += status != 0 && tls->hosts[taker].mode != BRUIT_TLS_OFF;
     br_tls_find_disputes(run);
     return status == 0;
 }
