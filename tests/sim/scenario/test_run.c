@@ -5,6 +5,7 @@
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/swarm/swarm.h"
+#include "sim/scenario/truth.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -343,6 +344,29 @@ static void test_drawn_scenarios_replay(void **state)
     (void)unlink(path);
 }
 
+/* Above 64 nodes the checks have no truth. Room for that many is enough, and keeps the runs quick. */
+static void test_drawn_scenarios_pass_without_a_truth(void **state)
+{
+    static const uint64_t firsts[] = {1, 1000000000, 2000500000};
+    char text[BR_SWARM_TEXT_MAX], why[300];
+    (void)state;
+    for (uint64_t i = 0; i < 12; i++) {
+        struct br_run *run;
+        (void)br_swarm_text(firsts[i % 3] + i / 3, text);
+        struct br_scenario *scenario = parse(text);
+        scenario->added_zones = realloc(scenario->added_zones, scenario->clones + BR_TRUTH_NODES_MAX);
+        memset(scenario->added_zones + scenario->clones, 0, BR_TRUTH_NODES_MAX);
+        scenario->clones += BR_TRUTH_NODES_MAX;
+        assert_int_equal(br_run_new(&run, scenario, &(struct br_run_options){0}, why, sizeof why), 0);
+        assert_null(run->truth);
+        assert_true(br_run_all(run));
+        if (run->finding_count > 0)
+            fail_msg("%s: %s\n%s", run->findings[0].check, run->findings[0].text, text);
+        br_run_free(run);
+        br_scenario_free(scenario);
+    }
+}
+
 /* A byte of a recording is changed, or its end is missing: said, and no crash. */
 static void test_a_damaged_recording_is_refused_or_shows(void **state)
 {
@@ -509,6 +533,7 @@ int main(void)
         cmocka_unit_test(test_a_run_that_does_not_fit_is_refused),
         cmocka_unit_test(test_a_replayed_engine_decides_the_same),
         cmocka_unit_test(test_drawn_scenarios_replay),
+        cmocka_unit_test(test_drawn_scenarios_pass_without_a_truth),
         cmocka_unit_test(test_a_damaged_recording_is_refused_or_shows),
         cmocka_unit_test(test_a_statement_without_effect_gets_a_warning),
         cmocka_unit_test(test_until_decided_ends_at_the_deciding_moment),

@@ -362,6 +362,8 @@ static void ask(struct br_run *run, void *state, uint32_t observer, uint32_t sub
         /* One that has slept through a leave shows the record of that life, whose delete may still come. */
         bool is_outdated = run->truth != NULL && run->truth->nodes[subject].has_ever_left &&
                            br_truth_pair(run, observer, subject)->may_miss_restart;
+        /* Without a truth only the verdict ends a debt, and the grace after it must not begin a new one. */
+        is_outdated |= run->truth == NULL && bruit_sim_belief(run->sim, observer, subject) != BRUIT_ALIVE;
         *owes = (*owes || (br_offer_is_established(run, subject) && !is_outdated)) &&
                 does_debt_last(run, state, observer, subject);
         return;

@@ -180,8 +180,10 @@ static bool keeps_too_little(const struct br_run *run, const struct br_topic_tru
 static bool has_failed_in_stop(const struct br_run *run, const struct br_true_feed *feed, bruit_time since)
 {
     const struct bruit_engine *publisher = feed->is_ended ? NULL : bruit_sim_engine(run->sim, feed->publisher);
-    if (publisher == NULL || !bruit_is_stopping(publisher) || run->truth == NULL)
+    if (publisher == NULL || !bruit_is_stopping(publisher))
         return false;
+    if (run->truth == NULL) /* nothing has followed the verdicts */
+        return true;
     for (uint32_t other = 0; other < run->count; other++) {
         const struct br_truth_pair *pair = br_truth_pair(run, other, feed->publisher);
         if (other != feed->publisher && br_truth_runs(run, other) && (!pair->lists || pair->lists_since > since))

@@ -27,6 +27,7 @@ struct br_true_progress {
     uint32_t passed_at[2];       /* the same at the last look, and at the one before */
     uint32_t passed_in_round[2]; /* the same in the last round of BR_TRUTH_TRAVEL_TIME, and in the one before */
     bool is_overrun;             /* it has just read BRUIT_GAP_OVERRUN, and nothing of this feed since */
+    bool was_live_at_stop;       /* the publisher listed it so when its stop was done */
     bool is_heir;                /* the publisher took it for a live member when its orderly stop ended */
 };
 
@@ -51,7 +52,6 @@ struct br_true_reader {
     bruit_time read_at;               /* when it last read a message or a gap */
     bruit_time looked_at;             /* when it last read all that there was */
     struct bruit_topic_options least; /* the lowest limits that its process has had */
-    bruit_time stop_done_at;          /* when its orderly stop has ended */
     bool has_owned_up;                /* its orderly stop has ended with an error */
     bool is_reported;
 };

@@ -252,6 +252,12 @@ static void read_all(struct br_run *run, struct br_topic_truth *topics, uint32_t
     reader->looked_at = br_run_now(run);
 }
 
+static bool is_listed_as_live(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    int belief = bruit_sim_belief(run->sim, observer, subject);
+    return belief == BRUIT_ALIVE || belief == BRUIT_SUSPECT;
+}
+
 static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
 {
     struct br_topic_truth *topics = state;
@@ -259,7 +265,9 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
         read_all(run, topics, node);
     if (topics != NULL && event->type == BRUIT_EVENT_LEAVE_DONE) {
         topics->readers[node].has_owned_up = event->error != 0;
-        topics->readers[node].stop_done_at = br_run_now(run);
+        for (uint32_t i = 0; i < topics->count; i++)
+            for (uint32_t other = 0; other < run->count && topics->feeds[i].publisher == node; other++)
+                topics->feeds[i].at[other].was_live_at_stop = is_listed_as_live(run, node, other);
     }
 }
 
@@ -291,17 +299,17 @@ static void note_vanished(const struct br_run *run, struct br_true_feed *feed, u
 static bool counts_as_spread(const struct br_run *run, const struct br_true_feed *feed, uint32_t holder,
                              uint32_t reader)
 {
+    bruit_time clear_since =
+        run->truth == NULL ? run->network_well_since : br_truth_pair(run, holder, reader)->clear_since;
     return feed->count > 0 && br_time_add(feed->messages[feed->count - 1].time, SPREAD_AFTER) < br_run_now(run) &&
            bruit_sim_belief(run->sim, holder, reader) == BRUIT_ALIVE &&
-           !br_truth_has_lasted(run, br_truth_pair(run, holder, reader)->clear_since, BR_TRUTH_REPAIR_TIME);
+           !br_truth_has_lasted(run, clear_since, BR_TRUTH_REPAIR_TIME);
 }
 
 /* A process lingers after its stop is done, and may still be joined. */
-static bool has_come_after_stop(const struct br_run *run, const struct br_topic_truth *topics, uint32_t node,
-                                uint32_t other)
+static bool has_come_after_stop(const struct br_run *run, const struct br_true_feed *feed, uint32_t other)
 {
-    const struct br_truth_pair *pair = run->truth == NULL ? NULL : br_truth_pair(run, node, other);
-    return pair != NULL && pair->lists && pair->lists_since > topics->readers[node].stop_done_at;
+    return is_listed_as_live(run, feed->publisher, other) && !feed->at[other].was_live_at_stop;
 }
 
 static void on_stop(struct br_run *run, void *state, uint32_t node)
@@ -329,7 +337,7 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
         for (uint32_t other = 0; other < run->count; other++)
             feed->at[other].is_heir = is_orderly && may_inherit_feed(run, feed, other) &&
                                       !counts_as_spread(run, feed, node, other) &&
-                                      !has_come_after_stop(run, topics, node, other);
+                                      !has_come_after_stop(run, feed, other);
     }
 }
 
