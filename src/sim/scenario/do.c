@@ -123,7 +123,8 @@ static void end_process(struct bruit_sim *sim, void *context)
 {
     struct br_run_node *entry = context;
     uint32_t node = (uint32_t)(entry - entry->run->nodes);
-    if (bruit_sim_starts(sim, node) != entry->ending_life || bruit_sim_engine(sim, node) == NULL)
+    if (bruit_sim_starts(sim, node) != entry->ending_life || br_run_now(entry->run) != entry->exit_at ||
+        bruit_sim_engine(sim, node) == NULL)
         return;
     entry->has_ended_in_order = bruit_sim_condition(sim, node) == BRUIT_SIM_RUNNING;
     bruit_sim_kill(sim, node);
@@ -134,7 +135,8 @@ static void end_soon(struct br_run *run, uint32_t node)
     struct br_run_node *entry = &run->nodes[node];
     bruit_time delay = br_sim_time_to_exit(run->sim, entry->has_announced ? BRUIT_STOP_RESTART : BRUIT_STOP_LEAVE);
     entry->ending_life = bruit_sim_starts(run->sim, node);
-    (void)bruit_sim_at(run->sim, br_run_now(run) + delay, end_process, entry);
+    entry->exit_at = br_run_now(run) + delay;
+    (void)bruit_sim_at(run->sim, entry->exit_at, end_process, entry);
 }
 
 void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *event)
@@ -268,8 +270,8 @@ static void move(struct br_run_statement *st, uint32_t node)
         st->statement->has_whom ? br_run_first(run, &st->statement->whom, node) : BRUIT_SIM_NOBODY;
     if (st->statement->has_whom && loser == BRUIT_SIM_NOBODY)
         return; /* it has that address already */
-    if (loser != BRUIT_SIM_NOBODY && bruit_sim_addr(run->sim, loser).size == 0) {
-        st->shortfall = "a node has not moved, because another has taken that address";
+    if (loser != BRUIT_SIM_NOBODY && (bruit_sim_addr(run->sim, loser).size == 0 || run->nodes[loser].is_retired)) {
+        st->shortfall = "a node has not moved, because the one behind \"to\" has lost its address, or was deleted";
         return;
     }
     if (loser != BRUIT_SIM_NOBODY) {

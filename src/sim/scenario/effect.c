@@ -394,17 +394,16 @@ static bool takes_first(const struct br_statement *s)
                            s->verb == BR_ACT_PUT);
 }
 
-static bool names_several_others(const struct br_run_statement *st)
+/* Of the nodes behind `join`, `with`, `by`, `to` or `from`. */
+static uint32_t count_others(const struct br_run_statement *st)
 {
     const struct br_scenario *scenario = st->run->scenario;
     const struct br_statement *s = st->statement;
     uint32_t count = 0;
-    bool counts_itself = st->count > 1 || s->verb == BR_ACT_THROW || s->verb == BR_ACT_PUT;
-    if (s->verb != BR_ACT_JOIN && s->join != BR_JOIN_WHOM && !takes_first(s))
-        return false;
+    bool counts_itself = st->count > 1 || s->verb == BR_ACT_THROW || s->verb == BR_ACT_PUT || s->verb == BR_ACT_SEED;
     for (uint32_t i = 0; i < st->run->count; i++)
         count += br_scenario_has(scenario, &s->whom, scenario->config.seed, i) && (counts_itself || i != st->nodes[0]);
-    return count > 1;
+    return count;
 }
 
 const char *br_run_shortfall(const struct br_run_statement *st)
@@ -414,8 +413,7 @@ const char *br_run_shortfall(const struct br_run_statement *st)
         return "for some of \"stays\", none of its observers runs";
     if (st->shortfall != NULL)
         return st->shortfall;
-    if (s->verb >= BR_NEVER_CHANGE && s->until == BRUIT_NEVER && st->run->was_decided_early &&
-        (st->run->scenario->settle == 0 || st->run->scenario->length > 0))
+    if (s->verb >= BR_NEVER_CHANGE && s->until == BRUIT_NEVER && st->run->was_decided_early)
         return "\"until decided\" ends the run without waiting for it; give it an \"until\"";
     if (s->verb >= BR_NEVER_CHANGE && s->until != BRUIT_NEVER && s->until > br_run_now(st->run))
         return "the run ends before \"until\"; make \"for\" longer";
@@ -425,7 +423,10 @@ const char *br_run_shortfall(const struct br_run_statement *st)
         return "it copies only its first node; write a line for each";
     if (s->every > 0 && st->rounds * s->every < s->length)
         return "the run ends before its last repetition; make \"for\" longer";
-    if (st->count == 0 || !names_several_others(st))
+    bool joins = s->verb == BR_ACT_JOIN || s->join == BR_JOIN_WHOM;
+    if (st->count > 0 && (joins || s->verb == BR_ACT_SEED) && count_others(st) == 0)
+        return "it names no other node to join; a share is rounded";
+    if (st->count == 0 || !(joins || takes_first(s)) || count_others(st) < 2)
         return NULL;
     if (takes_first(s))
         return "it takes only the first of the nodes behind \"by\", \"to\" or \"from\"; write a line for each";

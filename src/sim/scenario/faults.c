@@ -201,9 +201,10 @@ void br_faults_impair(struct br_run_statement *st, uint32_t node)
             br_truth_clock_jumped(run, (bruit_time)s->jump);
             br_run_read_wall_after_jump(run, node);
         }
-        if (s->jump < 0 && run->nodes[node].clock_moves_at == 0)
+        bool begins_to_stand = s->jump < 0 && run->nodes[node].clock_moves_at == 0;
+        if (s->jump < 0)
             run->nodes[node].clock_moves_at = bruit_sim_clock(run->sim, node) + 1; /* br_run_follow_clocks() ends it */
-        else if (s->drift == 0)
+        if (!begins_to_stand && s->drift == 0)
             br_run_relief(run, node); /* it is right again, but for what the jump has done */
     } else {
         impose(run, s, node);

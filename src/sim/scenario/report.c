@@ -323,7 +323,8 @@ static const char *limit_of_convergence(const struct br_run *run)
         bruit_sim_all_agree(run->sim, NULL) || br_run_agrees(run))
         return NULL;
     if (br_run_calm_since(run) == BRUIT_NEVER)
-        return "a fault is still in force; \"calm\" ends all but those of keys and certificates";
+        return "a fault is still in force; \"calm\" ends all but those of keys and certificates, and a clock "
+               "that stands";
     if (br_run_obstacle(run) != NULL)
         return br_run_obstacle(run);
     if (!run->has_fair_network || !br_scenario_carries(run->scenario, &bruit_status_module))

@@ -92,6 +92,7 @@ struct br_run_node {
     bruit_time refused_at;                           /* when it then had risen */
     uint64_t ended_drops[BRUIT_DROP_COUNT];          /* by reason: what its ended processes have dropped */
     uint32_t ending_life;                            /* which life ends after its goodbye */
+    bruit_time exit_at;                              /* and when */
     uint16_t restart_settings[BR_SCENARIO_KEYS_MAX]; /* by key: 1 + the index of a node setting, or 0 */
     struct br_keyring_file *keyring; /* owned; what `key` has left on its disk, or NULL */
 };

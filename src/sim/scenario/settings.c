@@ -323,7 +323,7 @@ static const struct setting settings[] = {
      set_length},
     {"until", "until decided",
      "end early, once all actions are over and each expectation is met or has failed", set_until},
-    {"settle", "settle D", "go on until all agree after the last action, and this much longer", set_settle},
+    {"settle", "settle D", "at the end, go on until all agree, and this much longer", set_settle},
     {"begin", "begin known|alone|stopped",
      "all know all (the default); each runs and knows nobody; nobody runs until it is started", set_begin},
     {"group", "group NAME NODES",
