@@ -110,8 +110,10 @@ static int merge_entry(struct bruit_engine *engine, uint32_t slot, struct br_ent
     case BR_ENTRY_LEFT:
         /* The entry has the life in the peer's view. That can put the goodbye in doubt, but does not prove it. */
         if (slot != 0 &&
-            br_process_step(&engine->core, slot, BR_HEARD_VERDICT, br_alive_life(&entry->alive)) == BR_PROCESS_DOUBT)
+            br_process_step(&engine->core, slot, BR_HEARD_VERDICT, br_alive_life(&entry->alive)) == BR_PROCESS_DOUBT) {
+            BR_TRACE(&engine->core.tracer, leave_doubted, .node = entry->alive.node, .incarnation = incarnation);
             return br_claim_suspect(engine, &suspect);
+        }
         return br_claim_dead(engine, &(struct br_dead){.incarnation = incarnation,
                                                        .node = entry->alive.node,
                                                        .from = entry->alive.node});

@@ -26,7 +26,7 @@ struct cell {
 
 struct evidence {
     struct br_pairs *cells;
-    bool is_probed[]; /* by subject: a node has traced probe_failed or end_recalled about the subject */
+    bool is_probed[]; /* by subject: a node has traced probe_failed, end_recalled or leave_doubted about it */
 };
 
 static int begin(struct br_run *run, void **state)
@@ -103,6 +103,9 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         note_probed(run, evidence, fields->node);
     } else if (record->id == br_trace_id_end_recalled) {
         const struct br_trace_end_recalled *fields = record->fields;
+        note_probed(run, evidence, fields->node);
+    } else if (record->id == br_trace_id_leave_doubted) {
+        const struct br_trace_leave_doubted *fields = record->fields;
         note_probed(run, evidence, fields->node);
     } else if (record->id == br_trace_id_examining) {
         const struct br_trace_examining *fields = record->fields;
