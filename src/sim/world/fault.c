@@ -168,8 +168,8 @@ int bruit_sim_restart(struct bruit_sim *sim, uint32_t index, bool state)
     int status = br_sim_start(node, state);
     node->is_disk_unread = false;
     bool has_survived = node->engine != NULL && node->starts == starts_before + 1; /* its first events may kill it */
-    if (status == 0 && has_survived && state && node->disk != NULL)
-        status = rejoin(node);
+    if (status == 0 && has_survived && state && node->disk != NULL && (status = rejoin(node)) != 0)
+        br_sim_stop(node); /* without writing its disk, of which it has read only a part */
     return status;
 }
 

@@ -346,7 +346,7 @@ int br_sim_start(struct br_sim_node *node, bool has_state)
         return BRUIT_EEXIST;
     bruit_sim_suspend(sim, node->index, false);
     if (!has_state)
-        br_sim_store_wipe(node);
+        bruit_sim_lose_disk(sim, node->index);
     node->starts++;
     int status = make_engine(node);
     if (status != 0)
