@@ -159,6 +159,9 @@ static void note_join(struct br_run_statement *run_statement, uint32_t node)
     struct br_run *run = run_statement->run;
     run->nodes[node].join = s->join;
     run->nodes[node].target = s->join == BR_JOIN_WHOM ? br_run_first(run, &s->whom, node) : BRUIT_SIM_NOBODY;
+    if (s->join == BR_JOIN_WHOM && run->nodes[node].target == BRUIT_SIM_NOBODY &&
+        (run_statement->count == 1 || br_run_first(run, &s->whom, BRUIT_SIM_NOBODY) == BRUIT_SIM_NOBODY))
+        run_statement->shortfall = "it names no other node that exists at that time; a share is rounded";
 }
 
 static void note_failed_start(struct br_run_statement *st, uint32_t node)
@@ -345,6 +348,7 @@ static void clone(struct br_run_statement *st, uint32_t node)
     if (node != st->nodes[0] || run->count == run->capacity || bruit_sim_clone(run->sim, node, &copy) != 0)
         return;
     run->count = bruit_sim_count(run->sim);
+    br_run_note_added_node(run);
     run->nodes[node].is_only_copied |= !run->nodes[node].is_odd;
     run->nodes[copy].is_odd = run->nodes[node].is_odd = true;
     run->nodes[copy].stopped = 0;

@@ -193,16 +193,10 @@ static bool is_deleted(const struct br_run *run, const struct bruit_sim_set *sid
     return side->complement ? named == all && side->count < run->count : named == 0 && side->count > 0;
 }
 
-static bool is_node_added_during(const struct br_scenario *scenario, const struct br_statement *fault)
+void br_run_note_added_node(struct br_run *run)
 {
-    for (uint32_t i = 0; i < scenario->statement_count; i++) {
-        const struct br_statement *s = &scenario->statements[i];
-        bool is_later = s->at > fault->at || (s->at == fault->at && s->line > fault->line);
-        if ((s->verb == BR_ACT_CLONE || s->verb == BR_ACT_RENEW) && is_later &&
-            (fault->length == 0 || s->at < fault->at + fault->length))
-            return true;
-    }
-    return false;
+    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
+        run->statements[i].has_effect |= run->statements[i].has_rule && run->statements[i].covers_later_nodes;
 }
 
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule, bool covers_later_nodes)
@@ -220,9 +214,7 @@ void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *
         st->hindrance = "it hits no link; the share of \"pairs\" is 0";
     if (st->hindrance != NULL || from->count == 0 || to->count == 0)
         return;
-    st->has_effect = covers_later_nodes && is_node_added_during(st->run->scenario, st->statement);
-    if (st->has_effect)
-        return;
+    st->covers_later_nodes = covers_later_nodes;
     if (to->complement)
         st->has_effect = to->count < st->run->count;
     else
@@ -347,8 +339,8 @@ const char *br_run_warning(const struct br_run_statement *st)
     if (s->at >= br_run_now(st->run) && !st->is_over && !(is_prohibition && st->has_effect))
         return st->run->was_decided_early ? "\"until decided\" ends the run by its time; expect something later"
                                           : "the run ends before its time, or at that instant; make \"for\" longer";
-    if (is_expectation && !st->is_over)
-        return "the run ends before \"stays\" is over; make \"for\" longer";
+    if (is_expectation && !st->is_over && !st->has_effect)
+        return "the run ends before it is judged; make \"for\" longer";
     if (is_prohibition && s->until <= s->at)
         return "\"until\" is not after \"from\", so it never applies";
     if (st->has_effect && expects_what_nobody_writes(st))
@@ -409,6 +401,8 @@ static uint32_t count_others(const struct br_run_statement *st)
 const char *br_run_shortfall(const struct br_run_statement *st)
 {
     const struct br_statement *s = st->statement;
+    if (s->stays > 0 && !st->is_over)
+        return "the run ends before \"stays\" is over; make \"for\" longer";
     if (st->was_unobserved)
         return "for some of \"stays\", none of its observers runs";
     if (st->shortfall != NULL)
@@ -424,8 +418,8 @@ const char *br_run_shortfall(const struct br_run_statement *st)
     if (s->every > 0 && st->rounds * s->every < s->length)
         return "the run ends before its last repetition; make \"for\" longer";
     bool joins = s->verb == BR_ACT_JOIN || s->join == BR_JOIN_WHOM;
-    if (st->count > 0 && (joins || s->verb == BR_ACT_SEED) && count_others(st) == 0)
-        return "it names no other node to join; a share is rounded";
+    if (st->count > 0 && (s->verb == BR_ACT_SEED || takes_first(s)) && count_others(st) == 0)
+        return "it names no other node; a share is rounded";
     if (st->count == 0 || !(joins || takes_first(s)) || count_others(st) < 2)
         return NULL;
     if (takes_first(s))

@@ -125,6 +125,7 @@ static void renew(struct br_run_statement *st, uint32_t old)
         return;
     }
     run->count = bruit_sim_count(run->sim);
+    br_run_note_added_node(run);
     run->nodes[old].is_retired = true;
     run->nodes[heir].seeds = run->nodes[old].seeds;
     run->nodes[heir].keep = run->nodes[old].keep;

@@ -285,7 +285,7 @@ static void read_bursts(struct br_words *w, struct bruit_sim_link *link)
 {
     link->burst_loss = br_words_fraction(w, "bursts");
     link->burst_every = link->burst_length = 0;
-    if (link->burst_loss == 0)
+    if (link->burst_loss == 0 && !br_words_peek(w, "every"))
         return;
     br_words_expect(w, "every");
     link->burst_every = br_words_duration(w, "every");
@@ -309,7 +309,7 @@ static void read_link_value(struct br_words *w, struct bruit_sim_link *link, enu
     case DUPLICATE: link->duplicate = br_words_fraction(w, "duplicate"); break;
     case REORDER:
         link->reorder = br_words_fraction(w, "reorder");
-        if (link->reorder > 0) {
+        if (link->reorder > 0 || br_words_peek(w, "by")) {
             br_words_expect(w, "by");
             link->reorder_delay = br_words_duration(w, "by");
         }

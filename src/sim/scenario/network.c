@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "sim/scenario/run.h"
+#include "sim/scenario/truth.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -169,6 +170,8 @@ static int set_links(struct br_run *run, const struct bruit_sim_link *inside, co
         if (status != 0)
             return status;
     }
+    if (br_truth_round_trip_now(run) > br_truth_round_trip_max(run)) /* packets on their way stay that slow */
+        run->held_until = br_time_max(run->held_until, br_run_now(run) + br_truth_round_trip_now(run) / 2);
     run->link = *inside;
     run->across = *across;
     return 0;

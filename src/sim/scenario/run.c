@@ -49,7 +49,9 @@ static void add_finding(struct br_run *run, struct br_finding finding, const cha
     run->finding_total++;
     bool is_first_wrong = finding.kind == BR_OUTCOME_WRONG && !run->has_wrong;
     run->has_wrong |= is_first_wrong;
-    run->is_stopping = run->is_stopping || (run->wants_stop && !(is_expectation && run->outlasts_expectations));
+    bool has_expectation_failed = is_expectation || (run->finding_count > 0 && run->findings[0].check == NULL);
+    bool goes_on = run->outlasts_expectations && has_expectation_failed && finding.kind == BR_OUTCOME_STUCK;
+    run->is_stopping = run->is_stopping || (run->wants_stop && !goes_on);
     if (listed != NULL) {
         listed->repeats++;
         listed->last_time = finding.time;

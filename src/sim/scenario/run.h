@@ -117,6 +117,7 @@ struct br_run_statement {
     uint32_t rule;   /* RULE: its number */
     uint32_t rounds; /* of what is done again and again */
     bool has_rule;
+    bool covers_later_nodes; /* RULE: it would hit a node that is added */
     bool has_written; /* put: an engine has taken it */
     uint8_t *observers; /* by node; NULL: all */
     uint8_t *subjects;
@@ -409,6 +410,8 @@ bool br_run_have_one_name(const struct br_run *run, uint32_t a, uint32_t b);
 /* Note whether a statement has an effect: an action just before it reaches `node`, a rule when it begins. */
 void br_run_note_act(struct br_run_statement *st, uint32_t node);
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule, bool covers_later_nodes);
+/* A node is added, and so meets the rules that cover it. */
+void br_run_note_added_node(struct br_run *run);
 /* A process starts on `node`, or fails to, and so meets the faults of that machine. */
 void br_run_note_faults_felt(struct br_run *run, uint32_t node);
 /* The engine has refused the request that br_run_note_act() took for its first effect. */

@@ -711,6 +711,17 @@ static void test_a_warning_names_the_real_reason(void **state)
          "part: \"until decided\" ends"},
         {"nodes 4;at 1s restart n1 join 10%", "part: it names no other node"},
         {"nodes 4;at 1s seed all with 10%", "part: it names no other node"},
+        {"nodes 2;like agent;at 5s network latency 10s;at 5s put n0 k v ttl 20s;at 5500ms kill n0;at 6s heal;for 50s",
+         PASSES},
+        {"nodes 7;seed 8;like agent;begin stopped;at 0s start n0..n5;at 0s start n6 alone;at 5s kill n0..n5;"
+         "at 5s memory n1 2% for 1us;at 5s restart n1 join n6",
+         "part: a node did not start"},
+        {"nodes 3;like agent;at 5s partition n1;at 5s memory n1 100% for 1s;at 5s restart n1 without state alone;"
+         "at 7s restart n1 alone;at 8s expect listed n0 gone at n1 stays 30s",
+         "part: a node did not start, as when \"memory\" is short; restart it later.\n" PASSES},
+        {"nodes 3;begin stopped;at 1s start n0 join n3;at 2s clone n1", "part: it names no other node that exists"},
+        {"nodes 3;at 1s partition all;at 2s heal;at 3s replace n1", "nothing: it hits no link"},
+        {"nodes 3;for 5s;at 1s expect n0 alive stays 20s", "part: the run ends before \"stays\""},
         {"nodes 3;at 1s network loss 0%", "nothing: the links have that setting"},
         {"nodes 3;like agent;at 1s memory n1 99% for 2s;at 2s restart n1", "part: a node did not start"},
         {"nodes 3;until decided;at 1s kill n1;at 1s expect n0 alive", "nothing: \"until decided\" ends the run"},

@@ -411,7 +411,6 @@ static void test_a_statement_without_effect_gets_a_warning(void **state)
         {"at 1s expect n1 dead at n1", "no other node"},
         {"at 1s kill n3\nat 2s expect n1 dead at n3", "observers"},
         {"at 1s kill all\nat 2s expect one view", "observers"},
-        {"for 5s\nat 1s expect one view stays 1m", "stays"},
         {"never failed n1\nnever failed 5%", "no other node"},
         {"never failed n1 from 5s until 2s", "never applies"},
     };
