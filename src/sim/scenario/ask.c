@@ -152,7 +152,7 @@ static bool await_answers(struct br_run *run, uint32_t node)
         int state = bruit_sim_belief(run->sim, node, i);
         bool is_first_of_name = bruit_sim_named(run->sim, bruit_sim_name(run->sim, i)) == i; /* answers carry names */
         asker->awaited[i] = is_first_of_name && (state == BRUIT_ALIVE || state == BRUIT_SUSPECT);
-        asker->has_asked_others |= asker->awaited[i] && i != node;
+        asker->has_asked_others |= asker->awaited[i] && !br_run_have_one_name(run, i, node);
     }
     return true;
 }

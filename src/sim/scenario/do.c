@@ -431,8 +431,8 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     case BR_ACT_WIPE: wipe(run, node); break;
     default: br_run_ask(st, node); break;
     }
-    if (!had_effect && st->has_effect && run->nodes[node].refused > refused)
-        br_run_note_refusal(st, node);
+    if (st->has_effect && run->nodes[node].refused > refused)
+        br_run_note_refusal(st, node, had_effect);
 }
 
 static bool is_of_nodes(enum br_verb verb)

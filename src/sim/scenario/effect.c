@@ -164,7 +164,7 @@ void br_run_note_faults_felt(struct br_run *run, uint32_t node)
     }
 }
 
-void br_run_note_refusal(struct br_run_statement *st, uint32_t node)
+void br_run_note_refusal(struct br_run_statement *st, uint32_t node, bool had_effect)
 {
     const struct br_scenario *scenario = st->run->scenario;
     const struct br_statement *shortage = br_run_fault_of(st->run, BR_ACT_MEMORY, node);
@@ -175,7 +175,8 @@ void br_run_note_refusal(struct br_run_statement *st, uint32_t node)
             return;
     bool names_owner = st->statement->verb == BR_ACT_PUT && st->statement->has_whom;
     uint32_t owner = names_owner ? br_run_first(st->run, &st->statement->whom, BRUIT_SIM_NOBODY) : node;
-    st->has_effect = false;
+    st->has_effect = had_effect;
+    st->shortfall = "the engines refused some of its requests; if that is meant, write \"expect refused\"";
     if (owner != node && bruit_sim_belief(st->run->sim, node, owner) < 0)
         st->hindrance = "its node does not know the owner, and refused it; if that is meant, write \"expect refused\"";
     else

@@ -329,9 +329,7 @@ static const char *limit_of_convergence(const struct br_run *run)
         return br_run_obstacle(run);
     if (!run->has_fair_network || !br_scenario_carries(run->scenario, &bruit_status_module))
         return "the check needs good links and the module status";
-    if (br_truth_has_lasted(run, br_run_still_since(run), br_run_time_to_agree(run)))
-        return br_run_why_dissent_is_spared(run);
-    return "the check waits over ten minutes after the last change; \"settle\" runs that long";
+    return br_run_why_dissent_is_spared(run);
 }
 
 /* Returns whether a message is missing at the end without a finding. */

@@ -414,8 +414,8 @@ void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *
 void br_run_note_added_node(struct br_run *run);
 /* A process starts on `node`, or fails to, and so meets the faults of that machine. */
 void br_run_note_faults_felt(struct br_run *run, uint32_t node);
-/* The engine has refused the request that br_run_note_act() took for its first effect. */
-void br_run_note_refusal(struct br_run_statement *st, uint32_t node);
+/* The engine has refused a request, which br_run_note_act() took for an effect. `had_effect` is from before that. */
+void br_run_note_refusal(struct br_run_statement *st, uint32_t node, bool had_effect);
 /* Notes whether a prohibition has an observer, while it applies. */
 void br_run_note_observers(struct br_run_statement *st);
 /* The same for all lines, once the other actions of this moment are done: they may end the observers. */

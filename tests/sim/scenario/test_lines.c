@@ -722,6 +722,11 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 3;begin stopped;at 1s start n0 join n3;at 2s clone n1", "part: it names no other node that exists"},
         {"nodes 3;at 1s partition all;at 2s heal;at 3s replace n1", "nothing: it hits no link"},
         {"nodes 3;for 5s;at 1s expect n0 alive stays 20s", "part: the run ends before \"stays\""},
+        {"nodes 2;like agent;at 1s clone n1;at 2s kill n0,n1;at 3s restart n2 without state alone;at 20s query n2 q;"
+         "at 20s expect answered at n2 within 5s",
+         "line 7 proves nothing: "},
+        {"nodes 3;like agent;begin alone;at 1s put all k v owned by n0", "part: the engines refused some"},
+        {"nodes 3;like agent;at 5s move n1;at 60s calm;settle 10s", "the check spares a clone, and a node after"},
         {"nodes 3;at 1s network loss 0%", "nothing: the links have that setting"},
         {"nodes 3;like agent;at 1s memory n1 99% for 2s;at 2s restart n1", "part: a node did not start"},
         {"nodes 3;until decided;at 1s kill n1;at 1s expect n0 alive", "nothing: \"until decided\" ends the run"},

@@ -116,10 +116,15 @@ bool br_run_agrees(const struct br_run *run)
 const char *br_run_why_dissent_is_spared(const struct br_run *run)
 {
     uint32_t observer, about;
-    if (!find_dissent(run, NULL, &observer, &about))
+    bool has_dissent = find_dissent(run, NULL, &observer, &about);
+    if (has_dissent && (run->nodes[observer].is_odd || run->nodes[about].is_odd))
+        return "the check spares a clone, and a node after a \"move\" or a revocation";
+    if (!br_truth_has_lasted(run, br_run_still_since(run), br_run_time_to_agree(run)))
+        return run->scenario->settle == 0
+                   ? "the check waits over ten minutes after the last change; \"settle\" runs that long"
+                   : "the check waits over ten minutes after the last change; give the run a \"for\" of that length";
+    if (!has_dissent)
         return "a member is known that no node is, and the check waits five minutes for it to go";
-    if (run->nodes[observer].is_odd || run->nodes[about].is_odd)
-        return "the check spares a clone, and a node after a \"move\"";
     if (!br_truth_runs(run, about) && !does_everybody_detect(run))
         return "without probes, a node that has ended may stay listed";
     if (br_truth_runs(run, about) && !br_truth_understand_each_other(run, observer, about))
