@@ -412,6 +412,7 @@ static void name_own_settings(struct br_report *report, const struct br_run *run
 
 void br_run_summarize(struct br_report *report, const struct br_run *run, bool is_whole)
 {
+    is_whole &= !run->has_refusal;
     if (run->finding_count > 0)
         br_run_list_findings(report, run);
     list_totals(report, run);

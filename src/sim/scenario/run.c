@@ -39,7 +39,6 @@ static struct br_finding *find_listed(struct br_run *run, const struct br_findin
 
 static void add_finding(struct br_run *run, struct br_finding finding, const char *format, va_list arguments)
 {
-    bool is_expectation = finding.kind == BR_OUTCOME_STUCK && finding.check == NULL;
     finding.time = finding.last_time = br_run_now(run);
     (void)vsnprintf(finding.text, sizeof finding.text, format, arguments);
     struct br_finding *listed = find_listed(run, &finding);
@@ -49,16 +48,17 @@ static void add_finding(struct br_run *run, struct br_finding finding, const cha
     run->finding_total++;
     bool is_first_wrong = finding.kind == BR_OUTCOME_WRONG && !run->has_wrong;
     run->has_wrong |= is_first_wrong;
-    bool has_expectation_failed = is_expectation || (run->finding_count > 0 && run->findings[0].check == NULL);
-    bool goes_on = run->outlasts_expectations && has_expectation_failed && finding.kind == BR_OUTCOME_STUCK;
-    run->is_stopping = run->is_stopping || (run->wants_stop && !goes_on);
+    bool is_first_refusal = finding.kind == BR_OUTCOME_REFUSED && !run->has_refusal;
+    run->has_refusal |= is_first_refusal;
+    bool goes_on = !run->wants_stop || (run->outlasts_liveness && finding.kind == BR_OUTCOME_STUCK);
+    run->is_stopping = run->is_stopping || run->has_refusal || !goes_on;
     if (listed != NULL) {
         listed->repeats++;
         listed->last_time = finding.time;
     } else if (run->finding_count < BR_FINDINGS_MAX) {
         run->findings[run->finding_count++] = finding;
-    } else if (is_first_wrong) { /* it decides the verdict, so the list must show it */
-        run->findings[BR_FINDINGS_MAX - 1] = finding;
+    } else if (is_first_refusal || (is_first_wrong && !run->has_refusal)) {
+        run->findings[BR_FINDINGS_MAX - 1] = finding; /* it decides the verdict, so the list must show it */
     }
     if (run->is_stopping)
         bruit_sim_interrupt(run->sim);
@@ -142,6 +142,8 @@ enum br_outcome br_run_outcome(const struct br_run *run)
 {
     if (run->finding_count == 0)
         return BR_OUTCOME_GOOD;
+    if (run->has_refusal)
+        return BR_OUTCOME_REFUSED;
     return run->findings[0].kind == BR_OUTCOME_STUCK && run->has_wrong ? BR_OUTCOME_WRONG : run->findings[0].kind;
 }
 
@@ -427,7 +429,7 @@ int br_run_new(struct br_run **out, const struct br_scenario *scenario, const st
     run->weakest = range.weakest;
     run->shortest_probe = range.shortest_probe;
     run->wants_stop = options->stop_at_first;
-    run->outlasts_expectations = options->outlasts_expectations;
+    run->outlasts_liveness = options->outlasts_liveness;
     run->checks_muted = options->checks_muted;
     run->trace = options->trace;
     run->observer = options->observer;
@@ -580,12 +582,13 @@ bool br_run_all(struct br_run *run)
         end += AFTERWARDS;
     run->end = end + scenario->settle;
     bool is_whole = scenario->ends_when_decided ? run_until_decided(run, end) : run_until(run, end, NULL);
-    run->was_decided_early = br_run_now(run) < end;
+    run->was_decided_early = scenario->ends_when_decided && br_run_now(run) < end;
     run->end = br_run_now(run) + scenario->settle;
     is_whole = is_whole && (scenario->settle == 0 || settle(run));
-    if (is_whole)
+    bool has_reached_end = is_whole && !run->has_refusal;
+    if (has_reached_end)
         br_run_judge(run, true);
-    for (size_t i = 0; i < BR_CHECK_COUNT && is_whole; i++)
+    for (size_t i = 0; i < BR_CHECK_COUNT && has_reached_end; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->finish != NULL)
             br_checks[i]->finish(run, run->check_state[i]);
     count_coverage(run, 0);

@@ -189,6 +189,7 @@ struct br_run {
     uint32_t finding_count;
     uint64_t finding_total;
     bool has_wrong; /* a finding is of correctness, listed or not */
+    bool has_refusal; /* a line has an error that only the run could find */
     struct bruit_cipher cipher;
     bool has_cipher;
     const struct bruit_module **modules; /* what the world's configuration points to */
@@ -196,7 +197,7 @@ struct br_run {
     bruit_time end;                      /* when it is over, as far as that is known */
     bool was_decided_early;              /* `until decided` has ended it before its time */
     bool wants_stop;                     /* at the first finding */
-    bool outlasts_expectations;          /* but not at one that is only an expectation */
+    bool outlasts_liveness;          /* but not at one that is only an expectation */
     bool is_stopping;
     struct br_recorder *recorder;      /* or NULL */
     FILE *trace;                       /* or NULL */
@@ -205,7 +206,7 @@ struct br_run {
 
 struct br_run_options {
     bool stop_at_first;
-    bool outlasts_expectations; /* with stop_at_first: a failed expectation does not stop it */
+    bool outlasts_liveness; /* with stop_at_first: a finding of liveness does not stop it */
     uint64_t checks_muted;
     uint64_t seed_shift;               /* other random numbers, but the same nodes in each share */
     uint64_t memory_max;               /* 0: what the machine has free */

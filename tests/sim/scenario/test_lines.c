@@ -727,6 +727,10 @@ static void test_a_warning_names_the_real_reason(void **state)
          "line 7 proves nothing: "},
         {"nodes 3;like agent;begin alone;at 1s put all k v owned by n0", "part: the engines refused some"},
         {"nodes 3;like agent;at 5s move n1;at 60s calm;settle 10s", "the check spares a clone, and a node after"},
+        {"nodes 9;seed 6;corrupt 20%;at 1s meta all x;at 5s restart all over 20s;for 60s", PASSES},
+        {"nodes 3;at 1s expect n1 dead;at 2s restart n1,n2 with probe_interval 600ms over 1s;"
+         "at 5s restart n1 with probe_timeout 900ms",
+         "Verdict: refused"},
         {"nodes 3;at 1s network loss 0%", "nothing: the links have that setting"},
         {"nodes 3;like agent;at 1s memory n1 99% for 2s;at 2s restart n1", "part: a node did not start"},
         {"nodes 3;until decided;at 1s kill n1;at 1s expect n0 alive", "nothing: \"until decided\" ends the run"},

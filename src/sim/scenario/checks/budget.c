@@ -155,7 +155,8 @@ static void on_packet(struct br_run *run, void *state, const struct bruit_sim_pa
     if (sender != NULL) /* without a sender, what has a key or a label stays unread */
         wire = (struct br_wire){.label.label = sender->wire.label.label, .keyring = sender->wire.keyring};
     struct br_packet_sink sink = {.context = budget, .leaf = leaf, .drop = drop};
-    budget->limit = br_num_retransmit_limit(config->retransmit_mult, run->capacity);
+    uint32_t members = run->is_forgeable ? config->members_max : run->capacity; /* forged names count too */
+    budget->limit = br_num_retransmit_limit(config->retransmit_mult, members);
     budget->from = packet->from;
     budget->to = packet->to;
     struct br_reader r;

@@ -130,7 +130,7 @@ static void judge_in_child(struct bruit_bytes text, unsigned seconds, int fd)
 {
     struct br_judgement verdict;
     limit_time(seconds);
-    judge_text(text, (struct br_run_options){.stop_at_first = true, .outlasts_expectations = true}, &verdict);
+    judge_text(text, (struct br_run_options){.stop_at_first = true, .outlasts_liveness = true}, &verdict);
     bool is_told = write(fd, &verdict, sizeof verdict) == (ssize_t)sizeof verdict;
     _exit(is_told ? 0 : 1);
 }
@@ -192,6 +192,7 @@ static bool has_enough_like(const struct board *board, uint64_t seed, const stru
     uint32_t count = 0;
     for (uint32_t i = 0; i < BR_SWARM_FAILURES_MAX; i++)
         count += atomic_load(&board->is_written[i]) && board->list[i].seed < seed &&
+                 board->list[i].verdict.outcome == verdict->outcome &&
                  strcmp(board->list[i].verdict.check, verdict->check) == 0;
     return count >= FAILURES_OF_A_CHECK;
 }
