@@ -353,11 +353,13 @@ const char *br_run_warning(const struct br_run_statement *st)
     if (st->hindrance != NULL)
         return st->hindrance;
     if (s->verb == BR_EXPECT_LISTED || s->verb == BR_EXPECT_SERVICE)
-        return "it is about no other node, or none of its observers runs and has the module for it";
+        return "it is about no other node, or at its deadline none of its observers runs and has the module for it";
     if (is_expectation && module_of(s->verb) != NULL)
-        return "none of its observers runs and has the module for it; a paused one does not count";
+        return "none of its observers runs and has the module for it at its deadline; a paused one does not count";
     if (s->verb == BR_NEVER_CHANGE)
         return "it is about no other node that has run, or none of its observers runs; a paused one does not count";
+    if (is_expectation && s->verb != BR_EXPECT_STATE && s->verb != BR_EXPECT_ONE_VIEW && s->verb != BR_EXPECT_ANSWERED)
+        return "none of its observers runs at its deadline; a paused one does not count";
     if (is_expectation || is_prohibition)
         return "it is about no other node, or none of its observers runs; a paused one does not count";
     if (s->verb == BR_ACT_RULE)

@@ -356,10 +356,10 @@ static void judge(struct br_run_statement *st, bool is_end)
         return;
     }
     if (awaits_counter(s) && !held_before) {
-        st->has_effect |= has_counter_risen(st);
+        bool has_new_case = has_counter_risen(st);
         bool is_met_by_old = is_held && br_run_has_witness(st);
         st->is_seen = is_met_by_old && s->verb == BR_EXPECT_DROP; /* a refusal is asked of each, also at the deadline */
-        is_held = is_held && st->has_effect;
+        is_held = is_held && has_new_case;
         if (is_met_by_old)
             st->hindrance = "only what happened before its time meets it; leave \"within\" out if that is meant";
         if (is_met_by_old && !is_held && is_end && now < s->at + s->within) {

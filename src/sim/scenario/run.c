@@ -278,7 +278,7 @@ static bool is_forgeable(const struct br_run *run)
     for (uint32_t i = 0; i < scenario->statement_count; i++) {
         const struct br_statement *s = &scenario->statements[i];
         is = is || s->verb == BR_ACT_THROW || (s->verb == BR_ACT_NETWORK && s->link.corrupt > 0) ||
-             (s->verb == BR_ACT_RULE && s->rule.corrupt > 0);
+             (s->verb == BR_ACT_RULE && s->rule.corrupt > 0 && s->rule.traffic != BRUIT_SIM_STREAMS);
     }
     return is && (scenario->key_count == 0 || !run->weakest.verify_incoming);
 }

@@ -731,6 +731,8 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 3;at 1s expect n1 dead;at 2s restart n1,n2 with probe_interval 600ms over 1s;"
          "at 5s restart n1 with probe_timeout 900ms",
          "Verdict: refused"},
+        {"nodes 3;like agent;at 5s event n0 x 5000;at 5s pause n0 for 1m;at 5s expect refused at n0 within 2s;for 10s",
+         "line 5 proves nothing: none of its observers"},
         {"nodes 3;at 1s network loss 0%", "nothing: the links have that setting"},
         {"nodes 3;like agent;at 1s memory n1 99% for 2s;at 2s restart n1", "part: a node did not start"},
         {"nodes 3;until decided;at 1s kill n1;at 1s expect n0 alive", "nothing: \"until decided\" ends the run"},
