@@ -315,7 +315,7 @@ static const char *hint_of_missing_request(const struct br_run_statement *st)
 static const char *hint_of_pause(const struct br_run_statement *st)
 {
     bool is_of_each = st->statement->verb != BR_EXPECT_ONE_VIEW && st->statement->verb != BR_EXPECT_DROP &&
-                      st->statement->verb != BR_EXPECT_TRACE;
+                      st->statement->verb != BR_EXPECT_TRACE && st->statement->verb != BR_EXPECT_MEMORY;
     for (uint32_t node = 0; node < st->run->count && is_of_each; node++)
         if (br_run_is_observer(st, node) && bruit_sim_condition(st->run->sim, node) == BRUIT_SIM_PAUSED &&
             br_run_has_subject(st, node))
