@@ -304,7 +304,7 @@ static const char *hint_of_missing_request(const struct br_run_statement *st)
     case BR_EXPECT_VALUES:
         return is_requested(st, BR_ACT_PUT, &bruit_kv_module) ? "" : "; it needs the module kv and an earlier put";
     case BR_EXPECT_HEARD:
-        return is_requested(st, BR_ACT_EVENT, &bruit_event_module) ? "" : "; it needs the module and an earlier event";
+        return is_requested(st, BR_ACT_EVENT, &bruit_event_module) ? "" : "; it needs the module and such an event";
     case BR_EXPECT_MESSAGES:
     case BR_EXPECT_GAP:
         return is_requested(st, BR_ACT_PUBLISH, &bruit_topic_module) ? "" : "; it needs an earlier publish";
