@@ -502,6 +502,8 @@ static void act(struct bruit_sim *sim, void *context)
     }
     bruit_time now = br_run_now(st->run);
     fix_turns(st);
+    if (st->next == 0 && st->rounds == 0)
+        br_run_count_named(st);
     while (st->next < st->count && turn(st, st->next) <= now)
         do_to(st, st->nodes[st->next++]);
     if (st->statement->every == 0) /* what is repeated is a request, and no fault */

@@ -159,6 +159,8 @@ void br_run_note_faults_felt(struct br_run *run, uint32_t node)
 {
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         struct br_run_statement *st = &run->statements[i];
+        if (br_faults_lies_on(st, node) && br_run_fault_of(run, st->statement->verb, node) != st->statement)
+            continue; /* a later one applies */
         for (uint32_t place = st->undone; needs_process(st->statement) && place < st->next; place++)
             st->has_effect |= st->nodes[place] == node;
     }
@@ -389,16 +391,18 @@ static bool takes_first(const struct br_statement *s)
                            s->verb == BR_ACT_PUT);
 }
 
-/* Of the nodes behind `join`, `with`, `by`, `to` or `from`. */
-static uint32_t count_others(const struct br_run_statement *st)
+void br_run_count_named(struct br_run_statement *st)
 {
     const struct br_scenario *scenario = st->run->scenario;
     const struct br_statement *s = st->statement;
-    uint32_t count = 0;
+    st->named = st->others = 0;
+    for (uint32_t i = 0; i < st->count && st->nodes[i] < st->run->count; i++)
+        st->named += !st->run->nodes[st->nodes[i]].is_retired;
     bool counts_itself = st->count > 1 || s->verb == BR_ACT_THROW || s->verb == BR_ACT_PUT || s->verb == BR_ACT_SEED;
-    for (uint32_t i = 0; i < st->run->count; i++)
-        count += br_scenario_has(scenario, &s->whom, scenario->config.seed, i) && (counts_itself || i != st->nodes[0]);
-    return count;
+    uint32_t end = s->verb == BR_ACT_SEED ? st->run->capacity : st->run->count; /* seeds are looked up again */
+    for (uint32_t i = 0; i < end && st->count > 0; i++)
+        st->others +=
+            br_scenario_has(scenario, &s->whom, scenario->config.seed, i) && (counts_itself || i != st->nodes[0]);
 }
 
 const char *br_run_shortfall(const struct br_run_statement *st)
@@ -416,14 +420,14 @@ const char *br_run_shortfall(const struct br_run_statement *st)
         return "the run ends before \"until\"; make \"for\" longer";
     if (has_turns_left(st))
         return "the run ends before all its nodes have had their turn; make \"for\" longer";
-    if (s->verb == BR_ACT_CLONE && st->count > 1)
+    if (s->verb == BR_ACT_CLONE && st->named > 1)
         return "it copies only its first node; write a line for each";
     if (s->every > 0 && st->rounds * s->every < s->length)
         return "the run ends before its last repetition; make \"for\" longer";
     bool joins = s->verb == BR_ACT_JOIN || s->join == BR_JOIN_WHOM;
-    if (st->count > 0 && (s->verb == BR_ACT_SEED || takes_first(s)) && count_others(st) == 0)
+    if (st->count > 0 && (s->verb == BR_ACT_SEED || takes_first(s)) && st->others == 0)
         return "it names no other node; a share is rounded";
-    if (st->count == 0 || !(joins || takes_first(s)) || count_others(st) < 2)
+    if (st->count == 0 || !(joins || takes_first(s)) || st->others < 2)
         return NULL;
     if (takes_first(s))
         return "it takes only the first of the nodes behind \"by\", \"to\" or \"from\"; write a line for each";

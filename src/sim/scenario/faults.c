@@ -1,6 +1,7 @@
 /* Puts lasting faults on nodes, and sets them right; see faults.h. */
 #include "sim/scenario/faults.h"
 
+#include "base/check.h"
 #include "sim/scenario/hosts.h"
 #include "sim/scenario/truth.h"
 
@@ -101,6 +102,28 @@ static bool keeps_asleep(const struct br_run_node *node, const struct br_stateme
     return begins_later(suspension, over);
 }
 
+/* These may have the size 0, and then replace a larger one. */
+static bool has_size(const struct br_statement *s)
+{
+    return s->verb == BR_ACT_CPU || s->verb == BR_ACT_MEMORY || s->verb == BR_ACT_BANDWIDTH || s->sets_drift;
+}
+
+/* Of the faults with a size, only the one that applies is a trouble, and only if it is above 0. */
+static void review_trouble(struct br_run *run, enum br_verb verb, uint32_t node)
+{
+    BR_ASSERT(verb < 64);
+    const struct br_statement *fault = br_run_fault_of(run, verb, node);
+    uint64_t *kinds = &run->nodes[node].sized_troubles;
+    bool is = fault != NULL && !br_statement_is_void(fault);
+    if (is == (*kinds >> verb & 1))
+        return;
+    *kinds ^= UINT64_C(1) << verb;
+    if (is)
+        br_run_trouble(run, node);
+    else
+        br_run_relief(run, node);
+}
+
 /* `other` is the fault of the same kind that still lies on `node`, or NULL. */
 static void set_machine_right(struct br_run_statement *st, uint32_t node, const struct br_statement *other)
 {
@@ -136,7 +159,11 @@ static void undo(struct br_run_statement *st, uint32_t node)
     const struct br_statement *s = st->statement, *other = br_run_fault_of(st->run, s->verb, node);
     if (other == NULL || !begins_later(other, s))
         set_machine_right(st, node, other);
-    if (s->verb != BR_ACT_PROXY && !br_statement_is_void(s))
+    if (other != NULL && bruit_sim_engine(st->run->sim, node) != NULL)
+        br_run_note_faults_felt(st->run, node);
+    if (has_size(s))
+        review_trouble(st->run, s->verb, node);
+    else if (s->verb != BR_ACT_PROXY)
         br_run_relief(st->run, node);
 }
 
@@ -185,10 +212,13 @@ void br_faults_impair(struct br_run_statement *st, uint32_t node)
 {
     struct br_run *run = st->run;
     const struct br_statement *s = st->statement;
-    if (br_statement_is_void(s)) { /* it is no fault, and must excuse nothing */
-        impose(run, s, node);
+    if (has_size(s)) {
+        impose(run, br_run_fault_of(run, s->verb, node), node);
+        review_trouble(run, s->verb, node);
         return;
     }
+    if (br_statement_is_void(s)) /* it is no fault, and must excuse nothing */
+        return;
     br_run_trouble(run, node);
     if (s->verb == BR_ACT_PAUSE) {
         bruit_sim_pause(run->sim, node);
@@ -204,7 +234,7 @@ void br_faults_impair(struct br_run_statement *st, uint32_t node)
         bool begins_to_stand = s->jump < 0 && run->nodes[node].clock_moves_at == 0;
         if (s->jump < 0)
             run->nodes[node].clock_moves_at = bruit_sim_clock(run->sim, node) + 1; /* br_run_follow_clocks() ends it */
-        if (!begins_to_stand && s->drift == 0)
+        if (!begins_to_stand)
             br_run_relief(run, node); /* it is right again, but for what the jump has done */
     } else {
         impose(run, s, node);

@@ -51,6 +51,7 @@ struct br_run_node {
     bruit_time well_since; /* nothing is wrong with it since; BRUIT_NEVER while something is */
     bruit_time proxy_dead_until; /* 0: its proxy never died; BRUIT_NEVER: it is dead */
     uint32_t troubles;     /* how many things are wrong with it */
+    uint64_t sized_troubles; /* by verb: that kind of fault is among them (faults.c) */
     uint32_t unplugs;      /* how many statements have pulled its cable */
     uint32_t freezes;      /* and have frozen its machine */
     bool is_frozen;        /* one of those has hit its present process */
@@ -112,6 +113,7 @@ struct br_run_statement {
     const struct br_statement *statement;
     uint32_t *nodes; /* whose turn comes in this order; RULE: its first side */
     uint32_t count;
+    uint32_t named, others; /* when it began: how many of these existed, and of those behind `join`, `by` and so on */
     uint32_t next;
     uint32_t undone; /* how many of them were set right again */
     uint32_t rule;   /* RULE: its number */
@@ -411,6 +413,8 @@ bool br_run_have_one_name(const struct br_run *run, uint32_t a, uint32_t b);
 /* Note whether a statement has an effect: an action just before it reaches `node`, a rule when it begins. */
 void br_run_note_act(struct br_run_statement *st, uint32_t node);
 void br_run_note_rule(struct br_run_statement *st, const struct bruit_sim_rule *rule, bool covers_later_nodes);
+/* An action begins: sets `named` and `others`. */
+void br_run_count_named(struct br_run_statement *st);
 /* A node is added, and so meets the rules that cover it. */
 void br_run_note_added_node(struct br_run *run);
 /* A process starts on `node`, or fails to, and so meets the faults of that machine. */
