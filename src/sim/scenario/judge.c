@@ -81,6 +81,14 @@ uint32_t br_run_first_departing(const struct br_run *run)
     return BRUIT_SIM_NOBODY;
 }
 
+static bool has_running_namesake(const struct br_run *run, uint32_t node)
+{
+    for (uint32_t i = 0; i < run->count && run->scenario->clones > 0; i++)
+        if (i != node && br_run_have_one_name(run, i, node) && bruit_sim_engine(run->sim, i) != NULL)
+            return true;
+    return false;
+}
+
 /* Costs one look-up for each pair, so it runs only for a finding. */
 static void explain_dissent(const struct br_run *run, char why[WHY_MAX])
 {
@@ -94,7 +102,8 @@ static void explain_dissent(const struct br_run *run, char why[WHY_MAX])
         for (uint32_t x = 0; x < run->count && bruit_sim_engine(run->sim, o) != NULL; x++) {
             int state = bruit_sim_belief(run->sim, o, x);
             bool runs = bruit_sim_engine(run->sim, x) != NULL;
-            if (o == x || (runs ? state == BRUIT_ALIVE : state != BRUIT_ALIVE && state != BRUIT_SUSPECT))
+            if (o == x || (runs ? state == BRUIT_ALIVE : state != BRUIT_ALIVE && state != BRUIT_SUSPECT) ||
+                (!runs && has_running_namesake(run, x)))
                 continue;
             (void)snprintf(why, WHY_MAX, "to n%u, n%u is %s, and it %s", (unsigned)o, (unsigned)x,
                            state_name(state), runs ? "runs" : "does not run");

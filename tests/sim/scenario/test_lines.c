@@ -739,6 +739,7 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 4;zones 4;at 1s clone zone1", PASSES},
         {"nodes 4;zones 4;at 1s join n0 to zone1;at 5s replace n1", PASSES},
         {"nodes 3;at 1s throw \"x\" at n0 from n3;at 2s replace n1", "part: it names no other node"},
+        {"nodes 3;at 1s clone n1;at 9s restart n2 without state alone;at 9s expect one view", "to n2, n0 is unknown"},
         {"nodes 3;at 1s network loss 0%", "nothing: the links have that setting"},
         {"nodes 3;like agent;at 1s memory n1 99% for 2s;at 2s restart n1", "part: a node did not start"},
         {"nodes 3;until decided;at 1s kill n1;at 1s expect n0 alive", "nothing: \"until decided\" ends the run"},
