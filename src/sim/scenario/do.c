@@ -72,6 +72,12 @@ static void ask_again(struct br_run *run, uint32_t node)
     entry->retry_at = bruit_sim_at(run->sim, at, retry_join, entry) == 0 ? at : 0;
 }
 
+int br_run_join(struct br_run *run, uint32_t node, const uint32_t *targets, size_t count)
+{
+    return run->scenario->is_like_agent ? br_sim_join_as_agent(run->sim, node, targets, count)
+                                        : bruit_sim_join(run->sim, node, targets, count, NULL);
+}
+
 static size_t contacts(struct br_run *run, uint32_t node, uint32_t targets[2])
 {
     const struct br_run_node *entry = &run->nodes[node];
@@ -94,7 +100,7 @@ static void join_as_told(struct br_run *run, uint32_t node)
     size_t count = contacts(run, node, targets);
     for (size_t i = 0; i < count; i++)
         br_run_note_contact(run, node, targets[i]);
-    if (count == 0 || bruit_sim_join(run->sim, node, targets, count, NULL) != 0)
+    if (count == 0 || br_run_join(run, node, targets, count) != 0)
         ask_again(run, node);
 }
 

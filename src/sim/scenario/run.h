@@ -333,6 +333,7 @@ void br_run_heard(struct br_run *run, uint32_t node, const struct bruit_event *e
 void br_run_trouble(struct br_run *run, uint32_t node);
 void br_run_relief(struct br_run *run, uint32_t node);
 void br_run_shock(struct br_run *run, uint32_t node);
+int br_run_join(struct br_run *run, uint32_t node, const uint32_t *targets, size_t count); /* as bruit_sim_join() */
 /* Starts a process without state, which joins as the statement says. */
 void br_run_start(struct br_run_statement *st, uint32_t node);
 /* An address that nobody ever had. */

@@ -110,7 +110,7 @@ static void end_lookup(struct bruit_sim *sim, void *context)
     /* Such an engine keeps no seeds, so its program joins them once. */
     if (bruit_sim_engine(sim, node)->core.config.retry_interval == 0) {
         if (other_count > 0)
-            (void)bruit_sim_join(sim, node, others, other_count, NULL);
+            (void)br_run_join(run, node, others, other_count);
         return;
     }
     bruit_time now = bruit_sim_clock(sim, node);

@@ -4,7 +4,10 @@
 #include "codec/addr.h"
 #include "engine/shared.h"
 #include "sim/world/clock.h"
+#include "sim/world/process.h"
 #include "sim/world/recording.h"
+
+#include <bruit/event.h>
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -395,8 +398,8 @@ void br_sim_stop(struct br_sim_node *node)
 
 /* ---- requests ---- */
 
-int bruit_sim_join(struct bruit_sim *sim, uint32_t index, const uint32_t *targets, size_t count,
-                   uint32_t *request)
+static int join_with(struct bruit_sim *sim, uint32_t index, const uint32_t *targets, size_t count, uint32_t flags,
+                     uint32_t *request)
 {
     struct bruit_join_target wanted[64];
     struct br_sim_node *node = br_sim_node(sim, index);
@@ -407,12 +410,22 @@ int bruit_sim_join(struct bruit_sim *sim, uint32_t index, const uint32_t *target
         return BRUIT_EINVAL;
     for (size_t i = 0; i < count; i++)
         wanted[i] = (struct bruit_join_target){.addr = br_sim_node(sim, targets[i])->addr};
-    br_sim_input(node,
-                 (struct bruit_sim_input){.type = BRUIT_SIM_IN_JOIN, .targets = wanted, .count = count});
-    int status = bruit_join(node->engine, wanted, count, 0, request == NULL ? &number : request,
+    br_sim_input(
+        node, (struct bruit_sim_input){.type = BRUIT_SIM_IN_JOIN, .targets = wanted, .count = count, .flags = flags});
+    int status = bruit_join(node->engine, wanted, count, flags, request == NULL ? &number : request,
                             bruit_sim_clock(sim, index));
     bruit_sim_kick(sim, index);
     return status;
+}
+
+int bruit_sim_join(struct bruit_sim *sim, uint32_t index, const uint32_t *targets, size_t count, uint32_t *request)
+{
+    return join_with(sim, index, targets, count, 0, request);
+}
+
+int br_sim_join_as_agent(struct bruit_sim *sim, uint32_t index, const uint32_t *targets, size_t count)
+{
+    return join_with(sim, index, targets, count, BRUIT_JOIN_IGNORE_OLD, NULL);
 }
 
 int bruit_sim_leave(struct bruit_sim *sim, uint32_t index, bruit_time timeout)

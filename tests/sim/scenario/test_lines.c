@@ -740,6 +740,9 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 4;zones 4;at 1s join n0 to zone1;at 5s replace n1", PASSES},
         {"nodes 3;at 1s throw \"x\" at n0 from n3;at 2s replace n1", "part: it names no other node"},
         {"nodes 3;at 1s clone n1;at 9s restart n2 without state alone;at 9s expect one view", "to n2, n0 is unknown"},
+        {"nodes 2;like agent;begin stopped;at 0s start n0 alone;at 1s event n0 x;at 60s start n1;"
+         "at 60s expect heard x at n1 within 40s",
+         "Verdict: liveness"},
         {"nodes 3;at 1s network loss 0%", "nothing: the links have that setting"},
         {"nodes 3;like agent;at 1s memory n1 99% for 2s;at 2s restart n1", "part: a node did not start"},
         {"nodes 3;until decided;at 1s kill n1;at 1s expect n0 alive", "nothing: \"until decided\" ends the run"},
