@@ -254,6 +254,60 @@ static void test_a_member_with_another_label_is_refused_and_the_agent_learns_whe
     assert_true(status_of(0).handshakes == 3 && status_of(0).connections == 0);
 }
 
+static uint32_t count_waiting(void)
+{
+    const struct br_tls *tls = w->nodes[0].engine->tls;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < tls->tunnel_count; i++)
+        count += tls->tunnels[i]->stage == BR_TUNNEL_WAITING;
+    return count;
+}
+
+static void begin_handshakes(struct bruit_addr from, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        from.port = (uint16_t)(2000 + i);
+        int line = world_dial(w, 0, &from);
+        assert_true(line >= 0);
+        world_line_write(w, &w->lines[line], br_bytes(&(uint8_t){0x16}, 1));
+    }
+}
+
+static void test_strangers_do_not_use_up_the_handshakes_of_members(void **state)
+{
+    (void)state;
+    cluster(2, BRUIT_TLS_REQUIRE);
+    begin_handshakes(world_addr(9, 9, 0), 32);
+    assert_int_equal(count_waiting(), 0);
+    begin_handshakes(world_addr(9, 8, 0), 1);
+    assert_int_equal(count_waiting(), 1);
+    begin_handshakes(w->nodes[1].addr, 32);
+    assert_int_equal(count_waiting(), 1);
+    begin_handshakes(w->nodes[1].addr, 1);
+    assert_int_equal(count_waiting(), 2);
+}
+
+static uint32_t count_links_up(void)
+{
+    const struct br_links *links = &w->nodes[0].engine->links;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < links->count; i++)
+        count += links->items[i]->stage == BR_LINK_UP;
+    return count;
+}
+
+static void test_a_link_of_the_old_certificate_ends_after_five_seconds_without_a_replacement(void **state)
+{
+    (void)state;
+    cluster(2, BRUIT_TLS_REQUIRE);
+    w->nodes[0].dial_error = w->nodes[1].dial_error = BRUIT_ETIMEOUT;
+    configure(0, BRUIT_TLS_REQUIRE, PATTERN, true);
+    world_run(w, 4900 * MS);
+    assert_true(count_links_up() > 0);
+    world_run(w, 200 * MS);
+    assert_int_equal(count_links_up(), 0);
+}
+
 /* ---- keys ---- */
 
 static void test_only_the_first_name_replaces_the_key_and_the_old_one_is_read_for_a_minute(void **state)
@@ -365,6 +419,8 @@ int main(void)
         TEST(test_a_note_that_the_disk_has_refused_is_written_again),
         TEST(test_each_failed_allocation_of_the_first_call_leaves_tls_off),
         TEST(test_all_have_one_key_the_notes_and_the_values_when_memory_returns),
+        TEST(test_strangers_do_not_use_up_the_handshakes_of_members),
+        TEST(test_a_link_of_the_old_certificate_ends_after_five_seconds_without_a_replacement),
     };
     return cmocka_run_group_tests(tests, make_files, remove_files);
 }

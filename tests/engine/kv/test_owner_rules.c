@@ -108,6 +108,24 @@ static void test_each_owner_has_a_grace_of_its_own(void **state)
         assert_turns_at(w->nodes[order[i]].name, lost[i] + options.owner_grace, false);
 }
 
+static void test_a_value_for_a_life_that_has_left_a_grace_ago_never_shows_and_is_deleted(void **state)
+{
+    (void)state;
+    w->config.gossip_to_the_dead = 8 * GRACE; /* a write needs its owner in the view */
+    w->config.watch = BRUIT_WATCH_ON;         /* or its goodbye names no life */
+    begin_with_a_disk(2);
+    world_leave(w, 2, S);
+    while (world_state(w, 0, 2) != BRUIT_LEFT)
+        world_run(w, MS);
+    world_run(w, GRACE + 10 * S);
+    assert_int_equal(owners()->count, 0);
+    put_for("n2", "late");
+    world_run(w, 2 * S);
+    assert_false(shows("late"));
+    world_run(w, 118 * S);
+    assert_int_equal(stat_now().keys, 0);
+}
+
 static void test_a_stall_begins_the_grace_anew_and_shows_no_hidden_value(void **state)
 {
     (void)state;
@@ -356,6 +374,7 @@ int main(void)
         TEST(test_a_shortage_of_memory_at_the_failure_hardly_prolongs_the_grace),
         TEST(test_an_owner_without_values_costs_nothing_after_its_grace),
         TEST(test_the_grace_of_an_unknown_owner_runs_only_in_company),
+        TEST(test_a_value_for_a_life_that_has_left_a_grace_ago_never_shows_and_is_deleted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

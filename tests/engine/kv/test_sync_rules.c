@@ -262,6 +262,20 @@ static void test_questions_have_256_keys_and_more_only_while_large_answers_come_
     assert_int_equal(EXPECT_ONE(1, BR_KV_BRANCHES)->session.flags, 0);
 }
 
+static void test_keys_that_arrive_during_a_comparison_are_not_asked_for(void **state)
+{
+    (void)state;
+    begin(1);
+    compare(THEIR_KEYS, THEIR_KEYS, 0);
+    assert_int_equal(answer_paths(THEIR_KEYS), 1);
+    world_run(w, BR_KV_QUICK); /* or one question would have all keys */
+    assert_int_equal(answer_paths(THEIR_KEYS), 16);
+    for (uint64_t first = 1; first <= THEIR_KEYS; first += 100)
+        push_theirs(first, first + 99);
+    assert_int_equal(answer_all_wants(1), 256); /* the question that was open, and no further one */
+    assert_int_equal(stat_now().keys, THEIR_KEYS);
+}
+
 static void test_a_full_store_stops_asking_for_new_keys_after_64_refusals(void **state)
 {
     (void)state;
@@ -658,6 +672,7 @@ int main(void)
         TEST(test_a_damaged_archive_ends_the_comparison),
         TEST(test_beyond_the_budget_16_questions_wait_and_each_peer_gets_its_turn),
         TEST(test_our_own_questions_keep_to_the_budget),
+        TEST(test_keys_that_arrive_during_a_comparison_are_not_asked_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
