@@ -49,7 +49,7 @@ ROOMS = {
     "link": TOPICS + r"|engine/(direct|hostile|watch|kv/(burst|rules))|sim/world/watch|fuzz/(watch|direct|link)",
     "spread": MEMBERSHIP + r"|engine/kv/rules",
     "engine": MEMBERSHIP + r"|engine/|fuzz/(direct|topic|kv_module|tunnel)|campaign/tls",
-    "module/kv": ALL_MODULES + r"module/kv/|engine/(kv/|service)|sim/world/(store|service)|scenario/.*(key|stop|leave)"
+    "module/kv": ALL_MODULES + r"module/kv/|engine/(kv/|service)|sim/world/(store|service)|scenario/(?!topic)"
                  r"|fuzz/kv|campaign/(state|stories|swarm)",
     "module/topic": TOPICS,
     "module/direct": ALL_MODULES + r"engine/(direct|requests|links)|fuzz/direct|campaign/stories",
