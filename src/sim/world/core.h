@@ -158,6 +158,7 @@ struct br_sim_node {
     struct br_sim_packet *inbox_last;
     uint64_t inbox_size;
     uint32_t inbox_since_tick;
+    uint32_t spins, spins_max; /* ticks in a row that have left the deadline in the past; the most of all processes */
     struct br_sim_line *lines;
     uint32_t line_count;
     uint32_t line_capacity;

@@ -12,6 +12,7 @@
 #include "engine/engine.h"
 #include "sim/world/clock.h"
 #include "sim/world/core.h"
+#include "sim/world/process.h"
 #include "sim/world/recording.h"
 
 #include <string.h>
@@ -376,8 +377,16 @@ static void tick(struct br_sim_node *node)
     /*
      * A turn of a real loop takes time: an engine whose deadline stays in the past must not stop the world's.
      */
-    if (node->due <= node->shard->now)
+    node->spins = node->due <= node->shard->now ? node->spins + 1 : 0;
+    if (node->spins > node->spins_max)
+        node->spins_max = node->spins;
+    if (node->spins > 0)
         node->due = node->shard->now + BRUIT_MICROSECOND;
+}
+
+uint32_t br_sim_spins_max(const struct bruit_sim *sim, uint32_t index)
+{
+    return br_sim_node(sim, index)->spins_max;
 }
 
 static void sound_alarm(struct br_sim_node *node)

@@ -31,4 +31,7 @@ struct bruit_addr br_sim_spare_address(uint32_t number);
 /* bruit_sim_join(), but as an agent without -replay, which skips the user events from before. */
 int br_sim_join_as_agent(struct bruit_sim *sim, uint32_t node, const uint32_t *targets, size_t count);
 
+/* The most ticks in a row after which a process of the node was due again at once. A real one would burn a core. */
+uint32_t br_sim_spins_max(const struct bruit_sim *sim, uint32_t node);
+
 #endif

@@ -51,6 +51,7 @@ enum bug {
     NEVER_CATCHES_UP,    /* a member that is behind asks nobody */
     SPOILS_PIECES,       /* the last byte of a message of several pieces is wrong */
     DROPS_MESSAGES,      /* some messages become gaps, although nobody has judged them */
+    SPINS,               /* the deadline of the examinations stays in the past for some milliseconds */
 };
 
 static enum bug bug;
@@ -105,6 +106,15 @@ void __wrap_br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, br
 void __wrap_br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, bruit_time now)
 {
     __real_br_probe_stream_result(p, seq, ok && bug != IGNORES_REFUTATION, now);
+}
+
+bruit_time __real_br_exams_tick(struct br_watch *w);
+bruit_time __wrap_br_exams_tick(struct br_watch *w);
+bruit_time __wrap_br_exams_tick(struct br_watch *w)
+{
+    static unsigned calls;
+    bruit_time next = __real_br_exams_tick(w);
+    return bug == SPINS && calls++ < 30000 ? 0 : next;
 }
 
 void __real_br_claim_reap(struct bruit_engine *engine);
@@ -352,6 +362,17 @@ static void test_shrinking_keeps_quoted_texts_and_comments_apart(void **state)
     free(result.text);
 }
 
+static void test_bounds_finds_a_busy_loop(void **state)
+{
+    static const char text[] = "nodes 2\nlike agent\nat 1s kill n1\n";
+    struct br_judgement verdict;
+    (void)state;
+    bug = SPINS;
+    listen_only_to("bounds");
+    judge_the_mistake(bytes(text, sizeof text - 1), &verdict);
+    assert_non_null(strstr(verdict.text, "busy loop"));
+}
+
 static int mend(void **state)
 {
     (void)state;
@@ -526,6 +547,7 @@ int main(void)
         cmocka_unit_test_teardown(test_separation_finds_gossip_that_is_taken_by_another_member, mend),
         cmocka_unit_test_teardown(test_answers_finds_a_store_that_counts_as_synced_too_early, mend),
         cmocka_unit_test_teardown(test_topics_finds_each_breach_of_the_promise, mend),
+        cmocka_unit_test_teardown(test_bounds_finds_a_busy_loop, mend),
         cmocka_unit_test_teardown(test_shrinking_keeps_quoted_texts_and_comments_apart, mend),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /*
  * Bounds: the memory of an engine depends on the members that it knows and the values that it stores, not on its
- * history. Pending messages are sent and then removed.
+ * history. Pending messages are sent and then removed. And work ends, so that the process sleeps again.
  */
 #include "base/num.h"
 #include "base/time.h"
@@ -12,6 +12,7 @@
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
 #include "sim/scenario/truth.h"
+#include "sim/world/process.h"
 
 #include <bruit/status.h>
 
@@ -19,6 +20,8 @@
 #include <stdlib.h>
 
 #define LOOK_EVERY 5 /* seconds */
+/* Long work takes a tick for each some hundred items, so no scenario has work for so many. */
+#define SPINS_MAX 10000
 
 /*
  * Tables, queues and scratch of an engine alone, and what each member costs: a view's row, a rumour, a status row, a
@@ -225,6 +228,9 @@ static bool is_quiet(struct br_run *run, const struct bounds *bounds)
 
 static void look(struct br_run *run, void *state)
 {
+    for (uint32_t i = 0; i < run->count; i++)
+        if (br_sim_spins_max(run->sim, i) > SPINS_MAX)
+            br_run_find(run, &br_check_bounds, "n%u has run a busy loop: its deadline stayed in the past", (unsigned)i);
     if (br_run_now(run) / BRUIT_SECOND % LOOK_EVERY != 0)
         return;
     bool quiet = is_quiet(run, state);
