@@ -30,6 +30,7 @@ struct debts {
     bool is_calm;             /* there is no fault now; only for a run without truth */
     bruit_time *suspected_at; /* like `owes`; 0: no suspicion since the subject was last alive. NULL without truth */
     bruit_time suspected_in_hang_at[BR_TRUTH_NODES_MAX]; /* by observer: its last suspicion while a member hung */
+    bruit_time rewritten_at[BR_TRUTH_NODES_MAX]; /* by subject: it has met the deletes of its records by then */
     bool owes[];              /* by observer, then by subject */
 };
 
@@ -142,7 +143,8 @@ static bool does_debt_last(const struct br_run *run, const struct debts *debts, 
         return false;
     /* A force-leave may wait out a cut on one side, and so arrive long after its subject was exposed. */
     if (is_forced_out_on_side(run, observer, subject) || is_given_up_on_side(run, observer, subject) ||
-        br_truth_holds_false_crash(run, observer, subject) || has_timed_out_after_heal(run, observer, subject))
+        br_run_now(run) < debts->rewritten_at[subject] || br_truth_holds_false_crash(run, observer, subject) ||
+        has_timed_out_after_heal(run, observer, subject))
         return false;
     return is_behind_cut(run, observer, subject) ||
            (!br_truth_is_exposed(run, subject) &&
@@ -158,6 +160,10 @@ static void follow_faults(struct br_run *run, void *state)
     debts->is_calm = run->truth == NULL && run->has_fair_network && !run->is_forgeable &&
                      br_run_flaw_of_timers(run) == NULL && br_run_calm_since(run) < br_run_now(run) &&
                      run->misunderstood < br_run_now(run);
+    /* The deletes come with the first comparison of stores, which follows the return. */
+    for (uint32_t subject = 0; subject < run->count && run->truth != NULL; subject++)
+        if (is_given_up_on_side(run, subject, subject))
+            debts->rewritten_at[subject] = br_run_now(run) + BR_TRUTH_STEADY;
     for (uint32_t observer = 0; observer < run->count; observer++) {
         bool *owes = debts_of(run, state, observer);
         for (uint32_t subject = 0; subject < run->count && br_truth_runs(run, observer); subject++)
