@@ -167,7 +167,7 @@ class Scenarios(unittest.TestCase):
         report_of("run -", line + " with probe_timeout 100ms")
         done = simulate("run -", "node n3 probe_timeout 900ms\nat 1s restart n3 with probe_interval 600ms")
         self.assertEqual(done.returncode, 4)
-        self.assertIn("n3 cannot start", done.stdout)
+        self.assertIn("-:2: the settings up to here do not go together", done.stderr)
 
     def test_other_spellings_mean_the_same(self):
         for text, plain in (("\ufeff# old Mac\rnodes 3\r", "nodes 3"), ("for 1m30s\nseed 2k", "for 90s\nseed 2000"),
