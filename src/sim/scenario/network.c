@@ -5,7 +5,6 @@
 #include "sim/scenario/truth.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 /* Links that lose more than this may give false verdicts their due. report.c and the manual name the figure. */
 #define FAIR_LOSS 100000u
@@ -196,15 +195,21 @@ void br_run_set_proxy(struct br_run *run, uint32_t node, enum bruit_sim_proxy pr
         *dead_until = br_run_now(run);
 }
 
+static bool is_same_link(const struct bruit_sim_link *a, const struct bruit_sim_link *b)
+{
+    return a->latency == b->latency && a->spread == b->spread && a->jitter == b->jitter && a->shape == b->shape &&
+           a->loss == b->loss && a->burst_loss == b->burst_loss && a->burst_every == b->burst_every &&
+           a->burst_length == b->burst_length && a->duplicate == b->duplicate && a->reorder == b->reorder &&
+           a->reorder_delay == b->reorder_delay && a->corrupt == b->corrupt && a->mtu == b->mtu;
+}
+
 void br_run_change_network(struct br_run_statement *st)
 {
     struct br_run *run = st->run;
-    struct bruit_sim_link inside, across;
-    memcpy(&inside, &run->link, sizeof inside); /* with its padding, for the comparison */
-    memcpy(&across, &run->across, sizeof across);
+    struct bruit_sim_link inside = run->link, across = run->across;
     br_link_copy(&inside, &st->statement->link, st->statement->number);
     br_link_copy(&across, &st->statement->link, st->statement->number);
-    if (memcmp(&inside, &run->link, sizeof inside) == 0 && memcmp(&across, &run->across, sizeof across) == 0)
+    if (is_same_link(&inside, &run->link) && is_same_link(&across, &run->across))
         st->hindrance = "the links have that setting already";
     if (inside.latency < run->scenario->config.link.latency ||
         across.latency < br_scenario_across(run->scenario)->latency)
