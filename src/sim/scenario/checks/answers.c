@@ -30,7 +30,7 @@ struct debts {
     bool is_calm;             /* there is no fault now; only for a run without truth */
     bruit_time *suspected_at; /* like `owes`; 0: no suspicion since the subject was last alive. NULL without truth */
     bruit_time suspected_in_hang_at[BR_TRUTH_NODES_MAX]; /* by observer: its last suspicion while a member hung */
-    bruit_time rewritten_at[BR_TRUTH_NODES_MAX]; /* by subject: it has met the deletes of its records by then */
+    bruit_time rewritten_at[BR_TRUTH_NODES_MAX]; /* by subject: when it must have restored its deleted records */
     bool owes[];              /* by observer, then by subject */
 };
 
@@ -93,13 +93,13 @@ static bool is_behind_cut(const struct br_run *run, uint32_t observer, uint32_t 
 }
 
 /* The records of a node that a member has forgotten "are deleted after a minute or more", even if the node runs. */
-static bool is_given_up_on_side(const struct br_run *run, uint32_t observer, uint32_t subject)
+static bool is_given_up_on_its_side(const struct br_run *run, uint32_t subject)
 {
     bruit_time kept = br_time_add(run->scenario->timeouts.reconnect, 60 * BRUIT_SECOND);
     for (uint32_t i = 0; i < run->count; i++) {
         const struct br_truth_pair *pair = br_truth_pair(run, i, subject);
-        if (i == observer || !pair->is_erased || pair->lists || !br_truth_runs(run, i) ||
-            run->truth->nodes[i].side != run->truth->nodes[observer].side)
+        if (i == subject || !pair->is_erased || pair->lists || !br_truth_runs(run, i) ||
+            run->truth->nodes[i].side != run->truth->nodes[subject].side)
             continue;
         if (br_truth_has_lasted(run, pair->lists_since, kept))
             return true;
@@ -142,9 +142,8 @@ static bool does_debt_last(const struct br_run *run, const struct debts *debts, 
     if (br_run_is_tied(run, subject) && !br_offer_is_established(run, subject))
         return false;
     /* A force-leave may wait out a cut on one side, and so arrive long after its subject was exposed. */
-    if (is_forced_out_on_side(run, observer, subject) || is_given_up_on_side(run, observer, subject) ||
-        br_run_now(run) < debts->rewritten_at[subject] || br_truth_holds_false_crash(run, observer, subject) ||
-        has_timed_out_after_heal(run, observer, subject))
+    if (is_forced_out_on_side(run, observer, subject) || br_run_now(run) < debts->rewritten_at[subject] ||
+        br_truth_holds_false_crash(run, observer, subject) || has_timed_out_after_heal(run, observer, subject))
         return false;
     return is_behind_cut(run, observer, subject) ||
            (!br_truth_is_exposed(run, subject) &&
@@ -162,7 +161,7 @@ static void follow_faults(struct br_run *run, void *state)
                      run->misunderstood < br_run_now(run);
     /* The deletes come with the first comparison of stores, which follows the return. */
     for (uint32_t subject = 0; subject < run->count && run->truth != NULL; subject++)
-        if (is_given_up_on_side(run, subject, subject))
+        if (is_given_up_on_its_side(run, subject))
             debts->rewritten_at[subject] = br_run_now(run) + BR_TRUTH_STEADY;
     for (uint32_t observer = 0; observer < run->count; observer++) {
         bool *owes = debts_of(run, state, observer);

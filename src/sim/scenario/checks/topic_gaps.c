@@ -182,11 +182,12 @@ static bool has_failed_in_stop(const struct br_run *run, const struct br_true_fe
     const struct bruit_engine *publisher = feed->is_ended ? NULL : bruit_sim_engine(run->sim, feed->publisher);
     if (publisher == NULL || !bruit_is_stopping(publisher))
         return false;
-    if (run->truth == NULL) /* nothing has followed the verdicts */
-        return true;
     for (uint32_t other = 0; other < run->count; other++) {
-        const struct br_truth_pair *pair = br_truth_pair(run, other, feed->publisher);
-        if (other != feed->publisher && br_truth_runs(run, other) && (!pair->lists || pair->lists_since > since))
+        if (other == feed->publisher || !br_truth_runs(run, other))
+            continue;
+        int belief = bruit_sim_belief(run->sim, other, feed->publisher);
+        bool has_returned = run->truth != NULL && br_truth_pair(run, other, feed->publisher)->lists_since > since;
+        if ((belief != BRUIT_ALIVE && belief != BRUIT_SUSPECT) || has_returned)
             return true;
     }
     return false;

@@ -187,7 +187,7 @@ static void finish(struct br_run *run, void *state)
         return;
     struct br_scenario twin = *run->scenario;
     uint64_t most = 0;
-    twin.length = br_run_now(run); /* as long as this run, whatever has ended that */
+    twin.length = br_run_now(run); /* the runs without watching last as long as this one */
     twin.settle = 0;
     twin.ends_when_decided = false;
     for (unsigned i = 0; i < PROBE_RUNS; i++) {
