@@ -1,5 +1,5 @@
 /*
- * The closed links that let a roll call take refusals for crashes (roll_call.c).
+ * What the ends of links say about refusals in a roll call (roll_call.c): a crash closes links, and a firewall breaks them.
  *
  * A close shows that one process has ended, and others may have ended with it. Once its member runs again, or turns out
  * to have run all along, the close says nothing of those who refuse. Nor does it once a majority has outlived it.
@@ -11,6 +11,10 @@
 
 /* A closed link explains refusals for this long. In a large crash, our turn to call may come after several others'. */
 #define CRASH_MEMORY (30 * BRUIT_SECOND)
+/* A process that dies before it has read our hello resets the new link. Keepalive needs a second to break one. */
+#define YOUNG_LINK (500 * BRUIT_MILLISECOND)
+/* A firewall that a probe has shown counts for so many more. */
+#define FIREWALL_PROBES 10
 
 static struct br_close *find_close(struct br_watch *w, uint32_t slot)
 {
@@ -30,7 +34,7 @@ static struct br_close *oldest_close(struct br_watch *w)
     return oldest;
 }
 
-void br_closes_add(struct br_watch *w, uint32_t slot)
+static void add_close(struct br_watch *w, uint32_t slot)
 {
     struct br_close *place = find_close(w, slot);
     if (place == NULL)
@@ -78,4 +82,37 @@ bool br_closes_show_crash(const struct br_watch *w)
         if (w->core->now < w->roll.closes[i].until)
             return true;
     return false;
+}
+
+void br_watch_link_closed(struct br_watch *w, uint32_t slot)
+{
+    if (w->core->now >= w->roll.firewall_until)
+        add_close(w, slot);
+    br_watch_hint(w, slot, BRUIT_EVIDENCE_CLOSED, "its link was closed");
+}
+
+void br_closes_expect_firewall(struct br_watch *w, bruit_time duration)
+{
+    br_closes_clear(w);
+    w->roll.firewall_until = br_time_max(w->roll.firewall_until, br_time_add(w->core->now, duration));
+}
+
+/* The links across it have broken long ago. If it hides half of the members, every other probe shows it. */
+void br_watch_firewall_bridged(struct br_watch *w)
+{
+    br_closes_expect_firewall(w, br_time_mul(w->core->config.probe_interval, FIREWALL_PROBES));
+}
+
+void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age)
+{
+    br_watch_hint(w, slot, 0, "its link has failed");
+    if (age < YOUNG_LINK)
+        return;
+    br_closes_expect_firewall(w, 3 * w->window);
+    br_exam_link_broken(w, slot);
+}
+
+void br_closes_firewall_seen(struct br_watch *w)
+{
+    w->roll.rejected_until = br_time_add(w->core->now, 3 * w->window);
 }

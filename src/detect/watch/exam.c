@@ -378,7 +378,7 @@ void br_exam_link_broken(struct br_watch *w, uint32_t slot)
 static void take_refusal(struct br_watch *w, struct br_exam *exam)
 {
     if (exam->has_link_broken)
-        br_roll_call_firewall_seen(w);
+        br_closes_firewall_seen(w);
     if (exam->refused_at != 0)
         return;
     exam->refused_at = br_time_max(w->core->now, 1);

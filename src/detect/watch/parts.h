@@ -100,9 +100,7 @@ void br_roll_call_doubt(struct br_watch *w, uint32_t slot, bruit_time silent_sin
 void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
 void br_roll_call_ack(struct br_watch *w, uint32_t slot);
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
-/* A member whose link with us has broken refuses connections. */
-void br_roll_call_firewall_seen(struct br_watch *w);
-/* A witness has seen that. Refusals are then no crashes, and a majority that has counted them so is called anew. */
+/* A witness has seen a firewall. Refusals are then no crashes, and a majority that has counted them so is called anew. */
 void br_roll_call_firewall_reported(struct br_watch *w);
 void br_roll_call_forget(struct br_watch *w, uint32_t slot);
 /* May this member be a witness, as far as the roll call knows? */
@@ -114,11 +112,14 @@ bruit_time br_roll_call_tick(struct br_watch *w);
 
 /* ---- closes.c ---- */
 
-void br_closes_add(struct br_watch *w, uint32_t slot);
 /* The member has answered since its link was closed. */
 void br_closes_withdraw(struct br_watch *w, uint32_t slot);
 void br_closes_member_changed(struct br_watch *w, uint32_t slot);
 void br_closes_clear(struct br_watch *w);
+/* For this long, a closed link explains no refusal. */
+void br_closes_expect_firewall(struct br_watch *w, bruit_time duration);
+/* A member whose link with us has broken refuses connections. */
+void br_closes_firewall_seen(struct br_watch *w);
 /* Has a link been closed lately, whose member has not come back? */
 bool br_closes_show_crash(const struct br_watch *w);
 

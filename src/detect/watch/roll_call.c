@@ -46,10 +46,6 @@ enum mark {
 /* The acks of a batch fit into a socket's default buffer. */
 #define CALL_BATCH 128
 #define CALL_BATCH_PAUSE (10 * BRUIT_MILLISECOND)
-/* A process that dies before it has read our hello resets the new link. Keepalive needs a second to break one. */
-#define YOUNG_LINK (500 * BRUIT_MILLISECOND)
-/* A firewall that a probe has shown counts for so many more. */
-#define FIREWALL_PROBES 10
 
 static bool is_calling(const struct br_watch *w)
 {
@@ -311,42 +307,9 @@ void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool 
 
 /* ---- refusals ---- */
 
-void br_watch_link_closed(struct br_watch *w, uint32_t slot)
-{
-    if (w->core->now >= w->roll.firewall_until)
-        br_closes_add(w, slot);
-    br_watch_hint(w, slot, BRUIT_EVIDENCE_CLOSED, "its link was closed");
-}
-
-static void expect_firewall(struct br_watch *w, bruit_time duration)
-{
-    br_closes_clear(w);
-    w->roll.firewall_until = br_time_max(w->roll.firewall_until, br_time_add(w->core->now, duration));
-}
-
-/* The links across it have broken long ago. If it hides half of the members, every other probe shows it. */
-void br_watch_firewall_bridged(struct br_watch *w)
-{
-    expect_firewall(w, br_time_mul(w->core->config.probe_interval, FIREWALL_PROBES));
-}
-
-void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age)
-{
-    br_watch_hint(w, slot, 0, "its link has failed");
-    if (age < YOUNG_LINK)
-        return;
-    expect_firewall(w, 3 * w->window);
-    br_exam_link_broken(w, slot);
-}
-
-void br_roll_call_firewall_seen(struct br_watch *w)
-{
-    w->roll.rejected_until = br_time_add(w->core->now, 3 * w->window);
-}
-
 void br_roll_call_firewall_reported(struct br_watch *w)
 {
-    expect_firewall(w, 3 * w->window);
+    br_closes_expect_firewall(w, 3 * w->window);
     if (change_marks(&w->roll, ENDED, REFUSED) == 0 || w->roll.stage != BR_ROLL_CALL_MAJORITY)
         return;
     br_roll_call_stop(w);
