@@ -1,5 +1,5 @@
 /*
- * What the ends of links say about refusals in a roll call (roll_call.c): a crash closes links, and a firewall breaks them.
+ * What the ends of links say about refusals in a roll call (roll_call.c): a crash closes them, a firewall breaks them.
  *
  * A close shows that one process has ended, and others may have ended with it. Once its member runs again, or turns out
  * to have run all along, the close says nothing of those who refuse. Nor does it once a majority has outlived it.

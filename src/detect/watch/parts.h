@@ -99,8 +99,9 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower);
 void br_roll_call_doubt(struct br_watch *w, uint32_t slot, bruit_time silent_since);
 void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
 void br_roll_call_ack(struct br_watch *w, uint32_t slot);
+void br_roll_call_dial_opened(struct br_watch *w, uint32_t slot);
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
-/* A witness has seen a firewall. Refusals are then no crashes, and a majority that has counted them so is called anew. */
+/* A witness has seen a firewall. Refusals are then no crashes, and a majority that counted them so is called anew. */
 void br_roll_call_firewall_reported(struct br_watch *w);
 void br_roll_call_forget(struct br_watch *w, uint32_t slot);
 /* May this member be a witness, as far as the roll call knows? */
