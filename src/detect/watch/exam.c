@@ -225,7 +225,8 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
     if (!exam->is_ours) {
         BR_TRACE(&w->core->tracer, examining, .node = br_core_name(w->core, slot), .why = why);
         exam->is_ours = true;
-        exam->silent_since = br_time_min(since, w->core->now); /* what we saw as a witness shortens no window */
+        exam->started = w->core->now; /* A witness asks no relays. So what we saw as one shortens no window. */
+        exam->silent_since = br_time_min(since, w->core->now);
         exam->lead = since - exam->silent_since;
         exam->ends = br_time_add(w->core->now + exam->lead, br_time_mul(br_exam_window(w, slot), 3));
     }

@@ -33,7 +33,7 @@
 #define BR_WATCH_DIALS_MAX 160 /* open at once; processes commonly have 1,024 descriptors */
 
 struct br_exam {
-    bruit_time started;
+    bruit_time started; /* or when it became ours */
     bruit_time silent_since; /* not counting the time in which we were stalled */
     bruit_time lead;         /* added to the window, if the examination began before any silence was noticed */
     bruit_time step_at;
