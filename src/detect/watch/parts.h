@@ -58,6 +58,7 @@ void br_exam_member_changed(struct br_watch *w, uint32_t slot);
 /* Ends all examinations. While we still watch, those of a crash go on, because that verdict needs no majority. */
 void br_exams_abandon(struct br_watch *w);
 void br_exam_link_broken(struct br_watch *w, uint32_t slot);
+void br_exam_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
 void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
 void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);
 void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);

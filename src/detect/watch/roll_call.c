@@ -27,7 +27,7 @@ enum mark {
     RECALLED, /* it was present, and has not answered the recount yet */
     CALLED,
     DIALLING,
-    HELD,    /* a connection opens, and brings no answer */
+    HELD,    /* a connection has opened, and brought no answer */
     DIALLED, /* none opens */
     REFUSED,
     ENDED, /* it refuses, and our links show that this is a crash */
@@ -294,9 +294,16 @@ void br_roll_call_ack(struct br_watch *w, uint32_t slot)
         br_roll_call_begin(w, true);
 }
 
-void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
+/* On a slow link the call can end before the connection does. */
+void br_roll_call_dial_opened(struct br_watch *w, uint32_t slot)
 {
     if (mark_of(w, slot) == DIALLING)
+        w->roll.marks[slot] = HELD;
+}
+
+void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
+{
+    if (mark_of(w, slot) == DIALLING || (mark_of(w, slot) == HELD && error == 0))
         w->roll.marks[slot] = error == 0                ? ANSWERS_BY_STREAM
                               : was_open                ? HELD
                               : error == BRUIT_EREFUSED ? REFUSED
