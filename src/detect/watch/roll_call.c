@@ -237,18 +237,40 @@ static uint32_t passes_due(const struct br_roll_call *roll)
     return roll->is_recount ? 1 : PASSES_MIN;
 }
 
-/* Only our own line to a silent member may be broken. Each pass asks another one of the present. */
+/* The present relay in turn. Returns 0 if there is none. */
+static uint32_t next_relay(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    for (uint32_t i = 0; i < roll->mark_capacity; i++) {
+        roll->relay = (roll->relay + 1) % roll->mark_capacity;
+        if (roll->marks[roll->relay] == PRESENT)
+            return roll->relay;
+    }
+    return 0;
+}
+
+/*
+ * Only our own line to a silent member may be broken. A call through a relay costs three datagrams. So in a large
+ * cluster the silent take turns, and a pass makes at most about ALL_CALL_MAX of these calls.
+ */
 static void call_through_relay(struct br_watch *w, uint32_t slot)
 {
-    const struct br_view *view = &w->core->view;
-    for (uint32_t i = 0; i < view->count; i++) {
-        uint32_t relay = view->order[(slot + w->roll.passes + i) % view->count];
-        if (mark_of(w, relay) != PRESENT)
-            continue;
+    uint32_t shares = 1 + (br_view_live_count(&w->core->view) - 1) / ALL_CALL_MAX;
+    uint32_t relay = (slot + w->roll.passes) % shares == 0 ? next_relay(w) : 0;
+    if (relay != 0)
         br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relay, .about = slot,
                                           .seq = br_watch_seq(w, slot, false)});
-        return;
-    }
+}
+
+/* Each pass begins one relay further, so that a silent member is not always called through the same one. */
+static void begin_next_pass(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    roll->cursor = 0;
+    roll->passes++;
+    roll->step_at = br_time_add(w->core->now, w->step);
+    roll->relay = roll->first_relay;
+    roll->first_relay = next_relay(w);
 }
 
 /* Returns true at the end of the pass. A call that outlasts PASSES_MIN is in a minority, and tells the present. */
@@ -259,7 +281,7 @@ static bool ping_batch(struct br_watch *w)
     for (unsigned sent = 0; roll->cursor < roll->mark_capacity && sent < CALL_BATCH; roll->cursor++) {
         if (is_silent(w, roll->cursor)) {
             br_watch_ping(w, roll->cursor);
-            if (roll->passes >= passes_due(roll) && may_all_call(w))
+            if (roll->passes >= passes_due(roll))
                 call_through_relay(w, roll->cursor);
             if (roll->passes < PASSES_MIN && !roll->is_recount)
                 tell_call(w, roll->cursor, false);
@@ -548,13 +570,10 @@ static void step_call(struct br_watch *w)
         roll->dial_cursor %= roll->mark_capacity;
         dial_silent(w);
     }
-    if (ping_batch(w)) {
-        roll->cursor = 0;
-        roll->passes++;
-        roll->step_at = br_time_add(w->core->now, w->step);
-    } else {
+    if (ping_batch(w))
+        begin_next_pass(w);
+    else
         roll->step_at = br_time_add(w->core->now, CALL_BATCH_PAUSE);
-    }
 }
 
 bruit_time br_roll_call_tick(struct br_watch *w)
