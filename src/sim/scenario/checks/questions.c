@@ -84,19 +84,18 @@ bool br_truth_does_dial_end_in_time(const struct br_run *run)
            round_trip < grown_window(run) / 4;
 }
 
-/* The news of a crash is gossip, so it is not repeated when a cut ends. */
+/* The news of a crash is gossip, so it is not repeated when a cut ends. The cut may have ended all links already. */
 bool br_truth_is_beyond_watchers(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     const struct br_truth_node *nodes = run->truth->nodes;
-    bool has_watcher = false;
+    bool has_other_side = false;
     for (uint32_t i = 0; i < run->count; i++) {
-        if (!br_truth_pair(run, i, subject)->was_linked)
-            continue;
-        if (nodes[i].side == nodes[observer].side)
+        bool was_linked = br_truth_pair(run, i, subject)->was_linked;
+        if (was_linked && nodes[i].side == nodes[observer].side)
             return false;
-        has_watcher = true;
+        has_other_side |= nodes[i].side != nodes[observer].side && (was_linked || br_run_is_member(run, i));
     }
-    return has_watcher;
+    return has_other_side;
 }
 
 bool br_truth_saw_end(const struct br_run *run, uint32_t observer, uint32_t subject)
