@@ -108,8 +108,10 @@ static void test_a_majority_that_rests_on_refusals_is_counted_again_when_a_witne
     br_roll_call_firewall_reported(&engine->watch);
     assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_ALL);
     play(WINDOW + 2 * STEP);
-    assert_int_equal(count_members(BRUIT_DEAD, 0), 0);
-    assert_true(br_watch_is_absent(&engine->watch, slot_of(subject)));
+    assert_int_equal(count_members(BRUIT_DEAD, 0), 2); /* those whose links were closed */
+    for (struct actor *a = actors; a < actors + actor_count; a++)
+        assert_true(a == asker || engine->core.view.state[slot_of(a)] == BRUIT_DEAD ||
+                    br_watch_is_absent(&engine->watch, slot_of(a)));
 }
 
 /* ---- the roll call ---- */

@@ -159,7 +159,8 @@ static void test_refusals_beside_a_link_that_is_still_open_are_a_firewall(void *
     silence_most(0, BRUIT_EREFUSED);
     provoke_call(BRUIT_EREFUSED, 0);
     play(2 * WINDOW);
-    assert_int_equal(count_absent(), MEMBERS - 1);
+    assert_int_equal(count_absent(), MEMBERS - 2);
+    assert_int_equal(count_members(BRUIT_DEAD, 0), 1); /* the subject, whose link was closed */
 }
 
 static void test_refusals_within_three_windows_after_a_broken_link_are_a_firewall(void **state)
@@ -172,7 +173,8 @@ static void test_refusals_within_three_windows_after_a_broken_link_are_a_firewal
     close_links(BRUIT_ETIMEOUT);
     provoke_call(BRUIT_EREFUSED, 0);
     play(2 * WINDOW);
-    assert_int_equal(count_absent(), MEMBERS - 1);
+    assert_int_equal(count_absent(), MEMBERS - 2);
+    assert_int_equal(count_members(BRUIT_DEAD, 0), 1); /* the subject, whose link was closed */
 }
 
 static void test_our_own_stall_does_not_count_as_the_time_of_a_call(void **state)

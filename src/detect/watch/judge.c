@@ -4,8 +4,8 @@
  *     an ack to anybody                                      alive: nothing is told
  *     a connection stays open for anybody, without an ack    stalled: SWIM decides
  *     FIN, a refusal and ICMP; a witness is refused too      crashed
- *     the same, and no witness answers or reaches its host   crashed
  *     the same without ICMP, for 200 ms at most witnesses    crashed
+ *     either, and no witness answers or reaches its host     crashed
  *     silence or refusals for the window, at most witnesses  unreachable, if we are in the majority
  *
  * Each signal alone lies somewhere: a REJECT rule gives a refusal and ICMP, and a proxy that dies gives FIN and a
@@ -108,11 +108,12 @@ static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
 {
     if (!(exam->evidence & BRUIT_EVIDENCE_CLOSED) || exam->refused_at == 0)
         return false;
-    if (exam->evidence & BRUIT_EVIDENCE_NO_PORT)
-        return br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0 || is_without_witnesses(w, exam) ||
-               are_witnesses_blind(w, exam);
-    return br_time_since(br_time_max(exam->refused_at, exam->silent_since), w->core->now) >= WITHOUT_ICMP &&
-           do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
+    bool has_icmp = exam->evidence & BRUIT_EVIDENCE_NO_PORT;
+    if (!has_icmp && br_time_since(br_time_max(exam->refused_at, exam->silent_since), w->core->now) < WITHOUT_ICMP)
+        return false;
+    bool is_confirmed = has_icmp ? br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0
+                                 : do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
+    return is_confirmed || is_without_witnesses(w, exam) || are_witnesses_blind(w, exam);
 }
 
 /* Witnesses are drawn among the members that watch, so they do not show a cut that takes mostly others. */
