@@ -212,4 +212,6 @@ void br_exam_review_majority(struct br_watch *w, const struct br_exam *exam)
         br_roll_call_stop(w);
     if (!have_all_reported(w, exam, br_exam_reports_due(w)))
         br_roll_call_doubt(w, exam->slot, exam->started);
+    if (2 * count_recent(exam, br_exam_reports_due(w), BR_FOUND_NOTHING_YET, 0) < exam->witness_count)
+        br_minority_stand_in(w);
 }

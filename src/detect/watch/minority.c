@@ -58,6 +58,18 @@ void br_minority_fail_absent(struct br_watch *w)
 
 /* ---- calling again ---- */
 
+/*
+ * The caller that we defer to may end or be slow before it tells us of a minority. Few members of a majority miss most
+ * of their witnesses, so their calls cost little.
+ */
+void br_minority_stand_in(struct br_watch *w)
+{
+    if (w->roll.stage != BR_ROLL_CALL_IDLE || w->core->now >= w->roll.deferred_until || br_roll_call_is_cut_off(w))
+        return;
+    br_roll_call_begin(w, true);
+    w->roll.stands_in = true;
+}
+
 bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot)
 {
     BR_ASSERT(slot != w->core->self);

@@ -130,6 +130,8 @@ bool br_closes_show_crash(const struct br_watch *w);
 /* How long after a call without a majority the absent fail. */
 bruit_time br_minority_absence_time(const struct br_watch *w, uint32_t present, uint32_t total);
 void br_minority_fail_absent(struct br_watch *w);
+/* Most of our witnesses are missing: calls as a follower, and tells the present of a minority if nobody does. */
+void br_minority_stand_in(struct br_watch *w);
 /* A force-leave takes a member that does not answer out of the count, as in the status module. */
 bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot);
 /* Has a majority answered since we failed this member as a minority? */

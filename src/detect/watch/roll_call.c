@@ -176,6 +176,7 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
         return;
     roll->number += roll->number == UINT32_MAX ? 2 : 1;
     roll->is_follower = is_follower;
+    roll->stands_in = false;
     if (is_follower || br_view_live_count(&core->view) <= SAMPLE_FROM) {
         call_all(w);
         return;
@@ -212,13 +213,15 @@ void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
     }
     roll->caller = core->now >= roll->deferred_until || roll->caller == caller ? caller : 0;
     roll->deferred_until = br_time_add(core->now, w->window + w->window / 2);
+    roll->stands_in &= !is_minority;
     if (is_minority && !br_roll_call_is_cut_off(w))
         br_roll_call_begin(w, true);
 }
 
 static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
 {
-    if (w->roll.stage == BR_ROLL_CALL_ALL && !w->roll.is_follower && br_watch_takes_part(w, slot))
+    bool speaks = !w->roll.is_follower || (w->roll.stands_in && is_minority);
+    if (w->roll.stage == BR_ROLL_CALL_ALL && speaks && br_watch_takes_part(w, slot))
         br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
                                           .slot = slot,
                                           .token = br_note_token(BR_NOTE_CALL, is_minority)});

@@ -108,6 +108,7 @@ struct br_roll_call {
     bool has_lost;        /* the absent have failed, and we have counted no majority since */
     bool is_recount;      /* a majority has answered, and is called once more */
     bool is_follower;     /* we call only to learn whether we are cut off */
+    bool stands_in;       /* and tell the others of a minority, since no caller has told us */
 };
 
 #define BR_VERDICT_TARGETS 4 /* both successors, a random member, and one that we ping for another */
