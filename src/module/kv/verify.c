@@ -42,6 +42,18 @@ static void verify_kv_disk(const struct br_kv_disk *disk)
     }
 }
 
+/* A former actor is remembered only while its writes wait. Otherwise it would keep the next one from ending. */
+static void verify_kv_former_actor(const struct br_kv *kv)
+{
+    const struct br_kv_waits *waits = &kv->waits;
+    if (waits->former.actor == 0)
+        return;
+    BR_ASSERT(kv->disk.state == BR_KV_DISK_WORKING);
+    BR_ASSERT(waits->former.actor != kv->store.actor);
+    BR_ASSERT(waits->former_token > kv->disk.stored || kv->disk.has_dropped_op);
+    BR_ASSERT(waits->former_token <= kv->disk.token);
+}
+
 static void verify_kv_waits(const struct br_kv *kv)
 {
     const struct br_kv_waits *waits = &kv->waits;
@@ -52,6 +64,7 @@ static void verify_kv_waits(const struct br_kv *kv)
         const struct br_kv_wait *wait = br_ring_at(&waits->ring, i);
         BR_ASSERT(wait->token > kv->disk.stored || kv->disk.has_dropped_op);
         BR_ASSERT(wait->token >= token);
+        BR_ASSERT(wait->kind != BR_KV_WAIT_WRITE || !br_kv_is_exposed(kv, wait->dot));
         token = wait->token;
         deletes += wait->is_delete;
         own_writes += wait->kind == BR_KV_WAIT_WRITE;
@@ -155,6 +168,7 @@ size_t br_kv_verify(const struct br_kv *kv)
     verify_kv_timers(kv);
     verify_kv_disk(&kv->disk);
     verify_kv_waits(kv);
+    verify_kv_former_actor(kv);
     verify_kv_sync(kv);
     verify_kv_server(&kv->server);
     verify_kv_catchup(kv);

@@ -127,6 +127,57 @@ static void test_a_waiting_write_does_not_keep_the_actor(void **state)
     world_free(w);
 }
 
+static bool is_exposed(const struct world *w, uint64_t actor, uint64_t counter)
+{
+    return br_kv_is_exposed(br_kv_of(w->nodes[0].engine), (struct br_kv_dot){actor, counter});
+}
+
+/* The time jumps again and again, each time while two writes wait. Each may be seen from when it is durable. */
+static void test_the_writes_of_each_former_actor_show_one_by_one(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 2, NULL, true);
+    w->disk_delay = 400 * MS;
+    for (uint64_t round = 1; round <= 3; round++) {
+        kv_put(w, 0, "first", "1");
+        struct bruit_kv_stat former = kv_stat(w, 0);
+        world_run(w, 100 * MS);
+        kv_put(w, 0, "second", "2");
+        world_run(w, 100 * MS);
+        assert_true(renews_at(w, round * 10 * S));
+        world_run(w, 150 * MS);
+        for (int durable = 0; durable <= 3; durable++) {
+            assert_int_equal(is_exposed(w, former.actor, former.counter), durable >= 1);
+            assert_int_equal(is_exposed(w, former.actor, former.counter + 1), durable >= 2);
+            assert_int_equal(is_exposed(w, kv_stat(w, 0).actor, 1), durable >= 3);
+            world_run(w, 100 * MS);
+        }
+    }
+    world_run(w, 5 * S);
+    assert_true(kv_all_equal(w));
+    world_free(w);
+}
+
+/* The writes spread from memory then, so the next jump finds nothing that waits. */
+static void test_a_disk_that_fails_ends_the_wait_of_a_former_actor(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 2, NULL, true);
+    w->disk_delay = 400 * MS;
+    w->nodes[0].disk_error = BRUIT_EIO;
+    kv_put(w, 0, "waits", "1");
+    assert_true(renews_at(w, 10 * S));
+    world_run(w, 2 * S);
+    assert_true(kv_has(w, 1, "waits", "1"));
+    w->nodes[0].disk_error = 0;
+    world_run(w, 30 * S);
+    kv_put(w, 0, "waits", "2");
+    assert_true(renews_at(w, 20 * S));
+    world_run(w, 2 * S);
+    assert_true(kv_has(w, 1, "waits", "2"));
+    world_free(w);
+}
+
 /* The peer holds the last write, and a stop must still hand over the one that the actor before has made. */
 static void test_a_new_actor_does_not_confirm_earlier_writes(void **state)
 {
@@ -187,6 +238,8 @@ int main(void)
         cmocka_unit_test(test_a_write_after_a_stall_stays),
         cmocka_unit_test(test_a_write_after_a_jump_of_the_wall_clock_stays),
         cmocka_unit_test(test_a_waiting_write_does_not_keep_the_actor),
+        cmocka_unit_test(test_the_writes_of_each_former_actor_show_one_by_one),
+        cmocka_unit_test(test_a_disk_that_fails_ends_the_wait_of_a_former_actor),
         cmocka_unit_test(test_a_new_actor_does_not_confirm_earlier_writes),
         cmocka_unit_test(test_repeated_jumps_cost_few_actors),
         cmocka_unit_test(test_a_jump_of_the_clock_does_not_move_the_wall_time),
