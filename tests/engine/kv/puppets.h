@@ -5,6 +5,7 @@
 #ifndef BR_TEST_ENGINE_KV_PUPPETS_H
 #define BR_TEST_ENGINE_KV_PUPPETS_H
 
+#include "engine/engine.h"
 #include "module/kv/core.h"
 #include "module/kv/replication.h"
 #include "module/kv/store/map.h"
@@ -239,6 +240,32 @@ static inline struct bruit_kv_stat stat_now(void)
 static inline bruit_node member_of(uint32_t node)
 {
     return bruit_member_find(engine, bruit_text(w->nodes[node].name));
+}
+
+/* An owned write of their actor arrives at this very moment, and no tick follows yet. */
+static inline void deliver_owned(const char *owner, uint64_t counter, struct br_kv_owner_life life)
+{
+    struct br_kv_past named = br_kv_owner_life_attribute(life, their_dot(counter));
+    begin_message(BR_KV_WRITE);
+    br_kv_write_tell(&out, &(struct br_kv_tell){0});
+    br_kv_write_item(&out,
+                     &(struct br_kv_write){.key = bruit_text(key_name(counter)),
+                                           .dot = their_dot(counter),
+                                           .hlc = counter,
+                                           .life = BR_KV_OWNED,
+                                           .owner = bruit_text(owner),
+                                           .past = &named,
+                                           .past_count = life.number != 0 || life.is_writer},
+                     true);
+    bruit_host_input(br_kv_of(engine)->host, w->now);
+    br_kv_dispatch(br_kv_of(engine), member_of(1), br_writer_bytes(&out));
+}
+
+/* As if the cluster listed our name at another address. No sync asks, so only the test ends that. */
+static inline void hold_name(bool is_held)
+{
+    engine->name_wait.since = is_held ? w->now : BRUIT_NEVER;
+    engine->name_wait.retry_at = is_held ? w->now + 1000 * S : BRUIT_NEVER;
 }
 
 /* ---- beginnings ---- */
