@@ -184,6 +184,26 @@ static void test_the_time_of_a_stall_does_not_count(void **state)
     assert_in_range(w->now, start + GIVE_UP + 2700 * MS, start + GIVE_UP + 3 * S);
 }
 
+/* The answers go to our former address meanwhile, so the peers get their whole time afterwards. */
+static void test_the_wait_begins_anew_when_our_name_is_no_longer_held_elsewhere(void **state)
+{
+    (void)state;
+    w->config.push_pull_interval = 0;
+    begin_waiting(1);
+    for (bruit_time held = S; held <= 2 * GIVE_UP; held += 2 * GIVE_UP - S) {
+        world_run(w, 20 * S);
+        hold_name(true);
+        forget_heard();
+        assert_false(world_wait(w, is_synced, held));
+        assert_int_equal(count_of(1, PING), 5 * held / S);
+        hold_name(false);
+        bruit_time freed = w->now;
+        assert_true(world_wait(w, is_synced, 200 * S) && stat_now().has_given_up);
+        assert_in_range(w->now, freed + GIVE_UP - 200 * MS, freed + GIVE_UP); /* the last round has noted it */
+        expect_join();
+    }
+}
+
 static void test_a_peer_that_is_held_back_holds_us_back_until_it_says_otherwise(void **state)
 {
     char why[BRUIT_KV_WHY_MAX];
@@ -466,6 +486,7 @@ int main(void)
         TEST(test_a_peer_that_has_given_up_prolongs_no_wait_by_its_source),
         TEST(test_a_store_that_serves_in_company_goes_on_when_a_stranger_pings_it),
         TEST(test_the_time_of_a_stall_does_not_count),
+        TEST(test_the_wait_begins_anew_when_our_name_is_no_longer_held_elsewhere),
         TEST(test_a_peer_that_is_held_back_holds_us_back_until_it_says_otherwise),
         TEST(test_a_synced_peer_is_our_source_until_it_has_restarted_or_we_give_up),
         TEST(test_a_source_that_is_silent_for_a_round_makes_way),
