@@ -126,6 +126,120 @@ static void test_a_value_for_a_life_that_has_left_a_grace_ago_never_shows_and_is
     assert_int_equal(stat_now().keys, 0);
 }
 
+/* `life` 0 names none. */
+static void receive_owned(const char *owner, uint64_t counter, uint32_t life)
+{
+    deliver_owned(owner, counter, (struct br_kv_owner_life){.number = life});
+}
+
+/* n2 says goodbye now. Returns the life that it names. */
+static uint32_t begin_with_a_goodbye(void)
+{
+    w->config.gossip_to_the_dead = 8 * GRACE;
+    w->config.watch = BRUIT_WATCH_ON;
+    begin_with_a_disk(2);
+    world_leave(w, 2, S);
+    while (world_state(w, 0, 2) != BRUIT_LEFT)
+        world_run(w, MS);
+    uint32_t life = br_kv_life_of_owner(br_kv_of(engine), bruit_text("n2")).number;
+    assert_int_not_equal(life, 0);
+    return life;
+}
+
+static void crash_and_restart(void)
+{
+    world_kill(w, 0);
+    kv_restart(w, 0, 1);
+    engine = w->nodes[0].engine;
+}
+
+static void test_a_value_for_a_life_that_has_left_gets_the_rest_of_its_grace(void **state)
+{
+    (void)state;
+    uint32_t life = begin_with_a_goodbye();
+    bruit_time goodbye = w->now;
+    world_run(w, 20 * S);
+    receive_owned("n2", 1, life);
+    world_settle(w, 0);
+    assert_turns_at(key_name(1), goodbye + GRACE, false);
+    world_run(w, 5 * S);
+    receive_owned("n2", 2, life);
+    assert_false(shows(key_name(2)));
+}
+
+/* The first value shows that the owner has ended. The second may be of a life that we have missed. */
+static void test_a_value_of_another_life_gets_a_whole_grace_beside_one_that_has_left(void **state)
+{
+    (void)state;
+    uint32_t life = begin_with_a_goodbye();
+    world_run(w, GRACE + 10 * S);
+    assert_int_equal(owners()->count, 0);
+    receive_owned("n2", 1, life);
+    assert_false(shows(key_name(1)));
+    receive_owned("n2", 2, life ^ 1);
+    world_settle(w, 0);
+    bruit_time came = w->now;
+    world_run(w, 10 * S);
+    receive_owned("n2", 3, life); /* it does not cut that grace short */
+    world_settle(w, 0);
+    assert_false(shows(key_name(1)) || shows(key_name(3)));
+    assert_turns_at(key_name(2), came + GRACE, false);
+}
+
+/* Its grace is over, so only the turns of the deletes remain. n0 comes first for about half of the keys. */
+static void test_late_values_of_a_life_that_has_left_are_deleted_a_grace_after_the_first_has_come(void **state)
+{
+    (void)state;
+    uint32_t life = begin_with_a_goodbye();
+    world_run(w, GRACE + 10 * S);
+    bruit_time came = w->now;
+    for (uint64_t counter = 1; counter <= 16; counter++) {
+        receive_owned("n2", counter, life);
+        world_settle(w, 0);
+        world_run(w, S);
+    }
+    const struct br_kv_store *store = &br_kv_of(engine)->store;
+    world_run_until(w, came + GRACE - 1);
+    assert_int_equal(store->owned_count, 16);
+    world_run(w, 1);
+    assert_in_range(store->owned_count, 4, 12);
+    world_run(w, 2 * GRACE);
+    assert_int_equal(store->owned_count, 0);
+}
+
+static void test_no_value_prolongs_a_grace_that_a_predecessor_has_begun(void **state)
+{
+    (void)state;
+    begin_without_lives(2);
+    tell_owned("n2", 1);
+    world_run_until(w, lose(2) + 20 * S); /* the disk has noted 16 s */
+    crash_and_restart();
+    bruit_time start = w->now;
+    world_run(w, 5 * S);
+    receive_owned("n2", 2, 0);
+    world_run_until(w, start + GRACE - 16 * S - 100 * MS);
+    assert_true(shows(key_name(1)) && shows(key_name(2)));
+    world_run(w, 1200 * MS);
+    assert_false(shows(key_name(1)) || shows(key_name(2)));
+}
+
+/* Alone, we know of the goodbye from the disk. It says nothing about the life of a value that comes later. */
+static void test_a_goodbye_on_the_disk_ends_only_the_values_of_its_life(void **state)
+{
+    (void)state;
+    receive_owned("n2", 1, begin_with_a_goodbye());
+    world_settle(w, 0);
+    world_run(w, 5 * S);
+    world_kill(w, 1);
+    crash_and_restart();
+    world_run(w, S);
+    receive_owned("n2", 2, 0);
+    assert_true(shows(key_name(1)));
+    world_run(w, 2 * GRACE);
+    assert_false(shows(key_name(1)));
+    assert_true(shows(key_name(2)));
+}
+
 static void test_a_stall_begins_the_grace_anew_and_shows_no_hidden_value(void **state)
 {
     (void)state;
@@ -194,6 +308,29 @@ static void test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets
         forget_heard();
         world_run(w, 20 * S);
         EXPECT_NONE(2, PING);
+    }
+}
+
+/* A host that stalls often must still show the values again. But in a grace, the owner may have ended once more. */
+static void test_the_wait_after_a_return_goes_on_after_a_stall_unless_that_has_lasted_a_grace(void **state)
+{
+    (void)state;
+    begin_without_lives(2);
+    put_for("n2", "job");
+    for (bruit_time gap = GRACE - 1; gap <= GRACE; gap++) {
+        world_run_until(w, lose(2) + GRACE + S);
+        bring_back(2);
+        world_run(w, S);
+        pong(2, 0);
+        bruit_time end = w->now + GRACE;
+        world_run(w, 10 * S);
+        bruit_time due = bruit_deadline(engine);
+        for (uint32_t node = 0; node < w->count; node++) /* or the others would fail n0 */
+            world_pause(w, node);
+        world_run_until(w, due + gap);
+        for (uint32_t node = 0; node < w->count; node++)
+            world_resume(w, node);
+        assert_turns_at("job", gap == GRACE ? w->now + GRACE : end + gap, true);
     }
 }
 
@@ -364,6 +501,7 @@ int main(void)
         TEST(test_only_a_stall_of_a_second_begins_the_grace_anew),
         TEST(test_a_value_that_comes_after_the_end_begins_another_grace),
         TEST(test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets_a_grace_to_delete),
+        TEST(test_the_wait_after_a_return_goes_on_after_a_stall_unless_that_has_lasted_a_grace),
         TEST(test_an_owner_that_finds_an_old_value_late_takes_its_answer_back),
         TEST(test_each_incomplete_owner_says_for_itself_that_it_is_settled),
         TEST(test_a_full_store_says_that_it_is_settled),
@@ -375,6 +513,11 @@ int main(void)
         TEST(test_an_owner_without_values_costs_nothing_after_its_grace),
         TEST(test_the_grace_of_an_unknown_owner_runs_only_in_company),
         TEST(test_a_value_for_a_life_that_has_left_a_grace_ago_never_shows_and_is_deleted),
+        TEST(test_a_value_for_a_life_that_has_left_gets_the_rest_of_its_grace),
+        TEST(test_a_value_of_another_life_gets_a_whole_grace_beside_one_that_has_left),
+        TEST(test_late_values_of_a_life_that_has_left_are_deleted_a_grace_after_the_first_has_come),
+        TEST(test_no_value_prolongs_a_grace_that_a_predecessor_has_begun),
+        TEST(test_a_goodbye_on_the_disk_ends_only_the_values_of_its_life),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
