@@ -62,6 +62,36 @@ static void test_a_contest_that_was_decided_does_not_return_with_the_next_one(vo
     assert_true(is_contested("b") && !is_contested("a"));
 }
 
+/* Five outnumber four strangers, but not four and a rival. Whether the list was kept shows when we lose one. */
+static void test_a_rival_counts_beside_strangers_only_until_the_review_of_its_contest(void **state)
+{
+    for (int is_reviewed = 0; is_reviewed <= 1; is_reviewed++) {
+        if (is_reviewed)
+            assert_true(tear_down(state) == 0 && set_up(state) == 0);
+        begin("abcd");
+        say_failed("abcd", 1);
+        say_replaced("a", 2);
+        say_alive("bcd", 2);
+        world_run(w, is_reviewed ? options.reap_interval : 0);
+        tell("b", "wxyz", lost);
+        say_failed("d", 2);
+        assert_int_equal(is_in_doubt("x"), !is_reviewed);
+    }
+}
+
+static void test_a_decided_contest_leaves_nothing_in_the_syncs_of_a_later_narrow_majority(void **state)
+{
+    (void)state;
+    begin("abcd");
+    say_failed("abcd", 1);
+    say_replaced("a", 2);
+    say_alive("bcd", 2);
+    world_run(w, options.reap_interval);
+    say_failed("cd", 2);
+    assert_true(total() == 5 && !bruit_is_cut_off(engine) && !is_contested("a"));
+    assert_int_equal(unreached().count, 0);
+}
+
 static void test_a_name_that_the_view_has_forgotten_is_contested_only_at_another_address(void **state)
 {
     (void)state;
@@ -408,6 +438,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_name_is_contested_until_there_is_a_majority_against_its_former_holder),
         TEST(test_a_contest_that_was_decided_does_not_return_with_the_next_one),
+        TEST(test_a_rival_counts_beside_strangers_only_until_the_review_of_its_contest),
+        TEST(test_a_decided_contest_leaves_nothing_in_the_syncs_of_a_later_narrow_majority),
         TEST(test_a_name_that_the_view_has_forgotten_is_contested_only_at_another_address),
         TEST(test_a_silent_member_counts_for_a_rival_until_it_is_removed),
         TEST(test_silent_members_count_for_a_rival_only_as_far_as_they_have_counted_together),
