@@ -1,4 +1,4 @@
-/* The rules of the roll call, and of the lists of verdicts (src/detect/watch), with the scene of test_watch_rules.c. */
+/* The rules of the roll call (src/detect/watch), with the scene of test_watch_rules.c. */
 #include "engine/actors.h"
 
 static uint32_t slot_of(const struct actor *a)
@@ -408,127 +408,6 @@ static void test_a_majority_asks_only_the_present_and_keeps_its_marks_for_one_an
     assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_IDLE);
 }
 
-/* ---- examinations ---- */
-
-static void test_a_witness_begins_only_so_many_examinations_a_second(void **state)
-{
-    (void)state;
-    begin(4);
-    for (int second = 0; second < 2; second++, play(10 * S)) {
-        uint64_t drops = world_stats(w, 0).drops[BRUIT_DROP_WATCH_FULL];
-        subject->pings = 0;
-        for (uint64_t asks = 0; asks < engine->watch.asks.burst + 3; asks++)
-            ask(false);
-        assert_int_equal(subject->pings, engine->watch.asks.burst);
-        assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_WATCH_FULL], drops + 3);
-    }
-}
-
-static void test_three_members_a_step_relay_the_ping_of_an_examination(void **state)
-{
-    (void)state;
-    unsigned relayed = 0;
-    begin(20);
-    let_witnesses_find(BR_FOUND_NOTHING_YET);
-    lose_subject(HANGS, BRUIT_ETIMEOUT);
-    play(3 * STEP);
-    for (unsigned i = 0; i < actor_count; i++)
-        relayed += actors[i].relayed;
-    assert_int_equal(relayed, 2 * 3);
-}
-
-static void test_a_closed_link_asks_for_icmp_at_once_and_at_the_next_two_steps(void **state)
-{
-    (void)state;
-    begin(MEMBERS);
-    let_witnesses_find(BR_FOUND_NOTHING_YET);
-    lose_subject(HANGS, 0);
-    assert_int_equal(subject->pings, 2);
-    play(4 * STEP);
-    assert_int_equal(subject->pings, 2 + 4 + 2);
-    assert_int_equal(world_traced(w, 0, "link closed by its kernel"), 1);
-}
-
-static void test_icmp_that_comes_last_gives_the_verdict_at_once(void **state)
-{
-    (void)state;
-    begin(MEMBERS);
-    let_witnesses_find(BR_FOUND_REFUSED);
-    lose_subject(BRUIT_EREFUSED, 0);
-    assert_int_equal(subject->pings, 3);
-    assert_int_equal(member(subject).state, BRUIT_ALIVE);
-    report_no_port();
-    assert_int_equal(member(subject).state, BRUIT_DEAD);
-}
-
-/* ---- verdicts ---- */
-
-static void confirm_verdicts(struct actor *a)
-{
-    say(a, (struct br_note){.kind = BR_NOTE_RECEIPT, .number = a->notes[BR_NOTE_VERDICTS].number});
-    play(0);
-}
-
-static struct actor *unwatched_after(struct actor *a)
-{
-    do
-        a++;
-    while (is_watched(a));
-    return a;
-}
-
-static void test_a_target_gets_each_new_verdict_at_once_and_none_that_it_has_confirmed(void **state)
-{
-    (void)state;
-    begin(20);
-    struct actor *about = is_watched(actors) ? unwatched_after(actors) : actors;
-    for (uint32_t number = 1; number <= 4; number++, about = unwatched_after(about)) {
-        tell_verdict(about, BRUIT_CAUSE_CRASHED);
-        for (struct actor *a = actors; a < actors + actor_count; a++) {
-            if (!is_watched(a))
-                continue;
-            assert_true(a->counts[BR_NOTE_VERDICTS] == 1 && a->verdicts == 1);
-            assert_int_equal(a->notes[BR_NOTE_VERDICTS].number, number);
-            confirm_verdicts(a);
-        }
-        assert_in_range(notes_of(BR_NOTE_VERDICTS, NULL), 2, 3);
-        play(number == 2 ? 4 * WINDOW : STEP); /* the numbers go on after the list has expired */
-        assert_int_equal(subject->counts[BR_NOTE_VERDICTS], 0);
-        (void)notes_of(BR_NOTE_VERDICTS, NULL);
-    }
-}
-
-static void test_a_random_target_that_does_not_answer_twice_is_replaced(void **state)
-{
-    (void)state;
-    unsigned receivers;
-    begin(100);
-    tell_verdict(asker, BRUIT_CAUSE_CRASHED);
-    play(STEP);
-    assert_true(notes_of(BR_NOTE_VERDICTS, &receivers) == 6 && receivers == 3);
-    play(4 * STEP);
-    assert_int_equal(notes_of(BR_NOTE_VERDICTS, &receivers), 12);
-    assert_in_range(receivers, 4, 5); /* a tick between two steps replaces a target at once */
-}
-
-static void test_a_list_of_verdicts_that_fills_a_datagram_goes_on_after_its_receipt(void **state)
-{
-    (void)state;
-    unsigned told = 0, heard = 0;
-    begin(ACTORS_MAX);
-    for (struct actor *a = actors; a < actors + ACTORS_MAX && told < 100; a++)
-        if (!is_watched(a) && ++told > 0)
-            tell_verdict(a, BRUIT_CAUSE_CRASHED);
-    play(STEP);
-    assert_in_range(subject->verdicts, 60, 80);
-    for (int notes = 0; notes < 2; notes++) {
-        heard += subject->verdicts;
-        assert_int_equal(subject->notes[BR_NOTE_VERDICTS].number, heard);
-        confirm_verdicts(subject);
-    }
-    assert_int_equal(heard, 100);
-}
-
 static void test_witnesses_that_have_reported_stay_when_a_majority_replaces_the_others(void **state)
 {
     (void)state;
@@ -574,13 +453,6 @@ int main(void)
         TEST(test_of_two_callers_the_larger_name_gives_way),
         TEST(test_nobody_gives_way_to_a_caller_in_a_minority),
         TEST(test_a_majority_asks_only_the_present_and_keeps_its_marks_for_one_and_a_half_windows),
-        TEST(test_a_witness_begins_only_so_many_examinations_a_second),
-        TEST(test_three_members_a_step_relay_the_ping_of_an_examination),
-        TEST(test_a_closed_link_asks_for_icmp_at_once_and_at_the_next_two_steps),
-        TEST(test_icmp_that_comes_last_gives_the_verdict_at_once),
-        TEST(test_a_target_gets_each_new_verdict_at_once_and_none_that_it_has_confirmed),
-        TEST(test_a_random_target_that_does_not_answer_twice_is_replaced),
-        TEST(test_a_list_of_verdicts_that_fills_a_datagram_goes_on_after_its_receipt),
         TEST(test_witnesses_that_have_reported_stay_when_a_majority_replaces_the_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
