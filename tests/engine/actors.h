@@ -33,6 +33,9 @@ static struct actor {
     uint32_t silence; /* in milliseconds */
     size_t link;      /* the line of n0's watch link, plus 1 */
     unsigned pings, relayed, suspicions, alives, dials, counts[NOTE_KINDS], verdicts;
+    unsigned relayed_to; /* how often n0 has asked another member to ping this one */
+    struct actor *relay; /* the last of those */
+    bool acks_relays;    /* it answers those pings */
     uint32_t seq;
     struct br_note notes[NOTE_KINDS]; /* the newest, without their bytes */
 } actors[ACTORS_MAX];
@@ -79,13 +82,26 @@ static inline void hear_note(struct actor *a, struct bruit_bytes body)
                                 .silence_ms = a->silence});
 }
 
+static inline void hear_indirect_ping(struct actor *relay, struct bruit_bytes body)
+{
+    struct br_indirect_ping ping;
+    assert_int_equal(br_indirect_ping_decode(&ping, body), 0);
+    struct actor *target = &actors[ping.target.data[ping.target.size - 1] - 1];
+    relay->relayed++;
+    target->relayed_to++;
+    target->relay = relay;
+    if (relay->acks && target->acks_relays)
+        peer_ack(peer, ping.seq);
+}
+
 static inline void hear_leaf(const struct peer_leaf *leaf)
 {
     struct actor *a = actor_at(&leaf->to);
     struct br_ping ping;
-    a->relayed += leaf->type == BR_INDIRECT_PING;
     a->suspicions += leaf->type == BR_SUSPECT;
     a->alives += leaf->type == BR_ALIVE;
+    if (leaf->type == BR_INDIRECT_PING)
+        hear_indirect_ping(a, leaf->body);
     if (leaf->type == BR_WATCH)
         hear_note(a, leaf->body);
     if (leaf->type != BR_PING || br_ping_decode(&ping, leaf->body) != 0)

@@ -427,6 +427,105 @@ static void test_witnesses_that_have_reported_stay_when_a_majority_replaces_the_
     assert_true(notes_of(BR_NOTE_ASK, &asked) == 3 * BR_WITNESSES && asked == BR_WITNESSES);
 }
 
+/* ---- relays and connections ---- */
+
+/* Returns after the four passes without relays. `present` members answer beside the asker. */
+static void call_in_minority(unsigned count, unsigned present)
+{
+    w->config.probe_interval = RARELY;
+    begin(count);
+    silence_most(present, HANGS);
+    provoke_call(HANGS, BRUIT_ETIMEOUT);
+    play(3 * STEP);
+    for (struct actor *a = actors; a < actors + count; a++)
+        assert_true(a == subject || a->relayed_to == 0); /* the examination has relays of its own */
+}
+
+static void test_the_present_relay_in_turn_and_each_pass_begins_one_relay_further(void **state)
+{
+    struct actor *relays[3];
+    unsigned count = 0;
+    (void)state;
+    call_in_minority(20, 2);
+    for (struct actor *a = actors; a < actors + actor_count; a++)
+        if (a->acks && count < 3)
+            relays[count++] = a;
+    assert_int_equal(count, 3);
+    for (unsigned pass = 1, first = 3; pass <= 7; pass++, first++) {
+        play(STEP);
+        unsigned turn = 0;
+        for (struct actor *a = actors; a < actors + actor_count; turn += !a++->acks) {
+            if (a == subject)
+                continue;
+            assert_int_equal(a->relayed_to, a->acks ? 0 : pass);
+            while (pass == 1 && !a->acks && first < 6 && a->relay != relays[(first + turn) % 3])
+                first++;
+            assert_true(a->acks || a->relay == relays[(first + turn) % 3]);
+        }
+    }
+}
+
+static void test_above_32_members_the_silent_take_turns_so_that_a_pass_has_32_relayed_calls_at_most(void **state)
+{
+    static const struct {
+        unsigned members, passes;
+    } cases[] = {{32, 1}, {33, 2}, {64, 2}, {65, 3}, {128, 4}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        if (i > 0)
+            assert_true(tear_down(state) == 0 && set_up(state) == 0);
+        call_in_minority(cases[i].members - 1, 2);
+        for (unsigned pass = 1, before = 0; pass <= 2 * cases[i].passes; pass++) {
+            unsigned calls = 0;
+            play(STEP);
+            for (struct actor *a = actors; a < actors + actor_count; a++) {
+                if (a != subject && pass % cases[i].passes == 0)
+                    assert_int_equal(a->relayed_to, a->acks ? 0 : pass / cases[i].passes);
+                calls += a != subject ? a->relayed_to : 0;
+            }
+            assert_in_range(calls - before, 1, 32);
+            before = calls;
+        }
+    }
+}
+
+static void test_a_member_that_answers_through_a_relay_is_present(void **state)
+{
+    (void)state;
+    call_in_minority(MEMBERS, 0);
+    struct actor *behind = actors;
+    while (behind->acks || is_watched(behind) || behind == subject)
+        behind++;
+    behind->acks_relays = true;
+    play(WINDOW);
+    assert_true(behind->relayed_to == 1 && count_absent() == MEMBERS - 2);
+    assert_false(br_watch_is_absent(&engine->watch, slot_of(behind)));
+}
+
+/* Three connections open just before the call ends. The member of the last one has answered a ping meanwhile. */
+static void test_an_absent_member_is_stalled_if_its_connection_has_opened_and_not_yet_ended(void **state)
+{
+    struct actor *opened[3], *a = actors;
+    (void)state;
+    call_in_minority(12, 0);
+    play(WINDOW - 4 * STEP);
+    for (unsigned count = 0; count < 3; a++)
+        if (!a->acks && !is_watched(a) && a != subject)
+            opened[count++] = a;
+    peer_ack(peer, opened[2]->seq);
+    play(0);
+    for (unsigned i = 0; i < 3; i++) {
+        struct world_line *line = world_line_to(w, &opened[i]->addr);
+        assert_non_null(line);
+        world_line_opened(w, line);
+    }
+    play(STEP);
+    for (a = actors; a < actors + actor_count; a++) {
+        assert_int_equal(br_watch_is_absent(&engine->watch, slot_of(a)), a != asker && a != opened[2]);
+        assert_int_equal(br_cause_kind(cause_of(a)) == BRUIT_CAUSE_STALLED, a == opened[0] || a == opened[1]);
+    }
+    assert_non_null(world_line_to(w, &opened[0]->addr));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -454,6 +553,10 @@ int main(void)
         TEST(test_nobody_gives_way_to_a_caller_in_a_minority),
         TEST(test_a_majority_asks_only_the_present_and_keeps_its_marks_for_one_and_a_half_windows),
         TEST(test_witnesses_that_have_reported_stay_when_a_majority_replaces_the_others),
+        TEST(test_the_present_relay_in_turn_and_each_pass_begins_one_relay_further),
+        TEST(test_above_32_members_the_silent_take_turns_so_that_a_pass_has_32_relayed_calls_at_most),
+        TEST(test_a_member_that_answers_through_a_relay_is_present),
+        TEST(test_an_absent_member_is_stalled_if_its_connection_has_opened_and_not_yet_ended),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
