@@ -215,6 +215,60 @@ static void test_after_a_silent_peer_comparisons_follow_each_other_quickly(void 
     assert_in_range(time_until(BR_KV_DIGEST, 2 * S), 490 * MS, 1010 * MS);
 }
 
+/* Sixteen real members, which have nothing left to compare. Two are an eighth of them. */
+static void begin_with_a_crowd(bool is_in_use)
+{
+    options.sync_interval = 1000 * S;
+    world_free(w);
+    w = kv_cluster_with(3, 16, &options, false);
+    engine = w->nodes[0].engine;
+    if (is_in_use)
+        kv_put(w, 0, "key", "value");
+    world_run(w, 20 * S);
+}
+
+/* Only the module of n0 is told, so the time is exact and the cluster keeps its size. */
+static uint64_t comparisons_after_a_failure(bruit_time duration)
+{
+    uint64_t before = stat_now().syncs;
+    br_kv_sync_member(br_kv_of(engine), member_of(1), BRUIT_CHANGE_FAILED);
+    world_settle(w, 0);
+    world_run(w, duration);
+    return stat_now().syncs - before;
+}
+
+static void test_comparisons_hurry_for_ten_seconds_when_more_than_an_eighth_fails_in_a_row(void **state)
+{
+    (void)state;
+    begin_with_a_crowd(true);
+    for (int row = 0; row < 2; row++) {
+        assert_int_equal(comparisons_after_a_failure(10 * S), 0);
+        assert_int_equal(comparisons_after_a_failure(10 * S), 0);
+        assert_in_range(comparisons_after_a_failure(11100 * MS), 10, 21); /* every 0.5 to 1 s */
+        uint64_t syncs = stat_now().syncs;
+        world_run(w, 10 * S);
+        assert_int_equal(stat_now().syncs, syncs);
+    }
+}
+
+static void test_failures_more_than_ten_seconds_apart_do_not_add_up(void **state)
+{
+    (void)state;
+    begin_with_a_crowd(true);
+    for (int pair = 0; pair < 3; pair++) {
+        assert_int_equal(comparisons_after_a_failure(S), 0);
+        assert_int_equal(comparisons_after_a_failure(10 * S + 1), 0);
+    }
+}
+
+static void test_an_unused_store_does_not_hurry(void **state)
+{
+    (void)state;
+    begin_with_a_crowd(false);
+    for (int failure = 0; failure < 4; failure++)
+        assert_int_equal(comparisons_after_a_failure(2 * S), 0);
+}
+
 /* ---- owned values ---- */
 
 static void tell_owned(uint64_t counter, const char *owner, const struct br_kv_owner_life *life)
@@ -314,6 +368,9 @@ int main(void)
         TEST(test_a_digest_with_data_ends_the_long_interval_of_an_unused_store_once),
         TEST(test_the_pause_after_failures_is_at_most_twelve_intervals),
         TEST(test_after_a_silent_peer_comparisons_follow_each_other_quickly),
+        TEST(test_comparisons_hurry_for_ten_seconds_when_more_than_an_eighth_fails_in_a_row),
+        TEST(test_failures_more_than_ten_seconds_apart_do_not_add_up),
+        TEST(test_an_unused_store_does_not_hurry),
         TEST(test_a_value_that_an_earlier_life_of_ours_wrote_ends_and_one_written_for_us_stays),
         TEST(test_a_removal_without_memory_is_repeated_after_a_second),
         TEST(test_each_owner_has_its_own_grace_period),
