@@ -473,6 +473,7 @@ static void test_above_32_members_the_silent_take_turns_so_that_a_pass_has_32_re
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         if (i > 0)
             assert_true(tear_down(state) == 0 && set_up(state) == 0);
+        struct actor *earlier_relays[128] = {0};
         call_in_minority(cases[i].members - 1, 2);
         for (unsigned pass = 1, before = 0; pass <= 2 * cases[i].passes; pass++) {
             unsigned calls = 0;
@@ -481,6 +482,10 @@ static void test_above_32_members_the_silent_take_turns_so_that_a_pass_has_32_re
                 if (a != subject && pass % cases[i].passes == 0)
                     assert_int_equal(a->relayed_to, a->acks ? 0 : pass / cases[i].passes);
                 calls += a != subject ? a->relayed_to : 0;
+                if (a != subject && !a->acks && pass % cases[i].passes == 0) {
+                    assert_ptr_not_equal(a->relay, earlier_relays[a - actors]);
+                    earlier_relays[a - actors] = a->relay;
+                }
             }
             assert_in_range(calls - before, 1, 32);
             before = calls;

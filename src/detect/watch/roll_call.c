@@ -252,26 +252,30 @@ static uint32_t next_relay(struct br_watch *w)
     return 0;
 }
 
-/*
- * Only our own line to a silent member may be broken. A call through a relay costs three datagrams. So in a large
- * cluster the silent take turns, and a pass makes at most about ALL_CALL_MAX of these calls.
- */
+/* A call through a relay costs three datagrams. So the silent take turns, and each has one in so many passes. */
+static uint32_t passes_a_turn(const struct br_watch *w)
+{
+    return 1 + (br_view_live_count(&w->core->view) - 1) / ALL_CALL_MAX;
+}
+
+/* Only our own line to a silent member may be broken. */
 static void call_through_relay(struct br_watch *w, uint32_t slot)
 {
-    uint32_t shares = 1 + (br_view_live_count(&w->core->view) - 1) / ALL_CALL_MAX;
-    uint32_t relay = (slot + w->roll.passes) % shares == 0 ? next_relay(w) : 0;
+    uint32_t relay = (slot + w->roll.passes) % passes_a_turn(w) == 0 ? next_relay(w) : 0;
     if (relay != 0)
         br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relay, .about = slot,
                                           .seq = br_watch_seq(w, slot, false)});
 }
 
-/* Each pass begins one relay further, so that a silent member is not always called through the same one. */
+/* Each round of turns begins one relay further, so that a silent member is not always called through the same one. */
 static void begin_next_pass(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     roll->cursor = 0;
     roll->passes++;
     roll->step_at = br_time_add(w->core->now, w->step);
+    if (roll->passes % passes_a_turn(w) != passes_due(roll) % passes_a_turn(w))
+        return;
     roll->relay = roll->first_relay;
     roll->first_relay = next_relay(w);
 }

@@ -103,7 +103,7 @@ struct br_roll_call {
     uint32_t cursor;      /* the slot at which this pass goes on */
     uint32_t dial_cursor; /* the same for connections */
     uint32_t relay;       /* the member that has relayed last */
-    uint32_t first_relay; /* what that was when this pass began */
+    uint32_t first_relay; /* what that was when this round of turns began */
     uint8_t stage;        /* enum br_roll_call_stage */
     bool has_lost;        /* the absent have failed, and we have counted no majority since */
     bool is_recount;      /* a majority has answered, and is called once more */
