@@ -1,8 +1,8 @@
 /*
  * Examinations: ping a member at each step, dial it, and ask witnesses to do the same.
  *
- * This file gathers the evidence, as watcher and as witness, and judge.c says what it proves. The watcher repeats its
- * ask at each step, and a witness answers each one, so no single loss matters.
+ * This file gathers the evidence, as watcher and as witness. witnesses.c asks the others, and judge.c says what the
+ * evidence proves. The watcher repeats its ask at each step, and a witness answers each one, so no single loss matters.
  *
  * The close of a link can overtake the last datagrams of a process. So only an answer that was asked for after the
  * close outweighs it.
@@ -11,7 +11,6 @@
 #include "base/check.h"
 #include "codec/addr.h"
 #include "detect/watch/parts.h"
-#include "member/pick.h"
 
 /* A kernel sends only about six ICMP errors at once. */
 #define ICMP_TRIES 3
@@ -21,11 +20,6 @@
 #define SIGNS_OF_A_CRASH (BRUIT_EVIDENCE_CLOSED | BRUIT_EVIDENCE_REFUSED | BRUIT_EVIDENCE_NO_PORT)
 /* Nearly all examinations of a healthy member end within these steps, and then nothing is gossiped. */
 #define STEPS_BEFORE_SUSPICION 4
-/* So many members are asked to relay before a verdict. Three at each step are enough for the default window. */
-#define RELAYS_WANTED 48
-#define RELAYS_A_STEP 3
-/* What all examinations together may ask at a step to keep up, so that a large partition causes no flood. */
-#define RELAYS_IN_HASTE 192
 
 static const char *finding_text(unsigned finding)
 {
@@ -162,17 +156,12 @@ void br_exams_abandon(struct br_watch *w)
 
 /* ---- gathering evidence ---- */
 
-static uint32_t seq_of(const struct br_watch *w, const struct br_exam *exam)
-{
-    return br_watch_seq(w, exam->slot, exam->doubts_old_word);
-}
-
 static void doubt_old_word(struct br_watch *w, struct br_exam *exam)
 {
     if (exam->doubts_old_word)
         return;
     exam->doubts_old_word = true;
-    br_watch_ping_as(w, exam->slot, seq_of(w, exam));
+    br_watch_ping_as(w, exam->slot, br_exam_seq(w, exam));
 }
 
 static void dial_subject(struct br_watch *w, struct br_exam *exam)
@@ -189,7 +178,7 @@ static void ask_for_icmp(struct br_watch *w, const struct br_exam *exam)
     if ((exam->evidence & (BRUIT_EVIDENCE_CLOSED | BRUIT_EVIDENCE_NO_PORT)) == BRUIT_EVIDENCE_CLOSED)
         br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_PING,
                                           .slot = exam->slot,
-                                          .seq = seq_of(w, exam),
+                                          .seq = br_exam_seq(w, exam),
                                           .wants_refusal = true});
 }
 
@@ -211,7 +200,7 @@ static struct br_exam *new_exam(struct br_watch *w, uint32_t slot, bool doubts_o
     *exam = (struct br_exam){.slot = slot, .started = now, .silent_since = now, .doubts_old_word = doubts_old_word};
     renumber(w, exam);
     br_watch_set_timer(w, &exam->step_at, w->step);
-    br_watch_ping_as(w, slot, seq_of(w, exam));
+    br_watch_ping_as(w, slot, br_exam_seq(w, exam));
     return exam;
 }
 
@@ -241,114 +230,6 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
         dial_subject(w, exam);
     }
     return true;
-}
-
-static const struct br_witness *find_witness(const struct br_exam *exam, uint32_t slot)
-{
-    for (unsigned i = 0; i < exam->witness_count; i++)
-        if (exam->witnesses[i].slot == slot)
-            return &exam->witnesses[i];
-    return NULL;
-}
-
-static bool is_witness(const struct br_exam *exam, uint32_t slot)
-{
-    return find_witness(exam, slot) != NULL;
-}
-
-struct witness_choice {
-    const struct br_watch *watch;
-    const struct br_exam *exam;
-};
-
-static bool fits_witness(const void *context, uint32_t slot)
-{
-    const struct witness_choice *choice = context;
-    const struct br_watch *w = choice->watch;
-    return slot != choice->exam->slot && !is_witness(choice->exam, slot) && br_watch_takes_part(w, slot) &&
-           br_roll_call_admits_witness(w, slot);
-}
-
-/* Keeps the witnesses that still report, and replaces the others. */
-static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
-{
-    const struct br_exam before = *exam;
-    uint32_t slots[BR_WITNESSES];
-    uint8_t kept = 0;
-    for (unsigned i = 0; i < exam->witness_count; i++)
-        if (exam->witnesses[i].finding != BR_FOUND_NO_REPORT &&
-            exam->witnesses[i].reported_at >= br_exam_reports_due(w))
-            exam->witnesses[kept++] = exam->witnesses[i];
-    exam->witness_count = kept;
-    uint32_t count = kept == BR_WITNESSES ? 0
-                                          : br_pick(&w->core->view, &w->rng, BR_WITNESSES - kept,
-                                                    fits_witness, &(struct witness_choice){w, exam}, slots);
-    for (uint32_t i = 0; i < count; i++) {
-        const struct br_witness *earlier = find_witness(&before, slots[i]);
-        exam->witnesses[exam->witness_count++] =
-            (struct br_witness){.slot = slots[i], .asked_at = earlier != NULL ? earlier->asked_at : w->core->now};
-    }
-    exam->asked_at = br_time_max(w->core->now, 1);
-    exam->roll = w->roll.stage == BR_ROLL_CALL_MAJORITY ? w->roll.number : 0;
-}
-
-/*
- * How many relays to ask at this step. The window of `fast` has few steps, and after a roll call only one may be left.
- * If there is time, the first step asks none, because the witnesses nearly always settle the matter.
- */
-static uint32_t relays_due(const struct br_watch *w, const struct br_exam *exam)
-{
-    uint32_t wanted = w->core->view.count < RELAYS_WANTED ? w->core->view.count : RELAYS_WANTED;
-    uint32_t left = wanted > exam->relay_place ? wanted - exam->relay_place : 0;
-    bruit_time steps = br_time_since(w->core->now + 1, br_exam_window_end(w, exam)) / w->step + 1;
-    if (exam->steps == 1 && steps > 1)
-        return 0;
-    uint32_t due = (uint32_t)((left + steps - 1) / steps), most = RELAYS_IN_HASTE / w->exam_count;
-    due = due < most ? due : most;
-    return due > RELAYS_A_STEP ? due : RELAYS_A_STEP;
-}
-
-/*
- * Few members may still reach the subject, and five witnesses easily miss them. So others relay pings in turn, also
- * those that take no part in watching: they cannot testify to silence, but they can show that a member lives.
- *
- * A witness pings by itself. But one that reports a whole window of silence may speak from its view, and that may be
- * from a cut that has healed. So it relays too.
- */
-static void ask_relays(struct br_watch *w, struct br_exam *exam)
-{
-    const struct br_view *view = &w->core->view;
-    uint32_t due = relays_due(w, exam);
-    for (uint32_t seen = 0, asked = 0; seen < view->count && asked < due; seen++) {
-        uint32_t slot = view->order[exam->relay_place++ % view->count];
-        const struct br_witness *witness = find_witness(exam, slot);
-        if (slot == w->core->self || !br_view_is_live(view, slot) || slot == exam->slot ||
-            (witness != NULL && witness->silence < w->window_min) || !br_roll_call_admits_witness(w, slot))
-            continue;
-        br_watch_send(
-            w, (struct br_send){
-                   .kind = BR_SEND_INDIRECT, .slot = slot, .about = exam->slot, .seq = seq_of(w, exam)});
-        asked++;
-    }
-}
-
-static void send_ask(struct br_watch *w, const struct br_exam *exam, uint32_t witness)
-{
-    br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
-                                      .slot = witness,
-                                      .about = exam->slot,
-                                      .seq = exam->number,
-                                      .token = br_note_token(BR_NOTE_ASK, exam->refused_at != 0)});
-}
-
-static void ask_witnesses(struct br_watch *w, struct br_exam *exam)
-{
-    BR_ASSERT(exam->is_ours);
-    if (exam->asked_at == 0 || (w->roll.stage == BR_ROLL_CALL_MAJORITY && exam->roll != w->roll.number))
-        choose_witnesses(w, exam);
-    for (unsigned i = 0; i < exam->witness_count; i++)
-        if (br_watch_takes_part(w, exam->witnesses[i].slot))
-            send_ask(w, exam, exam->witnesses[i].slot);
 }
 
 /* ---- what comes back ---- */
@@ -387,7 +268,7 @@ static void take_refusal(struct br_watch *w, struct br_exam *exam)
     report_to_askers(w, exam, BR_FOUND_REFUSED);
     if (exam->is_ours) {
         ask_for_icmp(w, exam);
-        ask_witnesses(w, exam);
+        br_exam_ask_witnesses(w, exam);
     }
 }
 
@@ -485,18 +366,6 @@ static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, 
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = from});
 }
 
-/*
- * The gossip of a suspicion may have ended on broken lines, and the suspect has to hear of it. So a witness that
- * reaches it is told, and asked once more: the next ack makes it pass the suspicion on.
- */
-static void pass_suspicion_through(struct br_watch *w, const struct br_exam *exam, uint32_t witness)
-{
-    BR_ASSERT(is_witness(exam, witness));
-    if (w->core->view.state[exam->slot] == BRUIT_SUSPECT && br_watch_takes_part(w, witness) &&
-        br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_TELL, .slot = exam->slot, .witness = witness}))
-        send_ask(w, exam, witness);
-}
-
 void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
 {
     BR_ASSERT(note->kind == BR_NOTE_REPORT);
@@ -528,7 +397,7 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
             return;
         }
         if (note->flag == BR_FOUND_ALIVE)
-            pass_suspicion_through(w, exam, from);
+            br_exam_pass_suspicion_through(w, exam, from);
         /* Do not pass a witness's finding on to those who asked for our own. */
         exam->asker_count = 0;
         end_exam(w, exam, (enum br_testimony)note->flag);
@@ -550,15 +419,15 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
         br_exam_judge(w, exam);
     exam->step_at = br_time_add(now, w->step);
     exam->steps++;
-    br_watch_ping_as(w, exam->slot, seq_of(w, exam));
+    br_watch_ping_as(w, exam->slot, br_exam_seq(w, exam));
     if (now >= exam->dial_at)
         dial_subject(w, exam);
     if (!exam->is_ours)
         return;
     if (exam->steps < ICMP_TRIES)
         ask_for_icmp(w, exam);
-    ask_witnesses(w, exam);
-    ask_relays(w, exam);
+    br_exam_ask_witnesses(w, exam);
+    br_exam_ask_relays(w, exam);
     /* A member that anybody reaches hears of the suspicion, and its refutation ends the examination in time. */
     if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
         w->core->view.state[exam->slot] == BRUIT_ALIVE && br_exam_count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)

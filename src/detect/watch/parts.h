@@ -50,6 +50,11 @@ void br_watch_recall(struct br_watch *w);
 
 /* ---- exam.c ---- */
 
+static inline uint32_t br_exam_seq(const struct br_watch *w, const struct br_exam *exam)
+{
+    return br_watch_seq(w, exam->slot, exam->doubts_old_word);
+}
+
 /* Begins our examination of a member. Its window counts from `since`, which may lie ahead. False: no room. */
 bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why);
 /* These end the examination of this member, if there is one, unless their news may be older than a crash. */
@@ -64,6 +69,13 @@ void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const stru
 void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);
 /* These and the two ticks below return their next deadline. */
 bruit_time br_exams_tick(struct br_watch *w);
+
+/* ---- witnesses.c ---- */
+
+/* Asks each witness for its finding. It chooses them first if none were asked yet, or a roll call has counted anew. */
+void br_exam_ask_witnesses(struct br_watch *w, struct br_exam *exam);
+void br_exam_ask_relays(struct br_watch *w, struct br_exam *exam);
+void br_exam_pass_suspicion_through(struct br_watch *w, const struct br_exam *exam, uint32_t witness);
 
 /* ---- judge.c ---- */
 

@@ -1,0 +1,130 @@
+/* Whom a watcher asks in an examination (exam.c): the witnesses, which report, and the relays, which only ping. */
+#include "base/check.h"
+#include "detect/watch/parts.h"
+#include "member/pick.h"
+
+/* So many members are asked to relay before a verdict. Three at each step are enough for the default window. */
+#define RELAYS_WANTED 48
+#define RELAYS_A_STEP 3
+/* What all examinations together may ask at a step to keep up, so that a large partition causes no flood. */
+#define RELAYS_IN_HASTE 192
+
+static const struct br_witness *find_witness(const struct br_exam *exam, uint32_t slot)
+{
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        if (exam->witnesses[i].slot == slot)
+            return &exam->witnesses[i];
+    return NULL;
+}
+
+static bool is_witness(const struct br_exam *exam, uint32_t slot)
+{
+    return find_witness(exam, slot) != NULL;
+}
+
+struct witness_choice {
+    const struct br_watch *watch;
+    const struct br_exam *exam;
+};
+
+static bool fits_witness(const void *context, uint32_t slot)
+{
+    const struct witness_choice *choice = context;
+    const struct br_watch *w = choice->watch;
+    return slot != choice->exam->slot && !is_witness(choice->exam, slot) && br_watch_takes_part(w, slot) &&
+           br_roll_call_admits_witness(w, slot);
+}
+
+/* Keeps the witnesses that still report, and replaces the others. */
+static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
+{
+    const struct br_exam before = *exam;
+    uint32_t slots[BR_WITNESSES];
+    uint8_t kept = 0;
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        if (exam->witnesses[i].finding != BR_FOUND_NO_REPORT &&
+            exam->witnesses[i].reported_at >= br_exam_reports_due(w))
+            exam->witnesses[kept++] = exam->witnesses[i];
+    exam->witness_count = kept;
+    uint32_t count = kept == BR_WITNESSES ? 0
+                                          : br_pick(&w->core->view, &w->rng, BR_WITNESSES - kept,
+                                                    fits_witness, &(struct witness_choice){w, exam}, slots);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct br_witness *earlier = find_witness(&before, slots[i]);
+        exam->witnesses[exam->witness_count++] =
+            (struct br_witness){.slot = slots[i], .asked_at = earlier != NULL ? earlier->asked_at : w->core->now};
+    }
+    exam->asked_at = br_time_max(w->core->now, 1);
+    exam->roll = w->roll.stage == BR_ROLL_CALL_MAJORITY ? w->roll.number : 0;
+}
+
+/*
+ * How many relays to ask at this step. The window of `fast` has few steps, and after a roll call only one may be left.
+ * If there is time, the first step asks none, because the witnesses nearly always settle the matter.
+ */
+static uint32_t relays_due(const struct br_watch *w, const struct br_exam *exam)
+{
+    uint32_t wanted = w->core->view.count < RELAYS_WANTED ? w->core->view.count : RELAYS_WANTED;
+    uint32_t left = wanted > exam->relay_place ? wanted - exam->relay_place : 0;
+    bruit_time steps = br_time_since(w->core->now + 1, br_exam_window_end(w, exam)) / w->step + 1;
+    if (exam->steps == 1 && steps > 1)
+        return 0;
+    uint32_t due = (uint32_t)((left + steps - 1) / steps), most = RELAYS_IN_HASTE / w->exam_count;
+    due = due < most ? due : most;
+    return due > RELAYS_A_STEP ? due : RELAYS_A_STEP;
+}
+
+/*
+ * Few members may still reach the subject, and five witnesses easily miss them. So others relay pings in turn, also
+ * those that take no part in watching: they cannot testify to silence, but they can show that a member lives.
+ *
+ * A witness pings by itself. But one that reports a whole window of silence may speak from its view, and that may be
+ * from a cut that has healed. So it relays too.
+ */
+void br_exam_ask_relays(struct br_watch *w, struct br_exam *exam)
+{
+    const struct br_view *view = &w->core->view;
+    uint32_t due = relays_due(w, exam);
+    for (uint32_t seen = 0, asked = 0; seen < view->count && asked < due; seen++) {
+        uint32_t slot = view->order[exam->relay_place++ % view->count];
+        const struct br_witness *witness = find_witness(exam, slot);
+        if (slot == w->core->self || !br_view_is_live(view, slot) || slot == exam->slot ||
+            (witness != NULL && witness->silence < w->window_min) || !br_roll_call_admits_witness(w, slot))
+            continue;
+        br_watch_send(
+            w, (struct br_send){
+                   .kind = BR_SEND_INDIRECT, .slot = slot, .about = exam->slot, .seq = br_exam_seq(w, exam)});
+        asked++;
+    }
+}
+
+static void send_ask(struct br_watch *w, const struct br_exam *exam, uint32_t witness)
+{
+    br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
+                                      .slot = witness,
+                                      .about = exam->slot,
+                                      .seq = exam->number,
+                                      .token = br_note_token(BR_NOTE_ASK, exam->refused_at != 0)});
+}
+
+void br_exam_ask_witnesses(struct br_watch *w, struct br_exam *exam)
+{
+    BR_ASSERT(exam->is_ours);
+    if (exam->asked_at == 0 || (w->roll.stage == BR_ROLL_CALL_MAJORITY && exam->roll != w->roll.number))
+        choose_witnesses(w, exam);
+    for (unsigned i = 0; i < exam->witness_count; i++)
+        if (br_watch_takes_part(w, exam->witnesses[i].slot))
+            send_ask(w, exam, exam->witnesses[i].slot);
+}
+
+/*
+ * The gossip of a suspicion may have ended on broken lines, and the suspect has to hear of it. So a witness that
+ * reaches it is told, and asked once more: the next ack makes it pass the suspicion on.
+ */
+void br_exam_pass_suspicion_through(struct br_watch *w, const struct br_exam *exam, uint32_t witness)
+{
+    BR_ASSERT(is_witness(exam, witness));
+    if (w->core->view.state[exam->slot] == BRUIT_SUSPECT && br_watch_takes_part(w, witness) &&
+        br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_TELL, .slot = exam->slot, .witness = witness}))
+        send_ask(w, exam, witness);
+}
