@@ -366,6 +366,17 @@ static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, 
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = from});
 }
 
+/* A witness that speaks from its view calls a crash silence after a window. That does not undo its refusal. */
+static void take_finding(const struct br_watch *w, struct br_witness *witness, const struct br_note *note)
+{
+    if (witness->finding == note->flag || (witness->finding == BR_FOUND_REFUSED && note->flag == BR_FOUND_SILENT))
+        return;
+    if (note->flag != BR_FOUND_NOTHING_YET)
+        BR_TRACE(&w->core->tracer, witness, .node = note->subject, .from = note->from,
+                 .what = finding_text(note->flag));
+    witness->finding = note->flag;
+}
+
 void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note)
 {
     BR_ASSERT(note->kind == BR_NOTE_REPORT);
@@ -386,10 +397,7 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
             take_report_of_move(w, exam, from, note->flag);
             return;
         }
-        if (witness->finding != note->flag && note->flag != BR_FOUND_NOTHING_YET)
-            BR_TRACE(&w->core->tracer, witness, .node = note->subject, .from = note->from,
-                     .what = finding_text(note->flag));
-        witness->finding = note->flag;
+        take_finding(w, witness, note);
         witness->reported_at = w->core->now;
         witness->silence = note->silence_ms * BRUIT_MILLISECOND;
         if (note->flag < BR_FOUND_HELD) {
