@@ -24,7 +24,7 @@ static void test_a_crash_without_icmp_needs_witnesses_that_have_been_refused_for
     for (unsigned i = 0; i < MEMBERS; i++)
         actors[i].silence = 49;
     lose_subject(BRUIT_EREFUSED, 0);
-    assert_int_equal(time_until(subject, BRUIT_DEAD, S), BRUIT_NEVER);
+    assert_int_equal(time_until(subject, BRUIT_DEAD, 800 * MS), BRUIT_NEVER); /* later it needs no witness */
     for (unsigned i = 0; i < MEMBERS; i++)
         actors[i].silence = 50;
     assert_int_equal(time_until(subject, BRUIT_DEAD, S), STEP);

@@ -5,7 +5,7 @@
  *     a connection stays open for anybody, without an ack    stalled: SWIM decides
  *     FIN, a refusal and ICMP; a witness is refused too      crashed
  *     the same without ICMP, for 200 ms at most witnesses    crashed
- *     either, and no witness answers or reaches its host     crashed
+ *     either, and the witnesses are absent or miss its host  crashed
  *     silence or refusals for the window, at most witnesses  unreachable, if we are in the majority
  *
  * Each signal alone lies somewhere: a REJECT rule gives a refusal and ICMP, and a proxy that dies gives FIN and a
@@ -92,16 +92,15 @@ static bool is_without_witnesses(const struct br_watch *w, const struct br_exam 
 /*
  * A witness whose own line to the member is broken finds silence, and so does one that had lost the member before and
  * answers from its view. That says nothing against a crash: a firewall would not have closed our link. So once all
- * witnesses have found only silence for as long as a connection may take, the watcher judges as if it had none.
+ * witnesses have tried for as long as a connection may take, the watcher no longer waits for their refusals.
  * A witness may never say so, as when it does not know that the member watches. So twice that time ends the wait too.
  */
-static bool are_witnesses_blind(const struct br_watch *w, const struct br_exam *exam)
+static bool have_witnesses_tried(const struct br_watch *w, const struct br_exam *exam)
 {
     bruit_time due = br_exam_reports_due(w), waited = br_time_since(exam->asked_at, w->core->now);
     bool have_all_waited =
         count_recent(exam, due, BR_FOUND_NOTHING_YET, 0) == count_recent(exam, due, BR_FOUND_SILENT, w->window / 4);
-    return br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) == 0 &&
-           waited >= (have_all_waited ? w->window / 4 : w->window / 2);
+    return waited >= (have_all_waited ? w->window / 4 : w->window / 2);
 }
 
 static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
@@ -113,7 +112,7 @@ static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
         return false;
     bool is_confirmed = has_icmp ? br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0
                                  : do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
-    return is_confirmed || is_without_witnesses(w, exam) || are_witnesses_blind(w, exam);
+    return is_confirmed || is_without_witnesses(w, exam) || have_witnesses_tried(w, exam);
 }
 
 /* Witnesses are drawn among the members that watch, so they do not show a cut that takes mostly others. */
@@ -190,7 +189,8 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
     bool is_crash = has_crashed(w, exam);
     if (!is_crash && !is_unreachable(w, exam))
         return;
-    bool is_alone = is_without_witnesses(w, exam) || (is_crash && are_witnesses_blind(w, exam));
+    bool is_alone = is_without_witnesses(w, exam) ||
+                    (is_crash && br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) == 0);
     bool is_belief = !is_crash && br_minority_lasts(w); /* our witnesses are on our side of the cut */
     uint32_t evidence = exam->evidence | (is_alone || is_belief ? 0 : BRUIT_EVIDENCE_WITNESSED);
     if (!is_crash && !do_most_find_refusal(exam))
