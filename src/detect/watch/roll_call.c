@@ -262,9 +262,12 @@ static uint32_t passes_a_turn(const struct br_watch *w)
 static void call_through_relay(struct br_watch *w, uint32_t slot)
 {
     uint32_t relay = (slot + w->roll.passes) % passes_a_turn(w) == 0 ? next_relay(w) : 0;
-    if (relay != 0)
-        br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relay, .about = slot,
-                                          .seq = br_watch_seq(w, slot, false)});
+    if (relay == 0)
+        return;
+    br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relay, .about = slot,
+                                      .seq = br_watch_seq(w, slot, false)});
+    if (w->roll.passes == PASSES_MIN)
+        w->roll.late_at = w->core->now;
 }
 
 /* Each round of turns begins one relay further, so that a silent member is not always called through the same one. */
@@ -317,6 +320,8 @@ static void dial_silent(struct br_watch *w)
 
 void br_roll_call_ack(struct br_watch *w, uint32_t slot)
 {
+    if (is_silent(w, slot) && w->roll.passes > PASSES_MIN) /* the next pass may bring more */
+        w->roll.late_at = br_time_add(w->core->now, w->step);
     if (mark_of(w, slot) != UNCALLED)
         w->roll.marks[slot] = PRESENT;
     else if (br_watch_is_absent(w, slot) && br_view_is_live(&w->core->view, slot))
@@ -496,16 +501,16 @@ static bool call_unheard(struct br_watch *w, uint32_t present, uint32_t total)
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
         if (is_unheard(w, slot))
             w->roll.marks[slot] = CALLED;
-    w->roll.unheard_at = w->core->now;
+    w->roll.late_at = w->core->now;
     return true;
 }
 
-/* A member that was called late gets the time for an answer too, also for one through a relay. */
+/* Late calls get the time for an answer too, also through a relay. While relays find members, the call goes on. */
 static bool is_call_over(const struct br_watch *w)
 {
     const struct br_roll_call *roll = &w->roll;
     return roll->passes >= PASSES_MIN && br_time_since(roll->started, w->core->now) >= w->window &&
-           br_time_since(roll->unheard_at, w->core->now) >= br_time_min(2 * br_watch_round_trip(w), w->window);
+           w->core->now >= br_time_add(roll->late_at, br_time_min(2 * br_watch_round_trip(w), w->window));
 }
 
 static void end_pass(struct br_watch *w)
