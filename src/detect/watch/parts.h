@@ -28,13 +28,15 @@ static inline uint32_t br_watch_seq(const struct br_watch *w, uint32_t slot, boo
 
 static inline uint32_t br_watch_slot_of(const struct br_watch *w, uint32_t seq)
 {
-    return (seq - w->seq) & ~BR_SEQ_WATCH_FRESH;
+    return (seq - w->seq) & ~(BR_SEQ_WATCH_FRESH | BR_SEQ_WATCH_RELAYED);
 }
 
 /* Is `slot` ahead of us on the ring before `other`, which may be nobody? */
 bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other);
 /* Drops what finds no room: every step repeats it. */
 void br_watch_send(struct br_watch *w, struct br_send send);
+/* Asks `relay` to ping `slot`. The ack will show that it was relayed. */
+void br_watch_ping_through(struct br_watch *w, uint32_t slot, uint32_t relay, uint32_t seq);
 /* In a BR_SEND_WATCH_NOTE, `token` is this, `seq` the number, `about` the subject, and `silence_ms` for a report. */
 static inline uint32_t br_note_token(enum br_note_kind kind, unsigned flag)
 {
@@ -111,7 +113,7 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower);
  */
 void br_roll_call_doubt(struct br_watch *w, uint32_t slot, bruit_time silent_since);
 void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
-void br_roll_call_ack(struct br_watch *w, uint32_t slot);
+void br_roll_call_ack(struct br_watch *w, uint32_t slot, bool is_relayed);
 void br_roll_call_dial_opened(struct br_watch *w, uint32_t slot);
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
 /* A witness has seen a firewall. Refusals are then no crashes, and a majority that counted them so is called anew. */
@@ -119,10 +121,20 @@ void br_roll_call_firewall_reported(struct br_watch *w);
 void br_roll_call_forget(struct br_watch *w, uint32_t slot);
 /* May this member be a witness, as far as the roll call knows? */
 bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot);
+bool br_roll_call_has_direct_answer(const struct br_watch *w, uint32_t slot);
 /* Has a member answered the call only by stream? We may then be deaf to datagrams, which all witnesses use. */
 bool br_roll_call_has_stream_answer(const struct br_watch *w);
 void br_roll_call_stop(struct br_watch *w);
 bruit_time br_roll_call_tick(struct br_watch *w);
+
+/* ---- roll_relays.c ---- */
+
+/* `number` counts the passes of this count that use relays, from 0. */
+void br_roll_relays_begin_pass(struct br_watch *w, uint32_t number);
+/* Calls this silent member through the next relay, if it is its turn. */
+void br_roll_relays_call(struct br_watch *w, uint32_t slot);
+/* A relay has reached a silent member. The next round may find more, so the call waits for that. */
+void br_roll_relays_found(struct br_watch *w);
 
 /* ---- closes.c ---- */
 

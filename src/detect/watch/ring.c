@@ -290,7 +290,7 @@ bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay)
     uint32_t seq = br_watch_seq(w, slot, true);
     br_watch_ping_as(w, slot, seq);
     if (relay != 0 && relay != slot && relay != w->core->self)
-        br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relay, .about = slot, .seq = seq});
+        br_watch_ping_through(w, slot, relay, seq);
     return true;
 }
 
@@ -329,7 +329,7 @@ void br_watch_accused(struct br_watch *w, const struct bruit_addr *from)
 uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)
 {
     uint32_t slot = br_watch_slot_of(w, seq);
-    bool is_fresh = seq == br_watch_seq(w, slot, true);
+    bool is_fresh = (seq - w->seq) & BR_SEQ_WATCH_FRESH, is_relayed = (seq - w->seq) & BR_SEQ_WATCH_RELAYED;
     if (!br_core_keeps_lives(w->core) || !br_view_is_listed(&w->core->view, slot))
         return 0;
     if (!br_watch_is_on(w))
@@ -339,7 +339,7 @@ uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)
     br_exam_acked(w, slot, is_fresh);
     if (is_fresh && is_listed_as_crashed(w, slot))
         w->core->view.has_answered[slot] = true;
-    br_roll_call_ack(w, slot);
+    br_roll_call_ack(w, slot, is_relayed);
     if (is_missed(w, slot) && w->core->now >= w->sync_after &&
         br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = slot}))
         w->sync_after = br_time_add(w->core->now, RECALL_INTERVAL);
@@ -463,6 +463,13 @@ void br_watch_send(struct br_watch *w, struct br_send send)
         *place = send;
 }
 
+void br_watch_ping_through(struct br_watch *w, uint32_t slot, uint32_t relay, uint32_t seq)
+{
+    BR_ASSERT(br_watch_slot_of(w, seq) == slot);
+    br_watch_send(w, (struct br_send){
+                         .kind = BR_SEND_INDIRECT, .slot = relay, .about = slot, .seq = seq + BR_SEQ_WATCH_RELAYED});
+}
+
 void br_watch_ping(struct br_watch *w, uint32_t slot)
 {
     br_watch_ping_as(w, slot, br_watch_seq(w, slot, false));
@@ -480,8 +487,7 @@ void br_watch_ping_through_relay(struct br_watch *w, uint32_t slot)
     BR_ASSERT(!is_answering_member(w, slot));
     uint32_t count = br_pick(&w->core->view, &w->rng, RELAYS_OF_A_PING, is_answering_member, w, relays);
     for (uint32_t i = 0; i < count; i++)
-        br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relays[i], .about = slot,
-                                          .seq = br_watch_seq(w, slot, false)});
+        br_watch_ping_through(w, slot, relays[i], br_watch_seq(w, slot, false));
 }
 
 void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq)

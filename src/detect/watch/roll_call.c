@@ -32,6 +32,7 @@ enum mark {
     REFUSED,
     ENDED, /* it refuses, and our links show that this is a crash */
     ANSWERS_BY_STREAM,
+    BRIDGED, /* it answers through a relay, so it cannot be one, nor a witness */
     PRESENT,
 };
 
@@ -107,6 +108,11 @@ bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot)
     return w->core->view.state[slot] == BRUIT_ALIVE;
 }
 
+bool br_roll_call_has_direct_answer(const struct br_watch *w, uint32_t slot)
+{
+    return mark_of(w, slot) == PRESENT;
+}
+
 bool br_roll_call_has_stream_answer(const struct br_watch *w)
 {
     return w->roll.marks != NULL && memchr(w->roll.marks, ANSWERS_BY_STREAM, w->roll.mark_capacity) != NULL;
@@ -121,7 +127,7 @@ bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot)
 
 bool br_watch_has_answered_call(const struct br_watch *w, uint32_t slot)
 {
-    return is_calling(w) && (mark_of(w, slot) == PRESENT || mark_of(w, slot) == RECALLED);
+    return is_calling(w) && (mark_of(w, slot) >= BRIDGED || mark_of(w, slot) == RECALLED);
 }
 
 bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot)
@@ -230,7 +236,7 @@ static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
 /* Any change of a member wipes its mark, even the one that its answer brings if Serf had relayed it without a life. */
 static bool may_be_on_our_side(const struct br_watch *w, uint32_t slot)
 {
-    return mark_of(w, slot) == PRESENT ||
+    return mark_of(w, slot) >= BRIDGED ||
            (w->roll.stage == BR_ROLL_CALL_ALL && mark_of(w, slot) == UNCALLED && br_watch_takes_part(w, slot));
 }
 
@@ -238,49 +244,6 @@ static bool may_be_on_our_side(const struct br_watch *w, uint32_t slot)
 static uint32_t passes_due(const struct br_roll_call *roll)
 {
     return roll->is_recount ? 1 : PASSES_MIN;
-}
-
-/* The present relay in turn. Returns 0 if there is none. */
-static uint32_t next_relay(struct br_watch *w)
-{
-    struct br_roll_call *roll = &w->roll;
-    for (uint32_t i = 0; i < roll->mark_capacity; i++) {
-        roll->relay = (roll->relay + 1) % roll->mark_capacity;
-        if (roll->marks[roll->relay] == PRESENT)
-            return roll->relay;
-    }
-    return 0;
-}
-
-/* A call through a relay costs three datagrams. So the silent take turns, and each has one in so many passes. */
-static uint32_t passes_a_turn(const struct br_watch *w)
-{
-    return 1 + (br_view_live_count(&w->core->view) - 1) / ALL_CALL_MAX;
-}
-
-/* Only our own line to a silent member may be broken. */
-static void call_through_relay(struct br_watch *w, uint32_t slot)
-{
-    uint32_t relay = (slot + w->roll.passes) % passes_a_turn(w) == 0 ? next_relay(w) : 0;
-    if (relay == 0)
-        return;
-    br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT, .slot = relay, .about = slot,
-                                      .seq = br_watch_seq(w, slot, false)});
-    if (w->roll.passes == PASSES_MIN)
-        w->roll.late_at = w->core->now;
-}
-
-/* Each round of turns begins one relay further, so that a silent member is not always called through the same one. */
-static void begin_next_pass(struct br_watch *w)
-{
-    struct br_roll_call *roll = &w->roll;
-    roll->cursor = 0;
-    roll->passes++;
-    roll->step_at = br_time_add(w->core->now, w->step);
-    if (roll->passes % passes_a_turn(w) != passes_due(roll) % passes_a_turn(w))
-        return;
-    roll->relay = roll->first_relay;
-    roll->first_relay = next_relay(w);
 }
 
 /* Returns true at the end of the pass. A call that outlasts PASSES_MIN is in a minority, and tells the present. */
@@ -292,7 +255,7 @@ static bool ping_batch(struct br_watch *w)
         if (is_silent(w, roll->cursor)) {
             br_watch_ping(w, roll->cursor);
             if (roll->passes >= passes_due(roll))
-                call_through_relay(w, roll->cursor);
+                br_roll_relays_call(w, roll->cursor);
             if (roll->passes < PASSES_MIN && !roll->is_recount)
                 tell_call(w, roll->cursor, false);
             sent++;
@@ -318,12 +281,12 @@ static void dial_silent(struct br_watch *w)
     }
 }
 
-void br_roll_call_ack(struct br_watch *w, uint32_t slot)
+void br_roll_call_ack(struct br_watch *w, uint32_t slot, bool is_relayed)
 {
-    if (is_silent(w, slot) && w->roll.passes > PASSES_MIN) /* the next pass may bring more */
-        w->roll.late_at = br_time_add(w->core->now, w->step);
+    if (is_relayed && is_calling(w) && is_silent(w, slot))
+        br_roll_relays_found(w);
     if (mark_of(w, slot) != UNCALLED)
-        w->roll.marks[slot] = PRESENT;
+        w->roll.marks[slot] = is_relayed && mark_of(w, slot) != PRESENT ? BRIDGED : PRESENT;
     else if (br_watch_is_absent(w, slot) && br_view_is_live(&w->core->view, slot))
         br_roll_call_begin(w, true);
 }
@@ -451,6 +414,7 @@ static void begin_recount(struct br_roll_call *roll)
 {
     BR_ASSERT(roll->stage == BR_ROLL_CALL_ALL && roll->cursor == 0);
     change_marks(roll, PRESENT, RECALLED);
+    change_marks(roll, BRIDGED, RECALLED);
     roll->is_recount = true;
     roll->passes = 0;
 }
@@ -501,16 +465,16 @@ static bool call_unheard(struct br_watch *w, uint32_t present, uint32_t total)
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
         if (is_unheard(w, slot))
             w->roll.marks[slot] = CALLED;
-    w->roll.late_at = w->core->now;
+    bruit_time wait = br_time_min(2 * br_watch_round_trip(w), w->window); /* also for an answer through a relay */
+    w->roll.open_until = br_time_max(w->roll.open_until, br_time_add(w->core->now, wait));
     return true;
 }
 
-/* Late calls get the time for an answer too, also through a relay. While relays find members, the call goes on. */
 static bool is_call_over(const struct br_watch *w)
 {
     const struct br_roll_call *roll = &w->roll;
     return roll->passes >= PASSES_MIN && br_time_since(roll->started, w->core->now) >= w->window &&
-           w->core->now >= br_time_add(roll->late_at, br_time_min(2 * br_watch_round_trip(w), w->window));
+           w->core->now >= roll->open_until;
 }
 
 static void end_pass(struct br_watch *w)
@@ -582,10 +546,15 @@ static void step_call(struct br_watch *w)
         roll->dial_cursor %= roll->mark_capacity;
         dial_silent(w);
     }
-    if (ping_batch(w))
-        begin_next_pass(w);
-    else
+    if (roll->cursor == 0 && roll->passes >= passes_due(roll))
+        br_roll_relays_begin_pass(w, roll->passes - passes_due(roll));
+    if (ping_batch(w)) {
+        roll->cursor = 0;
+        roll->passes++;
+        roll->step_at = br_time_add(w->core->now, w->step);
+    } else {
         roll->step_at = br_time_add(w->core->now, CALL_BATCH_PAUSE);
+    }
 }
 
 bruit_time br_roll_call_tick(struct br_watch *w)

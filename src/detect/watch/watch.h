@@ -88,7 +88,7 @@ struct br_roll_call {
     bruit_time started;
     bruit_time step_at;
     bruit_time counted_at;     /* when it found a majority */
-    bruit_time late_at;        /* of the last call that must get its time: to an unheard member, or through a relay */
+    bruit_time open_until;     /* until then, answers to late calls and through relays are waited for */
     bruit_time deferred_until; /* another member is calling */
     bruit_time rest_until;     /* no new call before this */
     bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */

@@ -91,9 +91,7 @@ void br_exam_ask_relays(struct br_watch *w, struct br_exam *exam)
         if (slot == w->core->self || !br_view_is_live(view, slot) || slot == exam->slot ||
             (witness != NULL && witness->silence < w->window_min) || !br_roll_call_admits_witness(w, slot))
             continue;
-        br_watch_send(
-            w, (struct br_send){
-                   .kind = BR_SEND_INDIRECT, .slot = slot, .about = exam->slot, .seq = br_exam_seq(w, exam)});
+        br_watch_ping_through(w, exam->slot, slot, br_exam_seq(w, exam));
         asked++;
     }
 }
