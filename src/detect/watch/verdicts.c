@@ -7,8 +7,8 @@
  * a partition travel as one list. They expire after the window, so that they do not cross a partition that has healed.
  * That of a crash stays true, and waits longer: in a mass crash, all targets may be dead until the roll call has ended.
  *
- * Broken lines may part a member from both its predecessors. So if a successor sends no receipt for a crash, we ask
- * others to ping it, and whoever is asked for such a ping passes its verdicts on to that member too.
+ * Broken lines may part a member from both its predecessors. So if a successor sends no receipt, we ask others to
+ * ping it, and whoever is asked for such a ping passes its verdicts on to that member too.
  */
 #include "base/check.h"
 #include "detect/watch/parts.h"
@@ -116,8 +116,7 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
     bool is_crash = br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_CRASHED;
     bruit_time lifetime =
         br_time_mul(br_time_max(w->window, VERDICT_LIFETIME_MIN), is_crash ? CRASH_LIFETIME_FACTOR : 1);
-    if (is_crash)
-        log->crash_until = br_time_add(core->now, lifetime);
+    log->until = br_time_max(log->until, br_time_add(core->now, lifetime));
     struct logged_verdict *verdict = br_ring_push(&log->entries);
     *verdict = (struct logged_verdict){.expires = br_time_add(core->now, lifetime),
                                        .subject = br_roster_name_of(core->roster, core->view.record[slot]),
@@ -133,7 +132,7 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
 
 void br_watch_relaying(struct br_watch *w, struct bruit_bytes name)
 {
-    if (!br_watch_is_on(w) || w->core->now >= w->log.crash_until)
+    if (!br_watch_is_on(w) || w->core->now >= w->log.until)
         return;
     uint32_t slot = br_view_find_text(&w->core->view, name);
     if (!fits_target(w, slot))
@@ -214,7 +213,7 @@ static bool fits_detour(const void *context, uint32_t slot)
 static void ask_for_detour(struct br_watch *w, const struct br_verdict_target *successor)
 {
     uint32_t relays[DETOUR_RELAYS];
-    if (w->core->now >= w->log.crash_until || !lacks_verdicts(w, successor) ||
+    if (w->core->now >= w->log.until || !lacks_verdicts(w, successor) ||
         successor->tries < DETOUR_TRIES_MIN || successor->tries >= DETOUR_TRIES_MAX)
         return;
     uint32_t count = br_pick(&w->core->view, &w->rng, DETOUR_RELAYS, fits_detour, w, relays);

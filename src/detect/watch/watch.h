@@ -116,7 +116,7 @@ struct br_roll_call {
 struct br_verdict_log {
     struct br_ring entries; /* verdicts.c */
     bruit_time resend_at;
-    bruit_time crash_until; /* until then, one of the entries is that of a crash */
+    bruit_time until; /* when the last of the entries expires */
     uint32_t first; /* the number of the first entry */
     struct br_verdict_target {
         uint32_t slot;
