@@ -34,6 +34,23 @@ bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *ex
                        br_time_add(exam->started, least));
 }
 
+static bool has_signs_of_crash(const struct br_exam *exam)
+{
+    return exam->evidence & BRUIT_EVIDENCE_CLOSED && exam->refused_at != 0;
+}
+
+static bruit_time crash_time_without_icmp(const struct br_exam *exam)
+{
+    return br_time_add(br_time_max(exam->refused_at, exam->silent_since), WITHOUT_ICMP);
+}
+
+/* A proxy that has died refuses all witnesses. If their lines are broken too, only a relay shows the life behind it. */
+bruit_time br_exam_relays_due(const struct br_watch *w, const struct br_exam *exam)
+{
+    bruit_time end = br_exam_window_end(w, exam);
+    return has_signs_of_crash(exam) ? br_time_min(end, br_time_since(w->step, crash_time_without_icmp(exam))) : end;
+}
+
 bruit_time br_exams_longest_lead(const struct br_watch *w)
 {
     bruit_time longest = 0;
@@ -105,10 +122,10 @@ static bool have_witnesses_tried(const struct br_watch *w, const struct br_exam 
 
 static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
 {
-    if (!(exam->evidence & BRUIT_EVIDENCE_CLOSED) || exam->refused_at == 0)
+    if (!has_signs_of_crash(exam))
         return false;
     bool has_icmp = exam->evidence & BRUIT_EVIDENCE_NO_PORT;
-    if (!has_icmp && br_time_since(br_time_max(exam->refused_at, exam->silent_since), w->core->now) < WITHOUT_ICMP)
+    if (!has_icmp && w->core->now < crash_time_without_icmp(exam))
         return false;
     bool is_confirmed = has_icmp ? br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0
                                  : do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);

@@ -84,6 +84,8 @@ void br_exam_pass_suspicion_through(struct br_watch *w, const struct br_exam *ex
 /* For how long this member may be silent, and when that time is over in an examination. */
 bruit_time br_exam_window(const struct br_watch *w, uint32_t slot);
 bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *exam);
+/* By then the relays must have been asked, because a verdict may follow. */
+bruit_time br_exam_relays_due(const struct br_watch *w, const struct br_exam *exam);
 bruit_time br_exams_longest_lead(const struct br_watch *w);
 /* A witness that has left or failed can confirm nothing, and must not count against those that do. */
 void br_exam_drop_ended_witnesses(const struct br_watch *w, struct br_exam *exam);

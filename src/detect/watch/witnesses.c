@@ -66,7 +66,7 @@ static uint32_t relays_due(const struct br_watch *w, const struct br_exam *exam)
 {
     uint32_t wanted = w->core->view.count < RELAYS_WANTED ? w->core->view.count : RELAYS_WANTED;
     uint32_t left = wanted > exam->relay_place ? wanted - exam->relay_place : 0;
-    bruit_time steps = br_time_since(w->core->now + 1, br_exam_window_end(w, exam)) / w->step + 1;
+    bruit_time steps = br_time_since(w->core->now + 1, br_exam_relays_due(w, exam)) / w->step + 1;
     if (exam->steps == 1 && steps > 1)
         return 0;
     uint32_t due = (uint32_t)((left + steps - 1) / steps), most = RELAYS_IN_HASTE / w->exam_count;
