@@ -424,7 +424,8 @@ static void review_recount(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     BR_ASSERT(roll->is_recount);
-    if (roll->passes < PASSES_MIN || br_time_mul(w->step, roll->passes) < w->window / 4)
+    if (roll->passes < PASSES_MIN || br_time_mul(w->step, roll->passes) < w->window / 4 ||
+        w->core->now < roll->open_until)
         return;
     change_marks(roll, RECALLED, CALLED);
     begin_passes(w, BR_ROLL_CALL_ALL);
