@@ -256,6 +256,9 @@ static bool is_kept_by_the_others(const struct br_run *run, uint32_t observer, u
         !bruit_service_is_synced(bruit_sim_engine(run->sim, observer)) ||
         br_scenario_release(run->scenario, observer) != BR_RELEASE_CURRENT)
         return false;
+    /* While an agent is cut off, "a list of all instances has the others as critical". */
+    if (bruit_is_cut_off(bruit_sim_engine(run->sim, observer)))
+        return false;
     /* Only a member that slept or was cut off keeps a service this long, and the newcomer may know better. */
     if (br_truth_has_lasted(run, run->nodes[subject].stopped, 2 * run->truth->memory))
         return false;
