@@ -2,8 +2,10 @@
 #include "sim/scenario/faults.h"
 
 #include "base/check.h"
+#include "base/time.h"
 #include "sim/scenario/hosts.h"
 #include "sim/scenario/truth.h"
+#include "sim/world/process.h"
 
 static void impose(struct br_run *run, const struct br_statement *s, uint32_t node)
 {
@@ -142,6 +144,7 @@ static void set_machine_right(struct br_run_statement *st, uint32_t node, const 
     case BR_ACT_BANDWIDTH:
         bruit_sim_set_bandwidth(run->sim, node, run->scenario->config.bandwidth_up,
                                 run->scenario->config.bandwidth_down);
+        run->held_until = br_time_max(run->held_until, br_sim_line_drained_at(run->sim, node));
         break;
     case BR_ACT_PROXY:
         if (other == NULL)

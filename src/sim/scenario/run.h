@@ -164,7 +164,7 @@ struct br_run {
     bool had_odd_network;          /* at some time */
     bool had_faster_links;         /* `network` has lowered a latency at some time */
     bruit_time network_well_since; /* BRUIT_NEVER while rules are active */
-    bruit_time held_until; /* what a clog or a delay has held arrives by then, even if that fault has ended */
+    bruit_time held_until; /* what a clog, a delay or a queue has held arrives by then, even if that fault has ended */
     bruit_time changed;            /* the last time a process was started, ended, or asked to leave */
     bruit_time acted;              /* the last time an action of any kind was carried out, or ended */
     bruit_time misunderstood;      /* without a truth: the last time that keys or settings parted two nodes, or 0 */

@@ -1,6 +1,7 @@
 /* What an agent does around its engine; see process.h. */
 #include "sim/world/process.h"
 
+#include "base/time.h"
 #include "sim/world/core.h"
 
 /* After a leave, agents linger for Serf's leave_propagate_delay. */
@@ -47,4 +48,9 @@ struct bruit_addr br_sim_spare_address(uint32_t number)
         .ip = {172, (uint8_t)(16 + (number >> 16 & 15)), (uint8_t)(number >> 8), (uint8_t)number},
         .port = 7946,
         .size = 4};
+}
+
+bruit_time br_sim_line_drained_at(struct bruit_sim *sim, uint32_t node)
+{
+    return br_time_max(br_sim_node(sim, node)->up_free, br_sim_node(sim, node)->down_free);
 }

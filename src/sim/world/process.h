@@ -28,6 +28,9 @@ struct bruit_addr br_sim_spare_address(uint32_t number);
 /* The bytes that a stream carries in one round trip. Linux lets its windows grow from 64 KiB to some MiB. */
 #define BR_SIM_STREAM_WINDOW 524288
 
+/* When the last packet leaves the queues of the node's line. They keep their times, even if the line gets wider. */
+bruit_time br_sim_line_drained_at(struct bruit_sim *sim, uint32_t node);
+
 /* bruit_sim_join(), but as an agent without -replay, which skips the user events from before. */
 int br_sim_join_as_agent(struct bruit_sim *sim, uint32_t node, const uint32_t *targets, size_t count);
 

@@ -337,6 +337,7 @@ static void look_at_minority(struct br_run *run, void *state)
         const struct bruit_engine *engine = judged_engine(run, node);
         bruit_time since = br_time_max(br_time_max(truth->standing_since, truth->sound_since), last_return(run, node));
         since = br_time_max(since, last_removal(run, node));
+        since = br_time_max(since, run->held_until); /* a held packet may be an answer from beyond the cut */
         note_healing(run, node, &pasts[node].healed_at);
         note_lack_of_links(run, node, &pasts[node].linkless_at);
         judge_restart_in_cut(run, node, &pasts[node]);
