@@ -387,6 +387,11 @@ bruit_time br_sim_pass_line(struct br_sim_node *node, size_t size, bool may_drop
 void br_sim_send(struct br_sim_node *node, const struct bruit_datagram *datagram, const uint8_t *bytes);
 void br_sim_lose(struct br_sim_shard *shard, enum bruit_sim_loss reason);
 
+/* ---- path.c ---- */
+
+/* Whether the rules let nothing of this traffic pass in this direction. Unlike br_sim_effect_of(), it draws nothing. */
+bool br_sim_do_rules_block(const struct bruit_sim *sim, uint32_t from, uint32_t to, uint32_t traffic);
+
 /* ---- rule.c ---- */
 
 /* Whether the rule names this pair of nodes in this direction. The kind of traffic is not compared. */

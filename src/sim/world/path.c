@@ -28,6 +28,13 @@ static void add_rules(const struct bruit_sim *sim, uint32_t from, uint32_t to, s
     }
 }
 
+bool br_sim_do_rules_block(const struct bruit_sim *sim, uint32_t from, uint32_t to, uint32_t traffic)
+{
+    struct harm harm = {0};
+    add_rules(sim, from, to, &harm);
+    return (harm.blocked & traffic) != 0;
+}
+
 static void add_ends(const struct br_sim_node *from, const struct br_sim_node *to, struct harm *harm)
 {
     if (from->addr.size == 0 || to->addr.size == 0 || from->is_suspended || to->is_suspended)

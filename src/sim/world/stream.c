@@ -376,7 +376,7 @@ static void end_at_peer(struct br_sim_node *node, const struct br_sim_line *line
     br_sim_launch(node, packet, line->peer, br_time_max(at, line->last_arrival + 1));
 }
 
-/* The probe and its answer may each be lost. Rules count in our own direction only: the peer probes the other. */
+/* The probe and its answer may each be lost. A rule's share of loss counts on the way there: the peer probes back. */
 void br_sim_stream_keep_alive(struct br_sim_node *node, struct br_sim_packet *packet)
 {
     struct br_sim_line *line = find_line(node, packet->line);
@@ -395,7 +395,8 @@ void br_sim_stream_keep_alive(struct br_sim_node *node, struct br_sim_packet *pa
     }
     uint64_t loss = br_sim_way_of(node->sim, node->index, line->peer)->loss;
     bool is_unplugged = node->addr.size == 0 || br_sim_node(node->sim, line->peer)->addr.size == 0;
-    bool is_cut = (effect.block || effect.lose || is_unplugged) && !ends_at_proxy(node, line);
+    bool is_unanswered = br_sim_do_rules_block(node->sim, line->peer, node->index, BRUIT_SIM_STREAMS);
+    bool is_cut = (effect.block || effect.lose || is_unplugged || is_unanswered) && !ends_at_proxy(node, line);
     line->is_probe_lost = is_cut || line->passage == BR_SIM_VANISHES || br_sim_chance(&node->rng, 2 * loss);
     br_sim_launch(node, packet, node->index, node->shard->now + KEEPALIVE);
 }
