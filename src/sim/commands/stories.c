@@ -62,7 +62,7 @@ static const struct br_tool_usage usage = {
     .synopsis = "[FLAGS]",
     .about =
         "  A story is what an operator may do to a few agents with default settings: kill, stop, leave, power off,\n"
-        "  start, pause, unplug, reject, split, cut one line, heal; each with a short, a middling or a long pause\n"
+        "  start, pause, isolate, reject, split, cut one line, heal; each with a short, a middling or a long pause\n"
         "  behind it. This runs all stories, shortest first, with and without watching, under the checks of\n"
         "  \"bruit sim run\". A failing story is written to a file. The exit codes are those of bruit-sim run.\n"
         "  Left out are steps that cannot act, and a split beside another split or a cut line: see the manual.\n",
