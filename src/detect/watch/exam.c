@@ -221,8 +221,8 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
     }
     exam->lead = br_time_min(exam->lead, br_time_since(exam->silent_since, since));
     if (evidence != 0) {
-        /* A connection that the process held open before its end proves no hang. */
-        if (exam->is_open)
+        /* What a connection or a witness has found before the end of the process proves no hang, and no life. */
+        if (exam->is_open || (exam->asked_at != 0 && !(exam->evidence & evidence)))
             renumber(w, exam);
         doubt_old_word(w, exam);
         note_evidence(w, exam, evidence);

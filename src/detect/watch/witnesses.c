@@ -98,11 +98,12 @@ void br_exam_ask_relays(struct br_watch *w, struct br_exam *exam)
 
 static void send_ask(struct br_watch *w, const struct br_exam *exam, uint32_t witness)
 {
+    bool has_sign_of_crash = exam->refused_at != 0 || exam->evidence & BRUIT_EVIDENCE_CLOSED;
     br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
                                       .slot = witness,
                                       .about = exam->slot,
                                       .seq = exam->number,
-                                      .token = br_note_token(BR_NOTE_ASK, exam->refused_at != 0)});
+                                      .token = br_note_token(BR_NOTE_ASK, has_sign_of_crash)});
 }
 
 void br_exam_ask_witnesses(struct br_watch *w, struct br_exam *exam)
