@@ -159,10 +159,11 @@ static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *ex
     return w->core->now < w->roll.deferred_until && w->roll.caller != exam->slot;
 }
 
-/* The majority of the roll call stands if it was counted at or after `since`, or if all our witnesses report. */
+/* The majority of the roll call stands if it was counted at or after `since`, or if our witnesses can speak for it. */
 static bool is_roll_call_recent(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
 {
-    return w->roll.counted_at >= since || count_recent(exam, since, BR_FOUND_NOTHING_YET, 0) == exam->witness_count;
+    return w->roll.counted_at >= since ||
+           (!w->roll.is_indirect && count_recent(exam, since, BR_FOUND_NOTHING_YET, 0) == exam->witness_count);
 }
 
 static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam, bruit_time since)

@@ -410,11 +410,14 @@ static void become_cut_off(struct br_watch *w, bruit_time fail_after)
     br_watch_recall(w);
 }
 
-static void begin_recount(struct br_roll_call *roll)
+static void begin_recount(struct br_watch *w)
 {
+    struct br_roll_call *roll = &w->roll;
     BR_ASSERT(roll->stage == BR_ROLL_CALL_ALL && roll->cursor == 0);
     change_marks(roll, PRESENT, RECALLED);
     change_marks(roll, BRIDGED, RECALLED);
+    if (change_marks(roll, ANSWERS_BY_STREAM, CALLED) > 0) /* they need the time for another connection */
+        roll->open_until = br_time_max(roll->open_until, br_time_add(w->core->now, w->window));
     roll->is_recount = true;
     roll->passes = 0;
 }
@@ -431,7 +434,16 @@ static void review_recount(struct br_watch *w)
     begin_passes(w, BR_ROLL_CALL_ALL);
 }
 
-static void become_majority(struct br_watch *w)
+/* Such members count, but cannot be witnesses, so no examination shows when they are lost. */
+static uint32_t count_indirect_answers(const struct br_roll_call *roll)
+{
+    uint32_t count = 0;
+    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++)
+        count += roll->marks[slot] == BRIDGED || roll->marks[slot] == ANSWERS_BY_STREAM;
+    return count;
+}
+
+static void become_majority(struct br_watch *w, uint32_t present, uint32_t total)
 {
     BR_ASSERT(is_calling(w));
     if (br_roll_call_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
@@ -440,6 +452,8 @@ static void become_majority(struct br_watch *w)
     w->roll.fail_at = BRUIT_NEVER;
     w->roll.stage = BR_ROLL_CALL_MAJORITY;
     w->roll.counted_at = w->core->now;
+    uint32_t indirect = count_indirect_answers(&w->roll);
+    w->roll.is_indirect = indirect > 0 && (indirect >= present || !br_is_majority(present - indirect, total));
     w->roll.has_lost = false;
     w->roll.cursor = w->roll.is_follower ? w->roll.mark_capacity : 0;
 }
@@ -490,7 +504,7 @@ static void end_pass(struct br_watch *w)
     bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : br_is_majority(present, total);
     bool is_over = is_call_over(w);
     if (is_majority && !is_sample && !roll->is_recount && present < total) {
-        begin_recount(roll);
+        begin_recount(w);
         return;
     }
     if (!is_majority && roll->is_recount) {
@@ -500,7 +514,7 @@ static void end_pass(struct br_watch *w)
     if (!is_sample && (is_majority || is_over))
         BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
     if (is_majority)
-        become_majority(w);
+        become_majority(w, present, total);
     else if (is_sample)
         call_all(w);
     else if (is_over)
