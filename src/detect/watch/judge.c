@@ -192,10 +192,20 @@ static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
            (exam->witness_count == 0 ? !br_roll_call_has_stream_answer(w) : 2 * confirming > exam->witness_count);
 }
 
-/* A member that refuses stops counting at once (member/reach.h), and a firewall may reject only us. */
-static bool do_most_find_refusal(const struct br_exam *exam)
+/*
+ * A member that refuses stops counting at once (member/reach.h), and a firewall may reject only us. Where witnesses are
+ * lacking, those who cannot testify fill their places, and have found no refusal.
+ */
+static bool do_most_find_refusal(const struct br_watch *w, const struct br_exam *exam)
 {
-    return 2 * (1 + br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0)) > 1u + exam->witness_count;
+    const struct br_view *view = &w->core->view;
+    unsigned places = exam->witness_count;
+    for (uint32_t place = 0; place < view->count && places < BR_WITNESSES; place++) {
+        uint32_t slot = view->order[place];
+        places += slot != w->core->self && br_view_is_live(view, slot) && !br_watch_takes_part(w, slot) &&
+                  !br_process_is_restarting(w->core, slot);
+    }
+    return 2 * (1 + br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0)) > 1 + places;
 }
 
 void br_exam_judge(struct br_watch *w, struct br_exam *exam)
@@ -211,7 +221,7 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
                     (is_crash && br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) == 0);
     bool is_belief = !is_crash && br_minority_lasts(w); /* our witnesses are on our side of the cut */
     uint32_t evidence = exam->evidence | (is_alone || is_belief ? 0 : BRUIT_EVIDENCE_WITNESSED);
-    if (!is_crash && !do_most_find_refusal(exam))
+    if (!is_crash && !do_most_find_refusal(w, exam))
         evidence &= ~(uint32_t)BRUIT_EVIDENCE_REFUSED;
     uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
     (void)br_watch_act(w, (struct br_watch_act){
