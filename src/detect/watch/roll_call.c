@@ -173,7 +173,9 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
 {
     struct br_roll_call *roll = &w->roll;
     struct br_core *core = w->core;
-    is_follower |= core->now < roll->deferred_until && may_all_call(w) && !br_roll_call_is_cut_off(w);
+    bool stands_in =
+        !is_follower && core->now < roll->deferred_until && may_all_call(w) && !br_roll_call_is_cut_off(w);
+    is_follower |= stands_in;
     if (roll->stage != BR_ROLL_CALL_IDLE || core->now < roll->rest_until ||
         (!is_follower && (core->now < roll->deferred_until || br_roll_call_is_cut_off(w))))
         return;
@@ -182,7 +184,7 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
         return;
     roll->number += roll->number == UINT32_MAX ? 2 : 1;
     roll->is_follower = is_follower;
-    roll->stands_in = false;
+    roll->stands_in = stands_in;
     if (is_follower || br_view_live_count(&core->view) <= SAMPLE_FROM) {
         call_all(w);
         return;
