@@ -163,7 +163,7 @@ static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *ex
 static bool is_roll_call_recent(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
 {
     return w->roll.counted_at >= since ||
-           (!w->roll.is_indirect && count_recent(exam, since, BR_FOUND_NOTHING_YET, 0) == exam->witness_count);
+           (count_recent(exam, since, BR_FOUND_NOTHING_YET, 0) == exam->witness_count && !br_roll_call_is_shaky(w));
 }
 
 static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam, bruit_time since)

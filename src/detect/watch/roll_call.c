@@ -367,6 +367,19 @@ static void count_roll(const struct br_watch *w, uint32_t *present, uint32_t *to
     }
 }
 
+bool br_roll_call_is_shaky(const struct br_watch *w)
+{
+    const struct br_view *view = &w->core->view;
+    uint32_t present, total;
+    count_roll(w, &present, &total);
+    for (uint32_t place = 0; place < view->count; place++) {
+        uint32_t slot = view->order[place];
+        bool is_indirect = mark_of(w, slot) == BRIDGED || mark_of(w, slot) == ANSWERS_BY_STREAM;
+        present -= (is_indirect || view->state[slot] == BRUIT_SUSPECT) && standing_in_call(w, slot) == BR_REACHED;
+    }
+    return !br_is_majority(present, total);
+}
+
 uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
 {
     struct br_view *view = &w->core->view;
@@ -436,16 +449,7 @@ static void review_recount(struct br_watch *w)
     begin_passes(w, BR_ROLL_CALL_ALL);
 }
 
-/* Such members count, but cannot be witnesses, so no examination shows when they are lost. */
-static uint32_t count_indirect_answers(const struct br_roll_call *roll)
-{
-    uint32_t count = 0;
-    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++)
-        count += roll->marks[slot] == BRIDGED || roll->marks[slot] == ANSWERS_BY_STREAM;
-    return count;
-}
-
-static void become_majority(struct br_watch *w, uint32_t present, uint32_t total)
+static void become_majority(struct br_watch *w)
 {
     BR_ASSERT(is_calling(w));
     if (br_roll_call_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
@@ -454,8 +458,6 @@ static void become_majority(struct br_watch *w, uint32_t present, uint32_t total
     w->roll.fail_at = BRUIT_NEVER;
     w->roll.stage = BR_ROLL_CALL_MAJORITY;
     w->roll.counted_at = w->core->now;
-    uint32_t indirect = count_indirect_answers(&w->roll);
-    w->roll.is_indirect = indirect > 0 && (indirect >= present || !br_is_majority(present - indirect, total));
     w->roll.has_lost = false;
     w->roll.cursor = w->roll.is_follower ? w->roll.mark_capacity : 0;
 }
@@ -516,7 +518,7 @@ static void end_pass(struct br_watch *w)
     if (!is_sample && (is_majority || is_over))
         BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
     if (is_majority)
-        become_majority(w, present, total);
+        become_majority(w);
     else if (is_sample)
         call_all(w);
     else if (is_over)

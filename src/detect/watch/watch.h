@@ -107,7 +107,6 @@ struct br_roll_call {
     uint8_t stage;        /* enum br_roll_call_stage */
     bool has_lost;        /* the absent have failed, and we have counted no majority since */
     bool is_recount;      /* a majority has answered, and is called once more */
-    bool is_indirect;     /* the majority needs members that have answered only through a relay or by stream */
     bool is_follower;     /* we call only to learn whether we are cut off */
     bool stands_in;       /* and tell the others of a minority, since no caller has told us */
 };
