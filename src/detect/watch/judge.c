@@ -153,10 +153,10 @@ static bool have_all_reported(const struct br_watch *w, const struct br_exam *ex
     return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES) && !is_unwatched_member_suspect(w);
 }
 
-/* A member that can send and not receive calls the roll too, and will not judge itself. */
+/* The caller will not judge itself. */
 static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *exam)
 {
-    return w->core->now < w->roll.deferred_until && w->roll.caller != exam->slot;
+    return br_roll_call_is_deferred(w) && w->roll.caller != exam->slot;
 }
 
 /* The majority of the roll call stands if it was counted at or after `since`, or if our witnesses can speak for it. */

@@ -64,7 +64,7 @@ void br_minority_fail_absent(struct br_watch *w)
  */
 void br_minority_stand_in(struct br_watch *w)
 {
-    if (w->roll.stage != BR_ROLL_CALL_IDLE || w->core->now >= w->roll.deferred_until || br_roll_call_is_cut_off(w))
+    if (w->roll.stage != BR_ROLL_CALL_IDLE || !br_roll_call_is_deferred(w) || br_roll_call_is_cut_off(w))
         return;
     br_roll_call_begin(w, true);
     w->roll.stands_in = true;

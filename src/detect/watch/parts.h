@@ -107,6 +107,11 @@ static inline bool br_roll_call_is_cut_off(const struct br_watch *w)
 {
     return w->roll.fail_at != BRUIT_NEVER;
 }
+/* A member that can send and not receive calls the roll too. Nobody waits for it once it is a suspect. */
+static inline bool br_roll_call_is_deferred(const struct br_watch *w)
+{
+    return w->core->now < w->roll.deferred_until && w->core->view.state[w->roll.caller] == BRUIT_ALIVE;
+}
 /* Calls the roll, unless we or another member are doing so. */
 void br_roll_call_begin(struct br_watch *w, bool is_follower);
 /*

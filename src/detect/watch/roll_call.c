@@ -173,11 +173,10 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
 {
     struct br_roll_call *roll = &w->roll;
     struct br_core *core = w->core;
-    bool stands_in =
-        !is_follower && core->now < roll->deferred_until && may_all_call(w) && !br_roll_call_is_cut_off(w);
+    bool stands_in = !is_follower && br_roll_call_is_deferred(w) && may_all_call(w) && !br_roll_call_is_cut_off(w);
     is_follower |= stands_in;
     if (roll->stage != BR_ROLL_CALL_IDLE || core->now < roll->rest_until ||
-        (!is_follower && (core->now < roll->deferred_until || br_roll_call_is_cut_off(w))))
+        (!is_follower && (br_roll_call_is_deferred(w) || br_roll_call_is_cut_off(w))))
         return;
     roll->marks = br_array_reserve(&core->alloc, NULL, &roll->mark_capacity, core->view.used, 1);
     if (roll->marks == NULL)
@@ -219,7 +218,8 @@ void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
         else
             br_roll_call_stop(w);
     }
-    roll->caller = core->now >= roll->deferred_until || roll->caller == caller ? caller : 0;
+    if (!br_roll_call_is_deferred(w) || core->view.state[caller] == BRUIT_ALIVE)
+        roll->caller = caller;
     roll->deferred_until = br_time_add(core->now, w->window + w->window / 2);
     roll->stands_in &= !is_minority;
     if (is_minority && !br_roll_call_is_cut_off(w))

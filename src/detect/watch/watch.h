@@ -97,7 +97,7 @@ struct br_roll_call {
     struct br_close closes[BR_CLOSES_KEPT];
     uint8_t *marks; /* by slot: roll_call.c */
     uint32_t mark_capacity;
-    uint32_t caller; /* the member that we defer to; 0 if there are several */
+    uint32_t caller; /* the member that we defer to; of several, the last one that was no suspect */
     uint32_t number;
     uint32_t passes;
     uint32_t cursor;      /* the slot at which this pass goes on */
