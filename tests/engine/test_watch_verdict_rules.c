@@ -91,6 +91,26 @@ static void test_a_target_gets_each_new_verdict_at_once_and_none_that_it_has_con
     }
 }
 
+/* Only a member that has run for years gets so far, so the test sets the first number. */
+static void test_the_numbers_of_verdicts_have_32_bits_and_wrap(void **state)
+{
+    static const uint32_t firsts[] = {UINT16_MAX - 1, 0x01020304, UINT32_MAX - 1};
+    (void)state;
+    begin(20);
+    struct actor *about = is_watched(actors) ? unwatched_after(actors) : actors;
+    for (size_t i = 0; i < sizeof firsts / sizeof firsts[0]; i++, play(4 * WINDOW)) {
+        engine->watch.log.first = firsts[i];
+        for (uint32_t count = 1; count <= 3; count++, about = unwatched_after(about)) {
+            (void)notes_of(BR_NOTE_VERDICTS, NULL);
+            tell_verdict(about, BRUIT_CAUSE_CRASHED);
+            assert_int_equal(subject->notes[BR_NOTE_VERDICTS].number, (uint32_t)(firsts[i] + count));
+            confirm_verdicts(subject);
+            play(2 * STEP);
+            assert_true(subject->counts[BR_NOTE_VERDICTS] == 1 && subject->verdicts == 1);
+        }
+    }
+}
+
 static void test_a_random_target_that_does_not_answer_twice_is_replaced(void **state)
 {
     (void)state;
@@ -130,6 +150,7 @@ int main(void)
         TEST(test_a_closed_link_asks_for_icmp_at_once_and_at_the_next_two_steps),
         TEST(test_icmp_that_comes_last_gives_the_verdict_at_once),
         TEST(test_a_target_gets_each_new_verdict_at_once_and_none_that_it_has_confirmed),
+        TEST(test_the_numbers_of_verdicts_have_32_bits_and_wrap),
         TEST(test_a_random_target_that_does_not_answer_twice_is_replaced),
         TEST(test_a_list_of_verdicts_that_fills_a_datagram_goes_on_after_its_receipt),
     };
