@@ -354,6 +354,27 @@ static void test_alarms_and_tombstones_go_with_their_siblings_and_not_before_the
 
 /* ---- contexts and archives ---- */
 
+/* Without any room left, a dot is still taken if it extends the base or a run, or lies in one. */
+static void test_dots_may_fill_the_runs_but_not_exceed_them(void **state)
+{
+    static const struct br_kv_dot apart[] = {{1, 20}, {2, 20}, {1, 30}, {2, 30}};
+    (void)state;
+    add_dot(&other, 1, 5);
+    add_dot(&other, 1, 10);
+    for (uint32_t room = 0; room <= 4; room++)
+        for (uint32_t count = 1; count <= 4; count++) {
+            other.runs_max = 2 + room;
+            assert_int_equal(br_kv_context_reserve(&other, apart, count),
+                             count <= room ? BR_KV_ACCEPTED : BR_KV_RUNS_FULL);
+        }
+    other.runs_max = 2;
+    for (uint64_t counter = 1; counter <= 12; counter++) {
+        bool touches = counter == 1 || (counter >= 4 && counter <= 6) || (counter >= 9 && counter <= 11);
+        assert_int_equal(br_kv_context_reserve(&other, &(struct br_kv_dot){1, counter}, 1),
+                         touches ? BR_KV_ACCEPTED : BR_KV_RUNS_FULL);
+    }
+}
+
 static void test_a_join_may_fill_the_runs_but_not_exceed_them(void **state)
 {
     (void)state;
@@ -577,6 +598,7 @@ int main(void)
         TEST(test_the_index_of_dots_agrees_with_a_search_whenever_it_was_built),
         TEST(test_all_keys_are_listed_below_the_root_of_a_deep_tree),
         TEST(test_alarms_and_tombstones_go_with_their_siblings_and_not_before_their_time),
+        TEST(test_dots_may_fill_the_runs_but_not_exceed_them),
         TEST(test_a_join_may_fill_the_runs_but_not_exceed_them),
         TEST(test_an_archived_actor_is_listed_again_only_for_new_dots),
         TEST(test_a_joined_archive_closes_the_gaps_of_listed_actors),
