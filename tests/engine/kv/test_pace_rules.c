@@ -103,6 +103,47 @@ static void test_a_gap_in_a_burst_waits_for_its_batch_and_a_gap_in_a_batch_does_
     assert_int_equal(await(BR_KV_DIGEST, 2010 * MS), 1);
 }
 
+/* Answers a pull with one write of `size` bytes, or with none. The source has many more. */
+static void answer_pull(uint64_t after, size_t size)
+{
+    forget_heard();
+    begin_extension(1, BATCH);
+    br_kv_write_position(&out, &(struct br_kv_position){their_dot(after), 1000});
+    if (size > 0)
+        write_theirs(after + 1, size, true);
+    say(1);
+}
+
+/* An empty batch says nothing about the line, however long it has taken. */
+static void test_only_a_batch_with_writes_sets_the_size_and_the_timeout_of_the_next_pull(void **state)
+{
+    static const struct {
+        bruit_time took;
+        size_t size;
+        uint64_t asks_for;
+        bruit_time timeout;
+    } steps[] = {{0, 9000, 32768, 150 * MS},          {100 * MS, 0, 32768, 150 * MS},
+                 {280 * MS, 20000, 65536, 710 * MS},  {0, 0, 65536, 710 * MS},
+                 {320 * MS, 40000, 65536, 790 * MS},  {580 * MS, 1, 65536, 1310 * MS},
+                 {620 * MS, 1, 32768, 1390 * MS},     {1200 * MS, 1, 16384, 2150 * MS}};
+    struct br_kv_position pull;
+    for (size_t last = 0; last < sizeof steps / sizeof steps[0]; last++) {
+        w->latency = 0;
+        begin(1);
+        offer(1, their_dot(1000));
+        for (uint64_t i = 0, after = 0; i <= last; after += steps[i++].size > 0) {
+            world_run(w, steps[i].took);
+            answer_pull(after, steps[i].size);
+            assert_int_equal(await(PULL, S), 1);
+            br_kv_read_position(&heard[1][PULL].body, &pull);
+            assert_int_equal(pull.extent, steps[i].asks_for);
+        }
+        assert_in_range(time_until(PULL, 3 * S), steps[last].timeout - 20 * MS, steps[last].timeout + 20 * MS);
+        (void)tear_down(state);
+        (void)set_up(state);
+    }
+}
+
 static void test_the_memory_of_a_burst_is_given_back(void **state)
 {
     (void)state;
@@ -197,6 +238,32 @@ static void test_the_pause_after_failures_is_at_most_twelve_intervals(void **sta
         say_digest(1, heard[1][BR_KV_DIGEST].session.id, ANSWER, (struct br_kv_digest){.root = 1});
         assert_in_range(time_until(BR_KV_DIGEST, 13 * S), failures < 4 ? 0 : 5990 * MS, 12010 * MS);
     }
+}
+
+static void test_a_gap_brings_a_comparison_within_two_seconds_unless_a_full_store_backs_off(void **state)
+{
+    for (int is_full = 0; is_full <= 1; is_full++)
+        for (unsigned failures = 0; failures <= 7; failures += 7) {
+            options.sync_interval = 1000 * S;
+            options.keys_max = is_full ? 1 : 2;
+            begin(1);
+            tell_write(1, 1, 0);
+            tell_write(1, 2, 0);
+            for (unsigned i = 0; i < failures; i++) {
+                if (i == 0)
+                    give_turn();
+                else
+                    assert_int_equal(await(BR_KV_DIGEST, 100 * S), 1);
+                say_digest(1, heard[1][BR_KV_DIGEST].session.id, ANSWER, (struct br_kv_digest){.root = 1});
+            }
+            assert_int_equal(br_kv_of(engine)->health.limit, is_full ? BRUIT_KV_LIMIT_KEYS : BRUIT_KV_LIMIT_NONE);
+            forget_heard();
+            tell((struct br_kv_write){.key = bruit_text(key_name(1)), .dot = their_dot(9), .hlc = 9}, 0);
+            assert_int_equal(await(BR_KV_DIGEST, 980 * MS), 0);
+            assert_int_equal(await(BR_KV_DIGEST, 1040 * MS), !(is_full && failures > 0));
+            (void)tear_down(state);
+            (void)set_up(state);
+        }
 }
 
 static void test_after_a_silent_peer_comparisons_follow_each_other_quickly(void **state)
@@ -361,12 +428,14 @@ int main(void)
         TEST(test_six_bursts_are_pulled_at_once_and_never_our_own),
         TEST(test_a_burst_ends_when_the_writer_has_rested_and_the_next_is_offered_at_once),
         TEST(test_a_gap_in_a_burst_waits_for_its_batch_and_a_gap_in_a_batch_does_not),
+        TEST(test_only_a_batch_with_writes_sets_the_size_and_the_timeout_of_the_next_pull),
         TEST(test_the_memory_of_a_burst_is_given_back),
         TEST(test_a_holder_that_is_late_is_no_longer_asked_first),
         TEST(test_a_refused_write_takes_no_request),
         TEST(test_changes_are_reported_once_until_they_are_read),
         TEST(test_a_digest_with_data_ends_the_long_interval_of_an_unused_store_once),
         TEST(test_the_pause_after_failures_is_at_most_twelve_intervals),
+        TEST(test_a_gap_brings_a_comparison_within_two_seconds_unless_a_full_store_backs_off),
         TEST(test_after_a_silent_peer_comparisons_follow_each_other_quickly),
         TEST(test_comparisons_hurry_for_ten_seconds_when_more_than_an_eighth_fails_in_a_row),
         TEST(test_failures_more_than_ten_seconds_apart_do_not_add_up),
