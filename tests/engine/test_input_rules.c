@@ -53,6 +53,22 @@ static void test_the_statistics_count_messages_and_waiting_rumours_and_keep_the_
     assert_int_equal(after.memory_peak, after.memory + 100000);
 }
 
+static void test_the_statistics_count_each_request_for_more_memory_even_if_it_is_refused(void **state)
+{
+    (void)state;
+    begin();
+    uint64_t before = world_stats(w, 0).allocations;
+    void *block = bruit_host_resize(host, NULL, 0, 100);
+    assert_int_equal(world_stats(w, 0).allocations, before + 1);
+    block = bruit_host_resize(host, block, 100, 200);
+    w->nodes[0].memory.fail_at = w->nodes[0].memory.count + 1;
+    assert_null(bruit_host_resize(host, block, 200, 300));
+    assert_int_equal(world_stats(w, 0).allocations, before + 3);
+    block = bruit_host_resize(host, block, 200, 50);
+    (void)bruit_host_resize(host, block, 50, 0);
+    assert_int_equal(world_stats(w, 0).allocations, before + 3);
+}
+
 static void test_a_failed_member_shows_its_cause_and_a_watched_one_its_life(void **state)
 {
     (void)state;
@@ -208,6 +224,57 @@ static void test_each_kind_of_message_is_counted_if_it_is_malformed_or_of_the_ot
     assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_OTHER_DETECTOR], 1);
 }
 
+/* The line tells an operator whether to look at UDP or at TCP. */
+static void test_each_drop_is_counted_and_has_one_line_that_names_its_transport(void **state)
+{
+    static const char *const lines[] = {"Dropped a packet", "Closed a stream", "A datagram from", "A connection from"};
+    static const enum bruit_drop reasons[] = {BRUIT_DROP_MALFORMED, BRUIT_DROP_NOT_SEALED, BRUIT_DROP_FOREIGN_HTTP,
+                                              BRUIT_DROP_FOREIGN_TLS};
+    const struct bruit_addr from = address_of(1);
+    size_t due[4] = {0};
+    (void)state;
+    w->trace_level = BRUIT_TRACE_DEBUG;
+    begin();
+    for (size_t i = 0; i < 4; i++)
+        for (size_t is_stream = 0; is_stream <= 1; is_stream++) {
+            br_engine_drop(engine, &from, is_stream, reasons[i]);
+            assert_int_equal(world_stats(w, 0).drops[reasons[i]], 1 + is_stream);
+            due[i / 2 * 2 + is_stream]++;
+            for (size_t line = 0; line < 4; line++)
+                assert_int_equal(world_traced(w, 0, lines[line]), due[line]);
+        }
+}
+
+/* The news is shorter than the ping. Sent alone, it would make the probe wait for an ack that nobody was asked for. */
+static void test_a_buffer_that_is_too_small_for_a_ping_gets_nothing_in_its_place(void **state)
+{
+    bool has_fitted = false;
+    for (size_t capacity = 0; capacity <= 200; capacity++) {
+        uint8_t buffer[256];
+        struct bruit_datagram datagram;
+        w->config.probe_interval = S;
+        w->config.gossip_interval = 0;
+        begin();
+        announce(1, 0);
+        assert_int_not_equal(bruit_host_broadcast(plain_host, bruit_text("\xc8"), 0), 0);
+        memset(buffer, 0xaa, sizeof buffer);
+        for (int ticks = 0; engine->probe.stage != BR_PROBE_OWED; ticks++) {
+            assert_true(ticks < 200);
+            w->now += 10 * MS;
+            assert_int_equal(bruit_tick(engine, w->now), 0);
+        }
+        bool fits = bruit_next_datagram(engine, buffer, capacity, &datagram, w->now);
+        assert_true(fits ? datagram.size <= capacity && memmem(buffer, datagram.size, "SeqNo", 5) : !has_fitted);
+        for (size_t at = capacity; at < sizeof buffer; at++)
+            assert_int_equal(buffer[at], 0xaa);
+        has_fitted = fits;
+        (void)tear_down(state);
+        (void)set_up(state);
+    }
+    begin();
+    assert_true(has_fitted);
+}
+
 static void test_a_module_with_a_capability_makes_its_member_take_links(void **state)
 {
     (void)state;
@@ -223,6 +290,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_each_input_takes_its_time),
         TEST(test_the_statistics_count_messages_and_waiting_rumours_and_keep_the_peak_of_memory),
+        TEST(test_the_statistics_count_each_request_for_more_memory_even_if_it_is_refused),
         TEST(test_a_failed_member_shows_its_cause_and_a_watched_one_its_life),
         TEST(test_a_join_that_is_closed_without_a_word_says_what_to_check_and_keeps_no_place),
         TEST(test_a_burst_of_events_gives_its_memory_back),
@@ -233,6 +301,8 @@ int main(void)
         TEST(test_a_packet_with_news_is_useless_to_another_member_at_that_address),
         TEST(test_a_stall_extends_the_probe_that_runs),
         TEST(test_each_kind_of_message_is_counted_if_it_is_malformed_or_of_the_other_detector),
+        TEST(test_each_drop_is_counted_and_has_one_line_that_names_its_transport),
+        TEST(test_a_buffer_that_is_too_small_for_a_ping_gets_nothing_in_its_place),
         TEST(test_a_module_with_a_capability_makes_its_member_take_links),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
