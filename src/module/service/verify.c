@@ -12,6 +12,7 @@ static void verify_absences(const struct br_services *services)
                   br_bytes_compare(br_buf_bytes(absence[-1].name), br_buf_bytes(absence->name)) < 0);
         BR_ASSERT(absence->phase == BR_ABSENCE_UNKNOWN || services->review_at <= absence->until);
         BR_ASSERT(absence->phase != BR_ABSENCE_DOWN || absence->until == BRUIT_NEVER);
+        BR_ASSERT(!absence->was_out_of_reach || services->cut_since != BRUIT_NEVER);
         BR_ASSERT(absence->phase != BR_ABSENCE_STALE ||
                   services->stale_since <= absence->until - BR_SERVICE_STALE_MAX);
     }
