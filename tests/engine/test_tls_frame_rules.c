@@ -2,6 +2,7 @@
 #include "codec/tls/envelope.h"
 #include "engine/engine.h"
 #include "engine/tls_stand_in.h"
+#include "link/parts.h"
 
 #define PEER certificate_of("p", PEER_KEY)
 
@@ -461,6 +462,66 @@ static void test_a_key_that_is_due_comes_soon_after_a_shortage(void **state)
         }
 }
 
+/* ---- who is told what ---- */
+
+static unsigned count_updates(int line)
+{
+    unsigned count = 0;
+    struct br_reader in;
+    br_reader_init(&in, br_bytes(w->lines[line].bytes, w->lines[line].size));
+    (void)br_read_bytes(&in, 1 + sizeof(struct certificate));
+    while (br_reader_left(&in) > 0) {
+        uint32_t head = br_read_u32(&in);
+        (void)br_read_bytes(&in, head & 0xffffffu);
+        count += head >> 24 == BR_CONTROL_UPDATE;
+    }
+    return count;
+}
+
+/* The test opens a link in the name of n1. Any other answer could go back and forth for ever. */
+static void test_an_update_on_a_link_is_answered_only_if_it_has_a_key_that_has_lost(void **state)
+{
+    uint8_t bytes[256];
+    struct br_writer out;
+    (void)state;
+    w->config.watch = BRUIT_WATCH_ON;
+    cluster(2);
+    tell_key((struct br_tls_key){.generation = 5});
+    world_run(w, S);
+    int line = greet("n1", stand_ins[1].own);
+    send_frame(line, BR_CONTROL_UPDATE, update_of(NULL, NULL, 0));
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_link_hello_encode(&out, &(struct br_link_hello){.from = bruit_text("n1"),
+                                                       .to = bruit_text("n0"),
+                                                       .nonce = {zeros, BR_LINK_NONCE_SIZE}});
+    send_frame(line, BR_CONTROL_DATA, br_writer_bytes(&out));
+    assert_int_equal(count_updates(line), 1);
+    send_frame(line, BR_CONTROL_UPDATE, update_of(NULL, NULL, 0));
+    send_frame(line, BR_CONTROL_UPDATE, update_of(&(struct br_tls_key){.generation = 5}, NULL, 0));
+    assert_int_equal(count_updates(line), 1);
+    send_frame(line, BR_CONTROL_UPDATE, update_of(&(struct br_tls_key){.generation = 4}, NULL, 0));
+    assert_int_equal(count_updates(line), 2);
+}
+
+static void test_a_join_at_accept_is_followed_by_a_visit_if_either_side_has_notes(void **state)
+{
+    for (unsigned with_notes = 0; with_notes < 4; with_notes++) { /* a bit for each member */
+        for (uint32_t node = 0; node < 2; node++) {
+            configure(add_member(), BRUIT_TLS_ACCEPT, PATTERN);
+            if (with_notes >> node & 1)
+                give(node, ban_of(node == 0 ? "gone" : "lost"));
+        }
+        world_run(w, 5 * S);
+        assert_int_equal(world_join(w, 1, 0), 0);
+        world_run(w, 50 * MS);
+        assert_int_equal(status_of(1).handshakes > 0, with_notes != 0);
+        for (uint32_t node = 0; node < 2; node++)
+            assert_int_equal(status_of(node).notes, (with_notes & 1) + (with_notes >> 1));
+        end(state);
+        begin(state);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -485,6 +546,8 @@ int main(void)
         TEST(test_no_key_and_no_nonce_comes_from_entropy_that_has_failed),
         TEST(test_a_join_without_memory_for_a_session_fails_at_once_and_the_next_succeeds),
         TEST(test_a_key_that_is_due_comes_soon_after_a_shortage),
+        TEST(test_an_update_on_a_link_is_answered_only_if_it_has_a_key_that_has_lost),
+        TEST(test_a_join_at_accept_is_followed_by_a_visit_if_either_side_has_notes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
