@@ -1,5 +1,7 @@
 /* What notes ban, what a member reports of them, trials, and the check of new files (docs/internals/wire/tls.md). */
 #include "codec/tls/report.h"
+#include "engine/engine.h"
+#include "engine/tls/state.h"
 #include "engine/tls/view.h"
 #include "engine/tls_stand_in.h"
 
@@ -117,6 +119,20 @@ static void test_a_stored_note_comes_in_force_soon_after_a_shortage(void **state
         stand_ins[0].has_no_memory = false;
         world_run(w, S);
         assert_true(status_of(0).notes == 1 && !admits_key(PEER_KEY));
+    }
+}
+
+static void test_a_note_takes_one_allocation_and_another_only_if_the_list_is_full(void **state)
+{
+    struct note note = ban_of("gone");
+    (void)state;
+    add_member();
+    assert_int_equal(load(note), 0);
+    for (uint32_t count = 1; count < 70; count++) {
+        uint64_t due = world_stats(w, 0).allocations + 1 + (w->nodes[0].engine->tls->note_capacity == count);
+        br_store_u32(note.id, count);
+        assert_int_equal(load(note), 0);
+        assert_int_equal(world_stats(w, 0).allocations, due);
     }
 }
 
@@ -559,6 +575,7 @@ int main(void)
         TEST(test_what_is_no_note_is_neither_taken_nor_loaded),
         TEST(test_a_damaged_note_from_the_disk_is_reported_bans_nobody_and_yields_to_a_sound_copy),
         TEST(test_a_stored_note_comes_in_force_soon_after_a_shortage),
+        TEST(test_a_note_takes_one_allocation_and_another_only_if_the_list_is_full),
         TEST(test_a_start_loads_twice_the_limits_and_no_more),
         TEST(test_the_newest_crl_of_an_issuer_counts_whichever_comes_first_and_whatever_authority_it_names),
         TEST(test_the_undo_of_a_crl_holds_for_its_copy_under_another_authority),
