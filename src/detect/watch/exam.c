@@ -95,10 +95,10 @@ static void end_exam(struct br_watch *w, struct br_exam *exam, enum br_testimony
     exam->slot = 0;
 }
 
-void br_exam_acked(struct br_watch *w, uint32_t slot, bool is_fresh)
+void br_exam_acked(struct br_watch *w, uint32_t slot, uint32_t seq)
 {
     struct br_exam *exam = find_exam(w, slot);
-    if (exam != NULL && (is_fresh || !exam->doubts_old_word))
+    if (exam != NULL && (!exam->doubts_old_word || seq == br_exam_seq(w, exam)))
         end_exam(w, exam, BR_FOUND_ALIVE);
 }
 
@@ -209,7 +209,8 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
     BR_ASSERT(evidence == 0 || evidence == BRUIT_EVIDENCE_CLOSED);
     BR_ASSERT(br_watch_takes_part(w, slot));
     struct br_exam *exam = find_exam(w, slot);
-    if (exam == NULL && (exam = new_exam(w, slot, evidence != 0)) == NULL)
+    bool is_new = exam == NULL;
+    if (is_new && (exam = new_exam(w, slot, evidence != 0)) == NULL)
         return false;
     if (!exam->is_ours) {
         BR_TRACE(&w->core->tracer, examining, .node = br_core_name(w->core, slot), .why = why);
@@ -221,8 +222,8 @@ bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t
     }
     exam->lead = br_time_min(exam->lead, br_time_since(exam->silent_since, since));
     if (evidence != 0) {
-        /* What a connection or a witness has found before the end of the process proves no hang, and no life. */
-        if (exam->is_open || (exam->asked_at != 0 && !(exam->evidence & evidence)))
+        /* What a ping, a connection or a witness has found before the close proves no hang, and no life. */
+        if (exam->is_open || (!is_new && !(exam->evidence & evidence)))
             renumber(w, exam);
         doubt_old_word(w, exam);
         note_evidence(w, exam, evidence);

@@ -28,7 +28,7 @@ static inline uint32_t br_watch_seq(const struct br_watch *w, uint32_t slot, boo
 
 static inline uint32_t br_watch_slot_of(const struct br_watch *w, uint32_t seq)
 {
-    return (seq - w->seq) & ~(BR_SEQ_WATCH_FRESH | BR_SEQ_WATCH_RELAYED);
+    return (seq - w->seq) & ~(BR_SEQ_WATCH_FRESH | BR_SEQ_WATCH_RELAYED | BR_SEQ_WATCH_EXAM);
 }
 
 /* Is `slot` ahead of us on the ring before `other`, which may be nobody? */
@@ -54,13 +54,14 @@ void br_watch_recall(struct br_watch *w);
 
 static inline uint32_t br_exam_seq(const struct br_watch *w, const struct br_exam *exam)
 {
-    return br_watch_seq(w, exam->slot, exam->doubts_old_word);
+    uint32_t tag = exam->doubts_old_word ? exam->number << 24 & BR_SEQ_WATCH_EXAM : 0;
+    return br_watch_seq(w, exam->slot, exam->doubts_old_word) + tag;
 }
 
 /* Begins our examination of a member. Its window counts from `since`, which may lie ahead. False: no room. */
 bool br_exam_begin(struct br_watch *w, uint32_t slot, bruit_time since, uint32_t evidence, const char *why);
 /* These end the examination of this member, if there is one, unless their news may be older than a crash. */
-void br_exam_acked(struct br_watch *w, uint32_t slot, bool is_fresh);
+void br_exam_acked(struct br_watch *w, uint32_t slot, uint32_t seq);
 void br_exam_member_changed(struct br_watch *w, uint32_t slot);
 /* Ends all examinations. While we still watch, those of a crash go on, because that verdict needs no majority. */
 void br_exams_abandon(struct br_watch *w);

@@ -336,7 +336,7 @@ uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)
         return slot;
     if (slot == w->beaten)
         w->beaten = 0;
-    br_exam_acked(w, slot, is_fresh);
+    br_exam_acked(w, slot, is_relayed ? seq - BR_SEQ_WATCH_RELAYED : seq);
     if (is_fresh && is_listed_as_crashed(w, slot))
         w->core->view.has_answered[slot] = true;
     br_roll_call_ack(w, slot, is_relayed);
