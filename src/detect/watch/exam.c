@@ -297,15 +297,29 @@ void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int 
     br_exam_judge(w, exam);
 }
 
-static void add_asker(struct br_exam *exam, struct br_asker asker)
+/* Returns false if we have had an ask of that examination already. */
+static bool add_asker(struct br_exam *exam, struct br_asker asker)
 {
     unsigned i = 0;
     while (i < exam->asker_count && exam->askers[i].slot != asker.slot)
         i++;
     if (i == BR_ASKERS_MAX)
-        return; /* it gets the answers to its own asks */
+        return false; /* it gets the answers to its own asks */
+    bool is_new = i == exam->asker_count || exam->askers[i].number != asker.number;
     exam->askers[i] = asker;
     exam->asker_count = (uint8_t)(exam->asker_count + (i == exam->asker_count));
+    return is_new;
+}
+
+/* What we have asked the member before may bring word from before its end. A close of our own has voided that. */
+static void take_sign_of_crash(struct br_watch *w, struct br_exam *exam, bool is_new)
+{
+    bool is_outdated = is_new && (exam->is_open || exam->steps > 0) && !(exam->evidence & BRUIT_EVIDENCE_CLOSED);
+    if (is_outdated)
+        renumber(w, exam);
+    doubt_old_word(w, exam);
+    if (is_outdated || !exam->has_dialled)
+        dial_subject(w, exam);
 }
 
 /*
@@ -342,12 +356,10 @@ void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const stru
             return;
         br_token_bucket_take(&w->asks, 1);
     }
-    add_asker(exam, asker);
+    bool is_new = add_asker(exam, asker);
     exam->ends = br_time_max(exam->ends, br_time_add(core->now, br_watch_dial_time(w) + 2 * w->step));
     if (note->flag == 1)
-        doubt_old_word(w, exam);
-    if (note->flag == 1 && !exam->has_dialled)
-        dial_subject(w, exam);
+        take_sign_of_crash(w, exam, is_new);
     send_report(w, asker, subject, finding_of(exam), br_time_since(exam->silent_since, core->now));
 }
 
