@@ -8,8 +8,8 @@
  */
 #include "base/time.h"
 #include "sim/scenario/checks/ends.h"
+#include "sim/scenario/checks/pairs.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #define EVIDENCE_LASTS (2 * BRUIT_SECOND)
@@ -46,29 +46,32 @@ static bool looks_crashed(const struct br_run *run, uint32_t accuser, uint32_t n
            (is_recent(run, run->nodes[accuser].proxy_dead_until) && has_bad_path && has_firewall(run));
 }
 
-/* The state has, for each accuser, 1 + the node that looked crashed when the accuser's last link was closed, or 0. */
+/* For each accuser and node: did the node look crashed when their last link was closed? */
 static int begin(struct br_run *run, void **state)
 {
-    *state = calloc(run->capacity, sizeof(uint32_t));
+    *state = br_pairs_new(run, sizeof(bool));
     return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
 /* With a long window, or after a pause of the accuser, the verdict comes long after its evidence. */
-static void note_close(const struct br_run *run, uint32_t *misled, uint32_t node,
+static void note_close(const struct br_run *run, struct br_pairs *misled, uint32_t node,
                        const struct br_trace_evidence *fields)
 {
     uint32_t about = bruit_sim_named(run->sim, fields->node);
-    if (about != BRUIT_SIM_NOBODY && strcmp(fields->what, bruit_evidence_text(BRUIT_EVIDENCE_CLOSED)) == 0)
-        misled[node] = looks_crashed(run, node, about) ? about + 1 : 0;
+    if (about == BRUIT_SIM_NOBODY || strcmp(fields->what, bruit_evidence_text(BRUIT_EVIDENCE_CLOSED)) != 0)
+        return;
+    bool is_misled = looks_crashed(run, node, about);
+    bool *cell = is_misled ? br_pairs_make(misled, node, about) : br_pairs_find(misled, node, about);
+    if (cell != NULL)
+        *cell = is_misled;
 }
 
 static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
 {
     const struct br_trace_cause *fields = record->fields;
     struct bruit_member member;
-    uint32_t *misled = state;
     if (record->id == br_trace_id_evidence)
-        note_close(run, misled, node, record->fields);
+        note_close(run, state, node, record->fields);
     if (record->id != br_trace_id_cause || strcmp(fields->cause, "crashed") != 0 || run->is_forgeable ||
         bruit_sim_named(run->sim, fields->from) != node)
         return;
@@ -79,7 +82,8 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         bruit_member_get(engine, bruit_sim_find(run->sim, node, about), &member) != 0 ||
         !runs_as(run, about, member.life))
         return;
-    if (misled[node] != about + 1 && !looks_crashed(run, node, about))
+    const bool *was_misled = br_pairs_find(state, node, about);
+    if ((was_misled == NULL || !*was_misled) && !looks_crashed(run, node, about))
         br_run_find(run, &br_check_crashes, "n%u has called n%u crashed, which runs", (unsigned)node,
                     (unsigned)about);
 }
@@ -88,5 +92,6 @@ const struct br_check br_check_crashes = {
     .name = "crashes",
     .sentence = "no process that runs is called crashed",
     .begin = begin,
+    .end = br_pairs_end,
     .on_trace = on_trace,
 };
