@@ -219,11 +219,7 @@ static bool does_gossip_reach_all(const struct br_run *run)
     return run->truth->is_lossless && run->weakest.gossip_interval > 0;
 }
 
-/*
- * Gossip can miss somebody "if packets are lost, if a round tells fewer than two members, or if several members are out
- * of reach". The goodbye then comes later, as the answer to a suspicion.
- */
-static bool must_hear_goodbye_at_once(const struct br_run *run, uint32_t observer, uint32_t subject)
+static bool were_several_out_of_reach(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
     bruit_time ended = run->nodes[subject].stopped;
     uint32_t out_of_reach = 0;
@@ -232,8 +228,30 @@ static bool must_hear_goodbye_at_once(const struct br_run *run, uint32_t observe
         if (i != observer && i != subject)
             out_of_reach += (pair->lists ? br_truth_known_since(run, observer, i) : pair->lists_since) > ended;
     }
+    return out_of_reach >= 2;
+}
+
+/*
+ * Gossip can miss somebody "if packets are lost, if a round tells fewer than two members, or if several members are out
+ * of reach". The goodbye then comes later, as the answer to a suspicion.
+ */
+static bool must_hear_goodbye_at_once(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
     return does_gossip_reach_all(run) && run->weakest.gossip_nodes >= 2 && run->weakest.retransmit_mult >= 2 &&
-           out_of_reach < 2;
+           !were_several_out_of_reach(run, observer, subject);
+}
+
+/* A member that does not watch only gossips its goodbye. If that has reached nobody, nobody can answer a suspicion. */
+static bool has_goodbye_gone_astray(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    for (uint32_t i = 0; i < run->count; i++) {
+        struct bruit_status_member member;
+        if (i != subject && br_truth_runs(run, i) &&
+            bruit_status_find(bruit_sim_engine(run->sim, i), bruit_sim_name(run->sim, subject), &member) == 0 &&
+            member.status == BRUIT_STATUS_LEFT)
+            return false;
+    }
+    return !run->truth->nodes[subject].watches && were_several_out_of_reach(run, observer, subject);
 }
 
 /* A process that falls silent just after its start may not have refuted the leave of an earlier life yet. */
@@ -275,7 +293,7 @@ static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_
         br_run_find(run, &br_check_causes, "n%u reports that n%u left, which that process never did", (unsigned)node,
                     (unsigned)about);
     if (change == BRUIT_MEMBER_FAILED && run->nodes[about].has_left && !br_truth_runs(run, about) &&
-        br_truth_saw_end(run, node, about))
+        br_truth_saw_end(run, node, about) && !has_goodbye_gone_astray(run, node, about))
         br_run_find(run, &br_check_causes, "n%u reports that n%u failed, although it saw it leave", (unsigned)node,
                     (unsigned)about);
 }
