@@ -311,10 +311,14 @@ static bool add_asker(struct br_exam *exam, struct br_asker asker)
     return is_new;
 }
 
-/* What we have asked the member before may bring word from before its end. A close of our own has voided that. */
+/*
+ * What we have asked the member before may bring word from before its end. A close of our own has voided that. As a
+ * watcher we void only an open connection: our new number would be news to the asker in turn, and so on.
+ */
 static void take_sign_of_crash(struct br_watch *w, struct br_exam *exam, bool is_new)
 {
-    bool is_outdated = is_new && (exam->is_open || exam->steps > 0) && !(exam->evidence & BRUIT_EVIDENCE_CLOSED);
+    bool is_outdated = is_new && (exam->is_open || (exam->steps > 0 && !exam->is_ours)) &&
+                       !(exam->evidence & BRUIT_EVIDENCE_CLOSED);
     if (is_outdated)
         renumber(w, exam);
     doubt_old_word(w, exam);
