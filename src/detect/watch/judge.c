@@ -202,8 +202,8 @@ static bool do_most_find_refusal(const struct br_watch *w, const struct br_exam 
     unsigned places = exam->witness_count;
     for (uint32_t place = 0; place < view->count && places < BR_WITNESSES; place++) {
         uint32_t slot = view->order[place];
-        places += slot != w->core->self && br_view_is_live(view, slot) && !br_watch_takes_part(w, slot) &&
-                  !br_process_is_restarting(w->core, slot);
+        places += slot != w->core->self && br_view_is_live(view, slot) && !br_process_is_restarting(w->core, slot) &&
+                  (!br_watch_takes_part(w, slot) || br_roll_call_has_indirect_answer(w, slot));
     }
     return 2 * (1 + br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0)) > 1 + places;
 }

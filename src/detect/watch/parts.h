@@ -130,7 +130,9 @@ void br_roll_call_forget(struct br_watch *w, uint32_t slot);
 /* May this member be a witness, as far as the roll call knows? */
 bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot);
 bool br_roll_call_has_direct_answer(const struct br_watch *w, uint32_t slot);
-/* Does the majority need members that are suspects by now, or that have answered only through a relay or by stream? */
+/* Only through a relay, or by stream. Such a member counts, and cannot be a witness. */
+bool br_roll_call_has_indirect_answer(const struct br_watch *w, uint32_t slot);
+/* Does the majority need those, or members that are suspects by now? */
 bool br_roll_call_is_shaky(const struct br_watch *w);
 /* Has a member answered the call only by stream? We may then be deaf to datagrams, which all witnesses use. */
 bool br_roll_call_has_stream_answer(const struct br_watch *w);

@@ -113,6 +113,11 @@ bool br_roll_call_has_direct_answer(const struct br_watch *w, uint32_t slot)
     return mark_of(w, slot) == PRESENT;
 }
 
+bool br_roll_call_has_indirect_answer(const struct br_watch *w, uint32_t slot)
+{
+    return mark_of(w, slot) == BRIDGED || mark_of(w, slot) == ANSWERS_BY_STREAM;
+}
+
 bool br_roll_call_has_stream_answer(const struct br_watch *w)
 {
     return w->roll.marks != NULL && memchr(w->roll.marks, ANSWERS_BY_STREAM, w->roll.mark_capacity) != NULL;
@@ -374,8 +379,8 @@ bool br_roll_call_is_shaky(const struct br_watch *w)
     count_roll(w, &present, &total);
     for (uint32_t place = 0; place < view->count; place++) {
         uint32_t slot = view->order[place];
-        bool is_indirect = mark_of(w, slot) == BRIDGED || mark_of(w, slot) == ANSWERS_BY_STREAM;
-        present -= (is_indirect || view->state[slot] == BRUIT_SUSPECT) && standing_in_call(w, slot) == BR_REACHED;
+        bool is_doubtful = br_roll_call_has_indirect_answer(w, slot) || view->state[slot] == BRUIT_SUSPECT;
+        present -= is_doubtful && standing_in_call(w, slot) == BR_REACHED;
     }
     return !br_is_majority(present, total);
 }
