@@ -154,7 +154,7 @@ static void begin_passes(struct br_watch *w, enum br_roll_call_stage stage)
     BR_ASSERT(w->roll.marks != NULL);
     struct br_roll_call *roll = &w->roll;
     roll->stage = (uint8_t)stage;
-    roll->started = w->core->now;
+    roll->started = roll->called_at = w->core->now;
     roll->is_recount = false;
     roll->passes = roll->cursor = roll->dial_cursor = 0;
     br_watch_set_timer(w, &roll->step_at, 0);
@@ -405,10 +405,11 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
     return 0;
 }
 
-/* How much more than a window the examination of some absent member would have waited. */
+/* How much longer the examination of some absent member would have waited. */
 static bruit_time longest_extra_wait(const struct br_watch *w)
 {
-    bruit_time longest = br_exams_longest_lead(w);
+    bruit_time rest = br_time_since(w->core->now, br_time_add(w->roll.called_at, w->window));
+    bruit_time longest = br_time_max(br_exams_longest_lead(w), rest);
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
         if (is_silent(w, slot) && br_watch_takes_part(w, slot))
             longest = br_time_max(longest, br_exam_window(w, slot) - w->window);
@@ -489,6 +490,7 @@ static bool call_unheard(struct br_watch *w, uint32_t present, uint32_t total)
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
         if (is_unheard(w, slot))
             w->roll.marks[slot] = CALLED;
+    w->roll.called_at = w->core->now;
     bruit_time wait = br_time_min(2 * br_watch_round_trip(w), w->window); /* also for an answer through a relay */
     w->roll.open_until = br_time_max(w->roll.open_until, br_time_add(w->core->now, wait));
     return true;
@@ -540,7 +542,8 @@ static void examine_absent(struct br_watch *w)
         if ((!is_silent(w, slot) && mark_of(w, slot) != ENDED) || !br_watch_takes_part(w, slot))
             continue;
         if (w->exam_count >= BR_EXAMS_MAX / 2 ||
-            !br_exam_begin(w, slot, roll->started, 0, "it is absent from the roll call"))
+            !br_exam_begin(w, slot, br_time_max(roll->started, roll->called_at), 0,
+                           "it is absent from the roll call"))
             return;
     }
     bool is_examining = false;

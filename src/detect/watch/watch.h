@@ -88,6 +88,7 @@ struct br_roll_call {
     bruit_time started;
     bruit_time step_at;
     bruit_time counted_at;     /* when it found a majority */
+    bruit_time called_at;      /* when we last called members for the first time; their window counts from then */
     bruit_time open_until;     /* until then, answers to late calls and through relays are waited for */
     bruit_time deferred_until; /* another member is calling */
     bruit_time rest_until;     /* no new call before this */
