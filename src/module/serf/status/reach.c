@@ -96,24 +96,21 @@ static bool settle_failures(struct br_status *s, bruit_time until)
 }
 
 /*
- * A refusal may be a firewall, so only that of a majority settles a failure. Are we none? Or did the roll call find one
- * only because it counts the view, which lacks the lost members that we know from our disk or from a minority?
+ * A refusal may be a firewall, so only that of a majority settles a failure. Are we none? Or did the watcher find one
+ * only because it leaves lost members out? It asks witnesses among the live, and its view lacks those on our disk.
  */
 static bool is_refusal_of_false_majority(const struct br_status *s, uint32_t entry)
 {
     struct bruit_status_member member;
     struct bruit_reach count;
-    uint32_t unseen = 0;
     br_roll_describe(&s->roll, entry, &member);
     if (s->roll.entries[entry].is_settled || !(member.evidence & BRUIT_EVIDENCE_REFUSED) ||
         member.cause == BRUIT_CAUSE_CRASHED || member.cause == BRUIT_CAUSE_RESTARTED)
         return false;
-    if (s->reach.is_minority || br_roll_kept(&s->roll) == 0)
-        return s->reach.is_minority;
-    for (uint32_t other = 0; other < s->roll.used; other++)
-        unseen += standing_of(s, other) == BR_OUT_OF_REACH && br_roll_is_kept(&s->roll, other);
+    if (s->reach.is_minority)
+        return true;
     (void)count_reach(s, &count);
-    return !br_is_majority(count.reached, count.total + 1) && br_is_majority(count.reached, count.total + 1 - unseen);
+    return !br_is_majority(count.reached, count.total + 1) && br_is_majority(count.reached, count.reached + 1);
 }
 
 void br_reach_member_failed(struct br_status *s, uint32_t entry)
