@@ -200,6 +200,9 @@ static void update_witness(const struct br_run *run, uint32_t observer, uint32_t
         pair->is_witness &= run->truth->nodes[observer].is_sound && pair->path == BRUIT_SIM_PATH_CLEAR;
     else if (br_truth_saw_end(run, observer, subject))
         pair->may_count = false;
+    if (!br_truth_runs(run, subject) && pair->lists &&
+        !br_truth_has_lasted(run, run->nodes[subject].stopped, EXAMINATION))
+        pair->was_beyond_watchers |= br_truth_is_beyond_watchers(run, observer, subject); /* the verdict is to come */
 }
 
 /* Long enough for the observer to have heard from more than half of the members since it lost the subject. */
