@@ -36,10 +36,11 @@ static struct br_close *oldest_close(struct br_watch *w)
 
 static void add_close(struct br_watch *w, uint32_t slot)
 {
+    bruit_time memory = br_time_max(CRASH_MEMORY, br_time_mul(w->window, 2)); /* the call waits for the window too */
     struct br_close *place = find_close(w, slot);
     if (place == NULL)
         place = oldest_close(w);
-    *place = (struct br_close){.until = br_time_add(w->core->now, CRASH_MEMORY),
+    *place = (struct br_close){.until = br_time_add(w->core->now, memory),
                                .slot = slot,
                                .answers_owed = br_view_live_count(&w->core->view) / 2};
 }
