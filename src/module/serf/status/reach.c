@@ -110,7 +110,8 @@ static bool is_refusal_of_false_majority(const struct br_status *s, uint32_t ent
     if (s->reach.is_minority)
         return true;
     (void)count_reach(s, &count);
-    return !br_is_majority(count.reached, count.total + 1) && br_is_majority(count.reached, count.reached + 1);
+    bool is_sole_survivor = count.reached <= 1; /* its verdict rests on its closed links, not on a majority */
+    return !is_sole_survivor && !br_is_majority(count.reached, count.total + 1);
 }
 
 void br_reach_member_failed(struct br_status *s, uint32_t entry)
