@@ -21,8 +21,8 @@
  * would all notice a dead host at the same moment, up to a second later than links that take turns.
  */
 #define SECOND_LINK_DELAY (500 * BRUIT_MILLISECOND)
-/* Few members may bridge a broken line. */
-#define RELAYS_OF_A_PING 3
+/* Few members may bridge a broken line, and some of the relays have answered us only through those. */
+#define RELAYS_OF_A_PING 8
 /* A link or a probe fails only after about this much silence. */
 #define LINK_NOTICE (900 * BRUIT_MILLISECOND)
 /* Each of 256 examinations sends a ping and five asks in a step. */
