@@ -73,6 +73,7 @@ static uint32_t life_in_view(const struct br_run *run, uint32_t observer, uint32
 }
 
 #define PROMPT_ACK (100 * BRUIT_MILLISECOND)
+#define REAP_INTERVAL (15 * BRUIT_SECOND)
 
 /* The end of any process may begin a roll call, which dials those whose acks are late. That needs slow links. */
 static bool may_have_called_roll(const struct br_run *run, bruit_time cut_at)
@@ -118,6 +119,13 @@ static uint8_t present_facts(const struct br_run *run, uint32_t subject)
     return (uint8_t)facts;
 }
 
+/* An event that has found no memory is told at the next reaping, however short the timers of the detector are. */
+static bool may_have_untold_events(const struct br_run *run, uint32_t node)
+{
+    return br_truth_has_lacked_memory(run, node) &&
+           br_run_now(run) < br_time_add(run->truth->nodes[node].slow_until, REAP_INTERVAL);
+}
+
 static void follow_facts(struct br_run *run, void *state)
 {
     for (uint32_t subject = 0; state != NULL && subject < run->count; subject++) {
@@ -127,7 +135,7 @@ static void follow_facts(struct br_run *run, void *state)
                 *life_of(run, state, observer, subject) = life_in_view(run, observer, subject);
             uint8_t *facts = facts_of(run, state, observer, subject);
             bool is_well = br_run_is_member(run, subject) && br_truth_pair(run, observer, subject)->is_witness &&
-                           !br_truth_recovers_from_no_memory(run, observer);
+                           !may_have_untold_events(run, observer);
             *facts = (uint8_t)((is_well ? 0 : *facts) | present);
         }
     }
