@@ -242,8 +242,8 @@ static inline bruit_node member_of(uint32_t node)
     return bruit_member_find(engine, bruit_text(w->nodes[node].name));
 }
 
-/* An owned write of their actor arrives at this very moment, and no tick follows yet. */
-static inline void deliver_owned(const char *owner, uint64_t counter, struct br_kv_owner_life life)
+/* Makes `out` an owned write of their actor. A `life` of zeros is not named. */
+static inline void write_owned(const char *owner, uint64_t counter, struct br_kv_owner_life life)
 {
     struct br_kv_past named = br_kv_owner_life_attribute(life, their_dot(counter));
     begin_message(BR_KV_WRITE);
@@ -257,6 +257,12 @@ static inline void deliver_owned(const char *owner, uint64_t counter, struct br_
                                            .past = &named,
                                            .past_count = life.number != 0 || life.is_writer},
                      true);
+}
+
+/* That write arrives at this very moment, and no tick follows yet. */
+static inline void deliver_owned(const char *owner, uint64_t counter, struct br_kv_owner_life life)
+{
+    write_owned(owner, counter, life);
     bruit_host_input(br_kv_of(engine)->host, w->now);
     br_kv_dispatch(br_kv_of(engine), member_of(1), br_writer_bytes(&out));
 }

@@ -17,15 +17,7 @@ static void put_for(const char *owner, const char *key)
 
 static void tell_owned(const char *owner, uint64_t counter)
 {
-    begin_message(BR_KV_WRITE);
-    br_kv_write_tell(&out, &(struct br_kv_tell){0});
-    br_kv_write_item(&out,
-                     &(struct br_kv_write){.key = bruit_text(key_name(counter)),
-                                           .dot = their_dot(counter),
-                                           .hlc = counter,
-                                           .life = BR_KV_OWNED,
-                                           .owner = bruit_text(owner)},
-                     true);
+    write_owned(owner, counter, (struct br_kv_owner_life){0});
     say(1);
 }
 
