@@ -6,7 +6,7 @@ examples under one heading run in one shell, in a network of their own, beside t
 starts. A section whose first command starts an agent gets no others.
 
     <!-- $ COMMAND -->       a command that prepares the example, and that the reader does not see
-    <!-- numbers vary -->    in the next block, any number may stand for any other
+    <!-- numbers vary -->    in the next block, any number may stand for any other, and ms for s
     ...                      further lines of output
     (exit code N)            the command fails with this code
     ^C                       the command does not end by itself, and may print further lines
@@ -58,7 +58,7 @@ class Step:
     def comparable(self, lines: list[str]) -> Counter[str]:
         lines = [VARYING.sub("*", line) for line in lines]
         if self.do_numbers_vary:
-            lines = [re.sub(r"[\d*.]+", "*", line) for line in lines]
+            lines = [re.sub(r"[\d*.]+( m?s\b)?", "*", line) for line in lines]
         return Counter(" ".join(line.split()).rstrip(",") for line in lines if line.strip())
 
     def accepts(self, lines: list[str]) -> bool:
