@@ -120,7 +120,7 @@ spec:
               app.kubernetes.io/name: "bruit"
       initContainers:
         - name: prepare
-          image: "localhost/bruit:0.3.0"
+          image: "localhost/bruit:0.4.0"
           imagePullPolicy: IfNotPresent
           command:
             - sh
@@ -143,7 +143,7 @@ spec:
             - {name: data, mountPath: /data}
       containers:
         - name: bruit
-          image: "localhost/bruit:0.3.0"
+          image: "localhost/bruit:0.4.0"
           imagePullPolicy: IfNotPresent
           args:
             - agent

@@ -113,7 +113,7 @@ spec:
         - operator: Exists
       initContainers:
         - name: prepare
-          image: "localhost/bruit:0.3.0"
+          image: "localhost/bruit:0.4.0"
           imagePullPolicy: IfNotPresent
           command:
             - sh
@@ -143,7 +143,7 @@ spec:
             - {name: data, mountPath: /data, subPathExpr: $(POD_NAMESPACE)/bruit}
       containers:
         - name: bruit
-          image: "localhost/bruit:0.3.0"
+          image: "localhost/bruit:0.4.0"
           imagePullPolicy: IfNotPresent
           args:
             - agent
