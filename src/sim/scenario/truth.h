@@ -22,7 +22,7 @@
 /* After this time in touch, a node knows another's process and has its links. */
 #define BR_TRUTH_STEADY (5 * BRUIT_SECOND)
 
-/* The rule is that of docs/concepts/membership.md, applied to the real network instead of to verdicts. */
+/* The rule is that of docs/reference/verdicts.md, applied to the real network instead of to verdicts. */
 enum br_standing {
     BR_STANDING_UNSURE,
     BR_STANDING_MAJORITY, /* it is in touch with more than half of all who may count for it */
