@@ -3,7 +3,7 @@
 
 An example is a block marked `console`: lines that begin with `$ ` are commands, and the others are their output. The
 examples under one heading run in one shell, in a network of their own, beside the three agents that membership.md
-starts. A section whose first command starts an agent gets no others.
+starts. A section gets none of them if its first command starts an agent, or if it runs the simulator.
 
     <!-- $ COMMAND -->       a command that prepares the example, and that the reader does not see
     <!-- numbers vary -->    in the next block, any number may stand for any other, and ms for s
@@ -11,7 +11,8 @@ starts. A section whose first command starts an agent gets no others.
     (exit code N)            the command fails with this code
     ^C                       the command does not end by itself, and may print further lines
 
-The order of lines, the widths of columns and whatever VARYING lists may differ from the page.
+The order of lines, the widths of columns and whatever VARYING lists may differ from the page. The figures of
+the simulator may not.
 """
 import os
 import re
@@ -55,8 +56,12 @@ class Step:
     output: list[str] | None = None     # None: any output, and success
     do_numbers_vary: bool = False
 
+    def is_simulated(self) -> bool:
+        return "bruit sim " in self.command
+
     def comparable(self, lines: list[str]) -> Counter[str]:
-        lines = [VARYING.sub("*", line) for line in lines]
+        if not self.is_simulated():
+            lines = [VARYING.sub("*", line) for line in lines]
         if self.do_numbers_vary:
             lines = [re.sub(r"[\d*.]+( m?s\b)?", "*", line) for line in lines]
         return Counter(" ".join(line.split()).rstrip(",") for line in lines if line.strip())
@@ -130,7 +135,8 @@ def run_steps(shell: subprocess.Popen[str], steps: list[Step]) -> str:
 
 
 def run_section(section: Section) -> str:
-    cluster = [] if section.steps[0].command.startswith("bruit agent") else three_agents()
+    is_alone = section.steps[0].command.startswith("bruit agent") or any(map(Step.is_simulated, section.steps))
+    cluster = [] if is_alone else three_agents()
     command = ["timeout", "--signal=KILL", str(SECTION_SECONDS_MAX), *ISOLATED, "bash"]
     with tempfile.TemporaryDirectory() as folder, subprocess.Popen(
             command, cwd=folder, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
