@@ -66,6 +66,17 @@ def measure_beside(load: str, programs: list[str], has_disk: bool, client: str) 
         return column if writer is None or writer.poll() is None else dict.fromkeys(column, "the burst was refused")
 
 
+def without_noise(column: state.Column) -> state.Column:
+    """Load makes nothing faster, so a median below that at rest is noise."""
+    shown = dict(column)
+    for row, cell in column.items():
+        load, _, what = row.partition(": ")
+        median, comma, rest = cell.partition(", ")
+        if LOADS[load] and comma and float(median) <= float(column[f"at rest: {what}"].partition(", ")[0]):
+            shown[row] = f"no delay, {rest}"
+    return shown
+
+
 def measure_partition(programs: list[str], has_disk: bool, client: str) -> state.Column:
     with contextlib.ExitStack() as stack:
         cluster = state.Cluster(stack, programs, has_disk, client)
@@ -86,7 +97,7 @@ def main() -> None:
         columns[name] = {}
         for load in LOADS:
             columns[name] |= measure_beside(load, *setup, options.client)
-        columns[name] |= measure_partition(*setup, options.client)
+        columns[name] = without_noise(columns[name]) | measure_partition(*setup, options.client)
     state.print_table("ms: median, maximum", columns)
 
 

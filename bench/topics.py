@@ -26,6 +26,7 @@ from collections.abc import Callable
 import common
 
 KINDS = ("tree", "nats", "gossipsub", "bruit", "bruit-sealed")
+WITHOUT_GAPS = ("tree", "nats", "gossipsub")    # Their readers are not told of a loss, so a count of 0 would mislead.
 ROW_SIZE, FIRST_PORT, MIB = 1 << 18, 21000, 1 << 20
 # Bytes of a message, and how many make a round. Each is published 50 ms after the last has reached everybody.
 SINGLES = {"200 B": (200, 20), "10 kB": (10_000, 15), "1 MiB": (MIB, 5)}
@@ -155,7 +156,8 @@ def measure_rate(cluster: Cluster, publishers: int, rate: int, figures: Figures)
                         ("reached all, a second", len(delays) / max(seconds, RATE_SECONDS)),
                         ("ms to the last receiver, p99", delays[len(delays) * 99 // 100]),
                         ("µs of CPU for a delivery", cpu * 1e6 / max(1, arrivals))):
-        figures.setdefault(f"{label}: {name}", []).append(value)
+        if name != "gaps reported" or cluster.kind not in WITHOUT_GAPS:
+            figures.setdefault(f"{label}: {name}", []).append(value)
     return has_kept_up
 
 
@@ -214,9 +216,9 @@ def show(value: float) -> str:
 
 def print_table(title: str, results: dict[str, Figures]) -> None:
     print(f"\n| {title} | " + " | ".join(results) + " |\n" + "|---" * (1 + len(results)) + "|")
-    for row in next(iter(results.values())):
+    for row in dict.fromkeys(row for figures in results.values() for row in figures):
         cells = [show(statistics.median(values)) + (f" ({show(min(values))}–{show(max(values))})" if values[1:] else "")
-                 for values in (figures[row] for figures in results.values())]
+                 if values else "-" for values in (figures.get(row, []) for figures in results.values())]
         print(f"| {row} | " + " | ".join(cells) + " |")
 
 
@@ -275,7 +277,8 @@ def main() -> None:
         print_table("request and answer", requests)
     print_ratios(results)
     print(f"\nOther load: {common.neighbours():.2f} cores.")
-    rows = list(dict.fromkeys(row for figures in results.values() for row in figures))
+    fullest_first = sorted(results.values(), key=len, reverse=True)
+    rows = list(dict.fromkeys(row for figures in fullest_first for row in figures))
     common.save(options.out, "topics", {"systems": results, "rows": rows},
                 "bench/topics.py" + " --singles" * options.singles)
 
