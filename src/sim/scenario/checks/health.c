@@ -58,8 +58,8 @@ static bool shows_crash(const struct br_run *run, uint32_t observer, uint32_t su
 }
 
 /*
- * Only "after a crash, and after an announced restart that takes longer", do services keep their state. "An agent with
- * heartbeats or -watch=off gets no grace".
+ * Only "after a crash, and after an announced restart that takes longer than the suspicion", do services keep their
+ * state. "An agent with heartbeats or -watch=off gets no grace".
  */
 static bruit_time grace_of(const struct br_run *run, uint32_t observer, uint32_t subject)
 {
