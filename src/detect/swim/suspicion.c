@@ -9,8 +9,6 @@
 #include "base/rng.h"
 #include "base/siphash.h"
 #include "base/time.h"
-#include "member/process.h"
-#include "member/traits.h"
 
 #include <bruit/error.h>
 
@@ -107,13 +105,11 @@ static uint64_t *accusers_of(const struct br_suspicion *s, uint32_t index)
 /*
  * A window that the user has set promises how long a host may pause, so no suspicion may end sooner. A paused host may
  * be suspected at once, and gossip needs some rounds for its refutation. A default window is short enough anyway.
- * A member that does not watch waits too, since all take its verdict.
+ * That holds whether or not we watch, or the suspect does: all take our verdict, and any host may pause.
  */
-static bruit_time pause_allowed(const struct br_core *core, uint32_t slot, bruit_time interval)
+static bruit_time pause_allowed(const struct bruit_config *config, bruit_time interval)
 {
-    const struct bruit_config *config = &core->config;
-    if (config->watch_window == 0 ||
-        !(br_has_trait(core, slot, BRUIT_TRAIT_WATCHING) || br_process_is_restarting(core, slot)))
+    if (config->watch_window == 0)
         return 0;
     bruit_time refutation = br_time_mul(config->gossip_interval, REFUTATION_ROUNDS);
     return br_time_add(config->watch_window, br_time_add(interval, refutation));
@@ -133,7 +129,7 @@ void br_suspicion_start(struct br_suspicion *s, uint32_t slot, struct bruit_byte
     /* An engine that does not probe hears of suspicions, too, and must give the suspect as much time as others do. */
     bruit_time interval = config->probe_interval > 0 ? config->probe_interval : BRUIT_SECOND;
     bruit_time shortest = br_num_suspicion_timeout(config->suspicion_mult, members, interval);
-    entry->min = br_time_max(shortest, pause_allowed(s->core, slot, interval));
+    entry->min = br_time_max(shortest, pause_allowed(config, interval));
     entry->max = br_time_max(entry->min, br_time_mul(shortest, config->suspicion_max_mult));
     accusers_of(s, index)[0] = br_siphash13(s->key, accuser);
     view->suspicion[slot] = index;

@@ -154,7 +154,7 @@ static bruit_time shortest_suspicion(const struct br_run *run, uint32_t node)
             members = bruit_member_alive_count(engine);
     }
     bruit_time shortest = br_num_suspicion_timeout(config->suspicion_mult, (uint32_t)members, config->probe_interval);
-    return run->truth->do_all_watch ? br_time_max(shortest, config->watch_window) : shortest;
+    return br_time_max(shortest, config->watch_window);
 }
 
 /* "If the new process comes within the suspicion, the others notice no change." */

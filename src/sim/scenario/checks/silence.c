@@ -66,7 +66,7 @@ static bruit_time silence_max(const struct br_run *run, uint32_t node)
     bruit_time suspicion = br_num_suspicion_timeout(config->suspicion_mult, 1, config->probe_interval);
     bool does_gossip = config->gossip_interval > 0 && config->retransmit_mult > 1;
     bruit_time by_probes = does_gossip ? br_time_since(5 * config->gossip_interval, suspicion) : 0;
-    if (does_gossip && run->truth->do_all_watch && config->watch_window != 0)
+    if (does_gossip && config->watch_window != 0)
         by_probes = br_time_max(by_probes, config->watch_window + config->probe_interval);
     bruit_time window = run->truth->window;
     if (may_be_examined(run, node))
