@@ -429,14 +429,14 @@ bool br_watch_act(struct br_watch *w, struct br_watch_act act)
     return place != NULL;
 }
 
-bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number)
+bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number, bruit_time patience)
 {
     BR_ASSERT(slot != 0);
     BR_ASSERT(slot != w->core->self);
     struct br_watch_act act = {.kind = BR_WATCH_DIAL,
                                .slot = slot,
                                .number = number,
-                               .until = br_time_add(w->core->now, br_watch_dial_time(w))};
+                               .until = br_time_add(w->core->now, patience)};
     if (w->dials == BR_WATCH_DIALS_MAX || !br_watch_act(w, act))
         return false;
     w->dials++;
