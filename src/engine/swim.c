@@ -277,7 +277,7 @@ static void accuse(struct bruit_engine *engine)
     if (verdict->is_held && br_core_watches(core))
         suspect.cause = BRUIT_CAUSE_STALLED;
     else if (!engine->probe.stalled) /* A stall may be a jump of our clock, which has cut the probe short. */
-        br_watch_hint(&engine->watch, verdict->slot, 0, "it has failed a probe");
+        br_watch_probe_failed(&engine->watch, verdict->slot);
     (void)br_claim_suspect(engine, &suspect); /* without memory: the next round will accuse it again */
 }
 

@@ -23,7 +23,7 @@
 #define SECOND_LINK_DELAY (500 * BRUIT_MILLISECOND)
 /* Few members may bridge a broken line, and some of the relays have answered us only through those. */
 #define RELAYS_OF_A_PING 8
-/* A link or a probe fails only after about this much silence. */
+/* A link fails only after about this much silence. */
 #define LINK_NOTICE (900 * BRUIT_MILLISECOND)
 /* Each of 256 examinations sends a ping and five asks in a step. */
 #define WATCH_SENDS_MAX 4096
@@ -308,11 +308,21 @@ void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const c
     examine(w, slot, w->core->now, evidence, why);
 }
 
-/* Other hints come after a silence. This one does not, and it must not shorten the pause that the member may make. */
-void br_watch_name_claimed(struct br_watch *w, uint32_t slot)
+/* A hint that comes after less silence than the end of a link must not shorten the pause that the member may make. */
+static void examine_after(struct br_watch *w, uint32_t slot, bruit_time silence, const char *why)
 {
     bool may_pause = w->core->config.watch != BRUIT_WATCH_FAST && !br_process_is_restarting(w->core, slot);
-    examine(w, slot, br_time_add(w->core->now, may_pause ? LINK_NOTICE : 0), 0, "another address claims its name");
+    examine(w, slot, br_time_add(w->core->now, may_pause ? br_time_since(silence, LINK_NOTICE) : 0), 0, why);
+}
+
+void br_watch_probe_failed(struct br_watch *w, uint32_t slot)
+{
+    examine_after(w, slot, w->core->config.probe_interval, "it has failed a probe");
+}
+
+void br_watch_name_claimed(struct br_watch *w, uint32_t slot)
+{
+    examine_after(w, slot, 0, "another address claims its name");
 }
 
 void br_watch_accused(struct br_watch *w, const struct bruit_addr *from)

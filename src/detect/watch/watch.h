@@ -252,6 +252,7 @@ bool br_watch_doubts_alive(struct br_watch *w, uint32_t slot, uint32_t relay);
 void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq);
 /* A reason to examine a member. `evidence` is BRUIT_EVIDENCE_CLOSED or 0, and `why` is for the trace. */
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
+void br_watch_probe_failed(struct br_watch *w, uint32_t slot);
 /* Another address claims the name of this member, which may have moved. */
 void br_watch_name_claimed(struct br_watch *w, uint32_t slot);
 /* Ends the examination of this member, if there is one, without a finding. */
