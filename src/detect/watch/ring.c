@@ -308,11 +308,15 @@ void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const c
     examine(w, slot, w->core->now, evidence, why);
 }
 
-/* A hint that comes after less silence than the end of a link must not shorten the pause that the member may make. */
+/*
+ * A hint that comes after less silence than the end of a link must not shorten the pause that the member may make.
+ * The last ping before a verdict is a step old, so that much is added.
+ */
 static void examine_after(struct br_watch *w, uint32_t slot, bruit_time silence, const char *why)
 {
     bool may_pause = w->core->config.watch != BRUIT_WATCH_FAST && !br_process_is_restarting(w->core, slot);
-    examine(w, slot, br_time_add(w->core->now, may_pause ? br_time_since(silence, LINK_NOTICE) : 0), 0, why);
+    bruit_time lead = may_pause ? br_time_since(silence, LINK_NOTICE + w->step) : 0;
+    examine(w, slot, br_time_add(w->core->now, lead), 0, why);
 }
 
 void br_watch_probe_failed(struct br_watch *w, uint32_t slot)
