@@ -164,20 +164,10 @@ static void doubt_old_word(struct br_watch *w, struct br_exam *exam)
     br_watch_ping_as(w, exam->slot, br_exam_seq(w, exam));
 }
 
-/*
- * After a close, the refusal decides between a crash and silence. It may be slow to come: our round trips are those to
- * most members, and hide one that is far away.
- */
-static bruit_time dial_patience(const struct br_watch *w, const struct br_exam *exam)
-{
-    bool awaits_refusal = exam->evidence & BRUIT_EVIDENCE_CLOSED && exam->refused_at == 0;
-    return br_time_max(br_watch_dial_time(w), awaits_refusal ? w->window / 2 : 0);
-}
-
 static void dial_subject(struct br_watch *w, struct br_exam *exam)
 {
     BR_ASSERT(exam->slot != 0);
-    if (exam->is_dialling || !br_watch_dial(w, exam->slot, exam->number, dial_patience(w, exam)))
+    if (exam->is_dialling || !br_watch_dial(w, exam->slot, exam->number))
         return;
     exam->is_dialling = exam->has_dialled = true;
     exam->dial_at = br_time_add(w->core->now, 3 * w->step);

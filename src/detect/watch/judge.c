@@ -30,6 +30,8 @@ bruit_time br_exam_window(const struct br_watch *w, uint32_t slot)
 bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *exam)
 {
     bruit_time least = exam->witness_count == 0 ? w->window : br_time_max(w->window / 4, STEPS_MIN * w->step);
+    if (br_closes_show_crash(w)) /* the witnesses need the time for a slow refusal; see br_watch_dial() */
+        least = br_time_max(least, w->window / 2 + 3 * w->step);
     return br_time_max(br_time_add(exam->silent_since, br_exam_window(w, exam->slot) + exam->lead),
                        br_time_add(exam->started, least));
 }

@@ -44,7 +44,7 @@ static inline uint32_t br_note_token(enum br_note_kind kind, unsigned flag)
 }
 /* These return false without room. */
 bool br_watch_act(struct br_watch *w, struct br_watch_act act);
-bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number, bruit_time patience);
+bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number);
 /* Has this member been found crashed within the last window, and answered no ping that we have sent since? */
 bool br_watch_has_just_crashed(const struct br_watch *w, uint32_t slot);
 /* Pings crashed and unreachable members for a while, to notice when they are back. */

@@ -443,10 +443,15 @@ bool br_watch_act(struct br_watch *w, struct br_watch_act act)
     return place != NULL;
 }
 
-bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number, bruit_time patience)
+/*
+ * After a link was closed, refusals tell crashes from silence. Some may be slow to come: our round trips are those to
+ * most members, and hide a few that are far away.
+ */
+bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number)
 {
     BR_ASSERT(slot != 0);
     BR_ASSERT(slot != w->core->self);
+    bruit_time patience = br_time_max(br_watch_dial_time(w), br_closes_show_crash(w) ? w->window / 2 : 0);
     struct br_watch_act act = {.kind = BR_WATCH_DIAL,
                                .slot = slot,
                                .number = number,

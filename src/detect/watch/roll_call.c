@@ -282,8 +282,7 @@ static void dial_silent(struct br_watch *w)
     for (; roll->dial_cursor < roll->mark_capacity; roll->dial_cursor++) {
         if (roll->marks[roll->dial_cursor] != CALLED && roll->marks[roll->dial_cursor] != DIALLED)
             continue;
-        if (w->dials >= BR_WATCH_DIALS_MAX / 2 ||
-            !br_watch_dial(w, roll->dial_cursor, BR_ROLL_CALL_DIAL, br_watch_dial_time(w)))
+        if (w->dials >= BR_WATCH_DIALS_MAX / 2 || !br_watch_dial(w, roll->dial_cursor, BR_ROLL_CALL_DIAL))
             return;
         roll->marks[roll->dial_cursor] = DIALLING;
     }
