@@ -66,7 +66,7 @@ def move_patroni(host: Host, programs: str) -> None:
     here = f"cd {host.folder}\n"
     start_patroni(host, {"consul": {"host": "127.0.0.1:8500"}}, programs)
     database = host.output_of(here + "head -n 1 pg/postmaster.pid")
-    host.run(here + inline_code(PAGE, "patronictl -c patroni.yml pause"))
+    host.run(here + inline_code(PAGE, "patronictl -c patroni.yml pause --wait"))
     host.terminals[-1].terminate()
     host.terminals[-1].wait()
     start_patroni(host, {"etcd3": {"host": "127.0.0.1:2379"}}, programs)

@@ -20,7 +20,7 @@ static const struct {
     [BR_USES_VAULT] = {"Vault", "Move its storage to its own Raft with \"vault operator migrate\". Its "
                                 "service_registration may go on with bruit."},
     [BR_USES_PATRONI] = {"Patroni",
-                         "Give it etcd (etcd3:), ZooKeeper or Kubernetes: run \"patronictl pause\", change "
+                         "Give it etcd (etcd3:), ZooKeeper or Kubernetes: run \"patronictl pause --wait\", change "
                          "the section consul: on all its hosts, restart the leader first, and resume."},
     [BR_USES_TERRAFORM] = {"Terraform",
                            "Change the backend to pg, s3 or another that locks, and run \"terraform init "
