@@ -161,7 +161,8 @@ def demand_none(differences):
 # others, who now sync with him, must keep them as left and as failed.
 @interop(KINDS)
 def test_newcomer_is_not_told_of_the_left_and_the_failed(lab, kind):
-    lab.cluster(seed=other(kind))
+    # During the grace of its services, a crashed member is passed on to newcomers on purpose.
+    lab.cluster(seed=other(kind), our_flags=["-service-grace=0s"])
     kill_and_see_failed(lab, lab.of("ours")[-1])
     leave_and_see_left(lab, "signal", lab.of("real")[-1])
     for seed in ("real", "ours"):
