@@ -194,7 +194,7 @@ static const struct br_option table[] = {
     FLAG(
         "service-grace", BR_FLAG_TEXT, service_grace, "5s", NULL, "service_grace",
         "How long the services of a crashed or restarting agent keep their state; 0s if they die with it. "
-        "Default: the shortest suspicion."),
+        "Default: the shortest suspicion, and at least twice a -watch-window that you set."),
     FLAG("snapshot", BR_FLAG_TEXT, snapshot, "path", NULL, "snapshot_path",
          "Store the known members and the clocks in this file, and rejoin the cluster after a "
          "restart."),

@@ -280,13 +280,14 @@ void br_status_set_grace(struct bruit_engine *engine, bruit_time grace)
     br_status_of(engine)->grace = grace;
 }
 
+/* The default outlasts the time in which a cut goes unnoticed (review_restarts()), and that grows with the window. */
 bruit_time br_status_grace(const struct bruit_engine *engine)
 {
     const struct br_status *s = br_status_of(engine);
     const struct bruit_config *config = bruit_host_config(s->host);
     uint32_t count = (uint32_t)bruit_member_count(engine);
-    return s->grace != BRUIT_NEVER ? s->grace
-                                   : br_num_suspicion_timeout(config->suspicion_mult, count, config->probe_interval);
+    bruit_time suspicion = br_num_suspicion_timeout(config->suspicion_mult, count, config->probe_interval);
+    return s->grace != BRUIT_NEVER ? s->grace : br_time_max(suspicion, 2 * config->watch_window);
 }
 
 /*

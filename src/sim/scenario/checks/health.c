@@ -41,12 +41,16 @@ static int begin_outage(struct br_run *run, void **state)
     return *state == NULL ? BRUIT_ENOMEM : 0;
 }
 
-/* "By default the grace is as long as the shortest suspicion", which grows with the members that a node knows. */
+/*
+ * "By default the grace is as long as the shortest suspicion", which grows with the members that a node knows, or
+ * "twice a -watch-window that you have set".
+ */
 static bruit_time grace_among(const struct br_run *run, const struct bruit_config *config, uint32_t members)
 {
     if (run->scenario->timeouts.service_grace != BRUIT_SERVICE_GRACE_DEFAULT)
         return run->scenario->timeouts.service_grace;
-    return br_num_suspicion_timeout(config->suspicion_mult, members, config->probe_interval);
+    return br_time_max(br_num_suspicion_timeout(config->suspicion_mult, members, config->probe_interval),
+                       2 * config->watch_window);
 }
 
 static bool shows_crash(const struct br_run *run, uint32_t observer, uint32_t subject)
