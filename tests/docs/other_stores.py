@@ -70,6 +70,7 @@ def move_patroni(host: Host, programs: str) -> None:
     host.terminals[-1].terminate()
     host.terminals[-1].wait()
     start_patroni(host, {"etcd3": {"host": "127.0.0.1:2379"}}, programs)
+    host.run(here + inline_code(PAGE, "patronictl -c patroni.yml list") + "      # prints Maintenance mode: on")
     host.run(here + inline_code(PAGE, "patronictl -c patroni.yml resume") + "\nconsul kv delete -recurse service/shop")
     assert host.output_of(here + "head -n 1 pg/postmaster.pid") == database
 
