@@ -7,7 +7,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/internals/promises.md"
 CONCEPTS = sorted(ROOT.glob("docs/concepts/*.md"))
-EXACT_RULES = [ROOT / f"docs/reference/{name}.md" for name in ("verdicts", "service-rules", "owned-values", "stop-reports")]
+EXACT_RULES = [ROOT / f"docs/reference/{name}.md"
+               for name in ("verdicts", "service-rules", "owned-values", "stop-reports")]
 ROW = re.compile(r"^\| \[.+?\]\((.+?)\) \| (.+) \| `(.+)` \| `(\w+)` \|$", re.MULTILINE)
 
 
