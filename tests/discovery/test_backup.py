@@ -405,8 +405,12 @@ def test_an_agent_that_fetches_late_says_so(lab):
     def ask(name, *words):
         return subprocess.run([lab.binaries["ours"], name, "-rpc-addr=" + late.rpc_text, *words], capture_output=True,
                               timeout=120, check=False, preexec_fn=lambda: enter(network.sides[1]))
-    assert b"may lack writes" in ask("backup", "-stale", "-").stderr
-    assert b"store-behind" in ask("doctor", "-format=json").stdout
+    # If a ping of the seed overtakes the answer to its join, the agent has proof of a cluster, and is unsynced again.
+    if call(late, "readiness")["Synced"]:
+        assert b"may lack writes" in ask("backup", "-stale", "-").stderr
+        assert b"store-behind" in ask("doctor", "-format=json").stdout
+    else:
+        assert b"is not synced" in ask("backup", "-stale", "-").stderr
     same(ask("wait", "-synced", "-timeout=100s").returncode, 0)
     same(call(late, "kv-stat")["keys"], 40)
 
