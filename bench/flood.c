@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #define PATIENCE_MS 500 /* replies that are later than this are lost */
+#define SILENCES_MAX 10 /* a receiver that lets us wait in vain this often in a row has stopped answering */
 #define HEADER_SIZE 3
 
 struct flood {
@@ -33,6 +34,7 @@ struct flood {
     long in_burst;
     long sent, data, asked, replies, lost;
     long bytes, reply_bytes;
+    int silences;
 };
 
 static _Noreturn void fail(const char *what)
@@ -86,6 +88,7 @@ static void take_replies(struct flood *f)
             continue;
         if (size < 0)
             return;
+        f->silences = 0;
         f->replies++;
         f->reply_bytes += size;
     }
@@ -95,8 +98,14 @@ static void wait_for_window(struct flood *f, long window)
 {
     while (f->asked - f->replies - f->lost >= window) {
         struct pollfd readable = {f->fd, POLLIN, 0};
-        if (poll(&readable, 1, PATIENCE_MS) == 0)
+        if (poll(&readable, 1, PATIENCE_MS) == 0) {
             f->lost = f->asked - f->replies;
+            f->silences++;
+        }
+        if (f->silences == SILENCES_MAX) {
+            errno = ETIMEDOUT;
+            fail("flood: the receiver answers no more pings");
+        }
         take_replies(f);
     }
 }

@@ -145,6 +145,8 @@ def flood(options, receiver, path, loops, window, rate=0.0, burst=1):
     process = common.spawn(argv, common.cores()[1], stdout=subprocess.PIPE, text=True)
     out = process.stdout.read()
     common.end(process)
+    if not out:
+        sys.exit("the flood of %s has failed" % receiver.name)
     return json.loads(out)
 
 
@@ -178,7 +180,9 @@ class Case:
         shape = dict(key, compress="comp" in variant and variant != "nocomp", inc=5, per=PER_PACKET)
         self.pings, self.preload, self.path = (os.path.join(folder, name) for name in ("pings", "preload", "packets"))
         corpus(options, self.pings, kind="ping", count=2000, **key)
-        corpus(options, self.preload, kind="alive", members=options.known, per=10, inc=10, sync=1, **key)
+        # After 20 s, a bruit member that has met nobody ignores a sender of pings to which it cannot connect.
+        known = options.known if case == "known" else 1
+        corpus(options, self.preload, kind="alive", members=known, per=10, inc=10, sync=1, **key)
         if case == "ping":
             self.packet = corpus(options, self.path, kind="ping", count=2000, **key)
         elif case == "known":
@@ -192,7 +196,7 @@ class Case:
     def fresh(self, kind):
         """A receiver that is warm, knows what it has to know, and has told what it had to tell."""
         receiver = kind(self.options, self.variant, gossips=self.case == "new")
-        if self.case == "known":
+        if self.case != "new":
             flood(self.options, receiver, self.preload, 1, 1, 2000, 4)
         flood(self.options, receiver, self.pings, 2 if self.case != "new" else 1, 16)
         return receiver
