@@ -157,9 +157,18 @@ def spread(values: list[float]) -> str:
     return f"{statistics.median(values):.1f} ({min(values):.1f}–{max(values):.1f})"
 
 
+def total(runs: list[list[float]]) -> Any:
+    return common.figure([sum(run) for run in runs])
+
+
+def ratio(bruit: list[list[float]], peer: list[list[float]]) -> str:
+    ours, theirs = total(bruit), total(peer)
+    return "ranges overlap" if common.overlap(ours, theirs) else f"{ours['median'] / theirs['median']:.2f}"
+
+
 def growth(beside_idle: list[list[float]], alone: list[list[float]]) -> str:
     """Idle subscriptions cannot save CPU, so a factor below 1 is noise."""
-    more, less = (common.figure([sum(run) for run in runs]) for runs in (beside_idle, alone))
+    more, less = total(beside_idle), total(alone)
     return f"{more['median'] / less['median']:.2f}" if more["min"] > less["max"] else "no more"
 
 
@@ -170,9 +179,8 @@ def report(results: dict[tuple[str, int, str], list[list[float]]]) -> bool:
           "| bruit / this | beside idle / alone |\n" + "|---" * 9 + "|")
     for (mode, idle, system), runs in sorted(results.items(), key=lambda item: (item[0][0] != "paced", item[0])):
         parts = [f"{statistics.median(part):.1f}" for part in zip(*runs, strict=True)] + [""]
-        own = medians[mode, idle, system]
         cells = [mode, f"{idle:,}", system, spread([sum(run) for run in runs]), *parts[:3],
-                 "" if system == "bruit" else f"{medians[mode, idle, 'bruit'] / own:.2f}",
+                 "" if system == "bruit" else ratio(results[mode, idle, "bruit"], runs),
                  growth(runs, results[mode, 0, system]) if idle else ""]
         print("| " + " | ".join(cells) + " |")
     is_cheapest = all(medians[mode, idle, "bruit"] <= cost for (mode, idle, _), cost in medians.items())

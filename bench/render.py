@@ -164,7 +164,10 @@ def limits(results):
     for (case, variant), c in packet_cases(results).items():
         if c["limits"]:
             rows.append([CASES[case], NAMES[variant]] + [_rate(c["limits"][name]) for name in ("memberlist", "bruit")])
-    return table(["packet", "variant", "memberlist, packets/s", "bruit"], rows) + source(results, "packets")
+    text = table(["packet", "variant", "memberlist, packets/s", "bruit"], rows) + source(results, "packets")
+    if "at least" in text:
+        text += ' "At least" means that the receiver had time to spare and waited for the sender.'
+    return text
 
 
 def pushpull(results):
@@ -370,8 +373,8 @@ def _discovery_row(row):
     return [row["what"], spread(theirs), spread(ours), ratio(ours, theirs), ours["n"]]
 
 
-def _is_all_zero(row):
-    return all(isinstance(row[kind], dict) and row[kind].get("max") == 0 for kind in ("consul", "bruit"))
+def _is_mostly_zero(row):
+    return all(isinstance(row[kind], dict) and row[kind].get("median") == 0 for kind in ("consul", "bruit"))
 
 
 def discovery(results):
@@ -386,7 +389,7 @@ def _beside_consul(results, *parts):
     names = [name for name in parts if name in results]
     if not names:
         return "The comparison with Consul was not measured."
-    rows = [_discovery_row(row) for name in names for row in results[name]["rows"] if not _is_all_zero(row)]
+    rows = [_discovery_row(row) for name in names for row in results[name]["rows"] if not _is_mostly_zero(row)]
     return table(["what", "Consul 1.7.3", "bruit", "ratio", "n"], rows) + source(results, *names)
 
 
