@@ -13,6 +13,7 @@
 #include "codec/addr.h"
 #include "engine/engine.h"
 #include "sim/scenario/checks/offers.h"
+#include "sim/scenario/checks/values.h"
 
 #include <bruit/kv.h>
 #include <bruit/status.h>
@@ -231,11 +232,15 @@ static bool has_all_it_needs(const struct br_run *run, uint32_t observer, uint32
            root_of(run, observer) == root_of(run, subject) && bruit_kv_is_synced(bruit_sim_engine(run->sim, observer));
 }
 
-/* "Each reader applies its own grace". A newcomer knows no members that have failed before, so its may be shorter. */
+/*
+ * "Each reader applies its own grace". A newcomer knows no members that have failed before, so its may be shorter.
+ * "It ends early if the member is forgotten", which each reader does at a tick of its own.
+ */
 static bool is_own_grace_over(const struct br_run *run, uint32_t observer, const struct br_truth_pair *keeper)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
     bruit_time grace = grace_among(run, &engine->core.config, (uint32_t)bruit_member_count(engine));
+    grace = br_time_min(grace, reconnect_timeout_of(run, observer));
     return !keeper->lists && br_truth_has_lasted(run, keeper->lists_since, grace);
 }
 
