@@ -150,13 +150,20 @@ static bool is_in_wants(const struct ring_wants *wants, bruit_node node)
     return false;
 }
 
+/* A neighbour that no link has reached may have missed all that we have forgotten, without ever failing. */
+static bool is_unanswered(const struct br_topic *t, bruit_node node)
+{
+    const struct br_topic_peer *peer = br_topic_peer_find(t, node);
+    return peer != NULL && peer->we_want && !peer->is_open;
+}
+
 static bool needs_session(struct br_topic *t, bruit_node node)
 {
     struct bruit_member member;
     if (t->feeds.count > 0 || (t->stop.is_on && t->has_horizon)) /* a stop hands the horizon over too */
         return true;
     int64_t until = t->awake_until;
-    if (bruit_host_must_dial(t->host))
+    if (bruit_host_must_dial(t->host) || (t->has_horizon && is_unanswered(t, node)))
         until = br_topic_now(t) + (int64_t)RINGS_GREETING_TIME;
     if (t->has_horizon && bruit_member_get(bruit_host_engine(t->host), node, &member) == 0)
         until = br_topic_later(until, (int64_t)(member.since + RINGS_GREETING_TIME - t->started));
