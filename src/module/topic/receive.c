@@ -214,6 +214,7 @@ void br_topic_receive_count(struct br_topic *t, bruit_node sender, const struct 
         return;
     note_offered_birth(t, feed, &frame->have);
     br_topic_note_last(t, feed, sender, &frame->have);
+    br_topic_review(t, feed);
 }
 
 void br_topic_receive(struct br_topic *t, uint8_t peer, const struct br_topic_frame *frame)

@@ -155,6 +155,18 @@ static int64_t await_dropped(struct br_topic *t, struct br_topic_feed *feed)
     return now + BR_TOPIC_SECOND;
 }
 
+/*
+ * We have heard of messages that no neighbour offers now. Their holders may only be out of reach, so we wait for as
+ * long as messages are kept.
+ */
+static int64_t await_announced(struct br_topic *t, struct br_topic_feed *feed)
+{
+    int64_t now = br_topic_now(t), due = br_topic_later(feed->born, feed->wait_since) + t->keep_time;
+    if (now < due)
+        return due;
+    return br_topic_skip(t, feed, feed->newest, feed->born, BRUIT_GAP_EXPIRED) ? now : now + BR_TOPIC_SECOND;
+}
+
 static int64_t refuse_messages(struct br_topic *t, struct br_topic_feed *feed, uint64_t offer)
 {
     int64_t now = br_topic_now(t);
@@ -277,7 +289,9 @@ static int64_t review_feed(struct br_topic *t, struct br_topic_feed *feed)
         feed->follows_gap = false;
         if (feed->partial != NULL)
             return await_rest(t, feed);
-        return feed->dropped > feed->head + feed->waiting.count ? await_dropped(t, feed) : BR_TOPIC_NEVER;
+        if (feed->dropped > br_topic_messages_at(got))
+            return await_dropped(t, feed);
+        return feed->newest > br_topic_messages_at(got) ? await_announced(t, feed) : BR_TOPIC_NEVER;
     }
     if (got >= feed->goal) {
         feed->behind_since = feed->goal == 0 ? now : feed->wait_since;

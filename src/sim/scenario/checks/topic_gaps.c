@@ -130,6 +130,13 @@ struct bruit_topic_feed br_truth_listed(const struct br_run *run, uint32_t node,
     return (struct bruit_topic_feed){0};
 }
 
+uint64_t br_truth_heard_of(const struct br_run *run, uint32_t node, uint64_t id)
+{
+    const struct br_topic *topic = bruit_engine_module(bruit_sim_engine(run->sim, node), &bruit_topic_module);
+    const struct br_topic_feed *feed = topic == NULL ? NULL : br_topic_feed_find(topic, id);
+    return feed == NULL ? 0 : feed->newest;
+}
+
 static bool keeps(const struct br_run *run, uint32_t node, uint64_t id, uint64_t number)
 {
     struct bruit_topic_feed feed = br_truth_listed(run, node, id);

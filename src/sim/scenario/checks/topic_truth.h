@@ -87,6 +87,8 @@ bool br_truth_may_repeat(const struct br_run *run, const struct br_topic_truth *
 
 /* What `node` lists of a feed; all zero if it does not. */
 struct bruit_topic_feed br_truth_listed(const struct br_run *run, uint32_t node, uint64_t id);
+/* The number of the newest message of a feed that `node` has heard of; 0 if it does not list the feed. */
+uint64_t br_truth_heard_of(const struct br_run *run, uint32_t node, uint64_t id);
 
 /*
  * Each returns NULL if the reason that the manual gives for this kind of gap is true at `node`, and otherwise the end

@@ -5,7 +5,8 @@
  * second, so that its cursor can be overrun. A reader may pass over a message only if it was published before the
  * reader's process began, or directly behind a gap that may concern any topic. Every other gap must count exactly the
  * messages that are missing, and topic_gaps.c judges its reason. When all has been calm for a while, every member must
- * have reached every message that a running member has, and every message of a publisher that stopped in good order.
+ * have reached every message that a running member has, every message of a publisher that stopped in good order, and
+ * every message that it has heard of.
  */
 #include "sim/scenario/checks/topic_truth.h"
 
@@ -401,6 +402,22 @@ static void expect_handed_over(struct br_run *run, struct br_topic_truth *topics
                 (unsigned)node, (unsigned)number, (unsigned)feed->publisher, (unsigned)feed->publisher);
 }
 
+/* A member that has heard of a message waits for it only as long as messages are kept. */
+static void expect_heard_of(struct br_run *run, struct br_topic_truth *topics, const struct br_true_feed *feed,
+                            uint32_t node, bruit_time calm_at)
+{
+    struct br_true_reader *reader = &topics->readers[node];
+    uint64_t heard = br_truth_heard_of(run, node, feed->id);
+    bruit_time wait = br_time_add(br_run_topic_options(run, node).keep_time, delivery_time(run, topics));
+    if (heard <= feed->at[node].passed || heard > feed->count || reader->is_reported ||
+        !br_truth_has_lasted(run, br_time_max(calm_at, feed->messages[heard - 1].time), wait) ||
+        is_excused(run, topics, node, &feed->messages[heard - 1]))
+        return;
+    reader->is_reported = true;
+    br_run_find(run, &br_check_topics, "n%u has had neither message %u of n%u nor a gap, though it has heard of it",
+                (unsigned)node, (unsigned)heard, (unsigned)feed->publisher);
+}
+
 /* What must have come is judged in rounds, so that what a member had in the last one has had its time to travel. */
 static bool is_round(const struct br_run *run)
 {
@@ -511,6 +528,7 @@ static void look(struct br_run *run, void *state)
         for (uint32_t i = 0; i < topics->count; i++) {
             expect_held(run, topics, &topics->feeds[i], node);
             expect_handed_over(run, topics, &topics->feeds[i], node);
+            expect_heard_of(run, topics, &topics->feeds[i], node, since);
         }
     }
 }
