@@ -37,12 +37,16 @@ static bool takes_counts(const struct br_topic *t, const struct br_topic_peer *p
             bruit_member_has_trait(bruit_host_engine(t->host), peer->node, BRUIT_TRAIT_MORE_TRAITS));
 }
 
-/* Has the neighbour yet to hear that the feed may end with us, or that it no longer does? */
-static bool is_count_due(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer, bool is_last)
+/*
+ * Has the neighbour yet to hear how far the feed goes, or that it no longer may end with us? After the stop of a
+ * neighbour, a publisher that seems to run on may be a successor that knows nothing of the feed.
+ */
+static bool is_count_due(const struct br_topic *t, const struct br_topic_feed *feed, uint8_t peer, bool stands)
 {
-    if (!is_last)
+    if (!stands)
         return feed->owed == 0 && feed->counted >> peer & 1;
-    return br_topic_is_last_holder(t, feed) && br_topic_may_lack_heir(t, feed);
+    return br_topic_may_lack_heir(t, feed) &&
+           (br_topic_is_last_holder(t, feed) || t->stop.began_at < t->relied_until);
 }
 
 static void write_counts_head(const struct br_topic *t, struct br_writer *w)
@@ -65,11 +69,12 @@ static void write_count_frame(struct br_writer *w, const struct br_topic_frame *
 }
 
 static void write_count(const struct br_topic *t, struct br_writer *w, const struct br_topic_feed *feed,
-                        bool is_last)
+                        bool stands)
 {
+    bool is_last = stands && br_topic_is_last_holder(t, feed);
     write_count_frame(w, &(struct br_topic_frame){.type = BR_TOPIC_HAVE,
                                                   .feed = feed->id,
-                                                  .has_names = is_last,
+                                                  .has_names = stands,
                                                   .life = feed->life,
                                                   .publisher = feed->publisher->item.key,
                                                   .topic = feed->subject->item.key,
@@ -84,7 +89,7 @@ static bool fits_counts_datagram(const struct br_topic *t, const struct br_write
 }
 
 /* Sends one datagram with the due counts from the feed *next on, and moves that on. Returns false if none is due. */
-static bool send_counts(struct br_topic *t, uint8_t peer, uint32_t *next, bool is_last)
+static bool send_counts(struct br_topic *t, uint8_t peer, uint32_t *next, bool stands)
 {
     BR_ASSERT(peer < t->peer_end);
     const struct bruit_engine *engine = bruit_host_engine(t->host);
@@ -98,13 +103,13 @@ static bool send_counts(struct br_topic *t, uint8_t peer, uint32_t *next, bool i
     size_t head = br_writer_size(&w), size = head;
     for (; *next < t->feeds.count; ++*next) {
         struct br_topic_feed *feed = br_topic_feed_at(t, *next);
-        if (!is_count_due(t, feed, peer, is_last))
+        if (!is_count_due(t, feed, peer, stands))
             continue;
-        write_count(t, &w, feed, is_last);
+        write_count(t, &w, feed, stands);
         if (size > head && !fits_counts_datagram(t, &w))
             break;
         size = br_writer_size(&w);
-        feed->counted = (feed->counted & ~(UINT32_C(1) << peer)) | (uint32_t)is_last << peer;
+        feed->counted = (feed->counted & ~(UINT32_C(1) << peer)) | (uint32_t)stands << peer;
     }
     BR_ASSERT(!w.failed);
     if (size > head) /* if it fails, there are the other passes and the link */

@@ -69,13 +69,10 @@ void br_topic_feed_touch(struct br_topic_feed *feed, int64_t born)
 
 bool br_topic_feed_is_ended(const struct br_topic *t, const struct br_topic_feed *feed)
 {
-    const struct bruit_engine *engine = bruit_host_engine(t->host);
-    struct bruit_member member;
     if (feed->is_own)
         return false;
-    return feed->life != feed->publisher->life ||
-           bruit_member_get(engine, bruit_member_find(engine, feed->publisher->item.key), &member) != 0 ||
-           member.is_self || member.state == BRUIT_DEAD || member.state == BRUIT_LEFT;
+    bruit_node publisher = bruit_member_find(bruit_host_engine(t->host), feed->publisher->item.key);
+    return feed->life != feed->publisher->life || publisher == 0 || !bruit_host_is_staying(t->host, publisher);
 }
 
 /* ---- forgetting ---- */
