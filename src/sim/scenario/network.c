@@ -3,6 +3,7 @@
 #include "base/time.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/truth.h"
+#include "sim/world/process.h"
 
 #include <stdlib.h>
 
@@ -112,6 +113,8 @@ void br_run_add_rule(struct br_run_statement *st)
         rule.clog = br_run_now(run) + s->length;
         run->held_until = br_time_max(run->held_until, rule.clog);
     }
+    for (uint32_t node = 0; node < run->count; node++) /* what waits in the queue of a line has escaped the rule */
+        run->held_until = br_time_max(run->held_until, br_sim_line_drained_at(run->sim, node));
     struct bruit_sim_rule wide = rule;
     if (s->has_whom) {
         wide.from = s->unplugs || s->freezes ? rule.from : with_later_nodes(rule.from, &s->who);
