@@ -80,6 +80,7 @@ static void write_count(const struct br_topic *t, struct br_writer *w, const str
                                                   .topic = feed->subject->item.key,
                                                   .have = {.offer = br_topic_position(feed->head, 0),
                                                            .age = br_topic_now(t) - feed->born,
+                                                           .stalled = feed->latest_born - feed->born,
                                                            .is_last = is_last}});
 }
 

@@ -61,6 +61,7 @@ void br_topic_feed_touch(struct br_topic_feed *feed, int64_t born)
 {
     struct br_topic_publisher *publisher = feed->publisher;
     feed->born = br_topic_later(feed->born, born);
+    feed->latest_born = br_topic_later(feed->latest_born, born);
     if (born >= publisher->born) {
         publisher->born = born;
         publisher->life = feed->life;
@@ -310,7 +311,7 @@ static void free_unused_names(struct br_topic *t, struct br_topic_subject *subje
 
 static void init_feed(struct br_topic *t, struct br_topic_feed *feed, int64_t born)
 {
-    feed->born = feed->newest_born = born;
+    feed->born = feed->latest_born = feed->newest_born = born;
     feed->logged_born = feed->followed = INT64_MIN;
     feed->lost_born = feed->bulk_at = feed->hope_at = -BR_TOPIC_AGE_MAX;
     feed->parent = BR_TOPIC_NO_PARENT;

@@ -229,8 +229,8 @@ void br_topic_log_expire(struct br_topic *t)
 
 /*
  * We cannot tell a stall from a jump of our clock. After a jump, others would take our messages for older than their
- * own start, and pass over them without a gap. So the ages that decide this leave the stall out: those of pieces, and
- * that of what we no longer keep. What has expired in it goes first, so that no message is delivered long after its
+ * own start, and pass over them without a gap. So the ages that decide this leave the stall out, and a have says how
+ * much of its age are stalls. What has expired in the stall goes first, so that no message is delivered long after its
  * time: only its gap is young. Our other own messages stay that much longer, because perhaps nobody else has them.
  */
 void br_topic_on_stall(void *self, bruit_time gap)
@@ -241,15 +241,15 @@ void br_topic_on_stall(void *self, bruit_time gap)
     t->stalled += (int64_t)gap;
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
-        feed->lost_born += (int64_t)gap < now - feed->lost_born ? (int64_t)gap : now - feed->lost_born;
+        feed->lost_born = br_topic_earlier(feed->lost_born + (int64_t)gap, now);
+        feed->latest_born = br_topic_earlier(feed->latest_born + (int64_t)gap, now);
     }
 }
 
 int64_t br_topic_latest_birth(const struct br_topic *t, const struct br_topic_entry *entry)
 {
     BR_ASSERT(entry->stalled <= t->stalled);
-    int64_t born = entry->born + (t->stalled - entry->stalled);
-    return born < br_topic_now(t) ? born : br_topic_now(t);
+    return br_topic_earlier(entry->born + (t->stalled - entry->stalled), br_topic_now(t));
 }
 
 void br_topic_log_fini(struct br_topic *t)

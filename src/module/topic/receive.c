@@ -7,9 +7,9 @@
  * often comes from a have, which has gone ahead of the pieces that fill a slow link. But a neighbour whose clock has
  * jumped gives one that is too early. So it only ranks feeds, and never makes a message older than a reader.
  */
-static void estimate_birth(struct br_topic_feed *feed, uint64_t number, int64_t born)
+static void estimate_birth(struct br_topic_feed *feed, uint64_t number, int64_t born, int64_t stalled)
 {
-    br_topic_feed_touch(feed, born);
+    br_topic_feed_touch(feed, born + stalled);
     if (number > feed->newest || (number == feed->newest && born < feed->newest_born)) {
         feed->newest = number;
         feed->newest_born = born;
@@ -22,7 +22,7 @@ static void note_offered_birth(const struct br_topic *t, struct br_topic_feed *f
 {
     uint64_t last_begun = br_topic_messages_at(have->offer + BR_TOPIC_POSITION_STEP - 1);
     if (have->offer > br_topic_got(feed) && !feed->is_own)
-        estimate_birth(feed, last_begun, br_topic_now(t) - have->age);
+        estimate_birth(feed, last_begun, br_topic_now(t) - have->age, have->stalled);
 }
 
 static void take_topic_ask(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer,
@@ -82,7 +82,7 @@ static bool begin_partial(struct br_topic *t, struct br_topic_feed *feed, const 
     BR_ASSERT(feed->partial == NULL);
     BR_ASSERT(!feed->is_own);
     int64_t born = br_topic_now(t) - piece->age;
-    estimate_birth(feed, piece->number, born);
+    estimate_birth(feed, piece->number, born, 0);
     bool needs_verdict = feed->subject->is_checked && !piece->is_ignored;
     bool waits = needs_verdict || feed->waiting.count > 0;
     if (br_topic_is_beyond_horizon(t, born)) {
@@ -174,7 +174,7 @@ static struct br_topic_feed *meet_feed(struct br_topic *t, const struct br_topic
     struct br_topic_feed *feed = NULL;
     int64_t now = br_topic_now(t);
     bool is_have = frame->type == BR_TOPIC_HAVE;
-    int64_t born = now - (is_have ? frame->have.age : frame->piece.age);
+    int64_t born = now - (is_have ? frame->have.age - frame->have.stalled : frame->piece.age);
     if (br_topic_is_beyond_horizon(t, born)) {
         uint64_t head = is_have ? br_topic_messages_at(frame->have.offer) : frame->piece.number;
         if (!br_topic_has_known(t, frame->feed, head) && !br_topic_is_before_start(t, born))

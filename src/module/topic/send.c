@@ -193,6 +193,7 @@ static int send_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8
                                    .have = {.offer = br_topic_offer(feed),
                                             .kept = feed->kept.count,
                                             .age = now - feed->born,
+                                            .stalled = feed->latest_born - feed->born,
                                             .lost_age = now - feed->lost_born,
                                             .declines = edge->mode != BR_TOPIC_PUSH &&
                                                         (edge->owes_decline || br_topic_is_crowded(t, feed)),

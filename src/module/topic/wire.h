@@ -4,7 +4,7 @@
  *
  *     hello    0  flags:u8  [forgotten_age:n  feed:u64  head:n]  [notice_age:n]
  *     what     1  feed:u64
- *     have     2  feed:u64  [names]  flags:u8  offer:n  kept:n  age:n  lost_age:n  [from:n]
+ *     have     2  feed:u64  [names]  flags:u8  offer:n  kept:n  age:n  lost_age:n  [from:n]  [stalled:n]
  *     piece    3  feed:u64  [names]  number:n  age:n  size:n  [index:n]  bytes
  *     names    life:u64  size:u8  publisher  size:u8  topic        if the type has the bit 0x80
  *
@@ -57,6 +57,7 @@ struct br_topic_have {
     uint64_t offer;   /* the position up to which the sender can send */
     uint64_t kept;    /* whole messages before that position that the sender keeps */
     int64_t age;      /* of the newest message */
+    int64_t stalled;  /* so much of that age are stalls of the sender, which may be jumps of its clock */
     int64_t lost_age; /* of the newest one that is not kept */
     bool declines;    /* the sender takes no further child at present */
     bool is_refused;  /* the newest one that is not kept was refused, by the sender or on the way to it */
