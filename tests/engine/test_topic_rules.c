@@ -41,7 +41,7 @@ static void test_unknown_frames_are_skipped_and_malformed_ones_counted(void **st
 {
     (void)state;
     begin(1);
-    puppet_say(w, 1, bruit_text("\x04 a frame of a later release"));
+    puppet_say(w, 1, bruit_text("\x05 a frame of a later release"));
     assert_int_equal(world_drops(w, 0), 0);
     puppet_say(w, 1, bruit_text("\x02short"));
     assert_int_equal(world_stats(w, 0).drops[BRUIT_DROP_MALFORMED], 1);
@@ -163,8 +163,8 @@ static void test_a_feed_is_forgotten_after_an_hour_and_not_taken_again(void **st
     assert_int_equal(stats().feeds + stats().topics + stats().feeds_in_use, 0);
     struct heard heard = hear(1);
     assert_true(heard.hello.has_forgotten && !heard.hello.wants);
-    assert_true(heard.hello.forgotten_feed == THEIRS && heard.hello.forgotten_head == 1);
-    assert_in_range(heard.hello.forgotten_age, 3600 * S, 3666 * S);
+    assert_true(heard.hello.forgotten.feed == THEIRS && heard.hello.forgotten.head == 1);
+    assert_in_range(heard.hello.forgotten.age, 3600 * S, 3666 * S);
 
     HAVE(1, .offer = AT(1), .kept = 1, .age = 3666 * S);
     world_run(w, 2 * S);
@@ -179,11 +179,11 @@ static void test_a_feed_that_a_neighbour_has_forgotten_is_a_gap_unless_we_know_i
 {
     (void)state;
     begin_with_a_parent(1);
-    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = THEIRS, .forgotten_head = 1);
-    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = 5, .forgotten_age = 600 * S);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = THEIRS, .forgotten.head = 1);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = 5, .forgotten.age = 600 * S);
     world_run(w, 3 * S);
     assert_true(is_all_read());
-    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = THEIRS, .forgotten_head = 2);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = THEIRS, .forgotten.head = 2);
     world_run(w, 3 * S);
     assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
 }

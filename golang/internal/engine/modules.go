@@ -72,6 +72,7 @@ package engine
 // #include "module/service/verify.c"
 // #include "module/topic/counts.c"
 // #include "module/topic/feed.c"
+// #include "module/topic/forgotten.c"
 // #include "module/topic/index.c"
 // #include "module/topic/log.c"
 // #include "module/topic/module.c"

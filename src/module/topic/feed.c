@@ -78,40 +78,6 @@ bool br_topic_feed_is_ended(const struct br_topic *t, const struct br_topic_feed
 
 /* ---- forgetting ---- */
 
-static uint64_t forgotten_mark(uint64_t id, uint64_t head)
-{
-    return id + head;
-}
-
-void br_topic_note_forgotten(struct br_topic *t, uint64_t id, uint64_t head, int64_t born)
-{
-    if (br_ring_is_full(&t->forgotten))
-        br_ring_pop(&t->forgotten);
-    uint64_t *mark = br_ring_push(&t->forgotten);
-    if (mark != NULL) /* without the mark, we may report a gap too many */
-        *mark = forgotten_mark(id, head);
-    if (t->has_horizon && born <= t->horizon)
-        return;
-    t->has_horizon = true;
-    t->horizon = born;
-    t->horizon_feed = id;
-    t->horizon_head = head;
-}
-
-bool br_topic_has_known(const struct br_topic *t, uint64_t id, uint64_t head)
-{
-    const struct br_topic_feed *feed = br_topic_feed_find(t, id);
-    for (uint32_t i = 0; i < t->forgotten.count; i++)
-        if (*(const uint64_t *)br_ring_at(&t->forgotten, i) == forgotten_mark(id, head))
-            return true;
-    return feed != NULL && feed->head >= head;
-}
-
-bool br_topic_is_beyond_horizon(const struct br_topic *t, int64_t born)
-{
-    return t->has_horizon && born <= t->horizon + br_topic_slack(t, t->horizon);
-}
-
 /* The place for another bookmark, at the cost of the oldest; NULL without memory. */
 static struct br_topic_bookmark *push_bookmark(struct br_topic *t)
 {

@@ -115,6 +115,8 @@ static void topic_on_link_message(void *self, bruit_node from, struct bruit_byte
         bruit_host_drop(t->host, BRUIT_DROP_MALFORMED);
     else if (frame.type == BR_TOPIC_HELLO)
         br_topic_take_hello(t, from, &frame.hello);
+    else if (frame.type == BR_TOPIC_MARKS)
+        br_topic_take_marks(t, frame.marks);
     else if (frame.type != BR_TOPIC_OTHER && peer != NULL && peer->is_open) /* else of an ended session */
         br_topic_receive(t, (uint8_t)(peer - t->peers), &frame);
     br_topic_flush(t);
@@ -199,11 +201,11 @@ static int topic_init(void *self, struct bruit_host *host)
     t->deadline = BR_TOPIC_NEVER;
     for (unsigned i = 0; i < BR_TOPIC_TIMERS; i++)
         t->timers[i] = BR_TOPIC_NEVER;
-    t->swept_at = t->short_at = t->refused_at = t->outran_at = -BR_TOPIC_AGE_MAX;
+    t->swept_at = t->short_at = t->refused_at = t->outran_at = t->unmarked_until = -BR_TOPIC_AGE_MAX;
     br_alloc_init(&t->alloc, &(struct bruit_env){.resize = resize_for_topics, .context = host}, 0);
     br_ring_init(&t->log, &t->alloc, sizeof(struct br_topic_entry *), UINT32_MAX / 2);
     br_ring_init(&t->tickets, &t->alloc, sizeof(struct br_topic_entry *), UINT32_C(1) << 22);
-    br_ring_init(&t->forgotten, &t->alloc, sizeof(uint64_t), TOPIC_FORGOTTEN_MAX);
+    br_ring_init(&t->forgotten, &t->alloc, sizeof(struct br_topic_mark), TOPIC_FORGOTTEN_MAX);
     br_topic_index_init(&t->feeds, &t->alloc, bruit_host_random(host));
     br_topic_index_init(&t->subjects, &t->alloc, bruit_host_random(host));
     br_topic_index_init(&t->publishers, &t->alloc, bruit_host_random(host));

@@ -11,7 +11,7 @@
 
 /* Members that choose us cannot take the slots of those that we choose. */
 #define SESSION_GUESTS_MAX (BR_TOPIC_PEERS_MAX - BR_TOPIC_SIDES - 4)
-/* A member without feeds keeps its sessions this long, to pass a notice on. */
+/* A member without feeds keeps its sessions this long, to pass a notice or a mark on. */
 #define SESSION_NOTICE_TIME (10 * BR_TOPIC_SECOND)
 /* After this time we greet a member again that had no room, or has not answered. */
 #define SESSION_GREETING_PAUSE (5 * BR_TOPIC_SECOND)
@@ -100,6 +100,14 @@ void br_topic_peer_reset(struct br_topic *t, struct br_topic_peer *peer)
 
 /* ---- notices ---- */
 
+void br_topic_greet_all(struct br_topic *t)
+{
+    t->awake_until = br_topic_now(t) + SESSION_NOTICE_TIME;
+    br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0);
+    for (uint8_t i = 0; i < t->peer_end; i++)
+        t->peers[i].owes_hello |= t->peers[i].has_greeted;
+}
+
 /* The report waits for the slack, so that it also covers the later notices that we take for echoes of this one. */
 void br_topic_raise_notice(struct br_topic *t, int64_t time)
 {
@@ -114,10 +122,7 @@ void br_topic_raise_notice(struct br_topic *t, int64_t time)
     t->owes_notice_gap = true;
     t->timers[BR_TOPIC_TIMER_NOTICE] = BR_TOPIC_NEVER;
     br_topic_set_timer(t, BR_TOPIC_TIMER_NOTICE, time + BR_TOPIC_SECOND + 10 * BR_TOPIC_MS);
-    t->awake_until = br_topic_now(t) + SESSION_NOTICE_TIME;
-    br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0);
-    for (uint8_t i = 0; i < t->peer_end; i++)
-        t->peers[i].owes_hello |= t->peers[i].is_open;
+    br_topic_greet_all(t);
 }
 
 void br_topic_report_notice(struct br_topic *t)
@@ -127,22 +132,6 @@ void br_topic_report_notice(struct br_topic *t)
         t->owes_notice_gap = false;
     if (t->owes_notice_gap)
         br_topic_set_timer(t, BR_TOPIC_TIMER_NOTICE, br_topic_now(t) + BR_TOPIC_SECOND);
-}
-
-/*
- * A neighbour has forgotten a feed that we never knew, so we were apart for long. Once we have dropped marks, we may
- * have known one from before our own horizon. We then rely on the neighbour, which notices our newer one.
- */
-static void compare_horizons(struct br_topic *t, const struct br_topic_hello *hello)
-{
-    int64_t born = br_topic_now(t) - hello->forgotten_age;
-    if ((br_ring_is_full(&t->forgotten) && t->horizon > born + br_topic_slack(t, born)) ||
-        br_topic_has_known(t, hello->forgotten_feed, hello->forgotten_head))
-        return;
-    br_topic_note_forgotten(t, hello->forgotten_feed, hello->forgotten_head, born);
-    br_topic_set_timer(t, BR_TOPIC_TIMER_RINGS, 0); /* we too must tell those that return */
-    if (!br_topic_is_before_start(t, born))
-        br_topic_raise_notice(t, born);
 }
 
 /* ---- hellos ---- */
@@ -186,7 +175,7 @@ void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_to
         return;
     }
     if (hello->has_forgotten)
-        compare_horizons(t, hello);
+        br_topic_take_forgotten(t, hello->forgotten);
     if (hello->has_notice)
         br_topic_raise_notice(t, br_topic_now(t) - hello->notice_age);
     /* The other side has begun anew, and waits for a hello. So does one that we have not greeted. */
@@ -211,12 +200,12 @@ int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer)
                                              .is_stopping = t->stop.is_on,
                                              .is_heir = peer->is_stopping && !t->stop.is_on,
                                              .has_forgotten = t->has_horizon,
-                                             .forgotten_age = now - t->horizon,
-                                             .forgotten_feed = t->horizon_feed,
-                                             .forgotten_head = t->horizon_head,
+                                             .forgotten = br_topic_tell_of(t, &t->horizon),
                                              .has_notice = t->has_notice,
                                              .notice_age = now - t->notice}};
-    int status = br_topic_send(t, peer->node, &frame);
+    int status = br_topic_send_marks(t, peer->node);
+    if (status == 0)
+        status = br_topic_send(t, peer->node, &frame);
     if (status != 0)
         return status;
     peer->has_greeted = true;

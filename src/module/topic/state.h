@@ -13,7 +13,7 @@
  *     tree.c     chooses parents; gaps       send.c     what each neighbour is owed
  *     module.c   hooks, timers, publishing   report.c   lists and counters
  *     stop.c     the orderly stop            counts.c   its final counts, in datagrams
- *     verify.c   the whole-structure check
+ *     verify.c   the whole-structure check   forgotten.c  what remains of forgotten feeds
  *
  * Times are signed, and count from the start of this engine: a message may be older than that.
  */
@@ -181,6 +181,14 @@ struct br_topic_bookmark {
     bool skipped_as_refused;
 };
 
+/* How far a forgotten feed went. */
+struct br_topic_mark {
+    uint64_t id;
+    uint64_t head;
+    int64_t born;    /* of its newest message */
+    int64_t stalled; /* that of the module, when the mark was made */
+};
+
 /* A member with which we have or want a session. */
 struct br_topic_peer {
     bruit_node node;      /* 0: the slot is free */
@@ -302,11 +310,12 @@ struct br_topic {
     int64_t swept_at; /* when a search for room last found none */
     int64_t refusal_traced_at;
     int64_t refused_at;       /* when a feed last found no room */
-    struct br_ring forgotten; /* uint64_t: marks of the feeds that we forgot last */
     struct br_ring *bookmarks; /* struct br_topic_bookmark; ours, and NULL until the first */
-    int64_t horizon; /* when the newest message of any forgotten feed was born */
-    uint64_t horizon_feed;
-    uint64_t horizon_head;
+
+    /* forgotten.c */
+    struct br_ring forgotten;     /* struct br_topic_mark, of the feeds that we forgot last */
+    struct br_topic_mark horizon; /* of the forgotten feed with the newest message */
+    int64_t unmarked_until;       /* the newest birth among the marks that have left the ring */
 
     /* tree.c, send.c */
     struct br_list changed;
@@ -473,11 +482,20 @@ const struct br_topic_publisher *br_topic_busiest(const struct br_topic *t, bool
 /* Counts and logs a feed that found no room. */
 void br_topic_note_refusal(struct br_topic *t, struct bruit_bytes topic, struct bruit_bytes publisher);
 void br_topic_feeds_forget(struct br_topic *t);
+
+/* ---- forgotten.c ---- */
+
 /* Notes a feed as forgotten; asks whether we know a feed up to `head`, or lately did. */
 void br_topic_note_forgotten(struct br_topic *t, uint64_t id, uint64_t head, int64_t born);
 bool br_topic_has_known(const struct br_topic *t, uint64_t id, uint64_t head);
 /* May we have forgotten a message that was born at this time? */
 bool br_topic_is_beyond_horizon(const struct br_topic *t, int64_t born);
+struct br_topic_forgotten br_topic_tell_of(const struct br_topic *t, const struct br_topic_mark *mark);
+/* Sends the latest marks but that of the horizon. Returns what bruit_host_link_send() does. */
+int br_topic_send_marks(struct br_topic *t, bruit_node node);
+/* These take what a neighbour has forgotten, and pass on what is new to us. */
+void br_topic_take_forgotten(struct br_topic *t, struct br_topic_forgotten theirs);
+void br_topic_take_marks(struct br_topic *t, struct bruit_bytes marks);
 
 /* ---- receive.c ---- */
 
@@ -530,6 +548,8 @@ void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_to
 int br_topic_send_hello(struct br_topic *t, struct br_topic_peer *peer);
 /* Sends frames that a member of 0.3 answers, and that change nothing. */
 void br_topic_probe(struct br_topic *t, bruit_node node);
+/* Our hello has news: sends it to all neighbours, also if we have no feed. */
+void br_topic_greet_all(struct br_topic *t);
 /* Messages of unknown feeds that were born up to `time` may be missing: tells readers and neighbours. */
 void br_topic_raise_notice(struct br_topic *t, int64_t time);
 void br_topic_report_notice(struct br_topic *t);

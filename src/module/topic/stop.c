@@ -305,7 +305,7 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
         out->progress += sent_position(t, feed) + messages_at_heirs(t, feed, false);
         out->is_waiting |= has_hope;
     }
-    if (t->has_horizon && !t->stop.had_heir && may_be_unspread(t, t->horizon, may_anybody_stay, out)) {
+    if (t->has_horizon && !t->stop.had_heir && may_be_unspread(t, t->horizon.born, may_anybody_stay, out)) {
         out->count++; /* of the feeds that we have forgotten we know only the newest time, so they count as one */
         out->is_waiting |= has_hope;
     }

@@ -46,6 +46,30 @@ static void write_topic_age(struct br_writer *w, int64_t age)
     write_leb128(w, (uint64_t)(age < BR_TOPIC_AGE_MAX ? age : BR_TOPIC_AGE_MAX) / BRUIT_MILLISECOND);
 }
 
+struct br_topic_forgotten br_topic_read_forgotten(struct br_reader *r)
+{
+    struct br_topic_forgotten mark = {.age = read_topic_age(r)};
+    mark.feed = br_read_u64(r);
+    mark.head = read_leb128(r, BR_TOPIC_NUMBER_MAX);
+    return mark;
+}
+
+void br_topic_write_forgotten(struct br_writer *w, struct br_topic_forgotten mark)
+{
+    write_topic_age(w, mark.age);
+    br_write_u64(w, mark.feed);
+    write_leb128(w, mark.head);
+}
+
+/* Marks beyond the limit are skipped, so that a later release may send more. */
+static struct bruit_bytes read_topic_marks(struct br_reader *r)
+{
+    struct br_reader from = *r;
+    for (unsigned i = 0; i < BR_TOPIC_MARKS_MAX && br_reader_left(r) > 0; i++)
+        (void)br_topic_read_forgotten(r);
+    return br_read_bytes(&from, br_reader_left(&from) - br_reader_left(r));
+}
+
 static void read_topic_hello(struct br_reader *r, struct br_topic_hello *out)
 {
     uint8_t flags = br_read_u8(r);
@@ -57,11 +81,8 @@ static void read_topic_hello(struct br_reader *r, struct br_topic_hello *out)
                                    .is_heir = flags & HELLO_HEIR,
                                    .has_forgotten = flags & HELLO_FORGOTTEN,
                                    .has_notice = flags & HELLO_NOTICE};
-    if (out->has_forgotten) {
-        out->forgotten_age = read_topic_age(r);
-        out->forgotten_feed = br_read_u64(r);
-        out->forgotten_head = read_leb128(r, BR_TOPIC_NUMBER_MAX);
-    }
+    if (out->has_forgotten)
+        out->forgotten = br_topic_read_forgotten(r);
     if (out->has_notice)
         out->notice_age = read_topic_age(r);
 }
@@ -72,11 +93,8 @@ static void write_topic_hello(struct br_writer *w, const struct br_topic_hello *
                              hello->is_full * HELLO_FULL | hello->has_forgotten * HELLO_FORGOTTEN |
                              hello->has_notice * HELLO_NOTICE | hello->hands_over * HELLO_HANDS_OVER |
                              hello->is_stopping * HELLO_STOPPING | hello->is_heir * HELLO_HEIR));
-    if (hello->has_forgotten) {
-        write_topic_age(w, hello->forgotten_age);
-        br_write_u64(w, hello->forgotten_feed);
-        write_leb128(w, hello->forgotten_head);
-    }
+    if (hello->has_forgotten)
+        br_topic_write_forgotten(w, hello->forgotten);
     if (hello->has_notice)
         write_topic_age(w, hello->notice_age);
 }
@@ -168,7 +186,9 @@ bool br_topic_frame_decode(struct br_topic_frame *out, struct bruit_bytes messag
     *out = (struct br_topic_frame){.type = type < BR_TOPIC_OTHER ? type : BR_TOPIC_OTHER};
     if (out->type == BR_TOPIC_HELLO)
         read_topic_hello(&r, &out->hello);
-    if (out->type == BR_TOPIC_HELLO || out->type == BR_TOPIC_OTHER)
+    if (out->type == BR_TOPIC_MARKS)
+        out->marks = read_topic_marks(&r);
+    if (out->type == BR_TOPIC_HELLO || out->type >= BR_TOPIC_MARKS)
         return !r.failed;
     out->feed = br_read_u64(&r);
     out->has_names = first & TOPIC_NAMED && out->type != BR_TOPIC_WHAT;
@@ -190,6 +210,8 @@ void br_topic_frame_encode(struct br_writer *w, const struct br_topic_frame *fra
     br_write_u8(w, (uint8_t)(frame->type | (frame->has_names ? TOPIC_NAMED : 0)));
     if (frame->type == BR_TOPIC_HELLO)
         write_topic_hello(w, &frame->hello);
+    else if (frame->type == BR_TOPIC_MARKS)
+        br_write_bytes(w, frame->marks);
     else
         br_write_u64(w, frame->feed);
     if (frame->has_names) {

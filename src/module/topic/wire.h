@@ -2,10 +2,12 @@
  * The frames of topics (docs/internals/wire/topics.md). Each is one message on a link. `n` is an unsigned LEB128
  * number, and ages are milliseconds.
  *
- *     hello    0  flags:u8  [forgotten_age:n  feed:u64  head:n]  [notice_age:n]
+ *     hello    0  flags:u8  [mark]  [notice_age:n]
  *     what     1  feed:u64
  *     have     2  feed:u64  [names]  flags:u8  offer:n  kept:n  age:n  lost_age:n  [from:n]  [stalled:n]
  *     piece    3  feed:u64  [names]  number:n  age:n  size:n  [index:n]  bytes
+ *     marks    4  mark...
+ *     mark     age:n  feed:u64  head:n
  *     names    life:u64  size:u8  publisher  size:u8  topic        if the type has the bit 0x80
  *
  * The final counts of a stop also travel in datagrams, whose frames are haves:
@@ -28,14 +30,30 @@
 #define BR_TOPIC_FRAME_MAX (BR_TOPIC_PIECE_SIZE + BRUIT_NAME_MAX + BRUIT_TOPIC_NAME_MAX + 64)
 #define BR_TOPIC_NUMBER_MAX (UINT64_C(1) << 53)
 #define BR_TOPIC_AGE_MAX ((INT64_C(1) << 41) * 1000000) /* 69 years, so that sums of ages do not overflow */
+#define BR_TOPIC_MARKS_MAX 32 /* in one frame */
+#define BR_TOPIC_MARK_SIZE_MAX 24
 
-enum br_topic_frame_type { BR_TOPIC_HELLO, BR_TOPIC_WHAT, BR_TOPIC_HAVE, BR_TOPIC_PIECE, BR_TOPIC_OTHER };
+enum br_topic_frame_type {
+    BR_TOPIC_HELLO,
+    BR_TOPIC_WHAT,
+    BR_TOPIC_HAVE,
+    BR_TOPIC_PIECE,
+    BR_TOPIC_MARKS,
+    BR_TOPIC_OTHER,
+};
 
 /* What a member asks of a neighbour, for one feed. */
 enum br_topic_mode {
     BR_TOPIC_NEXT,  /* announce at once when you are ahead of me, then be quiet. A session begins so */
     BR_TOPIC_QUIET, /* announce now and then */
     BR_TOPIC_PUSH,  /* send all: you are my parent */
+};
+
+/* The mark of a feed that the sender has forgotten. */
+struct br_topic_forgotten {
+    int64_t age; /* of its newest message */
+    uint64_t feed;
+    uint64_t head;
 };
 
 struct br_topic_hello {
@@ -47,9 +65,7 @@ struct br_topic_hello {
     bool is_heir;     /* the sender has heard that the receiver stops, and stays */
     bool has_forgotten;
     bool has_notice;
-    int64_t forgotten_age; /* of the newest message in any feed that the sender has forgotten */
-    uint64_t forgotten_feed;
-    uint64_t forgotten_head;
+    struct br_topic_forgotten forgotten; /* of all such feeds, the one with the newest message */
     int64_t notice_age; /* messages of unknown feeds that are this old, or older, may be missing */
 };
 
@@ -88,6 +104,7 @@ struct br_topic_frame {
         struct br_topic_hello hello;
         struct br_topic_have have;
         struct br_topic_piece piece;
+        struct bruit_bytes marks; /* whole ones, for br_topic_read_forgotten() */
     };
 };
 
@@ -95,6 +112,8 @@ struct br_topic_frame {
 bool br_topic_frame_decode(struct br_topic_frame *out, struct bruit_bytes message);
 /* `w` has BR_TOPIC_FRAME_MAX bytes. */
 void br_topic_frame_encode(struct br_writer *w, const struct br_topic_frame *frame);
+struct br_topic_forgotten br_topic_read_forgotten(struct br_reader *r);
+void br_topic_write_forgotten(struct br_writer *w, struct br_topic_forgotten mark);
 
 #define BR_TOPIC_POSITION_STEP 1024
 

@@ -20,6 +20,8 @@
 /* What a neighbour has got since the last look, with the last frame of each type. */
 struct heard {
     unsigned hellos, whats, haves, pieces, named, asks;
+    unsigned marks; /* in the last frame of that type */
+    struct br_topic_forgotten last_mark;
     struct br_topic_hello hello;
     struct br_topic_have have, ask;
     struct br_topic_piece first_piece, piece;
@@ -65,6 +67,14 @@ static inline void send_piece(uint32_t node, uint64_t number, uint32_t size, uin
     say(node, (struct br_topic_frame){.type = BR_TOPIC_PIECE, .has_names = true, .piece = piece});
 }
 
+static inline void hear_marks(struct heard *heard, struct bruit_bytes marks)
+{
+    struct br_reader r;
+    br_reader_init(&r, marks);
+    for (heard->marks = 0; br_reader_left(&r) > 0; heard->marks++)
+        heard->last_mark = br_topic_read_forgotten(&r);
+}
+
 static inline struct heard hear(uint32_t node)
 {
     struct heard heard = {0};
@@ -83,6 +93,8 @@ static inline struct heard hear(uint32_t node)
             heard.first_piece = frame.piece;
         if (frame.type == BR_TOPIC_PIECE)
             heard.piece = frame.piece;
+        if (frame.type == BR_TOPIC_MARKS)
+            hear_marks(&heard, frame.marks);
     }
     return heard;
 }

@@ -180,8 +180,8 @@ static void test_a_message_from_behind_the_horizon_is_a_gap_and_never_a_duplicat
     (void)state;
     begin_with_a_parent(1);
     world_run(w, 30 * S);
-    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = 5, .forgotten_head = 9,
-          .forgotten_age = 10 * S);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = 5, .forgotten.head = 9,
+          .forgotten.age = 10 * S);
     bruit_time horizon = said_at - 10 * S;
     world_run(w, 2 * S);
     assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
@@ -191,13 +191,13 @@ static void test_a_message_from_behind_the_horizon_is_a_gap_and_never_a_duplicat
     assert_int_equal(next_read().gap, BRUIT_GAP_NONE);
 
     /* An older feed does not move the horizon back, and a newer one moves it on. */
-    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = 6, .forgotten_age = 20 * S);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = 6, .forgotten.age = 20 * S);
     HELLO(1, .is_first = true, .wants = true);
     struct heard heard = hear(1);
-    assert_true(heard.hello.forgotten_feed == 5 && heard.hello.forgotten_head == 9);
-    assert_int_equal(heard.hello.forgotten_age, said_at - horizon);
-    HELLO(1, .is_first = true, .wants = true, .has_forgotten = true, .forgotten_feed = 8);
-    assert_int_equal(hear(1).hello.forgotten_feed, 8);
+    assert_true(heard.hello.forgotten.feed == 5 && heard.hello.forgotten.head == 9);
+    assert_int_equal(heard.hello.forgotten.age, said_at - horizon);
+    HELLO(1, .is_first = true, .wants = true, .has_forgotten = true, .forgotten.feed = 8);
+    assert_int_equal(hear(1).hello.forgotten.feed, 8);
 }
 
 static void test_a_forgotten_feed_that_comes_back_is_no_gap_for_what_we_have_known(void **state)
@@ -205,8 +205,8 @@ static void test_a_forgotten_feed_that_comes_back_is_no_gap_for_what_we_have_kno
     (void)state;
     begin(1);
     world_run(w, 30 * S);
-    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = THEIRS, .forgotten_head = 9,
-          .forgotten_age = 10 * S);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = THEIRS, .forgotten.head = 9,
+          .forgotten.age = 10 * S);
     world_run(w, 2 * S);
     assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
     HAVE(1, .offer = AT(10), .kept = 1, .lost_age = 13 * S);
@@ -220,12 +220,59 @@ static void test_the_marks_of_the_last_1024_forgotten_feeds_are_kept(void **stat
     (void)state;
     begin(1);
     for (uint64_t id = 1; id <= 1025; id++)
-        HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = id, .forgotten_age = 600 * S);
-    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = 2);
-    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = 1025);
+        HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = id, .forgotten.age = 600 * S);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = 2);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = 1025);
     world_run(w, 2 * S);
     assert_true(is_all_read());
-    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = 1);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = 1);
+    world_run(w, 2 * S);
+    assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
+}
+
+/* The feeds `first` to `last`, each with one message of this age. */
+static void say_marks(uint32_t node, uint64_t first, uint64_t last, bruit_time age)
+{
+    uint8_t buffer[2 * BR_TOPIC_MARKS_MAX * BR_TOPIC_MARK_SIZE_MAX];
+    struct br_writer writer;
+    br_writer_init(&writer, buffer, sizeof buffer);
+    for (uint64_t id = first; id <= last; id++)
+        br_topic_write_forgotten(&writer, (struct br_topic_forgotten){.age = (int64_t)age, .feed = id, .head = 1});
+    say(node, (struct br_topic_frame){.type = BR_TOPIC_MARKS, .marks = br_writer_bytes(&writer)});
+}
+
+static void test_the_last_32_marks_are_taken_and_passed_on_once(void **state)
+{
+    (void)state;
+    begin(2);
+    HELLO(2, .is_first = true, .wants = true);
+    forget_heard();
+    say_marks(1, 1, 33, 600 * S);
+    assert_int_equal(hear(2).marks, 31); /* the hello has the other one */
+    say_marks(1, 1, 32, 600 * S);
+    expect_silence(2);
+    say_marks(1, 33, 40, 600 * S);
+    struct heard heard = hear(2);
+    assert_true(heard.marks == 31 && heard.hello.forgotten.feed == 33 && heard.last_mark.feed == 40);
+    world_run(w, 2 * S);
+    assert_true(is_all_read());
+}
+
+static void test_an_older_mark_is_a_gap_unless_we_may_have_dropped_it(void **state)
+{
+    (void)state;
+    begin(1);
+    world_run(w, 100 * S);
+    for (uint64_t id = 1; id <= 1024; id += 32)
+        say_marks(1, id, id + 31, 60 * S);
+    world_run(w, 2 * S);
+    assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
+    say_marks(1, 2000, 2000, 600 * S);
+    say_marks(1, 1, 1, 62 * S);
+    say_marks(1, 2001, 2001, 600 * S);
+    HELLO(1, .is_first = true, .wants = true);
+    assert_int_equal(hear(1).last_mark.feed, 2000);
+    say_marks(1, 2002, 2002, 50 * S);
     world_run(w, 2 * S);
     assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
 }
@@ -483,7 +530,7 @@ static void test_a_feed_from_behind_the_horizon_is_a_gap_only_if_we_ran_at_its_t
 {
     (void)state;
     begin(1);
-    HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = 5, .forgotten_age = 600 * S);
+    HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = 5, .forgotten.age = 600 * S);
     HAVE(1, .offer = AT(3), .age = 700 * S);
     world_run(w, 30 * S);
     HELLO(1, .is_first = true, .wants = true);
@@ -571,6 +618,8 @@ int main(void)
         TEST(test_a_message_from_behind_the_horizon_is_a_gap_and_never_a_duplicate),
         TEST(test_a_forgotten_feed_that_comes_back_is_no_gap_for_what_we_have_known),
         TEST(test_the_marks_of_the_last_1024_forgotten_feeds_are_kept),
+        TEST(test_the_last_32_marks_are_taken_and_passed_on_once),
+        TEST(test_an_older_mark_is_a_gap_unless_we_may_have_dropped_it),
         TEST(test_our_own_feed_begins_anew_after_it_was_forgotten),
         TEST(test_a_feed_that_comes_back_after_its_idle_hour_goes_on_where_it_was),
         TEST(test_the_heads_of_the_last_1024_idle_feeds_are_kept),

@@ -268,8 +268,8 @@ static void test_a_piece_that_is_too_old_is_a_gap_or_is_asked_for_again_whicheve
             end(state);
         begin_with_a_parent(1);
         world_run(w, 30 * S);
-        HELLO(1, .wants = true, .has_forgotten = true, .forgotten_feed = 5, .forgotten_head = 9,
-              .forgotten_age = 10 * S);
+        HELLO(1, .wants = true, .has_forgotten = true, .forgotten.feed = 5, .forgotten.head = 9,
+              .forgotten.age = 10 * S);
         world_run(w, 2 * S);
         assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
         forget_heard();
