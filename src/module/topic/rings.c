@@ -223,12 +223,23 @@ static void release_neighbour(struct br_topic *t, struct br_topic_peer *peer)
         br_topic_peer_reset(t, peer);
 }
 
+/* A member also becomes a neighbour when those in between go. */
+static void note_new_neighbours(struct br_topic *t)
+{
+    for (size_t side = 0; side < BR_TOPIC_SIDES; side++) {
+        if (t->has_horizon && t->nearest[side] != t->near[side][0].node)
+            t->awake_until = br_topic_now(t) + (int64_t)RINGS_GREETING_TIME;
+        t->nearest[side] = t->near[side][0].node;
+    }
+}
+
 void br_topic_choose_neighbours(struct br_topic *t)
 {
     if (t->is_leaving) /* we can open no link any more, so we keep those that we have */
         return;
     if (!t->has_rings || t->are_rings_stale)
         search_rings(t);
+    note_new_neighbours(t);
     struct ring_wants wants = list_ring_wants(t);
     for (uint8_t i = 0; i < t->peer_end; i++)
         if (t->peers[i].we_want && !is_in_wants(&wants, t->peers[i].node))

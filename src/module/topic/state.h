@@ -332,6 +332,7 @@ struct br_topic {
 
     /* rings.c */
     struct br_topic_near near[BR_TOPIC_SIDES][BR_TOPIC_NEAR];
+    bruit_node nearest[BR_TOPIC_SIDES]; /* when we last chose neighbours */
     uint64_t own_keys[BR_TOPIC_SIDES / 2];
     bool has_rings;
     bool are_rings_stale;
