@@ -8,9 +8,24 @@
 #include "base/check.h"
 #include "module/topic/state.h"
 
+static bool has_mark(const struct br_topic *t, uint64_t id, uint64_t head)
+{
+    for (uint32_t i = 0; i < t->forgotten.count; i++) {
+        const struct br_topic_mark *mark = br_ring_at(&t->forgotten, i);
+        if (mark->id == id && mark->head >= head)
+            return true;
+    }
+    return false;
+}
+
 void br_topic_note_forgotten(struct br_topic *t, uint64_t id, uint64_t head, int64_t born)
 {
     const struct br_topic_mark mark = {.id = id, .head = head, .born = born, .stalled = t->stalled};
+    if (!t->has_horizon || born > t->horizon.born)
+        t->horizon = mark;
+    t->has_horizon = true;
+    if (has_mark(t, id, head))
+        return;
     if (br_ring_is_full(&t->forgotten)) {
         const struct br_topic_mark *oldest = br_ring_front(&t->forgotten);
         t->unmarked_until = br_topic_later(t->unmarked_until, oldest->born);
@@ -19,20 +34,12 @@ void br_topic_note_forgotten(struct br_topic *t, uint64_t id, uint64_t head, int
     struct br_topic_mark *place = br_ring_push(&t->forgotten);
     if (place != NULL) /* without the mark, we may report a gap too many */
         *place = mark;
-    if (!t->has_horizon || born > t->horizon.born)
-        t->horizon = mark;
-    t->has_horizon = true;
 }
 
 bool br_topic_has_known(const struct br_topic *t, uint64_t id, uint64_t head)
 {
     const struct br_topic_feed *feed = br_topic_feed_find(t, id);
-    for (uint32_t i = 0; i < t->forgotten.count; i++) {
-        const struct br_topic_mark *mark = br_ring_at(&t->forgotten, i);
-        if (mark->id == id && mark->head >= head)
-            return true;
-    }
-    return feed != NULL && feed->head >= head;
+    return has_mark(t, id, head) || (feed != NULL && feed->head >= head);
 }
 
 bool br_topic_is_beyond_horizon(const struct br_topic *t, int64_t born)
