@@ -514,7 +514,7 @@ void br_topic_adopt(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer
 void br_topic_orphan(struct br_topic *t, struct br_topic_feed *feed);
 /* Gives up the parent until a message of `size` bytes fits. */
 void br_topic_hold(struct br_topic *t, struct br_topic_feed *feed, uint32_t size);
-/* Gives up the messages up to `head`, of which the last was born at `born`. False: try again later. */
+/* Gives up the messages up to `head`, of which the last was born at `born` at the latest. False: try again. */
 bool br_topic_skip(struct br_topic *t, struct br_topic_feed *feed, uint64_t head, int64_t born,
                    enum bruit_gap gap);
 

@@ -415,7 +415,7 @@ static void review_last(struct br_topic *t, struct br_topic_feed *feed)
         last->quiet_since = now;
     int64_t quiet = now - br_topic_later(last->quiet_since, feed->progress_at);
     if (quiet >= (has_hungry_child(t, feed) ? LAST_CHILD_PATIENCE : LAST_PATIENCE) &&
-        br_topic_skip(t, feed, last->number, feed->born, BRUIT_GAP_EXPIRED))
+        br_topic_skip(t, feed, last->number, feed->latest_born, BRUIT_GAP_EXPIRED))
         br_topic_review(t, feed);
 }
 

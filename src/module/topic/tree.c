@@ -137,7 +137,7 @@ static int64_t await_rest(struct br_topic *t, struct br_topic_feed *feed)
     bool is_in_the_way = stalled >= TREE_LONG_PATIENCE && now - t->short_at < 2 * BR_TOPIC_SECOND &&
                          br_topic_feed_is_ended(t, feed);
     if ((stalled >= t->keep_time || is_in_the_way) &&
-        br_topic_skip(t, feed, feed->partial->number, feed->partial->born, BRUIT_GAP_EXPIRED))
+        br_topic_skip(t, feed, feed->partial->number, br_topic_latest_birth(t, feed->partial), BRUIT_GAP_EXPIRED))
         return now;
     return now + BR_TOPIC_SECOND;
 }
@@ -150,7 +150,7 @@ static int64_t await_dropped(struct br_topic *t, struct br_topic_feed *feed)
 {
     int64_t now = br_topic_now(t);
     if (now - feed->wait_since >= TREE_LONG_PATIENCE && br_topic_feed_is_ended(t, feed) &&
-        br_topic_skip(t, feed, feed->dropped, feed->born, BRUIT_GAP_EXPIRED))
+        br_topic_skip(t, feed, feed->dropped, feed->latest_born, BRUIT_GAP_EXPIRED))
         return now;
     return now + BR_TOPIC_SECOND;
 }
@@ -164,7 +164,7 @@ static int64_t await_announced(struct br_topic *t, struct br_topic_feed *feed)
     int64_t now = br_topic_now(t), due = br_topic_later(feed->born, feed->wait_since) + t->keep_time;
     if (now < due)
         return due;
-    return br_topic_skip(t, feed, feed->newest, feed->born, BRUIT_GAP_EXPIRED) ? now : now + BR_TOPIC_SECOND;
+    return br_topic_skip(t, feed, feed->newest, feed->latest_born, BRUIT_GAP_EXPIRED) ? now : now + TREE_RETRY;
 }
 
 static int64_t refuse_messages(struct br_topic *t, struct br_topic_feed *feed, uint64_t offer)
@@ -174,7 +174,7 @@ static int64_t refuse_messages(struct br_topic *t, struct br_topic_feed *feed, u
     if (feed->parent != BR_TOPIC_NO_PARENT)
         br_topic_adopt(t, feed, BR_TOPIC_NO_PARENT);
     head = head < BR_TOPIC_NUMBER_MAX ? head : BR_TOPIC_NUMBER_MAX;
-    return br_topic_skip(t, feed, head, feed->born, BRUIT_GAP_REFUSED) ? now : now + TREE_RETRY;
+    return br_topic_skip(t, feed, head, feed->latest_born, BRUIT_GAP_REFUSED) ? now : now + TREE_RETRY;
 }
 
 /* Until when another neighbour may still bring what `dropper` has dropped. */
