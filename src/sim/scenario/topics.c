@@ -266,6 +266,7 @@ bool br_run_topic_holds(const struct br_run_statement *st, char *why, size_t why
 /* For each link: its queue and one more piece, and a record in each direction. For each feed: see feed.c. */
 #define TOPIC_LINK_BYTES (BRUIT_LINK_QUEUE_MAX + UINT64_C(3) * 65536)
 #define TOPIC_FEED_BYTES 4096
+#define TOPIC_REMAINS_BYTES 192 /* of a forgotten feed: its mark, its bookmark, and free places in the indexes */
 
 /* A link outlives its neighbour until it has been closed. */
 static uint64_t count_data_links(const struct bruit_engine *engine)
@@ -279,15 +280,18 @@ static uint64_t count_data_links(const struct bruit_engine *engine)
 uint64_t br_run_topic_memory_max(const struct br_run *run, uint32_t node)
 {
     struct bruit_topic_stats stats;
-    uint64_t largest = 0, keep_bytes = 0;
-    if (bruit_topic_stats_get(bruit_sim_engine(run->sim, node), &stats) != 0 || stats.feeds == 0)
+    uint64_t largest = 0, keep_bytes = 0, remains = 0;
+    if (bruit_topic_stats_get(bruit_sim_engine(run->sim, node), &stats) != 0)
         return 0;
     for (uint32_t i = 0; i < run->scenario->statement_count; i++) {
         const struct br_statement *s = &run->scenario->statements[i];
         largest = s->verb == BR_ACT_PUBLISH && s->size > largest ? s->size : largest;
+        remains += s->verb == BR_ACT_PUBLISH ? TOPIC_REMAINS_BYTES : 0;
         if (s->verb == BR_ACT_KEEP && s->at > 0) /* lower limits apply from the next message on */
             keep_bytes = stats.kept_bytes;
     }
+    if (stats.feeds == 0)
+        return remains;
     keep_bytes += br_run_topic_options(run, node).keep_bytes;
     uint64_t wanted = stats.neighbours + stats.neighbours_due + UINT64_C(1);
     uint64_t open = count_data_links(bruit_sim_engine(run->sim, node));
