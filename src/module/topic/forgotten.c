@@ -65,7 +65,7 @@ int br_topic_send_marks(struct br_topic *t, bruit_node node)
     br_writer_init(&w, buffer, sizeof buffer);
     for (uint32_t i = count > BR_TOPIC_MARKS_MAX ? count - BR_TOPIC_MARKS_MAX : 0; i < count; i++) {
         const struct br_topic_mark *mark = br_ring_at(&t->forgotten, i);
-        if (mark->id != t->horizon.id)
+        if (mark->id != t->horizon.id || mark->head > t->horizon.head)
             br_topic_write_forgotten(&w, br_topic_tell_of(t, mark));
     }
     BR_ASSERT(!w.failed);
