@@ -77,8 +77,8 @@ int br_topic_send_marks(struct br_topic *t, bruit_node node)
 void br_topic_take_forgotten(struct br_topic *t, struct br_topic_forgotten theirs)
 {
     int64_t born = br_topic_now(t) - theirs.age;
-    bool may_be_unmarked = br_ring_is_full(&t->forgotten) && born - br_topic_slack(t, born) <= t->unmarked_until;
-    if (may_be_unmarked || br_topic_has_known(t, theirs.feed, theirs.head))
+    /* A second for the time on the wire, but nothing for drift: a gap too many is the lesser fault. */
+    if (born <= t->unmarked_until + BR_TOPIC_SECOND || br_topic_has_known(t, theirs.feed, theirs.head))
         return;
     br_topic_note_forgotten(t, theirs.feed, theirs.head, born);
     if (br_topic_has_known(t, theirs.feed, theirs.head)) /* otherwise two that lack memory would never rest */

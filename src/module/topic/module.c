@@ -201,7 +201,8 @@ static int topic_init(void *self, struct bruit_host *host)
     t->deadline = BR_TOPIC_NEVER;
     for (unsigned i = 0; i < BR_TOPIC_TIMERS; i++)
         t->timers[i] = BR_TOPIC_NEVER;
-    t->swept_at = t->short_at = t->refused_at = t->outran_at = t->unmarked_until = -BR_TOPIC_AGE_MAX;
+    t->swept_at = t->short_at = t->refused_at = t->outran_at = -BR_TOPIC_AGE_MAX;
+    t->unmarked_until = INT64_MIN;
     br_alloc_init(&t->alloc, &(struct bruit_env){.resize = resize_for_topics, .context = host}, 0);
     br_ring_init(&t->log, &t->alloc, sizeof(struct br_topic_entry *), UINT32_MAX / 2);
     br_ring_init(&t->tickets, &t->alloc, sizeof(struct br_topic_entry *), UINT32_C(1) << 22);

@@ -108,20 +108,27 @@ void br_topic_greet_all(struct br_topic *t)
         t->peers[i].owes_hello |= t->peers[i].has_greeted;
 }
 
+/* Notices go back and forth for ever, and clocks drift meanwhile. */
+static bool may_be_echo(const struct br_topic *t, int64_t time)
+{
+    return t->has_notice && time <= t->notice + br_topic_slack(t, t->notice);
+}
+
 /* The report waits for the slack, so that it also covers the later notices that we take for echoes of this one. */
 void br_topic_raise_notice(struct br_topic *t, int64_t time)
 {
-    if (t->has_notice && time <= t->notice + br_topic_slack(t, t->notice))
+    if (may_be_echo(t, time) && time <= t->notice_covers)
         return;
     if (t->owes_notice_gap)
         br_topic_report_notice(t);
     t->has_notice = true;
     t->notice = time;
+    t->notice_covers = br_topic_later(br_topic_now(t), time + BR_TOPIC_SECOND + 10 * BR_TOPIC_MS);
     if (br_topic_is_before_start(t, time))
         return;
     t->owes_notice_gap = true;
     t->timers[BR_TOPIC_TIMER_NOTICE] = BR_TOPIC_NEVER;
-    br_topic_set_timer(t, BR_TOPIC_TIMER_NOTICE, time + BR_TOPIC_SECOND + 10 * BR_TOPIC_MS);
+    br_topic_set_timer(t, BR_TOPIC_TIMER_NOTICE, t->notice_covers);
     br_topic_greet_all(t);
 }
 
@@ -176,7 +183,7 @@ void br_topic_take_hello(struct br_topic *t, bruit_node node, const struct br_to
     }
     if (hello->has_forgotten)
         br_topic_take_forgotten(t, hello->forgotten);
-    if (hello->has_notice)
+    if (hello->has_notice && !may_be_echo(t, br_topic_now(t) - hello->notice_age))
         br_topic_raise_notice(t, br_topic_now(t) - hello->notice_age);
     /* The other side has begun anew, and waits for a hello. So does one that we have not greeted. */
     peer->owes_hello |= (hello->is_first && peer->is_open) || !peer->has_greeted;

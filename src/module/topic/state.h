@@ -329,6 +329,7 @@ struct br_topic {
     bool has_notice;
     bool owes_notice_gap;
     int64_t notice; /* messages of unknown feeds that were born up to this time may be missing */
+    int64_t notice_covers; /* when its gap is due, which says nothing about later messages */
 
     /* rings.c */
     struct br_topic_near near[BR_TOPIC_SIDES][BR_TOPIC_NEAR];

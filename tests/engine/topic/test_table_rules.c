@@ -277,6 +277,38 @@ static void test_an_older_mark_is_a_gap_unless_we_may_have_dropped_it(void **sta
     assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
 }
 
+static void test_a_mark_just_after_the_dropped_ones_is_a_gap(void **state)
+{
+    (void)state;
+    begin(1);
+    for (uint64_t id = 1; id <= 1056; id += 32)
+        say_marks(1, id, id + 31, 60 * S);
+    bruit_time said_last = said_at;
+    world_run(w, 5000 * S);
+    assert_true(is_all_read());
+    say_marks(1, 2000, 2000, w->now - said_last + 55 * S);
+    world_run(w, 2 * S);
+    assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
+}
+
+static void test_an_old_notice_covers_its_echo_but_no_later_feed(void **state)
+{
+    (void)state;
+    begin(1);
+    world_run(w, 10 * S);
+    HELLO(1, .wants = true, .has_notice = true);
+    bruit_time noticed_at = said_at;
+    world_run(w, 2 * S);
+    assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
+    world_run(w, 5000 * S);
+    HELLO(1, .wants = true, .has_notice = true, .notice_age = (int64_t)(w->now - noticed_at - 10 * S));
+    world_run(w, 2 * S);
+    assert_true(is_all_read());
+    say_marks(1, 1, 1, w->now - noticed_at - 10 * S);
+    world_run(w, 2 * S);
+    assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
+}
+
 static void test_our_own_feed_begins_anew_after_it_was_forgotten(void **state)
 {
     (void)state;
@@ -620,6 +652,8 @@ int main(void)
         TEST(test_the_marks_of_the_last_1024_forgotten_feeds_are_kept),
         TEST(test_the_last_32_marks_are_taken_and_passed_on_once),
         TEST(test_an_older_mark_is_a_gap_unless_we_may_have_dropped_it),
+        TEST(test_a_mark_just_after_the_dropped_ones_is_a_gap),
+        TEST(test_an_old_notice_covers_its_echo_but_no_later_feed),
         TEST(test_our_own_feed_begins_anew_after_it_was_forgotten),
         TEST(test_a_feed_that_comes_back_after_its_idle_hour_goes_on_where_it_was),
         TEST(test_the_heads_of_the_last_1024_idle_feeds_are_kept),
