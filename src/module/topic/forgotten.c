@@ -42,6 +42,15 @@ bool br_topic_has_known(const struct br_topic *t, uint64_t id, uint64_t head)
     return has_mark(t, id, head) || (feed != NULL && feed->head >= head);
 }
 
+void br_topic_note_missed(struct br_topic *t, uint64_t id, uint64_t head, int64_t born, int64_t marked_born)
+{
+    br_topic_note_forgotten(t, id, head, marked_born);
+    if (has_mark(t, id, head)) /* otherwise two that lack memory would never rest */
+        br_topic_greet_all(t);
+    if (!br_topic_is_before_start(t, born))
+        br_topic_raise_notice(t, born);
+}
+
 bool br_topic_is_beyond_horizon(const struct br_topic *t, int64_t born)
 {
     return t->has_horizon && born <= t->horizon.born + br_topic_slack(t, t->horizon.born);
@@ -80,11 +89,7 @@ void br_topic_take_forgotten(struct br_topic *t, struct br_topic_forgotten their
     /* A second for the time on the wire, but nothing for drift: a gap too many is the lesser fault. */
     if (born <= t->unmarked_until + BR_TOPIC_SECOND || br_topic_has_known(t, theirs.feed, theirs.head))
         return;
-    br_topic_note_forgotten(t, theirs.feed, theirs.head, born);
-    if (br_topic_has_known(t, theirs.feed, theirs.head)) /* otherwise two that lack memory would never rest */
-        br_topic_greet_all(t);
-    if (!br_topic_is_before_start(t, born))
-        br_topic_raise_notice(t, born);
+    br_topic_note_missed(t, theirs.feed, theirs.head, born, born);
 }
 
 void br_topic_take_marks(struct br_topic *t, struct bruit_bytes marks)

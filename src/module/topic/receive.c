@@ -177,9 +177,8 @@ static struct br_topic_feed *meet_feed(struct br_topic *t, const struct br_topic
     int64_t born = now - (is_have ? frame->have.age - frame->have.stalled : frame->piece.age);
     if (br_topic_is_beyond_horizon(t, born)) {
         uint64_t head = is_have ? br_topic_messages_at(frame->have.offer) : frame->piece.number;
-        if (!br_topic_has_known(t, frame->feed, head) && !br_topic_is_before_start(t, born))
-            br_topic_raise_notice(t, born);
-        br_topic_note_forgotten(t, frame->feed, head, t->horizon.born);
+        if (!br_topic_has_known(t, frame->feed, head)) /* the horizon stays, or it would creep by the slack */
+            br_topic_note_missed(t, frame->feed, head, born, t->horizon.born);
     } else if (br_topic_feed_new(t, frame, born, &feed) != 0) {
         br_topic_raise_notice(t, born);
     }

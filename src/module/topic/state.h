@@ -329,7 +329,7 @@ struct br_topic {
     bool has_notice;
     bool owes_notice_gap;
     int64_t notice; /* messages of unknown feeds that were born up to this time may be missing */
-    int64_t notice_covers; /* when its gap is due, which says nothing about later messages */
+    int64_t notice_covers; /* when its gap is due, which says nothing about later messages; 0 without a gap */
 
     /* rings.c */
     struct br_topic_near near[BR_TOPIC_SIDES][BR_TOPIC_NEAR];
@@ -490,6 +490,8 @@ void br_topic_feeds_forget(struct br_topic *t);
 /* Notes a feed as forgotten; asks whether we know a feed up to `head`, or lately did. */
 void br_topic_note_forgotten(struct br_topic *t, uint64_t id, uint64_t head, int64_t born);
 bool br_topic_has_known(const struct br_topic *t, uint64_t id, uint64_t head);
+/* Notes a feed that we never knew as forgotten, and tells readers and neighbours. Its mark gets `marked_born`. */
+void br_topic_note_missed(struct br_topic *t, uint64_t id, uint64_t head, int64_t born, int64_t marked_born);
 /* May we have forgotten a message that was born at this time? */
 bool br_topic_is_beyond_horizon(const struct br_topic *t, int64_t born);
 struct br_topic_forgotten br_topic_tell_of(const struct br_topic *t, const struct br_topic_mark *mark);
