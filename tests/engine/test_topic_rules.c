@@ -130,8 +130,9 @@ static void test_a_notice_is_passed_on_and_reported_once(void **state)
     (void)state;
     begin(2);
     HELLO(1, .wants = true, .has_notice = true, .notice_age = 3600 * S); /* from before our start */
-    world_run(w, 2 * S);
-    expect_silence(2);
+    assert_true(hear(2).hello.has_notice);
+    world_run(w, 12 * S);
+    forget_heard();
     assert_true(is_all_read());
 
     HELLO(1, .wants = true, .has_notice = true, .notice_age = 100 * MS);

@@ -108,10 +108,10 @@ void br_topic_greet_all(struct br_topic *t)
         t->peers[i].owes_hello |= t->peers[i].has_greeted;
 }
 
-/* Notices go back and forth for ever, and clocks drift meanwhile. */
+/* Notices go back and forth for ever, and clocks drift meanwhile. One that gave no gap stands only for older times. */
 static bool may_be_echo(const struct br_topic *t, int64_t time)
 {
-    return t->has_notice && time <= t->notice + br_topic_slack(t, t->notice);
+    return t->has_notice && time <= t->notice + br_topic_slack(t, t->notice) && (t->notice_covers > 0 || time < 0);
 }
 
 /* The report waits for the slack, so that it also covers the later notices that we take for echoes of this one. */
@@ -123,13 +123,13 @@ void br_topic_raise_notice(struct br_topic *t, int64_t time)
         br_topic_report_notice(t);
     t->has_notice = true;
     t->notice = time;
-    t->notice_covers = br_topic_later(br_topic_now(t), time + BR_TOPIC_SECOND + 10 * BR_TOPIC_MS);
+    br_topic_greet_all(t);
     if (br_topic_is_before_start(t, time))
         return;
+    t->notice_covers = br_topic_later(br_topic_now(t), time + BR_TOPIC_SECOND + 10 * BR_TOPIC_MS);
     t->owes_notice_gap = true;
     t->timers[BR_TOPIC_TIMER_NOTICE] = BR_TOPIC_NEVER;
     br_topic_set_timer(t, BR_TOPIC_TIMER_NOTICE, t->notice_covers);
-    br_topic_greet_all(t);
 }
 
 void br_topic_report_notice(struct br_topic *t)

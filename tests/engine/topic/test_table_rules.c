@@ -309,6 +309,22 @@ static void test_an_old_notice_covers_its_echo_but_no_later_feed(void **state)
     assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
 }
 
+static void test_a_notice_from_before_our_start_is_passed_on_and_covers_nothing_after_it(void **state)
+{
+    (void)state;
+    begin(2);
+    bruit_time begun = w->now;
+    HELLO(1, .wants = true, .has_notice = true, .notice_age = (int64_t)(begun + 5 * S));
+    assert_true(hear(2).hello.has_notice);
+    world_run(w, 5000 * S);
+    HELLO(1, .wants = true, .has_notice = true, .notice_age = (int64_t)(w->now + 4 * S));
+    world_run(w, 2 * S);
+    assert_true(is_all_read());
+    HELLO(1, .wants = true, .has_notice = true, .notice_age = (int64_t)(w->now - begun - 2 * S));
+    world_run(w, 2 * S);
+    assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
+}
+
 static void test_our_own_feed_begins_anew_after_it_was_forgotten(void **state)
 {
     (void)state;
@@ -654,6 +670,7 @@ int main(void)
         TEST(test_an_older_mark_is_a_gap_unless_we_may_have_dropped_it),
         TEST(test_a_mark_just_after_the_dropped_ones_is_a_gap),
         TEST(test_an_old_notice_covers_its_echo_but_no_later_feed),
+        TEST(test_a_notice_from_before_our_start_is_passed_on_and_covers_nothing_after_it),
         TEST(test_our_own_feed_begins_anew_after_it_was_forgotten),
         TEST(test_a_feed_that_comes_back_after_its_idle_hour_goes_on_where_it_was),
         TEST(test_the_heads_of_the_last_1024_idle_feeds_are_kept),
