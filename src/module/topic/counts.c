@@ -45,8 +45,9 @@ static bool is_count_due(const struct br_topic *t, const struct br_topic_feed *f
 {
     if (!stands)
         return feed->owed == 0 && feed->counted >> peer & 1;
-    return br_topic_may_lack_heir(t, feed) &&
-           (br_topic_is_last_holder(t, feed) || t->stop.began_at < t->relied_until);
+    return br_topic_has_only_heard(t, feed) ||
+           (br_topic_may_lack_heir(t, feed) &&
+            (br_topic_is_last_holder(t, feed) || t->stop.began_at < t->relied_until));
 }
 
 static void write_counts_head(const struct br_topic *t, struct br_writer *w)
@@ -68,20 +69,24 @@ static void write_count_frame(struct br_writer *w, const struct br_topic_frame *
     br_write_bytes(w, br_writer_bytes(&count));
 }
 
-static void write_count(const struct br_topic *t, struct br_writer *w, const struct br_topic_feed *feed,
+/* Returns whether the count says that the feed may end with us. Of mere hearsay we cannot say that. */
+static bool write_count(const struct br_topic *t, struct br_writer *w, const struct br_topic_feed *feed,
                         bool stands)
 {
-    bool is_last = stands && br_topic_is_last_holder(t, feed);
+    bool is_hearsay = br_topic_has_only_heard(t, feed);
+    bool is_last = stands && !is_hearsay && br_topic_is_last_holder(t, feed);
+    uint64_t number = is_hearsay ? feed->newest : feed->head;
     write_count_frame(w, &(struct br_topic_frame){.type = BR_TOPIC_HAVE,
                                                   .feed = feed->id,
                                                   .has_names = stands,
                                                   .life = feed->life,
                                                   .publisher = feed->publisher->item.key,
                                                   .topic = feed->subject->item.key,
-                                                  .have = {.offer = br_topic_position(feed->head, 0),
+                                                  .have = {.offer = br_topic_position(number, 0),
                                                            .age = br_topic_now(t) - feed->born,
                                                            .stalled = feed->latest_born - feed->born,
                                                            .is_last = is_last}});
+    return is_last;
 }
 
 static bool fits_counts_datagram(const struct br_topic *t, const struct br_writer *w)
@@ -106,11 +111,11 @@ static bool send_counts(struct br_topic *t, uint8_t peer, uint32_t *next, bool s
         struct br_topic_feed *feed = br_topic_feed_at(t, *next);
         if (!is_count_due(t, feed, peer, stands))
             continue;
-        write_count(t, &w, feed, stands);
+        bool is_last = write_count(t, &w, feed, stands);
         if (size > head && !fits_counts_datagram(t, &w))
             break;
         size = br_writer_size(&w);
-        feed->counted = (feed->counted & ~(UINT32_C(1) << peer)) | (uint32_t)stands << peer;
+        feed->counted = (feed->counted & ~(UINT32_C(1) << peer)) | (uint32_t)is_last << peer;
     }
     BR_ASSERT(!w.failed);
     if (size > head) /* if it fails, there are the other passes and the link */
@@ -149,12 +154,12 @@ static uint32_t count_datagrams(const struct br_topic *t)
         const struct br_topic_feed *feed = br_topic_feed_at(t, i);
         if (!is_count_due(t, feed, 0, true))
             continue;
-        write_count(t, &w, feed, true);
+        (void)write_count(t, &w, feed, true);
         if (datagrams > 0 && fits_counts_datagram(t, &w))
             continue;
         datagrams++;
         br_writer_rewind(&w, head);
-        write_count(t, &w, feed, true);
+        (void)write_count(t, &w, feed, true);
     }
     return datagrams;
 }

@@ -577,6 +577,8 @@ bool br_topic_stop_is_crowded(const struct br_topic *t, const struct br_topic_fe
 bool br_topic_is_last_holder(const struct br_topic *t, const struct br_topic_feed *feed);
 /* Is the feed owed, and no neighbour that may stay known to have all of it? */
 bool br_topic_may_lack_heir(const struct br_topic *t, const struct br_topic_feed *feed);
+/* Have we heard of messages that neither we nor any such neighbour is known to have? */
+bool br_topic_has_only_heard(const struct br_topic *t, const struct br_topic_feed *feed);
 /* These take what a hello or a have says about a stop. */
 void br_topic_take_stop_flags(struct br_topic *t, struct br_topic_peer *peer,
                               const struct br_topic_hello *hello);

@@ -97,6 +97,13 @@ bool br_topic_may_lack_heir(const struct br_topic *t, const struct br_topic_feed
     return feed->owed > messages_at_heirs(t, feed, false);
 }
 
+/* What a rejection has dropped may be forged. */
+bool br_topic_has_only_heard(const struct br_topic *t, const struct br_topic_feed *feed)
+{
+    return feed->newest > feed->head && feed->dropped <= feed->head &&
+           feed->newest > messages_at_heirs(t, feed, false);
+}
+
 static void tell_neighbours(struct br_topic *t, struct br_topic_feed *feed)
 {
     for (uint8_t i = 0; i < t->peer_end; i++) {
