@@ -131,7 +131,7 @@ static void test_a_notice_is_passed_on_and_reported_once(void **state)
     begin(2);
     HELLO(1, .wants = true, .has_notice = true, .notice_age = 3600 * S); /* from before our start */
     assert_true(hear(2).hello.has_notice);
-    world_run(w, 12 * S);
+    world_run(w, 32 * S);
     forget_heard();
     assert_true(is_all_read());
 
@@ -147,7 +147,9 @@ static void test_a_notice_is_passed_on_and_reported_once(void **state)
     assert_int_equal(next_read().gap, BRUIT_GAP_UNKNOWN);
     assert_true(is_all_read());
 
-    world_run(w, 10 * S);
+    world_run(w, 28 * S);
+    expect_silence(2);
+    world_run(w, 2 * S);
     heard = hear(2);
     assert_true(heard.hellos == 1 && !heard.hello.wants);
     assert_int_equal(stats().gaps, 1);

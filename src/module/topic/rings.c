@@ -228,7 +228,7 @@ static void note_new_neighbours(struct br_topic *t)
 {
     for (size_t side = 0; side < BR_TOPIC_SIDES; side++) {
         if (t->has_horizon && t->nearest[side] != t->near[side][0].node)
-            t->awake_until = br_topic_now(t) + (int64_t)RINGS_GREETING_TIME;
+            t->awake_until = br_topic_later(t->awake_until, br_topic_now(t) + (int64_t)RINGS_GREETING_TIME);
         t->nearest[side] = t->near[side][0].node;
     }
 }

@@ -11,8 +11,8 @@
 
 /* Members that choose us cannot take the slots of those that we choose. */
 #define SESSION_GUESTS_MAX (BR_TOPIC_PEERS_MAX - BR_TOPIC_SIDES - 4)
-/* A member without feeds keeps its sessions this long, to pass a notice or a mark on. */
-#define SESSION_NOTICE_TIME (10 * BR_TOPIC_SECOND)
+/* A member without feeds keeps its sessions this long, to pass a notice or a mark on. A dead link ends sooner. */
+#define SESSION_NOTICE_TIME (30 * BR_TOPIC_SECOND)
 /* After this time we greet a member again that had no room, or has not answered. */
 #define SESSION_GREETING_PAUSE (5 * BR_TOPIC_SECOND)
 /* The same for a member without room while we stop. Many that stop together may wait for the same heir. */
