@@ -243,6 +243,7 @@ void br_topic_on_stall(void *self, bruit_time gap)
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
         feed->lost_born = br_topic_earlier(feed->lost_born + (int64_t)gap, now);
         feed->latest_born = br_topic_earlier(feed->latest_born + (int64_t)gap, now);
+        feed->progress_at = br_topic_earlier(feed->progress_at + (int64_t)gap, now);
         for (struct br_topic_edge *edge = feed->edges; edge < feed->edges + t->peer_end; edge++)
             edge->lost_born = br_topic_earlier(edge->lost_born + (int64_t)gap, now);
     }

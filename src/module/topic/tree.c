@@ -161,7 +161,7 @@ static int64_t await_dropped(struct br_topic *t, struct br_topic_feed *feed)
  */
 static int64_t await_announced(struct br_topic *t, struct br_topic_feed *feed)
 {
-    int64_t now = br_topic_now(t), due = br_topic_later(feed->born, feed->wait_since) + t->keep_time;
+    int64_t now = br_topic_now(t), due = br_topic_later(feed->latest_born, feed->wait_since) + t->keep_time;
     if (now < due)
         return due;
     return br_topic_skip(t, feed, feed->newest, feed->latest_born, BRUIT_GAP_EXPIRED) ? now : now + TREE_RETRY;
