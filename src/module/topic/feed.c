@@ -122,11 +122,9 @@ static void resume_at_bookmark(struct br_topic *t, struct br_topic_feed *feed)
     }
 }
 
-/* What a rejection has dropped may be forged, and must not keep the feed for ever. */
 static bool is_feed_at_rest(const struct br_topic_feed *feed)
 {
-    return feed->partial == NULL && feed->waiting.count == 0 && feed->goal == 0 &&
-           (feed->newest <= feed->head || feed->dropped > feed->head);
+    return feed->partial == NULL && feed->waiting.count == 0 && feed->goal == 0 && feed->newest <= feed->head;
 }
 
 /* Publishers with at most `spared` feeds keep them. */

@@ -143,19 +143,6 @@ static int64_t await_rest(struct br_topic *t, struct br_topic_feed *feed)
 }
 
 /*
- * No neighbour has the messages that a rejection has dropped. They may have been forged, so we skip their numbers only
- * if the publisher will not use them any more.
- */
-static int64_t await_dropped(struct br_topic *t, struct br_topic_feed *feed)
-{
-    int64_t now = br_topic_now(t);
-    if (now - feed->wait_since >= TREE_LONG_PATIENCE && br_topic_feed_is_ended(t, feed) &&
-        br_topic_skip(t, feed, feed->dropped, feed->latest_born, BRUIT_GAP_EXPIRED))
-        return now;
-    return now + BR_TOPIC_SECOND;
-}
-
-/*
  * We have heard of messages that no neighbour offers now. Their holders may only be out of reach, so we wait for as
  * long as messages are kept.
  */
@@ -165,6 +152,19 @@ static int64_t await_announced(struct br_topic *t, struct br_topic_feed *feed)
     if (now < due)
         return due;
     return br_topic_skip(t, feed, feed->newest, feed->latest_born, BRUIT_GAP_EXPIRED) ? now : now + TREE_RETRY;
+}
+
+/*
+ * The same for messages that a rejection has dropped. They may have been forged, so we skip their numbers sooner only
+ * if the publisher will not use them any more.
+ */
+static int64_t await_dropped(struct br_topic *t, struct br_topic_feed *feed)
+{
+    int64_t now = br_topic_now(t);
+    if (now - feed->wait_since >= TREE_LONG_PATIENCE && br_topic_feed_is_ended(t, feed) &&
+        br_topic_skip(t, feed, feed->dropped, feed->latest_born, BRUIT_GAP_EXPIRED))
+        return now;
+    return br_topic_earlier(await_announced(t, feed), now + BR_TOPIC_SECOND);
 }
 
 static int64_t refuse_messages(struct br_topic *t, struct br_topic_feed *feed, uint64_t offer)
