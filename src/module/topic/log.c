@@ -227,11 +227,17 @@ void br_topic_log_expire(struct br_topic *t)
         br_ring_trim(&t->log, 0);
 }
 
+static void postpone(int64_t *time, bruit_time gap, int64_t now)
+{
+    *time = br_topic_earlier(*time + (int64_t)gap, now);
+}
+
 /*
  * We cannot tell a stall from a jump of our clock. After a jump, others would take our messages for older than their
  * own start, and pass over them without a gap. So the ages that decide this leave the stall out, and a have says how
  * much of its age are stalls. What has expired in the stall goes first, so that no message is delivered long after its
  * time: only its gap is young. Our other own messages stay that much longer, because perhaps nobody else has them.
+ * Nor does a stall count as the silence of a neighbour, which we could not have heard.
  */
 void br_topic_on_stall(void *self, bruit_time gap)
 {
@@ -241,12 +247,16 @@ void br_topic_on_stall(void *self, bruit_time gap)
     t->stalled += (int64_t)gap;
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
-        feed->lost_born = br_topic_earlier(feed->lost_born + (int64_t)gap, now);
-        feed->latest_born = br_topic_earlier(feed->latest_born + (int64_t)gap, now);
-        feed->progress_at = br_topic_earlier(feed->progress_at + (int64_t)gap, now);
-        for (struct br_topic_edge *edge = feed->edges; edge < feed->edges + t->peer_end; edge++)
-            edge->lost_born = br_topic_earlier(edge->lost_born + (int64_t)gap, now);
+        postpone(&feed->lost_born, gap, now);
+        postpone(&feed->latest_born, gap, now);
+        postpone(&feed->progress_at, gap, now);
+        postpone(&feed->last.heard_at, gap, now);
+        postpone(&feed->last.quiet_since, gap, now);
+        for (uint8_t peer = 0; peer < t->peer_end; peer++)
+            postpone(&feed->edges[peer].lost_born, gap, now);
     }
+    for (size_t i = 0; i < BR_TOPIC_WARNINGS_MAX; i++)
+        postpone(&t->warnings[i].heard_at, gap, now);
 }
 
 int64_t br_topic_latest_birth(const struct br_topic *t, const struct br_topic_entry *entry)
