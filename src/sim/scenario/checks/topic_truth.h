@@ -40,6 +40,7 @@ struct br_true_feed {
     uint32_t
         vanished; /* the messages up to this one were at a process that ended without handing them over */
     uint32_t lost_by_heirs; /* the same, of processes that ended after the publisher's stop had begun */
+    bruit_time moved_at;    /* when any reader last passed one of its messages */
     struct br_true_message *messages;
     uint32_t count;
     uint32_t capacity;

@@ -169,6 +169,7 @@ static uint64_t pass_to(const struct br_run *run, struct br_true_feed *feed, uin
         struct br_true_message *message = &feed->messages[*passed];
         message->is_spread |= !is_expired && node != feed->publisher && !is_stopping;
         bytes += message->size + BR_TRUTH_ENTRY_COST;
+        feed->moved_at = br_run_now(run);
     }
     feed->at[node].is_overrun = false;
     return bytes;
@@ -402,7 +403,7 @@ static void expect_handed_over(struct br_run *run, struct br_topic_truth *topics
                 (unsigned)node, (unsigned)number, (unsigned)feed->publisher, (unsigned)feed->publisher);
 }
 
-/* A member that has heard of a message waits for it only as long as messages are kept. */
+/* A member that has heard of a message waits as long as messages are kept, and anew if a neighbour moves on. */
 static void expect_heard_of(struct br_run *run, struct br_topic_truth *topics, const struct br_true_feed *feed,
                             uint32_t node, bruit_time calm_at)
 {
@@ -410,7 +411,7 @@ static void expect_heard_of(struct br_run *run, struct br_topic_truth *topics, c
     uint64_t heard = br_truth_heard_of(run, node, feed->id);
     bruit_time wait = br_time_add(br_run_topic_options(run, node).keep_time, delivery_time(run, topics));
     if (heard <= feed->at[node].passed || heard > feed->count || reader->is_reported ||
-        !br_truth_has_lasted(run, br_time_max(calm_at, feed->messages[heard - 1].time), wait) ||
+        !br_truth_has_lasted(run, br_time_max(calm_at, feed->moved_at), wait) ||
         is_excused(run, topics, node, &feed->messages[heard - 1]))
         return;
     reader->is_reported = true;
