@@ -124,7 +124,7 @@ struct br_topic_feed {
     uint32_t entries;               /* in the log */
     uint64_t evicted;               /* the cursor of the newest one that has left the log */
     int64_t born;                   /* of the newest message that we know of */
-    int64_t latest_born;            /* the same if our stalls since then were jumps of the clock */
+    int64_t latest_born;            /* the same if all stalls since then, here and on the way, were jumps of a clock */
     uint64_t newest;                /* the number of that message, unless the feed is our own */
     int64_t newest_born;            /* the earliest estimate of its birth, where `born` is the latest */
     int64_t logged_born;            /* of the last entry that has come into the log */

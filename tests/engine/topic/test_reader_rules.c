@@ -139,6 +139,23 @@ static void test_a_slow_link_does_not_make_a_replaced_message_the_newest(void **
     assert_true(is_all_read());
 }
 
+/* n1 was paused, and its message has expired. Were its age passed on without the pause, it would hide that of n2. */
+static void test_the_pause_of_a_neighbour_does_not_make_its_old_message_the_newest_further_on(void **state)
+{
+    (void)state;
+    begin(2);
+    world_run(w, 20 * S);
+    HAVE(1, .offer = AT(1), .age = 10 * S, .stalled = 9 * S, .lost_age = S);
+    bruit_time born = said_at - 10 * S;
+    world_run(w, 6 * S);
+    forget_heard();
+    ASK(2, BR_TOPIC_NEXT, 0);
+    world_run(w, 2 * MS);
+    struct br_topic_have have = hear(2).have;
+    assert_int_equal(have.age, said_at - born);
+    assert_int_equal(have.stalled, 9 * S);
+}
+
 /* The clock of n1 has jumped, so it announces a new message as an old one. n2 brings it with its true age. */
 static void test_a_wrong_age_in_an_announcement_withholds_no_message(void **state)
 {
@@ -384,6 +401,7 @@ int main(void)
         TEST(test_a_gap_is_for_the_readers_that_its_messages_were_for),
         TEST(test_the_newest_message_is_not_one_that_a_neighbour_is_ahead_of),
         TEST(test_a_slow_link_does_not_make_a_replaced_message_the_newest),
+        TEST(test_the_pause_of_a_neighbour_does_not_make_its_old_message_the_newest_further_on),
         TEST(test_a_wrong_age_in_an_announcement_withholds_no_message),
         TEST(test_only_a_reader_that_has_had_the_newest_message_gets_all_behind_it),
         TEST(test_a_reader_that_has_had_a_slow_message_gets_the_quick_one_behind_it),
