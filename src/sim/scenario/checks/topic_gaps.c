@@ -119,7 +119,7 @@ static bool was_well_since(const struct br_run *run, uint32_t node, bruit_time t
            entry->proxy_dead_until <= time && !entry->is_odd;
 }
 
-/* ---- expired: "No neighbour kept the messages any more: this member was cut off or paused" ... ---- */
+/* ---- expired: "No neighbour within reach kept the messages any more: this member was cut off or paused" ... ---- */
 
 struct bruit_topic_feed br_truth_listed(const struct br_run *run, uint32_t node, uint64_t id)
 {
