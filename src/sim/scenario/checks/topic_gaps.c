@@ -81,8 +81,9 @@ static bool has_lasted(const struct br_run *run, uint32_t node, bruit_time since
 }
 
 /*
- * "If a feed goes on after the member has lost its place, a gap may also count messages that the reader has had. If the
- * member's clock has jumped ahead, the reader may get those again that the others still keep."
+ * "If a feed goes on after the member has lost its place, a gap may also count messages that the reader has had. The
+ * member then knows old messages only by their age, so the reader can get one again that seems young: after the
+ * member's clock has jumped ahead" ...
  */
 bool br_truth_may_repeat(const struct br_run *run, const struct br_topic_truth *truth, uint32_t node,
                          const struct br_true_feed *feed, const struct bruit_topic_message *m)
