@@ -75,17 +75,16 @@ static bool write_count(const struct br_topic *t, struct br_writer *w, const str
 {
     bool is_hearsay = br_topic_has_only_heard(t, feed);
     bool is_last = stands && !is_hearsay && br_topic_is_last_holder(t, feed);
-    uint64_t number = is_hearsay ? feed->newest : feed->head;
+    struct br_topic_have have = {.offer = br_topic_position(is_hearsay ? feed->newest : feed->head, 0),
+                                 .is_last = is_last};
+    br_topic_date_have(t, feed, &have);
     write_count_frame(w, &(struct br_topic_frame){.type = BR_TOPIC_HAVE,
                                                   .feed = feed->id,
                                                   .has_names = stands,
                                                   .life = feed->life,
                                                   .publisher = feed->publisher->item.key,
                                                   .topic = feed->subject->item.key,
-                                                  .have = {.offer = br_topic_position(number, 0),
-                                                           .age = br_topic_now(t) - feed->born,
-                                                           .stalled = feed->latest_born - feed->born,
-                                                           .is_last = is_last}});
+                                                  .have = have});
     return is_last;
 }
 

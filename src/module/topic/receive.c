@@ -9,11 +9,11 @@
  */
 static void estimate_birth(struct br_topic_feed *feed, uint64_t number, int64_t born, int64_t stalled)
 {
-    br_topic_feed_touch(feed, born);
-    feed->latest_born = br_topic_later(feed->latest_born, born + stalled);
+    br_topic_feed_touch(feed, born + stalled);
     if (number > feed->newest || (number == feed->newest && born < feed->newest_born)) {
         feed->newest = number;
         feed->newest_born = born;
+        feed->newest_stalled = stalled;
     }
 }
 
@@ -175,14 +175,16 @@ static struct br_topic_feed *meet_feed(struct br_topic *t, const struct br_topic
     struct br_topic_feed *feed = NULL;
     int64_t now = br_topic_now(t);
     bool is_have = frame->type == BR_TOPIC_HAVE;
-    int64_t born = now - (is_have ? frame->have.age : frame->piece.age);
-    int64_t latest_born = born + (is_have ? frame->have.stalled : 0);
-    if (br_topic_is_beyond_horizon(t, latest_born)) {
+    int64_t stalled = is_have ? frame->have.stalled : 0;
+    int64_t born = now - (is_have ? frame->have.age : frame->piece.age) + stalled;
+    if (br_topic_is_beyond_horizon(t, born)) {
         uint64_t head = is_have ? br_topic_messages_at(frame->have.offer) : frame->piece.number;
         if (!br_topic_has_known(t, frame->feed, head)) /* the horizon stays, or it would creep by the slack */
-            br_topic_note_missed(t, frame->feed, head, latest_born, t->horizon.born);
+            br_topic_note_missed(t, frame->feed, head, born, t->horizon.born);
     } else if (br_topic_feed_new(t, frame, born, &feed) != 0) {
-        br_topic_raise_notice(t, latest_born);
+        br_topic_raise_notice(t, born);
+    } else {
+        estimate_birth(feed, 0, born - stalled, stalled); /* behind a bookmark, no other estimate may follow */
     }
     return feed;
 }

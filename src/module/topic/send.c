@@ -185,6 +185,14 @@ static void choose_ask(const struct br_topic *t, const struct br_topic_feed *fee
     have->from = feed->owed > 0 ? br_topic_position(feed->owed, 0) - 1 : br_topic_got(feed);
 }
 
+/* Without the stalls on the way to us, members further on could take an old message for the newest of its topic. */
+void br_topic_date_have(const struct br_topic *t, const struct br_topic_feed *feed, struct br_topic_have *have)
+{
+    BR_ASSERT(feed->latest_born >= feed->born);
+    have->age = br_topic_now(t) - feed->born + feed->newest_stalled;
+    have->stalled = feed->latest_born - feed->born + feed->newest_stalled;
+}
+
 static int send_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8_t peer)
 {
     struct br_topic_edge *edge = &feed->edges[peer];
@@ -192,8 +200,6 @@ static int send_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8
     struct br_topic_frame frame = {.type = BR_TOPIC_HAVE,
                                    .have = {.offer = br_topic_offer(feed),
                                             .kept = feed->kept.count,
-                                            .age = now - feed->born,
-                                            .stalled = feed->latest_born - feed->born,
                                             .lost_age = now - feed->lost_born,
                                             .declines = edge->mode != BR_TOPIC_PUSH &&
                                                         (edge->owes_decline || br_topic_is_crowded(t, feed)),
@@ -202,6 +208,7 @@ static int send_topic_have(struct br_topic *t, struct br_topic_feed *feed, uint8
                                             .has_missed = feed->skipped == feed->head && feed->head > 0,
                                             .is_last = br_topic_is_last_holder(t, feed),
                                             .asks = edge->owes_ask || !edge->is_named}};
+    br_topic_date_have(t, feed, &frame.have);
     choose_ask(t, feed, peer, &frame.have);
     int status = send_about_feed(t, feed, peer, &frame);
     if (status != 0)

@@ -124,9 +124,10 @@ struct br_topic_feed {
     uint32_t entries;               /* in the log */
     uint64_t evicted;               /* the cursor of the newest one that has left the log */
     int64_t born;                   /* of the newest message that we know of */
-    int64_t latest_born;            /* the same if all stalls since then, here and on the way, were jumps of a clock */
+    int64_t latest_born;            /* the same if our stalls since then were jumps of the clock */
     uint64_t newest;                /* the number of that message, unless the feed is our own */
     int64_t newest_born;            /* the earliest estimate of its birth, where `born` is the latest */
+    int64_t newest_stalled;         /* the stalls on the way that this estimate includes, and `born` does not */
     int64_t logged_born;            /* of the last entry that has come into the log */
     int64_t followed;               /* when the latest reader subscribed that has had an entry as the newest */
     int64_t sent_at;                /* when we last gave a piece to a link */
@@ -535,6 +536,8 @@ bool br_topic_is_crowded(const struct br_topic *t, const struct br_topic_feed *f
 /* A neighbour has announced: if our own turn is near, we take it now. */
 void br_topic_join_round(struct br_topic *t);
 void br_topic_announce(struct br_topic *t);
+/* Sets `age` and `stalled`. */
+void br_topic_date_have(const struct br_topic *t, const struct br_topic_feed *feed, struct br_topic_have *have);
 /* Returns what bruit_host_link_send() does. */
 int br_topic_send(struct br_topic *t, bruit_node node, const struct br_topic_frame *frame);
 /* Sends what is owed, as far as the links have room. Each hook and request ends with it. */

@@ -73,7 +73,7 @@ struct br_topic_have {
     uint64_t offer;   /* the position up to which the sender can send */
     uint64_t kept;    /* whole messages before that position that the sender keeps */
     int64_t age;      /* of the newest message */
-    int64_t stalled;  /* so much of that age are stalls of the sender, which may be jumps of its clock */
+    int64_t stalled;  /* so much of that age are stalls, at the sender or before it, which may be jumps of a clock */
     int64_t lost_age; /* of the newest one that is not kept */
     bool declines;    /* the sender takes no further child at present */
     bool is_refused;  /* the newest one that is not kept was refused, by the sender or on the way to it */
