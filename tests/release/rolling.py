@@ -180,6 +180,21 @@ class Rollback(Cluster):
         self.replace_all(self.build / "bruit")
 
 
+class Backup(Case):
+    """An agent of a release that has given up on its seeds calls itself synced, but has none of the cluster's keys."""
+
+    releases = since("0.3")
+
+    def test_an_agent_whose_seeds_are_silent_is_refused(self) -> None:
+        agent = Agent(self, self.released_program(), "a", 17001, f"-retry-join={address(17999)}")
+        agent.wait("-synced")
+        backup = [str(self.build / "bruit"), "backup", f"-rpc-addr={agent.rpc_text}"]
+        refused = subprocess.run([*backup, "keys"], cwd=self.scratch, capture_output=True, text=True, check=False)
+        self.assertIn("has not been synced by a member with the whole state", refused.stderr)
+        self.assertFalse((self.scratch / "keys").exists())
+        subprocess.run([*backup, "-stale", "keys"], cwd=self.scratch, capture_output=True, check=True)
+
+
 class TiedServices(Case):
     """A release that cannot follow a process still opens the data directory, and does not pass a dead service."""
 

@@ -11,7 +11,7 @@ QUICK = ["library.Interface", "library.Wrappers", "library.Programs", "agents.Co
          "agents.DirectRoutes", "stored.State", "stored.Services", "stored.Members", "stored.ConsulAgent",
          "stored.Migration"]
 LONG = ["library.GrownStructs", "mixed.MixedCluster", "mixed.ServicesThroughTheFirstRelease",
-        "rolling.RollingUpgrade", "rolling.Rollback", "rolling.TiedServices", "rolling.LargeValues",
+        "rolling.RollingUpgrade", "rolling.Rollback", "rolling.Backup", "rolling.TiedServices", "rolling.LargeValues",
         "mixtures.Mixtures"]
 CANNOT_RUN = 77
 

@@ -104,10 +104,12 @@ void br_backup_source_close(struct br_backup_source *source)
 }
 
 /* Agents before 0.4 name no caveat, but show some of its signs. */
-static enum br_caveat guess_caveat(struct br_reply stat, bool is_cut_off)
+static enum br_caveat guess_caveat(struct br_reply stat, bool is_cut_off, bool has_failed_to_join)
 {
     if (!br_reply_is(stat, "complete", "yes"))
         return BR_CAVEAT_FULL;
+    if (has_failed_to_join && !is_cut_off)
+        return BR_CAVEAT_SEEDS_SILENT;
     return is_cut_off ? BR_CAVEAT_CUT_OFF : br_store_is_fetching(stat) ? BR_CAVEAT_CATCHING_UP : BR_CAVEAT_NONE;
 }
 
@@ -123,10 +125,14 @@ static int ask_for_caveat(struct br_backup_source *source, const struct br_cli *
     if (error == 0 && !br_reply_bool(reply, "Synced"))
         error = br_why(source->why, BRUIT_EBUSY,
                        "the agent is not synced, so it may lack keys: \"bruit wait -synced\" waits for that");
-    if (error == 0 && br_reply_type(reply, "Caveat") != BR_MP_INVALID)
+    if (error == 0 && br_reply_type(reply, "Caveat") != BR_MP_INVALID) {
         *out = br_caveat_parse(br_reply_text(reply, "Caveat"));
-    else
-        *out = guess_caveat(stat, error == 0 && br_reply_bool(reply, "CutOff"));
+    } else {
+        bool is_cut_off = error == 0 && br_reply_bool(reply, "CutOff");
+        if (error == 0)
+            error = ask_agent(source, &session, "stats", NULL, &reply);
+        *out = guess_caveat(stat, is_cut_off, error == 0 && br_reply_type(reply, "join") != BR_MP_INVALID);
+    }
     br_session_close(&session);
     return error == BRUIT_EREMOTE ? 0 : error;
 }
