@@ -55,7 +55,7 @@ def expect_caveat(lab, node, clause, backup=None):
     assert clause in command(lab, node, "restore", "-prune", "-prefix=app/", "-", code=1, data=backup)
     for flags in ([], ["-prune", "-stale"]):
         code, out, err = run(lab, "restore", "-rpc-addr=" + node.rpc_text, "-prefix=app/", *flags, "-", data=backup)
-        assert code == 0 and clause in err and b"are equal" not in out and b"can know: 1 keys wr" in out, (out, err)
+        assert code == 0 and clause in err and b" equal." not in out and b"can know: 1 key wr" in out, (out, err)
 
 
 def write_at_random(node, chance, count):
@@ -254,7 +254,7 @@ def test_a_prune_fails_if_keys_change_behind_its_back(lab):
         call(other, "kv-delete", Key=b"app/key")
         until(lambda: b"app/key" not in contents(node), 40, "the delete arrives")
         output.read()
-        assert b"1 keys differ from the backup again" in restore.stderr.read()
+        assert b"1 key differs from the backup again" in restore.stderr.read()
     same(restore.returncode, 1)
 
 
@@ -272,7 +272,7 @@ def test_a_prune_spares_the_keys_of_a_failed_owner(lab):
     until(lambda: node.agent.members()[owner.agent.name].status == "failed", 60, "the owner fails")
     assert b"0 keys written, 0 deleted" in command(lab, node, "restore", "-prune", "-prefix=", "-", data=backup)
     put(node, b"shared", b"later", Mode="seen")
-    assert b"1 keys written, 0 deleted" in command(lab, node, "restore", "-prune", "-prefix=", "-", data=backup)
+    assert b"1 key written, 0 deleted" in command(lab, node, "restore", "-prune", "-prefix=", "-", data=backup)
     same([value[0] for value in contents(node)[b"shared"]], [b"mine", b"theirs"])
     third.agent.pause()
     until(lambda: call(node, "readiness")["CutOff"], 60, "the agent is cut off")
@@ -292,7 +292,7 @@ def test_a_restore_with_ack_confirms_every_key(lab):
     assert "Nothing was changed: -ack is 2" in command(lab, node, "restore", "-ack=2", "-", code=1, data=backup)
     other = Node(lab, name="other", join=node.agent)
     until(lambda: call(node, "kv-stat")["peers"] == 1, 40, "both hold keys")
-    assert b"1 keys written" in command(lab, node, "restore", "-ack=2", "-", data=backup)
+    assert b"1 key written" in command(lab, node, "restore", "-ack=2", "-", data=backup)
     same(call(other, "kv-get", Key=b"key")["Entries"][0]["Counter"], 2)
 
 

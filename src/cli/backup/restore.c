@@ -28,7 +28,7 @@
 #define RETURN_PAUSE (250 * BRUIT_MILLISECOND)
 
 #define RETURNING "%" PRIu64 " values are still hidden although their owner is back"
-#define DIFFERING "writes of other members have arrived meanwhile, and %" PRIu64 " keys differ from the backup again"
+#define DIFFERING "writes of other members have arrived meanwhile, and %" PRIu64 " %s from the backup again"
 
 struct options {
     const char *prefix;
@@ -401,11 +401,14 @@ static void tell_plan(struct restoring *r)
             br_cli_line(cli, "... and %" PRIu64 " more to %s; -dry-run lists all.", r->planned[i] - NAMES_MAX,
                         change_names[i]);
     (void)br_kv_format_stamp(br_time_mul(BRUIT_MILLISECOND, r->backup.taken_ms), taken);
+    const char *equal = r->is_blind ? "look equal here, and are written too" : "are equal";
+    if (r->planned[CHANGE_NONE] == 1)
+        equal = r->is_blind ? "looks equal here, and is written too" : "is equal";
     br_cli_line(cli,
-                "The backup of %s has %" PRIu64 " keys to add, %" PRIu64 " to replace and %" PRIu64
+                "The backup of %s has %" PRIu64 " key%s to add, %" PRIu64 " to replace and %" PRIu64
                 " to delete; %" PRIu64 " %s.",
-                taken, r->planned[CHANGE_ADD], r->planned[CHANGE_REPLACE], r->planned[CHANGE_DELETE],
-                r->planned[CHANGE_NONE], r->is_blind ? "look equal here, and are written too" : "are equal");
+                taken, r->planned[CHANGE_ADD], r->planned[CHANGE_ADD] == 1 ? "" : "s", r->planned[CHANGE_REPLACE],
+                r->planned[CHANGE_DELETE], r->planned[CHANGE_NONE], equal);
     if (r->expired + r->orphaned > 0)
         br_cli_line(cli, "Left out: %" PRIu64 " %s expired, and %" PRIu64 " whose owner is not alive.", r->expired,
                     r->expired == 1 ? "value that has" : "values that have", r->orphaned);
@@ -417,6 +420,11 @@ static void tell_plan(struct restoring *r)
     br_json_uint(&cli->json, "expired", r->expired);
     br_json_uint(&cli->json, "without_owner", r->orphaned);
     br_cli_print_progress(cli);
+}
+
+static const char *keys_differ(const struct restoring *r)
+{
+    return r->differing == 1 ? "key differs" : "keys differ";
 }
 
 /* A restore that has relied on a comparison fails if that has turned out to be unsound. */
@@ -432,7 +440,7 @@ static int check_after_writing(struct restoring *r)
     if (error == 0 && r->source.merged_count != merged_count)
         error = walk_keys(r, WALK_VERIFY);
     if (error == 0 && r->differing > 0 && must_be_equal)
-        return br_why(r->source.why, BRUIT_ECHANGED, DIFFERING, r->differing);
+        return br_why(r->source.why, BRUIT_ECHANGED, DIFFERING, r->differing, keys_differ(r));
     return error;
 }
 
@@ -469,16 +477,16 @@ static int plan_and_restore(struct restoring *r)
         error = check_after_writing(r);
     if (error != 0)
         return br_cli_error(r->cli, "The restore is unfinished: %s. Mend that, and run it again", r->source.why);
-    br_cli_line(r->cli, "%s: %" PRIu64 " keys written, %" PRIu64 " deleted.",
+    br_cli_line(r->cli, "%s: %" PRIu64 " key%s written, %" PRIu64 " deleted.",
                 r->source.caveat == BR_CAVEAT_NONE ? "Restored" : "Restored as far as this agent can know",
-                r->written, r->deleted);
+                r->written, r->written == 1 ? "" : "s", r->deleted);
     tell_caveat(r);
     if (r->writer.warning[0] != 0) {
         br_cli_warn(r->cli, "of one write or more, the agent says: %s", r->writer.warning);
         br_json_string(&r->cli->json, "warning", r->writer.warning);
     }
     if (r->differing > 0) {
-        br_cli_warn(r->cli, DIFFERING, r->differing);
+        br_cli_warn(r->cli, DIFFERING, r->differing, keys_differ(r));
         br_json_uint(&r->cli->json, "differing", r->differing);
     }
     br_json_uint(&r->cli->json, "written", r->written);
