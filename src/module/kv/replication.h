@@ -298,6 +298,7 @@ struct br_kv_sync {
     bool is_in_archive; /* `paths` belong to the archive; the keys follow */
     bool lacks_archive; /* a part of the peer's archive is left for the next comparison */
     bool has_brought_keys;
+    uint64_t withheld; /* the hash of a key that we lack and the peer has not given us; 0: none */
     bruit_time archive_at;
 
     /* Both sides at its beginning. */
@@ -458,6 +459,7 @@ struct br_kv_catchup {
     bool seeds_go_first;
     bool wants_next;                /* a comparison has ended: look for the next peer at once */
     uint32_t walks;                 /* comparisons that reached their end, but had to leave keys out */
+    uint64_t withheld;              /* that of the last such comparison */
     bruit_node source;              /* the synced peer that we have found, or 0 */
     uint32_t doublings;             /* of its time for a first answer: one for each source that was passed over */
     bruit_node cursor;              /* the next round begins with this peer; 0: with the first */

@@ -348,6 +348,19 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     br_kv_sync_with(kv, from);
 }
 
+/*
+ * A peer withholds a key, even an old one, while its newest write waits for the disk. Only another key in the next
+ * comparison shows that this disk is at work, and has not stalled. But a value that is too large for us never comes.
+ */
+static bool awaits_disk_of_peer(struct br_kv *kv)
+{
+    uint64_t before = kv->catchup.withheld, withheld = kv->sync.withheld;
+    bool may_be_too_large =
+        br_kv_holds_large_values(kv, kv->sync.node) && kv->store.limits.value_max == BRUIT_KV_VALUE_MAX;
+    kv->catchup.withheld = withheld;
+    return withheld != 0 && (before == 0 || before == withheld) && !may_be_too_large;
+}
+
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked)
 {
     struct br_kv_catchup *c = &kv->catchup;
@@ -375,6 +388,8 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         return;
     }
     if (br_remembered_is_unsure(bruit_host_engine(kv->host))) /* a synced store would answer as a majority */
+        return;
+    if (is_walked && awaits_disk_of_peer(kv))
         return;
     c->walks += is_walked && !is_complete;
     if (!is_complete && !(is_walked && c->walks >= WALKS_MAX))

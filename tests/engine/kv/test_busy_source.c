@@ -1,0 +1,64 @@
+/* A newcomer whose source withholds keys, because their newest writes still wait for its disk. */
+#include "support/kv.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define S BRUIT_SECOND
+#define MS BRUIT_MILLISECOND
+
+static struct world *source_with_an_old_key(bruit_time disk_delay)
+{
+    struct world *w = kv_cluster_with(1, 1, NULL, true);
+    kv_put(w, 0, "config", "old");
+    world_run(w, S);
+    w->disk_delay = disk_delay;
+    return w;
+}
+
+static struct bruit_engine *join_newcomer(struct world *w)
+{
+    uint32_t node = world_add(w);
+    assert_int_equal(world_start(w, node), 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+    assert_int_equal(world_join(w, node, 0), 0);
+    return w->nodes[node].engine;
+}
+
+static void test_a_newcomer_is_not_synced_without_a_key_whose_rewrite_waits_for_a_stalled_disk(void **state)
+{
+    (void)state;
+    struct world *w = source_with_an_old_key(5 * S);
+    kv_put(w, 0, "config", "new");
+    struct bruit_engine *newcomer = join_newcomer(w);
+    for (bruit_time end = w->now + 7 * S; !bruit_kv_is_synced(newcomer); world_run(w, 5 * MS))
+        assert_true(w->now < end);
+    assert_true(kv_has(w, 1, "config", "new"));
+    world_free(w);
+}
+
+static void test_a_source_that_always_has_a_new_key_waiting_syncs_a_newcomer(void **state)
+{
+    (void)state;
+    struct world *w = source_with_an_old_key(50 * MS);
+    struct bruit_engine *newcomer = join_newcomer(w);
+    for (uint32_t key = 0; !bruit_kv_is_synced(newcomer); key++) {
+        assert_true(key < 400);
+        kv_put_many(w, 0, key, 1, 10);
+        world_run(w, 5 * MS);
+    }
+    assert_true(kv_has(w, 1, "config", "old"));
+    assert_false(kv_stat(w, 1).has_given_up);
+    world_free(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_newcomer_is_not_synced_without_a_key_whose_rewrite_waits_for_a_stalled_disk),
+        cmocka_unit_test(test_a_source_that_always_has_a_new_key_waiting_syncs_a_newcomer),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
