@@ -61,4 +61,5 @@ package engine
 // #include "module/kv/upgrade.c"
 // #include "module/kv/verify.c"
 // #include "module/kv/waits.c"
+// #include "module/kv/withheld.c"
 import "C"

@@ -10,6 +10,7 @@
  *     disks.c         how many members have a disk
  *     actors.c        our actor ID, and the archiving of idle actors
  *     fork.c          actors that have given a dot twice
+ *     withheld.c      the keys that a source has left out of each comparison
  *     load.c          reads the records after a restart
  *     upgrade.c       the one check of an old disk of release 0.1 or 0.2
  *     expiry.c        deletes expired values, values of owners that are given up, and tombstones

@@ -28,6 +28,7 @@
 #include "module/broadcast_log.h"
 #include "module/kv/fork.h"
 #include "module/kv/store/map.h"
+#include "module/kv/withheld.h"
 
 #include <bruit/kv.h>
 
@@ -298,7 +299,6 @@ struct br_kv_sync {
     bool is_in_archive; /* `paths` belong to the archive; the keys follow */
     bool lacks_archive; /* a part of the peer's archive is left for the next comparison */
     bool has_brought_keys;
-    uint64_t withheld; /* the hash of a key that we lack and the peer has not given us; 0: none */
     bruit_time archive_at;
 
     /* Both sides at its beginning. */
@@ -459,7 +459,7 @@ struct br_kv_catchup {
     bool seeds_go_first;
     bool wants_next;                /* a comparison has ended: look for the next peer at once */
     uint32_t walks;                 /* comparisons that reached their end, but had to leave keys out */
-    uint64_t withheld;              /* that of the last such comparison */
+    struct br_kv_withheld withheld;
     bruit_node source;              /* the synced peer that we have found, or 0 */
     uint32_t doublings;             /* of its time for a first answer: one for each source that was passed over */
     bruit_node cursor;              /* the next round begins with this peer; 0: with the first */
@@ -489,6 +489,8 @@ void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap);
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members);
 /* The current comparison ends. `is_walked`: it has asked for all that differs. */
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked);
+/* The peer of the current comparison withholds the key with this hash. */
+void br_kv_catchup_on_withheld(struct br_kv *kv, uint64_t hash);
 /* The peer of the current comparison hides its state. */
 void br_kv_catchup_on_hidden(struct br_kv *kv);
 /* Those of BR_KV_UNSYNCED, BR_KV_HAS_SOURCE and BR_KV_HELD_BACK that apply to us. */

@@ -3,6 +3,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -39,6 +40,27 @@ static void test_a_newcomer_is_not_synced_without_a_key_whose_rewrite_waits_for_
     world_free(w);
 }
 
+/* Keys that come and go need no disk for that, so they do not show that it is at work. */
+static void test_short_lived_keys_do_not_hide_a_stalled_disk(void **state)
+{
+    (void)state;
+    char key[16];
+    struct world *w = source_with_an_old_key(5 * S);
+    struct bruit_engine *newcomer = join_newcomer(w);
+    kv_put(w, 0, "config", "new");
+    for (unsigned step = 0; !bruit_kv_is_synced(newcomer); step++) {
+        assert_true(step < 700);
+        (void)snprintf(key, sizeof key, "brief-%u", step);
+        kv_put(w, 0, key, "x");
+        (void)snprintf(key, sizeof key, "brief-%u", step - 15);
+        if (step >= 15)
+            kv_delete(w, 0, key);
+        world_run(w, 10 * MS);
+    }
+    assert_true(kv_has(w, 1, "config", "new"));
+    world_free(w);
+}
+
 static void test_a_source_that_always_has_a_new_key_waiting_syncs_a_newcomer(void **state)
 {
     (void)state;
@@ -58,6 +80,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_newcomer_is_not_synced_without_a_key_whose_rewrite_waits_for_a_stalled_disk),
+        cmocka_unit_test(test_short_lived_keys_do_not_hide_a_stalled_disk),
         cmocka_unit_test(test_a_source_that_always_has_a_new_key_waiting_syncs_a_newcomer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

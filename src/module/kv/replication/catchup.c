@@ -348,17 +348,14 @@ void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, u
     br_kv_sync_with(kv, from);
 }
 
-/*
- * A peer withholds a key, even an old one, while its newest write waits for the disk. Only another key in the next
- * comparison shows that this disk is at work, and has not stalled. But a value that is too large for us never comes.
- */
-static bool awaits_disk_of_peer(struct br_kv *kv)
+/* A value that is too large for us would be withheld for ever. */
+void br_kv_catchup_on_withheld(struct br_kv *kv, uint64_t hash)
 {
-    uint64_t before = kv->catchup.withheld, withheld = kv->sync.withheld;
     bool may_be_too_large =
         br_kv_holds_large_values(kv, kv->sync.node) && kv->store.limits.value_max == BRUIT_KV_VALUE_MAX;
-    kv->catchup.withheld = withheld;
-    return withheld != 0 && (before == 0 || before == withheld) && !may_be_too_large;
+    bool is_lacking = br_kv_store_sum(&kv->store, (struct br_kv_path){.prefix = hash, .depth = 16}).count == 0;
+    if (is_lacking && !may_be_too_large && !(kv->sync.peer_flags & BR_KV_UNSYNCED))
+        br_kv_withheld_note(&kv->catchup.withheld, hash);
 }
 
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked)
@@ -389,9 +386,9 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     }
     if (br_remembered_is_unsure(bruit_host_engine(kv->host))) /* a synced store would answer as a majority */
         return;
-    if (is_walked && awaits_disk_of_peer(kv))
-        return;
     c->walks += is_walked && !is_complete;
+    if (is_walked && is_source && br_kv_withheld_review(&c->withheld))
+        return;
     if (!is_complete && !(is_walked && c->walks >= WALKS_MAX))
         return;
     struct br_kv_contact *contact = is_source ? NULL : br_kv_contact_of(kv, kv->sync.node);

@@ -128,7 +128,6 @@ static void start_sync(struct br_kv *kv)
     sync->peer_flags = 0;
     sync->bulk = 0;
     sync->pushed = 0;
-    sync->withheld = 0;
     sync->refused = 0;
     sync->salt = bruit_host_random(kv->host);
     sync->began_at = br_kv_now(kv);
@@ -333,14 +332,6 @@ static void on_paths(struct br_kv *kv, struct br_reader *r)
     continue_sync(kv);
 }
 
-/* One key stands for all, because a disk makes writes durable in order. It is that of the last time, if possible. */
-static void note_withheld(struct br_kv *kv, uint64_t hash)
-{
-    bool is_lacking = br_kv_store_sum(&kv->store, (struct br_kv_path){.prefix = hash, .depth = 16}).count == 0;
-    if (is_lacking && (kv->sync.withheld == 0 || hash == kv->catchup.withheld))
-        kv->sync.withheld = hash;
-}
-
 /* Unanswered keys are asked for again, unless the peer says that they are not available. */
 static void settle_wanted(struct br_kv *kv, bool is_last)
 {
@@ -350,7 +341,7 @@ static void settle_wanted(struct br_kv *kv, bool is_last)
         struct br_kv_wanted wanted = sync->wanted[i];
         if (is_last && wanted.is_asked) {
             sync->is_incomplete = true;
-            note_withheld(kv, wanted.hash);
+            br_kv_catchup_on_withheld(kv, wanted.hash);
             continue;
         }
         wanted.is_asked = false;
