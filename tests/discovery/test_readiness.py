@@ -76,7 +76,7 @@ def test_requests_wait_for_the_first_sync(lab: Any) -> None:
 @discovery()
 def test_a_value_with_a_lifetime_waits_for_the_value_that_it_replaces(lab: Any) -> None:
     seed, node = newcomer_of_a_frozen_seed(lab)
-    same(run(node, "kv put", "-ttl=1h", "cut-off", "written all the same")[0], 0)
+    same(run(node, "kv put", "-ttl=1h", "-timeout=500ms", "cut-off", "written all the same")[0], 0)
     rpc = Rpc(node.rpc_address)
     rpc.send("kv-put", {"Key": "limit", "Value": "brief", "Lifetime": "owned"})
     node.read("status/leader")      # the agent has taken the write when it answers a later request

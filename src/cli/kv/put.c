@@ -2,6 +2,7 @@
  * bruit kv put, cas and delete: write a key. The agent answers when the write is on its disk, if it has one, and when
  * as many members as -ack requests hold it. After the timeout it reports how many hold it, and the exit code is 1.
  */
+#include "agent/core/gate.h"
 #include "cli/kv/entry.h"
 
 #include <bruit/kv.h>
@@ -170,7 +171,8 @@ static int change_key(struct br_cli *cli)
         return 1;
     br_pack_uint(&cli->request, "Version",
                  options->version != NULL ? strtoull(options->version, NULL, 16) : 0);
-    cli->deadline = br_clock_now() + options->timeout + REPLY_GRACE;
+    bruit_time sync_wait = expires || options->owner != NULL ? BR_GATE_PATIENCE : 0; /* -timeout begins after it */
+    cli->deadline = br_clock_now() + sync_wait + options->timeout + REPLY_GRACE;
     if (!br_cli_connect(cli))
         return 1;
     int error = br_session_request(&cli->session, is_delete ? "kv-delete" : "kv-put", &cli->request, &reply);
