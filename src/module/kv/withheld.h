@@ -11,19 +11,20 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Of more keys, these stand for all, because a disk makes writes durable in order. */
-#define BR_KV_WITHHELD_MAX 64
+/*
+ * Keys share 2,048 bits, by their hashes. A bit that different keys keep set only prolongs the wait: by some eight
+ * comparisons if the source always has 1,000 new keys waiting.
+ */
+#define BR_KV_WITHHELD_WORDS 32
 
 struct br_kv_withheld {
-    uint32_t hashes[BR_KV_WITHHELD_MAX]; /* their lower halves */
-    uint32_t count;
-    bool is_closed; /* the first comparison has ended */
-    uint64_t again; /* by bit, the keys that the current comparison has not got either */
+    uint64_t now[BR_KV_WITHHELD_WORDS];     /* the bits of the keys that the current comparison has not got */
+    uint64_t cleared[BR_KV_WITHHELD_WORDS]; /* those that an earlier comparison has left unset */
 };
 
 /* The source has withheld a key of which we have no value. */
 void br_kv_withheld_note(struct br_kv_withheld *withheld, uint64_t hash);
-/* A comparison has asked for all that differs. Returns whether a key has been withheld in each one so far. */
+/* A comparison has asked for all that differs. Returns whether a key may have been withheld in each one so far. */
 bool br_kv_withheld_review(struct br_kv_withheld *withheld);
 
 #endif

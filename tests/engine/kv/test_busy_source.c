@@ -61,6 +61,21 @@ static void test_short_lived_keys_do_not_hide_a_stalled_disk(void **state)
     world_free(w);
 }
 
+/* The disk finishes the commit of many keys, and stalls at the next one. */
+static void test_a_newcomer_waits_for_the_last_of_many_withheld_keys(void **state)
+{
+    (void)state;
+    struct world *w = source_with_an_old_key(5 * S);
+    kv_put_many(w, 0, 0, 1000, 10);
+    world_run(w, 3 * S);
+    kv_put(w, 0, "config", "new");
+    struct bruit_engine *newcomer = join_newcomer(w);
+    for (bruit_time end = w->now + 12 * S; !bruit_kv_is_synced(newcomer); world_run(w, 5 * MS))
+        assert_true(w->now < end);
+    assert_true(kv_has(w, 1, "config", "new"));
+    world_free(w);
+}
+
 static void test_a_source_that_always_has_a_new_key_waiting_syncs_a_newcomer(void **state)
 {
     (void)state;
@@ -81,6 +96,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_newcomer_is_not_synced_without_a_key_whose_rewrite_waits_for_a_stalled_disk),
         cmocka_unit_test(test_short_lived_keys_do_not_hide_a_stalled_disk),
+        cmocka_unit_test(test_a_newcomer_waits_for_the_last_of_many_withheld_keys),
         cmocka_unit_test(test_a_source_that_always_has_a_new_key_waiting_syncs_a_newcomer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
