@@ -23,6 +23,8 @@ bool br_kv_is_cut_off(const struct bruit_engine *engine);
 bool br_kv_is_catching_up(const struct bruit_engine *engine);
 /* Has an empty store that founded a cluster met members that it has not compared with? They may be the real cluster. */
 bool br_kv_may_lack_all(const struct bruit_engine *engine);
+/* Has the store caught up with its cluster in this life? Beside busy peers, no comparison need have been complete. */
+bool br_kv_has_caught_up(const struct bruit_engine *engine);
 /* Of many members that came at once, the store has compared with a sample. It is catching up until this has run. */
 void br_kv_compare_with_rest(struct bruit_engine *engine, bruit_time now);
 

@@ -169,7 +169,8 @@ static const char *execute_readiness(struct br_request *request)
     bool is_held_back = bruit_kv_is_held_back(request->agent->engine, why, sizeof why);
     bool awaits_name =
         !br_agent_is_synced(request->agent) && br_reception_of(request->agent->engine) == BR_RECEPTION_NAME_HELD;
-    br_pack_map(request->out, NULL, 4u + (is_held_back || awaits_name));
+    br_pack_map(request->out, NULL, 5u + (is_held_back || awaits_name));
+    br_pack_bool(request->out, "CaughtUp", br_kv_has_caught_up(request->agent->engine));
     br_pack_string(request->out, "Caveat", br_caveat_word(caveat));
     br_pack_bool(request->out, "CutOff", bruit_is_cut_off(request->agent->engine));
     br_pack_bool(request->out, "Fetching", br_kv_may_lack_all(request->agent->engine));

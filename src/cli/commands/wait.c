@@ -185,7 +185,7 @@ static bool check_node_status(struct waiter *w)
  * An agent that has given up on its seeds calls itself synced, also while it fetches from members that it met later.
  * Release 0.3 does not say that it has given up, but shows that it has never finished a comparison.
  */
-static bool check_first_fetch(struct waiter *w)
+static bool check_first_fetch(struct waiter *w, bool has_caught_up)
 {
     struct br_session *session = &w->cli->session;
     struct br_reply stat;
@@ -195,7 +195,7 @@ static bool check_first_fetch(struct waiter *w)
     }
     bool is_first =
         br_reply_is(stat, "seeds", "silent") || br_reply_type(stat, "synced_seconds_ago") == BR_MP_INVALID;
-    bool is_fetching = is_first && br_store_is_fetching(stat);
+    bool is_fetching = is_first && !has_caught_up && br_store_is_fetching(stat);
     br_blob_text(&w->seen, is_fetching ? STILL_FETCHING : "; the agent is synced");
     return !is_fetching;
 }
@@ -208,7 +208,7 @@ static bool check_synced(struct waiter *w)
     int error = br_session_request(session, "readiness", NULL, &reply);
     bool is_synced = error == 0 && br_reply_bool(reply, "Synced");
     if (is_synced && !br_reply_bool(reply, "Fetching"))
-        return check_first_fetch(w);
+        return check_first_fetch(w, br_reply_bool(reply, "CaughtUp"));
     if (is_synced) {
         br_blob_text(&w->seen, STILL_FETCHING);
     } else if (error == BRUIT_EREMOTE) {

@@ -15,6 +15,7 @@ static struct {
     const char *members, *later_members; /* before and after `change_at`, which sends a log line */
     const char *acks;
     bool may_lack_all;
+    bool has_caught_up;
     bool has_given_up, has_compared; /* the store is behind until `change_at` */
     bruit_time start_at, change_at;
     bool is_stopped;
@@ -75,7 +76,8 @@ static void answer_request(int fd)
     if (br_reply_is(header, "Command", "kv-stat"))
         pack_store(&out);
     if (br_reply_is(header, "Command", "readiness")) {
-        br_pack_map(&out, NULL, 2);
+        br_pack_map(&out, NULL, 3);
+        br_pack_bool(&out, "CaughtUp", agent.has_caught_up);
         br_pack_bool(&out, "Fetching", agent.may_lack_all);
         br_pack_bool(&out, "Synced", true);
     }
@@ -185,6 +187,9 @@ static void test_synced_waits_for_the_fetch_of_an_agent_that_gave_up(void **stat
     agent.later_members = "a";
     agent.change_at = 3000 * MS;
     expect(1, WORDS("-synced", "-timeout=0s"), fetching);
+    agent.has_caught_up = true; /* beside a busy source, without a complete comparison */
+    expect(0, WORDS("-synced", "-timeout=0s"), "the agent is synced.\n");
+    agent.has_caught_up = false;
     agent.has_compared = true;
     expect(0, WORDS("-synced", "-timeout=0s"), "the agent is synced.\n");
     agent.may_lack_all = true;

@@ -1,4 +1,5 @@
 /* A newcomer whose source withholds keys, because their newest writes still wait for its disk. */
+#include "module/kv_hidden.h"
 #include "support/kv.h"
 
 #include <setjmp.h>
@@ -83,11 +84,12 @@ static void test_a_source_that_always_has_a_new_key_waiting_syncs_a_newcomer(voi
     struct bruit_engine *newcomer = join_newcomer(w);
     for (uint32_t key = 0; !bruit_kv_is_synced(newcomer); key++) {
         assert_true(key < 400);
+        assert_false(br_kv_has_caught_up(newcomer));
         kv_put_many(w, 0, key, 1, 10);
         world_run(w, 5 * MS);
     }
     assert_true(kv_has(w, 1, "config", "old"));
-    assert_false(kv_stat(w, 1).has_given_up);
+    assert_true(br_kv_has_caught_up(newcomer));
     world_free(w);
 }
 

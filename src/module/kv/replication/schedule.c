@@ -161,6 +161,12 @@ bool br_kv_may_lack_all(const struct bruit_engine *engine)
     return kv != NULL && kv->sync.met_while_empty && br_kv_sync_has_meetings(kv);
 }
 
+bool br_kv_has_caught_up(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    return kv != NULL && kv->catchup.is_done;
+}
+
 /* Makes a meeting with the next peer of the rest, unless another one is due. */
 static void take_from_rest(struct br_kv *kv)
 {
