@@ -1,8 +1,25 @@
 /* The keys that a source has withheld in each comparison; see withheld.h. */
 #include "module/kv/withheld.h"
 
-void br_kv_withheld_note(struct br_kv_withheld *withheld, uint64_t hash)
+/* Has another member's value of the key come lately? One from our disk may be of any age, and ours has seen none. */
+static bool has_fresh_value(const struct br_kv_store *s, uint64_t hash)
 {
+    uint32_t key;
+    if (br_kv_store_below(s, (struct br_kv_path){.prefix = hash, .depth = 16}, &key, 1) != 1 ||
+        br_kv_store_key(s, key)->change_count == 0)
+        return false;
+    for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
+        const struct br_kv_sibling *sibling = br_kv_store_sibling(s, i);
+        if (!sibling->is_delete && !sibling->is_expired && br_kv_store_dot(s, i).actor != s->actor)
+            return true;
+    }
+    return false;
+}
+
+void br_kv_withheld_note(struct br_kv_withheld *withheld, const struct br_kv_store *s, uint64_t hash)
+{
+    if (has_fresh_value(s, hash))
+        return;
     withheld->now[hash / 64 % BR_KV_WITHHELD_WORDS] |= UINT64_C(1) << hash % 64;
 }
 

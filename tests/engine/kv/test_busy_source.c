@@ -77,6 +77,52 @@ static void test_a_newcomer_waits_for_the_last_of_many_withheld_keys(void **stat
     world_free(w);
 }
 
+static void test_an_old_value_on_the_disk_does_not_stand_for_a_withheld_key(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 2, NULL, true);
+    kv_put(w, 0, "config", "older");
+    world_run(w, S);
+    world_kill(w, 1);
+    kv_put(w, 0, "config", "old");
+    world_run(w, 20 * S);
+    w->disk_delay = 5 * S;
+    kv_put(w, 0, "config", "new");
+    kv_restart(w, 1, 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[1].engine, true, w->now), 0);
+    for (bruit_time end = w->now + 12 * S; !bruit_kv_is_synced(w->nodes[1].engine); world_run(w, 5 * MS))
+        assert_true(w->now < end);
+    assert_true(kv_has(w, 1, "config", "new"));
+    world_free(w);
+}
+
+static void test_an_own_write_does_not_stand_for_a_withheld_key(void **state)
+{
+    (void)state;
+    struct world *w = source_with_an_old_key(5 * S);
+    kv_put(w, 0, "config", "new");
+    struct bruit_engine *newcomer = join_newcomer(w);
+    kv_put(w, 1, "config", "mine");
+    for (bruit_time end = w->now + 12 * S; !bruit_kv_is_synced(newcomer); world_run(w, 5 * MS))
+        assert_true(w->now < end);
+    assert_int_equal(kv_siblings(w, 1, "config"), 2);
+    world_free(w);
+}
+
+static void test_a_key_that_is_rewritten_all_the_time_holds_no_newcomer_up(void **state)
+{
+    (void)state;
+    struct world *w = source_with_an_old_key(50 * MS);
+    struct bruit_engine *newcomer = join_newcomer(w);
+    for (unsigned step = 0; !bruit_kv_is_synced(newcomer); step++) {
+        assert_true(step < 400);
+        kv_put(w, 0, "config", "new");
+        world_run(w, 5 * MS);
+    }
+    assert_true(kv_has(w, 1, "config", "new"));
+    world_free(w);
+}
+
 static void test_a_source_that_always_has_a_new_key_waiting_syncs_a_newcomer(void **state)
 {
     (void)state;
@@ -99,6 +145,9 @@ int main(void)
         cmocka_unit_test(test_a_newcomer_is_not_synced_without_a_key_whose_rewrite_waits_for_a_stalled_disk),
         cmocka_unit_test(test_short_lived_keys_do_not_hide_a_stalled_disk),
         cmocka_unit_test(test_a_newcomer_waits_for_the_last_of_many_withheld_keys),
+        cmocka_unit_test(test_an_old_value_on_the_disk_does_not_stand_for_a_withheld_key),
+        cmocka_unit_test(test_an_own_write_does_not_stand_for_a_withheld_key),
+        cmocka_unit_test(test_a_key_that_is_rewritten_all_the_time_holds_no_newcomer_up),
         cmocka_unit_test(test_a_source_that_always_has_a_new_key_waiting_syncs_a_newcomer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

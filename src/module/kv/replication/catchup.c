@@ -353,9 +353,8 @@ void br_kv_catchup_on_withheld(struct br_kv *kv, uint64_t hash)
 {
     bool may_be_too_large =
         br_kv_holds_large_values(kv, kv->sync.node) && kv->store.limits.value_max == BRUIT_KV_VALUE_MAX;
-    bool is_lacking = br_kv_store_sum(&kv->store, (struct br_kv_path){.prefix = hash, .depth = 16}).count == 0;
-    if (is_lacking && !may_be_too_large && !(kv->sync.peer_flags & BR_KV_UNSYNCED))
-        br_kv_withheld_note(&kv->catchup.withheld, hash);
+    if (kv->catchup.is_active && !may_be_too_large && !(kv->sync.peer_flags & BR_KV_UNSYNCED))
+        br_kv_withheld_note(&kv->catchup.withheld, &kv->store, hash);
 }
 
 void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walked)
@@ -387,8 +386,12 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     if (br_remembered_is_unsure(bruit_host_engine(kv->host))) /* a synced store would answer as a majority */
         return;
     c->walks += is_walked && !is_complete;
-    if (is_walked && is_source && br_kv_withheld_review(&c->withheld))
+    if (is_walked && is_source && br_kv_withheld_review(&c->withheld)) {
+        if (c->withheld_until == 0)
+            c->withheld_until = br_time_add(br_kv_now(kv), GIVE_UP);
+        c->give_up_at = br_time_min(c->give_up_at, c->withheld_until); /* other keys that arrive are no progress now */
         return;
+    }
     if (!is_complete && !(is_walked && c->walks >= WALKS_MAX))
         return;
     struct br_kv_contact *contact = is_source ? NULL : br_kv_contact_of(kv, kv->sync.node);
