@@ -3,8 +3,8 @@
  * than the retransmit limit (SWIM section 4.1; docs/internals/wire/memberlist.md 8.3).
  *
  * A member may also answer each suspicion with the suspect's alive, or with its goodbye, and so may a witness each ask.
- * Its own goodbye, or the alive that announces its restart, may go once more to each other member. Such an
- * announcement is no rumour when it goes to the successor, which gets it as an answer.
+ * Its own goodbye, or the alive that announces its restart, may go once more to each other member. An alive
+ * is no rumour when it goes to its own subject: a successor gets it as an answer.
  *
  * If the same news returns because the member was forgotten or dead meanwhile, it has a new limit.
  */
@@ -80,7 +80,7 @@ static void count(struct budget *budget, struct bruit_bytes name, uint32_t incar
     uint32_t about = bruit_sim_named(run->sim, name);
     if (about == BRUIT_SIM_NOBODY || run->nodes[about].is_odd || run->nodes[about].has_moved)
         return; /* another address is other news of the same incarnation */
-    if (is_last_word && !is_dead && about == budget->to)
+    if (!is_dead && about == budget->to)
         return;
     struct told_count *told = &budget->counts[(size_t)budget->from * run->capacity + about];
     if (told->incarnation != incarnation)
