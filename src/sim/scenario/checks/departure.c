@@ -6,6 +6,7 @@
  * which order. An intent counts only if it is the newest: the observer may know a later time from a former life.
  * The rule ends when the observer sees the node join again, because it cannot always tell old news from a restart.
  * It also ends when a later join intent takes the leave back: a node that still hands over refutes a force-leave.
+ * An observer that knows only an earlier process of the node may report the end of that one.
  */
 #include "sim/scenario/run.h"
 
@@ -14,22 +15,51 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* By observer and subject: the observer has heard of the leave. */
+struct departures {
+    uint32_t *lives;  /* by node: that of its last process */
+    bool has_heard[]; /* by observer and subject: the observer has heard of the leave */
+};
+
 static int begin(struct br_run *run, void **state)
 {
-    *state = calloc((size_t)run->capacity * run->capacity, sizeof(bool));
-    return *state == NULL ? BRUIT_ENOMEM : 0;
+    struct departures *departures = calloc(1, sizeof *departures + (size_t)run->capacity * run->capacity);
+    *state = departures;
+    if (departures == NULL || (departures->lives = calloc(run->capacity, sizeof *departures->lives)) == NULL)
+        return BRUIT_ENOMEM;
+    return 0;
+}
+
+static void end(void *state)
+{
+    if (state != NULL)
+        free(((struct departures *)state)->lives);
 }
 
 static bool *has_heard(const struct br_run *run, void *state, uint32_t observer, uint32_t subject)
 {
-    return (bool *)state + (size_t)observer * run->capacity + subject;
+    return &((struct departures *)state)->has_heard[(size_t)observer * run->capacity + subject];
+}
+
+/* 0 if the observer knows none. */
+static uint32_t life_at(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct bruit_member member;
+    bruit_node node = bruit_sim_find(run->sim, observer, subject);
+    return bruit_member_get(bruit_sim_engine(run->sim, observer), node, &member) == 0 ? member.life : 0;
 }
 
 static void on_start(struct br_run *run, void *state, uint32_t node)
 {
+    ((struct departures *)state)->lives[node] = life_at(run, node, node);
     for (uint32_t i = 0; i < run->capacity && bruit_sim_starts(run->sim, node) > 1; i++)
         *has_heard(run, state, node, i) = *has_heard(run, state, i, node) = false;
+}
+
+static bool knows_only_predecessor(const struct br_run *run, const struct departures *departures, uint32_t observer,
+                                   uint32_t subject)
+{
+    uint32_t known = life_at(run, observer, subject), last = departures->lives[subject];
+    return known != 0 && last != 0 && known != last;
 }
 
 static void note_leave(struct br_run *run, void *state, uint32_t node, struct bruit_bytes name)
@@ -74,7 +104,7 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         const struct br_trace_member_failed *failed = record->fields;
         uint32_t about = bruit_sim_named(run->sim, failed->name);
         if (about != BRUIT_SIM_NOBODY && *has_heard(run, state, node, about) && !run->nodes[about].is_odd &&
-            !run->is_forgeable)
+            !run->is_forgeable && !knows_only_predecessor(run, state, node, about))
             br_run_find(run, &br_check_departure, "n%u reports that n%u failed, although it heard it leave",
                         (unsigned)node, (unsigned)about);
     }
@@ -84,6 +114,7 @@ const struct br_check br_check_departure = {
     .name = "departure",
     .sentence = "who left gracefully is never failed",
     .begin = begin,
+    .end = end,
     .on_start = on_start,
     .on_trace = on_trace,
 };
