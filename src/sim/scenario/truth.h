@@ -164,6 +164,7 @@ void br_truth_update_exposure(const struct br_run *run, uint32_t node);
 void br_truth_expose(const struct br_run *run, uint32_t node);
 bool br_truth_do_refutations_arrive(const struct br_run *run);
 bool br_truth_has_missed_refutation(const struct br_run *run, uint32_t accuser, uint32_t subject);
+bool br_truth_has_alone_missed_refutation(const struct br_run *run, uint32_t observer, uint32_t subject);
 bool br_truth_holds_false_crash(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* Of the last process of `node`, which has ended with an announcement. */
 bool br_truth_has_announcement_reached(const struct br_run *run, uint32_t observer, uint32_t node);

@@ -18,8 +18,6 @@
 
 #include <stdlib.h>
 
-/* Among so few others, a miss is too rare to excuse. */
-#define FEW_MEMBERS 3
 
 struct arrivals {
     bruit_time known_since[BR_TRUTH_NODES_MAX]; /* all have known the present process of the node; or BRUIT_NEVER */
@@ -149,22 +147,6 @@ static bool is_refusal_late(const struct br_run *run, uint32_t observer, uint32_
            br_truth_round_trip_max(run) > engine->watch.window_min / 4;
 }
 
-/* "Gossip may miss a member with the refutation." "One that does not watch asks nobody." All others must have it. */
-static bool has_alone_missed_refutation(const struct br_run *run, uint32_t observer, const struct br_told_change *told)
-{
-    uint32_t informed = 0;
-    for (uint32_t i = 0; i < run->count; i++) {
-        struct bruit_member member;
-        if (i == observer || !br_run_is_member(run, i))
-            continue;
-        if (bruit_member_get(bruit_sim_engine(run->sim, i), bruit_sim_find(run->sim, i, told->about), &member) != 0 ||
-            member.incarnation <= told->member.incarnation)
-            return false;
-        informed++;
-    }
-    return informed > FEW_MEMBERS && !run->truth->nodes[observer].watches;
-}
-
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
 {
     if (!(told->changes & BRUIT_CHANGE_FAILED) || told->about == BRUIT_SIM_NOBODY ||
@@ -172,7 +154,7 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
                              : is_owed_without_truth(run, node, told->about)) ||
         is_news_of_restart(run, node, told) || is_news_from_pause(run, node, told->about) ||
         (run->truth != NULL &&
-         (is_refusal_late(run, node, told->about) || has_alone_missed_refutation(run, node, told))))
+         (is_refusal_late(run, node, told->about) || br_truth_has_alone_missed_refutation(run, node, told->about))))
         return;
     bool has_announced = run->nodes[told->about].has_announced ||
                          (run->truth != NULL && run->truth->nodes[told->about].is_quiet_restart);

@@ -143,7 +143,8 @@ static bool does_debt_last(const struct br_run *run, const struct debts *debts, 
         return false;
     /* A force-leave may wait out a cut on one side, and so arrive long after its subject was exposed. */
     if (is_forced_out_on_side(run, observer, subject) || br_run_now(run) < debts->rewritten_at[subject] ||
-        br_truth_holds_false_crash(run, observer, subject) || has_timed_out_after_heal(run, observer, subject))
+        br_truth_holds_false_crash(run, observer, subject) || has_timed_out_after_heal(run, observer, subject) ||
+        br_truth_has_alone_missed_refutation(run, observer, subject))
         return false;
     return is_behind_cut(run, observer, subject) ||
            (!br_truth_is_exposed(run, subject) &&

@@ -134,7 +134,9 @@ static void follow_facts(struct br_run *run, void *state)
             if (br_truth_runs(run, observer))
                 *life_of(run, state, observer, subject) = life_in_view(run, observer, subject);
             uint8_t *facts = facts_of(run, state, observer, subject);
+            /* A verdict has the cause of its suspicion, which may outlast the fault. */
             bool is_well = br_run_is_member(run, subject) && br_truth_pair(run, observer, subject)->is_witness &&
+                           bruit_sim_belief(run->sim, observer, subject) != BRUIT_SUSPECT &&
                            !may_have_untold_events(run, observer);
             *facts = (uint8_t)((is_well ? 0 : *facts) | present);
         }

@@ -32,6 +32,33 @@ bool br_truth_has_missed_refutation(const struct br_run *run, uint32_t accuser, 
             !br_truth_do_refutations_arrive(run));
 }
 
+/* Among so few others, a miss is too rare to excuse. */
+#define FEW_MEMBERS 3
+
+static bool get_in_view(const struct br_run *run, uint32_t observer, uint32_t subject, struct bruit_member *out)
+{
+    bruit_node node = bruit_sim_find(run->sim, observer, subject);
+    return bruit_member_get(bruit_sim_engine(run->sim, observer), node, out) == 0;
+}
+
+/* "Gossip may miss a member with the refutation." "One that does not watch asks nobody." All others must have it. */
+bool br_truth_has_alone_missed_refutation(const struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    struct bruit_member failed, member;
+    uint32_t informed = 0;
+    if (run->truth->nodes[observer].watches || !get_in_view(run, observer, subject, &failed) ||
+        failed.state != BRUIT_DEAD)
+        return false;
+    for (uint32_t i = 0; i < run->count; i++) {
+        if (i == observer || !br_run_is_member(run, i))
+            continue;
+        if (!get_in_view(run, i, subject, &member) || member.incarnation <= failed.incarnation)
+            return false;
+        informed++;
+    }
+    return informed > FEW_MEMBERS;
+}
+
 /* "A broken line between two parts of the network fails nobody, as long as other members reach both." Two must. */
 static bool is_bridged(const struct br_run *run, uint32_t a, uint32_t b)
 {
