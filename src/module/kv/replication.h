@@ -460,7 +460,7 @@ struct br_kv_catchup {
     bool wants_next;                /* a comparison has ended: look for the next peer at once */
     uint32_t walks;                 /* comparisons that reached their end, but had to leave keys out */
     struct br_kv_withheld withheld;
-    bruit_time withheld_until;      /* we wait no longer for those keys; 0 until there are any */
+    bruit_time withheld_until;      /* we wait no longer for those keys; 0: the next such comparison sets it */
     bruit_node source;              /* the synced peer that we have found, or 0 */
     uint32_t doublings;             /* of its time for a first answer: one for each source that was passed over */
     bruit_node cursor;              /* the next round begins with this peer; 0: with the first */

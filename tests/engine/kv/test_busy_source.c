@@ -96,6 +96,30 @@ static void test_an_old_value_on_the_disk_does_not_stand_for_a_withheld_key(void
     world_free(w);
 }
 
+/* A source with a delete that waits does not say which keys it lacks. */
+static void test_a_member_is_not_synced_with_a_key_whose_delete_is_withheld(void **state)
+{
+    (void)state;
+    struct world *w = kv_cluster_with(1, 2, NULL, true);
+    kv_put(w, 0, "gone", "1");
+    kv_put(w, 0, "goes", "1");
+    world_run(w, S);
+    world_kill(w, 1);
+    kv_delete(w, 0, "gone");
+    world_run(w, 20 * S);
+    w->disk_delay = 5 * S;
+    for (unsigned i = 0; i < 100; i++) /* so that its own comparisons wait for the disk too */
+        kv_put_many(w, 0, 0, 1, 60000);
+    kv_delete(w, 0, "key-0000000");
+    kv_delete(w, 0, "goes");
+    kv_restart(w, 1, 0);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[1].engine, true, w->now), 0);
+    for (bruit_time end = w->now + 25 * S; !bruit_kv_is_synced(w->nodes[1].engine); world_run(w, 5 * MS))
+        assert_true(w->now < end);
+    assert_null(kv_get(w, 1, "gone"));
+    world_free(w);
+}
+
 static void test_an_own_write_does_not_stand_for_a_withheld_key(void **state)
 {
     (void)state;
@@ -146,6 +170,7 @@ int main(void)
         cmocka_unit_test(test_short_lived_keys_do_not_hide_a_stalled_disk),
         cmocka_unit_test(test_a_newcomer_waits_for_the_last_of_many_withheld_keys),
         cmocka_unit_test(test_an_old_value_on_the_disk_does_not_stand_for_a_withheld_key),
+        cmocka_unit_test(test_a_member_is_not_synced_with_a_key_whose_delete_is_withheld),
         cmocka_unit_test(test_an_own_write_does_not_stand_for_a_withheld_key),
         cmocka_unit_test(test_a_key_that_is_rewritten_all_the_time_holds_no_newcomer_up),
         cmocka_unit_test(test_a_source_that_always_has_a_new_key_waiting_syncs_a_newcomer),

@@ -111,8 +111,10 @@ static void await_catchup(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
     begin_catchup(kv);
-    if (c->has_given_up && !c->is_awaited)
+    if (c->has_given_up && !c->is_awaited) {
         br_kv_catchup_on_progress(kv);
+        c->withheld_until = 0;
+    }
     set_awaited(kv, c->is_active);
     if (knows_others(kv) || kv->has_joined)
         c->round_at = br_kv_now(kv);
@@ -311,6 +313,7 @@ void br_kv_catchup_on_progress(struct br_kv *kv)
 void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap)
 {
     kv->catchup.give_up_at = br_time_add(kv->catchup.give_up_at, gap);
+    kv->catchup.withheld_until = 0;
 }
 
 void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)

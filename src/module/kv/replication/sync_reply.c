@@ -206,6 +206,7 @@ static void on_missing(struct br_kv *kv, uint32_t key, bool is_half)
 {
     if (is_half) {
         kv->sync.is_incomplete = true;
+        br_kv_catchup_on_withheld(kv, br_kv_store_key(&kv->store, key)->hash);
         return;
     }
     const struct br_kv_store *s = &kv->store;
