@@ -236,7 +236,7 @@ static const char *explain_uncounted(const struct bruit_engine *engine, uint32_t
     struct bruit_kv_stat stat;
     if (bruit_kv_stat(engine, &stat) != 0 || stat.peers + 1 < wanted)
         return "";
-    return ". No member counts in the place of one with a disk, even of a failed one until \"bruit force-leave\"";
+    return ". Members with a disk must confirm first, also failed ones until \"bruit force-leave\" removes them";
 }
 
 /* The answer to a finished write. It reports a shortfall in the body, because the write has happened nevertheless. */
