@@ -18,7 +18,6 @@
 
 #include <stdlib.h>
 
-
 struct arrivals {
     bruit_time known_since[BR_TRUTH_NODES_MAX]; /* all have known the present process of the node; or BRUIT_NEVER */
 };

@@ -64,14 +64,6 @@ static uint8_t *facts_of(const struct br_run *run, void *state, uint32_t observe
     return (uint8_t *)life_of(run, state, run->capacity, 0) + (size_t)observer * run->capacity + subject;
 }
 
-static uint32_t life_in_view(const struct br_run *run, uint32_t observer, uint32_t subject)
-{
-    const struct bruit_engine *engine = bruit_sim_engine(run->sim, observer);
-    struct bruit_member member;
-    bruit_node node = bruit_member_find(engine, bruit_sim_name(run->sim, subject));
-    return bruit_member_get(engine, node, &member) == 0 ? member.life : 0;
-}
-
 #define PROMPT_ACK (100 * BRUIT_MILLISECOND)
 #define REAP_INTERVAL (15 * BRUIT_SECOND)
 

@@ -8,7 +8,7 @@
  * It also ends when a later join intent takes the leave back: a node that still hands over refutes a force-leave.
  * An observer that knows only an earlier process of the node may report the end of that one.
  */
-#include "sim/scenario/run.h"
+#include "sim/scenario/checks/ends.h"
 
 #include <bruit/status.h>
 
@@ -40,17 +40,9 @@ static bool *has_heard(const struct br_run *run, void *state, uint32_t observer,
     return &((struct departures *)state)->has_heard[(size_t)observer * run->capacity + subject];
 }
 
-/* 0 if the observer knows none. */
-static uint32_t life_at(const struct br_run *run, uint32_t observer, uint32_t subject)
-{
-    struct bruit_member member;
-    bruit_node node = bruit_sim_find(run->sim, observer, subject);
-    return bruit_member_get(bruit_sim_engine(run->sim, observer), node, &member) == 0 ? member.life : 0;
-}
-
 static void on_start(struct br_run *run, void *state, uint32_t node)
 {
-    ((struct departures *)state)->lives[node] = life_at(run, node, node);
+    ((struct departures *)state)->lives[node] = life_in_view(run, node, node);
     for (uint32_t i = 0; i < run->capacity && bruit_sim_starts(run->sim, node) > 1; i++)
         *has_heard(run, state, node, i) = *has_heard(run, state, i, node) = false;
 }
@@ -58,7 +50,7 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
 static bool knows_only_predecessor(const struct br_run *run, const struct departures *departures, uint32_t observer,
                                    uint32_t subject)
 {
-    uint32_t known = life_at(run, observer, subject), last = departures->lives[subject];
+    uint32_t known = life_in_view(run, observer, subject), last = departures->lives[subject];
     return known != 0 && last != 0 && known != last;
 }
 
