@@ -377,9 +377,10 @@ static void isolate_briefly(struct br_fleet *f)
     isolate(f, draw_length(f->draw));
 }
 
+/* The check "isolation" gives a member minutes to notice, and judges only the time after that. */
 static void isolate_for_long(struct br_fleet *f)
 {
-    isolate(f, between(f->draw, 60000, 240000));
+    isolate(f, between(f->draw, 60000, f->draw->has_only_agents ? 600000 : 240000));
 }
 
 /* Each newcomer joins the one before it, and the first the agent that still has the state. */

@@ -14,6 +14,7 @@ static const kind_fn kinds[10] = {
 size_t br_swarm_text(uint64_t seed, char text[BR_SWARM_TEXT_MAX])
 {
     struct br_draw d = {.text = text, .is_beyond_mixed = seed >= BR_SWARM_AGENT_SEEDS};
+    d.has_only_agents = d.is_beyond_mixed && seed < BR_SWARM_TLS_SEEDS;
     br_rng_init(&d.rng, seed, "swarm");
     br_rng_init(&d.distance, seed, "distance");
     br_rng_init(&d.timeouts, seed, "timeouts");
