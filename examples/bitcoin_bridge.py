@@ -191,7 +191,8 @@ async def main() -> None:
     node = Node(*await asyncio.open_connection(host.strip("[]"), int(port)), args.magic)
     await node.shake_hands()
     member = bruit.Member(args.name, bind=args.bind, join=args.join, key=os.environ.get("BRUIT_KEY"))
-    bridge = Bridge(node, member.topic(TOPIC, check=is_transaction))
+    # The replay brings the transactions that the other bridges have published shortly before our start.
+    bridge = Bridge(node, member.topic(TOPIC, check=is_transaction, replay=True))
     async with member:
         print(f"{args.name} relays for {args.node}", flush=True)
         await asyncio.gather(bridge.serve_node(), bridge.serve_topic())

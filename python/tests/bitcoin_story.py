@@ -129,6 +129,8 @@ def main(btcd: str, folder: Path, stack: contextlib.ExitStack) -> None:
     carriers = [bruit.BlockingMember(f"carrier{i}", bind=f"10.0.2.{1 + i}", join=SEED).start()
                 for i in range(CARRIERS)]
     for node in range(NODES):
+        if node == NODES - 1:
+            wait_until("a transaction has spread before the last bridge starts", lambda: rpc(1, "getrawmempool"))
         enter, address = (far, FAR_END) if node == 0 else ([], f"10.0.2.{100 + node}")
         start(stack, *enter, sys.executable, BRIDGE, f"bridge{node}", f"--node={NEAR_END}:{18000 + node}",
               f"--bind={address}", f"--join={SEED}")
