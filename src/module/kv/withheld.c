@@ -1,6 +1,8 @@
 /* The keys that a source has withheld in each comparison; see withheld.h. */
 #include "module/kv/withheld.h"
 
+#include "base/check.h"
+
 /* Has another member's value of the key come lately? One from our disk may be of any age, and ours has seen none. */
 static bool has_fresh_value(const struct br_kv_store *s, uint64_t hash)
 {
@@ -8,6 +10,7 @@ static bool has_fresh_value(const struct br_kv_store *s, uint64_t hash)
     if (br_kv_store_below(s, (struct br_kv_path){.prefix = hash, .depth = 16}, &key, 1) != 1 ||
         br_kv_store_key(s, key)->change_count == 0)
         return false;
+    BR_ASSERT_SLOW(br_kv_store_key(s, key)->hash == hash);
     for (uint32_t i = br_kv_store_first(s, key); i != BR_KV_NONE; i = br_kv_store_next(s, i)) {
         const struct br_kv_sibling *sibling = br_kv_store_sibling(s, i);
         if (!sibling->is_delete && !sibling->is_expired && br_kv_store_dot(s, i).actor != s->actor)
