@@ -78,7 +78,7 @@ static void test_a_member_that_only_holds_large_values_does_not_show_them_to_its
     (void)state;
     options.holds_large_values = 1;
     begin(1);
-    for (uint64_t counter = 1; counter <= 2; counter++) {
+    for (size_t counter = 1; counter <= 2; counter++) {
         struct br_kv_write write = value_of(key_name(counter), their_dot(counter), counter);
         write.value = br_bytes(large, sizeof large + 1 - counter);
         tell(write);

@@ -124,7 +124,7 @@ static void test_all_arrives_or_the_stop_says_so(void **state)
         uint32_t seconds = (uint32_t[]){1, 4, 15, 60}[seed / 2 % 4];
         uint32_t answers = (uint32_t)(seed % ITEMS_MAX),
                  messages = answers == 0 ? 3 : (uint32_t)(seed / 8 % 3);
-        int error = play(seed, answers, messages, sizeof payload / (1 + seed % 3), seconds);
+        int error = play(seed, answers, messages, sizeof payload / (size_t)(1 + seed % 3), seconds);
         if ((error == BRUIT_EUNSENT) != (seconds * S > BRUIT_STOP_LIMIT))
             fail_msg("seed %llu: a stop with work for %u s ends with %d", (unsigned long long)seed, seconds,
                      error);
