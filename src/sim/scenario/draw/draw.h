@@ -21,7 +21,7 @@ struct br_draw {
     struct br_rng rng;
     struct br_rng distance; /* a stream of its own for far clusters and silent seeds, which leaves the others alone */
     struct br_rng timeouts; /* the same for the timeouts of modules */
-    bool has_only_agents;   /* no other kind of scenario helps the checks of rare faults to their share */
+    bool has_only_agents;   /* isolations are longer, or the check "isolation" would judge too few seeds */
     bool is_beyond_mixed;   /* of the mixed seeds, half must have the agent's defaults */
     char *text; /* borrowed; BR_SWARM_TEXT_MAX bytes */
     size_t size;
