@@ -62,8 +62,8 @@ class Member(Agent):
         self.check_process()
         self.run.ended_by = how
         code = self.stop(how)
-        # Serf and release 0.3 also end with 1 if a leave has taken too long.
-        if code not in (USUAL_CODES[how], LEFT_SOMETHING_BEHIND) and (self.kind == "new" or code != 1):
+        # Serf also ends with 1 if a leave has taken too long.
+        if code not in (USUAL_CODES[how], LEFT_SOMETHING_BEHIND) and (self.kind != "serf" or code != 1):
             raise Failure(f"{self} ended with {code} after {how.name}")
         return code == USUAL_CODES[how]
 

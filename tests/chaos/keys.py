@@ -66,12 +66,10 @@ class Keys(Workload):
 
     def note_ends_of_owners(self) -> None:
         """An owner that was out of reach, or announced its restart, keeps its keys only if it is back in time."""
-        # A released program cannot be mended: 0.3 deletes the keys of all owners that it has lost sight of.
-        is_old_one_lost = any(agent.kind == "old" and agent.is_touched for agent in self.cluster.agents)
         for key in self.keys.values():
             if key.run and key.run.ended_by in (signal.SIGKILL, signal.SIGINT):
                 key.possible = {None}
-            elif key.owner and (key.owner.is_touched or is_old_one_lost):
+            elif key.owner and key.owner.is_touched:
                 key.possible.add(None)
 
     def on_settled(self) -> None:

@@ -39,7 +39,7 @@ class Values(Case):
 
 class Interface(Values):
     def assert_unchanged(self, expressions):
-        old, new = self.evaluate(self.record, expressions), self.evaluate(ROOT, expressions)
+        old, new = self.evaluate(self.release.tree, expressions), self.evaluate(ROOT, expressions)
         self.assertEqual({text: (old[text], new[text]) for text in old if old[text] != new[text]}, {})
 
     def test_symbols_are_exported_with_their_version(self):
@@ -49,25 +49,25 @@ class Interface(Values):
         self.assertEqual(released - exported, set())
 
     def test_functions_keep_their_types(self):
-        prototypes = "\n".join(re.findall(r"^(?:BRUIT_API|typedef) [^;]*;", declarations(self.record), re.M))
+        prototypes = "\n".join(re.findall(r"^(?:BRUIT_API|typedef) [^;]*;", declarations(self.release.tree), re.M))
         (self.scratch / "types.c").write_text(INCLUDES + re.sub(r"(bruit_\w+)\(", r"(\1)(", prototypes))
         output_of("cc", "-Werror", "-fsyntax-only", "-I", ROOT / "include", self.scratch / "types.c")
 
     def test_constants_keep_their_values(self):
         (self.scratch / "all.c").write_text(INCLUDES)
-        expanded = output_of("cc", "-E", "-I", self.record / "include", self.scratch / "all.c")
+        expanded = output_of("cc", "-E", "-I", self.release.tree / "include", self.scratch / "all.c")
         names = set(re.findall(r"\bBRUIT_\w+", expanded))
-        names |= set(re.findall(r"#define (BRUIT_\w+) [\s\\]*[\d(UB]", declarations(self.record)))
+        names |= set(re.findall(r"#define (BRUIT_\w+) [\s\\]*[\d(UB]", declarations(self.release.tree)))
         self.assertGreater(len(names), 200)
         self.assert_unchanged(sorted(names - {"BRUIT_DROP_COUNT", "BRUIT_SIM_LOST_COUNT", "BRUIT_VERSION_NUMBER"}))
 
     def test_frozen_structs_keep_their_sizes(self):
-        released = FROZEN & {name for name, _ in STRUCT.findall(declarations(self.record))}
+        released = FROZEN & {name for name, _ in STRUCT.findall(declarations(self.release.tree))}
         self.assert_unchanged([f"sizeof(struct bruit_{name})" for name in sorted(released)])
 
     def test_fields_keep_their_places(self):
         expressions = []
-        for name, body in STRUCT.findall(declarations(self.record)):
+        for name, body in STRUCT.findall(declarations(self.release.tree)):
             shift = ""
             for field in fields_of(body):
                 expressions.append(f"offsetof(struct bruit_{name}, {field}){shift}")
@@ -80,12 +80,12 @@ class Interface(Values):
     def test_new_fields_of_inputs_avoid_the_released_padding(self):
         today = dict(STRUCT.findall(declarations(ROOT)))
         limits = {}
-        for name, body in STRUCT.findall(declarations(self.record)):
+        for name, body in STRUCT.findall(declarations(self.release.tree)):
             shift = " - sizeof(struct bruit_config)" if name == "sim_config" else ""
             if "struct_size" in body or name in FROZEN or name == "event":
                 for field in set(fields_of(today[name])) - set(fields_of(body)):
                     limits[f"offsetof(struct bruit_{name}, {field}){shift}"] = f"sizeof(struct bruit_{name}){shift}"
-        offsets, sizes = self.evaluate(ROOT, limits), self.evaluate(self.record, limits.values())
+        offsets, sizes = self.evaluate(ROOT, limits), self.evaluate(self.release.tree, limits.values())
         self.assertEqual([offset for offset, size in limits.items() if offsets[offset] < sizes[size]], [])
 
 
@@ -94,7 +94,7 @@ class Wrappers(Values):
 
     def test_library_knows_the_released_sizes(self):
         names = re.findall(r"#define BR_SIZE_0_1_(\w+)", (ROOT / "src/abi/sizes.h").read_text())
-        sizes = self.evaluate(self.record, [f"sizeof(struct bruit_{name})" for name in names]).values()
+        sizes = self.evaluate(self.release.tree, [f"sizeof(struct bruit_{name})" for name in names]).values()
         checks = [f'_Static_assert(BR_SIZE_0_1_{name} == {size}, "{name}");\n'
                   for name, size in zip(names, sizes, strict=True)]
         (self.scratch / "sizes.c").write_text(INCLUDES + '#include "abi/sizes.h"\n' + "".join(checks))
@@ -119,7 +119,7 @@ class Wrappers(Values):
 
     def test_guarded_program_calls_every_released_wrapper(self):
         wrapped = re.findall(r"#define (bruit_\w+\()", (ROOT / "src/abi/br_native.h").read_text())
-        released, program = declarations(self.record), (HERE / "guarded.c").read_text()
+        released, program = declarations(self.release.tree), (HERE / "guarded.c").read_text()
         self.assertEqual([call for call in wrapped if call in released and call not in program], [])
 
 
@@ -141,12 +141,12 @@ def run_programs(case, headers, libraries, sources):
 class Programs(Case):
     def test_released_source_runs_with_todays_headers(self):
         earlier = {source.read_bytes() for release in RELEASES[:RELEASES.index(self.release)]
-                   for source in programs_of(release.record)}
+                   for source in programs_of(release.tree)}
         run_programs(self, ROOT, self.build,
-                     [source for source in programs_of(self.record) if source.read_bytes() not in earlier])
+                     [source for source in programs_of(self.release.tree) if source.read_bytes() not in earlier])
 
     def test_released_binaries_run_with_todays_libraries(self):
-        run_programs(self, self.record, self.build, programs_of(self.record))
+        run_programs(self, self.release.tree, self.build, programs_of(self.release.tree))
 
 
 def grown(struct):
@@ -165,6 +165,8 @@ class GrownStructs(Case):
             header.write_text(STRUCT.sub(grown, header.read_text()))
         self.assertGreater(declarations(future).count("grown[3]"), 40)
         libraries = build_unoptimised(future, *[name + "-shared" for name in LIBRARIES])
-        for tree in [*(release.record for release in RELEASES), ROOT]:
-            run_programs(self, tree, libraries, programs_of(tree))
+        for release in RELEASES:
+            with self.subTest(release=release.version):  # so that a clone without history skips only this release
+                run_programs(self, release.tree, libraries, programs_of(release.tree))
+        run_programs(self, ROOT, libraries, programs_of(ROOT))
         run_programs(self, future, libraries, [HERE / "guarded.c"])

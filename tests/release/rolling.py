@@ -196,22 +196,25 @@ class Backup(Case):
 
 
 class TiedServices(Case):
-    """A release that cannot follow a process still opens the data directory, and does not pass a dead service."""
+    """A release opens the data directory. One that cannot follow a process does not pass a dead service."""
 
     releases = since("0.3")
 
-    def test_the_release_checks_the_port_instead(self) -> None:
+    def test_the_release_follows_the_process_or_checks_the_port_instead(self) -> None:
         def checks(agent: Agent) -> dict[str, tuple[str, str]]:
             return {check["id"]: (check["type"], check["status"]) for check in agent.json("check", "list")["checks"]}
         agent = Agent(self, self.build / "bruit", "a", 17001, "-data-dir=data")
         for name, port in (("up", 17101), ("down", 17999), ("portless", 0)):
             agent.command("service", "register", "-name=" + name, "-address=" + agent.address, f"-port={port}",
                           f"-pid={os.getpid()}")
+        expected = checks(agent)
+        self.assertEqual([status for _, status in expected.values()], ["passing"] * 3)
+        if self.release.version == "0.3":
+            expected = {"service:up:process": ("tcp", "passing"), "service:down:process": ("tcp", "critical"),
+                        "service:portless:process": ("ttl", "critical")}
         agent.stop(signal.SIGTERM)
         agent = Agent(self, self.released_program(), "a", 17001, "-data-dir=data")
-        wait_until(lambda: checks(agent) == {"service:up:process": ("tcp", "passing"),
-                                             "service:down:process": ("tcp", "critical"),
-                                             "service:portless:process": ("ttl", "critical")})
+        wait_until(lambda: checks(agent) == expected)
 
 
 class LargeValues(Cluster):

@@ -8,8 +8,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from agents import Agent, address, wait_until
-from support import HERE, RELEASES, Case, output_of, since
+from agents import PATIENCE, Agent, address, wait_until
+from support import HERE, RELEASES, Case, having, output_of, since
 
 DAY = 86400
 
@@ -27,11 +27,13 @@ class Stored(Case):
     def recorded(self, name: str) -> Any:
         return json.loads((self.record / self.folder / name).read_bytes())
 
+    def clock(self, age: int) -> dict[str, str]:
+        """The environment of a program whose clock shows `age` seconds after the recording, whenever the test runs."""
+        return {"LD_PRELOAD": str(self.scratch / "wall_clock.so"),
+                "WALL_CLOCK_SHIFT": str(int(self.release.stored_at + age - time.time()))}
+
     def start(self, name: str, port: int, *flags: str, age: int = DAY, as_consul: bool = False) -> Agent:
-        """The agent's clock shows `age` seconds after the recording, whenever the test runs."""
-        return Agent(self, self.build / "bruit", name, port, *flags, as_consul=as_consul,
-                     LD_PRELOAD=self.scratch / "wall_clock.so",
-                     WALL_CLOCK_SHIFT=str(int(self.release.stored_at + age - time.time())))
+        return Agent(self, self.build / "bruit", name, port, *flags, as_consul=as_consul, **self.clock(age))
 
     def move_members_here(self, path: Path) -> None:
         """The recorded member at 127.90.0.N becomes the one at this run's port 1700N."""
@@ -104,7 +106,7 @@ class Services(Stored):
 class Members(Stored):
     """When stored-a was killed, stored-b was alive, stored-c had failed, and stored-d had left."""
 
-    releases = since("0.3")
+    releases = having("stored/members.state")
 
     def start_with_members(self, age: int = DAY // 2) -> Agent:
         self.move_members_here(self.scratch / "members.state")
@@ -134,7 +136,7 @@ class Members(Stored):
 
 
 class ConsulAgent(Stored):
-    releases = since("0.3")
+    releases = having("stored/consul")
     folder = "stored/consul"
 
     def start_server(self, name: str, port: int, key: str, *flags: str) -> Agent:
@@ -162,6 +164,47 @@ class ConsulAgent(Stored):
         wait_until(lambda: peer.entries().keys() == self.recorded_entries().keys())
         self.assert_entries(peer, self.recorded_entries())
         wait_until(lambda: peer.read("health/service/web?passing&stale"))
+
+
+class Backup(Stored):
+    releases = having("stored/backup")
+
+    def test_backup_restores_every_key_with_its_flags_and_expiry(self) -> None:
+        expected = self.recorded_entries()
+        agent = self.start("new", 17001, "-http-addr", address(17201))
+        self.restore(agent)
+        restored = agent.entries()
+        del expected[".consul-flags/flagged"], restored[".consul-flags/flagged"]  # names the write that it belongs to
+        self.assert_has(restored, expected, "version", "written", "actor", "counter", "ttl_seconds")
+        self.assertAlmostEqual(restored["long"]["ttl_seconds"], expected["long"]["ttl_seconds"] - DAY, delta=600)
+        self.assertEqual(agent.read("kv/flagged")[0]["Flags"], 42)
+
+    def restore(self, agent: Agent) -> None:
+        output_of(self.build / "bruit", "restore", f"-rpc-addr={agent.rpc_text}", self.scratch / "backup",
+                  **self.clock(DAY))
+
+
+class Sealed(Stored):
+    """stored-a ran with certificates, and had revoked the member `stolen`. The clock of `start` keeps them valid."""
+
+    releases = having("stored/sealed")
+    folder = "stored/sealed"
+
+    def test_revocation_opens_and_survives_another_crash(self) -> None:
+        for _ in range(2):
+            agent = self.start("stored-a", 17001, "-data-dir=data-dir", "-tls-ca-file=ca.pem",
+                               "-tls-cert-file=stored-a.pem", "-tls-key-file=stored-a-key.pem",
+                               "-tls-name={name}.bruit.internal")
+            shown, expected = agent.json("revoke", "-list"), self.recorded("expected-revocations.json")
+            self.assert_has(*({each["id"]: each for each in listed["revocations"]} for listed in (shown, expected)))
+            agent.kill()
+
+    def test_agent_does_not_start_without_its_certificates(self) -> None:
+        ended = subprocess.run([self.build / "bruit", "agent", "-node=stored-a", "-bind", address(17001), "-rpc-addr",
+                                address(17101), "-data-dir=data-dir"], cwd=self.scratch, capture_output=True, text=True,
+                               timeout=PATIENCE, check=False)
+        self.assertEqual(ended.returncode, 1)
+        self.assertIn("-tls-mode=off", ended.stdout + ended.stderr)
 
 
 class Migration(Stored):

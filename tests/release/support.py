@@ -1,5 +1,8 @@
 """What the tests of releases share: the table of releases, a scratch folder and child processes."""
+import atexit
+import functools
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -25,6 +28,11 @@ class Release:
         return HERE / self.commit
 
     @property
+    def tree(self) -> Path:
+        """The folder with the release's include/ and examples/."""
+        return self.record if (self.record / "include").exists() else from_history(self.commit, "include", "examples")
+
+    @property
     def stored_at(self) -> float:
         return datetime.fromisoformat(self.killed + "+00:00").timestamp()
 
@@ -33,6 +41,7 @@ RELEASES = [
     Release("0.1", "704d50f", "BRUIT_RELEASED", "2026-12-23T08:35"),
     Release("0.2", "f009fde", "BRUIT_RELEASED_0_2", "2026-12-25T21:33"),
     Release("0.3", "4d32ae8", "BRUIT_RELEASED_0_3", "2026-12-26T19:55"),
+    Release("0.4", "566faf6", "BRUIT_RELEASED_0_4", "2027-01-01T13:19"),
 ]
 FIRST = RELEASES[0]
 
@@ -41,12 +50,30 @@ def since(version: str) -> list[Release]:
     return RELEASES[[release.version for release in RELEASES].index(version):]
 
 
+def having(path: str) -> list[Release]:
+    """The releases whose record has this file or folder."""
+    return [release for release in RELEASES if (release.record / path).exists()]
+
+
 def output_of(*command, **environment):
     """Runs a command that must succeed, and returns its standard output."""
     result = subprocess.run(command, capture_output=True, encoding="utf-8", errors="replace", timeout=1800,
                             env={**os.environ, **environment})
     assert result.returncode == 0, f"{command} ended with {result.returncode}:\n{result.stdout}{result.stderr}"
     return result.stdout
+
+
+@functools.cache
+def from_history(commit: str, *paths: str) -> Path:
+    """A folder with these paths of a commit, which lasts until the tests end. Without history, skips the test."""
+    try:
+        archive = subprocess.run(["git", "-C", ROOT, "archive", commit, *paths], capture_output=True, check=True)
+    except (FileNotFoundError, subprocess.CalledProcessError):
+        raise unittest.SkipTest(f"git has no commit {commit}: use a full clone") from None
+    folder = Path(tempfile.mkdtemp(prefix=f"bruit-{commit}-"))
+    atexit.register(shutil.rmtree, folder)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    return folder
 
 
 def build_unoptimised(source, *targets):

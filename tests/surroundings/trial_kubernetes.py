@@ -120,7 +120,7 @@ class Installation:
                  f"test $(kubectl get {self.kind} bruit -o jsonpath={{.status.updatedNumberScheduled}}) = 1")
 
 
-def try_manifests_of_last_release(cluster: Cluster) -> None:
+def try_manifests_without_chart(cluster: Cluster) -> None:
     old = Installation(cluster, "old", "daemonset")
     # The head of each manifest has the commands for its secrets.
     old.run('bruit() { openssl rand -base64 32; }\n'
@@ -129,7 +129,7 @@ def try_manifests_of_last_release(cluster: Cluster) -> None:
     old.finish_rollout()
     old.fill()
     secrets = old.secrets()
-    with asking("Kubernetes, from the last release's manifests, at first without DNS", old.console,
+    with asking("Kubernetes, from the manifests of 0.3, at first without DNS", old.console,
                 allow_failures(old.question("bruit-http"))):
         cluster.stop_dns()
         old.run("kubectl apply --validate=strict -f packaging/kubernetes.yaml")
@@ -244,4 +244,4 @@ def run(lab: Lab) -> None:
     try_changes(daemons)
     stateful = try_stateful_set(cluster)
     try_crash(cluster, daemons, stateful)
-    try_manifests_of_last_release(cluster)
+    try_manifests_without_chart(cluster)
