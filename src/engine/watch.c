@@ -48,11 +48,14 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
             br_watch_dial_ended(&engine->watch, act->slot, act->number, BRUIT_ENOMEM, false);
         break;
     case BR_WATCH_SUSPECT:
+    case BR_WATCH_OVERDUE:
         if (is_listed)
             (void)br_claim_suspect(engine,
                                    &(struct br_suspect){.incarnation = core->view.incarnation[act->slot],
                                                         .node = br_core_name(core, act->slot),
                                                         .from = br_core_name(core, core->self)});
+        if (is_listed && act->kind == BR_WATCH_OVERDUE)
+            br_suspicion_hasten(&engine->suspicion, act->slot, core->now);
         break;
     case BR_WATCH_TELL:
         if (is_listed && br_view_is_listed(&core->view, act->witness)) {

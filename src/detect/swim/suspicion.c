@@ -150,6 +150,16 @@ static bool add_accuser(struct br_suspicion *s, uint32_t index, struct bruit_byt
     return true;
 }
 
+static void shorten_suspicion(struct br_suspicion *s, uint32_t index, bruit_time now)
+{
+    const struct br_suspicion_entry *entry = &s->entries[index];
+    if (entry->is_adjourned || entry->k == 0) /* the answers to the last question are on their way, or it is shortest */
+        return;
+    int64_t left = br_num_remaining_suspicion(entry->confirmations, entry->k,
+                                              br_time_since(entry->start, now), entry->min, entry->max);
+    br_heap_set(&s->deadlines, index, left <= 0 ? now : br_time_add(now, (bruit_time)left));
+}
+
 bool br_suspicion_confirm(struct br_suspicion *s, uint32_t slot, struct bruit_bytes accuser, bruit_time now)
 {
     uint32_t index = s->core->view.suspicion[slot];
@@ -159,12 +169,18 @@ bool br_suspicion_confirm(struct br_suspicion *s, uint32_t slot, struct bruit_by
     if (entry->confirmations >= entry->k || !add_accuser(s, index, accuser))
         return false;
     entry->confirmations++;
-    if (entry->is_adjourned) /* the answers to the last question are on their way */
-        return true;
-    int64_t left = br_num_remaining_suspicion(entry->confirmations, entry->k,
-                                              br_time_since(entry->start, now), entry->min, entry->max);
-    br_heap_set(&s->deadlines, index, left <= 0 ? now : br_time_add(now, (bruit_time)left));
+    shorten_suspicion(s, index, now);
     return true;
+}
+
+void br_suspicion_hasten(struct br_suspicion *s, uint32_t slot, bruit_time now)
+{
+    uint32_t index = s->core->view.suspicion[slot];
+    if (index == 0)
+        return;
+    struct br_suspicion_entry *entry = &s->entries[index];
+    entry->max = br_time_min(entry->max, br_time_add(br_time_since(entry->start, now), entry->min));
+    shorten_suspicion(s, index, now);
 }
 
 /* Takes an entry, which is no longer among the deadlines, out of use. The slot may be another's by now. */

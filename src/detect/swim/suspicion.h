@@ -57,6 +57,9 @@ void br_suspicion_start(struct br_suspicion *s, uint32_t slot, struct bruit_byte
  */
 bool br_suspicion_confirm(struct br_suspicion *s, uint32_t slot, struct bruit_bytes accuser, bruit_time now);
 
+/* Lets the suspicion of `slot`, if there is one, end within the shortest timeout from `now`, confirmed or not. */
+void br_suspicion_hasten(struct br_suspicion *s, uint32_t slot, bruit_time now);
+
 /* Forgets the suspicion of `slot`, if there is one. Call it before the slot is released. */
 void br_suspicion_cancel(struct br_suspicion *s, uint32_t slot);
 

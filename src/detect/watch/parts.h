@@ -6,6 +6,9 @@
 #include "detect/watch/watch.h"
 #include "member/ping.h"
 
+/* A link fails only after about this much silence. */
+#define BR_LINK_NOTICE (900 * BRUIT_MILLISECOND)
+
 /* ---- ring.c ---- */
 
 static inline void br_watch_set_timer(struct br_watch *w, bruit_time *timer, bruit_time delay)
@@ -174,6 +177,12 @@ bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot);
 bool br_minority_is_settled(const struct br_watch *w, uint32_t slot);
 /* Are we still a minority, although the absent have failed, and the view alone looks whole? */
 bool br_minority_lasts(const struct br_watch *w);
+
+/* ---- restarts.c ---- */
+
+void br_restarts_init(struct br_watch *w);
+void br_restarts_member_changed(struct br_watch *w, uint32_t slot);
+bruit_time br_restarts_tick(struct br_watch *w);
 
 /* ---- verdicts.c ---- */
 

@@ -23,8 +23,6 @@
 #define SECOND_LINK_DELAY (500 * BRUIT_MILLISECOND)
 /* Few members may bridge a broken line, and some of the relays have answered us only through those. */
 #define RELAYS_OF_A_PING 8
-/* A link fails only after about this much silence. */
-#define LINK_NOTICE (900 * BRUIT_MILLISECOND)
 /* Each of 256 examinations sends a ping and five asks in a step. */
 #define WATCH_SENDS_MAX 4096
 #define WATCH_ACTS_MAX 1024
@@ -65,6 +63,7 @@ void br_watch_init(struct br_watch *w, struct br_core *core, struct br_links *li
     br_ring_init(&w->acts, &core->alloc, sizeof(struct br_watch_act), WATCH_ACTS_MAX);
     br_ring_init(&w->sends, &core->alloc, sizeof(struct br_send), WATCH_SENDS_MAX);
     br_verdicts_init(w);
+    br_restarts_init(w);
 }
 
 void br_watch_fini(struct br_watch *w)
@@ -72,6 +71,7 @@ void br_watch_fini(struct br_watch *w)
     br_verdicts_fini(w);
     br_roll_call_stop(w);
     br_alloc_free(&w->core->alloc, w->exams, w->exam_capacity * sizeof *w->exams);
+    br_ring_fini(&w->restarts);
     br_ring_fini(&w->acts);
     br_ring_fini(&w->sends);
 }
@@ -209,6 +209,7 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
     br_exam_member_changed(w, slot);
     br_roll_call_forget(w, slot);
     br_closes_member_changed(w, slot);
+    br_restarts_member_changed(w, slot);
     if (is_listed_as_crashed(w, slot))
         w->core->view.has_answered[slot] = false;
     if (br_view_is_live(&w->core->view, slot) || is_listed_as_crashed(w, slot))
@@ -315,7 +316,7 @@ void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const c
 static void examine_after(struct br_watch *w, uint32_t slot, bruit_time silence, const char *why)
 {
     bool may_pause = w->core->config.watch != BRUIT_WATCH_FAST && !br_process_is_restarting(w->core, slot);
-    bruit_time lead = may_pause ? br_time_since(silence, LINK_NOTICE + w->step) : 0;
+    bruit_time lead = may_pause ? br_time_since(silence, BR_LINK_NOTICE + w->step) : 0;
     examine(w, slot, br_time_add(w->core->now, lead), 0, why);
 }
 
@@ -428,6 +429,7 @@ void br_watch_tick(struct br_watch *w)
         ping_the_missed(w);
     bruit_time next = br_roll_call_tick(w);
     next = br_time_min(next, br_exams_tick(w));
+    next = br_time_min(next, br_restarts_tick(w));
     next = br_time_min(next, br_time_min(br_verdicts_tick(w), w->second_at));
     next = br_time_min(next, br_time_min(w->relink_at, br_time_min(w->beat_at, w->recall_at)));
     w->deadline = br_time_min(w->deadline, next);

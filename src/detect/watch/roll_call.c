@@ -72,7 +72,7 @@ static uint32_t change_marks(struct br_roll_call *roll, enum mark from, enum mar
 }
 
 /*
- * A member that has announced a restart is left to the probes while its host, or a proxy, responds. Refusals in a
+ * A member that has announced a restart is left to restarts.c while its host, or a proxy, responds. Refusals in a
  * sample lead to a call of all, because only that finds the living witnesses.
  */
 static bool is_silent(const struct br_watch *w, uint32_t slot)

@@ -10,7 +10,7 @@
  *     judge.c     what the evidence of an examination proves
  *     verdicts.c  passes verdicts on until they are received     message.c    the bytes
  *     verify.c    the whole-structure check                      minority.c   what a member does without a majority
- *     closes.c    which closed links still show a crash
+ *     closes.c    which closed links still show a crash          restarts.c   waits for announced restarts
  *
  * Nothing here changes the state of a member. After each input, the engine carries out br_watch_next_act().
  * At rest there is no timer, except for the ping of BRUIT_WATCH_FAST.
@@ -130,6 +130,7 @@ struct br_verdict_log {
 enum br_watch_act_kind {
     BR_WATCH_DIAL,    /* ping `slot` over a stream; report to br_watch_dial_opened() and _ended() */
     BR_WATCH_SUSPECT, /* `slot` is silent, and shall get the chance to refute that */
+    BR_WATCH_OVERDUE, /* the same, for the shortest suspicion at most: it is not back from its restart */
     BR_WATCH_TELL,    /* tell `witness` that `slot` is suspected */
     BR_WATCH_DECLARE, /* `slot` is dead, for `cause` */
     BR_WATCH_MOVED,   /* `slot` is dead at the address that we know, and others reach its name elsewhere */
@@ -183,6 +184,7 @@ struct br_watch {
     struct br_token_bucket asks; /* examinations that others may begin here */
     struct br_roll_call roll;
     struct br_verdict_log log;
+    struct br_ring restarts; /* restarts.c */
 
     struct br_ring acts;  /* struct br_watch_act */
     struct br_ring sends; /* struct br_send */
