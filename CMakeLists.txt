@@ -75,7 +75,7 @@ if(BRUIT_STANDALONE)
     if(NOT CMAKE_BUILD_TYPE)
         set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
     endif()
-    set(CMAKE_C_FLAGS_RELEASE "-O2 -g0")
+    set(CMAKE_C_FLAGS_RELEASE "-O2")
 endif()
 
 # ---------------------------------------------------------------------------------------------- flags for all of it
@@ -342,29 +342,9 @@ if(BRUIT_AGENT)
     bruit_layer(cli FOLDERS cli LINK br-agent)
     add_executable(bruit src/cli/main.c)
     target_link_libraries(bruit PRIVATE bruit-flags br-cli)
-    target_link_options(bruit PRIVATE $<$<CONFIG:Release>:-s>)
     foreach(target br-agent br-cli bruit)
         target_compile_definitions(${target} PRIVATE _GNU_SOURCE= BRUIT_VERSION="${PROJECT_VERSION}")
-        # Tables for unwinding would be a sixth of the code. For a backtrace, build with -g.
-        target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-fno-asynchronous-unwind-tables>)
     endforeach()
-    # So the program cannot unwind itself, and has no use for the engine's tables. Not each linker can drop them.
-    if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND CMAKE_BUILD_TYPE STREQUAL "Release")
-        include(CheckLinkerFlag)
-        set(no_unwind LINKER:--no-eh-frame-hdr,-T,${CMAKE_CURRENT_SOURCE_DIR}/cmake/no-unwind.ld)
-        check_linker_flag(C ${no_unwind} BRUIT_DROPS_UNWIND_TABLES)
-        if(BRUIT_DROPS_UNWIND_TABLES)
-            target_link_options(bruit PRIVATE ${no_unwind})
-        endif()
-    endif()
-    # The program has at most 2 MiB. In code that runs once or rarely, or waits for others, size counts for more.
-    file(GLOB_RECURSE cold src/cli/*.c src/agent/config/*.c src/agent/dropin/*.c src/agent/doctor/*.c
-        src/agent/check/*.c src/agent/disk/*.c src/agent/mdns/*.c src/agent/metrics/*.c src/agent/service/*.c
-        src/agent/trust/*.c src/agent/api/*.c src/codec/tls/*.c src/engine/tls/notes.c)
-    foreach(name auto_reload discover keyring leave memory orphans reload stats stop systemd tags why)
-        list(APPEND cold src/agent/features/${name}.c)
-    endforeach()
-    set_property(SOURCE ${cold} APPEND PROPERTY COMPILE_OPTIONS $<$<CONFIG:Release>:-Os>)
     # The page is part of the program.
     file(GLOB page CONFIGURE_DEPENDS src/agent/page/*)
     set(page_table ${CMAKE_CURRENT_BINARY_DIR}/generated/page_files.inc)

@@ -39,4 +39,3 @@ set_target_properties(bruit-sim-program PROPERTIES INTERPROCEDURAL_OPTIMIZATION 
 foreach(target br-sim-model br-sim-tool bruit-sim-program)
     target_compile_definitions(${target} PRIVATE _GNU_SOURCE= BRUIT_VERSION="${PROJECT_VERSION}")
 endforeach()
-target_link_options(bruit-sim-program PRIVATE $<$<CONFIG:Release>:-s>)

@@ -54,9 +54,11 @@ use_debian_packages() {
     await chroot root bruit kv put color red
     kill -INT $!
     wait $! || fail "systemctl stop would leave the unit failed"
+    id=$(readelf -n root/usr/bin/bruit | sed -n 's,.*Build ID: \(..\),\1/,p')
+    readelf -S "root/usr/lib/debug/.build-id/$id.debug" 2>/dev/null | grep -q debug_line || fail "no debug symbols"
     cc -Iroot/usr/include "$top/examples/hello_engine.c" root/usr/lib/*/libbruit.so -o root/tmp/hello
     chroot root /tmp/hello
-    chroot root sh -c 'dpkg -i /tmp/*.deb && dpkg --purge bruit libbruit-dev libbruit0'
+    chroot root sh -c 'dpkg -i /tmp/*.deb && dpkg --purge bruit-dbgsym libbruit0-dbgsym bruit libbruit-dev libbruit0'
     [ -s root/var/lib/bruit/state.db ] || fail "the data is gone"
 }
 
