@@ -29,6 +29,7 @@ void br_campaign_list_checks(struct br_report *report, const struct br_coverage 
     br_sheet_column(sheet, "runs", "% of runs", 1);
     br_sheet_column(sheet, "time", "% of time", 1);
     br_sheet_column(sheet, "found", "runs with findings", 0);
+    br_sheet_column(sheet, "wrong", "wrong seconds", 0);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
         if (br_checks[i]->needs_tls && coverage->checks[br_check_id_rekeying].runs == 0)
             continue; /* no run had TLS */
@@ -36,6 +37,7 @@ void br_campaign_list_checks(struct br_report *report, const struct br_coverage 
         br_sheet_number(sheet, percent(coverage->checks[i].runs, coverage->runs));
         br_sheet_number(sheet, percent(coverage->checks[i].seconds, coverage->seconds));
         br_sheet_number(sheet, (double)coverage->checks[i].found);
+        br_sheet_number(sheet, (double)coverage->checks[i].wrong_seconds);
     }
 }
 

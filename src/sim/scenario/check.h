@@ -1,12 +1,14 @@
 /*
  * The checks that apply to every run, in the files of checks/.
  *
- * A check watches the events, the trace and the messages of engines, examines all nodes once a second, and reports
- * violations of *safety* (nothing wrong ever happens) or *liveness* (the right state is reached in time).
+ * A check watches the events, the trace and the messages of engines, and examines all nodes once a second. It compares
+ * them with the truth of the run (truth.h). docs/spec/contract.md has the three kinds of things that it can find:
  *
- * The checks of what users read know the truth of the run (truth.h), and judge during faults too. They allow an
- * exception only where the manual or docs/internals/promises.md states one. Whenever a check could find something, it
- * says so with br_run_applies(); the swarm fails if one falls idle.
+ * - A broken invariant, and no convergence after the faults, fail the run: br_run_find().
+ * - A wrong hint or a missed time limit fails it for one fault in a calm cluster. Where faults overlap, the second is
+ *   added to the wrong seconds of that check: br_run_find_hint(). checks/hints/ has the checks that judge only these.
+ *
+ * Whenever a check could find something, it says so with br_run_applies(); the swarm fails if one falls idle.
  */
 #ifndef BR_SIM_SCENARIO_CHECK_H
 #define BR_SIM_SCENARIO_CHECK_H
@@ -67,6 +69,7 @@ struct br_coverage {
     struct {
         uint64_t runs, seconds; /* in which it applied */
         uint64_t found;         /* runs in which it found something */
+        uint64_t wrong_seconds; /* in which some member gave a wrong hint, without failing the run */
     } checks[BR_CHECK_COUNT];
 };
 

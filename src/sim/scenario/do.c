@@ -405,6 +405,7 @@ static void do_to(struct br_run_statement *st, uint32_t node)
     br_run_note_act(st, node);
     if (br_run_lacks_module_for(st, node))
         return;
+    br_run_count_fault(run, st->statement, node);
     switch (st->statement->verb) {
     case BR_ACT_START: br_run_start(st, node); break;
     case BR_ACT_KILL: bruit_sim_kill(run->sim, node); break;
@@ -448,6 +449,8 @@ static bool is_of_nodes(enum br_verb verb)
 
 static void do_once(struct br_run_statement *st)
 {
+    if (st->statement->verb == BR_ACT_RULE)
+        br_run_count_fault(st->run, st->statement, BRUIT_SIM_NOBODY);
     switch (st->statement->verb) {
     case BR_ACT_RULE: br_run_add_rule(st); break;
     case BR_ACT_HEAL: br_faults_heal(st->run); break;
@@ -455,6 +458,8 @@ static void do_once(struct br_run_statement *st)
     case BR_ACT_CALM: br_faults_calm(st->run); break;
     default: break;
     }
+    if (st->statement->verb == BR_ACT_NETWORK && st->run->has_odd_network)
+        br_run_count_fault(st->run, st->statement, BRUIT_SIM_NOBODY);
 }
 
 /* When the turn of node number `index` comes. */
@@ -536,6 +541,7 @@ static void take_down(struct bruit_sim *sim, void *context)
     for (; i < st->count && turn(st, i) - after <= now; i++)
         if (st->nodes[i] < st->run->count) {
             st->has_effect |= bruit_sim_engine(sim, st->nodes[i]) != NULL;
+            br_run_count_fault(st->run, st->statement, st->nodes[i]);
             bruit_sim_kill(sim, st->nodes[i]);
         }
     st->undone = i;

@@ -255,6 +255,19 @@ static uint64_t idle_checks(const struct br_run *run)
     return idle & ~run->scenario->checks_off;
 }
 
+static void list_wrong_seconds(struct br_report *report, const struct br_run *run)
+{
+    char sums[BR_CHECK_COUNT * (BR_SCENARIO_NAME_MAX + 24)];
+    size_t used = 0;
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
+        if (run->coverage.checks[i].wrong_seconds > 0)
+            used += (size_t)snprintf(sums + used, sizeof sums - used, "%s%s %" PRIu64 " s", used > 0 ? ", " : "",
+                                     br_checks[i]->name, run->coverage.checks[i].wrong_seconds);
+    if (used > 0)
+        br_report_note(report, "Wrong hints, which fail a run only for one fault in a calm cluster with the default "
+                               "timers and fast links: %s.", sums);
+}
+
 /* Why the checks that rest on the truth were kept from judging, or NULL. */
 static const char *limit_of_truth(const struct br_run *run)
 {
@@ -418,6 +431,7 @@ void br_run_summarize(struct br_report *report, const struct br_run *run, bool i
     list_totals(report, run);
     br_report_note(report, "Trace hash %016" PRIx64 ".", bruit_sim_hash(run->sim));
     name_own_settings(report, run);
+    list_wrong_seconds(report, run);
     bool is_limited = (!is_whole || list_limits(report, run)) && run->finding_count == 0;
     if (is_whole)
         list_warnings(report, run);

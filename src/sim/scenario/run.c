@@ -113,6 +113,20 @@ void br_run_find_as(struct br_run *run, const struct br_check *check, enum br_ou
     va_end(arguments);
 }
 
+void br_run_find_hint(struct br_run *run, const struct br_check *check, enum br_outcome kind, const char *format, ...)
+{
+    va_list arguments;
+    if (!br_run_are_hints_strict(run)) {
+        run->checks_wrong |= UINT64_C(1) << id_of(check);
+        return;
+    }
+    if (!note_found(run, check))
+        return;
+    va_start(arguments, format);
+    add_finding(run, (struct br_finding){.kind = kind, .check = check->name}, format, arguments);
+    va_end(arguments);
+}
+
 void br_run_find_line(struct br_run *run, const struct br_statement *s, enum br_outcome kind,
                       const char *format, ...)
 {
@@ -492,12 +506,14 @@ static void count_coverage(struct br_run *run, unsigned seconds)
 {
     run->coverage.runs = 1;
     run->coverage.seconds += seconds;
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        if (br_run_is_checking(run, i) && (run->checks_applying >> i & 1u)) {
-            run->coverage.checks[i].runs = 1;
-            run->coverage.checks[i].seconds += seconds;
-        }
-    run->checks_applying = 0;
+    for (size_t i = 0; i < BR_CHECK_COUNT; i++) {
+        if (!br_run_is_checking(run, i))
+            continue;
+        run->coverage.checks[i].runs |= run->checks_applying >> i & 1u;
+        run->coverage.checks[i].seconds += (run->checks_applying >> i & 1u) * seconds;
+        run->coverage.checks[i].wrong_seconds += run->checks_wrong >> i & 1u;
+    }
+    run->checks_applying = run->checks_wrong = 0;
 }
 
 static void look(struct br_run *run)

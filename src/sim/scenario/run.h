@@ -143,7 +143,7 @@ struct br_run_observer {
     void (*on_packet)(void *context, const struct bruit_sim_packet *packet);
 };
 
-/* How well failures were detected (checks/watching.c). */
+/* How well failures were detected (checks/hints/watching.c). */
 struct br_detection {
     uint64_t wrong_verdicts; /* about nodes that a majority could reach all the time */
     uint64_t outages;        /* lasting ones, counted once for each observer */
@@ -183,6 +183,12 @@ struct br_run {
     uint64_t checks_on;       /* bits of enum br_check_id */
     uint64_t checks_muted;    /* they run, but what they find is dropped */
     uint64_t checks_applying; /* since the last look */
+    uint64_t checks_wrong;    /* likewise: they have counted a wrong hint */
+    struct {
+        uint32_t count;     /* since the last calm: 0, 1, or more if they overlap (checks/calm.c) */
+        uint32_t node;      /* whose host the last one hit, or BRUIT_SIM_NOBODY */
+        bruit_time last_at; /* and when it began */
+    } faults;
     struct br_coverage coverage;
     struct br_truth *truth; /* truth.h; NULL in large runs */
     struct br_run_tls *tls; /* tls/state.h; NULL without the setting `tls` */
@@ -237,9 +243,6 @@ enum br_outcome br_run_outcome(const struct br_run *run);
  */
 int br_run_schedule_last(struct br_run *run);
 
-/* Runs the scenario without watching, and without judging it. Returns 0, or an error of br_run_new(). */
-int br_run_measure_probes(const struct br_scenario *scenario, struct br_detection *out);
-
 /* Makes a new engine gossip as in textbooks: with all others, just after each whole interval, and never early. */
 void br_run_align_rounds(struct bruit_sim *sim, uint32_t node, struct bruit_engine *engine);
 
@@ -247,12 +250,23 @@ void br_run_align_rounds(struct bruit_sim *sim, uint32_t node, struct bruit_engi
 
 /* The conditions of the check hold for some node now, so that it could find something. */
 void br_run_applies(struct br_run *run, const struct br_check *check);
-/* Safety is broken, or liveness overdue. The time is now. */
+/* An invariant is broken, or convergence is overdue. The time is now. */
 void br_run_find(struct br_run *run, const struct br_check *check, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Records a finding of this kind: BR_OUTCOME_WRONG or BR_OUTCOME_STUCK. The check's is_liveness does not count. */
 void br_run_find_as(struct br_run *run, const struct br_check *check, enum br_outcome kind, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+
+/* The same for a hint or a time limit. Unless br_run_are_hints_strict(), it only counts this second as wrong. */
+void br_run_find_hint(struct br_run *run, const struct br_check *check, enum br_outcome kind, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* checks/calm.c. An action is about to hit `node`, or the network with BRUIT_SIM_NOBODY. */
+void br_run_count_fault(struct br_run *run, const struct br_statement *action, uint32_t node);
+/* The engines have the default timers, and the links are fast and lose nothing. */
+bool br_run_is_ordinary(const struct br_run *run);
+/* There has been no fault, or one in a calm and ordinary cluster, or the faults are long over. */
+bool br_run_are_hints_strict(const struct br_run *run);
 
 /* Ends the run as refused: the machine has no more memory. */
 void br_run_stop_for_memory(struct br_run *run);

@@ -330,6 +330,16 @@ static uint64_t find_seed(const char *check, char text[BR_SWARM_TEXT_MAX], size_
     return 0;
 }
 
+/* A hint fails a run only for one fault in a calm cluster, which few seeds draw. */
+static void expect_found_among(enum bug which, const char *check, const char *scenario)
+{
+    struct br_judgement verdict;
+    bug = which;
+    listen_only_to(check);
+    judge_the_mistake(bytes(scenario, strlen(scenario)), &verdict);
+    assert_string_equal(verdict.check, check);
+}
+
 static void expect_found(enum bug which, const char *check)
 {
     char text[BR_SWARM_TEXT_MAX];
@@ -455,13 +465,13 @@ static void test_evidence_finds_verdicts_without_suspicion(void **state)
 static void test_departure_finds_leaves_that_count_as_failures(void **state)
 {
     (void)state;
-    expect_found(MISTAKES_GOODBYE, "departure");
+    expect_found_among(MISTAKES_GOODBYE, "departure", "nodes 3\nat 10s leave n0");
 }
 
 static void test_isolation_finds_a_member_that_excuses_every_send_error(void **state)
 {
     (void)state;
-    expect_found(EXCUSES_ALL_ERRORS, "isolation");
+    expect_found_among(EXCUSES_ALL_ERRORS, "isolation", "nodes 3\nfor 200s\nat 10s unplug n0");
 }
 
 static void test_events_finds_joins_that_later_changes_replace(void **state)
@@ -485,7 +495,7 @@ static void test_separation_finds_reconnects_that_trust_an_address(void **state)
 static void test_crashes_finds_a_firewall_that_passes_for_a_crash(void **state)
 {
     (void)state;
-    expect_found(TAKES_RESET_FOR_FIN, "crashes");
+    expect_found_among(TAKES_RESET_FOR_FIN, "crashes", "nodes 2\nlike agent\nat 10s cut refusing between n0 and n1");
 }
 
 static void test_separation_finds_gossip_that_is_taken_by_another_member(void **state)
@@ -497,7 +507,7 @@ static void test_separation_finds_gossip_that_is_taken_by_another_member(void **
 static void test_answers_finds_a_store_that_counts_as_synced_too_early(void **state)
 {
     (void)state;
-    expect_found(SYNCED_BY_A_PING, "answers");
+    expect_found_among(SYNCED_BY_A_PING, "answers", "nodes 2\nlike agent\nat 10s restart n1 without state");
 }
 
 /* The sentence shows that the rule which is there for this mistake has found it. */

@@ -446,33 +446,35 @@ static const struct proof proofs[] = {
 };
 
 /* A bug often trips several checks, and the first would end the run. So only the one of the proof is heard. */
-static bool is_found(const struct proof *proof, enum bug bug)
+static uint64_t judge(const struct proof *proof, enum bug bug, struct br_judgement *verdict)
 {
     char text[BR_SWARM_TEXT_MAX];
-    struct br_judgement verdict;
-    uint64_t others = 0;
-    for (size_t i = 0; i < BR_CHECK_COUNT; i++)
-        others |= (uint64_t)(strcmp(br_checks[i]->name, proof->check) != 0) << i;
+    size_t check = 0;
+    while (strcmp(br_checks[check]->name, proof->check) != 0)
+        check++;
     (void)snprintf(text, sizeof text, "nodes 3\nlike agent\nat 0s seed all with all\nfor 200s\n%s\n", proof->story);
     planted_bug = (int)bug;
     has_had_absence = has_had_failure = has_had_leave = false;
-    br_swarm_judge_without(br_bytes(text, strlen(text)), others, &verdict);
-    if (verdict.outcome == BR_OUTCOME_GOOD)
-        return false;
-    printf("%s\n", verdict.text);
-    assert_string_equal(verdict.check, proof->check);
-    if (bug == SERVES_THE_DEAD || bug == NEVER_EXPIRES || bug == NEVER_RENEWS) /* these only fail to act */
-        assert_int_equal(verdict.outcome, BR_OUTCOME_STUCK);
-    if (bug == TRUSTS_OLD_RECORDS || strstr(verdict.text, " again") != NULL)
-        assert_int_equal(verdict.outcome, BR_OUTCOME_WRONG);
-    return true;
+    br_swarm_judge_without(br_bytes(text, strlen(text)), ~(UINT64_C(1) << check), verdict);
+    return verdict->coverage.checks[check].wrong_seconds;
 }
 
+/* In a story with overlapping faults, a bug that only spoils a hint shows in the wrong seconds. */
 static void test_the_check_fails_the_story_only_with_the_bug(void **state)
 {
     const struct proof *proof = *state;
-    assert_false(is_found(proof, NO_BUG));
-    assert_true(is_found(proof, proof->bug));
+    struct br_judgement verdict;
+    uint64_t usual_seconds = judge(proof, NO_BUG, &verdict);
+    assert_string_equal(verdict.text, "");
+    uint64_t wrong_seconds = judge(proof, proof->bug, &verdict);
+    printf("%s: %s (%u wrong seconds)\n", proof->story, verdict.text, (unsigned)wrong_seconds);
+    if (verdict.outcome == BR_OUTCOME_GOOD) {
+        assert_true(wrong_seconds > usual_seconds);
+        return;
+    }
+    assert_string_equal(verdict.check, proof->check);
+    if (proof->bug == SERVES_THE_DEAD || proof->bug == NEVER_EXPIRES || proof->bug == NEVER_RENEWS)
+        assert_int_equal(verdict.outcome, BR_OUTCOME_STUCK); /* these only fail to act */
 }
 
 int main(void)

@@ -73,7 +73,7 @@ void br_judge_completeness(struct br_run *run, struct value *value)
         if (!bruit_kv_is_synced(engine) || stat.has_given_up || stat.is_incomplete)
             continue;
         if (has_sign)
-            find(run, &br_check_complete, value, node, "says that it is complete, and lacks a value");
+            find_hint(run, &br_check_complete, value, node, "says that it is complete, and lacks a value");
         copy->is_awaited = copy->is_refused = false;
     }
 }

@@ -59,7 +59,7 @@ static void look_from_majority(struct br_run *run, uint32_t node)
             continue;
         br_run_applies(run, &br_check_completeness);
         if (pair->lists && br_truth_has_lasted(run, pair->lists_since, limit))
-            br_run_find(run, &br_check_completeness,
+            br_run_find_hint(run, &br_check_completeness, BR_OUTCOME_STUCK,
                         "n%u is in the majority, and still lists n%u, which %s %.1f s ago", (unsigned)node, (unsigned)x,
                         br_truth_runs(run, x) ? "fell silent" : "ended", (double)(br_run_now(run) - gone_since) / 1e9);
     }

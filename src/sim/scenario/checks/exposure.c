@@ -1,7 +1,7 @@
 /* Who may rightly be declared failed, and until when; a part of the truth (truth.h). */
 #include "base/num.h"
 #include "base/time.h"
-#include "sim/scenario/checks/ends.h"
+#include "sim/scenario/checks/hints/ends.h"
 
 #include <bruit/status.h>
 

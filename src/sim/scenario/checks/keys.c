@@ -333,16 +333,17 @@ static void judge_missing(struct br_run *run, struct value *value, uint32_t node
         (has_any_given_up(run, value) || has_asked_only_successors(run, value, node)))
         for (uint32_t other = 0; other < run->count; other++)
             value->copies[other].is_owed_when_synced = false;
-    if (copy->is_owed)
-        find(run, &br_check_keys, value, node,
-             is_hidden(run, value, node) ? "hides a value that it must show" : "has lost a value");
-    else if (copy->is_owed_when_synced && is_synced)
-        find(run, &br_check_synced, value, node, "says that it is synced, and lacks a value that all others had");
-    else if (is_shown_by_neighbour(run, value, node))
+    if (copy->is_owed && is_hidden(run, value, node)) {
+        find_hint(run, &br_check_keys, value, node, "hides a value that it must show");
+    } else if (copy->is_owed) {
+        find(run, &br_check_keys, value, node, "has lost a value");
+        value->may_end = true; /* one finding for one value */
+    } else if (is_shown_by_neighbour(run, value, node)) {
         find(run, &br_check_replication, value, node, "still lacks a value that a member in reach has");
-    else
-        return;
-    value->may_end = true; /* one finding for one value */
+        value->may_end = true;
+    } else if (copy->is_owed_when_synced && is_synced) {
+        find_hint(run, &br_check_synced, value, node, "says that it is synced, and lacks a value that all others had");
+    }
 }
 
 static bool is_on_disk(const struct br_run *run, const struct value *value, uint32_t node)
@@ -377,10 +378,10 @@ static void judge_shown(struct br_run *run, const struct ledger *ledger, struct 
         return;
     const char *overstay = is_revived ? "shows a value of an earlier life of its owner again"
                                       : br_find_overstay(run, ledger, value, node, copy->shown_since);
-    if (overstay != NULL) {
-        find_as(run, &br_check_lifetimes, is_revived ? BR_OUTCOME_WRONG : BR_OUTCOME_STUCK, value, node, overstay);
-        value->is_overwritten = true; /* one finding for one value */
-    }
+    if (overstay != NULL && lifetime_of(value) == BRUIT_KV_OWNED)
+        find_hint(run, &br_check_lifetimes, value, node, overstay);
+    else if (overstay != NULL)
+        find(run, &br_check_lifetimes, value, node, overstay);
 }
 
 static bool was_written(const struct br_run *run, struct bruit_bytes key, struct bruit_bytes bytes)

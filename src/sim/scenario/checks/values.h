@@ -145,19 +145,29 @@ static inline bruit_time reconnect_timeout_of(const struct br_run *run, uint32_t
     return timeout != 0 ? timeout : TIMEOUT_WITHOUT_STATUS;
 }
 
-static inline void find_as(struct br_run *run, const struct br_check *check, enum br_outcome kind,
-                           const struct value *value, uint32_t node, const char *what)
+/* br_run_find_as() or br_run_find_hint(). */
+typedef void br_find_fn(struct br_run *run, const struct br_check *check, enum br_outcome kind, const char *format,
+                        ...);
+
+static inline void tell(br_find_fn *find_fn, struct br_run *run, const struct br_check *check, enum br_outcome kind,
+                        const struct value *value, uint32_t node, const char *what)
 {
     static const char *const kinds[] = {"key", "expiring key", "owned key"};
-    br_run_find_as(run, check, kind, "n%u %s: the %s \"%.*s\", which n%u wrote at %.3f s", (unsigned)node, what,
-                   kinds[lifetime_of(value)], (int)key_of(value).size, (const char *)key_of(value).data,
-                   (unsigned)value->writer, (double)value->written / 1e9);
+    find_fn(run, check, kind, "n%u %s: the %s \"%.*s\", which n%u wrote at %.3f s", (unsigned)node, what,
+            kinds[lifetime_of(value)], (int)key_of(value).size, (const char *)key_of(value).data,
+            (unsigned)value->writer, (double)value->written / 1e9);
 }
 
 static inline void find(struct br_run *run, const struct br_check *check, const struct value *value,
                         uint32_t node, const char *what)
 {
-    find_as(run, check, check->is_liveness ? BR_OUTCOME_STUCK : BR_OUTCOME_WRONG, value, node, what);
+    tell(br_run_find_as, run, check, check->is_liveness ? BR_OUTCOME_STUCK : BR_OUTCOME_WRONG, value, node, what);
+}
+
+static inline void find_hint(struct br_run *run, const struct br_check *check, const struct value *value,
+                             uint32_t node, const char *what)
+{
+    tell(br_run_find_hint, run, check, check->is_liveness ? BR_OUTCOME_STUCK : BR_OUTCOME_WRONG, value, node, what);
 }
 
 #endif

@@ -229,6 +229,7 @@ static void add_coverage(struct br_coverage *sum, const struct br_coverage *part
         sum->checks[i].runs += part->checks[i].runs;
         sum->checks[i].seconds += part->checks[i].seconds;
         sum->checks[i].found += part->checks[i].found;
+        sum->checks[i].wrong_seconds += part->checks[i].wrong_seconds;
     }
 }
 

@@ -7,7 +7,7 @@
  * goes for an accuser whose own proxy dies while a firewall rejects its traffic.
  */
 #include "base/time.h"
-#include "sim/scenario/checks/ends.h"
+#include "sim/scenario/checks/hints/ends.h"
 #include "sim/scenario/checks/pairs.h"
 
 #include <string.h>
@@ -84,8 +84,8 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         return;
     const bool *was_misled = br_pairs_find(state, node, about);
     if ((was_misled == NULL || !*was_misled) && !looks_crashed(run, node, about))
-        br_run_find(run, &br_check_crashes, "n%u has called n%u crashed, which runs", (unsigned)node,
-                    (unsigned)about);
+        br_run_find_hint(run, &br_check_crashes, BR_OUTCOME_WRONG, "n%u has called n%u crashed, which runs",
+                         (unsigned)node, (unsigned)about);
 }
 
 const struct br_check br_check_crashes = {

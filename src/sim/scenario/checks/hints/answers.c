@@ -18,7 +18,7 @@
  */
 #include "base/time.h"
 #include "engine/engine.h"
-#include "sim/scenario/checks/offers.h"
+#include "sim/scenario/checks/hints/offers.h"
 
 #include <bruit/kv.h>
 #include <bruit/status.h>
@@ -378,7 +378,7 @@ static void ask(struct br_run *run, void *state, uint32_t observer, uint32_t sub
         *owes && !may_verdict_outrun_cut(run, state, observer, subject) ? find_fault(run, observer, subject) : NULL;
     if (fault == NULL)
         return;
-    br_run_find_as(run, &br_check_answers, fault == still_unknown ? BR_OUTCOME_STUCK : BR_OUTCOME_WRONG,
+    br_run_find_hint(run, &br_check_answers, fault == still_unknown ? BR_OUTCOME_STUCK : BR_OUTCOME_WRONG,
                    "n%u answers that the service of n%u %s", (unsigned)observer, (unsigned)subject, fault);
     *owes = false;
 }

@@ -12,7 +12,7 @@
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
-#include "sim/scenario/checks/offers.h"
+#include "sim/scenario/checks/hints/offers.h"
 #include "sim/scenario/checks/values.h"
 
 #include <bruit/kv.h>
@@ -136,12 +136,13 @@ static void judge_outage(struct br_run *run, bool *was_critical, uint32_t observ
     if (is_due || *was_critical)
         br_run_applies(run, &br_check_outage);
     if (passes && is_due)
-        br_run_find_as(run, &br_check_outage, *was_critical ? BR_OUTCOME_WRONG : BR_OUTCOME_STUCK,
+        br_run_find_hint(run, &br_check_outage, *was_critical ? BR_OUTCOME_WRONG : BR_OUTCOME_STUCK,
                        "at n%u the service of n%u passes, which is gone and is known to be", (unsigned)observer,
                        (unsigned)subject);
     else if (*was_critical && (passes || (passes_stale && br_truth_saw_end(run, observer, subject))))
-        br_run_find(run, &br_check_outage, "at n%u the service of n%u passes again%s, but its process has ended",
-                    (unsigned)observer, (unsigned)subject, passes ? "" : " for stale reads");
+        br_run_find_hint(run, &br_check_outage, BR_OUTCOME_WRONG,
+                         "at n%u the service of n%u passes again%s, but its process has ended", (unsigned)observer,
+                         (unsigned)subject, passes ? "" : " for stale reads");
     /* A record that is still on its way from a listed member was never critical. */
     bool is_awaited = instance == NULL && pair->lists && !*was_critical;
     *was_critical = br_truth_is_sure_of_end(run, observer, subject) && !passes_stale && !is_awaited;
@@ -161,8 +162,9 @@ static void judge_hidden(struct br_run *run, bruit_time *hidden_at, uint32_t obs
         return;
     /* An answer to a roll call shows only at the end of that call, which takes up to a window. */
     if (instance->health == BRUIT_HEALTH_PASSING && br_time_add(lost_since, run->truth->window_max) < *hidden_at)
-        br_run_find(run, &br_check_outage, "at n%u the service of n%u passes again, which is still beyond the cut",
-                    (unsigned)observer, (unsigned)subject);
+        br_run_find_hint(run, &br_check_outage, BR_OUTCOME_WRONG,
+                         "at n%u the service of n%u passes again, which is still beyond the cut", (unsigned)observer,
+                         (unsigned)subject);
     else if (bruit_is_cut_off(engine) && bruit_status_is_out_of_reach(engine, name))
         *hidden_at = br_run_now(run);
 }
@@ -309,7 +311,7 @@ static void judge_newcomer(struct br_run *run, bruit_time *late_since, uint32_t 
     else if (*late_since == 0)
         *late_since = br_run_now(run);
     else if (br_truth_has_lasted(run, *late_since, BRUIT_SECOND))
-        br_run_find_as(run, &br_check_renewal, BR_OUTCOME_WRONG,
+        br_run_find_hint(run, &br_check_renewal, BR_OUTCOME_WRONG,
                        "n%u has started while n%u restarts, and alone denies its service", (unsigned)observer,
                        (unsigned)subject);
 }
@@ -347,7 +349,7 @@ static void judge_renewal(struct br_run *run, struct renewals *renewals, uint32_
     } else if (*late_since == 0 || *late_since < since) {
         *late_since = br_run_now(run);
     } else if (br_truth_has_lasted(run, *late_since, limit)) {
-        br_run_find(run, &br_check_renewal,
+        br_run_find_hint(run, &br_check_renewal, BR_OUTCOME_STUCK,
                     "n%u lists n%u and has had its records for %.0f s, but its healthy service does not pass there",
                     (unsigned)observer, (unsigned)subject, (double)(br_run_now(run) - *late_since) / 1e9);
         *late_since = 0;

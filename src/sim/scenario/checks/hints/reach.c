@@ -66,7 +66,7 @@ static void judge_majority(struct br_run *run, uint32_t node)
         return;
     struct bruit_reach reach;
     bruit_reach_get(engine, &reach);
-    br_run_find(run, &br_check_majority,
+    br_run_find_hint(run, &br_check_majority, BR_OUTCOME_WRONG,
                 "n%u says that it is cut off, with %u of %u members, but it is in the majority",
                 (unsigned)node, (unsigned)reach.reached, (unsigned)reach.total);
 }
@@ -311,8 +311,9 @@ static void judge_restart_in_cut(struct br_run *run, uint32_t node, struct past 
         !reach.is_cut_off && bruit_engine_module(engine, &bruit_kv_module) != NULL && bruit_kv_is_synced(engine);
     uint32_t unheard = past->resumes_cut && answers_as_majority ? count_unheard(run, node, engine) : 0;
     if (unheard > 0 && 2 * reach.reached <= reach.total + 2 * unheard)
-        br_run_find(run, &br_check_minority, "n%u has restarted in a cut, and takes %u lost members for reached",
-                    (unsigned)node, (unsigned)unheard);
+        br_run_find_hint(run, &br_check_minority, BR_OUTCOME_STUCK,
+                         "n%u has restarted in a cut, and takes %u lost members for reached", (unsigned)node,
+                         (unsigned)unheard);
 }
 
 /* A minority "keeps them in its list, even beyond reconnect_timeout", and so does one that is yet to notice the cut. */
@@ -321,8 +322,8 @@ static void judge_memory_of_the_lost(struct br_run *run, uint32_t node)
     for (uint32_t i = 0; i < run->count && judged_engine(run, node) != NULL; i++) {
         const struct br_truth_pair *pair = br_truth_pair(run, node, i);
         if (pair->must_count && pair->is_erased && !pair->lists)
-            br_run_find(run, &br_check_minority, "n%u has no majority, and has forgotten n%u beyond the cut",
-                        (unsigned)node, (unsigned)i);
+            br_run_find_hint(run, &br_check_minority, BR_OUTCOME_STUCK,
+                             "n%u has no majority, and has forgotten n%u beyond the cut", (unsigned)node, (unsigned)i);
     }
 }
 
@@ -346,7 +347,7 @@ static void look_at_minority(struct br_run *run, void *state)
             continue;
         br_run_applies(run, &br_check_minority);
         if (!bruit_is_cut_off(engine))
-            br_run_find(run, &br_check_minority,
+            br_run_find_hint(run, &br_check_minority, BR_OUTCOME_STUCK,
                         "n%u has been without a majority since %.1f s, and does not say that it is cut off",
                         (unsigned)node, (double)since / 1e9);
     }

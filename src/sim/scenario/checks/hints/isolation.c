@@ -59,7 +59,7 @@ static void look(struct br_run *run, void *state)
         br_run_applies(run, &br_check_isolation);
         size_t others = bruit_member_alive_count(bruit_sim_engine(run->sim, i)) - 1;
         if (others > 0)
-            br_run_find(run, &br_check_isolation,
+            br_run_find_hint(run, &br_check_isolation, BR_OUTCOME_STUCK,
                         "n%u has had no network for %.0f s, and still takes %zu others for alive",
                         (unsigned)i, (double)(now - excused[i]) / 1e9, others);
     }

@@ -8,7 +8,7 @@
  * instead of failed".
  */
 #include "base/time.h"
-#include "sim/scenario/checks/ends.h"
+#include "sim/scenario/checks/hints/ends.h"
 
 #include <bruit/status.h>
 
@@ -25,8 +25,9 @@ static void judge_join(struct br_run *run, void *state, uint32_t node, uint32_t 
     if (change == BRUIT_MEMBER_JOIN && is_witness_of_end(run, node, about) &&
         br_truth_is_sure_of_end(run, node, about) &&
         br_truth_has_lasted(run, run->nodes[about].stopped, NEWS_IN_FLIGHT))
-        br_run_find(run, &br_check_revival, "n%u reports that n%u has joined, although it saw it end %.1f s ago",
-                    (unsigned)node, (unsigned)about, (double)(br_run_now(run) - run->nodes[about].stopped) / 1e9);
+        br_run_find_hint(run, &br_check_revival, BR_OUTCOME_WRONG,
+                         "n%u reports that n%u has joined, although it saw it end %.1f s ago", (unsigned)node,
+                         (unsigned)about, (double)(br_run_now(run) - run->nodes[about].stopped) / 1e9);
 }
 
 static void look_for_the_ended(struct br_run *run, void *state)
@@ -119,7 +120,7 @@ static void look_at_restart(struct br_run *run, struct restart *restart, uint32_
     br_run_applies(run, &br_check_restarts);
     uint32_t failures_min = restart->is_watched && run->truth->nodes[subject].watches;
     if (restart->failures < failures_min || restart->failures > 1 || restart->joins != restart->failures)
-        br_run_find(run, &br_check_restarts,
+        br_run_find_hint(run, &br_check_restarts, BR_OUTCOME_WRONG,
                     "n%u has crashed once and is back; n%u has reported %u failures and %u joins",
                     (unsigned)subject, (unsigned)observer, (unsigned)restart->failures, (unsigned)restart->joins);
 }
@@ -131,8 +132,9 @@ static void look_at_announcement(struct br_run *run, uint32_t observer, uint32_t
         run->truth->nodes[observer].watches && run->truth->nodes[subject].watches &&
         run->weakest.probe_interval != 0 && br_truth_holds_announcement(run, observer, subject) &&
         br_truth_has_lasted(run, br_truth_known_since(run, observer, subject), br_truth_two_rounds(run)))
-        br_run_find(run, &br_check_restarts, "n%u still waits for the restart of n%u, which is long back",
-                    (unsigned)observer, (unsigned)subject);
+        br_run_find_hint(run, &br_check_restarts, BR_OUTCOME_WRONG,
+                         "n%u still waits for the restart of n%u, which is long back", (unsigned)observer,
+                         (unsigned)subject);
 }
 
 static void look_at_restarts(struct br_run *run, void *state)

@@ -10,7 +10,7 @@
  */
 #include "base/time.h"
 #include "codec/addr.h"
-#include "sim/scenario/checks/ends.h"
+#include "sim/scenario/checks/hints/ends.h"
 
 #include <bruit/status.h>
 
@@ -195,8 +195,9 @@ static void judge_cause(struct br_run *run, void *state, uint32_t observer, uint
     br_run_applies(run, &br_check_causes);
     const char *objection = refute(run, cause, *facts_of(run, state, observer, subject));
     if (objection != NULL)
-        br_run_find(run, &br_check_causes, "n%u reports that n%u failed with the cause \"%s\", but %s",
-                    (unsigned)observer, (unsigned)subject, bruit_cause_text(cause), objection);
+        br_run_find_hint(run, &br_check_causes, BR_OUTCOME_WRONG,
+                         "n%u reports that n%u failed with the cause \"%s\", but %s", (unsigned)observer,
+                         (unsigned)subject, bruit_cause_text(cause), objection);
 }
 
 static void on_told(struct br_run *run, void *state, uint32_t node, const struct br_told_change *told)
@@ -292,12 +293,12 @@ static void judge_change(struct br_run *run, void *state, uint32_t node, uint32_
     if (change == BRUIT_MEMBER_LEAVE && run->nodes[about].forced_out == 0 &&
         (!run->truth->nodes[about].has_ever_left ||
          (knows_life_that_stays(run, state, node, about) && lists_as_left(run, node, about))))
-        br_run_find(run, &br_check_causes, "n%u reports that n%u left, which that process never did", (unsigned)node,
-                    (unsigned)about);
+        br_run_find_hint(run, &br_check_causes, BR_OUTCOME_WRONG,
+                         "n%u reports that n%u left, which that process never did", (unsigned)node, (unsigned)about);
     if (change == BRUIT_MEMBER_FAILED && run->nodes[about].has_left && !br_truth_runs(run, about) &&
         br_truth_saw_end(run, node, about) && !has_goodbye_gone_astray(run, node, about))
-        br_run_find(run, &br_check_causes, "n%u reports that n%u failed, although it saw it leave", (unsigned)node,
-                    (unsigned)about);
+        br_run_find_hint(run, &br_check_causes, BR_OUTCOME_WRONG,
+                         "n%u reports that n%u failed, although it saw it leave", (unsigned)node, (unsigned)about);
 }
 
 static bruit_time time_to_learn(const struct br_run *run, uint32_t observer, uint32_t subject)
@@ -356,9 +357,9 @@ static void look_at_causes(struct br_run *run, void *state)
         for (uint32_t subject = 0; subject < run->count && br_run_is_member(run, observer); subject++) {
             struct bruit_status_member member;
             if (overlooks_closed_link(run, observer, subject))
-                br_run_find(run, &br_check_causes, "n%u still lists n%u, whose crash closed their link %.1f s ago",
-                            (unsigned)observer, (unsigned)subject,
-                            (double)(br_run_now(run) - run->nodes[subject].stopped) / 1e9);
+                br_run_find_hint(run, &br_check_causes, BR_OUTCOME_WRONG,
+                                 "n%u still lists n%u, whose crash closed their link %.1f s ago", (unsigned)observer,
+                                 (unsigned)subject, (double)(br_run_now(run) - run->nodes[subject].stopped) / 1e9);
             if (!is_witness_of_end(run, observer, subject) ||
                 bruit_status_find(bruit_sim_engine(run->sim, observer), bruit_sim_name(run->sim, subject),
                                   &member) != 0)
@@ -366,10 +367,11 @@ static void look_at_causes(struct br_run *run, void *state)
             br_run_applies(run, &br_check_causes);
             const char *truth = contradict(run, observer, subject, &member);
             if (truth != NULL)
-                br_run_find(run, &br_check_causes, "n%u shows n%u as %s%s%s, but it %s %.1f s ago",
-                            (unsigned)observer, (unsigned)subject, bruit_status_text(member.status),
-                            member.cause == BRUIT_CAUSE_NONE ? "" : ", ", bruit_cause_text(member.cause), truth,
-                            (double)(br_run_now(run) - run->nodes[subject].stopped) / 1e9);
+                br_run_find_hint(run, &br_check_causes, BR_OUTCOME_WRONG,
+                                 "n%u shows n%u as %s%s%s, but it %s %.1f s ago", (unsigned)observer, (unsigned)subject,
+                                 bruit_status_text(member.status), member.cause == BRUIT_CAUSE_NONE ? "" : ", ",
+                                 bruit_cause_text(member.cause), truth,
+                                 (double)(br_run_now(run) - run->nodes[subject].stopped) / 1e9);
         }
 }
 

@@ -8,7 +8,7 @@
  * It also ends when a later join intent takes the leave back: a node that still hands over refutes a force-leave.
  * An observer that knows only an earlier process of the node may report the end of that one.
  */
-#include "sim/scenario/checks/ends.h"
+#include "sim/scenario/checks/hints/ends.h"
 
 #include <bruit/status.h>
 
@@ -97,8 +97,9 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
         uint32_t about = bruit_sim_named(run->sim, failed->name);
         if (about != BRUIT_SIM_NOBODY && *has_heard(run, state, node, about) && !run->nodes[about].is_odd &&
             !run->is_forgeable && !knows_only_predecessor(run, state, node, about))
-            br_run_find(run, &br_check_departure, "n%u reports that n%u failed, although it heard it leave",
-                        (unsigned)node, (unsigned)about);
+            br_run_find_hint(run, &br_check_departure, BR_OUTCOME_WRONG,
+                             "n%u reports that n%u failed, although it heard it leave", (unsigned)node,
+                             (unsigned)about);
     }
 }
 

@@ -199,15 +199,9 @@ static void finish(struct br_run *run, void *state)
             return;
         most = probes.wrong_verdicts > most ? probes.wrong_verdicts : most;
     }
-    br_run_find(
-        run, &br_check_watching,
+    br_run_find_hint(run, &br_check_watching, BR_OUTCOME_WRONG,
         "members that a majority could reach have failed %u times with watching, and at most %u times without",
         (unsigned)wrong, (unsigned)most);
-}
-
-int br_run_measure_probes(const struct br_scenario *scenario, struct br_detection *out)
-{
-    return measure_probes(scenario, 0, out);
 }
 
 const struct br_check br_check_watching = {

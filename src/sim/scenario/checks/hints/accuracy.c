@@ -157,9 +157,9 @@ static void on_told(struct br_run *run, void *state, uint32_t node, const struct
         return;
     bool has_announced = run->nodes[told->about].has_announced ||
                          (run->truth != NULL && run->truth->nodes[told->about].is_quiet_restart);
-    br_run_find(run, &br_check_accuracy, "n%u was told that n%u failed, which %s", (unsigned)node,
-                (unsigned)told->about,
-                has_announced ? "announced its restart and was not late" : "runs, and which no majority has lost");
+    br_run_find_hint(run, &br_check_accuracy, BR_OUTCOME_WRONG, "n%u was told that n%u failed, which %s",
+                     (unsigned)node, (unsigned)told->about,
+                     has_announced ? "announced its restart and was not late" : "runs, and which no majority has lost");
 }
 
 static void look(struct br_run *run, void *state)
