@@ -294,7 +294,7 @@ func writeError(done C.struct_bruit_kv_done) error {
 		return nil
 	case ErrTimeout:
 		return fail(code, "%d of %d members hold the write; it goes on spreading "+
-			"(none counts in the place of a member with a disk, even of a failed one)", done.held, done.wanted)
+			"(none counts in the place of a live member with a disk)", done.held, done.wanted)
 	case ErrBusy:
 		return fail(code, "the disk has not answered in time; the write spreads if it does")
 	default:

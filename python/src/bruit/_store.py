@@ -184,7 +184,7 @@ class Store(LocalStore):
         error, held = await self._inbox.result("written", request, cancel="forget write")
         if -error == lib.BRUIT_ETIMEOUT:
             raise Timeout(f"only {held} of {how.ack} members hold the write of {key!r}; it continues to spread "
-                          "(none counts in the place of a member with a disk, even of a failed one)")
+                          "(none counts in the place of a live member with a disk)")
         if -error == lib.BRUIT_EBUSY:
             raise Timeout(f"our disk has not taken the write of {key!r} in time; it spreads when the disk answers")
         check(-error, f"the write of {key!r} spreads from memory, but our disk has failed or is full: check data_dir")

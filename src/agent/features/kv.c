@@ -236,7 +236,7 @@ static const char *explain_uncounted(const struct bruit_engine *engine, uint32_t
     struct bruit_kv_stat stat;
     if (bruit_kv_stat(engine, &stat) != 0 || stat.peers + 1 < wanted)
         return "";
-    return ". Members with a disk must confirm first, also failed ones until \"bruit force-leave\" removes them";
+    return ". Live members with a disk must confirm first: \"bruit doctor\" shows one that is silent or has a bad disk";
 }
 
 /* The answer to a finished write. It reports a shortfall in the body, because the write has happened nevertheless. */

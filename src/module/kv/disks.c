@@ -55,15 +55,18 @@ bool br_kv_lacks_disk(const struct br_kv *kv, bruit_node node)
            !bruit_member_has_trait(engine, node, BRUIT_TRAIT_DISK);
 }
 
+/* A member that has announced a restart is listed as alive until it fails, which takes longer than a write waits. */
+bool br_kv_counts_as_disk(const struct br_kv *kv, bruit_node node)
+{
+    bool is_self = node == bruit_member_self(bruit_host_engine(kv->host));
+    return !br_kv_lacks_disk(kv, node) && (is_self || !br_host_is_restarting(kv->host, node));
+}
+
 uint32_t br_kv_disks_count(const struct br_kv *kv, uint32_t most)
 {
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    struct bruit_member member;
-    uint32_t count = 0;
-    for (bruit_node node = 0; count < most && (node = bruit_member_next(engine, node)) != 0;)
-        count += bruit_member_has_trait(engine, node, BRUIT_TRAIT_DISK) &&
-                 bruit_member_get(engine, node, &member) == 0 && member.state != BRUIT_LEFT;
-    for (uint32_t i = 0; count < most && i < kv->disks.absent_count; i++)
-        count += is_disk_absent(kv, br_buf_bytes(kv->disks.absent[i]));
+    uint32_t count = bruit_member_has_trait(engine, bruit_member_self(engine), BRUIT_TRAIT_DISK);
+    for (bruit_node node = 0; count < most && (node = br_kv_next_peer(kv, node)) != 0;)
+        count += bruit_member_has_trait(engine, node, BRUIT_TRAIT_DISK) && br_kv_counts_as_disk(kv, node);
     return count;
 }

@@ -19,7 +19,9 @@ void br_kv_disks_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 
 /* Members of older releases do not say whether they have a disk, and count as if they had one. */
 bool br_kv_lacks_disk(const struct br_kv *kv, bruit_node node);
-/* Counts the members with a disk that have not left, ourselves included, up to `most`. */
+/* Does a copy at this live member count as one on a disk? Not once it has announced a restart. */
+bool br_kv_counts_as_disk(const struct br_kv *kv, bruit_node node);
+/* Counts the live members that have a disk and count so, ourselves included, up to `most` > 0. */
 uint32_t br_kv_disks_count(const struct br_kv *kv, uint32_t most);
 
 #endif

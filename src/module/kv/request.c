@@ -7,7 +7,7 @@
  * and then keeps to them. At the timeout the program is told how many hold the write.
  *
  * A copy in memory does not survive a power cut. So members without a disk, the writer among them, count only as far
- * as the cluster has fewer than k members with one.
+ * as fewer than k live members have one. Each round counts anew, because members come and go while a write waits.
  *
  *     state       event                                       next state
  *     STORING     the write is durable, and needs holders     ASKING
@@ -46,7 +46,8 @@ struct br_kv_request {
     enum request_state state;
     uint32_t wanted;
     uint32_t held;
-    uint32_t memory_places; /* how many more members without a disk may count in `held` */
+    uint32_t memory_places; /* how many members without a disk may count in `held` */
+    uint32_t in_memory;     /* how many do */
     uint32_t round;
     int error; /* REPORTING */
     struct br_kv_dot dot;
@@ -170,7 +171,7 @@ static void report_result(struct br_kv *kv, struct br_kv_request *r, int error)
 
 static bool would_count(const struct br_kv *kv, const struct br_kv_request *r, bruit_node node)
 {
-    return r->memory_places > 0 || !br_kv_lacks_disk(kv, node);
+    return r->in_memory < r->memory_places || br_kv_counts_as_disk(kv, node);
 }
 
 static void count_holder(const struct br_kv *kv, struct br_kv_request *r, bruit_node node)
@@ -178,7 +179,24 @@ static void count_holder(const struct br_kv *kv, struct br_kv_request *r, bruit_
     if (!would_count(kv, r, node))
         return;
     r->held++;
-    r->memory_places -= br_kv_lacks_disk(kv, node);
+    r->in_memory += !br_kv_counts_as_disk(kv, node);
+}
+
+/* Forgets the members that are gone, and counts those that hold the write against the disks that are live now. */
+static void recount_holders(const struct br_kv *kv, struct br_kv_request *r)
+{
+    uint32_t kept = 0;
+    r->held = r->in_memory = 0;
+    r->memory_places = r->wanted - br_kv_disks_count(kv, r->wanted);
+    count_holder(kv, r, bruit_member_self(bruit_host_engine(kv->host)));
+    for (uint32_t i = 0; i < r->asked_count; i++) {
+        if (!bruit_host_is_peer(kv->host, r->asked[i].node))
+            continue;
+        if (r->asked[i].answer == HOLDS)
+            count_holder(kv, r, r->asked[i].node);
+        r->asked[kept++] = r->asked[i];
+    }
+    r->asked_count = kept;
 }
 
 static bool was_asked(const struct br_kv_request *r, bruit_node node)
@@ -260,7 +278,11 @@ static bruit_time transfer_time(const struct br_kv_request *r)
 static void ask_holders(struct br_kv *kv, struct br_kv_request *r)
 {
     BR_ASSERT(r->state == ASKING);
-    BR_ASSERT(r->held < r->wanted);
+    recount_holders(kv, r);
+    if (r->held >= r->wanted) {
+        report_result(kv, r, 0);
+        return;
+    }
     bruit_time now = br_kv_now(kv);
     bruit_time duration = br_time_min((ROUND_MIN + 3 * kv->requests.answer_time) << r->round, ASK_AGAIN);
     r->retry_at = br_time_add(now, duration);
@@ -268,7 +290,7 @@ static void ask_holders(struct br_kv *kv, struct br_kv_request *r)
     for (uint32_t i = 0; i < r->asked_count; i++) {
         struct br_kv_holder *holder = &r->asked[i];
         bool is_late = holder->asked_at != BRUIT_NEVER;
-        if (holder->answer != SILENT || !bruit_host_is_peer(kv->host, holder->node))
+        if (holder->answer != SILENT)
             continue;
         if (is_late)
             set_responder(kv, holder->node, false);
@@ -297,9 +319,6 @@ void br_kv_request_durable(struct br_kv *kv, uint32_t number, struct br_kv_dot d
         report_result(kv, r, error);
         return;
     }
-    r->held = 0;
-    r->memory_places = r->wanted - br_kv_disks_count(kv, r->wanted);
-    count_holder(kv, r, bruit_member_self(bruit_host_engine(kv->host)));
     r->asked = br_alloc_array(kv->alloc, ASKED_MAX, sizeof *r->asked);
     r->asked_capacity = r->asked == NULL ? 0 : ASKED_MAX;
     r->item = br_buf_hold(item);

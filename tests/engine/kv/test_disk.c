@@ -1164,47 +1164,81 @@ static void test_a_store_without_its_context_deletes_only_what_it_has_deleted(vo
     world_free(w);
 }
 
-static int write_to_two(struct world *w, uint32_t writer)
+static int write_to_two(struct world *w, uint32_t writer, bruit_time timeout)
 {
-    struct bruit_kv_write how = {.struct_size = sizeof how, .ack = 2};
+    struct bruit_kv_write how = {.struct_size = sizeof how, .ack = 2, .ack_timeout = timeout};
     uint32_t request;
     assert_int_equal(kv_put_how(w, writer, "k", "v", &how, &request), 0);
-    world_run(w, 6 * S);
+    world_run(w, timeout + 100 * MS);
     return kv_done(writer, request)->error;
 }
 
-/* n0 and n1 have disks. While n1 is away, no copy in memory takes its place, until the operator gives it up. */
-static void test_the_disk_of_a_failed_member_counts_until_it_is_removed(void **state)
+/* The first `disks` of five members have a disk. */
+static struct world *start_with_disks(uint32_t disks)
 {
-    (void)state;
     struct world *w = kv_world(1);
-    uint32_t request;
     kv_options = NULL;
     w->has_disks = true;
+    w->config.watch = BRUIT_WATCH_ON; /* else nobody hears of a restart */
     for (uint32_t i = 0; i < 5; i++) {
-        w->config.has_store = i < 2;
+        w->config.has_store = i < disks;
         kv_start(w, world_add(w));
     }
     assert_true(world_wait_all_alive(w, 10 * S));
     world_run(w, 10 * S);
-    world_kill(w, 4);
-    for (int round = 0; round < 2; round++) {
-        if (round > 0) {
-            kv_restart(w, 1, 0);
-            world_run(w, 10 * S);
-            assert_int_equal(write_to_two(w, 2), 0);
+    return w;
+}
+
+static void test_no_write_waits_for_the_disk_of_a_member_that_has_failed_left_or_restarts(void **state)
+{
+    (void)state;
+    for (unsigned variant = 0; variant < 6; variant++) {
+        uint32_t gone = variant / 3;
+        struct world *w = start_with_disks(gone + 1);
+        if (variant % 3 > 0) {
+            enum bruit_stop_kind kind = variant % 3 == 1 ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART;
+            assert_int_equal(bruit_stop(w->nodes[gone].engine, kind, 5 * S, 5 * S, w->now), 0);
+            world_settle(w, gone);
         }
-        world_kill(w, 1);
+        world_run(w, 2 * S);
+        world_kill(w, gone);
+        world_run(w, variant % 3 == 0 ? 20 * S : 0);
+        assert_int_equal(write_to_two(w, 3, S), 0);
         world_run(w, 300 * S);
-        assert_int_equal(world_state(w, 0, 1), WORLD_UNKNOWN);
-        assert_int_equal(br_kv_disks_count(br_kv_of(w->nodes[0].engine), BRUIT_KV_ACK_MAX), 2); /* each once */
-        assert_int_equal(write_to_two(w, 0), BRUIT_ETIMEOUT);
-        assert_int_equal(write_to_two(w, 2), BRUIT_ETIMEOUT);
+        assert_int_equal(write_to_two(w, 3, S), 0);
+        kv_restart(w, gone, 4);
+        world_run(w, 10 * S);
+        w->nodes[gone].disk_error = BRUIT_EIO; /* it counts again */
+        assert_int_equal(write_to_two(w, 3, S), BRUIT_ETIMEOUT);
+        world_free(w);
     }
-    assert_int_equal(bruit_force_leave(w->nodes[0].engine, world_bytes("n1"), false, &request, w->now), 0);
-    world_settle(w, 0);
-    world_run(w, 5 * S);
-    assert_int_equal(write_to_two(w, 2), 0);
+}
+
+static void test_a_write_goes_on_without_a_disk_whose_member_fails_meanwhile(void **state)
+{
+    (void)state;
+    for (uint32_t disks = 1; disks <= 2; disks++) {
+        struct world *w = start_with_disks(disks);
+        world_pause(w, 0);
+        assert_int_equal(write_to_two(w, 3, S), BRUIT_ETIMEOUT); /* a live member with a disk is waited for */
+        assert_int_equal(write_to_two(w, 3, 30 * S), 0);
+        world_free(w);
+    }
+}
+
+/* n0 confirms and crashes. Its copy must not stand in for that on the live disk of n1, which fails to store it. */
+static void test_a_holder_that_has_failed_does_not_count_for_a_live_disk(void **state)
+{
+    (void)state;
+    struct world *w = start_with_disks(2);
+    struct bruit_kv_write how = {.struct_size = sizeof how, .ack = 2, .ack_timeout = 30 * S};
+    uint32_t request;
+    w->nodes[1].disk_error = BRUIT_EIO;
+    assert_int_equal(kv_put_how(w, 3, "k", "v", &how, &request), 0);
+    world_run(w, S);
+    world_kill(w, 0);
+    world_run(w, 31 * S);
+    assert_int_equal(kv_done(3, request)->error, BRUIT_ETIMEOUT);
     world_free(w);
 }
 
@@ -1212,7 +1246,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_store_without_its_context_deletes_only_what_it_has_deleted),
-        cmocka_unit_test(test_the_disk_of_a_failed_member_counts_until_it_is_removed),
+        cmocka_unit_test(test_no_write_waits_for_the_disk_of_a_member_that_has_failed_left_or_restarts),
+        cmocka_unit_test(test_a_write_goes_on_without_a_disk_whose_member_fails_meanwhile),
+        cmocka_unit_test(test_a_holder_that_has_failed_does_not_count_for_a_live_disk),
         cmocka_unit_test(test_members_without_a_disk_do_not_stand_in_for_disks),
         cmocka_unit_test(test_nothing_is_told_before_it_is_durable),
         cmocka_unit_test(test_a_write_that_was_not_durable_never_happened),
