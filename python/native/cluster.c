@@ -91,6 +91,8 @@ static int find_owners(struct br_py_context *c)
     bruit_node owners[BRUIT_OWNERS_MAX];
     BR_ASSERT(c->call->number <= BRUIT_OWNERS_MAX);
     int count = bruit_owner_find(c->engine, c->call->name, owners, (size_t)c->call->number);
+    if (count == BRUIT_EBUSY)
+        (void)snprintf(c->why, sizeof c->why, "this member has not joined yet: call kv.wait_synced() first");
     for (int i = 0; i < count; i++)
         (void)pack_node(c, owners[i]); /* leaves out a member that was just pruned */
     return count < 0 ? count : 0;

@@ -72,12 +72,15 @@ async def test_a_join_in_the_background_waits_for_its_seed(caplog: pytest.LogCap
             await web.join(NOBODY, timeout=0.05)
         with pytest.raises(bruit.Unsynced):
             web.kv.get("color")
+        with pytest.raises(bruit.Unsynced, match="has not joined"):
+            web.owners("job")
         with pytest.raises(bruit.Timeout, match="has not got"):
             await web.kv.wait_synced(0.01)
         async with member("seed", bind=address) as seed:
             await seed.wait(2)
             await web.kv.wait_synced()
             assert web.kv.get("color") is None
+            assert web.owners("job") == seed.owners("job")
 
 
 async def test_a_join_in_the_background_is_not_content_with_itself(caplog: pytest.LogCaptureFixture) -> None:
@@ -99,6 +102,22 @@ async def test_a_member_with_seeds_is_unsynced_from_the_moment_that_it_listens()
         async with web:
             assert seen == [False]
             await web.kv.wait_synced(10)
+
+
+async def test_two_of_three_seeds_start_and_are_deployed_without_the_third() -> None:
+    seeds = [f"{HOST}:17949", f"{HOST}:17950", NOBODY]
+
+    async def start(number: int) -> bruit.Member:
+        return await member(f"web{number}", bind=seeds[number], join=seeds, join_timeout=15).start()
+
+    first, second = await asyncio.gather(start(0), start(1))
+    assert first.kv.get("flag") is None and second.kv.get("flag") is None
+    await second.wait(2)
+    await first.kv.put("flag", "on", ack=2)
+    await first.leave()
+    first = await start(0)
+    await until(lambda: first.kv.get("flag") == b"on")
+    await asyncio.gather(first.close(), second.close())
 
 
 async def test_a_malformed_seed_fails_also_in_the_background() -> None:

@@ -30,8 +30,8 @@ void br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t chang
     br_view_note(&engine->core.view, slot, changes);
     if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_UPDATED) && br_view_is_live(&engine->core.view, slot))
         br_seeds_member_joined(engine, slot);
-    else if (changes & BRUIT_CHANGE_FAILED)
-        br_seeds_member_failed(engine, slot);
+    else if (changes & (BRUIT_CHANGE_FAILED | BRUIT_CHANGE_LEFT))
+        br_seeds_member_gone(engine, slot, changes & BRUIT_CHANGE_FAILED);
     br_absent_review(engine, slot);
     br_hosts_told(engine, slot, changes);
 }

@@ -3,7 +3,7 @@
  *
  *     search/attempts.c   joins that the program has not asked for: of remembered members, and of one that pings us
  *     search/obstacles.c  seeds that refuse us, and lookups without an answer
- *     search/unheard.c    seeds that have not answered
+ *     search/unheard.c    which seeds have answered, and which have not
  *     search/census.c     finds the bruit members among those that a Serf agent has listed
  */
 #ifndef BR_ENGINE_SEARCH_H
@@ -25,13 +25,22 @@ struct br_noted_obstacle {
     bool is_refusal; /* until that address gives another answer, also beyond `until` */
 };
 
-/* As with obstacles, the next round finds those again that have no room. */
-#define BR_UNHEARD_SEEDS_MAX 8
+/* As with obstacles, the next round finds those again that have no room. Each join of a member searches them. */
+#define BR_ASKED_SEEDS_MAX 512
 
-struct br_unheard_seed {
+/* In the order of their weight: the first make way when there is no room. */
+enum br_seed_state {
+    BR_SEED_APART,  /* it has answered, and is no live member */
+    BR_SEED_MET,    /* it is a live member, or has led to one */
+    BR_SEED_DOWN,   /* its port is closed */
+    BR_SEED_ASKED,  /* for the first time, and without a result so far */
+    BR_SEED_SILENT,
+};
+
+struct br_asked_seed {
     struct bruit_addr addr;
-    bruit_time until;
-    bool is_down;
+    bruit_time since; /* its last result */
+    enum br_seed_state state;
 };
 
 struct br_census {
@@ -58,7 +67,8 @@ struct br_search {
     struct br_noted_obstacle *obstacles; /* owned; BR_OBSTACLES_MAX of them, or NULL before the first */
     bool has_looked_up;                  /* some lookup has ended */
 
-    struct br_unheard_seed *unheard; /* owned; BR_UNHEARD_SEEDS_MAX of them, or NULL before the first */
+    struct br_asked_seed *asked; /* owned */
+    uint32_t asked_count, asked_capacity;
 
     struct br_census census;
 };
@@ -90,12 +100,14 @@ void br_obstacles_fini(struct bruit_engine *engine);
 
 /* ---- search/unheard.c ---- */
 
-/* A seed is silent, or down. `addr` is unmapped. */
-void br_unheard_note(struct bruit_engine *engine, const struct bruit_addr *addr, bool is_down);
+/* `addr` is unmapped. BR_SEED_ASKED replaces no earlier result. */
+void br_unheard_note(struct bruit_engine *engine, const struct bruit_addr *addr, enum br_seed_state state);
 /* A join or a look has ended. */
 void br_unheard_note_contact(struct bruit_engine *engine, const struct br_stream *stream, int error);
 /* We know of a live member by more than hearsay. */
 void br_unheard_note_member(struct bruit_engine *engine, uint32_t slot);
+/* A member has failed or left. */
+void br_unheard_note_gone(struct bruit_engine *engine, uint32_t slot);
 void br_unheard_fini(struct bruit_engine *engine);
 
 /* ---- search/census.c ---- */

@@ -91,17 +91,6 @@ void br_seeds_member_joined(struct bruit_engine *engine, uint32_t slot)
         note_member(engine, slot);
 }
 
-/*
- * A seed is not asked while it is listed as live, perhaps only on the word of a Serf agent, which hides whether it has
- * a store. The next round would find it silent too late.
- */
-void br_seeds_member_failed(struct bruit_engine *engine, uint32_t slot)
-{
-    struct bruit_addr addr = br_core_addr(&engine->core, slot);
-    if (engine->core.view.capabilities[slot] == 0 && find_seed(&engine->seeds, &addr) != NULL)
-        br_unheard_note(engine, &addr, false);
-}
-
 static void note_members(struct bruit_engine *engine)
 {
     const struct br_view *view = &engine->core.view;
@@ -110,12 +99,10 @@ static void note_members(struct bruit_engine *engine)
             note_member(engine, slot);
 }
 
-/* Did the seed lead to a member that is live at another address: by a proxy, or as its second address? */
-static bool is_alias(const struct br_core *core, const struct br_seed *seed)
+/* Is the member that was last seen through this seed live? */
+static bool leads_to_member(const struct br_core *core, const struct br_seed *seed)
 {
-    if (seed->last_seen.addr.size == 0 || br_addr_equal(&seed->last_seen.addr, &seed->addr))
-        return false;
-    for (uint32_t slot = 1; slot < core->view.used; slot++) {
+    for (uint32_t slot = 1; seed->last_seen.addr.size != 0 && slot < core->view.used; slot++) {
         if (!br_view_is_listed(&core->view, slot) || !br_view_is_live(&core->view, slot))
             continue;
         struct bruit_addr addr = br_core_addr(core, slot);
@@ -123,6 +110,12 @@ static bool is_alias(const struct br_core *core, const struct br_seed *seed)
             return true;
     }
     return false;
+}
+
+/* Did the seed lead to a member that is live at another address: by a proxy, or as its second address? */
+static bool is_alias(const struct br_core *core, const struct br_seed *seed)
+{
+    return !br_addr_equal(&seed->last_seen.addr, &seed->addr) && leads_to_member(core, seed);
 }
 
 /* ---- time ---- */
@@ -144,6 +137,18 @@ static void arm_round(struct bruit_engine *engine)
     seeds->round_at = br_time_add(engine->core.now, pause - br_rng_time_below(&seeds->rng, pause / 2));
 }
 
+/*
+ * A seed is not asked while it is listed as live, perhaps only on the word of a Serf agent, which hides whether it has
+ * a store. The next round would find it silent too late.
+ */
+void br_seeds_member_gone(struct bruit_engine *engine, uint32_t slot, bool has_failed)
+{
+    struct bruit_addr addr = br_core_addr(&engine->core, slot);
+    br_unheard_note_gone(engine, slot);
+    if (has_failed && engine->core.view.capabilities[slot] == 0 && find_seed(&engine->seeds, &addr) != NULL)
+        br_unheard_note(engine, &addr, BR_SEED_SILENT);
+}
+
 static void begin_seed_round(struct bruit_engine *engine)
 {
     struct br_seeds *seeds = &engine->seeds;
@@ -160,7 +165,9 @@ static void begin_seed_round(struct bruit_engine *engine)
     arm_round(engine);
 }
 
-/* A proxy may lead to another part of the cluster next time. One look a round by the whole cluster finds that out. */
+/*
+ * A proxy may lead to another part of the cluster next time. One look a round by the whole cluster finds that out.
+ */
 static bool needs_look(struct bruit_engine *engine, const struct br_seed *seed)
 {
     uint32_t live = br_view_live_count(&engine->core.view);
@@ -177,6 +184,8 @@ static void look_at(struct bruit_engine *engine, struct br_seed *seed)
         look.expected = seed->last_seen;
     seed->is_looking = br_stream_look(engine, &seed->addr, &look) == 0; /* without memory: the next round */
     engine->seeds.looks += seed->is_looking;
+    if (seed->is_looking)
+        br_unheard_note(engine, &seed->addr, BR_SEED_ASKED);
 }
 
 static void step(struct bruit_engine *engine)

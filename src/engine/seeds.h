@@ -51,8 +51,8 @@ static inline bruit_time br_seeds_deadline(const struct br_seeds *seeds)
 void br_seeds_tick(struct bruit_engine *engine);
 /* A member has become live. */
 void br_seeds_member_joined(struct bruit_engine *engine, uint32_t slot);
-/* A member has failed. */
-void br_seeds_member_failed(struct bruit_engine *engine, uint32_t slot);
+/* A member has failed or left. */
+void br_seeds_member_gone(struct bruit_engine *engine, uint32_t slot, bool has_failed);
 /* The look at a seed has ended. */
 void br_seeds_looked(struct bruit_engine *engine, const struct bruit_addr *addr, const struct br_look *look,
                      int error, struct bruit_bytes text);

@@ -450,6 +450,8 @@ int br_stream_join(struct bruit_engine *engine, const struct bruit_addr *to, uin
         return BRUIT_ENOMEM;
     stream->request = request;
     stream->index = index;
+    if (!br_join_find(&engine->join, request)->is_attempt) /* an attempt asks no seed */
+        br_unheard_note(engine, &plain, BR_SEED_ASKED);
     return 0;
 }
 

@@ -17,12 +17,14 @@ uint64_t br_kv_count_returning(const struct bruit_engine *engine, struct bruit_b
 bool br_kv_is_too_small(const struct bruit_engine *engine);
 /* Does it hold more than its limits allow? That takes a call of bruit_kv_set_limits(). */
 bool br_kv_is_overfull(const struct bruit_engine *engine);
-/* Do we reach at most half of the members, for however long? */
+/* Do we reach at most half of the members? */
 bool br_kv_is_cut_off(const struct bruit_engine *engine);
 /* Is there a sign that peers have writes which we lack? Unlike BRUIT_KV_BEHIND, being ahead of them does not count. */
 bool br_kv_is_catching_up(const struct bruit_engine *engine);
 /* Has an empty store that founded a cluster met members that it has not compared with? They may be the real cluster. */
 bool br_kv_may_lack_all(const struct bruit_engine *engine);
+/* Is the store unsynced, and the join that the program has announced still to succeed? Also for the owner module. */
+bool br_kv_awaits_join(const struct bruit_engine *engine);
 /* Has the store caught up with its cluster in this life? Beside busy peers, no comparison need have been complete. */
 bool br_kv_has_caught_up(const struct bruit_engine *engine);
 /* Of many members that came at once, the store has compared with a sample. It is catching up until this has run. */

@@ -81,6 +81,17 @@ typedef bool (*br_seed_test_fn)(const struct bruit_engine *engine, const struct 
 /* Leaves out the seeds for which `is_given_up` is true. Cost: a pass over the seeds. */
 enum br_unheard br_host_unheard(const struct bruit_host *host, br_seed_test_fn is_given_up);
 
+/* The addresses of joins and of kept seeds, our own included. */
+struct br_seed_tally {
+    uint32_t count;        /* without those that are silent or closed in another network, such as the other IP family */
+    uint32_t met;          /* they are live members, or have led to one */
+    bruit_time settled_at; /* from then on each has answered, has a closed port, or was silent for 2 s */
+};
+/* Lookups get their 2 s from `since`. Cost: a pass over the seeds for each kept one. */
+struct br_seed_tally br_host_tally_seeds(const struct bruit_host *host, bruit_time since);
+/* When a seed that we had asked last became a member; 0 if none is one. Cost: a pass over the seeds. */
+bruit_time br_host_seed_met_at(const struct bruit_host *host);
+
 /* ---- the census ---- */
 
 /*

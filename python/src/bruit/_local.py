@@ -7,7 +7,7 @@ from typing import Literal, get_args
 
 from ._config import check_meta, choose, encode_tags
 from ._convert import Data, Engine, to_count
-from ._errors import Error, Invalid
+from ._errors import Error, Invalid, Unsynced
 from ._events import Peer
 from ._ffi import lib
 
@@ -81,9 +81,17 @@ class LocalMember:
         return next(iter(self._engine.call("rtt", name)), None)
 
     def owners(self, key: Data, count: int = 1) -> list[Peer]:
-        """Up to `count` live members that own `key`, the first owner first. The tags `weight` and `zone` count."""
+        """Up to `count` live members that own `key`, the first owner first. The tags `weight` and `zone` count.
+
+        Raises Unsynced, as reads of keys do, while a join in the background has not succeeded.
+        """
         count = to_count("count", count, 1, lib.BRUIT_OWNERS_MAX)
-        return [Peer(*fields) for fields in self._engine.call("owners", key, number=count)]
+        try:
+            return [Peer(*fields) for fields in self._engine.call("owners", key, number=count)]
+        except Error as error:
+            if error.code == Unsynced.code:
+                raise Unsynced(f"the owners of {key!r} are unknown, because {error}") from None
+            raise
 
     def publish(self, name: str, value: float | str) -> None:
         """The earlier name of set_number() and set_text(). It sends no message: that is topic(name).publish()."""

@@ -9,7 +9,8 @@ static const struct {
     [BR_CAVEAT_NONE] = {"", "has the cluster's keys"},
     [BR_CAVEAT_CATCHING_UP] = {"catching-up", "is catching up with other members"},
     [BR_CAVEAT_CUT_OFF] = {"cut-off", "is cut off from most members"},
-    [BR_CAVEAT_SEEDS_SILENT] = {"seeds-silent", "has not been synced by a member with the whole state"},
+    [BR_CAVEAT_SEEDS_SILENT] = {"seeds-silent", "has not been synced by a member with the whole state (a seed was "
+                                                "never heard, or a member has failed first)"},
     [BR_CAVEAT_FULL] = {"full", "has an incomplete store, because it has refused keys of other members"},
 };
 
@@ -51,6 +52,6 @@ const char *br_caveat_refuse_copy(enum br_caveat caveat, bool allows_stale)
     if (caveat == BR_CAVEAT_FULL)
         return "ask another agent, or raise the limit that \"bruit kv stat\" names";
     if (caveat == BR_CAVEAT_SEEDS_SILENT && !allows_stale)
-        return "ask another agent, or take what it has with -stale";
+        return "start the missing host or remove it from the seeds, ask another agent, or take what it has with -stale";
     return NULL;
 }

@@ -13,7 +13,7 @@
 enum br_caveat {
     BR_CAVEAT_NONE,
     BR_CAVEAT_CATCHING_UP,
-    BR_CAVEAT_CUT_OFF, /* for as long as the agent is in a minority, also after cut_off_timeout */
+    BR_CAVEAT_CUT_OFF,
     BR_CAVEAT_SEEDS_SILENT,
     BR_CAVEAT_FULL,
 };
@@ -23,6 +23,8 @@ enum br_caveat {
  * to a second after a member has joined, and moments in a busy cluster.
  */
 #define BR_CAVEAT_PATIENCE (5 * BRUIT_SECOND)
+/* The same for BR_CAVEAT_SEEDS_SILENT, which ends a few rounds after the last seed has started. */
+#define BR_CAVEAT_SEED_PATIENCE BRUIT_SECOND
 #define BR_CAVEAT_PAUSE (50 * BRUIT_MILLISECOND)
 
 /* Also begins the comparisons that the store has put off. Afterwards pull outputs; the deadline may have changed. */

@@ -143,11 +143,14 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
     struct br_reply stat;
     enum br_caveat caveat = BR_CAVEAT_NONE;
     int error;
-    for (bruit_time until = br_clock_now() + patience;; br_clock_sleep(BR_CAVEAT_PAUSE)) {
+    for (bruit_time begun = br_clock_now();; br_clock_sleep(BR_CAVEAT_PAUSE)) {
         error = ask_agent(source, &source->flags, "kv-stat", NULL, &stat);
         if (error == 0)
             error = ask_for_caveat(source, cli, stat, &caveat);
-        if (error != 0 || caveat != BR_CAVEAT_CATCHING_UP || br_clock_now() >= until)
+        bruit_time waited = br_clock_now() - begun;
+        bool may_end = caveat == BR_CAVEAT_CATCHING_UP ||
+                       (caveat == BR_CAVEAT_SEEDS_SILENT && waited < BR_CAVEAT_SEED_PATIENCE);
+        if (error != 0 || !may_end || waited >= patience)
             break;
     }
     if (error == 0)

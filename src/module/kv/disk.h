@@ -24,6 +24,8 @@
 #define BR_KV_DELTAS_MAX 256
 /* The number of the record "d" that lives.c writes. Release 0.3 deletes all numbers up to it, so it is a low one. */
 #define BR_KV_LIVES_RECORD 511
+/* The counter in the mark of the last member. It is no enum bruit_kv_limit, so release 0.4 ignores it. */
+#define BR_KV_MARK_LAST 255
 
 enum br_kv_disk_state { BR_KV_DISK_NONE, BR_KV_DISK_WORKING, BR_KV_DISK_FAILED, BR_KV_DISK_RECOVERING };
 
@@ -50,6 +52,7 @@ struct br_kv_disk {
     bool needs_restart;  /* a pending deletion was lost for lack of memory, so recovery would be unsafe */
     bool is_marked;      /* the records say that the store is incomplete */
     uint8_t marked_limit; /* and that it has lacked room at this enum bruit_kv_limit; or 0 */
+    bool is_last;         /* they say that it is complete, and that no other member is left */
 
     uint64_t token;    /* the last operation */
     uint64_t stored;   /* the last durable operation */
@@ -103,6 +106,8 @@ void br_kv_disk_save_context(struct br_kv_disk *disk);
 /* Records that the store is incomplete, or that it no longer is. Without memory the next call tries again. */
 void br_kv_disk_mark_incomplete(struct br_kv_disk *disk);
 void br_kv_disk_mark_complete(struct br_kv_disk *disk);
+/* Records that no other member is left, or that there is one again. */
+void br_kv_disk_mark_last(struct br_kv_disk *disk, bool is_last);
 /* A record of the module, named by one letter. `value.data` NULL deletes it. */
 void br_kv_disk_save_note(struct br_kv_disk *disk, char name, struct bruit_bytes value);
 /*

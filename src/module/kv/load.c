@@ -115,7 +115,14 @@ static int load_gone(struct br_kv *kv, uint32_t index, struct br_reader *r)
         kv->disk.has_lives = true;
         return br_kv_lives_load_earlier(kv, dots, count);
     }
-    if (count == 1 && dots[0].actor == BR_KV_ATTRIBUTE_ACTOR && dots[0].counter < BRUIT_KV_LIMIT_DISK) {
+    if (kv->disk.deltas <= index)
+        kv->disk.deltas = index + 1; /* new records must not overwrite this one */
+    bool is_mark = count == 1 && dots[0].actor == BR_KV_ATTRIBUTE_ACTOR;
+    if (is_mark && dots[0].counter == BR_KV_MARK_LAST) {
+        kv->disk.is_last = true;
+        return 0;
+    }
+    if (is_mark && dots[0].counter < BRUIT_KV_LIMIT_DISK) {
         kv->disk.marked_limit = (uint8_t)dots[0].counter;
         count = 0;
     }
@@ -126,8 +133,6 @@ static int load_gone(struct br_kv *kv, uint32_t index, struct br_reader *r)
         (void)br_kv_context_add(&kv->store.context, dots[i]);
     if (count == 0)
         kv->disk.is_marked = kv->catchup.was_incomplete = true;
-    if (kv->disk.deltas <= index)
-        kv->disk.deltas = index + 1; /* new records must not overwrite this one */
     return 0;
 }
 

@@ -511,6 +511,8 @@ void br_kv_catchup_tick(struct br_kv *kv);
 
 /* Until when the store is held back, or was; 0 if obstacles do not concern it. */
 bruit_time br_kv_obstacle_until(const struct br_kv *kv);
+/* Would it be held back if no peer accepted it? */
+bool br_kv_obstacle_stands(const struct br_kv *kv);
 /* Do we tell our peers BR_KV_HELD_BACK? */
 bool br_kv_obstacle_holds_peers(const struct br_kv *kv);
 /* BR_KV_ACCEPTS or 0. */
@@ -529,6 +531,8 @@ void br_kv_obstacle_warn(struct br_kv *kv);
 /* The member has failed before we had its keys. */
 void br_kv_doubt_note_lost(struct br_kv *kv, bruit_node node);
 void br_kv_doubt_fini(struct br_kv *kv);
+/* Does the disk say that the store is complete, and that all other members have left? */
+bool br_kv_is_last_member(const struct br_kv *kv);
 /* Is the store empty, or is there no proof that its disk was ever complete? */
 bool br_kv_is_newcomer(const struct br_kv *kv);
 /* Do doubts, ours or those of peers, keep this store from founding the cluster? */

@@ -6,6 +6,7 @@
  * many changes at once cost one table. Suspects stay in it, so that a suspicion moves no keys.
  */
 #include "module/host.h"
+#include "module/kv_hidden.h"
 #include "module/owner/map.h"
 
 #include <bruit/error.h>
@@ -132,6 +133,8 @@ int bruit_owner_find(struct bruit_engine *engine, struct bruit_bytes key, bruit_
         return br_module_missing(engine, &bruit_owner_module);
     if (count == 0 || count > BRUIT_OWNERS_MAX)
         return BRUIT_EINVAL;
+    if (br_kv_awaits_join(engine)) /* or we would own every key */
+        return BRUIT_EBUSY;
     int error = refresh(o);
     return error != 0 ? error : (int)br_owner_map_find(&o->map, key, owners, count);
 }

@@ -2,6 +2,7 @@
 #include "module/remembered.h"
 #include "support/kv.h"
 
+#include <bruit/owner.h>
 #include <bruit/seeds.h>
 #include <bruit/status.h>
 
@@ -108,10 +109,12 @@ static void test_newcomers_stay_incomplete_while_a_seed_is_silent(void **state)
     uint32_t a = start_expecting(w), b = start_expecting(w);
     keep_seed_n0_and(w, a, b);
     keep_seed_n0_and(w, b, a);
-    assert_all_wait_and_give_up(w, a, 29 * S, 200 * S);
+    assert_all_wait_and_give_up(w, a, 29 * S, 200 * S); /* one of two seeds is not most of them */
+    kv_put(w, a, "cart", "full");
     uint32_t third = start_expecting(w);
     assert_int_equal(world_join(w, third, a), 0);
-    assert_all_wait_and_give_up(w, third, 29 * S, 5 * S);
+    assert_all_wait_and_give_up(w, third, 0, S); /* it has copied the store of a member that serves */
+    assert_true(kv_has(w, third, "cart", "full"));
     world_resume(w, 0);
     world_run(w, 60 * S);
     for (uint32_t i = a; i < w->count; i++)
@@ -216,6 +219,244 @@ static void test_the_loopback_address_of_a_seed_makes_nobody_wait(void **state)
     assert_true(is_complete(w, a) && is_complete(w, b));
     world_free(w);
 }
+
+/* ---- most of the seeds ---- */
+
+/* Joins n0 up to the node before `count`, and keeps them as seeds unless `is_once`. */
+static void ask_seeds(struct world *w, uint32_t node, uint32_t count, bool is_once)
+{
+    struct bruit_join_target targets[5];
+    struct bruit_seed seeds[5];
+    for (uint32_t i = 0; i < count; i++) {
+        targets[i] = (struct bruit_join_target){.addr = w->nodes[i].addr};
+        seeds[i] = (struct bruit_seed){w->nodes[i].addr, true};
+    }
+    assert_int_equal(bruit_kv_expect_join(w->nodes[node].engine, true, w->now), 0);
+    assert_int_equal(bruit_join(w->nodes[node].engine, targets, count, 0, &(uint32_t){0}, w->now), 0);
+    if (!is_once)
+        assert_int_equal(bruit_seeds_set(w->nodes[node].engine, seeds, count, 0, w->now), 0);
+    world_settle(w, node);
+}
+
+/* Of `count` seeds, the first `absent` have a closed port or a dead host. The others start one after the other. */
+static struct world *start_some_seeds(uint32_t count, uint32_t absent, int dial_error, bool is_once)
+{
+    struct world *w = kv_world(1);
+    for (uint32_t i = 0; i < count; i++)
+        w->nodes[world_add(w)].dial_error = i < absent ? dial_error : 0;
+    for (uint32_t i = absent; i < count; i++) {
+        assert_int_equal(world_start(w, i), 0);
+        ask_seeds(w, i, count, is_once);
+        world_run(w, 20 * MS);
+    }
+    return w;
+}
+
+static void test_most_of_the_seeds_serve_once_the_others_are_closed_or_silent_for_two_seconds(void **state)
+{
+    (void)state;
+    for (unsigned variant = 0; variant < 8; variant++) {
+        uint32_t absent = variant & 1 ? 1 : 2;
+        bool is_silent = variant & 2;
+        struct world *w =
+            start_some_seeds(2 * absent + 1, absent, is_silent ? BRUIT_ETIMEOUT : BRUIT_EREFUSED, variant & 4);
+        if (is_silent)
+            assert_all_wait_and_give_up(w, absent, 1900 * MS, 600 * MS);
+        world_run(w, 500 * MS);
+        for (uint32_t i = absent; i < w->count; i++)
+            assert_true(is_synced(w, i));
+        world_run(w, 300 * S);
+        assert_true(kv_stat(w, absent).has_given_up);
+        world_free(w);
+    }
+}
+
+static void test_half_of_the_seeds_or_fewer_wait_as_a_lone_member_does(void **state)
+{
+    (void)state;
+    for (uint32_t absent = 2; absent <= 3; absent++) {
+        struct world *w = start_some_seeds(absent + 2, absent, BRUIT_EREFUSED, false);
+        assert_all_wait_and_give_up(w, absent, 29 * S, 2 * S);
+        world_free(w);
+    }
+}
+
+/* Hosts never start at the same moment, and a script may take a backup as soon as all are there. */
+static void test_all_are_complete_a_moment_after_the_last_seed_has_come(void **state)
+{
+    (void)state;
+    for (bruit_time delay = 500 * MS; delay < 60 * S; delay *= 3) {
+        struct world *w = start_some_seeds(3, 1, BRUIT_EREFUSED, false);
+        world_run(w, delay);
+        w->nodes[0].dial_error = 0;
+        assert_int_equal(world_start(w, 0), 0);
+        ask_seeds(w, 0, 3, false);
+        world_run(w, 800 * MS);
+        assert_true(is_complete(w, 0) && is_complete(w, 1) && is_complete(w, 2));
+        world_free(w);
+    }
+}
+
+static void test_a_deploy_without_one_seed_waits_for_nobody_and_keeps_the_keys(void **state)
+{
+    (void)state;
+    struct world *w = start_some_seeds(3, 1, BRUIT_EREFUSED, false);
+    world_run(w, S);
+    kv_put(w, 1, "db", "up");
+    for (uint32_t i = 1; i <= 2; i++) {
+        world_leave(w, i, 5 * S);
+        world_run(w, 5 * S);
+        world_kill(w, i);
+        assert_int_equal(world_start(w, i), 0);
+        ask_seeds(w, i, 3, false);
+        run_without_empty_answer(w, 1, S);
+        assert_true(is_synced(w, i) && kv_stat(w, i).has_given_up);
+    }
+    world_free(w);
+}
+
+/* A join in the background ends only after 10 s if one of its seeds is silent. */
+static void test_the_late_end_of_its_join_does_not_interrupt_a_member_that_serves(void **state)
+{
+    (void)state;
+    struct world *w = start_some_seeds(3, 1, BRUIT_ETIMEOUT, true);
+    world_run(w, 10 * S);
+    bruit_kv_join_ended(w->nodes[1].engine, w->now);
+    assert_true(is_synced(w, 1));
+    world_free(w);
+}
+
+/* A rollout with a wrong label has replaced two of three seeds, or their resolver is down. */
+static void test_most_of_the_seeds_stay_unsynced_while_they_cannot_ask_another(void **state)
+{
+    (void)state;
+    for (int is_refused = 0; is_refused < 2; is_refused++) {
+        struct world *w = kv_cluster(1, 1);
+        if (!is_refused)
+            world_kill(w, 0);
+        w->config.label = world_bytes("other");
+        uint32_t a = start_expecting(w), b = start_expecting(w);
+        if (!is_refused)
+            bruit_seeds_note_lookup(w->nodes[a].engine, world_bytes("seeds"), BRUIT_LOOKUP_UNANSWERED, w->now);
+        ask_seeds(w, a, 3, false);
+        ask_seeds(w, b, 3, false);
+        world_run(w, 100 * S);
+        assert_false(is_synced(w, a) || is_synced(w, b));
+        world_free(w);
+    }
+}
+
+/* ---- the last member ---- */
+
+enum departure { LEAVES, IS_FORCED_OUT, STAYS };
+
+/* n2 has a disk, and its seeds are n0, n1 and itself. It restarts after all others have ended. */
+static struct world *restart_as_last(enum departure departure, bool has_key, int dial_error)
+{
+    struct world *w = kv_cluster_with(1, 3, NULL, true);
+    if (has_key)
+        kv_put(w, 0, "db", "up");
+    world_run(w, S);
+    for (uint32_t i = 0; i < 2; i++) {
+        if (i == 0 || departure == LEAVES)
+            world_leave(w, i, 5 * S);
+        world_run(w, 5 * S);
+        if (i == 0 || departure != STAYS)
+            world_kill(w, i);
+    }
+    world_run(w, 100 * S);
+    if (departure == IS_FORCED_OUT)
+        force_leave(w, 2, "n1");
+    world_run(w, S);
+    world_kill(w, 2);
+    if (departure == STAYS)
+        world_kill(w, 1);
+    w->nodes[0].dial_error = w->nodes[1].dial_error = dial_error;
+    kv_restart(w, 2, 2);
+    ask_seeds(w, 2, 3, false);
+    return w;
+}
+
+static void test_the_last_member_is_complete_after_a_restart(void **state)
+{
+    (void)state;
+    for (unsigned variant = 0; variant < 8; variant++) {
+        bool is_silent = variant & 4;
+        struct world *w = restart_as_last(variant & 1 ? IS_FORCED_OUT : LEAVES, variant & 2,
+                                          is_silent ? BRUIT_ETIMEOUT : BRUIT_EREFUSED);
+        for (int start = 0; start < 2; start++) {
+            world_run(w, is_silent ? 1900 * MS : 0);
+            assert_false(is_synced(w, 2));
+            world_run(w, 500 * MS);
+            assert_true(is_complete(w, 2));
+            world_kill(w, 2);
+            kv_restart(w, 2, 2);
+            ask_seeds(w, 2, 3, false);
+        }
+        world_free(w);
+    }
+}
+
+/* Its disk names no members, as after a leave. n1 may have newer keys. */
+static void test_a_member_that_was_not_the_last_stays_incomplete(void **state)
+{
+    (void)state;
+    struct world *w = restart_as_last(STAYS, true, BRUIT_EREFUSED);
+    assert_all_wait_and_give_up(w, 2, 29 * S, 2 * S);
+    world_free(w);
+}
+
+static void test_a_member_is_no_longer_the_last_once_another_has_joined(void **state)
+{
+    (void)state;
+    struct world *w = restart_as_last(LEAVES, true, BRUIT_EREFUSED);
+    world_run(w, S);
+    kv_restart(w, 1, 2);
+    world_run(w, 5 * S);
+    world_kill(w, 2);
+    world_kill(w, 1);
+    kv_restart(w, 2, 2);
+    ask_seeds(w, 2, 3, false);
+    assert_all_wait_and_give_up(w, 2, 29 * S, 2 * S);
+    world_free(w);
+}
+
+/* ---- owners ---- */
+
+static int find_owner(struct world *w, uint32_t node)
+{
+    return bruit_owner_find(w->nodes[node].engine, world_bytes("job"), &(bruit_node){0}, 1);
+}
+
+static void test_owners_are_unknown_until_the_expected_join_has_succeeded(void **state)
+{
+    (void)state;
+    static const struct bruit_module *const modules[] = {&bruit_status_module, &bruit_kv_module, &bruit_owner_module};
+    struct world *w = kv_world(1);
+    w->config.modules = modules;
+    w->config.module_count = 3;
+    uint32_t seed = world_add(w), node = start_expecting(w), lost = start_expecting(w), restarted = world_add(w);
+    assert_int_equal(world_start(w, seed), 0);
+    assert_int_equal(find_owner(w, seed), 1);
+    world_run(w, 5 * S);
+    assert_int_equal(find_owner(w, node), BRUIT_EBUSY);
+    assert_int_equal(world_join(w, node, seed), 0);
+    world_run(w, S);
+    assert_int_equal(find_owner(w, node), 1);
+    assert_int_equal(find_owner(w, lost), BRUIT_EBUSY);
+    world_run(w, 25 * S); /* then it answers every read from what it has */
+    assert_int_equal(find_owner(w, lost), 1);
+
+    /* A program without seeds announces no join, although its member looks for those on its disk. */
+    struct br_remembered former = {.name = world_bytes("gone"), .addr = world_addr(9, 9, 7946)};
+    assert_int_equal(world_start(w, restarted), 0);
+    assert_int_equal(br_remembered_add(w->nodes[restarted].engine, &former), 0);
+    assert_false(is_synced(w, restarted));
+    assert_int_equal(find_owner(w, restarted), 1);
+    world_free(w);
+}
+
+/* ---- other signs of a store ---- */
 
 static void remember(struct world *w, uint32_t node, const char *name, uint32_t other)
 {
@@ -1074,6 +1315,16 @@ static void test_an_empty_store_waits_although_the_seed_that_refused_it_is_asked
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_most_of_the_seeds_serve_once_the_others_are_closed_or_silent_for_two_seconds),
+        cmocka_unit_test(test_half_of_the_seeds_or_fewer_wait_as_a_lone_member_does),
+        cmocka_unit_test(test_all_are_complete_a_moment_after_the_last_seed_has_come),
+        cmocka_unit_test(test_a_deploy_without_one_seed_waits_for_nobody_and_keeps_the_keys),
+        cmocka_unit_test(test_the_late_end_of_its_join_does_not_interrupt_a_member_that_serves),
+        cmocka_unit_test(test_most_of_the_seeds_stay_unsynced_while_they_cannot_ask_another),
+        cmocka_unit_test(test_the_last_member_is_complete_after_a_restart),
+        cmocka_unit_test(test_a_member_that_was_not_the_last_stays_incomplete),
+        cmocka_unit_test(test_a_member_is_no_longer_the_last_once_another_has_joined),
+        cmocka_unit_test(test_owners_are_unknown_until_the_expected_join_has_succeeded),
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_refuses_it),
         cmocka_unit_test(test_an_empty_store_waits_while_its_peer_is_refused),
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_that_refused_it_is_down),

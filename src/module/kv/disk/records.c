@@ -16,6 +16,7 @@
  * A record d without dots is the *mark* of an incomplete store. Release 0.3 refuses a record with a new name, but loads
  * this one, and deletes it with its next c. The mark of a store that lacked room has one dot, of the actor of
  * attributes, whose counter is the limit. The record d BR_KV_LIVES_RECORD has lives as such dots, for the same reason.
+ * A complete store whose member is the last of its cluster has such a mark with the counter BR_KV_MARK_LAST.
  *
  * module/kv/load.c reads the records, and outage.c handles disk errors.
  */
@@ -207,15 +208,15 @@ void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint3
     queue_despite_outage(disk, br_bytes_text("r"), restart);
 }
 
-#define MARK_SIZE_MAX 10
+#define MARK_SIZE_MAX 11
 
-static struct bruit_bytes write_mark(const struct br_kv_disk *disk, uint8_t bytes[MARK_SIZE_MAX])
+static struct bruit_bytes write_mark(uint8_t counter, uint8_t bytes[MARK_SIZE_MAX])
 {
     struct br_writer w;
     br_writer_init(&w, bytes, MARK_SIZE_MAX);
     br_write_u8(&w, BR_KV_VERSION);
-    if (disk->marked_limit != 0)
-        br_kv_write_dot(&w, (struct br_kv_dot){BR_KV_ATTRIBUTE_ACTOR, disk->marked_limit});
+    if (counter != 0)
+        br_kv_write_dot(&w, (struct br_kv_dot){BR_KV_ATTRIBUTE_ACTOR, counter});
     BR_ASSERT(!w.failed);
     return br_writer_bytes(&w);
 }
@@ -231,9 +232,9 @@ void br_kv_disk_save_context(struct br_kv_disk *disk)
     br_kv_context_encode(&disk->store->context, &record.w, true);
     queue_record(disk, br_bytes_text("c"), &record);
     br_kv_context_saved(&disk->store->context);
-    uint32_t kept = disk->is_marked ? 1 : 0;
-    if (disk->is_marked) /* before the old mark goes */
-        queue_op(disk, delta_key(key, 0), write_mark(disk, mark));
+    uint32_t kept = disk->is_marked || disk->is_last ? 1 : 0;
+    if (kept > 0) /* before the old mark goes */
+        queue_op(disk, delta_key(key, 0), write_mark(disk->is_marked ? disk->marked_limit : BR_KV_MARK_LAST, mark));
     while (disk->deltas > kept)
         if (--disk->deltas != BR_KV_LIVES_RECORD || !disk->has_lives)
             queue_op(disk, delta_key(key, disk->deltas), br_bytes(NULL, 0));
@@ -244,7 +245,7 @@ void br_kv_disk_save_context(struct br_kv_disk *disk)
 void br_kv_disk_mark_incomplete(struct br_kv_disk *disk)
 {
     uint8_t key[3], bytes[MARK_SIZE_MAX];
-    struct bruit_bytes mark = write_mark(disk, bytes);
+    struct bruit_bytes mark = write_mark(disk->marked_limit, bytes);
     if (disk->is_marked || disk->state == BR_KV_DISK_NONE)
         return;
     if (disk->state == BR_KV_DISK_WORKING && takes_ops(disk)) { /* else the recovery writes it */
@@ -261,10 +262,17 @@ void br_kv_disk_mark_complete(struct br_kv_disk *disk)
 {
     if (!disk->is_marked)
         return;
-    disk->is_marked = false;
+    disk->is_marked = disk->is_last = false;
     disk->marked_limit = 0;
     br_kv_disk_save_context(disk);
     disk->is_marked = disk->state == BR_KV_DISK_WORKING && disk->deltas > 0; /* no memory for the context */
+}
+
+void br_kv_disk_mark_last(struct br_kv_disk *disk, bool is_last)
+{
+    BR_ASSERT(disk->state != BR_KV_DISK_NONE);
+    disk->is_last = is_last;
+    br_kv_disk_save_context(disk); /* during an outage, the recovery does */
 }
 
 /* Writes a record "d" with those covered dots that neither the key nor the record "c" has. */

@@ -10,14 +10,18 @@
  *     it has joined members, and each has answered that it lacks the module, and there is no doubt; with one,
  *         it gives up at once, unless a member of release 0.4 has failed meanwhile
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
- *     it is alone without a doubt, and all members that it knew have left
+ *     it is alone without a doubt, and all members that it knew have left; if its disk says so, its seeds get 2 s
  *
  * doubt.c says what a doubt is. A newcomer marks its disk until it is complete, so that a restart does not make it
  * the equal of a member that has had the whole state.
  *
- * The program waits until the store is complete, or until GIVE_UP has passed without progress, not counting the time
- * in which we were stalled, or our name was held at another address. A store that has given up still catches up, and
- * tells its peers so.
+ * The program waits until the store is complete, or *gives up*. A store that has given up serves, still catches up,
+ * and tells its peers so. It gives up as soon as more waiting is unlikely to bring anything:
+ *
+ *     each seed has answered, has a closed port, or was silent for 2 s; no synced peer is known; and
+ *         it has compared with a peer that serves, or with all peers while most of its seeds are members
+ *     GIVE_UP has passed without progress, not counting the time in which we were stalled, or our name was held at
+ *         another address
  *
  * An empty store does not give up while it is *held back*; obstacles.c says when that is.
  *
@@ -31,8 +35,10 @@
  * stop because somebody joins it to another one.
  */
 #include "base/check.h"
+#include "member/reach.h"
 #include "module/kv/core.h"
 #include "module/kv/replication/contacts.h"
+#include "module/kv_hidden.h"
 #include "module/remembered.h"
 #include "module/search.h"
 
@@ -157,6 +163,27 @@ static void unmark_if_complete(struct br_kv *kv)
     br_kv_disk_mark_complete(&kv->disk);
 }
 
+/*
+ * Should the disk say that no other member is left? A member that has neither looked for others nor met any proves
+ * nothing: its disk may be a copy. No hook tells us of each force-leave, so the deadline asks this.
+ */
+static bool should_be_marked_last(const struct br_kv *kv)
+{
+    if (kv->disk.state == BR_KV_DISK_NONE || kv->disk.is_marked || knows_others(kv))
+        return false;
+    return kv->disk.is_last || (!kv->catchup.is_active && !kv->is_leaving &&
+                                (kv->catchup.has_waited || kv->sync.met_at != 0) && !br_kv_has_failed_member(kv, 0));
+}
+
+static void review_last_mark(struct br_kv *kv)
+{
+    if (should_be_marked_last(kv) == kv->disk.is_last)
+        return;
+    kv->catchup.has_members |= kv->disk.is_last; /* its first company must not make it a newcomer */
+    br_kv_start(kv);
+    br_kv_disk_mark_last(&kv->disk, !kv->disk.is_last);
+}
+
 static void end_catchup(struct br_kv *kv)
 {
     br_kv_catchup_fini(kv);
@@ -271,7 +298,7 @@ void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes
         return;
     *contact = (struct br_kv_contact){.is_seed = is_seed || contact->is_seed};
     c->seeds_go_first |= is_seed;
-    if (is_seed || c->round_at == BRUIT_NEVER)
+    if (is_seed || c->round_at == BRUIT_NEVER || br_host_seed_met_at(kv->host) == br_kv_now(kv))
         c->round_at = br_kv_now(kv);
 }
 
@@ -379,8 +406,10 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     if (failed != NULL)
         failed->has_failed = true;
     /* The records of unknown members are hidden. The next round compares again. */
-    if (br_host_awaits_members(kv->host))
+    if (br_host_awaits_members(kv->host)) {
+        br_host_ask_for_list(kv->host, kv->sync.node); /* our join may wait for a dead host */
         return;
+    }
     br_kv_contacts_require_list(kv, is_source);
     if ((c->is_awaited || c->has_required_list) && br_host_knows_only_rumours(kv->host)) {
         br_host_ask_for_list(kv->host, kv->sync.node);
@@ -443,13 +472,22 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
 static bool has_nobody_to_ask(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    return c->is_awaited && !c->is_expected && !c->is_searching && !kv->has_joined;
+    return c->is_awaited && (!c->is_expected || br_kv_is_last_member(kv)) && !c->is_searching && !kv->has_joined;
+}
+
+/* The members that have left may be back, with newer keys. The program may not have named its seeds yet. */
+static bruit_time last_member_synced_at(const struct br_kv *kv)
+{
+    struct br_seed_tally seeds = br_host_tally_seeds(kv->host, kv->catchup.begun_at);
+    return kv->catchup.is_expected && seeds.count == 0 && seeds.settled_at == 0 ? BRUIT_NEVER : seeds.settled_at;
 }
 
 /* When a store counts as synced that has nobody to ask, and no peer that knows more. */
 static bruit_time alone_synced_at(const struct br_kv *kv)
 {
-    return br_kv_doubt_flags(kv) != 0 ? BRUIT_NEVER : br_kv_obstacle_until(kv);
+    if (br_kv_doubt_flags(kv) != 0)
+        return BRUIT_NEVER;
+    return br_time_max(br_kv_obstacle_until(kv), br_kv_is_last_member(kv) ? last_member_synced_at(kv) : 0);
 }
 
 /* The seeds get their whole time after an obstacle, because they could not answer before. */
@@ -484,6 +522,23 @@ static bool is_only_store(const struct br_kv *kv)
            (has_nobody_to_ask(kv) && alone_synced_at(kv) <= br_kv_now(kv));
 }
 
+/*
+ * Have the seeds had their time, and has the store all that the members in reach have? One that only shares the doubt
+ * of a peer serves when that peer does, because the peer's own seeds may be about to answer.
+ */
+static bool has_asked_enough(const struct br_kv *kv)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    if (!c->is_awaited || has_source(kv) || awaits_census(kv) || br_kv_obstacle_stands(kv))
+        return false;
+    struct br_seed_tally seeds = br_host_tally_seeds(kv->host, c->begun_at);
+    if (seeds.settled_at > br_kv_now(kv))
+        return false;
+    bool has_copied = c->acceptor != 0 && !br_kv_contact_peek(kv, c->acceptor).has_source;
+    return has_copied ||
+           (br_is_majority(seeds.met, seeds.count) && br_kv_doubt_flags(kv) != 0 && br_kv_contacts_are_compared(kv));
+}
+
 /* ------------------------------------------------------------------ rounds */
 
 static bool is_fetching(const struct br_kv *kv)
@@ -495,6 +550,8 @@ static bool is_fetching(const struct br_kv *kv)
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
+    if (should_be_marked_last(kv) != kv->disk.is_last)
+        return 0;
     if (!c->is_active || is_fetching(kv)) /* the comparison has time limits of its own */
         return BRUIT_NEVER;
     bruit_time end = br_time_min(given_up_at(kv), br_kv_obstacle_next_warning(kv));
@@ -504,7 +561,7 @@ bruit_time br_kv_catchup_deadline(const struct br_kv *kv)
     return c->wants_next || end <= br_kv_now(kv) ? 0 : br_time_min(c->round_at, end);
 }
 
-static void give_up(struct br_kv *kv)
+static void give_up(struct br_kv *kv, bruit_time waited)
 {
     struct br_kv_catchup *c = &kv->catchup;
     kv->has_joined = false;
@@ -512,7 +569,7 @@ static void give_up(struct br_kv *kv)
         end_catchup(kv);
         return;
     }
-    BR_TRACE(kv->tracer, kv_unsynced, .waited = GIVE_UP);
+    BR_TRACE(kv->tracer, kv_unsynced, .waited = waited);
     c->has_given_up = true;
     c->source = 0;
     c->round_at = br_time_min(c->round_at, br_time_add(br_kv_now(kv), ROUND));
@@ -529,10 +586,12 @@ static void review_alone(struct br_kv *kv)
         end_catchup(kv);
 }
 
+/* When the last seed arrives, the doubts of all peers end. Quick rounds learn that, so that a backup can follow. */
 static bruit_time time_of_round(const struct br_kv *kv)
 {
+    bruit_time calm = br_time_since(br_host_seed_met_at(kv->host), br_kv_now(kv));
     if (kv->catchup.has_given_up && !kv->catchup.is_awaited)
-        return GIVEN_UP_ROUND;
+        return br_time_min(br_time_max(calm / 2, ROUND), GIVEN_UP_ROUND);
     return br_kv_obstacle_told_from(kv) <= br_kv_now(kv) ? BR_KV_HELD_ROUND : ROUND;
 }
 
@@ -540,6 +599,7 @@ void br_kv_catchup_tick(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
     bruit_time now = br_kv_now(kv);
+    review_last_mark(kv);
     if (br_kv_catchup_deadline(kv) > now)
         return;
     c->wants_next = false;
@@ -550,11 +610,13 @@ void br_kv_catchup_tick(struct br_kv *kv)
     if (is_only_store(kv)) {
         end_as_only_store(kv);
     } else if (given_up_at(kv) <= now) {
-        give_up(kv);
+        give_up(kv, GIVE_UP);
     } else if (!knows_others(kv)) {
         review_alone(kv);
     } else if (br_kv_contacts_compare_next(kv) && !awaits_census(kv) && alone_synced_at(kv) <= now) {
         complete_catchup(kv);
+    } else if (has_asked_enough(kv)) {
+        give_up(kv, br_time_since(c->begun_at, now));
     } else if (c->round_at <= now) {
         c->round_at = br_time_add(now, time_of_round(kv));
         if (!c->seeds_go_first && c->source == 0 && awaits_census(kv))
@@ -589,6 +651,8 @@ void bruit_kv_join_ended(struct bruit_engine *engine, bruit_time now)
         return;
     bruit_host_input(kv->host, now);
     bool was_awaited = kv->catchup.is_awaited;
+    if (kv->catchup.is_expected && !was_awaited && br_kv_contacts_has_compared_any(kv))
+        return; /* a dead seed has delayed the end of the join for which the store has already waited */
     await_catchup(kv);
     if (!kv->catchup.is_active || !is_only_store(kv))
         return;
@@ -600,6 +664,12 @@ bool bruit_kv_is_synced(const struct bruit_engine *engine)
 {
     const struct br_kv *kv = br_kv_of(engine);
     return kv == NULL || !kv->catchup.is_awaited;
+}
+
+bool br_kv_awaits_join(const struct bruit_engine *engine)
+{
+    const struct br_kv *kv = br_kv_of(engine);
+    return kv != NULL && kv->catchup.is_awaited && kv->catchup.is_expected;
 }
 
 bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes name, bool is_prefix)

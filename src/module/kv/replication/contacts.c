@@ -62,34 +62,51 @@ void br_kv_contacts_require_list(struct br_kv *kv, bool is_source)
     br_host_require_list(kv->host, is_required);
 }
 
-static bool is_settled_contact(const struct br_kv *kv, const struct br_kv_contact *contact)
+/* Has the peer neither keys nor members that we lack, or is it out of reach? */
+static bool is_exhausted(const struct br_kv *kv, const struct br_kv_contact *contact)
 {
     if (contact->has_answered)
         return contact->is_compared && !contact->is_synced && !contact->has_source &&
-               !br_kv_shares_doubt(kv, contact->doubt) &&
                contact->members <= bruit_member_alive_count(bruit_host_engine(kv->host));
     return !br_kv_shares_doubt(kv, BR_KV_IN_DOUBT) && !contact->is_seed && contact->pings > PINGS_MAX;
+}
+
+bool br_kv_contacts_has_compared_any(const struct br_kv *kv)
+{
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
+        if (br_kv_contact_peek(kv, node).is_compared)
+            return true;
+    return false;
+}
+
+bool br_kv_contacts_are_compared(const struct br_kv *kv)
+{
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
+        struct br_kv_contact contact = br_kv_contact_peek(kv, node);
+        if (!is_exhausted(kv, &contact))
+            return false;
+    }
+    return br_kv_contacts_has_compared_any(kv);
 }
 
 bool br_kv_contacts_compare_next(struct br_kv *kv)
 {
     BR_ASSERT(kv->catchup.is_active);
-    bool is_settled = true, has_compared = false;
+    bool shares_doubt = false;
     bruit_node next = 0;
     uint64_t count = 0;
     for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
         const struct br_kv_contact *contact = br_kv_contact_of(kv, node);
         if (contact == NULL)
             continue;
-        is_settled = is_settled && is_settled_contact(kv, contact);
-        has_compared = has_compared || contact->is_compared;
+        shares_doubt = shares_doubt || br_kv_shares_doubt(kv, contact->doubt);
         if (contact->has_answered && !contact->is_compared && !contact->is_synced && !contact->has_source &&
             bruit_host_random_below(kv->host, ++count) == 0)
             next = node;
     }
     if (next != 0 && kv->sync.state == BR_KV_SYNC_IDLE)
         br_kv_sync_with(kv, next);
-    return is_settled && has_compared;
+    return !shares_doubt && br_kv_contacts_are_compared(kv);
 }
 
 void br_kv_contacts_ping_round(struct br_kv *kv)

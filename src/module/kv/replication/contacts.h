@@ -24,7 +24,10 @@ struct br_kv_contact br_kv_contact_peek(const struct br_kv *kv, bruit_node node)
 
 /* Pings the seeds, and the next part of the others. Peers that have answered may be synced by now. */
 void br_kv_contacts_ping_round(struct br_kv *kv);
-/* Compares with the next peer that has answered. Returns whether all peers are compared or out of reach. */
+bool br_kv_contacts_has_compared_any(const struct br_kv *kv);
+/* Is some peer compared, and each other one too, or out of reach? */
+bool br_kv_contacts_are_compared(const struct br_kv *kv);
+/* Compares with the next peer that has answered. Returns whether all are compared, and we share no doubt of theirs. */
 bool br_kv_contacts_compare_next(struct br_kv *kv);
 /* Call it as a comparison ends. If its peer is a source that may know more members, we wait for its list. */
 void br_kv_contacts_require_list(struct br_kv *kv, bool is_source);

@@ -7,6 +7,7 @@
  *     a seed has not answered                                  a newcomer's     newcomers
  *
  * A store with its own keys and members on its disk is no newcomer, so a cluster restarts without all of its seeds.
+ * Nor is the store of a member that has seen all others leave.
  * A store tells its peers only its own doubts, or two of them would keep each other waiting for ever. No doubt lasts
  * longer than reconnect_timeout, or beyond the force-leave of its member.
  */
@@ -17,12 +18,19 @@
 
 #include <bruit/status.h>
 
-/* A disk has no members after a leave, or as a copy. */
+/* Release 0.4 may have met members and kept the mark. */
+bool br_kv_is_last_member(const struct br_kv *kv)
+{
+    return kv->disk.is_last && !kv->disk.is_marked && !kv->catchup.has_members;
+}
+
+/* A disk has no members after a leave, or as a copy. That of the last member has none to lack. */
 bool br_kv_is_newcomer(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
     bool is_disk_doubtful = kv->is_loaded && (!c->has_members || c->was_incomplete);
-    return c->is_ignorant || (is_disk_doubtful && !bruit_host_config(kv->host)->start_empty);
+    return !br_kv_is_last_member(kv) &&
+           (c->is_ignorant || (is_disk_doubtful && !bruit_host_config(kv->host)->start_empty));
 }
 
 /* A store with keys that the program has never waited for has founded a cluster of its own before. */

@@ -3,7 +3,7 @@
  *
  * An empty store is *held back* while it or a peer has an obstacle (module/search.h). Neither time nor other newcomers
  * end its wait then: if it were ready, a rolling update would go on and end the members that have the state.
- * A peer that has given up and has no obstacle *accepts* it, and then the usual wait applies.
+ * A peer that has given up and has no obstacle *accepts* it, and then the wait of 30 s applies.
  */
 #include "base/check.h"
 #include "base/text.h"
@@ -24,11 +24,20 @@ static struct br_obstacle own_obstacle(const struct br_kv *kv)
  * A disk that has never been complete may have only what clients wrote meanwhile, and name only other newcomers. One
  * that has lacked room is exempt, because all stores of its cluster may be as full, and then none ends the wait.
  */
-static bool heeds_obstacles(const struct br_kv *kv)
+static bool has_no_state(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    return c->acceptor == 0 &&
-           (c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv)));
+    return c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv));
+}
+
+static bool heeds_obstacles(const struct br_kv *kv)
+{
+    return kv->catchup.acceptor == 0 && has_no_state(kv);
+}
+
+bool br_kv_obstacle_stands(const struct br_kv *kv)
+{
+    return has_no_state(kv) && br_time_max(own_obstacle(kv).until, kv->catchup.held_until) > br_kv_now(kv);
 }
 
 /*
@@ -110,6 +119,7 @@ void br_kv_obstacle_note_acceptance(struct br_kv *kv, bruit_node from, bool acce
     if (is_held_back(kv))
         br_kv_catchup_on_progress(kv);
     c->acceptor = from;
+    c->wants_next = true;
 }
 
 /* ------------------------------------------------------------------ telling why */
