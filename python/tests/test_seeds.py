@@ -120,6 +120,17 @@ async def test_two_of_three_seeds_start_and_are_deployed_without_the_third() -> 
     await asyncio.gather(first.close(), second.close())
 
 
+async def test_the_only_seed_is_found_when_it_returns_empty() -> None:
+    address = f"{HOST}:17951"
+    seed = await member("seed", bind=address, join=address).start()
+    async with member("web", join=address, config={"retry_interval": 3600}) as web:
+        await web.kv.put("flag", "on", ack=2)
+        await seed.leave()
+        async with member("seed", bind=address, join=address) as seed:
+            await seed.wait(2, timeout=20)
+            await until(lambda: seed.kv.synced and seed.kv.get("flag") == b"on")
+
+
 async def test_a_malformed_seed_fails_also_in_the_background() -> None:
     with pytest.raises(bruit.Invalid, match="http://seed"):
         await member("web", join="http://seed", join_in_background=True).start()

@@ -7,6 +7,8 @@
 #define SEED_STEP (100 * BRUIT_MILLISECOND)
 /* A look at a silent address lasts stream_timeout, and holds a descriptor. */
 #define LOOKS_MAX 32
+/* The whole cluster calls a seed that has failed or left about this often. */
+#define CALL_INTERVAL BRUIT_SECOND
 
 void br_seeds_init(struct bruit_engine *engine)
 {
@@ -118,6 +120,19 @@ static bool is_alias(const struct br_core *core, const struct br_seed *seed)
     return !br_addr_equal(&seed->last_seen.addr, &seed->addr) && leads_to_member(core, seed);
 }
 
+/* Has a seed failed or left? A name may have lost its address since, and then no seed leads to a member. */
+static bool is_seed_missing(const struct bruit_engine *engine)
+{
+    bool has_member = false;
+    for (uint32_t i = 0; i < engine->seeds.count; i++) {
+        const struct br_seed *seed = &engine->seeds.items[i];
+        if (seed->last_seen.addr.size != 0 && !leads_to_member(&engine->core, seed))
+            return true;
+        has_member |= seed->last_seen.addr.size != 0;
+    }
+    return !has_member;
+}
+
 /* ---- time ---- */
 
 static void arm_step(struct br_seeds *seeds, bruit_time now)
@@ -138,6 +153,21 @@ static void arm_round(struct bruit_engine *engine)
 }
 
 /*
+ * A seed that returns without a disk may know nobody to ask, and denies all keys until a member finds it. So while one
+ * is missing, each of n members has a round every n seconds, with a random phase. Larger clusters do that anyway.
+ */
+static void hasten_round(struct bruit_engine *engine, bool has_just_asked)
+{
+    struct br_seeds *seeds = &engine->seeds;
+    bruit_time turn = br_time_mul(CALL_INTERVAL, br_view_live_count(&engine->core.view));
+    if (!seeds->had_company || seeds->round_at == BRUIT_NEVER || turn == 0 ||
+        br_time_since(engine->core.now, seeds->round_at) <= turn + turn / 2 || !is_seed_missing(engine))
+        return;
+    bruit_time pause = (has_just_asked ? turn / 2 : 0) + br_rng_time_below(&seeds->rng, turn);
+    seeds->round_at = br_time_add(engine->core.now, pause);
+}
+
+/*
  * A seed is not asked while it is listed as live, perhaps only on the word of a Serf agent, which hides whether it has
  * a store. The next round would find it silent too late.
  */
@@ -147,6 +177,7 @@ void br_seeds_member_gone(struct bruit_engine *engine, uint32_t slot, bool has_f
     br_unheard_note_gone(engine, slot);
     if (has_failed && engine->core.view.capabilities[slot] == 0 && find_seed(&engine->seeds, &addr) != NULL)
         br_unheard_note(engine, &addr, BR_SEED_SILENT);
+    hasten_round(engine, false);
 }
 
 static void begin_seed_round(struct bruit_engine *engine)
@@ -163,15 +194,17 @@ static void begin_seed_round(struct bruit_engine *engine)
     }
     (void)br_event_push(engine, &(struct bruit_event){.type = BRUIT_EVENT_SEEDS_DUE}); /* or the next round */
     arm_round(engine);
+    hasten_round(engine, true);
 }
 
 /*
  * A proxy may lead to another part of the cluster next time. One look a round by the whole cluster finds that out.
+ * A former member is called even while an earlier look waits for its dead host, because TCP's retries become rare.
  */
 static bool needs_look(struct bruit_engine *engine, const struct br_seed *seed)
 {
     uint32_t live = br_view_live_count(&engine->core.view);
-    return !seed->is_looking &&
+    return (!seed->is_looking || br_addr_equal(&seed->last_seen.addr, &seed->addr)) &&
            (!is_alias(&engine->core, seed) || br_rng_below(&engine->seeds.rng, live) == 0);
 }
 
@@ -303,6 +336,7 @@ int bruit_seeds_set(struct bruit_engine *engine, const struct bruit_seed *given,
     seeds->flags = flags;
     note_members(engine);
     arm_step(seeds, engine->core.now);
+    hasten_round(engine, true);
     return 0;
 }
 

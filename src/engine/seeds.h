@@ -3,7 +3,7 @@
  *
  * Timers:
  *   round   asks the driver for a lookup. Literal seeds are due with the round, the others with the lookup's result,
- *           so an address that a name has lost is never contacted.
+ *           so an address that a name has lost is never contacted. Rounds come sooner while a seed is missing.
  *   step    looks at the next seed that is due
  */
 #ifndef BR_ENGINE_SEEDS_H

@@ -161,8 +161,8 @@ static void test_ten_seeds_a_second_are_asked_and_32_at_a_time(void **state)
 {
     (void)state;
     start_quiet();
-    meet_member_at(99);
-    set_seeds(40, false);
+    meet_member_at(41);
+    set_seeds(41, false);
     assert_int_equal(dials_in(990 * MS, HANGS), 10);
     assert_int_equal(dials_in(8 * S, HANGS), 22);
     assert_int_equal(dials_in(60 * S, HANGS), 8);

@@ -421,6 +421,70 @@ static void test_a_member_is_no_longer_the_last_once_another_has_joined(void **s
     world_free(w);
 }
 
+/* ---- a seed that comes back ---- */
+
+/* n0 is the only seed of all, and has no disk. */
+static struct world *start_with_one_seed(uint64_t seed, uint32_t count)
+{
+    struct world *w = kv_cluster(seed, count);
+    for (uint32_t i = 0; i < count; i++) {
+        struct bruit_seed first = {w->nodes[0].addr, true};
+        assert_int_equal(bruit_seeds_set(w->nodes[i].engine, &first, 1, 0, w->now), 0);
+        world_settle(w, i);
+    }
+    kv_put(w, 1, "db", "up");
+    world_run(w, 5 * S);
+    return w;
+}
+
+static size_t count_seed_rounds(struct world *w, bruit_time duration)
+{
+    size_t count = 0;
+    for (uint32_t i = 1; i < w->count; i++)
+        count -= world_events(w, i, BRUIT_EVENT_SEEDS_DUE, NULL, 0);
+    world_run(w, duration);
+    for (uint32_t i = 1; i < w->count; i++)
+        count += world_events(w, i, BRUIT_EVENT_SEEDS_DUE, NULL, 0);
+    return count;
+}
+
+static void test_the_cluster_calls_a_seed_that_is_gone_once_a_second(void **state)
+{
+    (void)state;
+    for (unsigned variant = 0; variant < 9; variant++) {
+        uint32_t others = (uint32_t[]){1, 2, 9}[variant % 3];
+        struct world *w = start_with_one_seed(1 + variant, 1 + others);
+        assert_in_range(count_seed_rounds(w, 90 * S), 3 * others, 6 * others); /* one in 15 to 30 s for each */
+        if (variant / 3 == 0)
+            world_leave(w, 0, 5 * S);
+        world_run(w, 5 * S);
+        world_kill(w, 0);
+        w->nodes[0].dial_error = variant / 3 == 1 ? BRUIT_ETIMEOUT : BRUIT_EREFUSED;
+        world_run(w, 60 * S);
+        assert_in_range(count_seed_rounds(w, 100 * S), 85, 115);
+        w->nodes[0].dial_error = 0;
+        assert_int_equal(world_start(w, 0), 0);
+        world_run(w, 5 * S);
+        assert_true(kv_has(w, 0, "db", "up"));
+        world_run(w, 20 * S);
+        assert_in_range(count_seed_rounds(w, 90 * S), 3 * others, 6 * others);
+        world_free(w);
+    }
+}
+
+/* As in Kubernetes: the name of the seed has no address while its pod is replaced. */
+static void test_the_cluster_looks_up_a_name_that_has_lost_its_address_once_a_second(void **state)
+{
+    (void)state;
+    struct world *w = start_with_one_seed(1, 2);
+    world_leave(w, 0, 5 * S);
+    world_run(w, 5 * S);
+    world_kill(w, 0);
+    assert_int_equal(bruit_seeds_set(w->nodes[1].engine, NULL, 0, 0, w->now), 0);
+    assert_in_range(count_seed_rounds(w, 100 * S), 85, 115);
+    world_free(w);
+}
+
 /* ---- owners ---- */
 
 static int find_owner(struct world *w, uint32_t node)
@@ -1324,6 +1388,8 @@ int main(void)
         cmocka_unit_test(test_the_last_member_is_complete_after_a_restart),
         cmocka_unit_test(test_a_member_that_was_not_the_last_stays_incomplete),
         cmocka_unit_test(test_a_member_is_no_longer_the_last_once_another_has_joined),
+        cmocka_unit_test(test_the_cluster_calls_a_seed_that_is_gone_once_a_second),
+        cmocka_unit_test(test_the_cluster_looks_up_a_name_that_has_lost_its_address_once_a_second),
         cmocka_unit_test(test_owners_are_unknown_until_the_expected_join_has_succeeded),
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_refuses_it),
         cmocka_unit_test(test_an_empty_store_waits_while_its_peer_is_refused),
