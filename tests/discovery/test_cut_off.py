@@ -1,8 +1,9 @@
 """What HTTP and DNS answer while an agent is cut off, and while the agent of a running service has crashed."""
+import json
 from typing import Any
 
 from dns_client import resolve
-from harness import Node, becomes, discovery, folder, same
+from harness import Node, becomes, cluster, discovery, folder, same
 from support import Network, until
 
 PASSING = "health/service/db?passing"
@@ -14,7 +15,7 @@ def contact(node: Node, path: str) -> tuple[int, str, bool]:
     return answer.status, answer.headers["X-Consul-KnownLeader"], int(answer.headers["X-Consul-LastContact"]) > 0
 
 
-def cut_one_from_two(lab: Any, watch: str, **config: str) -> tuple[Network, Node, list[Node]]:
+def cut_one_from_two(lab: Any, watch: str, **config: Any) -> tuple[Network, Node, list[Node]]:
     """The two offer "db", and all three "web". Returns when the one knows that it is cut off."""
     network = Network()
     nodes: list[Node] = []
@@ -64,6 +65,10 @@ def check_that_db_is_gone(node: Node) -> None:
     same((resolve(node, "db.service.consul").rcode, node.read("bruit/ready")["CutOff"]), ("NXDOMAIN", False))
 
 
+def force_leave(lab: Any, node: Node, *words: str) -> Any:
+    return lab.command("ours", "force-leave", "-rpc-addr=" + node.rpc_text, *words, namespace=node.namespace)
+
+
 WATCHES = {watch: {"watch": watch} for watch in ("on", "off")}
 
 
@@ -93,10 +98,39 @@ def test_a_cut_ends_by_healing(lab: Any, watch: str) -> None:
 def test_a_cut_ends_by_force_leave(lab: Any, watch: str) -> None:
     _, node, others = cut_one_from_two(lab, watch)
     becomes(lambda: [node.members()[each.name].status for each in others], ["failed"] * 2)
-    for each in others:
-        same(lab.command("ours", "force-leave", "-rpc-addr=" + node.rpc_text, each.name,
-                         namespace=node.namespace)[0], 0)
+    code, _, warnings = force_leave(lab, node, "beta", "bteta", "gamma")
+    same((code, warnings.count("knows no member"), "bteta" in warnings), (0, 1, True))
     check_that_db_is_gone(node)
+
+
+@discovery(long=True)
+def test_all_failed_members_go_at_once_but_a_minority_must_confirm(lab: Any) -> None:
+    """The minority must confirm also after cut_off_timeout, because the others may still run."""
+    _, node, (beta, _) = cut_one_from_two(lab, "on", cut_off_timeout="8s")
+    becomes(lambda: [node.members()[name].status for name in ("beta", "gamma")], ["failed"] * 2)
+    for _ in range(2):
+        code, text, _ = force_leave(lab, node, "-failed")
+        same((code, "\n  beta\n  gamma\n" in text, "will be deleted" in text, "-yes" in text), (1, True, True, True))
+        same([node.members()[name].status for name in ("beta", "gamma")], ["failed"] * 2)
+        becomes(lambda: node.read("bruit/ready")["CutOff"], False)
+    same(force_leave(lab, node, "-failed", "-yes")[:2], (0, "beta has left.\ngamma has left.\n"))
+    same([node.members()[name].status for name in ("beta", "gamma")], ["left"] * 2)
+    becomes(lambda: beta.members()["alpha"].status, "failed")
+    same(force_leave(lab, beta, "-failed")[:2], (0, "alpha has left.\n"))
+
+
+@discovery()
+def test_crashed_members_go_without_a_confirmation_however_many_they_are(lab: Any) -> None:
+    node, *others = cluster(lab, 3)
+    for each in others:
+        each.kill()
+        becomes(lambda name=each.name: node.members()[name].status, "failed")
+    same(force_leave(lab, node, "-failed", "beta")[0], 1)
+    same(force_leave(lab, node, "-failed")[:2], (0, "beta has left.\ngamma has left.\n"))
+    same(force_leave(lab, node, "-failed")[:2], (0, "No member has failed.\n"))
+    code, text, _ = force_leave(lab, node, "beta", "gamma", "-prune", "-format=json")
+    same((code, json.loads(text)), (0, {"nodes": ["beta", "gamma"], "prune": True}))
+    becomes(lambda: list(node.members()), ["alpha"])
 
 
 @discovery(WATCHES, long=True)

@@ -44,7 +44,7 @@ ADDRESSES = ["127.81.255.1:7373", "127.0.0.1", "127.0.0.1:http7", ":::", "", ":1
 MISUSED = {
     "event-nothing": ["event"], "event-too-much": ["event", "a", "b", "c"], "query-nothing": ["query"],
     "query-too-much": ["query", "a", "b", "c"], "join-nobody": ["join"], "force-leave-nobody": ["force-leave"],
-    "force-leave-two": ["force-leave", "a", "b"], "keys-nothing": ["keys"], "tags-nothing": ["tags"],
+    "keys-nothing": ["keys"], "tags-nothing": ["tags"],
 }
 
 # Exit code 1, and these words on stderr.
@@ -234,7 +234,7 @@ def test_questions_are_answered_alike_by_all_four_pairs(lab):
     compare(pairs, "rtt", ["rtt", "real-1", "ours-1"], 0, no_times)
     compare(pairs, "rtt to oneself", lambda pair: ["rtt", pair.agent.name, pair.agent.name], 0, no_names)
     compare(pairs, "rtt of one", ["rtt", "real-2"], 0, no_names)
-    compare(pairs, "force-leave of nobody", ["force-leave", "nobody"], 0)
+    compare(pairs, "force-leave of nobody", ["force-leave", "nobody"], 0, no_warning)
     compare(pairs, "join of a member", ["join", lab.agents[0].gossip_address], 0, says="by contacting 1 nodes.")
     step("single ones")
     queries = [(case, ["query", "-timeout=500ms", *words], 0, any_order, "", whole) for case, (words, whole) in
@@ -362,7 +362,8 @@ def test_changes_are_made_alike_by_all_four_pairs(lab):
     lab.agree(45, "the victims failed", among=[hub])
     of_pair = dict(zip(map(str, pairs), victims * 2))
     for flags, row in (([], "VICTIM  NET.N:7946  left  kind=KIND,name=VICTIM"), (["-prune"], "")):
-        told("force-leave %s" % flags, lambda pair: ["force-leave", *flags, of_pair[str(pair)].name], 0)
+        told("force-leave %s" % flags, lambda pair: ["force-leave", *flags, of_pair[str(pair)].name], 0,
+             normal=no_warning)
         told("its row", lambda pair: ["members", "-name=" + of_pair[str(pair)].name], 0, row, no_victim)
     for victim in victims:
         victim.expected = None
@@ -381,6 +382,11 @@ def start_targets(lab):
         target.expected = None      # nobody knows them yet
     lab.agree(among=[hub, *victims], what="the cluster is there")
     return pairs_of(lab, [targets[0], targets[2]], [targets[1], targets[3]]), victims, hub
+
+
+def no_warning(text):
+    """Serf's force-leave does not say that a name is unknown or alive."""
+    return re.sub(r"bruit force-leave: .*\n", "", text)
 
 
 def no_self(text):

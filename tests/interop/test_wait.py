@@ -88,7 +88,7 @@ JSON_COMMANDS = [
     (["tags", "-set", "a=b"], 0, {"set", "deleted"}),
     (["keys", "-list"], 1, {"error", "keys", "messages", "members", "answers", "failures"}),
     (["keys"], 1, {"error"}),
-    (["force-leave", "second"], 0, {"node", "prune"}),
+    (["force-leave", "second"], 0, {"node", "nodes", "prune"}),
     (["join"], 1, {"error"}),
     (["wait", "-members=1", "-timeout=20s"], 0, {"reached", "seen", "seconds", "members"}),
     (["leave"], 0, {"left"}),

@@ -57,8 +57,7 @@ static void test_force_leave_warns_of_an_unknown_name(void **state)
     (void)state;
     one_member("web1", "failed");
     reply("");
-    stats("3", "1");
-    is_terminal = true;
+    is_terminal = false;
     assert_int_equal(run_with_agent(&br_command_force_leave, WORDS("wbe1")), 0);
     assert_contains(errors, "knows no member \"wbe1\"");
     assert_int_equal(run_with_agent(&br_command_force_leave, WORDS("web1")), 0);

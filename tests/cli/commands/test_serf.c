@@ -36,7 +36,7 @@ static void test_failed_join_prints_every_reason(void **state)
     expect_recorded_requests();
 }
 
-static void test_leave_force_leave_and_tags_ask_as_serf_does(void **state)
+static void test_leave_and_tags_ask_as_serf_does(void **state)
 {
     static const struct {
         const struct br_command *command;
@@ -44,7 +44,6 @@ static void test_leave_force_leave_and_tags_ask_as_serf_does(void **state)
         char *words[5];
     } rows[] = {
         {&br_command_leave, "rpc-cli-leave", "Graceful leave complete\n", {NULL}},
-        {&br_command_force_leave, "rpc-cli-force-leave-prune", "", {"-prune", "gamma", NULL}},
         {&br_command_tags,
          "rpc-cli-tags",
          "Successfully updated agent tags\n",
@@ -344,7 +343,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_join_asks_and_prints_as_serf_does, setup, teardown),
         cmocka_unit_test_setup_teardown(test_failed_join_prints_every_reason, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_leave_force_leave_and_tags_ask_as_serf_does, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_leave_and_tags_ask_as_serf_does, setup, teardown),
         cmocka_unit_test_setup_teardown(test_members_asks_and_prints_as_serf_does, setup, teardown),
         cmocka_unit_test_setup_teardown(test_members_as_json_is_serfs_to_the_byte, setup, teardown),
         cmocka_unit_test_setup_teardown(test_info_prints_sorted_sections, setup, teardown),
