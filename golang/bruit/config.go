@@ -78,6 +78,12 @@ type Config struct {
 	// suspicion, as in the agent. Negative: they are critical at once.
 	ServiceGrace time.Duration
 
+	// How long a cluster that shrinks waits for the members that are gone. Zero takes the default, and a negative value
+	// means no time at all. Give all members of a cluster the same ones.
+	CutOffTimeout    time.Duration // reads fail in a minority, if the others may have the answer; by default 15 minutes
+	ReconnectTimeout time.Duration // a failed member stays listed, and its hidden values stored; by default 24 hours
+	OwnerGrace       time.Duration // the ephemeral keys (owned values) of a member show after its end; by default 30 s
+
 	// All members of a cluster should have the same timing. Zero takes the value of the profile.
 	Profile        Profile
 	Heartbeats     bool // detects failures by heartbeats instead of SWIM, as the agent's -detector=heartbeat
@@ -181,7 +187,8 @@ func (c *Config) complete() (err error) {
 
 func (c *Config) limits() core.Limits {
 	return core.Limits{KVMemory: c.KVMemory, TopicMemory: c.TopicMemory, TopicFeeds: c.TopicFeeds, TopicKeep: c.TopicKeep,
-		EventSize: c.EventSize, QuerySize: c.QuerySize, ResponseSize: c.ResponseSize}
+		EventSize: c.EventSize, QuerySize: c.QuerySize, ResponseSize: c.ResponseSize,
+		CutOffTimeout: c.CutOffTimeout, ReconnectTimeout: c.ReconnectTimeout, OwnerGrace: c.OwnerGrace}
 }
 
 func encodeTags(tags map[string]string) ([]byte, error) {

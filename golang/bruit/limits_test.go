@@ -1,6 +1,7 @@
 package bruit_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -22,6 +23,31 @@ func TestEachLimitThatAnErrorNamesCanBeRaised(t *testing.T) {
 	go high.Query(ctx, "q", payload, options)
 	expect(t, next[bruit.Query](ctx, t, high).Respond(ctx, payload), nil)
 	expectError(t, errorOf(bruit.Start(ctx, bruit.Config{Bind: bind, TopicKeep: -1})), bruit.ErrInvalid, "Config.TopicKeep")
+}
+
+func TestTheDoubtOfAMinorityEndsAfterCutOffTimeout(t *testing.T) {
+	ctx := begin(t)
+	members := cluster(ctx, t, bruit.Config{Watching: bruit.WatchOff, ProbeInterval: 200 * time.Millisecond,
+		ProbeTimeout: 100 * time.Millisecond, CutOffTimeout: 2 * time.Second}, "a", "b", "c")
+	members[1].Close()
+	members[2].Close()
+	eventually(ctx, t, "the doubt", func() bool { return must(members[0].Reach()).CutOff })
+	eventually(ctx, t, "its end", func() bool { return !must(members[0].Reach()).CutOff })
+}
+
+func TestACrashedMemberGoesAfterOwnerGraceAndReconnectTimeout(t *testing.T) {
+	ctx := begin(t)
+	members := cluster(ctx, t, bruit.Config{OwnerGrace: -1, ReconnectTimeout: time.Second}, "a", "b", "c")
+	a, c := members[0], members[2]
+	expect(t, c.Put(ctx, "online/c", nil, &bruit.WriteOptions{Owned: true, Ack: 3}), nil)
+	c.Close()
+	nextChange(ctx, t, a, "c", bruit.Failed)
+	failedAt := time.Now()
+	eventually(ctx, t, "the end of the key", func() bool {
+		return errors.Is(errorOf(a.Get(ctx, "online/c")), bruit.ErrNotFound)
+	})
+	expect(t, time.Since(failedAt) < 25*time.Second, true)
+	nextChange(ctx, t, a, "c", bruit.Reaped)
 }
 
 func TestAMemberThatCannotHoldTheStoreSaysSo(t *testing.T) {

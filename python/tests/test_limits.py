@@ -2,7 +2,7 @@
 import asyncio
 
 import pytest
-from support import PATIENCE, member, next_event
+from support import PATIENCE, QUICK_PROBES, cluster, member, next_event, until
 
 import bruit
 
@@ -48,6 +48,23 @@ async def test_the_error_names_the_setting_that_helps(limit, low, high, work):
 async def test_a_wrong_limit_is_refused(config, words):
     with pytest.raises(bruit.Invalid, match=words):
         await member("a", config=config).start()
+
+
+async def test_the_doubt_of_a_minority_ends_after_cut_off_timeout():
+    """Without watching, members that stop are silent, as they are behind a partition."""
+    async with cluster("a", "b", "c", watch=False, config=QUICK_PROBES | {"cut_off_timeout": 2}) as (a, b, c):
+        await asyncio.gather(b.close(), c.close())
+        await asyncio.wait_for(until(lambda: a.reach.is_cut_off), PATIENCE)
+        await asyncio.wait_for(until(lambda: not a.reach.is_cut_off), PATIENCE)
+
+
+async def test_a_crashed_member_goes_after_owner_grace_and_reconnect_timeout():
+    async with cluster("a", "b", "c", config={"owner_grace": 0, "reconnect_timeout": 1}) as (a, _, c):
+        await c.kv.put("online/c", "", owned=True, ack=3)
+        await c.close()
+        await next_event(a, bruit.Failed)
+        await asyncio.wait_for(until(lambda: a.kv.get("online/c") is None), 25)  # the default is 30 s
+        await asyncio.wait_for(next_event(a, bruit.Reaped), PATIENCE)
 
 
 async def test_the_memory_of_the_engine_grows_with_the_limits():

@@ -14,6 +14,8 @@ type Limits struct {
 	KVMemory, TopicMemory, TopicFeeds  int
 	TopicKeep                          time.Duration
 	EventSize, QuerySize, ResponseSize int
+
+	CutOffTimeout, ReconnectTimeout, OwnerGrace time.Duration // negative: no time at all
 }
 
 // The sentences of driver/thread/modules.c name the options of C.
@@ -27,7 +29,15 @@ func (l Limits) toC() *C.struct_bruit_thread_options {
 		kv_memory: C.uint64_t(l.KVMemory), topic_memory: C.uint64_t(l.TopicMemory),
 		topic_keep: C.bruit_time(l.TopicKeep), topic_feeds: C.uint64_t(l.TopicFeeds),
 		user_event_size_limit: C.uint64_t(l.EventSize), query_size_limit: C.uint64_t(l.QuerySize),
-		query_response_size_limit: C.uint64_t(l.ResponseSize)}
+		query_response_size_limit: C.uint64_t(l.ResponseSize), cut_off_timeout: waitToC(l.CutOffTimeout),
+		reconnect_timeout: waitToC(l.ReconnectTimeout), owner_grace: waitToC(l.OwnerGrace)}
+}
+
+func waitToC(wait time.Duration) C.bruit_time {
+	if wait < 0 {
+		return 1
+	}
+	return C.bruit_time(wait)
 }
 
 // Check names the first limit that is out of its range. The other methods need limits that have passed.

@@ -21,8 +21,9 @@ WATCHES = {"off": lib.BRUIT_WATCH_OFF, "on": lib.BRUIT_WATCH_ON, "fast": lib.BRU
 FIELDS = {name: field.type for name, field in ffi.typeof("struct bruit_config").fields
           if field.type.kind in ("primitive", "enum") and name != "key_count"}
 # The limits of the modules, which `config` takes beside those fields.
-LIMITS = ("kv_memory", "topic_memory", "topic_keep", "topic_feeds", "user_event_size_limit", "query_size_limit",
-          "query_response_size_limit")
+DURATIONS = ("topic_keep", "cut_off_timeout", "reconnect_timeout", "owner_grace")
+LIMITS = ("kv_memory", "topic_memory", "topic_feeds", "user_event_size_limit", "query_size_limit",
+          "query_response_size_limit", *DURATIONS)
 
 
 def choose(what: str, word: object, choices: Mapping[str, Any]) -> Any:
@@ -38,8 +39,8 @@ def configure(config: Any, profile: Profile, settings: Mapping[str, Any], option
     choose("profile", profile, PROFILES)(config)
     for name, value in settings.items():
         kind = choose("setting", name, FIELDS if options is None else FIELDS | dict.fromkeys(LIMITS))
-        if name == "topic_keep":
-            options.topic_keep = max(1, to_nanoseconds(name, value))
+        if name in DURATIONS:
+            setattr(options, name, max(1, to_nanoseconds(name, value)))  # 0 would take the default
         elif name in LIMITS:
             setattr(options, name, to_count(name, value, 1, 2**63))
         elif name == "detector":

@@ -48,7 +48,8 @@ class Member(LocalMember):
     label       keeps clusters apart that share a network
     datacenter  members that were given different ones refuse each other; without one, a member joins any
     profile     the timing of the cluster
-    config      single fields of <bruit/config.h> and limits such as `kv_memory`, with durations in seconds
+    config      single fields of <bruit/config.h>, limits such as `kv_memory`, and `cut_off_timeout`,
+                `reconnect_timeout` and `owner_grace`; durations are in seconds
     backlog     the number of events kept for events()
     watch       keeps idle connections, which show a crash in milliseconds; "fast" also finds dead hosts sooner
     data_dir    keeps replicated state and the members in this directory; unless we have left, we join them again

@@ -66,6 +66,20 @@ static uint64_t limit_or(uint64_t limit, uint64_t standard)
     return limit != 0 ? limit : standard;
 }
 
+static bruit_time wait_or(bruit_time wait, bruit_time standard)
+{
+    return wait == 1 ? 0 : limit_or(wait, standard);
+}
+
+static void configure_status(struct bruit_engine *engine, const struct bruit_thread_options *options)
+{
+    struct bruit_status_options status;
+    bruit_status_options_default(&status);
+    status.cut_off_timeout = wait_or(options->cut_off_timeout, status.cut_off_timeout);
+    status.reconnect_timeout = wait_or(options->reconnect_timeout, status.reconnect_timeout);
+    (void)bruit_status_configure(engine, &status);
+}
+
 static void configure_state(struct bruit_engine *engine, const struct bruit_thread_options *options)
 {
     struct bruit_kv_options state;
@@ -76,6 +90,7 @@ static void configure_state(struct bruit_engine *engine, const struct bruit_thre
     state.bytes_max = (size_t)limit_or(options->kv_memory, state.bytes_max);
     uint64_t keys_max = state.bytes_max / KV_BYTES_PER_KEY;
     state.keys_max = keys_max < UINT32_MAX ? (uint32_t)keys_max : UINT32_MAX;
+    state.owner_grace = wait_or(options->owner_grace, state.owner_grace);
     (void)bruit_kv_configure(engine, &state);
 }
 
@@ -108,6 +123,7 @@ void br_thread_configure_modules(struct bruit_engine *engine, const struct bruit
     bruit_aggregate_options_default(&aggregates);
     aggregates.life = (uint32_t)time(NULL);
     (void)bruit_aggregate_configure(engine, &aggregates);
+    configure_status(engine, options);
     configure_state(engine, options);
     configure_messages(engine, options);
     (void)bruit_owner_configure(engine, bruit_owner_site_of_tags,

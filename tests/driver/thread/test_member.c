@@ -699,6 +699,37 @@ static void test_each_limit_that_an_error_names_can_be_raised(void **state)
     bruit_thread_free(high);
 }
 
+static int put_owned(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    (void)context;
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
+    return bruit_kv_put(engine, KEY, KEY, &how, NULL, now);
+}
+
+static int get_reconnect_seconds(void *context, struct bruit_engine *engine, bruit_time now)
+{
+    (void)context, (void)now;
+    return (int)(bruit_status_reconnect_timeout(engine) / BRUIT_SECOND);
+}
+
+static void test_the_waits_for_a_member_that_is_gone_can_be_set(void **state)
+{
+    struct bruit_thread *a = start_with(
+        (struct bruit_thread_options){.name = "a", .owner_grace = 1, .reconnect_timeout = 60 * BRUIT_SECOND}, NULL);
+    struct bruit_thread *b = start_with((struct bruit_thread_options){.name = "b"}, a);
+    (void)state;
+    assert_int_equal(bruit_thread_call(a, get_reconnect_seconds, NULL), 60);
+    assert_int_equal(bruit_thread_call(b, get_reconnect_seconds, NULL), 24 * 3600);
+    assert_int_equal(bruit_thread_call(b, put_owned, NULL), 0);
+    for (uint64_t start = uv_hrtime(); bruit_thread_get(a, KEY, NULL, 0) < 0; uv_sleep(2))
+        assert_true(uv_hrtime() - start < PATIENCE);
+    assert_int_equal(bruit_thread_leave(b, PATIENCE), 0);
+    bruit_thread_free(b);
+    for (uint64_t start = uv_hrtime(); bruit_thread_get(a, KEY, NULL, 0) != BRUIT_ENOENT; uv_sleep(2))
+        assert_true(uv_hrtime() - start < 20 * BRUIT_SECOND); /* the default is 30 s */
+    bruit_thread_free(a);
+}
+
 static void test_a_member_that_cannot_hold_the_store_says_so(void **state)
 {
     struct bruit_thread *seed = start_with((struct bruit_thread_options){.name = "seed"}, NULL);
@@ -772,6 +803,7 @@ int main(void)
         cmocka_unit_test(test_a_join_in_the_background_refuses_mistakes_and_ends_with_its_member),
         cmocka_unit_test(test_a_program_with_the_defaults_limits_nobody),
         cmocka_unit_test(test_each_limit_that_an_error_names_can_be_raised),
+        cmocka_unit_test(test_the_waits_for_a_member_that_is_gone_can_be_set),
         cmocka_unit_test(test_a_member_that_cannot_hold_the_store_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
