@@ -29,6 +29,7 @@ test_unit() {
     sed 's,=/usr/bin/bruit,=/bin/true,' "$top/packaging/systemd/bruit.service" >bruit.service
     if systemd-analyze verify --man=no --recursive-errors=no ./bruit.service 2>&1 | grep .; then fail "invalid unit"; fi
     grep -qx RestartKillSignal=SIGTERM bruit.service || fail "a restart would leave the cluster"
+    grep -qx 'RestartSec=[12]s' bruit.service || fail "a restart would spin, or miss the 4 s of -service-grace"
     systemd-analyze security --offline=yes --threshold=17 ./bruit.service
 }
 
