@@ -7,10 +7,11 @@ import re
 import sys
 import threading
 import unittest.mock
+import urllib.parse
 from pathlib import Path
 from typing import Any
 
-from harness import SECONDS, VECTORS, Node, discovery, folder, same, write_file
+from harness import SECONDS, VECTORS, Node, becomes, discovery, folder, same, write_file
 from programs import missing, program
 from stories import Site, real_consul
 from support import until
@@ -371,6 +372,45 @@ def test_unclean_paths_are_redirected_but_stored_names_stay(lab: Any) -> None:
     assert "key-path-cleaning: 3 requests" in finding["details"], finding
     [line] = until(lambda: node.log_since(0, "Got a key with"), SECONDS, "the warning")
     assert "joiner at 127." in line, line
+
+
+@discovery()
+def test_no_route_leads_away_from_a_name_that_exists(lab: Any) -> None:
+    node = Node(lab, "/odd//node")
+    for path in ("catalog/node/", "catalog/node-services/", "health/node/"):
+        assert node.read(path + node.name), path
+    for name in ("/a/b/", "//", "a//b", "..", "/./x", "a/../b"):
+        for spelt in (name, urllib.parse.quote(name, safe="")):
+            node.register(name)
+            node.put("agent/check/register", {"ID": name + "/c", "Name": "c", "TTL": "1h", "ServiceID": name})
+            for verb in ("warn", "fail", "pass"):
+                node.put(f"agent/check/{verb}/{spelt}/c")
+            node.put(f"agent/check/update/{spelt}/c", {"Status": "passing"})
+            becomes(lambda spelt=spelt: node.instances(spelt + "?passing"), [name])
+            for path in ("agent/service/", "agent/health/service/id/", "agent/health/service/name/", "catalog/service/",
+                         "health/checks/"):
+                assert node.read(path + spelt), path + spelt
+            node.put("kv/" + spelt, "1")
+            for path in ("kv/", "agent/service/deregister/", "health/service/", "bruit/topic/"):
+                same([node.request(method, path + spelt).status for method in ("OPTIONS", "PATCH")], [200, 405])
+            node.put(f"agent/service/maintenance/{spelt}?enable=true")
+            node.put(f"agent/check/deregister/{spelt}/c")
+            node.put("agent/service/deregister/" + spelt)
+            same((node.read("agent/services"), node.read("agent/checks")), ({}, {}))
+    same([node.get(path).status for path in ("agent/service//a/b/", "health/service//a/b/")], [301, 301])
+
+
+@discovery()
+def test_commands_and_watches_reach_a_name_with_slashes(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play(f"""
+box& consul {SERVER} > log
+box$ consul services register -name=/a/b/ -id=/a//1 > /dev/null
+box$ consul watch -type=service -service=/a/b/ | grep -c '"/a//1"'
+1
+box$ consul maint -enable -service=/a//1 > /dev/null && consul services deregister -id=/a//1 > /dev/null
+box$ consul catalog services
+consul
+""")
 
 
 @discovery()

@@ -3,6 +3,8 @@
 
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
+#include "agent/http/local.h"
+#include "agent/http/target.h"
 
 #include <stdlib.h>
 
@@ -421,13 +423,25 @@ static void render_view(struct br_http_request *request, struct br_source_mark *
     br_consul_end_filter(request, view.filter);
 }
 
+/* The server has let such a path pass while the agent was not synced. A watch of the agent follows no redirect. */
+static bool is_misspelt(const struct br_http_request *request)
+{
+    return br_http_has_unclean_path(request) && !br_http_is_local(request) && !br_consul_names_catalogued(request);
+}
+
 void br_consul_get_view(struct br_http_request *request)
 {
     static const struct br_source source = {update_view_mark, render_view};
     BR_ASSERT(request->route->variant <= BR_VIEW_EMPTY);
     const char *argument = views[request->route->variant].argument;
-    if (argument != NULL && request->rest[0] == 0)
+    if (argument != NULL && request->rest[0] == 0) {
         br_http_fail(request, 400, "Missing %s", argument);
-    else if (request->route->variant == BR_VIEW_EMPTY || br_gate_http(request))
+        return;
+    }
+    if (request->route->variant != BR_VIEW_EMPTY && !br_gate_http(request))
+        return;
+    if (is_misspelt(request))
+        br_http_redirect_to_clean_path(request);
+    else
         br_consul_query(request, &source);
 }

@@ -54,6 +54,15 @@ bool br_consul_begin_filter(struct br_http_request *request, const struct br_fie
 /* Frees the filter. If it was exhausted, an error replaces the answer. */
 void br_consul_end_filter(struct br_http_request *request, struct br_filter *filter);
 
+/* ------------------------------------------------------------------ names.c */
+
+/* For `names_stored` of a route: is the rest of the path the ID or name of a service or check of this agent? */
+bool br_consul_names_local(const struct br_http_request *request);
+bool br_consul_names_member(const struct br_http_request *request);
+
+/* The same for a service or node of the cluster. An agent that is not synced cannot deny it. */
+bool br_consul_names_catalogued(const struct br_http_request *request);
+
 /* ------------------------------------------------------------------ query.c */
 
 /* What a source remembers of one result. All zero at first. */

@@ -117,12 +117,15 @@ void br_consul_write_stats(const struct br_agent *agent, struct br_blob *out)
 #define WRITES (BR_HTTP_PUT | BR_HTTP_POST | BR_HTTP_DELETE)
 
 /* clang-format off */
-#define ROUTE(allowed, name, handler, which) \
-    {.path = "/v1/" name, .handle = (handler), .methods = (allowed), .variant = (which)}
+#define NAMED(allowed, name, handler, which, names) \
+    {.path = "/v1/" name, .handle = (handler), .methods = (allowed), .variant = (which), .names_stored = (names)}
+#define ROUTE(allowed, name, handler, which) NAMED(allowed, name, handler, which, NULL)
+#define LOCAL(allowed, path, handler, which) NAMED(allowed, path, handler, which, br_consul_names_local)
 #define GET(path, handler) ROUTE(BR_HTTP_GET, path, handler, 0)
 #define PUT(path, handler) ROUTE(BR_HTTP_PUT, path, handler, 0)
 #define VIEW(path, view) ROUTE(BR_HTTP_GET, path, br_consul_get_view, view)
-#define CHANGE(path, change) ROUTE(BR_HTTP_PUT, path, br_consul_change_local, change)
+#define VIEW_OF(path, view) NAMED(BR_HTTP_GET, path, br_consul_get_view, view, br_consul_names_catalogued)
+#define CHANGE(path, change) LOCAL(BR_HTTP_PUT, path, br_consul_change_local, change)
 #define KEYRING(method, operation) \
     {"/v1/operator/keyring", br_consul_operate_keyring, method, .variant = (operation), .takes_any_type = true}
 #define REFUSE(path, lack) ROUTE(BR_HTTP_GET | WRITES, path, br_consul_refuse_route, lack)
@@ -130,13 +133,13 @@ void br_consul_write_stats(const struct br_agent *agent, struct br_blob *out)
 static const struct br_http_route routes[] = {
     GET("catalog/datacenters", br_consul_get_datacenters),
     VIEW("catalog/services", BR_VIEW_SERVICES),
-    VIEW("catalog/service/*", BR_VIEW_SERVICE),
+    VIEW_OF("catalog/service/*", BR_VIEW_SERVICE),
     VIEW("catalog/nodes", BR_VIEW_NODES),
-    VIEW("catalog/node/*", BR_VIEW_NODE),
-    VIEW("catalog/node-services/*", BR_VIEW_NODE_SERVICES),
-    VIEW("health/service/*", BR_VIEW_HEALTH_SERVICE),
-    VIEW("health/checks/*", BR_VIEW_HEALTH_CHECKS),
-    VIEW("health/node/*", BR_VIEW_HEALTH_NODE),
+    VIEW_OF("catalog/node/*", BR_VIEW_NODE),
+    VIEW_OF("catalog/node-services/*", BR_VIEW_NODE_SERVICES),
+    VIEW_OF("health/service/*", BR_VIEW_HEALTH_SERVICE),
+    VIEW_OF("health/checks/*", BR_VIEW_HEALTH_CHECKS),
+    VIEW_OF("health/node/*", BR_VIEW_HEALTH_NODE),
     VIEW("health/state/*", BR_VIEW_HEALTH_STATE),
 
     GET("agent/self", br_consul_get_self),
@@ -145,22 +148,22 @@ static const struct br_http_route routes[] = {
     GET("agent/members", br_consul_get_members),
     GET("agent/services", br_consul_get_local_services),
     GET("agent/checks", br_consul_get_local_checks),
-    GET("agent/service/*", br_consul_get_local_service),
-    ROUTE(BR_HTTP_GET, "agent/health/service/id/*", br_consul_get_local_health, BR_LOOKUP_BY_ID),
-    ROUTE(BR_HTTP_GET, "agent/health/service/name/*", br_consul_get_local_health, BR_LOOKUP_BY_NAME),
+    LOCAL(BR_HTTP_GET, "agent/service/*", br_consul_get_local_service, 0),
+    LOCAL(BR_HTTP_GET, "agent/health/service/id/*", br_consul_get_local_health, BR_LOOKUP_BY_ID),
+    LOCAL(BR_HTTP_GET, "agent/health/service/name/*", br_consul_get_local_health, BR_LOOKUP_BY_NAME),
     CHANGE("agent/service/register", BR_REGISTER_SERVICE),
     CHANGE("agent/service/deregister/*", BR_DEREGISTER_SERVICE),
     CHANGE("agent/service/maintenance/*", BR_MAINTAIN_SERVICE),
     CHANGE("agent/maintenance", BR_MAINTAIN_NODE),
     CHANGE("agent/check/register", BR_REGISTER_CHECK),
     CHANGE("agent/check/deregister/*", BR_DEREGISTER_CHECK),
-    ROUTE(BR_HTTP_PUT, "agent/check/pass/*", br_consul_report_check, BRUIT_HEALTH_PASSING),
-    ROUTE(BR_HTTP_PUT, "agent/check/warn/*", br_consul_report_check, BRUIT_HEALTH_WARNING),
-    ROUTE(BR_HTTP_PUT, "agent/check/fail/*", br_consul_report_check, BRUIT_HEALTH_CRITICAL),
-    PUT("agent/check/update/*", br_consul_update_check),
+    LOCAL(BR_HTTP_PUT, "agent/check/pass/*", br_consul_report_check, BRUIT_HEALTH_PASSING),
+    LOCAL(BR_HTTP_PUT, "agent/check/warn/*", br_consul_report_check, BRUIT_HEALTH_WARNING),
+    LOCAL(BR_HTTP_PUT, "agent/check/fail/*", br_consul_report_check, BRUIT_HEALTH_CRITICAL),
+    LOCAL(BR_HTTP_PUT, "agent/check/update/*", br_consul_update_check, 0),
 
     PUT("agent/join/*", br_consul_join),
-    PUT("agent/force-leave/*", br_consul_force_leave),
+    NAMED(BR_HTTP_PUT, "agent/force-leave/*", br_consul_force_leave, 0, br_consul_names_member),
     GET("agent/metrics", br_consul_get_metrics),
     GET("agent/monitor", br_consul_monitor),
     KEYRING(BR_HTTP_GET, BR_LIST_KEYS),
@@ -177,7 +180,7 @@ static const struct br_http_route routes[] = {
     GET("status/leader", br_consul_get_leader),
     GET("status/peers", br_consul_get_peers),
     GET("coordinate/nodes", br_consul_get_coordinates),
-    ROUTE(BR_HTTP_GET, "coordinate/node/*", br_consul_get_coordinates, BR_COORDINATES_OF_NODE),
+    NAMED(BR_HTTP_GET, "coordinate/node/*", br_consul_get_coordinates, BR_COORDINATES_OF_NODE, br_consul_names_member),
     GET("coordinate/datacenters", br_consul_get_datacenter_coordinates),
     VIEW("catalog/connect/*", BR_VIEW_EMPTY),
     VIEW("health/connect/*", BR_VIEW_EMPTY),

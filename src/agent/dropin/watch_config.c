@@ -104,7 +104,7 @@ static void read_watch_target(struct br_schema_reader *reader, const struct watc
     if (type->required != NULL && argument[0] == 0)
         br_schema_fail(reader, "a watch of type %s needs '%s'", type->name, type->required);
     br_blob_printf(&target, "/v1/%s", type->path);
-    br_url_add_escaped(&target, argument + (argument[0] == '/'));
+    br_url_add_escaped(&target, argument + (argument[0] == '/' && strcmp(type->path, "kv/") == 0));
     if (strcmp(type->name, "checks") == 0)
         write_checks_path(reader, &target, source);
     br_blob_printf(&target, "?%s", watch_switch(reader, source, "passingonly") ? "passing" : type->query);

@@ -34,8 +34,12 @@ static size_t match_path(const char *pattern, const char *path)
     return pattern[size] == '*' ? size + 1 : pattern[size] == path[size] ? SIZE_MAX : 0;
 }
 
-/* Sets the request's route if there is one for its path and method. Returns all methods that the path has. */
-static unsigned find_route(struct br_http_connection *connection, unsigned method)
+/*
+ * Sets the request's route if there is one for its path and method, and `*of_path` if there is one for its path.
+ * Returns all methods that the path has.
+ */
+static unsigned find_route(struct br_http_connection *connection, unsigned method,
+                           const struct br_http_route **of_path)
 {
     const struct br_http_options *options = &connection->http->options;
     struct br_http_request *request = &connection->request;
@@ -54,12 +58,15 @@ static unsigned find_route(struct br_http_connection *connection, unsigned metho
             }
             best = score;
             methods |= route->methods;
+            if (request->route != NULL && (route->methods & method) == 0)
+                continue;
+            *of_path = route;
+            request->state = options->groups[i].state;
+            request->rest = score == SIZE_MAX ? "" : path + score - 1;
             if ((route->methods & method) == 0)
                 continue;
             request->route = route;
             request->method = (enum br_http_method)method;
-            request->state = options->groups[i].state;
-            request->rest = score == SIZE_MAX ? "" : path + score - 1;
         }
     }
     return methods;
@@ -219,12 +226,12 @@ static bool admit_surplus(struct br_http_connection *connection, const struct br
     return attempt->is_public;
 }
 
-/* Keys, topics and the IDs of local services and checks may contain "//", and must stay within reach. */
-static bool ends_in_literal_name(const struct br_http_request *request)
+/* Keys, topics, IDs and names may contain "//", and must stay within reach. */
+static bool ends_in_literal_name(const struct br_http_request *request, const struct br_http_route *route)
 {
-    const char *pattern = request->route != NULL ? request->route->path : "";
-    return strcmp(pattern, "/v1/kv/*") == 0 || strncmp(pattern, "/v1/bruit/", 10) == 0 ||
-           (strncmp(pattern, "/v1/agent/", 10) == 0 && request->rest[0] != '/');
+    return strcmp(route->path, "/v1/kv/*") == 0 || strncmp(route->path, "/v1/bruit/", 10) == 0 ||
+           (strncmp(route->path, "/v1/agent/", 10) == 0 && request->rest[0] != '/') ||
+           (route->names_stored != NULL && route->names_stored(request));
 }
 
 bool br_http_admit(struct br_http_connection *connection, const char *method, const char *version)
@@ -235,7 +242,8 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
     connection->is_from_check |= br_http_header(request, BR_HTTP_CHECK_HEADER) != NULL;
     if (!admit_head(connection, version))
         return false;
-    unsigned methods = find_route(connection, parse_method(method));
+    const struct br_http_route *of_path = NULL;
+    unsigned methods = find_route(connection, parse_method(method), &of_path);
     struct br_http_attempt attempt = describe_attempt(connection);
     if (connection->is_surplus && !admit_surplus(connection, &attempt))
         return false;
@@ -248,7 +256,7 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
                      BR_HTTP_RATE, BR_HTTP_RATE / BR_HTTP_WRITE_COST);
     } else if (refusal.status != 0) {
         br_http_fail(request, refusal.status, "%s", refusal.reason);
-    } else if (br_http_has_unclean_path(request) && !ends_in_literal_name(request)) {
+    } else if (br_http_has_unclean_path(request) && (of_path == NULL || !ends_in_literal_name(request, of_path))) {
         br_http_redirect_to_clean_path(request);
     } else if (methods == 0) {
         br_http_fail(request, 404,

@@ -49,6 +49,8 @@ struct br_http_route {
     bool takes_any_type; /* a program may POST without a Content-Type, as Consul's client does */
     bool is_long_poll;   /* a write whose wait ends when its client goes, as that of a read does */
     uint32_t body_max;   /* 0: BR_HTTP_BODY_MAX */
+    /* Optional: does request->rest name something that exists? Then a path with "//", "." or ".." is not cleaned. */
+    bool (*names_stored)(const struct br_http_request *request);
 };
 
 struct br_http_request {
