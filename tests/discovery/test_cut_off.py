@@ -78,6 +78,18 @@ def test_reads_fail_only_for_services_that_the_cut_hides(lab: Any, watch: str) -
     check_answers_during_the_cut(node, others)
 
 
+@discovery()
+def test_dns_can_serve_the_last_known_instances(lab: Any) -> None:
+    _, node, others = cut_one_from_two(lab, "on", dns_config={"serve_stale": True})
+    node.get(PASSING).expect(500, "cut off from all healthy instances of db")
+    same(sorted(resolve(node, "db.service.consul").data), [each.address for each in others])
+    same(len(resolve(node, "db.service.consul", "SRV").data), 2)
+    same([resolve(node, "mixed.service.consul", kind).data for kind in ("A", "AAAA")],
+         [[others[0].address], ["fd00::1"]])
+    same(resolve(node, "web.service.consul").data, [node.address])
+    same([resolve(node, name + ".service.consul").rcode for name in ("none", "no-tag.db")], ["NXDOMAIN"] * 2)
+
+
 @discovery(WATCHES, long=True)
 def test_a_cut_ends_by_healing(lab: Any, watch: str) -> None:
     network, node, others = cut_one_from_two(lab, watch)

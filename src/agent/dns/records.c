@@ -270,6 +270,30 @@ static bool may_answer(const struct br_catalog_instance *instance, uint16_t type
            is_wanted_address(&second, type);
 }
 
+/* Does a partition hide all last known instances, or all those with the family of addresses that was asked for? */
+static bool is_answer_hidden(const struct selection *last_known, enum bruit_health worst, uint16_t type)
+{
+    bool reaches_any = false, hides_answer = false;
+    for (uint32_t i = 0; i < last_known->count; i++) {
+        const struct br_catalog_instance *instance = last_known->instances[i];
+        bool is_reached = instance->health <= worst;
+        reaches_any = reaches_any || is_reached;
+        hides_answer = hides_answer || (!is_reached && may_answer(instance, type));
+    }
+    for (uint32_t i = 0; i < last_known->count && hides_answer; i++)
+        hides_answer = last_known->instances[i]->health > worst || !may_answer(last_known->instances[i], type);
+    return hides_answer || !reaches_any;
+}
+
+static void keep_reached(struct selection *selection, enum bruit_health worst)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < selection->count; i++)
+        if (selection->instances[i]->health <= worst)
+            selection->instances[count++] = selection->instances[i];
+    selection->count = count;
+}
+
 static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const struct br_dns_subject *subject,
                                           uint16_t type, struct selection *out)
 {
@@ -277,7 +301,6 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
     const struct br_catalog_service *service = br_catalog_find_service(request->catalog, subject->name);
     enum bruit_health worst = request->zone->only_passing ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING;
     enum br_dns_rcode absent = request->catalog->is_too_small ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
-    bool was_healthy = false, hides_answer = false;
     if (request->catalog->is_unsynced)
         return BR_DNS_SERVFAIL;
     if (service == NULL)
@@ -288,20 +311,17 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
     reply->visited_count += service->instance_count;
     for (size_t i = 0; i < service->instance_count; i++) {
         const struct br_catalog_instance *instance = service->instances[i];
-        if (instance->last_health > worst ||
-            (subject->tag != NULL && !br_service_has_tag(&instance->service, subject->tag)))
-            continue;
-        was_healthy = true;
-        if (instance->health <= worst)
+        if (instance->last_health <= worst &&
+            (subject->tag == NULL || br_service_has_tag(&instance->service, subject->tag)))
             out->instances[out->count++] = instance;
-        else
-            hides_answer = hides_answer || may_answer(instance, type);
     }
-    /* If only a cut hides them, clients should keep their last answer. That holds for each family of addresses. */
-    for (uint32_t i = 0; i < out->count && hides_answer; i++)
-        hides_answer = !may_answer(out->instances[i], type);
-    out->count = hides_answer ? 0 : out->count;
-    return out->count > 0 ? BR_DNS_NOERROR : was_healthy ? BR_DNS_SERVFAIL : absent;
+    if (out->count == 0)
+        return absent;
+    if (!is_answer_hidden(out, worst, type))
+        keep_reached(out, worst);
+    else if (!request->zone->serves_stale)
+        out->count = 0; /* after an error, clients keep their last answer */
+    return out->count > 0 ? BR_DNS_NOERROR : BR_DNS_SERVFAIL;
 }
 
 static const struct br_catalog_instance *take_instance(struct br_dns_reply *reply,

@@ -114,6 +114,23 @@ static void test_mistakes_that_consul_starts_with_are_warnings(void **state)
     assert_null(options.statsd_addr);
 }
 
+static void test_dns_serves_stale_answers_only_on_request(void **state)
+{
+    static const struct {
+        char *flag;
+        bool serves_stale;
+    } cases[] = {{"-hcl=dns_config { only_passing = true }", false},
+                 {"-hcl=dns_config { serve_stale = true }", true},
+                 {"-hcl=dns_config { allow_stale = true }", true},
+                 {"-hcl=dns_config { allow_stale = false }", false},
+                 {"-hcl=dns_config { serve_stale = false allow_stale = true }", false}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        assert_string_equal(READ(cases[i].flag), "");
+        assert_int_equal(options.dns_serve_stale, cases[i].serves_stale);
+    }
+}
+
 static void test_addresses_get_their_ports(void **state)
 {
     (void)state;
@@ -508,6 +525,7 @@ int main(int argc, char **argv)
         TEST(test_defaults_are_consuls),
         TEST(test_later_sources_override_and_lists_are_joined),
         TEST(test_mistakes_that_consul_starts_with_are_warnings),
+        TEST(test_dns_serves_stale_answers_only_on_request),
         TEST(test_addresses_get_their_ports),
         TEST(test_https_takes_the_most_specific_keys),
         TEST(test_one_line_names_all_that_is_not_needed),
