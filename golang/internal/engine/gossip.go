@@ -29,6 +29,7 @@ package engine
 // #include "detect/watch/judge.c"
 // #include "detect/watch/message.c"
 // #include "detect/watch/minority.c"
+// #include "detect/watch/restarts.c"
 // #include "detect/watch/ring.c"
 // #include "detect/watch/roll_call.c"
 // #include "detect/watch/roll_relays.c"
