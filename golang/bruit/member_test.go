@@ -123,6 +123,34 @@ func TestItsOwnAnswerCountsOnlyIfNoOtherSeedFails(t *testing.T) {
 	expect(t, start(t, bruit.Config{Name: "a", Bind: own, Seeds: []string{own}}).WaitSynced(ctx), nil)
 }
 
+func TestTwoOfThreeSeedsServeWithoutTheThird(t *testing.T) {
+	ctx, cancel := context.WithTimeout(begin(t), 20*time.Second) // a lone member waits for 30 s
+	defer cancel()
+	seeds := []string{"127.63.0.6:17946", "127.63.0.7:17946", "127.63.0.3:1"}
+	a := start(t, bruit.Config{Name: "a", Bind: seeds[0], Seeds: seeds})
+	expectError(t, errorOf(a.Owners(soon(t), "job", 1)), bruit.ErrTimeout, "not got the cluster's state")
+	b := start(t, bruit.Config{Name: "b", Bind: seeds[1], Seeds: seeds})
+	expectError(t, errorOf(a.Get(ctx, "color")), bruit.ErrNotFound, "there is no key")
+	expect(t, must(a.Owners(ctx, "job", 1))[0].Name, must(b.Owners(ctx, "job", 1))[0].Name)
+}
+
+func TestWritesGoOnWithoutTheOnlyDiskAndTheSeedIsFoundAgain(t *testing.T) {
+	ctx := begin(t)
+	const address = "127.63.0.8:17946"
+	seed := start(t, bruit.Config{Name: "seed", Bind: address, DataDir: t.TempDir()})
+	config := bruit.Config{Seeds: []string{address}, RetryInterval: time.Hour}
+	var web *bruit.Member
+	for _, config.Name = range []string{"web1", "web2"} {
+		web = start(t, config)
+		expect(t, web.WaitSynced(ctx), nil)
+	}
+	expect(t, web.WaitMembers(ctx, 3), nil)
+	seed.Close()
+	expect(t, web.Put(ctx, "color", []byte("red"), &bruit.WriteOptions{Ack: 2}), nil)
+	seed = start(t, bruit.Config{Name: "successor", Bind: address})
+	expect(t, seed.WaitMembers(ctx, 3), nil)
+}
+
 func TestOthersSeeTheAdvertisedAddress(t *testing.T) {
 	ctx := begin(t)
 	a := start(t, bruit.Config{Name: "a"})

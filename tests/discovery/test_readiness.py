@@ -92,6 +92,41 @@ def test_an_agent_is_synced_at_once_if_it_is_its_own(lab: Any, flag: str) -> Non
     same(node.instances("db"), [])
 
 
+def start_seeds(lab: Any, count: int) -> list[Node]:
+    """Starts `count` of three seeds, each with a disk."""
+    seeds = [f"-retry-join={lab.block.address(number)}" for number in range(3)]
+    return [Node(lab, f"n{number}", flags=["-data-dir=" + folder(lab), *seeds]) for number in range(count)]
+
+
+@discovery()
+def test_two_of_three_seeds_serve_and_say_that_one_was_never_heard(lab: Any) -> None:
+    first, second = start_seeds(lab, 2)
+    same(run(first, "wait", "-synced", "-members=2", "-timeout=20s")[0], 0)
+    first.put("kv/color", "red")
+    second.process.terminate()
+    second.process.wait()
+    second.start()
+    same(run(second, "wait", "-synced", "-timeout=20s")[0], 0)
+    same(second.read("kv/?keys"), ["color"])
+    fails(run(second, "backup", "-"), "a seed was never heard")
+    until(lambda: "seeds-silent" in run(second, "doctor", "-format=json")[1], 20, "the finding")
+
+
+@discovery()
+def test_the_last_member_serves_after_a_restart_and_is_backed_up(lab: Any) -> None:
+    *others, last = start_seeds(lab, 3)
+    same(run(last, "wait", "-synced", "-members=3", "-timeout=20s")[0], 0)
+    same(run(last, "kv put", "-ack=3", "color", "red")[0], 0)
+    until(lambda: run(last, "backup", folder(lab) + "/before")[0] == 0, 20, "a complete store")
+    for node in others:
+        node.leave("rpc")
+    same(run(last, "wait", "-members=2", "-status=left", "-timeout=20s")[0], 0)
+    last.leave("rpc")
+    last.start()
+    same(run(last, "wait", "-synced", "-timeout=20s")[0], 0)
+    same(run(last, "backup", folder(lab) + "/after")[0], 0)
+
+
 @discovery()
 def test_a_sole_survivor_lists_the_keys_of_its_disk(lab: Any) -> None:
     node = Node(lab, flags=["-data-dir=" + folder(lab)])
