@@ -2,6 +2,7 @@
 import asyncio
 import contextlib
 import logging
+import socket
 from pathlib import Path
 
 import pytest
@@ -118,6 +119,17 @@ async def test_two_of_three_seeds_start_and_are_deployed_without_the_third() -> 
     first = await start(0)
     await until(lambda: first.kv.get("flag") == b"on")
     await asyncio.gather(first.close(), second.close())
+
+
+async def test_a_seed_that_hangs_does_not_fail_the_start_of_the_others_in_its_file(tmp_path: Path) -> None:
+    seeds = [f"{HOST}:{port}" for port in (17952, 17953, 17954)]
+    (tmp_path / "seeds").write_text(" ".join(seeds))
+    config = {"stream_timeout": 3600}
+    with socket.create_server((HOST, 17954)):
+        members = await asyncio.gather(*(
+            member(f"web{n}", bind=seeds[n], join=f"file://{tmp_path}/seeds", config=config).start() for n in (0, 1)))
+        assert [each.kv.get("flag") for each in members] == [None, None]
+        await asyncio.gather(*(each.close() for each in members))
 
 
 async def test_the_only_seed_is_found_when_it_returns_empty() -> None:

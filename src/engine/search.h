@@ -28,6 +28,9 @@ struct br_noted_obstacle {
 /* As with obstacles, the next round finds those again that have no room. Each join of a member searches them. */
 #define BR_ASKED_SEEDS_MAX 512
 
+/* A seed that runs answers well within this, even if the first packet is lost and sent again after a second. */
+#define BR_SEED_PATIENCE (2 * BRUIT_SECOND)
+
 /* In the order of their weight: the first make way when there is no room. */
 enum br_seed_state {
     BR_SEED_APART,  /* it has answered, and is no live member */

@@ -118,6 +118,18 @@ void br_stream_enter(struct bruit_engine *engine, struct br_stream *stream, enum
         stream->deadline = br_time_add(engine->core.now, engine->core.config.stream_timeout);
 }
 
+/* A join has succeeded. A dead host among its other targets would keep the program waiting for stream_timeout. */
+static void hasten_join(struct bruit_engine *engine, uint32_t request)
+{
+    bruit_time until = br_time_add(engine->core.now, BR_SEED_PATIENCE);
+    for (uint32_t i = 0; i < engine->streams.count; i++) {
+        struct br_stream *other = engine->streams.items[i];
+        if (other->purpose == BR_STREAM_JOIN && other->request == request && !other->has_opened &&
+            other->stage != BR_STREAM_CLOSED)
+            other->deadline = br_time_min(other->deadline, until);
+    }
+}
+
 /* Tells whoever wanted this stream of ours how it went. */
 static void report(struct bruit_engine *engine, const struct br_stream *stream, int error,
                    struct bruit_bytes text)
@@ -130,6 +142,8 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
     /* A seed that has restarted in another datacenter still answers probes, so only syncs ask it. */
     if (stream->purpose == BR_STREAM_SYNC && (error == 0 || br_datacenter_is_refusal(text)))
         br_obstacles_note_contact(engine, stream, error, text);
+    if (stream->purpose == BR_STREAM_JOIN && error == 0)
+        hasten_join(engine, stream->request);
     if (stream->purpose == BR_STREAM_JOIN)
         br_requests_joined(engine, stream->request, stream->index, error, text);
     if (stream->purpose == BR_STREAM_LOOK)

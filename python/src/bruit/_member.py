@@ -236,6 +236,8 @@ class Member(LocalMember):
             to_nanoseconds("timeout", timeout)
         started = asyncio.get_running_loop().time()
         attempts = [asyncio.ensure_future(self._join_one(address, replay, trusted, reasons)) for address in reasons]
+        if self._options.expects_join and not self._joins_in_background and not self.kv.synced:
+            attempts.append(asyncio.ensure_future(self._until_serving()))
         try:
             done, _ = await asyncio.wait(attempts, timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
             if not done:
@@ -254,6 +256,11 @@ class Member(LocalMember):
         left = None if timeout is None else max(0, started + timeout - asyncio.get_running_loop().time())
         with contextlib.suppress(Timeout):
             await within(left, self.kv._until_synced, str)
+
+    async def _until_serving(self) -> None:
+        """An attempt waits for all addresses of a name or file, and one that hangs may take the whole timeout."""
+        await self.wait(2)
+        await self.kv._until_synced()
 
     async def _join_one(self, address: str, replay: bool, trusted: bool, reasons: dict[str, str]) -> None:
         pause = JOIN_PAUSE_MIN

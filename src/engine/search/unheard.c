@@ -14,8 +14,6 @@
 
 /* A result counts until the next round has had its own, with this much to spare. */
 #define UNHEARD_SLACK (30 * BRUIT_SECOND)
-/* A seed that runs answers well within this, even if the first packet is lost and sent again after a second. */
-#define SEED_PATIENCE (2 * BRUIT_SECOND)
 
 static struct br_asked_seed *find_asked(const struct bruit_engine *engine, const struct bruit_addr *addr)
 {
@@ -175,13 +173,13 @@ struct br_seed_tally br_host_tally_seeds(const struct bruit_host *host, bruit_ti
 {
     const struct bruit_engine *engine = host->engine;
     bruit_time looked_up_at = br_search_obstacle(engine).until;
-    struct br_seed_tally tally = {.settled_at = br_time_min(looked_up_at, br_time_add(since, SEED_PATIENCE))};
+    struct br_seed_tally tally = {.settled_at = br_time_min(looked_up_at, br_time_add(since, BR_SEED_PATIENCE))};
     for (uint32_t i = 0; i < engine->search.asked_count; i++) {
         const struct br_asked_seed *seed = &engine->search.asked[i];
         if (is_result_outdated(engine, seed))
             continue;
         if (seed->state == BR_SEED_ASKED)
-            tally.settled_at = br_time_max(tally.settled_at, br_time_add(seed->since, SEED_PATIENCE));
+            tally.settled_at = br_time_max(tally.settled_at, br_time_add(seed->since, BR_SEED_PATIENCE));
         tally.met += seed->state == BR_SEED_MET;
         tally.count += seed->state == BR_SEED_MET || is_in_our_network(&engine->core, &seed->addr);
     }

@@ -315,7 +315,18 @@ static void test_a_deploy_without_one_seed_waits_for_nobody_and_keeps_the_keys(v
     world_free(w);
 }
 
-/* A join in the background ends only after 10 s if one of its seeds is silent. */
+static void test_a_join_waits_two_seconds_for_a_dead_host_once_another_seed_has_answered(void **state)
+{
+    (void)state;
+    struct world *w = start_some_seeds(3, 1, BRUIT_ETIMEOUT, true);
+    world_run(w, 1900 * MS);
+    assert_null(world_last_event(w, 2, BRUIT_EVENT_JOIN_DONE));
+    world_run(w, 200 * MS);
+    assert_int_equal(world_last_event(w, 2, BRUIT_EVENT_JOIN_DONE)->contacted, 2);
+    world_free(w);
+}
+
+/* A join in the background ends only after 10 s if one of its seeds hangs. */
 static void test_the_late_end_of_its_join_does_not_interrupt_a_member_that_serves(void **state)
 {
     (void)state;
@@ -1383,6 +1394,7 @@ int main(void)
         cmocka_unit_test(test_half_of_the_seeds_or_fewer_wait_as_a_lone_member_does),
         cmocka_unit_test(test_all_are_complete_a_moment_after_the_last_seed_has_come),
         cmocka_unit_test(test_a_deploy_without_one_seed_waits_for_nobody_and_keeps_the_keys),
+        cmocka_unit_test(test_a_join_waits_two_seconds_for_a_dead_host_once_another_seed_has_answered),
         cmocka_unit_test(test_the_late_end_of_its_join_does_not_interrupt_a_member_that_serves),
         cmocka_unit_test(test_most_of_the_seeds_stay_unsynced_while_they_cannot_ask_another),
         cmocka_unit_test(test_the_last_member_is_complete_after_a_restart),
