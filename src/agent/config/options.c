@@ -178,7 +178,7 @@ static const struct br_option table[] = {
          "The time between two attempts of -retry-join, and between two lookups of its seeds."),
     FLAG("retry-join", BR_FLAG_LIST, retry_join, "addr", NULL, "retry_join",
          "As -join, but try again until it succeeds. Then look the seeds up again at each -retry-interval, "
-         "and join those that are no members. May be repeated."),
+         "or sooner while one has failed or left, and join those that are no members. May be repeated."),
     FLAG("retry-join-once", BR_FLAG_SWITCH, retry_join_once, NULL, NULL, "retry_join_once",
          "Forget the seeds of -retry-join after the first success, as Serf does."),
     FLAG("retry-max", BR_FLAG_INT, retry_max, "0", "0", "retry_max_attempts",
