@@ -180,10 +180,7 @@ static void test_a_failure_is_settled_when_a_majority_has_answered_since(void **
     assert_true(world_wait_all_alive(w, 20 * S));
     world_kill(w, 4);
     assert_true(world_wait_state(w, 0, 4, BRUIT_DEAD, 60 * S));
-    world_run(w, 2 * MS);
-    expect_reach(0, 4, 5, false);
-    assert_true(is_in_doubt("n4") && is_stored(0, "n4", &member) && !member.fate.is_discounted);
-    world_run(w, 6 * S);
+    world_run(w, 50 * MS); /* no probe is needed */
     expect_reach(0, 4, 4, false);
     assert_true(!is_in_doubt("n4") && is_stored(0, "n4", &member) && member.fate.is_discounted);
 }

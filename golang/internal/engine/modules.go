@@ -55,6 +55,7 @@ package engine
 // #include "module/serf/status/removals.c"
 // #include "module/serf/status/stop.c"
 // #include "module/serf/status/stored.c"
+// #include "module/serf/status/tally.c"
 // #include "module/serf/status/unreached.c"
 // #include "module/serf/status/unrefuted.c"
 // #include "module/serf/status/verify.c"

@@ -173,7 +173,7 @@ void br_minority_fail_absent(struct br_watch *w);
 void br_minority_stand_in(struct br_watch *w);
 /* A force-leave takes a member that does not answer out of the count, as in the status module. */
 bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot);
-/* Has a majority answered since we failed this member as a minority? */
+/* Has a majority answered since this member failed? */
 bool br_minority_is_settled(const struct br_watch *w, uint32_t slot);
 /* Are we still a minority, although the absent have failed, and the view alone looks whole? */
 bool br_minority_lasts(const struct br_watch *w);

@@ -345,15 +345,16 @@ static void explain_refusals(struct br_watch *w)
 /* ---- counting ---- */
 
 /*
- * Members that were lost in this incident still count, and so do those that we have failed as a minority. Otherwise a
- * minority would shrink the cluster until it is none.
+ * Members that were lost in this incident, or that we have failed as a minority, count until a majority has answered
+ * since. Otherwise a minority would shrink the cluster until it is none.
  */
 static enum br_standing standing_in_call(const struct br_watch *w, uint32_t slot)
 {
     const struct br_view *view = &w->core->view;
     bool is_live = br_view_is_live(view, slot);
-    bool is_old = !is_live && br_time_since(view->since[slot], w->core->now) >= 3 * w->window &&
-                  (!br_watch_is_absent(w, slot) || br_minority_is_settled(w, slot));
+    bool is_old = !is_live && (br_minority_is_settled(w, slot) ||
+                               (br_time_since(view->since[slot], w->core->now) >= 3 * w->window &&
+                                !br_watch_is_absent(w, slot)));
     bool is_settled = br_process_is_restarting(w->core, slot) || mark_of(w, slot) == ENDED ||
                       (!is_live && w->roll.stage != BR_ROLL_CALL_ALL) || is_old;
     uint8_t cause = !is_live ? view->cause[slot] : is_silent(w, slot) ? ABSENT_MARK : 0;

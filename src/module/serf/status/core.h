@@ -6,6 +6,7 @@
  *     intent.c  join and leave intents: from messages, from push/pulls, and our own
  *     api.c     the functions of <bruit/status.h> that only read
  *     reach.c   whether we are cut off
+ *     tally.c   proves that a failure has left us with a majority
  *     unreached.c  tells newcomers whom a minority has lost
  *     unrefuted.c  brings back live members that are said to have left
  *     remember.c, rejoin.c, stored.c   what is remembered across a restart: module/remembered.h
@@ -18,6 +19,7 @@
 #include "base/time.h"
 #include "codec/msgpack.h"
 #include "codec/serf.h"
+#include "member/reach.h"
 #include "module/host.h"
 #include "module/remembered.h"
 #include "module/serf/status/recent_intents.h"
@@ -44,8 +46,7 @@ struct br_reach {
     bruit_time review_at;
     bruit_time since; /* when we became a minority */
     bruit_time proof_until; /* we list a majority again, and wait until then for its answers; else 0 */
-    bruit_time ask_at;      /* when we ping next: for them, or for a tally */
-    bruit_time tally_since; /* when the present tally began */
+    bruit_time ask_at;      /* when we ping for them next */
     bruit_time company_since; /* when we first listed another member, or BRUIT_NEVER */
     bruit_time
         strangers_until;    /* until then, members that we do not know may be behind a cut (unreached.c) */
@@ -55,13 +56,19 @@ struct br_reach {
     uint32_t pruned_since_report;  /* entries; those are no longer listed at all */
     uint32_t total_max;     /* the most that have counted, here or in a minority that has told us */
     uint32_t minority_size; /* how many we reached when we last were a minority */
-    uint32_t answers_owed;  /* before the tally is counted again; 0: there is no tally */
     bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
     bool is_cut_off;
     bool is_unsure;     /* see br_remembered_is_unsure() */
     bool has_rivals;    /* some entry of the roll may have `has_rival` */
     bool has_just_missed; /* see br_remembered_has_just_missed() */
     bool may_miss_live; /* some live member may not be reached: it is absent from a roll call, or restarts */
+};
+
+struct br_tally {
+    bruit_time since;      /* it settles the failures up to this time, by the answers from then on */
+    bruit_time sample_at;
+    uint32_t asked;        /* pings so far */
+    uint32_t answers_owed; /* before it is counted again; 0: there is no tally */
 };
 
 struct br_stored {
@@ -78,6 +85,7 @@ struct br_status {
     struct br_lamport clock;
     struct br_roll roll;
     struct br_reach reach;
+    struct br_tally tally;
     struct br_rejoin *rejoin; /* owned; NULL unless remembered members are being joined */
     struct br_stored stored;
     struct br_intents intents;
@@ -152,14 +160,20 @@ void br_removals_tick(struct br_status *s);
 
 /* ---- reach.c ---- */
 
+struct br_count {
+    uint32_t reached; /* with ourselves */
+    uint32_t total;
+    uint32_t answered; /* the others among the reached that have answered the present tally */
+};
+
+enum br_standing br_reach_standing(const struct br_status *s, uint32_t entry);
+struct br_count br_reach_count(const struct br_status *s);
 /* Some member's status or evidence has changed. */
 void br_reach_review_soon(struct br_status *s);
 void br_reach_review(struct br_status *s);
 void br_reach_member_failed(struct br_status *s, uint32_t entry);
 /* For br_host_set_on_reached(). */
 void br_reach_member_answered(void *self, bruit_node node);
-/* Call it at each reap. */
-void br_reach_hasten_forgetting(struct br_status *s);
 /* Does this member stay on the roll beyond reconnect_timeout? */
 bool br_reach_must_remember(const struct br_status *s, uint32_t entry);
 /* This entry is about to be erased by a prune. Old news must not bring its member back. */
@@ -167,11 +181,6 @@ void br_reach_note_pruned(struct br_status *s, uint32_t entry);
 extern const struct br_count_keeper br_reach_keeper;
 /* For br_host_set_recall(). */
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out);
-/*
- * At each reap, and when the remembered members are listed: settles old failures if the detector has no acks, and
- * begins a tally for remembered ones.
- */
-void br_reach_settle(struct br_status *s);
 /* Do we lack a majority if the members that others have told us of count too, and `rivals` more? */
 bool br_reach_may_strangers_win(const struct br_status *s, uint32_t rivals);
 /* A name is *disputed* if a minority that we do not believe has told of it. A few others count as such too. */
@@ -179,6 +188,20 @@ void br_reach_note_disputed(struct br_status *s, struct bruit_bytes name);
 bool br_reach_is_disputed(const struct br_status *s, struct bruit_bytes name);
 /* Raises `total_max` to those that count now and `unknown` others. */
 void br_reach_note_total(struct br_status *s, uint32_t unknown);
+
+/* ---- tally.c ---- */
+
+/* Drops the answers so far, and counts those that come after `delay`. */
+void br_tally_begin(struct br_status *s, bruit_time delay);
+void br_tally_member_failed(struct br_status *s, uint32_t entry);
+void br_tally_member_answered(struct br_status *s, uint32_t entry);
+/*
+ * At each reap, and when the remembered members are listed: settles old failures if the detector has no acks, and
+ * begins a tally for remembered ones.
+ */
+void br_tally_review(struct br_status *s);
+/* Call it after br_reach_review(). */
+void br_tally_tick(struct br_status *s);
 
 /* ---- contested.c ---- */
 

@@ -37,10 +37,10 @@ struct br_roll_entry {
     uint8_t status;            /* enum bruit_status */
     bool is_time_synced : 1;   /* a sync set status_time, and the intent with this time may still arrive */
     bool is_unconfirmed : 1;   /* no answer and no join intent since its leave; syncs do not count */
-    bool is_settled : 1;       /* its failure no longer counts towards a cut (reach.c) */
+    bool is_settled : 1;       /* its failure no longer counts towards a cut (tally.c) */
     bool is_refusal_void : 1;  /* its failure counts although its host refused (reach.c) */
     bool has_announced : 1;    /* a restart, from which it is not back */
-    bool has_answered : 1;     /* it has acked a probe in the present tally (reach.c) */
+    bool has_answered : 1;     /* it has acked a ping in the present tally (tally.c) */
     bool is_unsaved : 1;       /* these two are for stored.c */
     bool is_saved_discounted : 1;
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */

@@ -460,7 +460,7 @@ static bruit_time status_deadline(const void *self)
     bruit_time next = br_time_min(s->goodbye_deadline, br_time_min(s->reap_at, s->reconnect_at));
     next = br_time_min(next, br_time_min(s->reach.review_at, s->remind_at));
     next = br_time_min(next, br_time_min(br_rejoin_deadline(s), s->stored.save_at));
-    next = br_time_min(next, br_status_listing_deadline(s));
+    next = br_time_min(next, br_time_min(br_status_listing_deadline(s), s->tally.sample_at));
     next = br_time_min(next, br_removals_deadline(s));
     for (uint32_t i = 0; i < s->roll.used && s->prune_count > 0; i++)
         if (s->roll.entries[i].used)
@@ -500,12 +500,11 @@ static void reap(struct br_status *s)
 {
     catch_up(s);
     emit_all_untold(s);
-    br_reach_settle(s);
+    br_tally_review(s);
     br_contested_review(s);
     for (uint32_t i = 0; i < s->roll.used; i++)
         if (s->roll.entries[i].used && is_expired(s, i))
             erase(s, i, false);
-    br_reach_hasten_forgetting(s);
     if (bruit_host_now(s->host) > s->options.intent_timeout)
         br_intents_expire(&s->intents, bruit_host_now(s->host) - s->options.intent_timeout);
     br_intents_expire(&s->pruned, br_time_since(s->options.tombstone_timeout, bruit_host_now(s->host)));
@@ -573,6 +572,7 @@ static void status_on_time(void *self)
         br_reach_review(s);
         br_stored_review_soon(s);
     }
+    br_tally_tick(s);
     if (s->stored.save_at <= now)
         br_stored_save(s);
     br_status_arm_timers(s);
@@ -616,7 +616,7 @@ static int status_init(void *self, struct bruit_host *host)
     br_intents_init(&s->pruned, alloc, key);
     br_namelist_init(&s->left, alloc, key);
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
-    s->remind_at = s->stored.save_at = s->reach.company_since = BRUIT_NEVER;
+    s->remind_at = s->stored.save_at = s->reach.company_since = s->tally.sample_at = BRUIT_NEVER;
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
         s->removals[i].deadline = BRUIT_NEVER;
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),

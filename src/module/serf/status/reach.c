@@ -1,8 +1,7 @@
 /*
  * Whether we are cut off: member/reach.h says who counts, and this file applies it to the roll.
  *
- * A failure counts until a majority has answered us after it, which proves that we did not lose the majority with it.
- * A *tally* collects these answers. When it is complete, it settles the failures from before its start.
+ * A failure counts until a tally settles it (tally.c).
  *
  * Timer: the next review. A change of members asks for one at once, so a list of verdicts costs one pass over the roll.
  */
@@ -13,7 +12,6 @@
 #include "base/siphash.h"
 #include "base/time.h"
 #include "module/hearsay.h"
-#include "module/search.h"
 #include "module/serf/status/core.h"
 
 /* At the end of a cut, about this many members call each one that is still away, and give it this time to answer. */
@@ -22,12 +20,8 @@
 /* Members that return to a minority are pinged in batches whose acks fit into a socket's default buffer. */
 #define PROOF_BATCH 128
 #define PROOF_INTERVAL (100 * BRUIT_MILLISECOND)
-/* Pings a second for a tally that somebody waits for. All members send them; they prove a majority of 1,000 in 25 s. */
-#define TALLY_PINGS 20
-/* They begin this much earlier than they must, for round trips and lost packets. */
-#define TALLY_MARGIN (5 * BRUIT_SECOND)
 
-static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
+enum br_standing br_reach_standing(const struct br_status *s, uint32_t entry)
 {
     struct bruit_status_member member;
     if (!s->roll.entries[entry].used)
@@ -46,54 +40,26 @@ static enum br_standing standing_of(const struct br_status *s, uint32_t entry)
     return standing == BR_REACHED && !member.is_self && br_host_is_address_gone(s->host) ? BR_OUT_OF_REACH : standing;
 }
 
-/* Returns how many of the reached have answered in the present tally, ourselves included. */
-static uint32_t count_reach(const struct br_status *s, struct bruit_reach *out)
+struct br_count br_reach_count(const struct br_status *s)
 {
-    uint32_t answered = 0;
-    *out = (struct bruit_reach){0};
+    struct br_count count = {0};
     for (uint32_t entry = 0; entry < s->roll.used; entry++) {
-        enum br_standing standing = standing_of(s, entry);
-        out->reached += standing == BR_REACHED;
-        out->total += standing != BR_UNCOUNTED;
-        answered +=
-            standing == BR_REACHED && (s->roll.entries[entry].has_answered || br_status_is_self(s, entry));
+        enum br_standing standing = br_reach_standing(s, entry);
+        count.reached += standing == BR_REACHED;
+        count.total += standing != BR_UNCOUNTED;
+        count.answered += standing == BR_REACHED && s->roll.entries[entry].has_answered;
     }
-    return answered;
+    return count;
 }
 
 void br_reach_note_total(struct br_status *s, uint32_t unknown)
 {
-    struct bruit_reach count;
-    (void)count_reach(s, &count);
-    if (s->reach.total_max < count.total + unknown)
-        s->reach.total_max = count.total + unknown;
+    uint32_t total = br_reach_count(s).total + unknown;
+    if (s->reach.total_max < total)
+        s->reach.total_max = total;
 }
 
-/* ---- settling failures ---- */
-
-static void begin_tally(struct br_status *s)
-{
-    for (uint32_t entry = 0; entry < s->roll.used; entry++)
-        s->roll.entries[entry].has_answered = false;
-    s->reach.tally_since = bruit_host_now(s->host);
-    s->reach.answers_owed = 1;
-}
-
-/* Settles the failures up to `until`. Returns true if later ones still count. */
-static bool settle_failures(struct br_status *s, bruit_time until)
-{
-    bool has_later = false;
-    br_reach_note_total(s, 0);
-    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
-        struct br_roll_entry *e = &s->roll.entries[entry];
-        if (e->status != BRUIT_STATUS_FAILED || standing_of(s, entry) != BR_OUT_OF_REACH)
-            continue;
-        e->is_settled = e->leave_time <= until;
-        has_later |= !e->is_settled;
-        br_stored_review_soon(s);
-    }
-    return has_later;
-}
+/* ---- failures ---- */
 
 /*
  * A refusal may be a firewall, so only that of a majority settles a failure. Are we none? Or did the watcher find one
@@ -102,14 +68,13 @@ static bool settle_failures(struct br_status *s, bruit_time until)
 static bool is_refusal_of_false_majority(const struct br_status *s, uint32_t entry)
 {
     struct bruit_status_member member;
-    struct bruit_reach count;
     br_roll_describe(&s->roll, entry, &member);
     if (s->roll.entries[entry].is_settled || !(member.evidence & BRUIT_EVIDENCE_REFUSED) ||
         member.cause == BRUIT_CAUSE_CRASHED || member.cause == BRUIT_CAUSE_RESTARTED)
         return false;
     if (s->reach.is_minority)
         return true;
-    (void)count_reach(s, &count);
+    struct br_count count = br_reach_count(s);
     bool is_sole_survivor = count.reached <= 1; /* its verdict rests on its closed links, not on a majority */
     return !is_sole_survivor && !br_is_majority(count.reached, count.total + 1);
 }
@@ -122,81 +87,24 @@ void br_reach_member_failed(struct br_status *s, uint32_t entry)
     e->is_beyond_cut = e->has_announced && s->reach.is_minority;
     e->is_refusal_void = false;
     e->is_refusal_void = is_refusal_of_false_majority(s, entry);
-    if (s->reach.answers_owed == 0 && standing_of(s, entry) == BR_OUT_OF_REACH)
-        begin_tally(s);
+    br_tally_member_failed(s, entry);
 }
 
-static void count_tally(struct br_status *s)
-{
-    struct bruit_reach count;
-    uint32_t answered = count_reach(s, &count);
-    s->reach.answers_owed = br_is_majority(answered, count.total) ? 0 : count.total / 2 + 1 - answered;
-    /* Answers from during a cut prove nothing: if it has moved, they come from both of its sides. */
-    if (s->reach.answers_owed == 0 && (s->reach.is_minority || settle_failures(s, s->reach.tally_since)))
-        begin_tally(s);
-}
-
-/* An answer through a relay counts too: it keeps its member from failing, so that member is on our side of any cut. */
 void br_reach_member_answered(void *self, bruit_node node)
 {
     struct br_status *s = self;
     uint32_t entry = br_roll_of_node(&s->roll, node);
-    if (s->reach.answers_owed == 0 || entry == BR_ROLL_NONE || s->roll.entries[entry].has_answered ||
-        bruit_host_now(s->host) < s->reach.tally_since)
-        return;
-    s->roll.entries[entry].has_answered = true;
-    if (--s->reach.answers_owed == 0)
-        count_tally(s);
+    if (entry != BR_ROLL_NONE)
+        br_tally_member_answered(s, entry);
 }
 
-static bool has_acks(const struct br_status *s)
-{
-    return bruit_host_config(s->host)->detector == BRUIT_DETECTOR_SWIM;
-}
-
-/*
- * Probes bring one answer in each interval, which is too slow in a large cluster. The pings begin as late as they can,
- * since the member may return. That leaves time for two tallies, as the present one may be older than the failure.
- */
+/* A tally that has found too few answers pings again within a second. */
 void br_status_hasten_proof(struct bruit_host *host, bruit_time left)
 {
     struct br_status *s = br_status_of(bruit_host_engine(host));
-    if (s == NULL || s->reach.answers_owed == 0 || s->reach.is_minority || s->leaving || !has_acks(s))
-        return;
-    bruit_time now = bruit_host_now(s->host);
-    if (now < s->reach.ask_at || left > TALLY_MARGIN + s->roll.count[BRUIT_STATUS_ALIVE] * BRUIT_SECOND / TALLY_PINGS)
-        return;
-    s->reach.ask_at = br_time_add(now, BRUIT_SECOND);
-    /* Each member begins elsewhere, so that nobody gets the pings of all at once. */
-    uint32_t first = (uint32_t)bruit_host_random_below(s->host, s->roll.used);
-    for (uint32_t i = 0, sent = 0; i < s->roll.used && sent < TALLY_PINGS; i++) {
-        uint32_t entry = (first + i) % s->roll.used;
-        if (standing_of(s, entry) != BR_REACHED || s->roll.entries[entry].has_answered || br_status_is_self(s, entry))
-            continue;
-        br_host_census_ping(s->host, s->roll.entries[entry].node);
-        sent++;
-    }
-}
-
-/* A failure that still counts is not forgotten. Without probes, nothing else would bring the answers that settle it. */
-void br_reach_hasten_forgetting(struct br_status *s)
-{
-    bruit_time age = br_time_since(s->reach.tally_since, bruit_host_now(s->host));
-    if (br_host_has_capabilities(s->host))
-        br_status_hasten_proof(s->host, br_time_since(age, s->options.reconnect_timeout));
-}
-
-/* With heartbeats, all members behind a cut fail within seconds. So a majority that outlasts a failure settles it. */
-void br_reach_settle(struct br_status *s)
-{
-    if (s->roll.count[BRUIT_STATUS_FAILED] == 0)
-        return;
-    if (has_acks(s) && s->reach.answers_owed == 0 && settle_failures(s, 0))
-        begin_tally(s);
-    else if (has_acks(s) && s->reach.answers_owed > 0)
-        count_tally(s); /* Members may have left, so that the answers so far are enough. */
-    else if (!has_acks(s) && !s->reach.is_minority)
-        (void)settle_failures(s, br_time_since(s->options.reap_interval, bruit_host_now(s->host)));
+    if (s != NULL && s->tally.asked > 0 && s->tally.sample_at != BRUIT_NEVER)
+        s->tally.sample_at =
+            br_time_min(s->tally.sample_at, br_time_add(bruit_host_now(host), br_time_max(left, BRUIT_SECOND)));
 }
 
 /* ---- the cut ---- */
@@ -216,7 +124,7 @@ bool br_remembered_is_unsure(const struct bruit_engine *engine)
     return s != NULL && s->reach.is_unsure && !s->leaving;
 }
 
-static void set_cut_off(struct br_status *s, bool is_cut_off, const struct bruit_reach *count)
+static void set_cut_off(struct br_status *s, bool is_cut_off, const struct br_count *count)
 {
     if (is_cut_off == s->reach.is_cut_off)
         return;
@@ -241,18 +149,17 @@ static void call_stragglers(struct br_status *s, uint32_t stragglers)
     BR_ASSERT(stragglers > 0);
     uint32_t shares = s->reach.minority_size > stragglers ? s->reach.minority_size : stragglers;
     for (uint32_t entry = 0; entry < s->roll.used; entry++)
-        if (s->roll.entries[entry].status == BRUIT_STATUS_FAILED && standing_of(s, entry) == BR_OUT_OF_REACH &&
+        if (s->roll.entries[entry].status == BRUIT_STATUS_FAILED && br_reach_standing(s, entry) == BR_OUT_OF_REACH &&
             bruit_host_random_below(s->host, shares) < STRAGGLER_CALLS)
             br_status_reconnect(s, entry);
-    begin_tally(s);
-    s->reach.tally_since = br_time_add(s->reach.tally_since, STRAGGLER_TIME);
+    br_tally_begin(s, STRAGGLER_TIME);
 }
 
 /*
  * A minority takes anybody's word that the lost are alive, and that may be old. So a cut ends only when a majority has
  * answered. Some may answer only through relays: if a round of probes has found no absence, they count too.
  */
-static bool awaits_proof(struct br_status *s, const struct bruit_reach *count)
+static bool awaits_proof(struct br_status *s, const struct br_count *count)
 {
     const struct bruit_config *config = bruit_host_config(s->host);
     struct br_reach *reach = &s->reach;
@@ -267,7 +174,7 @@ static bool awaits_proof(struct br_status *s, const struct bruit_reach *count)
         reach->ask_at = br_time_add(now, PROOF_INTERVAL);
     for (uint32_t entry = 0; entry < s->roll.used; entry++) {
         bruit_node node = s->roll.entries[entry].node;
-        if (standing_of(s, entry) != BR_REACHED || !br_host_awaits_answer(s->host, node))
+        if (br_reach_standing(s, entry) != BR_REACHED || !br_host_awaits_answer(s->host, node))
             continue;
         if (unproven++ < PROOF_BATCH && is_due)
             br_host_ask_for_answer(s->host, node);
@@ -338,7 +245,7 @@ static uint32_t count_restarting(const struct br_status *s)
     uint32_t count = 0;
     for (uint32_t entry = 0; entry < s->roll.used; entry++)
         count += s->roll.entries[entry].status == BRUIT_STATUS_ALIVE && s->roll.entries[entry].used &&
-                 standing_of(s, entry) == BR_UNCOUNTED;
+                 br_reach_standing(s, entry) == BR_UNCOUNTED;
     return count;
 }
 
@@ -353,13 +260,12 @@ static bool have_strangers_become_known(const struct br_status *s, uint32_t reac
 void br_reach_review(struct br_status *s)
 {
     struct br_reach *reach = &s->reach;
-    struct bruit_reach count;
     bruit_time now = bruit_host_now(s->host);
     if (s->leaving) { /* we no longer count ourselves, and others cease to answer us: the last judgement stands */
         reach->review_at = BRUIT_NEVER;
         return;
     }
-    (void)count_reach(s, &count);
+    struct br_count count = br_reach_count(s);
     /* The strangers have come, so that report is over. One that is away for a restart is no stranger either. */
     if (now < reach->strangers_until && (count.reached + count_restarting(s) >= total_with_strangers(s) ||
                                          have_strangers_become_known(s, count.reached)))
@@ -400,7 +306,9 @@ void bruit_reach_get(const struct bruit_engine *engine, struct bruit_reach *out)
     *out = (struct bruit_reach){0};
     if (s == NULL)
         return;
-    (void)count_reach(s, out);
+    struct br_count count = br_reach_count(s);
+    out->reached = count.reached;
+    out->total = count.total;
     out->is_cut_off = s->reach.is_cut_off;
     out->since = out->is_cut_off ? s->reach.since : 0;
 }
@@ -415,7 +323,7 @@ bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct brui
 {
     const struct br_status *s = br_status_of(engine);
     uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
-    return entry != BR_ROLL_NONE && standing_of(s, entry) == BR_OUT_OF_REACH;
+    return entry != BR_ROLL_NONE && br_reach_standing(s, entry) == BR_OUT_OF_REACH;
 }
 
 /*
@@ -428,7 +336,7 @@ bool br_reach_must_remember(const struct br_status *s, uint32_t entry)
 {
     const struct br_roll_entry *e = &s->roll.entries[entry];
     bool may_have_restarted = s->reach.is_cut_off && e->status == BRUIT_STATUS_FAILED && e->is_beyond_cut;
-    return br_host_has_capabilities(s->host) && (may_have_restarted || standing_of(s, entry) == BR_OUT_OF_REACH);
+    return br_host_has_capabilities(s->host) && (may_have_restarted || br_reach_standing(s, entry) == BR_OUT_OF_REACH);
 }
 
 /* Without room the member is forgotten altogether, as in Serf. */
@@ -460,7 +368,7 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
     struct bruit_status_member member;
     br_roll_describe(&s->roll, entry, &member);
     /* In a large cluster a failure still counts when the view forgets it. But witnesses speak for a majority. */
-    bool may_run = standing_of(s, entry) != BR_UNCOUNTED && !(member.evidence & BRUIT_EVIDENCE_WITNESSED);
+    bool may_run = br_reach_standing(s, entry) != BR_UNCOUNTED && !(member.evidence & BRUIT_EVIDENCE_WITNESSED);
     *out = (struct br_former){copy->incarnation, copy->life, may_run};
     return true;
 }
@@ -468,10 +376,9 @@ bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former
 /* A minority has told us of members that we do not know. They matter only while we have no majority with them. */
 bool br_reach_may_strangers_win(const struct br_status *s, uint32_t rivals)
 {
-    struct bruit_reach count;
     if (bruit_host_now(s->host) >= s->reach.strangers_until)
         return false;
-    (void)count_reach(s, &count);
+    struct br_count count = br_reach_count(s);
     uint32_t total = total_with_strangers(s);
     return count.reached < total && !br_is_majority(count.reached, total + rivals);
 }
@@ -529,7 +436,7 @@ static bool keeper_is_settled(const void *self, bruit_node node)
 {
     const struct br_status *s = self;
     uint32_t entry = br_roll_of_node(&s->roll, node);
-    return entry == BR_ROLL_NONE || standing_of(s, entry) == BR_UNCOUNTED;
+    return entry == BR_ROLL_NONE || br_reach_standing(s, entry) == BR_UNCOUNTED;
 }
 
 static bool keeper_is_minority(const void *self)
@@ -553,7 +460,8 @@ bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_by
         return !is_pruned(s, name) && may_be_beyond_cut;
     if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
         return false;
-    if (may_be_beyond_cut || !has_acks(s) || member.evidence & BRUIT_EVIDENCE_WITNESSED)
+    bool has_acks = bruit_host_config(s->host)->detector == BRUIT_DETECTOR_SWIM;
+    if (may_be_beyond_cut || !has_acks || member.evidence & BRUIT_EVIDENCE_WITNESSED)
         return may_be_beyond_cut;
     return bruit_status_is_out_of_reach(engine, name);
 }

@@ -263,7 +263,7 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
     }
     s->reach.is_unsure = was_minority_at_stop(rejoin);
     br_reach_review(s);
-    br_reach_settle(s);
+    br_tally_review(s);
     announce_listing(s, has_missed);
 }
 
