@@ -64,6 +64,7 @@ enum br_serf_state_key {
     BR_SERF_STATE_GRACE,         /* likewise: three strings for each member whose services are in their grace */
     BR_SERF_STATE_PRUNED,        /* likewise: array of names */
     BR_SERF_STATE_MISSING,       /* likewise: the sender's name, and two strings for each failed member */
+    BR_SERF_STATE_FATES,         /* likewise: two strings for each failed member */
     BR_SERF_STATE_KEYS,
 };
 

@@ -20,6 +20,7 @@ static const char *const document_keys[BR_SERF_STATE_KEYS] = {
     [BR_SERF_STATE_GRACE] = "Grace",
     [BR_SERF_STATE_PRUNED] = "Pruned",
     [BR_SERF_STATE_MISSING] = "Missing",
+    [BR_SERF_STATE_FATES] = "Fates",
 };
 
 enum br_serf_state_key br_document_key(const char *key)
@@ -60,6 +61,7 @@ static void write_default(struct br_writer *w, enum br_serf_state_key key)
     case BR_SERF_STATE_GRACE:
     case BR_SERF_STATE_PRUNED:
     case BR_SERF_STATE_MISSING:
+    case BR_SERF_STATE_FATES:
     case BR_SERF_STATE_KEYS: break;
     }
 }

@@ -32,9 +32,11 @@ struct br_remembered {
     /* Else age and fate are zero, except that an announced restart or a leave intent sets fate.is_discounted. */
     bool has_failed;
     bruit_time age;  /* of the failure */
+    /* A minority loses a member before it fails it. If so, how long ago, for cut_off_timeout; else 0. */
+    bruit_time loss_age;
     struct br_fate fate;
     bool is_presumed; /* only in a sync: the sender has it from its disk, and has not yet found it silent */
-    uint64_t status_time; /* only on a disk: the Lamport time of its last join, which outdates older leaves; or 0 */
+    uint64_t status_time; /* the Lamport time of its last join, which outdates older leaves and fates; or 0 */
 };
 
 /* ---- before a restart; names are valid until the next input ---- */
@@ -67,6 +69,9 @@ bool br_remembered_is_unsure(const struct bruit_engine *engine);
 /* Has this process started with remembered members? */
 bool br_remembered_has_any(const struct bruit_engine *engine);
 
+/* Has this member been out of reach for cut_off_timeout, in all our processes? Answers then take it for gone. */
+bool br_status_is_written_off(const struct bruit_engine *engine, struct bruit_bytes name);
+
 /* ---- in a sync ---- */
 
 struct br_mp_list;
@@ -74,6 +79,8 @@ struct bruit_document;
 
 /* Writes the key and the value of the record as two strings. 0, or BRUIT_ENOMEM. */
 int br_remembered_export(struct bruit_document *document, const struct br_remembered *member);
+/* The same with `status_time`. */
+int br_remembered_export_whole(struct bruit_document *document, const struct br_remembered *member);
 /* Reads the next of these records from a list, and skips damaged ones. The name points into the list. */
 bool br_remembered_next_exported(struct br_mp_list *records, struct br_remembered *out);
 /* Lists a failed member that a peer names, unless we know it or have pruned it. Returns whether it is failed now. */
@@ -82,7 +89,7 @@ bool br_remembered_adopt(const struct bruit_engine *engine, const struct br_reme
 /* ---- records; `wall_ms` is the present time since 1970 ---- */
 
 #define BR_REMEMBERED_KEY_MAX (1 + BRUIT_NAME_MAX)
-#define BR_REMEMBERED_VALUE_MAX 40
+#define BR_REMEMBERED_VALUE_MAX 48
 
 void br_remembered_write_key(struct br_writer *w, struct bruit_bytes name);
 void br_remembered_write_value(struct br_writer *w, const struct br_remembered *member, uint64_t wall_ms);

@@ -278,7 +278,8 @@ def test_a_prune_spares_the_keys_of_a_failed_owner(lab):
     until(lambda: call(node, "readiness")["CutOff"], 60, "the agent is cut off")
     assert "cut off" in command(lab, node, "restore", "-prune", "-prefix=", "-", code=1, data=backup)
     until(lambda: not call(node, "readiness")["CutOff"], 60, "cut_off_timeout has passed")
-    expect_caveat(lab, node, "cut off")
+    code, _, err = run(lab, "backup", "-rpc-addr=" + node.rpc_text, "-")
+    assert code == 0 and "cut off" not in err, err
     third.agent.resume()
     owner.agent.resume()
 

@@ -131,10 +131,12 @@ static void test_a_cut_begins_without_a_majority_and_ends_after_its_timeout(void
     expect_reach(0, 2, 4, true);
     world_run(w, 500 * S);
     fail_members("c");
-    world_run(w, 400 * S - 21 * MS);
-    expect_reach(0, 1, 4, true);
+    world_run(w, 400 * S);
+    expect_reach(0, 1, 2, true); /* each loss has its own time */
+    world_run(w, 500 * S - 11 * MS);
+    expect_reach(0, 1, 2, true);
     world_run(w, MS);
-    expect_reach(0, 1, 4, false);
+    expect_reach(0, 1, 1, false);
     assert_true(world_events(w, 0, BRUIT_EVENT_CUT_OFF, NULL, 0) == 2 && is_in_doubt("nobody"));
     assert_int_equal(bruit_status_count(engine), 4); /* a minority forgets nobody */
 }

@@ -11,6 +11,7 @@
 struct br_known_member {
     char addr[BRUIT_ADDR_TEXT_MAX > 280 ? BRUIT_ADDR_TEXT_MAX : 280]; /* a host name may stand there, too */
     uint64_t failed_at_s;                                             /* 0: it is alive */
+    uint64_t lost_at_s;                                               /* see `loss_age` of struct br_remembered; or 0 */
     uint64_t status_time;                                             /* as in struct br_remembered */
     struct br_fate fate;
     uint32_t index;
@@ -32,7 +33,7 @@ void br_known_fini(struct br_known *known);
 /* NULL if the name is unknown. */
 struct br_known_member *br_known_find(const struct br_known *known, struct bruit_bytes name);
 
-/* Adds or replaces a member, without a fate or a status time. Without room or memory a new one stays unknown. */
+/* Adds or replaces a member, without a fate or other times. Without room or memory a new one stays unknown. */
 void br_known_put(struct br_known *known, struct bruit_bytes name, const char *addr, uint64_t failed_at_s);
 /* The last member takes the index of the forgotten one. */
 void br_known_forget(struct br_known *known, struct bruit_bytes name);

@@ -141,6 +141,14 @@ static void take_status_time(struct reader *r, struct bruit_bytes line)
         member->status_time = time;
 }
 
+static void take_loss(struct reader *r, struct bruit_bytes line)
+{
+    uint64_t seconds;
+    struct br_known_member *member = take_time(&line, &seconds) ? br_known_find(&r->content->known, line) : NULL;
+    if (member != NULL)
+        member->lost_at_s = seconds;
+}
+
 /* A decimal up to 255, and the space after it. */
 static bool take_byte(struct bruit_bytes *line, uint8_t *out)
 {
@@ -176,6 +184,8 @@ static void take_line(struct reader *r, struct bruit_bytes line)
         take_fate(r, line);
     } else if (take_prefix(&line, "#joined: ")) {
         take_status_time(r, line);
+    } else if (take_prefix(&line, "#lost: ")) {
+        take_loss(r, line);
     } else if (take_prefix(&line, "not-alive: ")) {
         br_known_forget(&r->content->known, line);
     } else if (take_prefix(&line, "clock: ")) {
@@ -231,6 +241,13 @@ void br_lines_add_status_time(struct br_blob *out, const struct br_known_member 
     br_blob_text(out, "\n");
 }
 
+void br_lines_add_loss(struct br_blob *out, const struct br_known_member *member)
+{
+    br_blob_printf(out, "#lost: %llu ", (unsigned long long)member->lost_at_s);
+    br_blob_add(out, br_known_name(member));
+    br_blob_text(out, "\n");
+}
+
 void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_content *content)
 {
     for (uint32_t i = 0; i < content->known.count; i++) {
@@ -240,6 +257,8 @@ void br_lines_add_everything(struct br_blob *out, const struct br_snapshot_conte
             br_lines_add_fate(out, member);
         if (member->status_time != 0)
             br_lines_add_status_time(out, member);
+        if (member->lost_at_s != 0)
+            br_lines_add_loss(out, member);
     }
     if (content->has_left)
         br_blob_text(out, "leave\n"); /* Serf forgets it here, and would come back as if it had not left */

@@ -158,6 +158,11 @@ uint64_t br_snapshot_failed_at(const struct br_snapshot *s, size_t index)
     return member_at(s, index)->failed_at_s;
 }
 
+uint64_t br_snapshot_lost_at(const struct br_snapshot *s, size_t index)
+{
+    return member_at(s, index)->lost_at_s;
+}
+
 struct br_fate br_snapshot_fate(const struct br_snapshot *s, size_t index)
 {
     return member_at(s, index)->fate;
@@ -173,6 +178,12 @@ static uint64_t wall_seconds(void)
 {
     time_t now = time(NULL);
     return now > 0 ? (uint64_t)now : 1;
+}
+
+static uint64_t wall_seconds_before(bruit_time age)
+{
+    uint64_t now_s = wall_seconds(), age_s = age / BRUIT_SECOND;
+    return now_s > age_s ? now_s - age_s : 1;
 }
 
 bruit_time br_snapshot_age(uint64_t failed_at_s)
@@ -337,9 +348,8 @@ void br_snapshot_failed(struct br_snapshot *s, struct bruit_bytes name, const st
 void br_snapshot_add_failed(struct br_snapshot *s, struct bruit_bytes name, const struct bruit_addr *addr,
                             bruit_time age, bruit_time now)
 {
-    uint64_t now_s = wall_seconds(), age_s = age / BRUIT_SECOND;
     if (br_known_find(&s->content.known, name) == NULL)
-        append_member(s, name, addr, now_s > age_s ? now_s - age_s : 1, now);
+        append_member(s, name, addr, wall_seconds_before(age), now);
 }
 
 void br_snapshot_set_fate(struct br_snapshot *s, struct bruit_bytes name, struct br_fate fate, bruit_time now)
@@ -363,6 +373,19 @@ void br_snapshot_set_status_time(struct br_snapshot *s, struct bruit_bytes name,
         return;
     member->status_time = time;
     br_lines_add_status_time(&line, member);
+    append(s, &line, now);
+}
+
+void br_snapshot_set_loss(struct br_snapshot *s, struct bruit_bytes name, bruit_time age, bruit_time now)
+{
+    struct br_blob line = BR_BLOB_EMPTY;
+    struct br_known_member *member = s->content.has_left ? NULL : br_known_find(&s->content.known, name);
+    uint64_t lost_at_s = age == 0 ? 0 : wall_seconds_before(age);
+    /* Both the clock and the age are rounded, so one time may come out as two neighbouring seconds. */
+    if (member == NULL || (lost_at_s <= member->lost_at_s + 1 && member->lost_at_s <= lost_at_s + 1))
+        return;
+    member->lost_at_s = lost_at_s;
+    br_lines_add_loss(&line, member);
     append(s, &line, now);
 }
 

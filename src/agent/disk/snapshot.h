@@ -10,7 +10,8 @@
  *
  * There are three differences from Serf. A failed member stays known through `#failed: UNIX-SECONDS NAME ADDR`, which
  * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,
- * with the numbers of struct br_fate; DISCOUNTED is 2 for is_beyond_cut. So may `#joined: LAMPORT-TIME NAME`.
+ * with the numbers of struct br_fate; DISCOUNTED is 2 for is_beyond_cut. So may `#joined: LAMPORT-TIME NAME`,
+ * and `#lost: UNIX-SECONDS NAME` for a member that went out of reach before it failed; 0 takes that back.
  * An incomplete last line is removed before new lines are appended.
  * Names with a line break are omitted, because the format cannot represent them.
  *
@@ -61,6 +62,7 @@ size_t br_snapshot_count(const struct br_snapshot *snapshot);
 struct bruit_bytes br_snapshot_name(const struct br_snapshot *snapshot, size_t index);
 const char *br_snapshot_addr(const struct br_snapshot *snapshot, size_t index);
 uint64_t br_snapshot_failed_at(const struct br_snapshot *snapshot, size_t index); /* 0: it is alive */
+uint64_t br_snapshot_lost_at(const struct br_snapshot *snapshot, size_t index);   /* 0: it has no such time */
 struct br_fate br_snapshot_fate(const struct br_snapshot *snapshot, size_t index); /* zero if it has none */
 uint64_t br_snapshot_status_time(const struct br_snapshot *snapshot, size_t index); /* likewise */
 
@@ -79,6 +81,8 @@ void br_snapshot_failed(struct br_snapshot *snapshot, struct bruit_bytes name, c
 /* Adds a member that failed `age` ago, unless it is known. */
 void br_snapshot_add_failed(struct br_snapshot *snapshot, struct bruit_bytes name, const struct bruit_addr *addr,
                             bruit_time age, bruit_time now);
+/* Writes nothing unless the member is known, and has another time. `age` is the `loss_age` of struct br_remembered. */
+void br_snapshot_set_loss(struct br_snapshot *snapshot, struct bruit_bytes name, bruit_time age, bruit_time now);
 /* Writes nothing unless the member is known as failed, and has another fate. */
 void br_snapshot_set_fate(struct br_snapshot *snapshot, struct bruit_bytes name, struct br_fate fate, bruit_time now);
 /* Writes nothing unless the member is known, and has another time. */

@@ -37,10 +37,11 @@ static void join_host(struct br_agent *agent, struct bruit_bytes name, const cha
 
 static int add_previous_member(struct br_agent *agent, const struct br_snapshot *file, size_t index)
 {
-    uint64_t failed_at_s = br_snapshot_failed_at(file, index);
+    uint64_t failed_at_s = br_snapshot_failed_at(file, index), lost_at_s = br_snapshot_lost_at(file, index);
     struct br_remembered member = {.name = br_snapshot_name(file, index),
                                    .has_failed = failed_at_s != 0,
                                    .age = failed_at_s == 0 ? 0 : br_snapshot_age(failed_at_s),
+                                   .loss_age = lost_at_s == 0 ? 0 : br_snapshot_age(lost_at_s),
                                    .fate = br_snapshot_fate(file, index),
                                    .status_time = br_snapshot_status_time(file, index)};
     if (member.name.size == 0)

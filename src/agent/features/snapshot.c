@@ -81,6 +81,7 @@ static void save_fate(struct br_agent *agent, struct bruit_bytes name)
     if (!br_remembered_find(agent->engine, name, &member))
         return;
     br_snapshot_set_fate(br_agent_snapshot(agent), name, member.fate, br_agent_now(agent));
+    br_snapshot_set_loss(br_agent_snapshot(agent), name, member.loss_age, br_agent_now(agent));
     br_snapshot_set_status_time(br_agent_snapshot(agent), name, member.status_time, br_agent_now(agent));
 }
 
@@ -164,6 +165,8 @@ static void save_event(struct br_agent *agent, const struct bruit_event *event)
         save_member_clock(agent);
     } else if (event->type == BRUIT_EVENT_STATUS_LISTED) {
         save_listing(agent, snapshot->file);
+    } else if (event->type == BRUIT_EVENT_CUT_OFF) {
+        save_fates(agent);
     } else if (agent->options.snapshot == NULL) {
         return;
     } else if (bruit_event_read(event, &user) == 0) {

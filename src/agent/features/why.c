@@ -2,7 +2,6 @@
 #include "agent/features/list.h"
 
 #include "member/cause.h"
-#include "member/reach.h"
 
 /* A link that fails less often may only have met a restart. */
 #define LINK_FAILURES_MIN 3
@@ -53,7 +52,7 @@ static void write_reach(struct br_blob *out, const struct bruit_engine *engine)
 {
     struct bruit_reach reach;
     bruit_reach_get(engine, &reach);
-    br_pack_bool(out, "Majority", br_is_majority(reach.reached, reach.total));
+    br_pack_bool(out, "Majority", !bruit_status_is_in_doubt(engine, br_bytes_text(""))); /* counts the written off */
     if (reach.total == 1)
         br_pack_bool(out, "OnlyMember", true);
     if (!reach.is_cut_off)

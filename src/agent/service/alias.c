@@ -118,7 +118,8 @@ static bool is_in_doubt(const struct bruit_engine *engine, const struct target *
     if (!target->is_remote && !is_alias)
         return false;
     if (!bruit_kv_is_synced(engine) || br_kv_is_too_small(engine) ||
-        (bruit_kv_stat(engine, &stat) == 0 && stat.has_given_up) || (is_alias && br_kv_is_cut_off(engine)))
+        (bruit_kv_stat(engine, &stat) == 0 && stat.has_given_up) ||
+        (is_alias && bruit_status_is_in_doubt(engine, br_bytes_text(""))))
         return true;
     if (target->node == NULL)
         return bruit_status_is_in_doubt(engine, br_bytes_string(target->name));

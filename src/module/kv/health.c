@@ -16,6 +16,8 @@
 #include "module/kv/core.h"
 #include "module/kv_hidden.h"
 
+#include <bruit/status.h>
+
 #define NOTICE_INTERVAL (10 * BRUIT_SECOND)
 /* Gossip reaches 10,000 members in fewer hops. The limit keeps delayed copies from circulating for ever. */
 #define NOTICE_HOPS 16
@@ -337,8 +339,7 @@ bool br_kv_is_catching_up(const struct bruit_engine *engine)
 
 bool br_kv_is_cut_off(const struct bruit_engine *engine)
 {
-    const struct br_kv *kv = br_kv_of(engine);
-    return kv != NULL && br_kv_is_in_minority(kv);
+    return br_kv_of(engine) != NULL && bruit_is_cut_off(engine);
 }
 
 /* ------------------------------------------------------------------ clocks */

@@ -85,7 +85,11 @@ void br_service_follow_cut(struct br_services *services)
     bruit_reach_get(engine, &reach);
     if (reach.is_cut_off)
         end_graces_of_restarts(services);
-    if (services->cut_until == BRUIT_NEVER || reach.reached < reach.total || br_remembered_has_just_missed(engine))
+    bool misses_members = reach.reached < reach.total || br_remembered_has_just_missed(engine);
+    bool has_timed_out = !reach.is_cut_off && !misses_members && br_service_is_minority(services);
+    if (services->cut_until == BRUIT_NEVER && has_timed_out) /* nobody is on the way back */
+        services->cut_until = services->review_at = bruit_host_now(services->host);
+    else if (services->cut_until == BRUIT_NEVER || misses_members)
         begin_cut(services, reach.is_cut_off ? BRUIT_NEVER : bruit_host_now(services->host) + HEALING_TIME);
 }
 
@@ -130,7 +134,7 @@ bool br_service_is_hidden_by_cut(const struct br_services *services, const struc
                                  const struct br_absence *absence)
 {
     BR_ASSERT(absence == NULL || br_bytes_equal(br_buf_bytes(absence->name), member->name));
-    if (services->cut_since == BRUIT_NEVER)
+    if (services->cut_since == BRUIT_NEVER || br_status_is_written_off(bruit_host_engine(services->host), member->name))
         return false;
     bool has_failed = member->status == BRUIT_STATUS_FAILED;
     bool is_old = has_failed && br_time_since(member->leave_time, services->cut_since) > HEALING_TIME;

@@ -3,6 +3,7 @@
  * The end of a cut says only that a majority is back. So the services of each member wait for its own answer.
  */
 #include "module/hearsay.h"
+#include "module/remembered.h"
 #include "module/service/presence.h"
 
 /* A member that has stayed beyond a cut is a suspect by then. It ends the wait if pings keep getting lost. */
@@ -31,7 +32,8 @@ static bool is_cut_overdue(const struct br_services *services)
 /* The services of a member that we do not reach turn critical before its verdict then, and after a force-leave. */
 bool br_service_is_written_off(const struct br_services *services, struct bruit_bytes name)
 {
-    return is_cut_overdue(services) || br_service_is_listed_as_gone(services, name);
+    return is_cut_overdue(services) || br_status_is_written_off(bruit_host_engine(services->host), name) ||
+           br_service_is_listed_as_gone(services, name);
 }
 
 /* The comparison that a join has begun may be over by now. */

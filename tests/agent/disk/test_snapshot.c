@@ -607,6 +607,24 @@ static void test_the_time_of_a_join_is_kept_in_a_comment(void **state)
     br_snapshot_close(s);
 }
 
+static void test_the_time_of_a_loss_is_kept_in_a_comment_until_the_member_is_back(void **state)
+{
+    (void)state;
+    struct br_snapshot *s = open_it(false);
+    alive(s, "a peer", "10.0.0.3", BRUIT_SECOND);
+    br_snapshot_set_loss(s, br_bytes_text("a peer"), 600 * BRUIT_SECOND, BRUIT_SECOND);
+    br_snapshot_close(s);
+    s = open_it(false);
+    assert_int_equal(br_snapshot_failed_at(s, 0), 0);
+    assert_in_range(br_snapshot_age(br_snapshot_lost_at(s, 0)) / BRUIT_SECOND, 600, 660);
+    br_snapshot_set_loss(s, br_bytes_text("a peer"), 0, BRUIT_SECOND);
+    br_snapshot_close(s);
+    assert_file_ends_with("#lost: 0 a peer\n");
+    s = open_it(false);
+    assert_int_equal(br_snapshot_lost_at(s, 0), 0);
+    br_snapshot_close(s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -625,6 +643,7 @@ int main(void)
         TEST(test_failed_members_stay_until_they_are_reaped),
         TEST(test_an_announced_restart_is_kept_until_the_member_is_back),
         TEST(test_the_time_of_a_join_is_kept_in_a_comment),
+        TEST(test_the_time_of_a_loss_is_kept_in_a_comment_until_the_member_is_back),
         TEST(test_hostile_files_are_bounded),
         TEST(test_what_is_no_file_is_refused),
         TEST(test_changes_during_a_slow_write_are_written_later),

@@ -397,8 +397,9 @@ static void test_lists_add_up_without_a_cut_off_timeout_too(void **state)
     world_run(w, 2 * S);
     tell("a", "xyz", lost);
     world_run(w, 40 * S);
+    assert_int_equal(status_of("x"), BRUIT_STATUS_NONE);
     tell("b", "xyz", lost);
-    assert_int_equal(total(), 6);
+    assert_int_equal(status_of("x"), BRUIT_STATUS_FAILED);
 }
 
 static void test_a_list_of_pruned_members_removes_only_those_that_we_have_not_seen(void **state)

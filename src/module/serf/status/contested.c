@@ -35,8 +35,7 @@ bool br_contested_is_silent(const struct br_status *s, uint32_t entry)
  */
 bool br_contested_could_rival_win(const struct br_status *s, uint32_t *silent_count)
 {
-    struct bruit_reach count;
-    bruit_reach_get(s->roll.engine, &count);
+    struct br_count count = br_reach_count(s);
     uint32_t total = count.total;
     for (uint32_t entry = 0; entry < s->roll.used && total < s->reach.total_max; entry++)
         total += br_contested_is_silent(s, entry);

@@ -8,6 +8,7 @@
  *     reach.c   whether we are cut off
  *     tally.c   proves that a failure has left us with a majority
  *     unreached.c  tells newcomers whom a minority has lost
+ *     fates.c   tells a restarted process how the members on its disk have failed
  *     unrefuted.c  brings back live members that are said to have left
  *     remember.c, rejoin.c, stored.c   what is remembered across a restart: module/remembered.h
  *     stop.c    who may still run when we stop
@@ -44,7 +45,7 @@ struct br_status_removal {
 
 struct br_reach {
     bruit_time review_at;
-    bruit_time since; /* when we became a minority */
+    bruit_time since; /* when we last became a minority, or cut off */
     bruit_time proof_until; /* we list a majority again, and wait until then for its answers; else 0 */
     bruit_time ask_at;      /* when we ping for them next */
     bruit_time company_since; /* when we first listed another member, or BRUIT_NEVER */
@@ -56,7 +57,7 @@ struct br_reach {
     uint32_t pruned_since_report;  /* entries; those are no longer listed at all */
     uint32_t total_max;     /* the most that have counted, here or in a minority that has told us */
     uint32_t minority_size; /* how many we reached when we last were a minority */
-    bool is_minority; /* it outlasts `is_cut_off` after cut_off_timeout */
+    bool is_minority; /* it also counts the members that are written off, and `is_cut_off` does not */
     bool is_cut_off;
     bool is_unsure;     /* see br_remembered_is_unsure() */
     bool has_rivals;    /* some entry of the roll may have `has_rival` */
@@ -163,6 +164,7 @@ void br_removals_tick(struct br_status *s);
 struct br_count {
     uint32_t reached; /* with ourselves */
     uint32_t total;
+    uint32_t written_off; /* of `total` */
     uint32_t answered; /* the others among the reached that have answered the present tally */
 };
 
@@ -172,6 +174,12 @@ struct br_count br_reach_count(const struct br_status *s);
 void br_reach_review_soon(struct br_status *s);
 void br_reach_review(struct br_status *s);
 void br_reach_member_failed(struct br_status *s, uint32_t entry);
+void br_reach_member_listed(struct br_status *s, uint32_t entry);
+/* The member has been out of reach for at least `age`. */
+void br_reach_note_loss(struct br_status *s, uint32_t entry, bruit_time age);
+/* For how long; 0 if it is not. */
+bruit_time br_reach_loss_age(const struct br_status *s, uint32_t entry);
+bool br_reach_is_written_off(const struct br_status *s, uint32_t entry);
 /* For br_host_set_on_reached(). */
 void br_reach_member_answered(void *self, bruit_node node);
 /* Does this member stay on the roll beyond reconnect_timeout? */
@@ -245,6 +253,12 @@ bool br_missing_find_kept(const struct br_status *s, struct bruit_bytes name, st
 void br_missing_tell_stop(struct br_status *s);
 void br_missing_fini(struct br_status *s);
 
+/* ---- fates.c ---- */
+
+/* The value of the key "Fates" in a sync; nothing unless it is a join. 0 or BRUIT_ENOMEM. */
+int br_fates_write(const struct br_status *s, struct bruit_document *document, bool join);
+void br_fates_merge(struct br_status *s, struct br_mp_list records);
+
 /* ---- pruned.c ---- */
 
 /* The value of the key "Pruned" in a sync; nothing unless it is a join. 0 or BRUIT_ENOMEM. */
@@ -281,6 +295,8 @@ int br_rejoin_add(struct br_status *s, const struct br_remembered *member);
 bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct br_remembered *out);
 /* Lists the one with this name now, if there is one. Modules and the disk see a leave only on the roll. */
 void br_rejoin_list_early(struct br_status *s, struct bruit_bytes name);
+/* Takes a peer's word on how one of them has failed, unless we know a later join of it. */
+void br_rejoin_take_fate(struct br_status *s, const struct br_remembered *word);
 /* Iterates over those of them that count as out of reach unless they turn up at their address. Start with 0. */
 bool br_rejoin_next_presumed(const struct br_status *s, size_t *position, struct br_remembered *out);
 bruit_time br_rejoin_deadline(const struct br_status *s);

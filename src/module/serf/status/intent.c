@@ -398,6 +398,8 @@ int br_status_export_section(void *self, struct bruit_document *document, const 
         return br_status_write_unreached(s, document);
     if (strcmp(key, "Pruned") == 0)
         return br_pruned_write(s, document, join);
+    if (strcmp(key, "Fates") == 0)
+        return br_fates_write(s, document, join);
     if (strcmp(key, "Missing") == 0)
         return br_missing_write(s, document);
     return write_status_times(s, document, join);
@@ -482,6 +484,7 @@ void br_status_merge_sections(void *self, const struct bruit_document *document,
     if (pruned.count > 0 && load_left(s, pruned) == 0)
         br_pruned_merge(s, &s->left);
     br_namelist_end(&s->left);
+    br_fates_merge(s, list_of(document, "Fates", false));
     br_status_merge_unreached(s, list_of(document, "Unreached", false), join && active);
     br_missing_merge(s, list_of(document, "Missing", false));
     br_rejoin_note_sync(s);

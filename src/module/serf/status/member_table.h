@@ -31,6 +31,7 @@ struct br_roll_copy {
 struct br_roll_entry {
     uint64_t status_time;      /* Lamport */
     bruit_time leave_time;     /* when it began to leave, left or failed; 0: it is alive */
+    bruit_time counts_until;   /* cut_off_timeout after we lost it; 0: it is not lost (reach.c) */
     bruit_time prune_at;       /* when a leaving member is to be erased; BRUIT_NEVER: not at all */
     struct br_roll_copy *copy; /* once the engine has forgotten the member; else NULL */
     bruit_node node;           /* 0 when the engine has forgotten it */
@@ -96,6 +97,12 @@ static inline uint32_t br_roll_kept(const struct br_roll *roll)
 static inline bool br_roll_is_kept(const struct br_roll *roll, uint32_t entry)
 {
     return roll->entries[entry].copy != NULL;
+}
+
+/* Is it listed as failed on the word of a disk or a peer? Such a member has no incarnation. */
+static inline bool br_roll_is_only_heard_of(const struct br_roll_entry *entry)
+{
+    return entry->used && entry->status == BRUIT_STATUS_FAILED && entry->copy != NULL && entry->copy->incarnation == 0;
 }
 
 /* When the member left or failed; 0 if it has not. */

@@ -256,6 +256,7 @@ void br_status_add_member(struct br_status *s, bruit_node node)
     }
     br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
     s->roll.entries[entry].leave_time = 0;
+    br_reach_member_listed(s, entry);
     if (!member.is_self)
         s->reach.company_since = br_time_min(s->reach.company_since, bruit_host_now(s->host));
     set_prune(s, entry, BRUIT_NEVER);
@@ -636,8 +637,8 @@ static void status_fini(void *self)
 }
 
 static const uint8_t status_message_types[] = {BR_SERF_LEAVE, BR_SERF_JOIN};
-static const char *const status_section_keys[] = {"LTime",     "LeftMembers", "StatusLTimes",
-                                                  "Unreached", "Pruned",      "Missing"};
+static const char *const status_section_keys[] = {"LTime",  "LeftMembers", "StatusLTimes", "Unreached",
+                                                  "Pruned", "Missing",     "Fates"};
 
 const struct bruit_module bruit_status_module = {
     .struct_size = sizeof bruit_status_module,

@@ -48,19 +48,14 @@ int br_pruned_write(const struct br_status *s, struct bruit_document *document, 
     return status;
 }
 
-/* br_status_list_failed() gives a member no incarnation. */
-static bool is_only_heard_of(const struct br_roll_entry *e)
-{
-    return e->used && e->status == BRUIT_STATUS_FAILED && e->copy != NULL && e->copy->incarnation == 0;
-}
-
 /* We pass on only the names that we had, so a list does not go from member to member for ever. */
 void br_pruned_merge(struct br_status *s, struct br_namelist *names)
 {
     struct br_remembered member;
     struct bruit_bytes other;
     for (uint32_t entry = 0; entry < s->roll.used; entry++)
-        if (is_only_heard_of(&s->roll.entries[entry]) && br_namelist_take(names, br_roll_name(&s->roll, entry)))
+        if (br_roll_is_only_heard_of(&s->roll.entries[entry]) &&
+            br_namelist_take(names, br_roll_name(&s->roll, entry)))
             br_status_apply_leave(s, entry, true);
     for (size_t i = 0; br_rejoin_describe_unlisted(s, i, &member); i++)
         if (br_roll_find(&s->roll, member.name) == BR_ROLL_NONE && br_namelist_take(names, member.name)) {

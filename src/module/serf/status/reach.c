@@ -1,7 +1,10 @@
 /*
  * Whether we are cut off: member/reach.h says who counts, and this file applies it to the roll.
  *
- * A failure counts until a tally settles it (tally.c).
+ * A failure counts until a tally settles it (tally.c). A minority can settle nothing, so a member that is out of reach
+ * for cut_off_timeout is *written off*: we answer as if it had ended, and the survivors are a cluster of their own.
+ * It may still run, so for whatever could destroy its data we stay a minority
+ * (docs/internals/decisions/0096-writing-off.md).
  *
  * Timer: the next review. A change of members asks for one at once, so a list of verdicts costs one pass over the roll.
  */
@@ -40,6 +43,12 @@ enum br_standing br_reach_standing(const struct br_status *s, uint32_t entry)
     return standing == BR_REACHED && !member.is_self && br_host_is_address_gone(s->host) ? BR_OUT_OF_REACH : standing;
 }
 
+bool br_reach_is_written_off(const struct br_status *s, uint32_t entry)
+{
+    bruit_time until = s->roll.entries[entry].counts_until;
+    return until != 0 && until <= bruit_host_now(s->host) && br_reach_standing(s, entry) == BR_OUT_OF_REACH;
+}
+
 struct br_count br_reach_count(const struct br_status *s)
 {
     struct br_count count = {0};
@@ -47,6 +56,7 @@ struct br_count br_reach_count(const struct br_status *s)
         enum br_standing standing = br_reach_standing(s, entry);
         count.reached += standing == BR_REACHED;
         count.total += standing != BR_UNCOUNTED;
+        count.written_off += standing == BR_OUT_OF_REACH && br_reach_is_written_off(s, entry);
         count.answered += standing == BR_REACHED && s->roll.entries[entry].has_answered;
     }
     return count;
@@ -59,7 +69,55 @@ void br_reach_note_total(struct br_status *s, uint32_t unknown)
         s->reach.total_max = total;
 }
 
-/* ---- failures ---- */
+/* ---- losses ---- */
+
+void br_reach_note_loss(struct br_status *s, uint32_t entry, bruit_time age)
+{
+    struct br_roll_entry *e = &s->roll.entries[entry];
+    bruit_time left = br_time_since(age, s->options.cut_off_timeout);
+    bruit_time until = br_time_max(br_time_add(bruit_host_now(s->host), left), 1);
+    e->counts_until = e->counts_until == 0 ? until : br_time_min(e->counts_until, until);
+}
+
+bruit_time br_reach_loss_age(const struct br_status *s, uint32_t entry)
+{
+    bruit_time until = s->roll.entries[entry].counts_until;
+    return until == 0 ? 0 : br_time_since(until, br_time_add(bruit_host_now(s->host), s->options.cut_off_timeout));
+}
+
+static void forget_loss(struct br_status *s, uint32_t entry)
+{
+    const struct br_roll_entry *e = &s->roll.entries[entry];
+    if (e->counts_until == 0 || e->status == BRUIT_STATUS_FAILED || br_reach_standing(s, entry) == BR_OUT_OF_REACH)
+        return;
+    s->roll.entries[entry].counts_until = 0;
+    br_stored_note(s, entry);
+}
+
+/* A minority takes anybody's word that the lost are alive. Such word must not begin their time anew. */
+void br_reach_member_listed(struct br_status *s, uint32_t entry)
+{
+    if (!s->reach.is_minority)
+        forget_loss(s, entry);
+}
+
+/* A member is lost from the roll call that it misses, long before it fails. Returns when the next is written off. */
+static bruit_time review_losses(struct br_status *s)
+{
+    bruit_time next = BRUIT_NEVER;
+    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
+        const struct br_roll_entry *e = &s->roll.entries[entry];
+        if (br_reach_standing(s, entry) != BR_OUT_OF_REACH)
+            continue;
+        if (e->counts_until == 0) {
+            br_reach_note_loss(s, entry, 0);
+            br_stored_note(s, entry);
+        }
+        if (e->counts_until > bruit_host_now(s->host))
+            next = br_time_min(next, e->counts_until);
+    }
+    return next;
+}
 
 /*
  * A refusal may be a firewall, so only that of a majority settles a failure. Are we none? Or did the watcher find one
@@ -84,9 +142,10 @@ void br_reach_member_failed(struct br_status *s, uint32_t entry)
     struct br_roll_entry *e = &s->roll.entries[entry];
     BR_ASSERT(e->status == BRUIT_STATUS_FAILED);
     e->is_settled = e->has_announced = br_host_is_restarting(s->host, e->node);
-    e->is_beyond_cut = e->has_announced && s->reach.is_minority;
+    e->is_beyond_cut = e->has_announced && s->reach.is_cut_off;
     e->is_refusal_void = false;
     e->is_refusal_void = is_refusal_of_false_majority(s, entry);
+    br_reach_note_loss(s, entry, 0);
     br_tally_member_failed(s, entry);
 }
 
@@ -94,8 +153,10 @@ void br_reach_member_answered(void *self, bruit_node node)
 {
     struct br_status *s = self;
     uint32_t entry = br_roll_of_node(&s->roll, node);
-    if (entry != BR_ROLL_NONE)
-        br_tally_member_answered(s, entry);
+    if (entry == BR_ROLL_NONE)
+        return;
+    forget_loss(s, entry);
+    br_tally_member_answered(s, entry);
 }
 
 /* A tally that has found too few answers pings again within a second. */
@@ -130,7 +191,7 @@ static void set_cut_off(struct br_status *s, bool is_cut_off, const struct br_co
         return;
     s->reach.is_cut_off = is_cut_off;
     if (is_cut_off)
-        BR_TRACE(s->tracer, cut_off, .reached = count->reached, .total = count->total);
+        BR_TRACE(s->tracer, cut_off, .reached = count->reached, .total = count->total - count->written_off);
     else
         BR_TRACE(s->tracer, cut_ended,
                  .why = s->reach.is_minority ? "it has lasted too long" : "it reaches a majority");
@@ -202,16 +263,16 @@ bruit_time br_status_grace(const struct bruit_engine *engine)
  * Readers must not take it for gone then, nor must our own successor or a newcomer. A cut is noticed late, so failures
  * of the last grace count too. Services turn critical after that time, and a cut must not bring them back.
  */
-static void review_restarts(struct br_status *s, bool is_minority)
+static void review_restarts(struct br_status *s, bool is_cut_off)
 {
     bruit_time grace = br_status_grace(s->roll.engine);
-    bool has_cut_begun = is_minority && !s->reach.is_minority;
-    for (uint32_t entry = 0; entry < s->roll.used && (has_cut_begun || !is_minority); entry++) {
+    bool has_cut_begun = is_cut_off && !s->reach.is_cut_off;
+    for (uint32_t entry = 0; entry < s->roll.used && (has_cut_begun || !is_cut_off); entry++) {
         struct br_roll_entry *e = &s->roll.entries[entry];
         if (!e->used || e->status != BRUIT_STATUS_FAILED)
             continue;
         bool is_recent = e->has_announced && br_time_since(e->leave_time, bruit_host_now(s->host)) < grace;
-        bool is_beyond_cut = is_minority && (e->is_beyond_cut || is_recent);
+        bool is_beyond_cut = is_cut_off && (e->is_beyond_cut || is_recent);
         if (is_beyond_cut != e->is_beyond_cut)
             br_stored_note(s, entry);
         e->is_beyond_cut = is_beyond_cut;
@@ -227,7 +288,7 @@ bool br_status_is_never_cut_off(const struct bruit_engine *engine)
 bool br_status_is_beyond_cut(const struct bruit_engine *engine, struct bruit_bytes name)
 {
     const struct br_status *s = br_status_of(engine);
-    uint32_t entry = s == NULL || !s->reach.is_minority ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    uint32_t entry = s == NULL || !s->reach.is_cut_off ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
     return entry != BR_ROLL_NONE && s->roll.entries[entry].status == BRUIT_STATUS_FAILED &&
            s->roll.entries[entry].is_beyond_cut;
 }
@@ -257,6 +318,25 @@ static bool have_strangers_become_known(const struct br_status *s, uint32_t reac
            br_is_majority(reached, total + rivals);
 }
 
+static void follow_count(struct br_status *s, const struct br_count *count, bool is_minority, bool is_cut_off)
+{
+    struct br_reach *reach = &s->reach;
+    bool has_majority_returned = reach->is_minority && !is_minority;
+    bool has_ended = has_majority_returned || (reach->is_cut_off && !is_cut_off);
+    uint32_t stragglers = count->total - count->reached - (is_minority ? count->written_off : 0);
+    if ((is_minority && !reach->is_minority) || (is_cut_off && !reach->is_cut_off))
+        reach->since = bruit_host_now(s->host);
+    if (has_ended && stragglers > 0)
+        call_stragglers(s, stragglers);
+    if (has_ended)
+        br_host_review_cut(s->host);
+    review_restarts(s, is_cut_off);
+    reach->is_minority = is_minority;
+    for (uint32_t entry = 0; entry < s->roll.used && !is_minority; entry++)
+        forget_loss(s, entry);
+    set_cut_off(s, is_cut_off, count);
+}
+
 void br_reach_review(struct br_status *s)
 {
     struct br_reach *reach = &s->reach;
@@ -265,6 +345,7 @@ void br_reach_review(struct br_status *s)
         reach->review_at = BRUIT_NEVER;
         return;
     }
+    bruit_time next_write_off = review_losses(s);
     struct br_count count = br_reach_count(s);
     /* The strangers have come, so that report is over. One that is away for a restart is no stranger either. */
     if (now < reach->strangers_until && (count.reached + count_restarting(s) >= total_with_strangers(s) ||
@@ -282,22 +363,13 @@ void br_reach_review(struct br_status *s)
         reach->proof_until = 0;
     if (is_minority)
         reach->minority_size = count.reached;
-    is_minority |= is_unproven;
-    if (is_minority && !reach->is_minority)
-        reach->since = now;
-    if (!is_minority && reach->is_minority && count.reached < count.total)
-        call_stragglers(s, count.total - count.reached);
-    if (!is_minority && reach->is_minority)
-        br_host_review_cut(s->host);
-    review_restarts(s, is_minority);
-    reach->is_minority = is_minority;
+    bool is_cut_off = is_minority ? !br_is_majority(count.reached, count.total - count.written_off)
+                                  : is_unproven && reach->is_cut_off;
     reach->may_miss_live &= count.reached < s->roll.count[BRUIT_STATUS_ALIVE];
-    bruit_time end = br_time_add(reach->since, s->options.cut_off_timeout);
-    bool is_cut_off = is_minority && now < end;
-    reach->review_at = is_cut_off ? end : BRUIT_NEVER;
+    reach->review_at = is_cut_off ? next_write_off : BRUIT_NEVER;
     if (is_unproven)
         reach->review_at = br_time_min(reach->review_at, reach->ask_at);
-    set_cut_off(s, is_cut_off, &count);
+    follow_count(s, &count, is_minority || is_unproven, is_cut_off);
 }
 
 void bruit_reach_get(const struct bruit_engine *engine, struct bruit_reach *out)
@@ -308,7 +380,7 @@ void bruit_reach_get(const struct bruit_engine *engine, struct bruit_reach *out)
         return;
     struct br_count count = br_reach_count(s);
     out->reached = count.reached;
-    out->total = count.total;
+    out->total = count.total - count.written_off;
     out->is_cut_off = s->reach.is_cut_off;
     out->since = out->is_cut_off ? s->reach.since : 0;
 }
@@ -324,6 +396,13 @@ bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct brui
     const struct br_status *s = br_status_of(engine);
     uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
     return entry != BR_ROLL_NONE && br_reach_standing(s, entry) == BR_OUT_OF_REACH;
+}
+
+bool br_status_is_written_off(const struct bruit_engine *engine, struct bruit_bytes name)
+{
+    const struct br_status *s = br_status_of(engine);
+    uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
+    return entry != BR_ROLL_NONE && br_reach_is_written_off(s, entry);
 }
 
 /*
@@ -436,13 +515,13 @@ static bool keeper_is_settled(const void *self, bruit_node node)
 {
     const struct br_status *s = self;
     uint32_t entry = br_roll_of_node(&s->roll, node);
-    return entry == BR_ROLL_NONE || br_reach_standing(s, entry) == BR_UNCOUNTED;
+    return entry == BR_ROLL_NONE || br_reach_standing(s, entry) == BR_UNCOUNTED || br_reach_is_written_off(s, entry);
 }
 
 static bool keeper_is_minority(const void *self)
 {
     const struct br_status *s = self;
-    return s->reach.is_minority;
+    return s->reach.is_cut_off;
 }
 
 const struct br_count_keeper br_reach_keeper = {keeper_is_dismissed, keeper_is_settled, keeper_is_minority};

@@ -141,8 +141,11 @@ int br_rejoin_add(struct br_status *s, const struct br_remembered *member)
 static struct br_remembered describe_previous(const struct br_status *s, size_t index)
 {
     struct br_remembered member = s->rejoin->members[index].member;
+    bruit_time elapsed = br_time_since(s->rejoin->started_at, bruit_host_now(s->host));
     if (member.has_failed)
-        member.age = br_time_add(member.age, br_time_since(s->rejoin->started_at, bruit_host_now(s->host)));
+        member.age = br_time_add(member.age, elapsed);
+    if (member.loss_age != 0)
+        member.loss_age = br_time_add(member.loss_age, elapsed);
     return member;
 }
 
@@ -230,14 +233,18 @@ static void announce_listing(struct br_status *s, bool has_missed)
     s->reach.has_just_missed = false;
 }
 
-/* Members that had only missed a roll call are alive on the disk, so a young cut does not show here. */
+static bool was_lost(const struct br_remembered *member)
+{
+    return member->loss_age != 0 || (member->has_failed && br_fate_counts(member->fate));
+}
+
 static bool was_minority_at_stop(const struct br_rejoin *rejoin)
 {
     uint32_t reached = 1, lost = 0;
     for (uint32_t i = 0; i < rejoin->count; i++) {
         const struct br_remembered *member = &rejoin->members[i].member;
-        reached += !member->has_failed && !member->fate.is_discounted;
-        lost += member->has_failed && br_fate_counts(member->fate);
+        reached += !member->has_failed && !member->fate.is_discounted && !was_lost(member);
+        lost += was_lost(member);
     }
     return !br_is_majority(reached, reached + lost);
 }
@@ -253,6 +260,8 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
         bool was_alive = !rejoin->members[i].member.has_failed;
         int status = br_status_list_failed(s, &member);
         uint32_t entry = br_roll_find(&s->roll, member.name);
+        if (entry != BR_ROLL_NONE && was_lost(&rejoin->members[i].member)) /* a peer may still list it as alive */
+            br_reach_note_loss(s, entry, br_time_max(member.age, member.loss_age));
         has_missed |= status == 0 && was_alive;
         if (entry == BR_ROLL_NONE && status == BRUIT_ECHANGED) /* it has left meanwhile */
             br_stored_forget(s, member.name);
@@ -276,6 +285,20 @@ void br_rejoin_list_early(struct br_status *s, struct bruit_bytes name)
             member = describe_as_failed(s, i);
             (void)br_status_list_failed(s, &member); /* else it is known, or the kept intent keeps it off the roll */
         }
+}
+
+void br_rejoin_take_fate(struct br_status *s, const struct br_remembered *word)
+{
+    struct br_remembered member;
+    for (size_t i = 0; br_rejoin_describe_unlisted(s, i, &member); i++) {
+        if (!br_bytes_equal(member.name, word->name) || word->status_time < member.status_time)
+            continue;
+        struct br_remembered *kept = &s->rejoin->members[i].member;
+        bruit_time elapsed = br_time_since(s->rejoin->started_at, bruit_host_now(s->host));
+        bruit_time loss_age = br_time_since(elapsed, br_time_max(word->age, word->loss_age));
+        kept->fate.is_discounted |= word->fate.is_discounted;
+        kept->loss_age = kept->fate.is_discounted ? 0 : br_time_max(kept->loss_age, loss_age);
+    }
 }
 
 static bool is_in_company(const struct br_status *s)

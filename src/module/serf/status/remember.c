@@ -42,6 +42,7 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     s->roll.entries[entry].leave_time = br_time_max(br_time_since(remembered->age, bruit_host_now(s->host)), 1);
     s->roll.entries[entry].status_time = remembered->status_time;
     br_lamport_witness(&s->clock, remembered->status_time); /* or our own force-leave would be too old */
+    br_reach_note_loss(s, entry, br_time_max(remembered->age, remembered->loss_age));
     s->roll.entries[entry].is_settled = remembered->fate.is_discounted;
     s->roll.entries[entry].is_beyond_cut = remembered->fate.is_beyond_cut;
     if (bruit_is_stopping(s->roll.engine)) /* a minority that we join may name it only now */
@@ -108,6 +109,7 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
     /* A leaving member may still refute, so the next process tries to join it. But it no longer counts. */
     out->fate.is_discounted = e->has_announced || e->status == BRUIT_STATUS_LEAVING;
     out->status_time = e->status == BRUIT_STATUS_LEAVING ? 0 : e->status_time; /* a leave must not return as a join */
+    out->loss_age = out->fate.is_discounted ? 0 : br_reach_loss_age(s, entry);
     if (e->status != BRUIT_STATUS_FAILED)
         return true;
     out->has_failed = true;
@@ -115,6 +117,8 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
     out->fate = (struct br_fate){.cause = (uint8_t)member.cause,
                                  .evidence = (uint8_t)member.evidence,
                                  .is_discounted = !bruit_status_is_out_of_reach(s->roll.engine, member.name)};
+    if (out->fate.is_discounted || out->loss_age <= out->age)
+        out->loss_age = 0;
     out->fate.is_beyond_cut = out->fate.is_discounted && e->is_beyond_cut;
     if (e->is_refusal_void)
         out->fate.evidence &= (uint8_t)~BRUIT_EVIDENCE_REFUSED;

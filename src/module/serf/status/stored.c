@@ -7,7 +7,8 @@
  *             u64 time of the failure in milliseconds since 1970 (0: it is alive),
  *             u8 cause, u8 evidence, u8 flags (1: it did not count as out of reach, or had announced a restart;
  *             4: its successor may run beyond our cut),
- *             u64 Lamport time of its last join (left out if it is 0)
+ *             u64 Lamport time of its last join,
+ *             u64 time of the loss, if that came before the failure; these two are left out at the end if they are 0
  *
  * Readers ignore further bytes and flags. Timer: the next save, at once after a change, so that a list of verdicts
  * costs one pass over the roll.
@@ -34,21 +35,29 @@ void br_remembered_write_key(struct br_writer *w, struct bruit_bytes name)
     br_write_bytes(w, name);
 }
 
+/* Never 0, which stands for no time. */
+static uint64_t wall_ms_before(uint64_t wall_ms, bruit_time age)
+{
+    uint64_t age_ms = age / BRUIT_MILLISECOND;
+    return wall_ms > age_ms ? wall_ms - age_ms : 1;
+}
+
 void br_remembered_write_value(struct br_writer *w, const struct br_remembered *member, uint64_t wall_ms)
 {
-    uint64_t age_ms = member->age / BRUIT_MILLISECOND;
     br_write_u8(w, MEMBER_VERSION);
     br_write_u8(w, member->addr.size);
     br_write_bytes(w, br_addr_ip(&member->addr));
     br_write_u16(w, member->addr.port);
-    br_write_u64(w, !member->has_failed ? 0 : wall_ms > age_ms ? wall_ms - age_ms : 1);
+    br_write_u64(w, member->has_failed ? wall_ms_before(wall_ms, member->age) : 0);
     br_write_u8(w, member->fate.cause);
     br_write_u8(w, member->fate.evidence);
     br_write_u8(w, (uint8_t)((member->fate.is_discounted ? MEMBER_IS_DISCOUNTED : 0) |
                              (member->fate.is_beyond_cut ? MEMBER_IS_BEYOND_CUT : 0) |
                              (member->is_presumed ? MEMBER_IS_PRESUMED : 0)));
-    if (member->status_time != 0)
+    if (member->status_time != 0 || member->loss_age != 0)
         br_write_u64(w, member->status_time);
+    if (member->loss_age != 0)
+        br_write_u64(w, wall_ms_before(wall_ms, member->loss_age));
 }
 
 bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struct bruit_bytes value,
@@ -71,6 +80,8 @@ bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struc
     out->is_presumed = (flags & MEMBER_IS_PRESUMED) != 0;
     if (br_reader_left(&r) >= sizeof out->status_time)
         out->status_time = br_read_u64(&r);
+    uint64_t lost_ms = br_reader_left(&r) >= sizeof lost_ms ? br_read_u64(&r) : 0;
+    out->loss_age = lost_ms == 0 ? 0 : br_time_mul(BRUIT_MILLISECOND, br_time_since(lost_ms, wall_ms));
     if (r.failed || version != MEMBER_VERSION || port == 0 || br_addr_make(&out->addr, ip, port) != 0)
         return false;
     out->has_failed = failed_ms != 0;

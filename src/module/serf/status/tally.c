@@ -31,7 +31,8 @@ static bool sends_samples(const struct br_status *s)
 
 static bool is_unsettled(const struct br_status *s, uint32_t entry)
 {
-    return s->roll.entries[entry].status == BRUIT_STATUS_FAILED && br_reach_standing(s, entry) == BR_OUT_OF_REACH;
+    return s->roll.entries[entry].status == BRUIT_STATUS_FAILED && br_reach_standing(s, entry) == BR_OUT_OF_REACH &&
+           !(s->reach.is_minority && br_reach_is_written_off(s, entry));
 }
 
 void br_tally_begin(struct br_status *s, bruit_time delay)
@@ -50,7 +51,10 @@ void br_tally_member_failed(struct br_status *s, uint32_t entry)
         br_tally_begin(s, 0);
 }
 
-/* Settles the failures up to `until`. Returns true if later ones still count. */
+/*
+ * Settles the failures up to `until`. Returns true if later ones still count. The survivors of a minority have only a
+ * majority of their own, which may write a member off, and must not forget it.
+ */
 static bool settle_failures(struct br_status *s, bruit_time until)
 {
     bool has_later = false;
@@ -59,9 +63,15 @@ static bool settle_failures(struct br_status *s, bruit_time until)
         struct br_roll_entry *e = &s->roll.entries[entry];
         if (!is_unsettled(s, entry))
             continue;
-        e->is_settled = e->leave_time <= until;
-        has_later |= !e->is_settled;
-        br_stored_review_soon(s);
+        if (e->leave_time > until) {
+            has_later = true;
+            continue;
+        }
+        if (s->reach.is_minority)
+            br_reach_note_loss(s, entry, s->options.cut_off_timeout);
+        else
+            e->is_settled = true;
+        br_stored_note(s, entry);
     }
     return has_later;
 }
@@ -72,10 +82,11 @@ static bool settle_failures(struct br_status *s, bruit_time until)
  */
 static uint32_t answers_needed(const struct br_status *s, const struct br_count *count)
 {
-    uint32_t asked = s->tally.asked, all = count->total / 2;
+    uint32_t total = count->total - (s->reach.is_minority ? count->written_off : 0);
+    uint32_t asked = s->tally.asked, all = total / 2;
     if (asked < SAMPLE_SIZE || asked > SAMPLED_MAX || count->reached <= asked)
         return all;
-    uint64_t of_sample = (uint64_t)asked * count->total / 2 / count->reached + asked / 8 + 4;
+    uint64_t of_sample = (uint64_t)asked * total / 2 / count->reached + asked / 8 + 4;
     return of_sample < all ? (uint32_t)of_sample : all;
 }
 
@@ -88,7 +99,7 @@ static void count_tally(struct br_status *s)
         return;
     s->tally.sample_at = BRUIT_NEVER;
     /* Answers from during a partition prove nothing: if it has moved, they come from both of its sides. */
-    if (!s->reach.is_minority && settle_failures(s, s->tally.since))
+    if (!s->reach.is_cut_off && settle_failures(s, s->tally.since))
         br_tally_begin(s, 0);
 }
 
@@ -128,7 +139,7 @@ void br_tally_tick(struct br_status *s)
         return;
     BR_ASSERT(tally->answers_owed > 0);
     tally->sample_at = BRUIT_NEVER;
-    if (s->reach.is_minority || s->leaving) { /* the end of the partition begins another tally */
+    if (s->reach.is_cut_off || s->leaving) { /* the end of the partition begins another tally */
         tally->answers_owed = 0;
         return;
     }
@@ -148,6 +159,6 @@ void br_tally_review(struct br_status *s)
         br_tally_begin(s, 0);
     else if (has_acks(s) && s->tally.answers_owed > 0)
         count_tally(s); /* Members may have left, so that the answers so far are enough. */
-    else if (!has_acks(s) && !s->reach.is_minority)
+    else if (!has_acks(s) && !s->reach.is_cut_off)
         (void)settle_failures(s, br_time_since(s->options.reap_interval, bruit_host_now(s->host)));
 }

@@ -68,7 +68,7 @@ static bool describe_contested(const struct br_status *s, uint32_t entry, const 
     return true;
 }
 
-int br_remembered_export(struct bruit_document *document, const struct br_remembered *member)
+int br_remembered_export_whole(struct bruit_document *document, const struct br_remembered *member)
 {
     uint8_t key_bytes[BR_REMEMBERED_KEY_MAX], value_bytes[BR_REMEMBERED_VALUE_MAX];
     uint8_t piece[sizeof key_bytes + sizeof value_bytes + 8];
@@ -77,13 +77,18 @@ int br_remembered_export(struct bruit_document *document, const struct br_rememb
     br_writer_init(&value, value_bytes, sizeof value_bytes);
     br_writer_init(&w, piece, sizeof piece);
     br_remembered_write_key(&key, member->name);
-    struct br_remembered told = *member;
-    told.status_time = 0; /* the key StatusLTimes has it */
-    br_remembered_write_value(&value, &told, BR_REMEMBERED_NO_WALL);
+    br_remembered_write_value(&value, member, BR_REMEMBERED_NO_WALL);
     br_mp_write_str(&w, br_writer_bytes(&key));
     br_mp_write_str(&w, br_writer_bytes(&value));
     BR_ASSERT(!w.failed);
     return bruit_document_write(document, br_writer_bytes(&w));
+}
+
+int br_remembered_export(struct bruit_document *document, const struct br_remembered *member)
+{
+    struct br_remembered told = *member;
+    told.status_time = 0; /* the key StatusLTimes has it */
+    return br_remembered_export_whole(document, &told);
 }
 
 int br_status_write_unreached(const struct br_status *s, struct bruit_document *document)
@@ -243,7 +248,6 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
 {
     struct bruit_bytes sender;
     struct br_remembered member;
-    struct bruit_reach reach;
     uint32_t unknown = 0;
     bool is_presumed = false;
     if (!br_serf_next_name(&records, &sender))
@@ -257,7 +261,7 @@ void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, b
     br_reach_note_total(s, unknown + look_for_rivals(s, records));
     if (unknown == 0)
         return;
-    bruit_reach_get(s->roll.engine, &reach);
+    struct br_count reach = br_reach_count(s);
     uint32_t rivals = br_host_rival_heard_at(s->host) != 0 || s->reach.has_rivals;
     uint32_t suspects = count_lost_suspects(s, records);
     if (br_is_majority(reach.reached > suspects ? reach.reached - suspects : 0, reach.total + unknown + rivals))

@@ -41,13 +41,12 @@ static void verify_status_timers(const struct br_status *s)
 static void verify_reach(const struct br_status *s)
 {
     const struct br_reach *reach = &s->reach;
-    struct bruit_reach count;
     if (s->leaving || reach->review_at <= bruit_host_now(s->host))
         return;
-    bruit_reach_get(s->roll.engine, &count);
+    struct br_count count = br_reach_count(s);
     BR_ASSERT(!reach->is_minority || !br_is_majority(count.reached, count.total) || reach->proof_until != 0);
     BR_ASSERT(reach->is_minority || !reach->is_cut_off);
-    BR_ASSERT(!reach->is_cut_off || reach->review_at != BRUIT_NEVER);
+    BR_ASSERT(!reach->is_cut_off || reach->review_at != BRUIT_NEVER || s->options.cut_off_timeout == BRUIT_NEVER);
     BR_ASSERT(reach->proof_until == 0 || reach->review_at <= reach->ask_at);
 }
 
