@@ -15,6 +15,7 @@ from support import HOST, PATIENCE, blocking_member, wait_until
 PAGE = (Path(__file__).parents[2] / "docs/library/python.md").read_text()
 FILES = {name: text for text, name in re.findall(r"```py\n(# ([\w.]+\.py).*?)```", PAGE, re.DOTALL)}
 SEED = "127.61.0.9"
+SECOND_SEED = "127.61.0.10"  # is down
 
 
 @contextlib.contextmanager
@@ -22,7 +23,8 @@ def server(folder, program, *arguments):
     """Yields the process and its port. The socket is open already, so an early request waits for a worker."""
     pytest.importorskip(program)
     for name, text in FILES.items():
-        (folder / name).write_text(text.replace("10.0.0.1", SEED).replace("0.0.0.0", HOST))
+        (folder / name).write_text(text.replace("10.0.0.1", SEED).replace("10.0.0.2", SECOND_SEED)
+                                   .replace("0.0.0.0", HOST))
     with socket.create_server((HOST, 0)) as listener, open(folder / "log", "w") as log:
         bind = f"--bind=fd://{listener.fileno()}" if program == "gunicorn" else f"--fd={listener.fileno()}"
         process = subprocess.Popen([sys.executable, "-m", program, "--workers=2", bind, *arguments], cwd=folder,

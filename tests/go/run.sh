@@ -1,12 +1,12 @@
 #!/bin/sh
 # Runs the programs of docs/library/go.md as a user would: in new modules outside the checkout.
 #
-#   tests/go/run.sh BUILD [clone|git|released|memberlist]...
+#   tests/go/run.sh BUILD [clone|git|released|worker|memberlist]...
 set -eu
 top=$(cd "$(dirname "$0")/../.." && pwd)
 agent=$(cd "${1:?usage: tests/go/run.sh BUILD [CASE...]}" && pwd)/bruit
 shift
-[ $# -gt 0 ] || set -- clone git released memberlist
+[ $# -gt 0 ] || set -- clone git released worker memberlist
 work=$(mktemp -d)
 pids=
 # shellcheck disable=SC2086 # a list of numbers
@@ -102,6 +102,25 @@ try_released() {
     new_module released "$top/go"
     cp "$top/bruit_test.go" .
     go test -skip Burst .
+}
+
+try_worker() {
+    new_module worker "$top"
+    extract worker.go
+    sed -i 's/"10\.0\.0\./"127.63.2./g' worker.go
+    go vet .
+    go build -o worker .
+    launch a ./worker a 127.63.2.1
+    first=$!
+    launch b ./worker b 127.63.2.2
+    await a.log '^online: 2'
+    await b.log '^online: 2'
+    shares=$(grep -h -m 1 '^online: 2' a.log b.log | grep -oE 'backup|billing|mail|report' | sort | xargs)
+    [ "$shares" = "backup billing mail report" ] || fail "not each job has one owner: $shares"
+    kill -INT $!
+    await a.log '^online: 2 jobs: .backup billing mail report.'
+    kill -INT $first
+    wait
 }
 
 try_memberlist() {
