@@ -35,7 +35,7 @@ const (
 	ErrIO          Code = C.BRUIT_EIO
 	ErrRemote      Code = C.BRUIT_EREMOTE
 	ErrChanged     Code = C.BRUIT_ECHANGED
-	ErrUnsent      Code = C.BRUIT_EUNSENT // a stop has left something behind
+	ErrUnsent      Code = C.BRUIT_EUNSENT // the hand-over of a stop has failed
 )
 
 func (c Code) Error() string { return "bruit: " + C.GoString(C.bruit_strerror(C.int(c))) }

@@ -182,8 +182,9 @@ func (m *Member) spawn(work func()) {
 
 // Leave hands the last writes, messages and answers to a member that stays, tells the cluster that this member leaves,
 // and closes it in any case. The hand-over lasts while it makes progress: for at most half of the time until the
-// context's deadline, or 30 seconds without one. If something stays behind, the error matches ErrUnsent and says what.
-// After another error, some members may see a failure instead of a leave.
+// context's deadline, or 30 seconds without one. If the hand-over fails, the error matches ErrUnsent and says what
+// stays behind. The leave of the last member succeeds, and logs a warning with what ends with it. After another error,
+// some members may see a failure instead of a leave.
 //
 // Do not pass the context whose end made the program stop.
 func (m *Member) Leave(ctx context.Context) error {

@@ -3,8 +3,10 @@ package bruit_test
 import (
 	"bytes"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -78,12 +80,22 @@ func TestTheFirstReadAfterACrashLacksTheOwnedValue(t *testing.T) {
 	}
 }
 
-func TestAStopReportsARemovedDatabase(t *testing.T) {
-	ctx, folder := begin(t), t.TempDir()
-	a := start(t, bruit.Config{Name: "a", DataDir: folder})
-	expect(t, a.Put(ctx, "only", []byte("here"), nil), nil)
-	expect(t, os.Remove(filepath.Join(folder, "state.db")), nil)
-	expectError(t, a.CloseForRestart(ctx), bruit.ErrUnsent, "not on this member's disk")
+func TestTheLastMemberStopsAndLogsItsKeys(t *testing.T) {
+	ctx := begin(t)
+	for _, isRemoved := range []bool{false, true} {
+		folder, log, words := t.TempDir(), &bytes.Buffer{}, "keys, which its disk keeps: 1"
+		a := start(t, bruit.Config{Name: "a", DataDir: folder, Logger: slog.New(slog.NewTextHandler(log, nil))})
+		start(t, bruit.Config{Name: "b", Seeds: []string{a.Addr().String()}}).Close()
+		expect(t, a.Put(ctx, "only", []byte("here"), nil), nil)
+		if isRemoved {
+			expect(t, os.Remove(filepath.Join(folder, "state.db")), nil)
+			words = "keys, which may end with it"
+		}
+		expect(t, a.CloseForRestart(ctx), nil)
+		if !strings.Contains(log.String(), words) {
+			t.Fatalf("the log lacks %q: %s", words, log)
+		}
+	}
 }
 
 func TestAValueWithALifetimeWaitsForTheValueThatItReplaces(t *testing.T) {

@@ -26,11 +26,30 @@ async def test_a_value_with_a_lifetime_waits_for_the_value_that_it_replaces():
             assert [entry.value for entry in a.kv.entries("k")] == [b"brief"]
 
 
-async def test_a_stop_reports_a_removed_database(tmp_path):
-    with pytest.raises(bruit.Unsent, match="not on this member's disk"):
-        async with member("a", data_dir=tmp_path) as a:
-            await a.kv.put("only", "here", timeout=PATIENCE)
-            (tmp_path / "state.db").unlink()
+async def test_a_stop_logs_a_removed_database(tmp_path, caplog):
+    async with member("a", data_dir=tmp_path) as a:
+        await a.kv.put("only", "here", timeout=PATIENCE)
+        (tmp_path / "state.db").unlink()
+    assert "keys, which may end with it, because its disk has failed or was removed: 1" in caplog.text
+
+
+@pytest.mark.parametrize("has_disk", [False, True])
+async def test_a_lone_member_whose_seed_is_down_stops_and_logs_its_keys(tmp_path, caplog, has_disk):
+    async with member("seed") as seed:
+        address = seed.addr
+    async with member("a", join=address, join_in_background=True, data_dir=tmp_path if has_disk else None) as a:
+        await a.kv.put("only", "here", timeout=PATIENCE)
+    where = "its disk keeps" if has_disk else "it has only in memory"
+    assert [record.levelname for record in caplog.records if f"keys, which {where}: 1" in record.message] == ["WARNING"]
+
+
+async def test_the_last_member_stops_after_a_newcomer_was_closed(caplog):
+    async with member("a", config={}) as a:
+        await a.kv.put("color", "red")
+        b = await member("b", join=a.addr, config={}).start()
+        await b.close()
+        await a.kv.put("color", "green")
+    assert "keys, which it has only in memory: 1" in caplog.text
 
 
 async def test_a_write_counts_after_its_timeout():

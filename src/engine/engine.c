@@ -289,7 +289,8 @@ void bruit_engine_free(struct bruit_engine *engine)
     br_unheard_fini(engine);
     br_census_fini(engine);
     br_absent_fini(engine);
-    br_ended_fini(engine);
+    br_dials_fini(engine);
+    br_ports_fini(engine);
     br_join_fini(&engine->join);
     br_carry_fini(engine);
     br_broadcast_fini(&engine->broadcast);

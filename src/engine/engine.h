@@ -97,8 +97,7 @@ struct br_absent {
     struct br_absent_member *items; /* owned; empty with the status module */
     uint32_t count;
     uint32_t capacity;
-    bruit_time dropped_at;  /* when the first member found no room; 0: none has */
-    bool has_silent_target; /* a join got no answer, and we have met nobody since */
+    bruit_time dropped_at; /* when the first member found no room; 0: none has */
 };
 
 /* stop/claimant.c */
@@ -109,12 +108,21 @@ struct br_claimant {
     bool is_called; /* by our stop */
 };
 
-/* stop/ended.c */
-struct br_ended {
-    struct br_ended_member *items; /* owned; those that have not refused yet */
+/* stop/dials.c */
+struct br_dials {
+    struct br_dial *items; /* owned */
     uint32_t count;
     uint32_t capacity;
-    bruit_time wait_until;
+    uint32_t open;        /* dials that are under way */
+    bruit_time listed_by; /* the last member that has answered should be live by then */
+};
+
+/* stop/ports.c */
+struct br_ports {
+    uint8_t *states; /* owned; by slot */
+    uint32_t capacity;
+    uint32_t next; /* where the next round begins */
+    bruit_time round_at;
 };
 
 /* stop/ */
@@ -135,9 +143,9 @@ struct br_stop {
     bruit_time began_at;
     bruit_time progress_at;
     bruit_time traced_at;
-    bruit_time unreached_at; /* the earliest of br_host_note_unreached(), or BRUIT_NEVER */
-    bruit_time away_since;   /* the same of br_host_note_away() */
-    struct br_ended ended;
+    bruit_time unreached_at; /* the earliest failure of a member for which there was no room, or BRUIT_NEVER */
+    struct br_dials dials;
+    struct br_ports ports;
     bruit_node answerer; /* see br_host_answerer() */
 };
 
@@ -157,6 +165,9 @@ struct bruit_host {
     bool (*is_sole_keeper)(const void *self, bool has_dialled);  /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
     struct bruit_handover handover;     /* at the last look */
+    uint64_t held;                      /* likewise: bruit_host_note_held(), */
+    const char *held_what;
+    bool is_kept;                       /* and br_host_note_kept() */
     bool has_failed_disk;               /* br_host_note_disk_failed() */
 };
 
@@ -252,6 +263,7 @@ struct bruit_engine {
     bool is_join_displacing;  /* the join at hand takes the name of a member that may still run */
     bruit_time stalled_until; /* when the last stall was noticed; deadlines before it do not count again */
     bruit_time stalled_for;   /* in all stalls together */
+    bruit_time owes_others_at; /* the last reason for bruit_host_owes_others(), or 0 */
     bruit_time returned_at;        /* when a member last came back from silence, or 0 */
     bruit_time returner_failed_at; /* the first failure of those that came back about then */
     /* When the log may be told again of a missing key, another detector, and a generation that is not believed. */
@@ -588,31 +600,46 @@ void br_handover_end(struct bruit_engine *engine);
 /* ---- stop/absent.c ---- */
 
 void br_absent_fini(struct bruit_engine *engine);
-/* The join of one target has ended. */
-void br_absent_note_join(struct bruit_engine *engine, int error);
+/* Has this member failed, and neither crashed nor announced a restart? */
+bool br_absent_is_silent(const struct bruit_engine *engine, uint32_t slot);
 /* The state or the process of this member may have changed. */
 void br_absent_review(struct bruit_engine *engine, uint32_t slot);
 /* A stop begins. */
 void br_absent_tell_stop(struct bruit_engine *engine);
 
-/* ---- stop/ended.c ---- */
+/* ---- stop/claimant.c ---- */
 
 /* A process at `addr` has claimed the name of this member, and was refused. */
 void br_claimant_note(struct bruit_engine *engine, uint32_t slot, const struct bruit_addr *addr);
 /* The state or the process of this member may have changed. */
 void br_claimant_review(struct bruit_engine *engine, uint32_t slot);
-/* Nobody else stays at our stop, so we call that process. Returns whether its answer is worth waiting for. */
-bool br_claimant_call(struct bruit_engine *engine);
+/* Nobody else stays at our stop, so that process gets its name, and is dialled. */
+void br_claimant_call(struct bruit_engine *engine);
 
-void br_ended_fini(struct bruit_engine *engine);
-/* As br_host_note_ended(). */
-void br_ended_add(struct bruit_engine *engine, struct br_identity member, bruit_time since);
-/* The earliest end of those that may run again, or BRUIT_NEVER. */
-bruit_time br_ended_since(const struct bruit_engine *engine);
-/* Dials the next of them. Returns whether answers are worth waiting for. */
-bool br_ended_dial(struct bruit_engine *engine);
-/* Nothing listens at the address of this member, or somebody else does. */
-void br_ended_note_refusal(struct bruit_engine *engine, const struct br_identity *member);
+/* ---- stop/dials.c ---- */
+
+void br_dials_fini(struct bruit_engine *engine);
+/* As br_host_note_failed(). */
+void br_dials_add(struct bruit_engine *engine, struct br_identity member, bruit_time silent_since);
+void br_dials_add_seeds(struct bruit_engine *engine);
+/* The state or the process of this member may have changed. */
+void br_dials_review(struct bruit_engine *engine, uint32_t slot);
+/* The earliest failure of those that are silent and have not refused, or BRUIT_NEVER. */
+bruit_time br_dials_silent_since(const struct bruit_engine *engine);
+/* Makes the next dials, and adds to `*progress`. Returns whether an answer to one, or to a join, is worth the wait. */
+bool br_dials_go_on(struct bruit_engine *engine, uint64_t *progress);
+void br_dials_looked(struct bruit_engine *engine, const struct br_look *look, int error);
+
+/* ---- stop/ports.c ---- */
+
+void br_ports_fini(struct bruit_engine *engine);
+/* Has the port of this member refused during our stop, although we list it as live? */
+bool br_ports_is_closed(const struct bruit_engine *engine, uint32_t slot);
+/* The hand-over stands still, or is about to fail. Returns whether a member may soon turn out to have ended. */
+bool br_ports_go_on(struct bruit_engine *engine);
+void br_ports_looked(struct bruit_engine *engine, const struct br_look *look, int error);
+/* The member has answered or has changed, so a refusal of its port says nothing any more. */
+void br_ports_forget(struct bruit_engine *engine, uint32_t slot);
 
 /* ---- request.c ---- */
 

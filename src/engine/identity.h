@@ -31,13 +31,15 @@ enum br_look_reason {
     BR_LOOK_SEED,      /* seeds.c decides */
     BR_LOOK_ATTEMPT,   /* search/attempts.c decides */
     BR_LOOK_RIVAL,     /* does the other member of our name live? */
+    BR_LOOK_STOP,      /* stop/dials.c decides */
+    BR_LOOK_PORT,      /* stop/ports.c decides */
 };
 
 struct br_look {
     struct br_identity expected; /* nobody: any member may answer */
     uint32_t request;            /* JOIN: the request and the target's place in it */
-    uint32_t index;              /* ATTEMPT: its number */
-    uint32_t flags;              /* ATTEMPT: of the join */
+    uint32_t index;              /* ATTEMPT and STOP: its number; PORT: the slot */
+    uint32_t flags;              /* ATTEMPT: of the join; STOP: 1 for a seed */
     uint8_t reason; /* enum br_look_reason */
     /* From the answer: */
     bool has_news; /* they know a live member that we do not, or do not know us */

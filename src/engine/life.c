@@ -148,6 +148,7 @@ bool br_host_meet(struct bruit_host *host, bruit_node node)
 void br_life_answered(struct bruit_engine *engine, uint32_t slot, uint32_t life)
 {
     bool *has_answered = &engine->core.view.has_answered[slot];
+    br_ports_forget(engine, slot);
     if (*has_answered || br_process_is_another(br_process_number(&engine->core, slot), (struct br_life){.word = life}))
         return;
     *has_answered = true;
@@ -156,6 +157,7 @@ void br_life_answered(struct bruit_engine *engine, uint32_t slot, uint32_t life)
 
 void br_life_reached(struct bruit_engine *engine, uint32_t slot)
 {
+    br_ports_forget(engine, slot);
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].on_reached != NULL)
             engine->hosts[i].on_reached(engine->hosts[i].state, slot);

@@ -129,7 +129,8 @@ void br_look_read(struct bruit_engine *engine, struct br_stream *stream, const s
     }
     look->has_news |= !look->lists_us;
     /* A member that knows nobody belongs to no other cluster, and only those whose seed it is can find it. */
-    bool is_lone_seed = look->reason == BR_LOOK_SEED && live_count == 1 &&
+    bool is_seed = look->reason == BR_LOOK_SEED || (look->reason == BR_LOOK_STOP && look->flags != 0);
+    bool is_lone_seed = is_seed && live_count == 1 &&
                         (state->heartbeats != NULL || stream->pushpull.header.nodes == 1);
     if (look->expected.addr.size == 0 || (has_expected && !has_other) || is_lone_seed)
         br_stream_end(engine, stream, 0);
@@ -143,8 +144,6 @@ void br_look_ended(struct bruit_engine *engine, const struct br_stream *stream, 
     const struct br_look *look = &stream->look;
     switch ((enum br_look_reason)look->reason) {
     case BR_LOOK_RECONNECT:
-        if (error == BRUIT_EREFUSED)
-            br_ended_note_refusal(engine, &look->expected);
         if (error == 0)
             (void)br_stream_sync(engine, &stream->peer); /* without memory: there is a next time */
         else if (look->answerer.addr.size != 0)
@@ -161,6 +160,8 @@ void br_look_ended(struct bruit_engine *engine, const struct br_stream *stream, 
     case BR_LOOK_SEED: br_seeds_looked(engine, &stream->peer, look, error, text); break;
     case BR_LOOK_ATTEMPT: br_attempts_looked(engine, stream, error); break;
     case BR_LOOK_RIVAL: br_name_rival_seen(engine, &stream->peer, error == 0); break;
+    case BR_LOOK_STOP: br_dials_looked(engine, look, error); break;
+    case BR_LOOK_PORT: br_ports_looked(engine, look, error); break;
     }
 }
 

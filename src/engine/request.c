@@ -127,7 +127,6 @@ void br_requests_joined(struct bruit_engine *engine, uint32_t number, uint32_t i
     if (error == BRUIT_ERESET && text.size == 0)
         text = br_bytes_string("check that a member listens there, with the same label and encryption key");
     engine->join.has_answer |= error == 0 && br_view_live_count(&engine->core.view) > 1;
-    br_absent_note_join(engine, error);
     struct br_join_request *request = br_join_result(&engine->join, number, index, error, text);
     if (request == NULL)
         return;

@@ -187,27 +187,24 @@ void br_host_cancel_in_order(struct bruit_host *host, uint32_t order, bruit_hand
 /* As bruit_host_send(), but as a datagram even to a member that datagrams do not reach: for tests of the network. */
 int br_host_send_datagram(struct bruit_host *host, const struct bruit_addr *to, struct bruit_bytes message);
 
-/* For on_stop(): a member that we cannot reach may run. We have known that since `since`; 0 if we never reached it. */
-void br_host_note_unreached(struct bruit_host *host, bruit_time since);
-/* The same for a member whose end we saw at `since`. It may run again, unless its address refuses a connection. */
-void br_host_note_ended(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr,
-                        bruit_time since);
-/* For on_stop(): a member announced a restart at `since` or later, and is not back yet. */
-void br_host_note_away(struct bruit_host *host, bruit_time since);
 /*
- * For hand_over(): our next start will lack what this module counts, so it is reported even if we are alone.
- * For on_restart() in a stop: the stop lasts BRUIT_RESTART_LEAD more, in which the module can try its disk again.
+ * During a stop: this member is out of reach, so the stop dials it if it finds no taker. `silent_since` is BRUIT_NEVER
+ * if we have seen its end, and 0 if we have never reached it.
  */
+void br_host_note_failed(struct bruit_host *host, struct bruit_bytes name, const struct bruit_addr *addr,
+                         bruit_time silent_since);
+/* A member that stops hands over to us. */
+void br_host_note_giver(struct bruit_host *host);
+/* For hand_over() of a restart: our disk keeps what the module counts, so that fails no stop. */
+void br_host_note_kept(struct bruit_host *host);
+/* For on_restart() in a stop: the stop lasts BRUIT_RESTART_LEAD more, in which the module can try its disk again. */
 void br_host_note_disk_failed(struct bruit_host *host);
 /* A member that fell silent is back. For a while, a stop does not count what it has missed as spread. */
 void br_host_note_return(struct bruit_host *host, bruit_time failed_at);
 /* Is bruit_host_is_staying() true for any member? */
 bool br_host_does_anybody_stay(const struct bruit_host *host);
-/*
- * For hand_over() of a module whose peers all stop too: a process that waits for its name at a new address may be the
- * heir. Returns whether its answer is worth waiting for.
- */
-bool br_host_call_claimant(struct bruit_host *host);
+/* For hand_over() of a module without a peer that stays: a process that waits for its name may take over. */
+void br_host_call_claimant(struct bruit_host *host);
 /* For hand_over(): begins a sync with a member that stays. Returns 0 or BRUIT_ENOMEM. */
 int br_host_ask_heir(struct bruit_host *host, bruit_node node);
 /* During merge_sections(): that member, if the document is its answer; otherwise 0. */

@@ -230,7 +230,8 @@ class Trial:
     def judge_all(self, loads: list[Load], reports: list[bool], seconds: float) -> None:
         if seconds > ALL_AT_ONCE_SECONDS:
             raise Failure(f"agents that all stop have waited for {seconds:.0f} s")
-        self.counts["stops that report a rest while all stop"] += sum(reports)
+        if any(reports):
+            raise Failure(f"{sum(reports)} stops have failed, although no agent stays that could take over")
         self.start(self.cluster.agents)
         self.check_writes_everywhere(loads)
 

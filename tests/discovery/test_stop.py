@@ -178,6 +178,22 @@ def test_the_leave_of_consuls_api_says_what_stays_behind(lab: Any) -> None:
     same(exit_code(alpha), 0)
 
 
+@discovery({way: {"way": way} for way in WAYS})
+def test_the_last_agent_succeeds_and_logs_its_keys_after(lab: Any, way: str) -> None:
+    alpha = Node(lab, "alpha")
+    beta = Node(lab, "beta", join=alpha)
+    await_sync(lab, [alpha, beta])
+    begin_stop(alpha, "SIGTERM")
+    same(exit_code(alpha), 1)
+    beta.put("kv/order", b"paid")
+    if way == "leave":
+        subprocess.run([lab.binaries["ours"], "leave", "-rpc-addr=" + beta.rpc_text], capture_output=True, check=True)
+    else:
+        begin_stop(beta, way)
+    same(exit_code(beta), 1 if way == "SIGTERM" else 0)
+    becomes(lambda: len(beta.log_since(0, "what it holds: keys, which it has only in memory: 1")), 1)
+
+
 @discovery()
 def test_a_write_that_a_stop_cuts_short_gets_a_true_answer(lab: Any) -> None:
     alpha = Node(lab, "alpha", ["-data-dir=" + folder(lab)])
@@ -223,12 +239,13 @@ def test_an_agent_that_loses_its_name(lab: Any, writes: bool, way: str | None) -
 
 
 @discovery()
-def test_an_agent_that_gives_up_on_its_seeds_says_what_stays_behind(lab: Any) -> None:
+def test_an_agent_that_gives_up_on_its_seeds_logs_what_it_holds(lab: Any) -> None:
     seed = Node(lab, "seed")
     seed.kill()
     node = Node(lab, flags=["-retry-join=" + seed.address, "-retry-interval=1s", "-retry-max=2"])
     node.put("kv/order", b"paid")
-    same(exit_code(node), UNSENT)
+    same(exit_code(node), 1)
+    becomes(lambda: len(node.log_since(0, "what it holds: keys.*: 1")), 1)
 
 
 @discovery({"stays full": {"gets_room": False}, "gets room": {"gets_room": True}})
@@ -239,7 +256,7 @@ def test_a_stop_saves_a_registration_or_says_so_if_the_disk(lab: Any, gets_room:
     if gets_room:
         resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
     begin_stop(node, "SIGTERM")
-    same(exit_code(node), 1 if gets_room else UNSENT)
+    same(exit_code(node), 1)
     if gets_room:
         node.start()
         same(list(node.read("agent/services")), ["web"])

@@ -301,7 +301,7 @@ static void test_a_stop_sends_its_mark_only_behind_the_whole_call(void **state)
     assert_int_equal(bruit_stop_remains(engine, (char[8]){0}, 8), 0);
 }
 
-static void test_a_stop_reports_the_answer_that_has_ended_with_its_link(void **state)
+static void test_a_stop_does_not_fail_for_the_answer_to_a_member_that_has_ended(void **state)
 {
     struct bruit_direct_message message;
     (void)state;
@@ -312,8 +312,9 @@ static void test_a_stop_reports_the_answer_that_has_ended_with_its_link(void **s
     assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 5 * S, S, w->now), 0);
     assert_false(has_stopped());
     world_kill(w, 1);
-    world_run(w, 7 * S);
-    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, BRUIT_EUNSENT);
+    world_run(w, S);
+    assert_true(has_stopped());
+    assert_int_equal(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE)->error, 0);
 }
 
 static void test_a_stop_does_not_wait_for_an_answer_to_ourselves(void **state)
@@ -346,7 +347,7 @@ int main(void)
         TEST(test_a_stop_waits_for_no_request_that_has_expired),
         TEST(test_a_stop_counts_each_answer_that_has_no_echo),
         TEST(test_a_stop_sends_its_mark_only_behind_the_whole_call),
-        TEST(test_a_stop_reports_the_answer_that_has_ended_with_its_link),
+        TEST(test_a_stop_does_not_fail_for_the_answer_to_a_member_that_has_ended),
         TEST(test_a_stop_does_not_wait_for_an_answer_to_ourselves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,4 @@
-/* The orderly stop: what a member has accepted reaches one that stays, or the stop says what does not. */
+/* The graceful shutdown (docs/spec/shutdown.md): what a member holds reaches one that stays, or its log says so. */
 #include "module/direct/state.h"
 #include "module/kv/core.h"
 #include "module/remembered.h"
@@ -88,6 +88,20 @@ static int leave(struct world *w, uint32_t node)
     int error = await_end(w, node, 45 * S);
     world_kill(w, node);
     return error == BRUIT_ETIMEOUT ? 0 : error;
+}
+
+#define HOLDS "no member that stays has confirmed what it holds: "
+
+static void accept_one_of_each(struct world *w, uint32_t node)
+{
+    assert_int_equal(put(w, node, "k", 1) + publish(w, node, 1), 0);
+    assert_int_equal(bruit_user_event(ENGINE(node), bruit_text("e"), bruit_text(""), false, w->now), 0);
+    world_settle(w, node);
+}
+
+static bool has_logged_one_of_each(const struct world *w, uint32_t node)
+{
+    return world_traced(w, node, ": 1; messages on topics: 1; user events: 1") > 0 && world_traced(w, node, HOLDS) == 1;
 }
 
 static void test_idle_member_stops_at_once_and_accepts_nothing(void **state)
@@ -511,24 +525,8 @@ static void test_member_that_is_cut_off_with_old_data_reports_nothing(void **sta
     world_partition(w, 2, true);
     world_run(w, 40 * S);
     begin(w, 2, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
-    assert_int_equal(await_end(w, 2, 100 * MS), 0);
-}
-
-/* Starts a member whose only seed is n0 or itself. It accepts a message, and leaves between two rounds. */
-static int leave_with_seed(struct world *w, bool is_own_seed, bool is_kept_by_engine)
-{
-    uint32_t node = world_add(w);
-    struct bruit_seed seed = {.addr = w->nodes[is_own_seed ? node : 0].addr, .is_literal = true};
-    assert_int_equal(world_start(w, node), 0);
-    if (is_kept_by_engine)
-        assert_int_equal(bruit_seeds_set(ENGINE(node), &seed, 1, 0, w->now), 0);
-    else
-        assert_int_equal(bruit_kv_expect_join(ENGINE(node), !is_own_seed, w->now), 0);
-    world_settle(w, node);
-    world_run(w, 45 * S);
-    assert_int_equal(publish(w, node, 1), 0);
-    begin(w, node, BRUIT_STOP_LEAVE, BRUIT_STOP_LIMIT);
-    return await_end(w, node, 10 * S);
+    assert_int_equal(await_end(w, 2, 600 * MS), 0);
+    assert_int_equal(world_traced(w, 2, HOLDS "keys, which it has only in memory: 1"), 1);
 }
 
 /* The newcomer no longer counts as alive once it has left. Its catch-up must not take that for being alone. */
@@ -545,16 +543,6 @@ static void test_newcomer_leaves_while_its_only_peer_is_paused(void **state)
     world_pause(w, 0);
     assert_int_equal(leave(w, node), 0);
     world_free(w);
-}
-
-static void test_member_whose_seeds_are_silent_is_not_alone(void **state)
-{
-    struct world *w = *state;
-    world_kill(w, 0);
-    for (int is_kept_by_engine = 0; is_kept_by_engine < 2; is_kept_by_engine++) {
-        assert_int_equal(leave_with_seed(w, false, is_kept_by_engine), BRUIT_EUNSENT);
-        assert_int_equal(leave_with_seed(w, true, is_kept_by_engine), 0);
-    }
 }
 
 static void test_subscribers_get_the_count_of_what_the_limit_has_cut_off(void **state)
@@ -672,10 +660,13 @@ static void test_members_that_all_stop_do_not_wait_for_each_other(void **state)
         world_settle(w, node);
     }
     world_run(w, S);
+    accept_one_of_each(w, 0); /* too late to spread */
     for (uint32_t node = 0; node < 3; node++)
         begin(w, node, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
-    for (uint32_t node = 0; node < 3; node++)
-        assert_int_equal(await_end(w, node, 300 * MS), 0);
+    for (uint32_t node = 0; node < 3; node++) {
+        assert_int_equal(await_end(w, node, S), 0);
+        assert_int_equal(world_traced(w, node, HOLDS "keys"), 1);
+    }
 }
 
 /* The others announce their restarts just after n2 has begun to stop, and are gone before they can say more. */
@@ -694,7 +685,8 @@ static void test_stop_waits_for_no_neighbour_that_restarts(void **state)
         world_settle(w, node);
         world_pause(w, node);
     }
-    assert_int_equal(await_end(w, 2, S), BRUIT_EUNSENT);
+    assert_int_equal(await_end(w, 2, S), 0);
+    assert_int_equal(world_traced(w, 2, HOLDS "messages on topics: 1"), 1);
     world_free(w);
 }
 
@@ -736,41 +728,27 @@ static void test_last_member_of_a_shutdown_is_alone(void **state)
         assert_int_equal(bruit_user_event(ENGINE(0), bruit_text("e"), bruit_text(""), false, w->now), 0);
         world_settle(w, 0);
         world_run(w, 2 * S);
-        for (uint32_t node = 3; node-- > 0; world_run(w, pauses[i]))
+        for (uint32_t node = 3; node-- > 0; world_run(w, pauses[i])) {
             assert_int_equal(restart(w, node), 0);
+            assert_int_equal(world_traced(w, node, HOLDS "keys"), node == 0);
+        }
         world_free(w);
     }
 }
 
-/* n2 is away for a restart. n1 writes and leaves, so n0 holds the write for n2. Only its own restart keeps that. */
-static void test_member_that_is_away_will_miss_what_came_later(void **state)
+/* n2 is away for a restart, and its port refuses or its host is gone. n1 writes and leaves, and then n0 stops. */
+static void test_member_that_is_away_counts_as_ended(void **state)
 {
-    for (unsigned round = 0; round < 8; round++) {
-        bool has_disks = round & 1, leaves = round & 2;
-        struct world *w = watching_world(state, 3, has_disks);
+    for (unsigned round = 0; round < 16; round++) {
+        struct world *w = watching_world(state, 3, round & 1);
         assert_int_equal(restart(w, 2), 0);
+        world_partition(w, 2, round & 8);
         world_run(w, round & 4 ? 100 * S : 10 * MS);
-        assert_int_equal(put(w, 1, "k", 1) + leave(w, 1), 0);
-        assert_int_equal(leaves ? leave(w, 0) : restart(w, 0), has_disks && !leaves ? 0 : BRUIT_EUNSENT);
-        world_free(w);
-    }
-}
-
-/* n2 restarts with a write, or just after a short cut in which it has missed it. The others leave. */
-static void test_member_that_is_away_has_only_what_it_has_confirmed(void **state)
-{
-    for (unsigned round = 0; round < 4; round++) {
-        bool has_missed = round & 1;
-        struct world *w = watching_world(state, 3, true);
-        world_partition(w, 2, has_missed);
-        assert_int_equal(put(w, 1, "k", 1), 0);
-        world_settle(w, 1);
-        world_run(w, has_missed ? 300 * MS : 2 * S);
-        world_partition(w, 2, false);
-        assert_int_equal(restart(w, 2), 0);
-        world_run(w, round & 2 ? 100 * S : 2 * S);
+        accept_one_of_each(w, 1);
         assert_int_equal(leave(w, 1), 0);
-        assert_int_equal(leave(w, 0), has_missed ? BRUIT_EUNSENT : 0);
+        begin(w, 0, round & 2 ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_int_not_equal(await_end(w, 0, round & 2 ? 45 * S : 700 * MS), BRUIT_EUNSENT);
+        assert_true(has_logged_one_of_each(w, 0));
         world_free(w);
     }
 }
@@ -791,54 +769,6 @@ static struct world *world_with_key(void **state, uint32_t count, unsigned disks
     return w;
 }
 
-/* n1 is away for a restart when n0 leaves. Without a disk, n1 loses even its oldest keys. */
-static void test_leave_relies_only_on_an_absentee_with_a_disk(void **state)
-{
-    for (unsigned round = 0; round < 16; round++) {
-        struct world *w = world_with_key(state, 2, round & 3, round & 4 ? 100 * S : 2 * S);
-        assert_int_equal(restart(w, 1), 0);
-        world_run(w, round & 8 ? 100 * S : 10 * MS);
-        assert_int_equal(leave(w, 0), round & 2 ? 0 : BRUIT_EUNSENT);
-        world_free(w);
-    }
-}
-
-/* Only n2 has a disk, and goes first. That n1 then shows a later write does not bring it back. */
-static void test_absentee_without_a_disk_confirms_nothing_for_one_with_a_disk(void **state)
-{
-    for (unsigned round = 0; round < 4; round++) {
-        bool has_missed = round & 1;
-        struct world *w = world_with_key(state, 3, 4, 2 * S);
-        assert_int_equal(restart(w, 2), 0);
-        assert_int_equal(has_missed ? put(w, 0, "later", 1) : 0, 0);
-        world_settle(w, 0);
-        world_run(w, 2 * S);
-        assert_int_equal(restart(w, 1), 0);
-        world_run(w, 2 * S);
-        assert_int_equal(round & 2 ? leave(w, 0) : restart(w, 0), has_missed ? BRUIT_EUNSENT : 0);
-        world_free(w);
-    }
-}
-
-/* n1 and n2 are away, and only n2 has a disk. The operator gives it up, before or after the view has forgotten it. */
-static void test_leave_relies_on_no_disk_that_was_forced_to_leave(void **state)
-{
-    for (unsigned round = 0; round < 6; round++) {
-        bool is_forced = round >= 2, prunes = round >= 4;
-        struct world *w = world_with_key(state, 3, 4, 2 * S);
-        assert_int_equal(restart(w, 2), 0);
-        world_run(w, round & 1 ? 100 * S : 10 * S);
-        assert_int_equal(restart(w, 1), 0);
-        if (is_forced)
-            assert_int_equal(
-                bruit_force_leave(w->nodes[0].engine, world_bytes("n2"), prunes, &(uint32_t){0}, w->now), 0);
-        world_settle(w, 0);
-        world_run(w, 10 * S);
-        assert_int_equal(leave(w, 0), is_forced ? BRUIT_EUNSENT : 0);
-        world_free(w);
-    }
-}
-
 static void test_members_that_stop_at_once_report_nothing_with_any_disks(void **state)
 {
     for (unsigned round = 0; round < 16; round++) {
@@ -851,8 +781,8 @@ static void test_members_that_stop_at_once_report_nothing_with_any_disks(void **
     }
 }
 
-/* n1 deletes its only key behind a cut and crashes. The delete is then only on its disk: a restart warns. */
-static void test_leave_reports_a_disk_that_has_only_deletes(void **state)
+/* n1 deletes its only key behind a cut and crashes. The delete is then only on its disk. */
+static void test_stop_logs_a_disk_that_has_only_deletes(void **state)
 {
     for (unsigned round = 0; round < 4; round++) {
         bool has_written = round & 1, leaves = round & 2;
@@ -870,12 +800,12 @@ static void test_leave_reports_a_disk_that_has_only_deletes(void **state)
         for (const struct world_record *r = node->records; r < node->records + node->record_count; r++)
             assert_int_equal(bruit_kv_load(ENGINE(1), br_bytes(r->bytes, r->key_size),
                                            br_bytes(r->bytes + r->key_size, r->value_size)), 0);
-        assert_int_equal(bruit_kv_expect_join(ENGINE(1), true, w->now), 0);
+        assert_int_equal(bruit_status_remember(ENGINE(1), bruit_text("n0"), &w->nodes[0].addr, S, w->now), 0);
         world_settle(w, 1);
         world_run(w, S);
-        assert_int_equal(leaves ? leave(w, 1) : restart(w, 1), has_written && leaves ? BRUIT_EUNSENT : 0);
-        if (has_written && !leaves)
-            assert_true(world_expect_trace(w, 1, "keep that disk"));
+        begin(w, 1, leaves ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_int_equal(await_end(w, 1, S), 0); /* this process has accepted nothing */
+        assert_int_equal(world_traced(w, 1, HOLDS "deletes, which its disk keeps"), has_written);
         world_free(w);
     }
 }
@@ -909,7 +839,8 @@ static void test_stop_asks_whether_an_ended_member_runs_again(void **state)
         world_partition(w, 1, round == 1);
         assert_int_equal(round > 0 ? world_start(w, 1) : 0, 0);
         begin(w, 0, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
-        assert_int_equal(await_end(w, 0, round == 0 ? 20 * MS : 2 * S), round == 1 ? BRUIT_EUNSENT : 0);
+        assert_int_equal(await_end(w, 0, round == 0 ? 20 * MS : S), 0);
+        assert_int_equal(world_traced(w, 0, HOLDS), round != 2);
         if (round == 2)
             assert_int_equal(bruit_kv_get(ENGINE(1), bruit_text("k"), 0, &entry), 0);
         world_free(w);
@@ -920,7 +851,7 @@ static void test_the_same_holds_without_the_status_module(void **state)
 {
     drop_status_module(state);
     test_last_member_of_a_shutdown_is_alone(state);
-    test_member_that_is_away_will_miss_what_came_later(state);
+    test_member_that_is_away_counts_as_ended(state);
     test_stop_asks_whether_an_ended_member_runs_again(state);
 }
 
@@ -945,23 +876,142 @@ static void test_member_without_the_status_module_tells_alone_from_cut_off(void 
     }
 }
 
-/* n0 joins an address that is silent, one that refuses, or a silent one and then a member that leaves. */
-static void test_target_of_a_join_that_got_no_answer_may_stay(void **state)
+/* n0's seed refuses or is silent. n0 keeps it as a seed, or its join is under way or has failed. */
+static void test_lone_member_succeeds_at_once_whatever_its_seeds_do(void **state)
 {
-    for (unsigned round = 0; round < 3; round++) {
-        struct world *w = watching_world(state, 1, false);
-        uint32_t target = world_add(w);
-        world_partition(w, 1, round != 1);
-        assert_int_equal(world_join(w, 0, target), 0);
+    for (unsigned round = 0; round < 32; round++) {
+        struct world *w = watching_world(state, 1, round & 1);
+        struct bruit_seed seed = {.addr = w->nodes[world_add(w)].addr, .is_literal = true};
+        world_partition(w, 1, round & 2);
+        assert_int_equal(bruit_kv_expect_join(ENGINE(0), true, w->now), 0);
+        assert_int_equal(round & 4 ? bruit_seeds_set(ENGINE(0), &seed, 1, 0, w->now) : world_join(w, 0, 1), 0);
+        world_run(w, round & 8 ? 45 * S : MS);
+        accept_one_of_each(w, 0);
+        begin(w, 0, round & 16 ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_int_equal(await_end(w, 0, round & 2 ? 520 * MS : 20 * MS), 0);
+        assert_true(has_logged_one_of_each(w, 0));
+        world_free(w);
+    }
+}
+
+/* The seed n0 has left or restarts. Its successor knows nobody, and has the same name or another. n1 stops at once. */
+static void test_last_holder_asks_its_seeds_once_more(void **state)
+{
+    struct bruit_kv_entry entry;
+    for (unsigned round = 0; round < 4; round++) {
+        struct world *w = watching_world(state, 2, false);
+        struct bruit_seed seed = {.addr = w->nodes[0].addr, .is_literal = true};
+        assert_int_equal(bruit_seeds_set(ENGINE(1), &seed, 1, 0, w->now) + put(w, 0, "k", 1), 0);
+        assert_int_equal(round & 1 ? leave(w, 0) : restart(w, 0), 0);
+        world_run(w, 100 * S);
+        if (round & 2)
+            w->nodes[0].config.name = bruit_text("another");
+        assert_int_equal(world_start(w, 0), 0);
+        assert_int_equal(leave(w, 1), 0);
+        assert_int_equal(bruit_kv_get(ENGINE(0), bruit_text("k"), 0, &entry), 0);
+        assert_int_equal(world_traced(w, 1, HOLDS), 0);
+        world_free(w);
+    }
+}
+
+/* Nobody watches n1, so n0 still lists it as alive, or it has long failed in silence. Its port refuses. */
+static void test_member_whose_port_refuses_has_ended(void **state)
+{
+    uint32_t request;
+    for (unsigned round = 0; round < 4; round++) {
+        struct world *w = world_new(12);
+        w->config = ((struct world *)*state)->config;
+        w->config.detector = round & 2 ? BRUIT_DETECTOR_HEARTBEAT : BRUIT_DETECTOR_SWIM;
+        w->latency = MS;
+        world_cluster(w, 2);
+        world_run(w, 5 * S);
+        world_kill(w, 1);
+        world_run(w, round & 1 ? 100 * S : MS);
+        accept_one_of_each(w, 0);
+        if (!(round & 1))
+            assert_int_equal(bruit_direct_send(ENGINE(0), bruit_text("n1"), bruit_text("x"), 60 * S, &request, w->now),
+                             0);
+        begin(w, 0, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_int_equal(await_end(w, 0, 500 * MS), 0);
+        assert_int_equal(world_traced(w, 0, HOLDS "keys, which it has only in memory: 1; messages on topics: 1"), 1);
+        assert_int_equal(world_traced(w, 0, "direct messages and answers: 1"), !(round & 1));
+        world_free(w);
+    }
+}
+
+/* A firewall refuses all connections of n0, but n1 answers pings. So the message has a taker that does not confirm. */
+static void test_member_that_answers_pings_has_not_ended(void **state)
+{
+    struct world *w = world_new(12);
+    w->config = ((struct world *)*state)->config;
+    w->latency = MS;
+    world_cluster(w, 2);
+    world_run(w, 5 * S);
+    w->nodes[0].dial_error = w->nodes[1].dial_error = BRUIT_EREFUSED;
+    world_forget_lines(w, 0, true, true);
+    world_run(w, 60 * S);
+    assert_int_equal(publish(w, 0, 1), 0);
+    assert_int_equal(leave(w, 0), BRUIT_EUNSENT);
+    world_free(w);
+}
+
+/* n0 writes behind a partition, before or after the verdict on n1. */
+static void test_restart_does_not_fail_for_what_its_disk_keeps(void **state)
+{
+    for (unsigned round = 0; round < 8; round++) {
+        bool has_disk = round & 1, leaves = round & 2;
+        struct world *w = watching_world(state, 2, has_disk);
+        world_partition(w, 1, true);
+        world_run(w, round & 4 ? 20 * S : MS);
+        assert_int_equal(put(w, 0, "k", 1), 0);
+        begin(w, 0, leaves ? BRUIT_STOP_LEAVE : BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        assert_int_equal(await_end(w, 0, 20 * S), has_disk && !leaves ? 0 : BRUIT_EUNSENT);
+        assert_int_equal(world_traced(w, 0, HOLDS "keys"), 1);
+        world_free(w);
+    }
+}
+
+/* The host of n1 dies a moment after n1 has accepted some things, or after it has confirmed a write of n0. */
+static void test_what_has_reached_the_silent_member_fails_no_stop(void **state)
+{
+    struct bruit_kv_write options = {.struct_size = sizeof options, .ack = 2, .ack_timeout = S};
+    uint32_t request;
+    for (unsigned is_own = 0; is_own <= 1; is_own++) {
+        struct world *w = watching_world(state, 2, false);
+        if (is_own)
+            assert_int_equal(bruit_kv_put(ENGINE(0), bruit_text("k"), bruit_text("v"), &options, &request, w->now), 0);
+        else
+            accept_one_of_each(w, 1);
+        world_settle(w, 0);
+        world_run(w, is_own ? 10 * MS : S);
+        world_partition(w, 1, true);
         world_run(w, 20 * S);
-        if (round == 2) {
-            world_partition(w, 1, false);
-            assert_int_equal(world_start(w, target) + world_join(w, target, 0), 0);
-            assert_true(world_wait_all_alive(w, 10 * S));
-            assert_int_equal(leave(w, target), 0);
-        }
-        assert_int_equal(publish(w, 0, 1), 0);
-        assert_int_equal(leave(w, 0), round == 0 ? BRUIT_EUNSENT : 0);
+        assert_int_equal(leave(w, 0), 0);
+        assert_int_equal(world_traced(w, 0, HOLDS "keys"), 1);
+        assert_true(is_own || has_logged_one_of_each(w, 0));
+        world_free(w);
+    }
+}
+
+/* n0 stops with a request of n1 that its program has taken. Then n1 crashes, or its host dies. */
+static void test_answer_fails_a_stop_only_if_its_asker_may_run(void **state)
+{
+    struct bruit_direct_message taken;
+    uint32_t request;
+    for (unsigned crashes = 0; crashes <= 1; crashes++) {
+        struct world *w = watching_world(state, 2, false);
+        assert_int_equal(bruit_direct_listen(ENGINE(0), true, w->now), 0);
+        assert_int_equal(bruit_direct_request(ENGINE(1), bruit_text("n0"), bruit_text("?"), 60 * S, &request, w->now),
+                         0);
+        world_settle(w, 1);
+        world_run(w, S);
+        assert_true(bruit_direct_next(ENGINE(0), &taken, w->now));
+        begin(w, 0, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
+        if (crashes)
+            world_kill(w, 1);
+        else
+            world_partition(w, 1, true);
+        assert_int_equal(await_end(w, 0, crashes ? S : 10 * S), crashes ? 0 : BRUIT_EUNSENT);
         world_free(w);
     }
 }
@@ -980,7 +1030,7 @@ static void test_leave_does_not_end_a_cut(void **state)
 }
 
 /* The disk fails after the last write, as when its file is removed. That matters only if nobody else has the key. */
-static void test_member_that_is_alone_reports_what_its_disk_has_lost(void **state)
+static void test_member_that_is_alone_logs_what_its_disk_has_lost(void **state)
 {
     for (unsigned round = 0; round < 4; round++) {
         bool has_failed = round & 1, is_alone = round & 2;
@@ -989,7 +1039,8 @@ static void test_member_that_is_alone_reports_what_its_disk_has_lost(void **stat
         world_settle(w, 0);
         world_run(w, 100 * S);
         w->nodes[0].disk_error = has_failed ? BRUIT_EIO : 0;
-        assert_int_equal(restart(w, 0), has_failed && is_alone ? BRUIT_EUNSENT : 0);
+        assert_int_equal(restart(w, 0), 0);
+        assert_int_equal(world_traced(w, 0, "keys, which may end with it"), has_failed && is_alone);
         world_free(w);
     }
 }
@@ -1009,26 +1060,10 @@ static void test_failed_disk_relies_on_no_member_that_stops_too(void **state)
         world_run(w, 2 * S);
         for (uint32_t node = 0; node < 2; node++)
             begin(w, node, BRUIT_STOP_RESTART, BRUIT_STOP_LIMIT);
-        for (uint32_t node = 0; node < 2; node++)
-            assert_int_equal(await_end(w, node, S), BRUIT_EUNSENT);
-        world_free(w);
-    }
-}
-
-/* A member without a disk would stop last without a word. The failure shows only in the test of a disk that is slow. */
-static void test_failed_disk_relies_on_no_member_without_a_disk(void **state)
-{
-    for (unsigned round = 0; round < 4; round++) {
-        bool has_failed = round & 1, has_other_disk = round & 2;
-        struct world *w = watching_world(state, 1 + has_other_disk, true);
-        w->config.has_store = false;
-        add_members(w, 2);
-        assert_int_equal(put(w, 0, "k", 1), 0);
-        world_settle(w, 0);
-        world_run(w, 10 * S);
-        w->disk_delay = 50 * MS;
-        w->nodes[0].disk_error = has_failed ? BRUIT_EFULL : 0;
-        assert_int_equal(restart(w, 0), has_failed && !has_other_disk ? BRUIT_EUNSENT : 0);
+        for (uint32_t node = 0; node < 2; node++) {
+            assert_int_equal(await_end(w, node, S), 0);
+            assert_int_equal(world_traced(w, node, "which may end with it, because its disk has failed"), 1);
+        }
         world_free(w);
     }
 }
@@ -1115,23 +1150,23 @@ int main(void)
         TEST(test_stop_after_a_long_burst_of_events_reports_nothing),
         TEST(test_events_that_have_grown_old_in_a_cut_are_reported),
         TEST(test_last_member_of_a_shutdown_is_alone),
-        TEST(test_member_that_is_away_will_miss_what_came_later),
-        TEST(test_member_that_is_away_has_only_what_it_has_confirmed),
-        TEST(test_leave_relies_only_on_an_absentee_with_a_disk),
-        TEST(test_absentee_without_a_disk_confirms_nothing_for_one_with_a_disk),
-        TEST(test_leave_relies_on_no_disk_that_was_forced_to_leave),
+        TEST(test_member_that_is_away_counts_as_ended),
         TEST(test_members_that_stop_at_once_report_nothing_with_any_disks),
         TEST(test_stop_asks_whether_an_ended_member_runs_again),
         TEST(test_the_same_holds_without_the_status_module),
         TEST(test_member_without_the_status_module_tells_alone_from_cut_off),
-        TEST(test_target_of_a_join_that_got_no_answer_may_stay),
+        TEST(test_lone_member_succeeds_at_once_whatever_its_seeds_do),
+        TEST(test_last_holder_asks_its_seeds_once_more),
+        TEST(test_member_whose_port_refuses_has_ended),
+        TEST(test_member_that_answers_pings_has_not_ended),
+        TEST(test_restart_does_not_fail_for_what_its_disk_keeps),
+        TEST(test_what_has_reached_the_silent_member_fails_no_stop),
+        TEST(test_answer_fails_a_stop_only_if_its_asker_may_run),
         TEST(test_leave_does_not_end_a_cut),
-        TEST(test_member_that_is_alone_reports_what_its_disk_has_lost),
+        TEST(test_member_that_is_alone_logs_what_its_disk_has_lost),
         TEST(test_failed_disk_relies_on_no_member_that_stops_too),
-        TEST(test_failed_disk_relies_on_no_member_without_a_disk),
         TEST(test_member_that_fell_silent_before_a_restart_may_stay),
         TEST(test_newcomer_leaves_while_its_only_peer_is_paused),
-        TEST(test_member_whose_seeds_are_silent_is_not_alone),
         TEST(test_subscribers_get_the_count_of_what_the_limit_has_cut_off),
         TEST(test_subscribers_get_the_count_if_no_link_has_ever_opened),
         TEST(test_subscribers_get_the_counts_that_a_second_signal_leaves_on_the_link),
@@ -1143,7 +1178,7 @@ int main(void)
         TEST(test_stop_gives_up_soon_if_every_heir_is_full),
         TEST(test_event_of_another_member_reaches_an_heir_that_takes_it),
         TEST(test_subscribers_get_a_gap_if_the_counts_are_too_many),
-        TEST(test_leave_reports_a_disk_that_has_only_deletes),
+        TEST(test_stop_logs_a_disk_that_has_only_deletes),
         TEST(test_stop_reports_deletes_that_a_returning_member_may_lack),
         TEST(test_planted_bugs_are_found),
     };

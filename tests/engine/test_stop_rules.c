@@ -139,7 +139,7 @@ static void test_without_progress_a_stop_gives_up_after_eight_seconds_or_one(voi
     said.progress++;
     expect_end(13 * S, BRUIT_EUNSENT);
     expect_remains(3, "things: 3");
-    assert_int_equal(world_traced(w, 0, "things: 3"), 7); /* every two seconds, and at the end */
+    assert_int_equal(world_traced(w, 0, "things: 3"), 8); /* every two seconds, and twice at the end */
     assert_int_equal(world_traced(w, 0, "no member that stays has taken it"), 1);
     assert_int_equal(bruit_stop(engine, BRUIT_STOP_LEAVE, S, S, w->now), BRUIT_ECLOSED);
     start();
@@ -182,6 +182,7 @@ static void test_nothing_stays_behind_if_nobody_can_stay(void **state)
     lose("b", "b");
     expect_end(S, 0);
     expect_remains(0, "");
+    assert_int_equal(world_traced(w, 0, "what it holds: things: 3"), 1);
     assert_true(!asked.has_unreached && asked.spread_until == began - 60 * S);
 }
 
@@ -216,24 +217,19 @@ static void test_members_that_fell_silent_before_the_stop_may_stay(void **state)
     expect_end(S, BRUIT_EUNSENT);
 }
 
-static void test_seeds_that_have_never_answered_may_stay(void **state)
+/* The seed is ourselves, or it is silent. */
+static void test_a_lone_member_waits_half_a_second_for_its_seeds(void **state)
 {
     (void)state;
-    /* The seed is ourselves; a member that has left; silent, though we had company; silent. */
-    for (unsigned round = 0; round < 4; round++) {
+    said.is_waiting = false;
+    for (unsigned is_silent = 0; is_silent <= 1; is_silent++) {
         start();
-        struct bruit_seed seed = {round == 0 ? w->nodes[0].addr : world_addr(9, 9, 7946), true};
-        if (round == 1)
-            seed.addr = (struct bruit_addr){.ip = {10, 8, 0, 1}, .size = 4, .port = 7946};
+        struct bruit_seed seed = {is_silent ? world_addr(9, 9, 7946) : w->nodes[0].addr, true};
         assert_int_equal(bruit_seeds_set(engine, &seed, 1, 0, w->now), 0);
-        if (round == 1 || round == 2) {
-            meet("a", 1);
-            lose("a", "a");
-        }
-        stop(BRUIT_STOP_RESTART, S);
-        expect_end(S, round < 2 ? 0 : BRUIT_EUNSENT);
+        stop(BRUIT_STOP_RESTART, 30 * S);
+        expect_end(is_silent * 500 * MS, 0);
+        assert_false(asked.has_unreached);
     }
-    assert_int_equal(asked.spread_until, 0);
 }
 
 static void test_a_stop_with_something_at_stake_waits_for_its_join(void **state)
@@ -246,7 +242,7 @@ static void test_a_stop_with_something_at_stake_waits_for_its_join(void **state)
         struct bruit_join_target target = {.addr = world_addr(9, 9, 7946)};
         assert_int_equal(bruit_join(engine, &target, 1, 0, &request, w->now), 0);
         stop(BRUIT_STOP_RESTART, 2 * S);
-        expect_end(said.count * 2 * S, said.count == 0 ? 0 : BRUIT_EUNSENT);
+        expect_end(said.count * 500 * MS, 0);
     }
 }
 
@@ -310,25 +306,18 @@ static void test_bruit_leave_ends_within_twice_its_timeout(void **state)
     assert_int_equal(left_at - began, 2 * S);
 }
 
-/* The seed leads to a member of a cluster that our join then fails to enter. */
-static void test_a_seed_that_has_answered_only_a_look_may_stay(void **state)
+/* Its kernel accepts the connection. */
+static void test_a_lone_member_waits_a_second_for_a_seed_that_hangs(void **state)
 {
-    static struct peer_answer request;
-    uint8_t bytes[256];
     (void)state;
+    said.is_waiting = false;
     assert_int_equal(bruit_seeds_set(engine, &(struct bruit_seed){peer->addr, true}, 1, 0, w->now), 0);
-    world_settle(w, 0);
-    world_run(w, 200 * MS);
-    struct br_entry entry = peer_entry(peer, "a", 1, 1, BR_ENTRY_ALIVE);
-    size_t size = peer_write_state(bytes, sizeof bytes, false, &entry, 1, br_bytes(NULL, 0));
-    assert_true(peer_serve(peer, br_bytes(bytes, size), &request));
-    world_line_close(w, world_line_to(w, &peer->addr), BRUIT_ERESET);
-    stop(BRUIT_STOP_RESTART, S);
-    expect_end(S, BRUIT_EUNSENT);
-    assert_true(asked.has_unreached);
+    stop(BRUIT_STOP_RESTART, 30 * S);
+    world_line_opened(w, world_line_to(w, &peer->addr));
+    expect_end(S, 0);
 }
 
-/* ---- members that have crashed ---- */
+/* ---- members that have failed ---- */
 
 static void crash(const char *name)
 {
@@ -343,7 +332,7 @@ static void crash(const char *name)
     assert_int_equal(peer_send(peer), 0);
 }
 
-static void start_after_crashes(uint8_t count)
+static void start_after_failures(uint8_t count)
 {
     char name[8];
     start();
@@ -351,7 +340,7 @@ static void start_after_crashes(uint8_t count)
     for (uint8_t i = 1; i <= count; i++) {
         (void)snprintf(name, sizeof name, "m%u", i);
         meet(name, i);
-        crash(name);
+        lose(name, "b");
     }
     world_run(w, S);
 }
@@ -377,10 +366,32 @@ static void test_a_member_that_crashes_during_the_stop_does_not_stay(void **stat
     expect_end(S, 0);
 }
 
-static void test_members_that_crashed_before_the_stop_are_dialled_32_at_a_time(void **state)
+static void test_a_member_that_crashed_before_the_stop_has_ended_although_its_host_is_silent(void **state)
 {
     (void)state;
-    start_after_crashes(40);
+    said.is_waiting = false;
+    meet("a", 1);
+    crash("a");
+    world_run(w, S);
+    stop(BRUIT_STOP_RESTART, 30 * S);
+    expect_end(500 * MS, 0);
+}
+
+static void test_a_live_member_whose_port_refuses_has_ended(void **state)
+{
+    (void)state;
+    said.is_waiting = false;
+    meet("a", 1);
+    stop(BRUIT_STOP_RESTART, 30 * S);
+    assert_int_equal(refuse_open_dials(), 1);
+    expect_end(110 * MS, 0);
+    assert_int_equal(bruit_member_alive_count(engine), 2); /* the refusal is no verdict */
+}
+
+static void test_silent_members_are_dialled_32_at_a_time(void **state)
+{
+    (void)state;
+    start_after_failures(40);
     stop(BRUIT_STOP_RESTART, 30 * S);
     assert_int_equal(refuse_open_dials(), 32);
     world_run(w, 10 * MS);
@@ -388,12 +399,12 @@ static void test_members_that_crashed_before_the_stop_are_dialled_32_at_a_time(v
     expect_end(20 * MS, 0);
 }
 
-static void test_a_crashed_member_that_cannot_be_dialled_for_lack_of_memory_may_stay(void **state)
+static void test_a_silent_member_that_cannot_be_dialled_for_lack_of_memory_may_stay(void **state)
 {
     struct test_memory *memory = &w->nodes[0].memory;
     (void)state;
     for (uint64_t nth = 1; nth == 1 || memory->has_failed; nth++) {
-        start_after_crashes(2);
+        start_after_failures(2);
         memory->has_failed = false;
         memory->fail_at = memory->count + nth;
         stop(BRUIT_STOP_RESTART, 30 * S);
@@ -473,15 +484,17 @@ int main(void)
         TEST(test_nothing_stays_behind_if_nobody_can_stay),
         TEST(test_a_member_that_falls_silent_during_the_stop_may_stay),
         TEST(test_members_that_fell_silent_before_the_stop_may_stay),
-        TEST(test_seeds_that_have_never_answered_may_stay),
+        TEST(test_a_lone_member_waits_half_a_second_for_its_seeds),
         TEST(test_a_stop_with_something_at_stake_waits_for_its_join),
         TEST(test_the_engine_answers_for_the_streams_of_a_module_without_the_hook),
         TEST(test_modules_and_the_goodbye_each_get_the_timeout),
         TEST(test_bruit_leave_ends_within_twice_its_timeout),
-        TEST(test_a_seed_that_has_answered_only_a_look_may_stay),
+        TEST(test_a_lone_member_waits_a_second_for_a_seed_that_hangs),
         TEST(test_a_member_that_crashes_during_the_stop_does_not_stay),
-        TEST(test_members_that_crashed_before_the_stop_are_dialled_32_at_a_time),
-        TEST(test_a_crashed_member_that_cannot_be_dialled_for_lack_of_memory_may_stay),
+        TEST(test_a_member_that_crashed_before_the_stop_has_ended_although_its_host_is_silent),
+        TEST(test_a_live_member_whose_port_refuses_has_ended),
+        TEST(test_silent_members_are_dialled_32_at_a_time),
+        TEST(test_a_silent_member_that_cannot_be_dialled_for_lack_of_memory_may_stay),
         TEST(test_a_stop_waits_up_to_a_second_for_a_long_message_that_nobody_confirms),
         TEST(test_the_engine_answers_for_the_links_of_a_module_without_the_hook),
     };

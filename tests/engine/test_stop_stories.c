@@ -1,7 +1,8 @@
 /*
  * Random stories of the orderly stop. One *side* of a cluster is cut off from the rest, and one of its members accepts
  * a write, a message or a user event. Then the members of that side leave, restart or crash, in turn or together.
- * The last one that has the thing must not end with success, unless an earlier stop has reported the loss.
+ * The last one that has the thing must log it. If it has accepted the thing itself and has always been alone on its
+ * side, its stop must also fail, unless it has seen the others end, or has never listed them.
  *
  * In some stories the others have crashed or announced a restart before the cut, and have started again behind it.
  * In some the side itself restarts during the cut, and in some the members have no status module.
@@ -35,7 +36,8 @@ struct story {
     enum thing thing;
     uint32_t side; /* the members below this number */
     bool has_ended[SIDE_MAX];
-    bool is_reported;
+    bool must_fail;
+    bruit_time accepted_at;
 };
 
 static bool has_thing(const struct story *s, uint32_t node)
@@ -57,6 +59,7 @@ static void accept_thing(struct story *s, uint32_t node)
     struct bruit_engine *engine = w->nodes[node].engine;
     struct bruit_bytes name = bruit_text("k");
     assert_false(has_thing(s, node));
+    s->accepted_at = w->now;
     assert_int_equal(s->thing == WRITE     ? bruit_kv_put(engine, name, name, NULL, NULL, w->now)
                      : s->thing == MESSAGE ? bruit_topic_publish(engine, name, name, w->now)
                                            : bruit_user_event(engine, name, name, false, w->now),
@@ -73,13 +76,17 @@ static void end_member(struct story *s, uint32_t node)
 
 static void judge_stop(struct story *s, uint32_t node, int error)
 {
-    bool is_last_holder = has_thing(s, node);
+    static const char *const words[THINGS] = {"only in memory: 1", "messages on topics: 1", "user events: 1"};
+    /* An event may count as spread after a minute, and members keep a message for two. */
+    bruit_time age = s->world->now - s->accepted_at;
+    bool is_spent = s->thing != WRITE && !s->must_fail && age > (s->thing == EVENT ? 60 : 120) * S;
+    bool is_last_holder = has_thing(s, node) && !is_spent;
+    bool has_logged = world_traced(s->world, node, words[s->thing]) > 0;
     end_member(s, node);
     for (uint32_t other = 0; other < s->world->count; other++)
         if (other >= s->side || !s->has_ended[other])
             is_last_holder = is_last_holder && !has_thing(s, other);
-    s->is_reported |= error == BRUIT_EUNSENT;
-    if (is_last_holder && !s->is_reported)
+    if (is_last_holder && (!has_logged || (s->must_fail && error != BRUIT_EUNSENT)))
         fail_msg("seed %llu: n%u of %u drops thing %d in silence", (unsigned long long)s->seed, node, s->side,
                  s->thing);
 }
@@ -127,6 +134,7 @@ static void end_others(struct story *s)
         }
         world_kill(w, node);
     }
+    s->must_fail = false;
     world_run(w, 2 * S);
     pause_story(s);
 }
@@ -145,6 +153,7 @@ static void restart_side(struct story *s)
 {
     struct world *w = s->world;
     bool remembers = w->config.modules[0] == &bruit_status_module && br_rng_below(&s->rng, 3) > 0;
+    s->must_fail &= remembers;
     for (uint32_t node = 0; node < s->side; node++) {
         world_kill(w, node);
         assert_int_equal(world_start(w, node), 0);
@@ -162,6 +171,7 @@ static void play_story(uint64_t seed)
     br_rng_init(&s.rng, seed, "story");
     s.thing = (enum thing)br_rng_below(&s.rng, THINGS);
     s.side = 1 + br_rng_below(&s.rng, SIDE_MAX);
+    s.must_fail = s.side == 1;
     size_t skipped = br_rng_below(&s.rng, 3) == 0; /* the status module */
     w->config.modules = modules + skipped;
     w->config.module_count = sizeof modules / sizeof modules[0] - skipped;

@@ -81,7 +81,8 @@ def test_a_stop_names_a_removed_database(lab):
         agent = lab.agent("ours", flags=["-data-dir=" + folder])
         assert not write(agent, "kv-put", b"only", b"here")
         os.remove(folder + "/state.db")
-        assert agent.stop(signal.SIGTERM) == 69
+        assert agent.stop(signal.SIGTERM) == 1
+        until(lambda: agent.log_since(0, "keys, which may end with it"), 20, "the log names the keys")
         until(lambda: agent.log_since(0, "keys that no other member has are gone"), 20, "the log names the file")
 
 

@@ -116,15 +116,16 @@ def test_an_agent_behind_reject_rules_is_unreachable_and_not_crashed(lab):
     assert not said(lab, since, "has failed: crashed")
 
 
-# The other agent has crashed. Only a refusal by its own host shows that it is still down, and so misses nothing.
+# The other agent has failed in silence. Only a refusal by its own host shows that it has ended.
 @interop({"down": {"is_rejected": False}, "rejected": {"is_rejected": True}}, ours_only=True, needs_serf=False)
 def test_a_stop_takes_no_reject_rule_for_an_agent_that_is_down(lab, is_rejected):
     network = Network()
     last = lab.agent("ours", address=network.add_address(1, 1), namespace=network.sides[0])
     other = lab.agent("ours", address=network.add_address(2, 1), namespace=network.sides[1], join=last)
     until(lambda: last.log_since(0, LINK_UP), 30, "the link is up")
+    other.pause()
+    until(lambda: last.log_since(0, other.name + " has failed"), 30, "the failure is known")
     other.kill()
-    until(lambda: last.log_since(0, other.name + " has failed: crashed"), 30, "the crash is known")
     if is_rejected:
         add_rules(other.namespace, """chain input { type filter hook input priority 0;
                   iif net meta l4proto tcp reject; }""")

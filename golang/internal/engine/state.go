@@ -37,7 +37,6 @@ package engine
 // #include "module/kv/replication/search.c"
 // #include "module/kv/replication/serve.c"
 // #include "module/kv/replication/silence.c"
-// #include "module/kv/replication/stoppers.c"
 // #include "module/kv/replication/sync.c"
 // #include "module/kv/replication/sync_archive.c"
 // #include "module/kv/replication/sync_reply.c"

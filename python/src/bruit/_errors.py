@@ -73,7 +73,7 @@ class RemoteError(Error):
 
 
 class Unsent(Error):
-    """The member has stopped before another one had all that it had accepted. The message says what."""
+    """The member has stopped, but its hand-over to the others has failed. The message says what stays behind."""
 
     __module__ = "bruit"
     code = "BRUIT_EUNSENT"

@@ -176,7 +176,8 @@ class Member(LocalMember):
         """Hands our last writes, messages and answers to a member that stays, tells the cluster, and stops.
 
         The hand-over lasts while it makes progress, for at most 30 seconds. With `timeout` it has that long, and the
-        whole leave twice as long. Raises Unsent if something stays behind; the member has stopped all the same.
+        whole leave twice as long. Raises Unsent if the hand-over fails; the member has stopped all the same. The
+        leave of the last member succeeds, and logs a warning with what ends with it.
         """
         if timeout is None:
             await self._stop_in_order("stop to leave", GOODBYE_NANOSECONDS)

@@ -133,7 +133,6 @@ static void report_lost_changes(struct br_local *local)
     br_log_note(&local->agent->log,
                 "The agent has stopped before it could save the registered services. Mend the disk of -data-dir, and "
                 "repeat the latest changes of services and checks after the next start");
-    local->agent->exit_code = BR_EXIT_UNSENT;
 }
 
 static void on_file_saved(void *context, const char *failure)

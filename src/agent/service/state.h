@@ -318,7 +318,7 @@ int br_local_restore(struct br_local *local, char why[BR_WHY_MAX]);
 void br_local_save(struct br_local *local);
 void br_local_on_store_due(struct br_local *local);
 
-/* At the stop, when the clients are gone. If this save fails too, the agent ends with BR_EXIT_UNSENT. */
+/* At the stop, when the clients are gone. If this save fails too, the log says so. */
 void br_local_save_last_changes(struct br_local *local);
 
 /* ------------------------------------------------------------------ resume.c */

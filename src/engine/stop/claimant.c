@@ -3,7 +3,7 @@
  *
  * The view lists the old address until that has failed, which takes seconds. Meanwhile the member looks like one that
  * is away, and a stop with nobody else to take over would pass for the end of a shutdown. So such a stop ends the old
- * process at once, and dials the new one as it dials any ended member (ended.c). One heir is enough, so we keep only
+ * process at once, and dials the new one as it dials any silent member (dials.c). One heir is enough, so we keep only
  * the latest claim.
  */
 #include "base/check.h"
@@ -29,18 +29,17 @@ void br_claimant_review(struct bruit_engine *engine, uint32_t slot)
         engine->claimant = (struct br_claimant){0};
 }
 
-bool br_claimant_call(struct bruit_engine *engine)
+/* The claimant may lack anything, so it counts as silent from the beginning of time. */
+void br_claimant_call(struct bruit_engine *engine)
 {
     BR_ASSERT(bruit_is_stopping(engine));
     const struct br_core *core = &engine->core;
     struct br_claimant *claim = &engine->claimant;
-    if (claim->slot == 0 || (!claim->is_called && br_time_since(claim->heard_at, core->now) > CLAIM_LASTS))
-        return false;
-    if (!claim->is_called) {
-        claim->is_called = true;
-        br_ended_add(engine, claim->identity, claim->heard_at);
-        if (br_view_is_listed(&core->view, claim->slot) && br_view_is_live(&core->view, claim->slot))
-            br_life_end(engine, claim->slot);
-    }
-    return br_ended_dial(engine);
+    if (claim->slot == 0 || claim->is_called || br_time_since(claim->heard_at, core->now) > CLAIM_LASTS)
+        return;
+    claim->is_called = true;
+    if (br_view_is_listed(&core->view, claim->slot) && br_view_is_live(&core->view, claim->slot))
+        br_life_end(engine, claim->slot);
+    br_dials_add(engine, claim->identity, 0);
+    engine->owes_others_at = core->now;
 }

@@ -2,9 +2,9 @@
  * The hand-over, with which every orderly stop begins. Modules do the work, and say at each look how much would stay
  * behind if the process ended now. This file decides how long they get, and keeps what they said last for the report.
  *
- * All modules follow one rule. A thing is handed over when a member that is not stopping confirms it during the stop.
- * Without that it is reported, unless nobody can stay, or it had spread before any member fell silent.
- * A member that has announced a restart will be back, with what it had confirmed by then. It has fallen silent too.
+ * All modules follow one rule (docs/spec/shutdown.md). A thing is handed over when a member that is not stopping
+ * confirms it during the stop. Without that it is logged. It fails the stop only while a live member should take it,
+ * or if we have accepted it or taken it over, and a member that has failed in silence may lack it.
  *
  * For a module without the hook hand_over, the engine answers: what it still holds of that module's messages, on links
  * and on streams, would stay behind.
@@ -13,7 +13,6 @@
 #include "base/num.h"
 #include "base/text.h"
 #include "base/time.h"
-#include "codec/addr.h"
 #include "engine/engine.h"
 #include "module/host.h"
 
@@ -23,6 +22,8 @@
 #define HANDOVER_PATIENCE (8 * BRUIT_SECOND)
 /* The same while nothing is known to be at stake, and modules only want to be sure. */
 #define HANDOVER_SHORT_PATIENCE BRUIT_SECOND
+/* After so long without progress, we ask whether those for whom we wait still run. */
+#define HANDOVER_STANDSTILL (100 * BRUIT_MILLISECOND)
 /* So many bytes of modules count as progress. The small frames that keep a link alive never add up to it in time. */
 #define HANDOVER_BYTES_STEP 16384
 /* A cut may have begun so long before the first failure that it causes, or longer: see spread_until(). */
@@ -34,19 +35,31 @@ bool bruit_host_is_staying(const struct bruit_host *host, bruit_node node)
 {
     const struct br_core *core = &host->engine->core;
     return node != core->self && br_view_is_listed(&core->view, node) && br_view_is_live(&core->view, node) &&
-           !br_process_is_restarting(core, node);
+           !br_process_is_restarting(core, node) && !br_ports_is_closed(host->engine, node);
 }
 
-void br_host_note_unreached(struct bruit_host *host, bruit_time since)
+void br_host_note_giver(struct bruit_host *host)
 {
-    BR_ASSERT(bruit_is_stopping(host->engine));
-    host->engine->stop.unreached_at = br_time_min(host->engine->stop.unreached_at, since);
+    if (!bruit_is_stopping(host->engine))
+        host->engine->owes_others_at = br_time_max(host->engine->core.now, 1);
 }
 
-void br_host_note_away(struct bruit_host *host, bruit_time since)
+bool bruit_host_owes_others(const struct bruit_host *host)
+{
+    return host->engine->owes_others_at > host->handover.spread_until;
+}
+
+void bruit_host_note_held(struct bruit_host *host, uint64_t count, const char *what)
 {
     BR_ASSERT(bruit_is_stopping(host->engine));
-    host->engine->stop.away_since = br_time_min(host->engine->stop.away_since, since);
+    host->held = count;
+    host->held_what = what != NULL ? what : host->module->name;
+}
+
+void br_host_note_kept(struct bruit_host *host)
+{
+    BR_ASSERT(host->engine->stop.kind == BRUIT_STOP_RESTART);
+    host->is_kept = true;
 }
 
 void br_host_note_return(struct bruit_host *host, bruit_time failed_at)
@@ -79,9 +92,9 @@ int br_host_ask_heir(struct bruit_host *host, bruit_node node)
     return br_stream_sync_with_heir(host->engine, node);
 }
 
-bool br_host_call_claimant(struct bruit_host *host)
+void br_host_call_claimant(struct bruit_host *host)
 {
-    return br_claimant_call(host->engine);
+    br_claimant_call(host->engine);
 }
 
 bruit_node br_host_answerer(const struct bruit_host *host)
@@ -89,28 +102,31 @@ bruit_node br_host_answerer(const struct bruit_host *host)
     return host->engine->stop.answerer;
 }
 
-/* Do we keep a seed that has led to no member? The members that we have met may be cut off from it just as we are. */
-static bool has_silent_seed(const struct bruit_engine *engine)
+/* Such a member may have any module, but no module can ask it to take over. */
+static bool does_unmet_member_stay(struct bruit_engine *engine)
 {
-    const struct br_seeds *seeds = &engine->seeds;
-    struct bruit_addr home = br_core_addr(&engine->core, engine->core.self);
-    for (uint32_t i = 0; i < seeds->count; i++) {
-        const struct bruit_addr *answerer = &seeds->items[i].last_seen.addr;
-        if (answerer->size == 0 || (!seeds->had_company && !br_addr_equal(answerer, &home)))
+    const struct bruit_host host = {.engine = engine};
+    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
+        if (br_process_is_unmet(&engine->core, node) && bruit_host_is_staying(&host, node))
             return true;
-    }
     return false;
 }
 
-/*
- * Since when a member has been out of reach that may run; BRUIT_NEVER: there is none. An unmet one may have any module,
- * but no module can ask it to take over.
- */
-static bruit_time unreached_since(const struct bruit_engine *engine)
+/* An engine with notes may have no module, and this question needs only the engine of its host. */
+static bool does_anybody_stay(struct bruit_engine *engine)
 {
-    if (engine->absent.has_silent_target || br_life_is_anybody_unmet(engine)) /* either may end during the stop */
-        return 0;
-    return br_time_min(engine->stop.unreached_at, br_ended_since(engine));
+    return br_host_does_anybody_stay(&(struct bruit_host){.engine = engine});
+}
+
+/* Since when a member has been out of reach that may run; BRUIT_NEVER: there is none. */
+static bruit_time unreached_since(struct bruit_engine *engine)
+{
+    return does_unmet_member_stay(engine) ? 0 : br_time_min(engine->stop.unreached_at, br_dials_silent_since(engine));
+}
+
+static bool is_alone_at_stop(struct bruit_engine *engine)
+{
+    return !does_anybody_stay(engine) && unreached_since(engine) == BRUIT_NEVER;
 }
 
 /*
@@ -128,28 +144,12 @@ static bruit_time spread_until(const struct bruit_engine *engine, bruit_time sil
     return engine->stalled_until > until ? br_time_since(engine->stalled_for, until) : until;
 }
 
-/* Members that go during the stop. The status module or absent.c tells of earlier ones. */
-static void note_missing_members(struct bruit_engine *engine)
-{
-    struct br_stop *stop = &engine->stop;
-    struct bruit_member member;
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;) {
-        if (bruit_member_get(engine, node, &member) != 0 || member.is_self || member.state == BRUIT_LEFT ||
-            (member.state == BRUIT_DEAD && member.since < stop->began_at))
-            continue;
-        if (br_process_is_restarting(&engine->core, node))
-            stop->away_since = br_time_min(stop->away_since, engine->core.now);
-        else if (member.state == BRUIT_DEAD && member.cause != BRUIT_CAUSE_CRASHED)
-            stop->unreached_at = br_time_min(stop->unreached_at, member.since);
-    }
-}
-
 void br_handover_begin(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
     stop->began_at = stop->progress_at = stop->traced_at = engine->core.now;
-    stop->unreached_at = has_silent_seed(engine) ? 0 : BRUIT_NEVER;
-    stop->away_since = BRUIT_NEVER;
+    stop->unreached_at = BRUIT_NEVER;
+    br_dials_add_seeds(engine);
     br_absent_tell_stop(engine);
     for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
         br_life_meet(engine, node);
@@ -245,11 +245,34 @@ static struct bruit_bytes remains_text(const struct bruit_engine *engine, char b
     return br_bytes_string(buffer);
 }
 
-/* An engine with notes may have no module, and these questions need only the engine of their host. */
-static bool may_anybody_take_over(struct bruit_engine *engine)
+/* Returns whether a module waits. `*held` is what they hold without a receipt, whether it can fail the stop or not. */
+static bool ask_modules(struct bruit_engine *engine, uint64_t *held, uint64_t *progress)
 {
-    const struct bruit_host host = {.engine = engine};
-    return br_host_does_anybody_stay(&host) || br_host_awaits_members(&host);
+    struct br_stop *stop = &engine->stop;
+    bruit_time unreached_at = unreached_since(engine), silent_at = br_time_min(unreached_at, stop->began_at);
+    bool is_waiting = false;
+    if (engine->returned_at > spread_until(engine, silent_at)) /* it may not have caught up yet */
+        silent_at = br_time_min(silent_at, engine->returner_failed_at);
+    stop->notes = engine->tls != NULL ? br_tls_hand_over(engine->tls) : 0;
+    *held = stop->remains = stop->notes;
+    for (unsigned i = 0; i < engine->host_count; i++) {
+        struct bruit_host *host = &engine->hosts[i];
+        host->held = 0;
+        host->is_kept = false;
+        host->handover = (struct bruit_handover){.what = host->module->name,
+                                                 .has_unreached = unreached_at != BRUIT_NEVER,
+                                                 .spread_until = spread_until(engine, silent_at),
+                                                 .away_since = BRUIT_NEVER};
+        if (host->hooks.hand_over != NULL)
+            host->hooks.hand_over(host->state, &host->handover);
+        else
+            answer_for_module(engine, i, &host->handover);
+        stop->remains += host->handover.count;
+        *held += host->handover.count + host->held;
+        *progress += host->handover.progress;
+        is_waiting |= host->handover.is_waiting;
+    }
+    return is_waiting || (stop->notes > 0 && does_anybody_stay(engine));
 }
 
 bool br_handover_look(struct bruit_engine *engine)
@@ -257,46 +280,26 @@ bool br_handover_look(struct bruit_engine *engine)
     BR_ASSERT(engine->leave_stage == BR_LEAVE_HANDOVER);
     struct br_stop *stop = &engine->stop;
     bruit_time now = engine->core.now;
-    uint64_t progress = 0;
-    bool is_waiting = !br_host_does_anybody_stay(&(struct bruit_host){.engine = engine}) && br_claimant_call(engine);
-    stop->remains = 0;
-    note_missing_members(engine);
-    bruit_time unreached_at = unreached_since(engine);
-    bruit_time silent_at = br_time_min(br_time_min(unreached_at, stop->away_since), stop->began_at);
-    if (engine->returned_at > spread_until(engine, silent_at)) /* it may not have caught up yet */
-        silent_at = br_time_min(silent_at, engine->returner_failed_at);
-    for (unsigned i = 0; i < engine->host_count; i++) {
-        struct bruit_host *host = &engine->hosts[i];
-        host->handover =
-            (struct bruit_handover){.what = host->module->name,
-                                    .has_unreached = unreached_at != BRUIT_NEVER,
-                                    .spread_until = spread_until(engine, silent_at),
-                                    .away_since = stop->away_since};
-        if (host->hooks.hand_over != NULL)
-            host->hooks.hand_over(host->state, &host->handover);
-        else
-            answer_for_module(engine, i, &host->handover);
-        stop->remains += host->handover.count;
-        progress += host->handover.progress;
-        is_waiting |= host->handover.is_waiting;
-        /* A job may publish and stop before its join has brought it anybody to hand over to. */
-        is_waiting |= host->handover.count > 0 && br_host_awaits_members(host);
-    }
-    stop->notes = engine->tls != NULL ? br_tls_hand_over(engine->tls) : 0;
-    stop->remains += stop->notes;
-    is_waiting |= stop->notes > 0 && may_anybody_take_over(engine);
-    is_waiting |= stop->remains > 0 && br_life_is_anybody_unmet(engine);
+    bool stands_still = br_time_since(stop->progress_at, now) >= HANDOVER_STANDSTILL;
+    uint64_t held, progress = 0;
+    if (!does_anybody_stay(engine))
+        br_claimant_call(engine);
+    bool is_waiting = ask_modules(engine, &held, &progress);
+    is_waiting |= held > 0 && does_unmet_member_stay(engine);
     is_waiting |= has_unsent_messages(engine, &progress);
-    if (!is_waiting && stop->remains > 0)
-        is_waiting = br_ended_dial(engine);
-    progress += stop->ended.count;
+    bool needs_others = !is_waiting || stands_still;
+    if (needs_others && held > 0)
+        is_waiting |= br_dials_go_on(engine, &progress);
+    if (stands_still || (needs_others && stop->remains > 0))
+        is_waiting |= br_ports_go_on(engine) && stop->remains > 0;
     bool has_advanced = progress != stop->progress || now == stop->began_at;
     if (has_backlog_moved(engine) || has_advanced)
         stop->progress_at = now;
     if (has_advanced)
         stop->backlog = count_backlog(engine);
     stop->progress = progress;
-    bruit_time patience = stop->remains > 0 ? HANDOVER_PATIENCE : HANDOVER_SHORT_PATIENCE;
+    bool is_at_stake = stop->remains > 0 && !is_alone_at_stop(engine);
+    bruit_time patience = is_at_stake ? HANDOVER_PATIENCE : HANDOVER_SHORT_PATIENCE;
     if (!is_waiting || now >= stop->limit_at || br_time_since(stop->progress_at, now) >= patience)
         return false;
     if (stop->remains > 0 && br_time_since(stop->traced_at, now) >= HANDOVER_TRACE_EVERY) {
@@ -310,27 +313,53 @@ bool br_handover_look(struct bruit_engine *engine)
 
 /* ---- the end ---- */
 
-/* We are alone only if we know that nobody stays. A silent member may well run, and one that restarts will be back. */
-static bool is_alone_at_stop(struct bruit_engine *engine)
+static void write_count(struct br_text *t, const char *what, uint64_t count)
 {
-    return !may_anybody_take_over(engine) && unreached_since(engine) == BRUIT_NEVER &&
-           engine->stop.away_since == BRUIT_NEVER;
+    if (count == 0)
+        return;
+    br_text_string(t, t->size > 0 ? "; " : "");
+    br_text_string(t, what);
+    br_text_string(t, ": ");
+    br_text_u64(t, count);
+}
+
+static void write_remains(struct br_text *t, const struct bruit_host *host)
+{
+    write_count(t, host->handover.what != NULL ? host->handover.what : host->module->name, host->handover.count);
+}
+
+/* Whatever we believe of the others may be wrong, so this is logged also when the stop succeeds. */
+static void log_held(struct bruit_engine *engine)
+{
+    char buffer[HANDOVER_TEXT_MAX];
+    struct br_text t;
+    br_text_init(&t, buffer, sizeof buffer);
+    for (size_t i = 0; i < engine->host_count; i++) {
+        const struct bruit_host *host = &engine->hosts[i];
+        if (host->held > 0)
+            write_count(&t, host->held_what, host->held);
+        else
+            write_remains(&t, host);
+    }
+    write_count(&t, "revocations", engine->stop.notes);
+    (void)br_text_end(&t); /* cut is fine: it is for people */
+    if (t.size > 0)
+        BR_TRACE(&engine->core.tracer, stops_holding, .what = br_bytes_string(buffer));
 }
 
 void br_handover_end(struct bruit_engine *engine)
 {
     struct br_stop *stop = &engine->stop;
-    bool is_alone = stop->remains > 0 && is_alone_at_stop(engine);
-    for (size_t i = 0; i < engine->host_count && is_alone; i++) {
-        struct bruit_host *host = &engine->hosts[i];
-        if (host->has_failed_disk)
-            continue;
-        stop->remains -= host->handover.count;
-        host->handover.count = 0;
-    }
-    if (is_alone) {
-        stop->remains -= stop->notes;
+    bool is_alone = is_alone_at_stop(engine);
+    log_held(engine);
+    if (is_alone || (stop->notes > 0 && stop->kind == BRUIT_STOP_RESTART && br_tls_are_notes_on_disk(engine->tls)))
         stop->notes = 0;
+    stop->remains = stop->notes;
+    for (size_t i = 0; i < engine->host_count; i++) {
+        struct bruit_host *host = &engine->hosts[i];
+        if (is_alone || host->is_kept)
+            host->handover.count = 0;
+        stop->remains += host->handover.count;
     }
     if (stop->remains > 0)
         BR_TRACE(&engine->core.tracer, stays_behind,
@@ -343,19 +372,9 @@ uint64_t bruit_stop_remains(const struct bruit_engine *engine, char *text, size_
 {
     struct br_text t;
     br_text_init(&t, text, size);
-    for (size_t i = 0; i < engine->host_count && engine->stop.remains > 0; i++) {
-        const struct bruit_handover *handover = &engine->hosts[i].handover;
-        if (handover->count == 0)
-            continue;
-        br_text_string(&t, t.size > 0 ? "; " : "");
-        br_text_string(&t, handover->what != NULL ? handover->what : engine->hosts[i].module->name);
-        br_text_string(&t, ": ");
-        br_text_u64(&t, handover->count);
-    }
-    if (engine->stop.notes > 0) {
-        br_text_string(&t, t.size > 0 ? "; revocations: " : "revocations: ");
-        br_text_u64(&t, engine->stop.notes);
-    }
+    for (size_t i = 0; i < engine->host_count; i++)
+        write_remains(&t, &engine->hosts[i]);
+    write_count(&t, "revocations", engine->stop.notes);
     (void)br_text_end(&t); /* cut is fine: it is for people */
     return engine->stop.remains;
 }

@@ -377,6 +377,11 @@ uint32_t br_tls_hand_over(struct br_tls *tls)
     return count;
 }
 
+bool br_tls_are_notes_on_disk(const struct br_tls *tls)
+{
+    return tls->core->config.has_store && !br_notes_are_unsaved(tls);
+}
+
 /* A link without TLS that came after our change of mode is the other side's choice. */
 static bruit_time outdated_from(const struct br_tls *tls, const struct br_link *link)
 {

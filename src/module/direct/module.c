@@ -197,7 +197,8 @@ static void direct_on_time(void *self)
             br_direct_wake(d, peer->call_in->deadline);
         br_direct_calls_expire(d, peer);
         br_direct_advance(d, peer);
-        if (peer->turn == BR_DIRECT_IDLE && !peer->is_self && !bruit_host_link_is_up(d->host, peer->node))
+        if (peer->turn == BR_DIRECT_IDLE && !peer->is_self && peer->dropped_answers == 0 &&
+            !bruit_host_link_is_up(d->host, peer->node))
             br_direct_peer_free(d, peer);
     }
 }

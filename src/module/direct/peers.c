@@ -87,6 +87,7 @@ void br_direct_peer_free(struct br_direct *d, struct br_direct_peer *peer)
 {
     BR_ASSERT(peer->call_load.count == 0);
     br_direct_peer_reset(d, peer);
+    d->dropped_answers += br_direct_missed_answers(d, peer);
     br_direct_end_turn(d, peer);
     br_list_remove(&peer->link);
     d->by_node[peer->node] = NULL;

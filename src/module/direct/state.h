@@ -87,6 +87,7 @@ struct br_direct_peer {
     uint32_t unanswered_added;
     uint32_t answers; /* given since `answers_since`, or not sent by then */
     bruit_time answers_since;
+    uint64_t dropped_answers; /* during a stop, with their link */
     bruit_time sent_at; /* of our last piece */
     uint32_t pieces;    /* that we have sent */
     uint32_t marked;    /* the number in our last mark */
@@ -114,7 +115,7 @@ struct br_direct {
     uint32_t last_id;
     uint32_t last_session;
     bool is_listening;
-    uint64_t dropped_answers; /* during a stop, with their link */
+    uint64_t dropped_answers; /* those of members that have failed in silence during a stop */
     bool is_stopping;
     bruit_time stop_began;
     bool is_leaving; /* the hand-over of a leave has ended */
@@ -188,6 +189,8 @@ void br_direct_hand_over(void *self, struct bruit_handover *out);
 void br_direct_note_request(struct br_direct *d, struct br_direct_peer *peer, const struct br_parcel *call);
 void br_direct_note_answer(struct br_direct *d, struct br_direct_peer *peer, uint32_t id);
 void br_direct_forget_answers(struct br_direct *d, struct br_direct_peer *peer);
+/* Of the answers that were dropped during our stop, those for which this member may still wait. */
+uint64_t br_direct_missed_answers(const struct br_direct *d, const struct br_direct_peer *peer);
 /* A mark or an echo has come. */
 void br_direct_take_mark(struct br_direct *d, struct br_direct_peer *peer, struct bruit_bytes frame);
 /* Sends the echo if one is owed, and the link has room. */

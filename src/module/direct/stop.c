@@ -120,17 +120,25 @@ static uint64_t count_answers(const struct br_direct *d, struct br_direct_peer *
 
 void br_direct_forget_answers(struct br_direct *d, struct br_direct_peer *peer)
 {
-    /* A member that has left or restarts wants no answer any more. */
-    struct bruit_member member;
-    if (d->is_stopping && bruit_member_get(bruit_host_engine(d->host), peer->node, &member) == 0 &&
-        (member.state == BRUIT_DEAD || bruit_host_is_staying(d->host, peer->node)))
-        d->dropped_answers += count_answers(d, peer);
+    if (d->is_stopping)
+        peer->dropped_answers += count_answers(d, peer);
     BR_LIST_EACH_SAFE(item, &peer->unanswered)
     br_parcel_free(d, BR_PARCEL_OF(item));
     peer->answers = 0;
     peer->marked = peer->confirmed = peer->pieces;
     peer->their_mark = 0;
     peer->owes_echo = peer->has_echoed = peer->echoes = false;
+}
+
+/* A member that has ended, has left or restarts wants no answer any more. */
+uint64_t br_direct_missed_answers(const struct br_direct *d, const struct br_direct_peer *peer)
+{
+    struct bruit_member member;
+    if (peer->dropped_answers == 0 || bruit_member_get(bruit_host_engine(d->host), peer->node, &member) != 0)
+        return 0;
+    bool is_silent =
+        member.state == BRUIT_DEAD && member.cause != BRUIT_CAUSE_CRASHED && member.cause != BRUIT_CAUSE_RESTARTED;
+    return is_silent || bruit_host_is_staying(d->host, peer->node) ? peer->dropped_answers : 0;
 }
 
 /* ---- hooks ---- */
@@ -149,6 +157,7 @@ void br_direct_hand_over(void *self, struct bruit_handover *out)
 {
     struct br_direct *d = self;
     BR_ASSERT(d->is_stopping);
+    uint64_t held = d->dropped_answers;
     out->what = "direct messages and answers";
     out->count = d->dropped_answers;
     BR_LIST_EACH(item, &d->peers)
@@ -165,8 +174,12 @@ void br_direct_hand_over(void *self, struct bruit_handover *out)
         bool are_calls_out = !peer->is_streaming && peer->call_out == NULL && is_all_confirmed(d, peer);
         uint64_t count = count_answers(d, peer) + count_parcels(&peer->queued) +
                          (are_calls_out ? 0 : count_parcels(&peer->sent));
-        out->count += count;
+        held += count + br_direct_missed_answers(d, peer);
+        if (!bruit_host_is_staying(d->host, peer->node)) /* it restarts, or its port refuses */
+            continue;
+        out->count += count + br_direct_missed_answers(d, peer);
         out->progress += (uint64_t)peer->pieces + peer->confirmed + peer->call_load.count;
         out->is_waiting |= count > 0 || peer->call_load.count > 0 || !is_all_confirmed(d, peer);
     }
+    bruit_host_note_held(d->host, held, out->what);
 }

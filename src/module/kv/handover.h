@@ -2,21 +2,12 @@
 #ifndef BR_MODULE_KV_HANDOVER_H
 #define BR_MODULE_KV_HANDOVER_H
 
-#include "base/buf.h"
 #include "codec/kv.h"
 #include "module/kv/store/context.h"
 
 #include <bruit/module.h>
 
 struct br_kv;
-
-/* What a peer has shown in its own stop. */
-struct br_kv_stopper {
-    struct br_buf *name;   /* held; NULL: a free place */
-    bruit_time had_all_at; /* it had all that we had then; 0: never */
-    bool is_away;          /* it has announced a restart since, and is not back */
-    bool has_disk;         /* false too for releases that do not say */
-};
 
 struct br_kv_handover {
     /* At all times. */
@@ -34,26 +25,20 @@ struct br_kv_handover {
      * It is no part of `owed`, because members that all stop at once would otherwise each report their own.
      */
     struct br_kv_dot removal;
-    struct br_kv_stopper *stoppers; /* owned; by node */
-    uint32_t stopper_capacity;
+    uint8_t *marks; /* owned; by node, what we have learnt of that peer */
+    uint32_t mark_capacity;
 
     /* During a stop. */
-    bruit_time began_at;
     bool is_on;
     bool is_restart;
     bool is_done;
-    bool has_warned;        /* of writes on our disk that we cannot count */
-    bool is_in_memory;      /* the peer that has confirmed our writes has no disk, so ours must keep them */
     bool owes_archive;      /* it was not empty when the stop began */
     uint64_t disk_test;     /* the operation that shows whether our disk still works, or 0 */
     struct br_kv_dot *owed; /* owned; the last write of each actor when the stop began */
     uint32_t owed_count;
-    uint8_t *marks; /* owned; by node, what we have learnt of that peer */
-    uint32_t mark_capacity;
     uint32_t first_id; /* our questions have the numbers from here on, up to `next_id` */
     uint32_t next_id;
     uint64_t missing; /* the fewest writes that a peer that stays has lacked; UINT64_MAX: none answered */
-    uint64_t missing_anywhere; /* the same among all peers */
     uint64_t progress;
     bruit_node heir; /* the peer that fetches from us, or 0 */
     uint64_t heir_context;
@@ -78,25 +63,17 @@ void br_kv_handover_on_write(struct br_kv *kv);
 void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs);
 /* A write of a peer, or of ours, has changed this key. */
 void br_kv_handover_on_change(struct br_kv *kv, struct bruit_bytes key);
-void br_kv_handover_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
+/* A peer has confirmed this write of ours, which asked for `ack`. */
+void br_kv_handover_on_ack(struct br_kv *kv, struct br_kv_dot dot);
 /* A process has come that may lack any write, so none counts as spread for a while. */
 void br_kv_handover_on_newcomer(struct br_kv *kv);
 void br_kv_handover_on_process(struct br_kv *kv, bruit_node node);
-/* A peer that stops has asked for our context, and has told the digest of its own. */
-void br_kv_handover_on_question(struct br_kv *kv, bruit_node peer, uint64_t context);
+/* A peer has asked for our context, and has told the digest of its own. */
+void br_kv_handover_on_question(struct br_kv *kv, bool is_stopping, uint64_t context);
 /* Takes an answer of a comparison if it is for the hand-over. `r` stands behind the peer's life. */
 bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const struct br_kv_session *session,
                                 bruit_node from, struct br_reader *r);
 /* May this peer fetch values from us? While the heir does, it has our uplink to itself. */
 bool br_kv_handover_lets_fetch(struct br_kv *kv, bruit_node peer);
-
-/* stoppers.c. Without memory, noting returns NULL, and our stop may report needlessly. */
-struct br_kv_stopper *br_kv_note_stopper(struct br_kv *kv, bruit_node peer);
-void br_kv_forget_stopper(struct br_kv *kv, bruit_node node);
-/* Forgets those that are not to return. Call it before relying on any. */
-void br_kv_review_stoppers(struct br_kv *kv);
-void br_kv_stoppers_fini(struct br_kv *kv);
-bool br_kv_is_disk_away(const struct br_kv_handover *h);
-bool br_kv_may_absentees_lack_writes(const struct br_kv_handover *h, const struct bruit_handover *out);
 
 #endif

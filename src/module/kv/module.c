@@ -91,7 +91,8 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
     br_kv_disks_on_member(kv, node, changes);
-    br_kv_handover_on_member(kv, node, changes);
+    if (changes & BRUIT_CHANGE_JOINED)
+        br_kv_handover_on_newcomer(kv);
 }
 
 static void kv_on_process(void *self, bruit_node node)

@@ -343,8 +343,10 @@ void br_kv_request_acked(struct br_kv *kv, uint64_t ack, struct br_kv_dot dot, b
         bruit_time took = br_time_min(br_time_since(asked->asked_at, br_kv_now(kv)), ASK_AGAIN);
         kv->requests.answer_time = (3 * kv->requests.answer_time + took) / 4;
     }
-    if (r->held >= r->wanted)
-        report_result(kv, r, 0);
+    if (r->held < r->wanted)
+        return;
+    br_kv_handover_on_ack(kv, dot);
+    report_result(kv, r, 0);
 }
 
 /* ------------------------------------------------------------------ time */

@@ -381,15 +381,18 @@ static void event_hand_over(void *self, struct bruit_handover *out)
     bool is_owed = e->newest_at > out->spread_until && !e->heir.is_found;
     bool has_hope = is_owed && br_heir_is_possible(&e->heir, e->host);
     if (is_owed)
-        unconfirmed = e->unheard > 0 ? e->unheard : has_hope || out->has_unreached || e->newest_at > out->away_since;
+        unconfirmed = e->unheard > 0 ? e->unheard : has_hope || (out->has_unreached && bruit_host_owes_others(e->host));
     br_unseen_excuse(&e->unseen, out->spread_until, e->recall.oldest);
     if (unconfirmed < e->unseen.count + e->unseen.lost)
         unconfirmed = e->unseen.count + e->unseen.lost;
     e->spread_until = out->spread_until;
     out->what = "user events";
-    out->count = unsent > unconfirmed ? unsent : unconfirmed;
+    unconfirmed = unsent > unconfirmed ? unsent : unconfirmed;
+    bruit_host_note_held(e->host, unconfirmed > 0 ? unconfirmed : is_owed, out->what);
+    if (out->has_unreached || e->heir.is_found || e->heir.refuser_count > 0 || br_heir_is_possible(&e->heir, e->host))
+        out->count = unconfirmed;
     out->progress = unsent + e->heir.passed_count;
-    out->is_waiting = unsent > 0;
+    out->is_waiting = unsent > 0 && br_host_does_anybody_stay(e->host);
     if (has_hope && br_outbox_held(&e->outbox) == 0)
         out->is_waiting |= br_heir_seek(&e->heir, e->host, e->clock.time);
 }

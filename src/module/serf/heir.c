@@ -55,8 +55,10 @@ static void note_lack(struct br_heir_search *search, bruit_node node)
     search->lack_count = node == search->lacker ? search->lack_count + 1 : 1;
     search->lacker = node;
     search->is_lacker_next = true;
-    if (search->lack_count == HEIR_LACKS_MAX)
-        pass_over(search, node);
+    if (search->lack_count != HEIR_LACKS_MAX)
+        return;
+    search->refuser_count++;
+    pass_over(search, node);
 }
 
 void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const struct bruit_document *document,
@@ -64,9 +66,11 @@ void br_heir_merge(struct br_heir_search *search, struct bruit_host *host, const
 {
     const struct bruit_engine *engine = bruit_host_engine(host);
     struct br_reader r;
+    br_reader_init(&r, bruit_document_find(document, "Stopping"));
+    if (br_reader_left(&r) > 0)
+        br_host_note_giver(host);
     if (!bruit_is_stopping(engine))
         return;
-    br_reader_init(&r, bruit_document_find(document, "Stopping"));
     if (br_reader_left(&r) == 0) {
         bruit_node node = br_host_answerer(host);
         if (node == 0 || !may_inherit_events(search, host, node))

@@ -28,6 +28,7 @@ struct br_heir_search {
     bruit_time pause;
     bruit_node passed[BR_HEIR_PASSED_MAX]; /* members that stop too, or refuse events */
     uint32_t passed_count;
+    uint32_t refuser_count; /* of those, the members that stay */
     bruit_node lacker;   /* the last member whose answer lacked events of ours */
     uint32_t lack_count; /* its answers that did */
     bool is_lacker_next;

@@ -19,8 +19,6 @@
 #define STOP_WIDEN_AFTER (1500 * BR_TOPIC_MS)
 /* After so many members that stop too, we take it that all do. */
 #define STOP_ASKED_MAX 256
-/* Members that get their signals at once begin to stop within this time. */
-#define STOP_TOGETHER BRUIT_SECOND
 /* A link that has been up so long since a message was sent has delivered it: a stalled one would have been replaced. */
 #define STOP_SETTLED (30 * BR_TOPIC_SECOND)
 
@@ -260,26 +258,17 @@ static void review_debt(struct br_topic *t, struct br_topic_feed *feed)
     feed->owed = feed->is_handed_over ? 0 : feed->head;
 }
 
-/*
- * May a member that stays or returns lack a message that was born then? Also if we no longer keep it, because that
- * member would get its gap from us. One that is away will ask for what it has missed, unless all stop together.
- */
-static bool may_be_unspread(const struct br_topic *t, int64_t born, bool may_anybody_stay,
-                            const struct bruit_handover *out)
+/* May a member that stays lack a message that was born then? If we no longer keep it, we owe its gap. */
+static bool may_be_unspread(const struct br_topic *t, int64_t born, const struct bruit_handover *out)
 {
-    bruit_time born_at = t->started + (bruit_time)br_topic_later(born, 0);
-    if (may_anybody_stay)
-        return born_at >= out->spread_until;
-    return born_at >= out->away_since &&
-           br_time_add(out->away_since, STOP_TOGETHER) < t->started + (bruit_time)t->stop.began_at;
+    return t->started + (bruit_time)br_topic_later(born, 0) >= out->spread_until;
 }
 
-/* What only members have that stop too is at stake while anybody may stay, and otherwise as safe as can be. */
-static uint64_t count_at_stake(const struct br_topic *t, const struct br_topic_feed *feed,
-                               bool may_anybody_stay)
+/* What only members have that stop too is at stake as well. */
+static uint64_t count_at_stake(const struct br_topic *t, const struct br_topic_feed *feed)
 {
     uint64_t staying = messages_at_heirs(t, feed, false);
-    bool is_in_doubt = may_anybody_stay && t->stop.began_at < t->relied_until && feed->kept.count > 0;
+    bool is_in_doubt = t->stop.began_at < t->relied_until && feed->kept.count > 0;
     uint64_t safe = is_in_doubt ? br_topic_messages_at(br_topic_floor(feed)) : feed->held;
     safe = safe > feed->held ? feed->held : safe;
     safe = safe < staying ? staying : safe;
@@ -298,24 +287,30 @@ void br_topic_hand_over(void *self, struct bruit_handover *out)
     BR_ASSERT(t->stop.is_on);
     step_over_restarts(t);
     bool has_hope = may_find_heir(t), may_anybody_stay = has_hope || out->has_unreached;
+    bool has_taken_over = t->relied_until != 0 && may_be_unspread(t, t->relied_until, out);
+    bool owes_others = has_hope || (out->has_unreached && (has_taken_over || bruit_host_owes_others(t->host)));
+    uint64_t held = 0;
     t->stop.had_heir |= has_heir(t);
     out->what = "messages on topics";
     for (uint32_t i = 0; i < t->feeds.count; i++) {
         struct br_topic_feed *feed = br_topic_feed_at(t, i);
-        out->count += may_anybody_stay ? count_unjudged(t, feed) : 0;
+        out->count += owes_others ? count_unjudged(t, feed) : 0;
+        held += count_unjudged(t, feed);
         review_debt(t, feed);
         seek_heir(t, feed);
         if (feed->head == 0 || feed->is_handed_over)
             continue;
-        uint64_t count = count_at_stake(t, feed, may_anybody_stay);
-        out->count += count > 0 ? count : may_be_unspread(t, feed->born, may_anybody_stay, out);
+        uint64_t count = owes_others || (may_anybody_stay && feed->is_own) ? count_at_stake(t, feed) : 0;
+        out->count += count > 0 ? count : owes_others && may_be_unspread(t, feed->born, out);
+        held += count > feed->kept.count ? count : feed->kept.count;
         out->progress += sent_position(t, feed) + messages_at_heirs(t, feed, false);
         out->is_waiting |= has_hope;
     }
-    if (t->has_horizon && !t->stop.had_heir && may_be_unspread(t, t->horizon.born, may_anybody_stay, out)) {
+    if (t->has_horizon && !t->stop.had_heir && may_anybody_stay && may_be_unspread(t, t->horizon.born, out)) {
         out->count++; /* of the feeds that we have forgotten we know only the newest time, so they count as one */
         out->is_waiting |= has_hope;
     }
+    bruit_host_note_held(t->host, held, out->what);
     br_topic_send_counts(t);
     share_uplink(t, out->progress);
     out->progress += t->stop.passed_over + t->stop.refusals;

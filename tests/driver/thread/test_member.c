@@ -366,19 +366,28 @@ static void test_state_on_a_disk_outlives_its_member(void **state)
     remove_disk(folder);
 }
 
-static void test_stop_reports_a_removed_database(void **state)
+static void count_lost_keys(void *context, const struct bruit_trace_record *record)
 {
-    char folder[] = "/tmp/bruit-test-thread-XXXXXX", path[100], why[300];
-    struct bruit_thread_options options = {.bind = ANY_PORT, .data_dir = mkdtemp(folder)};
+    char text[500];
+    (void)bruit_trace_text(record, text, sizeof text);
+    *(unsigned *)context += strstr(text, "keys, which may end with it") != NULL;
+}
+
+static void test_stop_logs_a_removed_database(void **state)
+{
+    char folder[] = "/tmp/bruit-test-thread-XXXXXX", path[100];
+    unsigned warnings = 0;
+    struct bruit_env env = {.trace = count_lost_keys, .context = &warnings, .trace_level = BRUIT_TRACE_WARN};
+    struct bruit_thread_options options = {.bind = ANY_PORT, .data_dir = mkdtemp(folder), .env = &env};
     struct bruit_thread *member;
     (void)state;
     assert_int_equal(bruit_thread_start(&member, &options, NULL, 0), 0);
     assert_int_equal(bruit_thread_put(member, KEY, bruit_text("500"), 1, PATIENCE), 0);
     (void)snprintf(path, sizeof path, "%s/state.db", folder);
     assert_int_equal(unlink(path), 0);
-    assert_int_equal(bruit_thread_stop(member, BRUIT_STOP_RESTART, PATIENCE, why, sizeof why), BRUIT_EUNSENT);
-    assert_non_null(strstr(why, "not on this member's disk"));
+    assert_int_equal(bruit_thread_stop(member, BRUIT_STOP_RESTART, PATIENCE, NULL, 0), 0);
     bruit_thread_free(member);
+    assert_int_equal(warnings, 1);
     (void)snprintf(path, sizeof path, "%s/state.db-wal", folder);
     (void)unlink(path);
     assert_int_equal(rmdir(folder), 0);
@@ -785,7 +794,7 @@ int main(void)
         cmocka_unit_test(test_defaults_are_those_of_the_agent),
         cmocka_unit_test(test_a_standard_module_may_be_added_again),
         cmocka_unit_test(test_state_on_a_disk_outlives_its_member),
-        cmocka_unit_test(test_stop_reports_a_removed_database),
+        cmocka_unit_test(test_stop_logs_a_removed_database),
         cmocka_unit_test(test_a_member_that_has_lost_its_name_answers_for_no_key),
         cmocka_unit_test(test_large_values_on_a_disk_show_with_their_option),
         cmocka_unit_test(test_a_publisher_waits_for_room_and_a_reader_gets_copies),

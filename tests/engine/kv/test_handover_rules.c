@@ -227,15 +227,15 @@ static void test_each_peer_that_is_ruled_out_gives_the_search_eight_more_seconds
     assert_true(stop_done() != NULL && stop_done()->error == BRUIT_EUNSENT);
 }
 
-static void test_if_all_stop_a_member_without_a_disk_reports_what_none_of_them_has(void **state)
+static void test_if_all_stop_a_member_without_a_disk_succeeds_and_logs_its_keys(void **state)
 {
     (void)state;
     stop_with_writes(2, 10);
     answer(1, STOPS_TOO, 7);
     answer(2, STOPS_TOO, 4);
     world_run(w, 2 * S);
-    assert_true(stop_done() != NULL && stop_done()->error == BRUIT_EUNSENT);
-    assert_int_equal(remains(), 3);
+    assert_true(stop_done() != NULL && stop_done()->error == 0);
+    assert_int_equal(world_traced(w, 0, "keys, which it has only in memory: 10"), 1);
 }
 
 static void test_writes_that_a_comparison_has_confirmed_are_not_reported(void **state)
@@ -331,7 +331,7 @@ static void test_an_heir_with_another_archive_is_compared_with_once(void **state
     assert_int_equal(br_kv_of(engine)->sync.state, BR_KV_SYNC_DIGEST);
 }
 
-static void test_a_failed_disk_is_reported_although_a_peer_without_one_has_the_writes(void **state)
+static void test_a_restart_with_a_failed_disk_fails_until_a_peer_has_the_writes(void **state)
 {
     char text[200];
     (void)state;
@@ -340,11 +340,11 @@ static void test_a_failed_disk_is_reported_although_a_peer_without_one_has_the_w
     world_run(w, 5 * S);
     w->nodes[0].disk_error = BRUIT_EIO;
     stop_now(BRUIT_STOP_RESTART);
-    answer(1, ANSWER, 10);
+    answer(1, ANSWER, 7);
     world_run(w, 10 * S);
     assert_true(stop_done() != NULL && stop_done()->error == BRUIT_EUNSENT);
-    assert_int_equal(bruit_stop_remains(engine, text, sizeof text), 1);
-    assert_non_null(strstr(text, "only in memory"));
+    assert_int_equal(bruit_stop_remains(engine, text, sizeof text), 3);
+    assert_non_null(strstr(text, "failed or was removed"));
 }
 
 static void test_a_peer_that_stops_with_our_context_confirms_our_writes(void **state)
@@ -359,8 +359,8 @@ static void test_a_peer_that_stops_with_our_context_confirms_our_writes(void **s
     assert_int_equal(remains(), 5);
 }
 
-/* The cluster goes on, and the disk of a member that has left is lost to it. */
-static void test_the_only_store_reports_its_writes_when_it_leaves_members_without_one(void **state)
+/* A member without a store takes over no write, so no hand-over can fail. */
+static void test_the_only_store_logs_its_keys_when_it_leaves_members_without_one(void **state)
 {
     (void)state;
     begin_with_a_disk(0);
@@ -371,7 +371,8 @@ static void test_the_only_store_reports_its_writes_when_it_leaves_members_withou
     assert_int_equal(bruit_stop(engine, BRUIT_STOP_LEAVE, 60 * S, 3 * S, w->now), 0);
     world_settle(w, 0);
     world_run(w, 20 * S);
-    assert_true(stop_done() != NULL && stop_done()->error != 0 && remains() == 1);
+    assert_true(stop_done() != NULL && stop_done()->error != BRUIT_EUNSENT);
+    assert_int_equal(world_traced(w, 0, "keys, which its disk keeps: 1"), 1);
 }
 
 int main(void)
@@ -386,16 +387,16 @@ int main(void)
         TEST(test_four_fetches_count_as_work_before_one_must_show_an_effect),
         TEST(test_an_heir_that_stops_too_gives_way_at_once_and_is_asked_no_more),
         TEST(test_each_peer_that_is_ruled_out_gives_the_search_eight_more_seconds_once),
-        TEST(test_if_all_stop_a_member_without_a_disk_reports_what_none_of_them_has),
+        TEST(test_if_all_stop_a_member_without_a_disk_succeeds_and_logs_its_keys),
         TEST(test_writes_that_a_comparison_has_confirmed_are_not_reported),
         TEST(test_a_member_that_stops_says_so_in_its_answer_and_another_passes_the_writes_on),
         TEST(test_while_an_heir_works_one_other_peer_is_asked_in_a_round),
         TEST(test_only_answers_to_the_questions_of_the_stop_confirm_writes),
         TEST(test_an_heir_whose_context_changes_is_waited_for),
         TEST(test_an_heir_with_another_archive_is_compared_with_once),
-        TEST(test_a_failed_disk_is_reported_although_a_peer_without_one_has_the_writes),
+        TEST(test_a_restart_with_a_failed_disk_fails_until_a_peer_has_the_writes),
         TEST(test_a_peer_that_stops_with_our_context_confirms_our_writes),
-        TEST(test_the_only_store_reports_its_writes_when_it_leaves_members_without_one),
+        TEST(test_the_only_store_logs_its_keys_when_it_leaves_members_without_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

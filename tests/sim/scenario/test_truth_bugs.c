@@ -62,8 +62,8 @@ enum bug {
     TRUSTS_OLD_RECORDS,  /* a cut makes the service of an ended process pass again for stale reads */
     VERDICT_DELETES,     /* the store takes a failed owner for one that has left */
     STOPS_AT_ONCE,       /* a stop waits for neither writes nor messages */
-    FORGETS_ITS_DUTY,    /* a stop reports only the member's own writes */
-    TRUSTS_OLD_ENDS,     /* a member that once crashed is taken for gone */
+    FORGETS_ITS_DUTY,    /* a stop logs only the member's own writes */
+    ENDS_IN_SILENCE,     /* a member that takes itself for alone logs nothing */
     SAYS_STORES_EQUAL,   /* comparisons find no difference, so what gossip has missed stays missing */
     SYNCED_AT_ONCE,      /* a store counts as synced from its start */
     HAS_NO_DOUBTS,       /* a new member begins an empty store although its seed has not answered */
@@ -298,13 +298,12 @@ PLANT(void, br_kv_hand_over, void *self, struct bruit_handover *out)
 {
     if (planted_bug != STOPS_AT_ONCE)
         __real_br_kv_hand_over(self, out);
-    if (planted_bug == FORGETS_ITS_DUTY && ((struct br_kv *)self)->handover.unconfirmed == 0)
+    const struct br_kv *kv = self;
+    if ((planted_bug == FORGETS_ITS_DUTY && kv->handover.unconfirmed == 0) ||
+        (planted_bug == ENDS_IN_SILENCE && !out->has_unreached && !br_host_does_anybody_stay(kv->host))) {
         out->count = 0;
-}
-
-PLANT(bruit_time, br_ended_since, const struct bruit_engine *engine)
-{
-    return planted_bug == TRUSTS_OLD_ENDS ? BRUIT_NEVER : __real_br_ended_since(engine);
+        bruit_host_note_held(kv->host, 0, NULL);
+    }
 }
 
 PLANT(void, br_topic_hand_over, void *self, struct bruit_handover *out)
@@ -431,7 +430,7 @@ static const struct proof proofs[] = {
                                     "at 12200ms put n0 colour red\nat 12200ms stop n0"},
     {FORGETS_ITS_DUTY, "handover",
      "at 12s partition n2\nat 20s put n0 colour red\nat 21s leave n0\nat 35s leave n1"},
-    {TRUSTS_OLD_ENDS, "handover", "at 10s restart n2 after 5s\nat 12s partition n2\nat 20s leave n1\n"
+    {ENDS_IN_SILENCE, "handover", "at 10s restart n2 after 5s\nat 12s partition n2\nat 20s leave n1\n"
                                   "at 30s put n0 colour red\nat 31s leave n0"},
     {STOPS_AT_ONCE, "topics", "at 11s bandwidth n0 375kB\nat 12s publish n0 rules 1MiB\nat 12s stop n0"},
     {SYNCED_AT_ONCE, "synced", "without keys\nfor 20s\nat 5s put n1 colour red\nat 11999ms restart n0 without state"},

@@ -8,15 +8,8 @@
  * The heir has our uplink to itself while it takes our writes. One that does not, for example because its store is
  * full, gives way to a peer that has not been the heir yet.
  *
- * We owe the writes of other actors too, however old: the only member that stays may be a newcomer. If none that stays
- * answers, we report our own unconfirmed writes, or that others may not have spread.
- *
- * If no peer stays but one is away for a restart, we report what no such peer has confirmed. It confirms by the digest
- * in the questions of its own stop. Its announcement proves nothing, because it may have been behind. One without a
- * disk returns empty, and counts only where all members stop: see stoppers.c.
- *
- * A peer without a disk takes the writes for stored on ours, and may stop last without a report. So if our disk has
- * failed, we go on to a peer that has one, or report them.
+ * We owe the writes of other actors too, however old: the only member that stays may be a newcomer. If none stays,
+ * the log has our keys. They fail the stop only if a member has failed in silence, and some have reached nobody.
  *
  * We owe our archive too, and the heir's may hold writes that we list. So if the two differ, we also compare with the
  * heir. Archives merge by union, and are equal afterwards.
@@ -38,14 +31,13 @@
 /* How soon an heir passes on what it has fetched. Values that come by a comparison are not gossiped. */
 #define HANDOVER_SPREAD_DELAY (500 * BRUIT_MILLISECOND)
 
-enum handover_mark { HANDOVER_STOPS_TOO = 1, HANDOVER_WAS_HEIR = 2 };
+enum handover_mark { HANDOVER_STOPS_TOO = 1, HANDOVER_WAS_HEIR = 2, HANDOVER_IS_AWAY = 4 };
 
 void br_kv_handover_fini(struct br_kv *kv)
 {
     struct br_kv_handover *h = &kv->handover;
     br_alloc_free(kv->alloc, h->owed, h->owed_count * sizeof *h->owed);
     br_alloc_free(kv->alloc, h->marks, h->mark_capacity);
-    br_kv_stoppers_fini(kv);
 }
 
 /* ---- before a stop ---- */
@@ -74,6 +66,15 @@ void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *the
     uint64_t lacking = held < h->written.counter ? h->written.counter - held : 0;
     if (held > 0 && lacking < h->unconfirmed)
         h->unconfirmed = lacking;
+}
+
+/* Only the newest writes are among the unconfirmed for certain. */
+void br_kv_handover_on_ack(struct br_kv *kv, struct br_kv_dot dot)
+{
+    struct br_kv_handover *h = &kv->handover;
+    if (dot.actor == h->written.actor && h->written.counter - dot.counter < h->unconfirmed &&
+        !br_kv_is_in_minority(kv))
+        h->unconfirmed--;
 }
 
 static bool has_keys_of_programs(const struct br_kv *kv)
@@ -109,24 +110,14 @@ void br_kv_handover_on_newcomer(struct br_kv *kv)
         unsettle_store(kv);
 }
 
-void br_kv_handover_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
+void br_kv_handover_on_question(struct br_kv *kv, bool is_stopping, uint64_t context)
 {
-    if (changes & (BRUIT_CHANGE_JOINED | BRUIT_CHANGE_LEFT))
-        br_kv_forget_stopper(kv, node);
-    if (changes & BRUIT_CHANGE_JOINED)
-        br_kv_handover_on_newcomer(kv);
-}
-
-void br_kv_handover_on_question(struct br_kv *kv, bruit_node peer, uint64_t context)
-{
-    bool has_all = context == br_kv_context_digest(&kv->store.context);
-    struct br_kv_stopper *stopper = has_all ? br_kv_note_stopper(kv, peer) : NULL;
-    if (stopper != NULL)
-        stopper->had_all_at = br_kv_now(kv);
-    if (has_all && !br_kv_is_in_minority(kv))
+    if (context == br_kv_context_digest(&kv->store.context) && !br_kv_is_in_minority(kv))
         kv->handover.unconfirmed = 0;
-    if (!kv->is_leaving)
-        br_kv_sync_soon(kv, 0, HANDOVER_SPREAD_DELAY);
+    if (!is_stopping || kv->is_leaving)
+        return;
+    br_host_note_giver(kv->host);
+    br_kv_sync_soon(kv, 0, HANDOVER_SPREAD_DELAY);
 }
 
 /* ---- what we owe ---- */
@@ -142,17 +133,13 @@ void br_kv_on_stop(void *self, enum bruit_stop_kind kind)
     struct br_kv *kv = self;
     struct br_kv_handover *h = &kv->handover;
     const struct br_kv_context *context = &kv->store.context;
-    bool tries_seeds = kv->catchup.is_expected && !kv->catchup.is_done && !kv->has_joined;
-    if (tries_seeds || kv->catchup.has_heard_doubt) /* we may have inherited what that peer owed its seeds */
-        br_host_note_unreached(kv->host, 0);
     kv->is_leaving = h->is_on = true;
-    h->began_at = br_kv_now(kv);
     h->is_restart = kind == BRUIT_STOP_RESTART;
     if (!h->is_restart && may_disk_be_unspread(kv)) /* after a leave, nobody reads it again */
         unsettle_store(kv);
     h->owes_archive = context->archive.count > 0;
     h->is_done = !has_seen_writes(kv);
-    h->missing = h->missing_anywhere = UINT64_MAX;
+    h->missing = UINT64_MAX;
     h->first_id = h->next_id = kv->sync.id ^ UINT32_C(0x80000000); /* far from those of comparisons */
     h->pause = HANDOVER_PAUSE_MIN;
     h->owed = context->actor_count == 0 ? NULL : br_alloc_array(kv->alloc, context->actor_count, sizeof *h->owed);
@@ -267,11 +254,21 @@ static bool set_handover_mark(struct br_kv *kv, bruit_node node, enum handover_m
     return true;
 }
 
+/* The successor of a member that has announced a restart comes without a join, and may have lost its keys. */
+void br_kv_handover_on_process(struct br_kv *kv, bruit_node node)
+{
+    if (br_host_is_restarting(kv->host, node)) {
+        (void)set_handover_mark(kv, node, HANDOVER_IS_AWAY); /* without memory, a stop only logs our keys */
+    } else if (has_handover_mark(&kv->handover, node, HANDOVER_IS_AWAY)) {
+        kv->handover.marks[node] = 0;
+        br_kv_handover_on_newcomer(kv);
+    }
+}
+
 static bool may_inherit(void *self, bruit_node node)
 {
     const struct br_kv *kv = self;
-    return bruit_host_is_staying(kv->host, node) && !has_handover_mark(&kv->handover, node, HANDOVER_STOPS_TOO) &&
-           !(kv->handover.is_in_memory && br_kv_lacks_disk(kv, node));
+    return bruit_host_is_staying(kv->host, node) && !has_handover_mark(&kv->handover, node, HANDOVER_STOPS_TOO);
 }
 
 static void send_digest(struct br_kv *kv, bruit_node to, uint32_t id, uint8_t flags, bool wants_names)
@@ -318,72 +315,40 @@ static void ask_round(struct br_kv *kv)
 }
 
 /* Only the answer of a peer tells how many writes of others it lacks. Without one, they count as one. */
-static uint64_t count_unconfirmed(const struct br_kv_handover *h, bruit_time spread_until)
+static uint64_t count_unconfirmed(const struct br_kv_handover *h, bool owes_others, bruit_time spread_until)
 {
     if (h->missing != UINT64_MAX)
         return h->missing;
-    return h->unconfirmed > 0 ? h->unconfirmed : h->unsettled_at > spread_until || h->removal.counter > 0;
+    if (h->unconfirmed > 0)
+        return h->unconfirmed;
+    return (owes_others && h->unsettled_at > spread_until) || h->removal.counter > 0;
 }
 
-/* Do members return that we cannot hand over to, and none with a disk? Then our leave ends keys of any age. */
-static bool do_keys_leave_with_us(const struct br_kv *kv, const struct bruit_handover *out)
+static const char *describe_held(const struct br_kv *kv)
 {
-    const struct br_kv_handover *h = &kv->handover;
-    return !h->is_restart && out->away_since < h->began_at && has_keys_of_programs(kv) && !br_kv_is_disk_away(h);
+    bool has_keys = has_keys_of_programs(kv);
+    if (kv->disk.state == BR_KV_DISK_WORKING)
+        return has_keys ? "keys, which its disk keeps" : "deletes, which its disk keeps";
+    if (br_kv_disk_is_failed(&kv->disk))
+        return has_keys ? "keys, which may end with it, because its disk has failed or was removed"
+                        : "deletes, which may end with it, because its disk has failed or was removed";
+    return has_keys ? "keys, which it has only in memory" : "deletes, which it has only in memory";
 }
 
-static bool does_member_without_store_stay(const struct br_kv *kv)
+/* A store without keys still holds its deletes. Those of services matter to nobody once all members have ended. */
+static uint64_t count_held(const struct br_kv *kv, bool has_unreached)
 {
-    for (bruit_node node = 0; (node = bruit_member_next(bruit_host_engine(kv->host), node)) != 0;)
-        if (bruit_host_is_staying(kv->host, node) && !bruit_host_is_peer(kv->host, node))
-            return true;
-    return false;
+    if (has_keys_of_programs(kv))
+        return kv->store.live_keys - kv->store.reserved.live_keys;
+    return kv->handover.unsettled_at != 0 || (has_unreached && may_hold_writes_of_programs(kv));
 }
 
-/* No peer stays. Our disk is as good as theirs, but after a leave it is lost to a cluster that goes on or returns. */
-static uint64_t count_without_heirs(const struct br_kv *kv, bool has_disk, const struct bruit_handover *out)
+static const char *describe_writes(const struct br_kv *kv)
 {
-    const struct br_kv_handover *h = &kv->handover;
-    if (has_disk && (h->is_restart || (out->away_since == BRUIT_NEVER && !does_member_without_store_stay(kv))))
-        return 0;
-    uint64_t missing = h->missing_anywhere != UINT64_MAX ? h->missing_anywhere : h->unconfirmed;
-    return missing > 0 ? missing : br_kv_may_absentees_lack_writes(h, out);
-}
-
-/*
- * We cannot tell which writes a failed disk still has, so they count as one. A peer that stops too does not help, even
- * if it has them all: it may have no disk, or one that is just as full, and rely on us.
- */
-static void count_failed_disk(struct br_kv *kv, struct bruit_handover *out)
-{
-    BR_ASSERT(br_kv_disk_is_failed(&kv->disk));
-    kv->handover.disk_test = 0; /* a disk that seems to be back may fail again at its first real write */
-    out->what = kv->handover.is_in_memory
-                    ? "writes, which others hold only in memory, while this member's disk has failed or was removed"
-                    : "writes, which are not on this member's disk either, because that has failed or was removed";
-    br_host_note_disk_failed(kv->host);
-    if (out->count == 0)
-        out->count = may_hold_writes_of_programs(kv);
-}
-
-static void seek_heir_with_disk(struct br_kv_handover *h)
-{
-    BR_ASSERT(h->is_in_memory);
-    h->is_done = false;
-    h->heir = 0;
-    h->missing = UINT64_MAX;
-    h->ask_at = 0;
-}
-
-/* Only a warning, because a report would fail each restart of a member whose cluster is not up yet. */
-static void warn_of_unspread_disk(struct br_kv *kv)
-{
-    if (kv->handover.has_warned || !may_disk_be_unspread(kv))
-        return;
-    kv->handover.has_warned = true;
-    bruit_host_trace(kv->host, BRUIT_TRACE_WARN,
-                     "This member has not compared its keys with another since its start. Its disk may have writes "
-                     "that no other member has: keep that disk");
+    if (br_kv_disk_is_failed(&kv->disk))
+        return "writes, which are not on this member's disk either, because that has failed or was removed";
+    return kv->disk.state == BR_KV_DISK_WORKING ? "writes, which this member's disk keeps for its next start"
+                                                : "writes";
 }
 
 void br_kv_hand_over(void *self, struct bruit_handover *out)
@@ -392,39 +357,32 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     struct br_kv_handover *h = &kv->handover;
     bool has_disk = kv->disk.state == BR_KV_DISK_WORKING;
     bruit_node peer = 0;
-    out->what = has_disk ? "writes, which this member's disk keeps for its next start" : "writes";
+    out->what = describe_writes(kv);
     out->is_waiting = kv->requests.count > 0; /* their writers wait for an answer */
     out->progress = h->progress;
     if (h->is_restart && has_disk && kv->lives.has_unmarked) { /* the next process would keep those values */
         out->is_waiting = true;
         out->progress += kv->disk.stored;
     }
-    if (h->is_done && !h->is_in_memory)
+    if (h->is_done)
         return;
-    if (has_disk && h->disk_test == 0 && may_hold_writes_of_programs(kv)) /* the report may rely on the disk */
+    if (!has_disk) /* a disk that seems to be back may fail again at its first real write */
+        h->disk_test = 0;
+    else if (h->disk_test == 0 && may_hold_writes_of_programs(kv)) /* the result may rely on the disk */
         h->disk_test = br_kv_disk_test(&kv->disk);
     out->is_waiting |= has_disk && kv->disk.stored < h->disk_test;
-    if (h->is_done && !br_kv_disk_is_failed(&kv->disk))
-        return;
-    if (h->is_done)
-        seek_heir_with_disk(h);
     while ((peer = br_kv_next_peer(kv, peer)) != 0 && !may_inherit(kv, peer))
         continue;
-    if (peer != 0 && br_kv_now(kv) >= h->ask_at)
-        ask_round(kv);
-    out->is_waiting |= peer != 0 || br_host_call_claimant(kv->host);
     if (peer == 0)
-        br_kv_review_stoppers(kv);
-    if (peer != 0 || out->has_unreached || br_host_awaits_members(kv->host))
-        out->count = count_unconfirmed(h, out->spread_until);
-    else
-        out->count = count_without_heirs(kv, has_disk, out);
-    if (peer == 0 && out->count == 0)
-        out->count = do_keys_leave_with_us(kv, out);
-    if (br_kv_disk_is_failed(&kv->disk))
-        count_failed_disk(kv, out);
-    if (peer == 0 && out->has_unreached && out->count == 0)
-        warn_of_unspread_disk(kv);
+        br_host_call_claimant(kv->host);
+    else if (br_kv_now(kv) >= h->ask_at)
+        ask_round(kv);
+    out->is_waiting |= peer != 0;
+    if (peer != 0 || out->has_unreached)
+        out->count = count_unconfirmed(h, peer != 0 || bruit_host_owes_others(kv->host), out->spread_until);
+    bruit_host_note_held(kv->host, count_held(kv, out->has_unreached), describe_held(kv));
+    if (has_disk && h->is_restart)
+        br_host_note_kept(kv->host);
 }
 
 /* ---- answers ---- */
@@ -508,12 +466,6 @@ static void let_fetch(struct br_kv *kv, bruit_node peer, const struct peer_conte
     send_digest(kv, peer, 0, BR_KV_TURN, false);
 }
 
-static bool is_only_disk_ours(const struct br_kv *kv, bruit_node peer)
-{
-    const struct bruit_engine *engine = bruit_host_engine(kv->host);
-    return bruit_member_has_trait(engine, bruit_member_self(engine), BRUIT_TRAIT_DISK) && br_kv_lacks_disk(kv, peer);
-}
-
 /* A newcomer that has all our writes knows that only by a comparison of its own, and we may be its last source. */
 static bool awaits_newcomer(struct br_kv *kv, const struct peer_context *theirs)
 {
@@ -539,18 +491,13 @@ bool br_kv_handover_take_answer(struct br_kv *kv, enum br_kv_kind kind, const st
     bool stays = session->flags & BR_KV_LAST && may_inherit(kv, from);
     if (!stays)
         pass_over_peer(kv, from);
-    if (!read_missing(kv, kind, from, r, &theirs, &missing))
-        return true;
-    h->missing_anywhere = missing < h->missing_anywhere ? missing : h->missing_anywhere;
-    if (!stays)
+    if (!read_missing(kv, kind, from, r, &theirs, &missing) || !stays)
         return true;
     missing = missing > 0 ? missing : theirs.lacks_removal;
     h->progress += missing < h->missing;
     h->missing = missing < h->missing ? missing : h->missing;
     h->is_done = missing == 0 && !awaits_newcomer(kv, &theirs);
-    if (h->is_done)
-        h->is_in_memory = may_hold_writes_of_programs(kv) && is_only_disk_ours(kv, from);
-    else
+    if (!h->is_done)
         let_fetch(kv, from, &theirs, missing);
     return true;
 }

@@ -102,8 +102,7 @@ static void answer_digest(struct br_kv *kv, bruit_node from, const struct br_kv_
     uint8_t flags = BR_KV_ANSWER | BR_KV_LAST | br_kv_upgrade_flags(kv) | br_kv_catchup_flags(kv);
     if (session->flags & BR_KV_STOPPING && kv->is_leaving)
         flags &= (uint8_t)~BR_KV_LAST;
-    if (session->flags & BR_KV_STOPPING)
-        br_kv_handover_on_question(kv, from, theirs.context);
+    br_kv_handover_on_question(kv, session->flags & BR_KV_STOPPING, theirs.context);
     size_t context_size = is_short ? 0 : br_kv_context_size_max(context);
     struct br_writer w = br_kv_scratch_writer(kv, BR_KV_BEGIN_MAX + BR_KV_DIGEST_MAX + context_size);
     br_kv_begin_session(kv, &w, is_short ? BR_KV_DIGEST : BR_KV_CONTEXT, (uint32_t)session->id, flags);

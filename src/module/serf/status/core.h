@@ -95,7 +95,6 @@ struct br_status {
      * Without `is_leave`, we never knew the member. That only keeps a peer's word from listing it as failed.
      */
     struct br_intents pruned;
-    struct br_missing *missing; /* owned, or NULL; failed members that only peers have listed (missing.c) */
     struct br_namelist left; /* the left list of the document that is being merged */
     struct br_status_removal removals[BR_STATUS_REMOVALS_MAX];
     uint32_t request_last;
@@ -107,7 +106,6 @@ struct br_status {
     bruit_time reap_at;
     bruit_time reconnect_at;
     bruit_time remind_at; /* unrefuted.c */
-    bruit_time away_since; /* no member that is away for a restart has announced it earlier */
     bool leaving;    /* the instance's state, not our member status (section 5.10) */
     bool hides_leave; /* we leave without an intent, since our name may be another's */
     bool is_behind;  /* somebody whom the engine knows found no room on the roll */
@@ -239,19 +237,9 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
 
 /* ---- missing.c ---- */
 
-/* One member is enough for the report of a stop. More only matter when that one returns. */
-#define BR_MISSING_MAX 64
-
 /* The value of the key "Missing" in a sync. 0 or BRUIT_ENOMEM. */
 int br_missing_write(const struct br_status *s, struct bruit_document *document);
 void br_missing_merge(struct br_status *s, struct br_mp_list records);
-/* The member has come onto the roll, or has left. */
-void br_missing_forget(struct br_status *s, struct bruit_bytes name);
-/* Only those that are worth remembering across a restart. `slot` is below BR_MISSING_MAX. */
-bool br_missing_describe_kept(const struct br_status *s, size_t slot, struct br_remembered *out);
-bool br_missing_find_kept(const struct br_status *s, struct bruit_bytes name, struct br_remembered *out);
-void br_missing_tell_stop(struct br_status *s);
-void br_missing_fini(struct br_status *s);
 
 /* ---- fates.c ---- */
 
@@ -310,7 +298,6 @@ void br_stored_note(struct br_status *s, uint32_t entry);
 /* Some failure may have stopped counting. */
 void br_stored_review_soon(struct br_status *s);
 /* For a member that is not on the roll. */
-void br_stored_put(struct br_status *s, const struct br_remembered *member);
 void br_stored_forget(struct br_status *s, struct bruit_bytes name);
 /* We leave, so the next start must join nobody. Nothing is stored afterwards. */
 void br_stored_forget_all(struct br_status *s);

@@ -196,10 +196,8 @@ static bool handle_leave(struct br_status *s, uint64_t time, struct bruit_bytes 
 {
     br_lamport_witness(&s->clock, time);
     uint32_t entry = br_roll_find(&s->roll, name);
-    if (entry == BR_ROLL_NONE) {
-        br_missing_forget(s, name);
+    if (entry == BR_ROLL_NONE)
         return keep_intent(s, name, true, time);
-    }
     struct br_roll_entry *e = &s->roll.entries[entry];
     bool is_self = br_status_is_self(s, entry);
     /* Also with an equal time: peers that saw the leave first take our join for old. */

@@ -260,7 +260,6 @@ void br_status_add_member(struct br_status *s, bruit_node node)
     if (!member.is_self)
         s->reach.company_since = br_time_min(s->reach.company_since, bruit_host_now(s->host));
     set_prune(s, entry, BRUIT_NEVER);
-    br_missing_forget(s, member.name);
     if (is_new)
         apply_recent_intent(s, entry);
     report_join(s, entry);
@@ -632,7 +631,6 @@ static void status_fini(void *self)
     br_roll_fini(&s->roll);
     br_intents_fini(&s->intents);
     br_intents_fini(&s->pruned);
-    br_missing_fini(s);
     br_namelist_fini(&s->left);
 }
 

@@ -63,7 +63,6 @@ void br_pruned_merge(struct br_status *s, struct br_namelist *names)
             br_stored_forget(s, member.name);
         }
     while (br_namelist_take_any(names, &other)) {
-        br_missing_forget(s, other);
         /* A peer that has missed the prune may name it later. Half of the room stays for prunes that we see. */
         if (br_roll_find(&s->roll, other) == BR_ROLL_NONE && s->pruned.count < BR_INTENTS_MAX / 2)
             (void)br_intents_put(&s->pruned, other, false, 0, bruit_host_now(s->host));

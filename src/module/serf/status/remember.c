@@ -37,7 +37,6 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     uint32_t entry = br_roll_add_forgotten(&s->roll, &member);
     if (entry == BR_ROLL_NONE)
         return BRUIT_ENOMEM;
-    br_missing_forget(s, remembered->name);
     br_roll_set_status(&s->roll, entry, BRUIT_STATUS_FAILED);
     s->roll.entries[entry].leave_time = br_time_max(br_time_since(remembered->age, bruit_host_now(s->host)), 1);
     s->roll.entries[entry].status_time = remembered->status_time;
@@ -134,10 +133,10 @@ bool br_remembered_find(const struct bruit_engine *engine, struct bruit_bytes na
     if (s == NULL)
         return false;
     uint32_t entry = br_roll_find(&s->roll, name);
-    return entry != BR_ROLL_NONE ? br_status_describe_remembered(s, entry, out) : br_missing_find_kept(s, name, out);
+    return entry != BR_ROLL_NONE && br_status_describe_remembered(s, entry, out);
 }
 
-/* After the roll come the missing, and those that wait for their listing, which a second restart must not lose. */
+/* After the roll come those that wait for their listing, which a second restart must not lose. */
 bool br_remembered_next(const struct bruit_engine *engine, size_t *position, struct br_remembered *out)
 {
     const struct br_status *s = br_status_of(engine);
@@ -146,10 +145,7 @@ bool br_remembered_next(const struct bruit_engine *engine, size_t *position, str
     while (*position < s->roll.used)
         if (br_status_describe_remembered(s, (uint32_t)(*position)++, out))
             return true;
-    while (*position < s->roll.used + BR_MISSING_MAX)
-        if (br_missing_describe_kept(s, (*position)++ - s->roll.used, out))
-            return true;
-    while (br_rejoin_describe_unlisted(s, (*position)++ - s->roll.used - BR_MISSING_MAX, out))
+    while (br_rejoin_describe_unlisted(s, (*position)++ - s->roll.used, out))
         if (br_roll_find(&s->roll, out->name) == BR_ROLL_NONE && br_intents_find(&s->pruned, out->name) == NULL)
             return true;
     return false;

@@ -126,12 +126,6 @@ static int store_member(struct br_status *s, struct bruit_bytes name, const stru
                             member == NULL ? (struct bruit_bytes){NULL, 0} : br_writer_bytes(&value), &token);
 }
 
-void br_stored_put(struct br_status *s, const struct br_remembered *member)
-{
-    if (s->stored.is_on)
-        (void)store_member(s, member->name, member); /* without it, the next start knows what a peer tells it again */
-}
-
 void br_stored_forget(struct br_status *s, struct bruit_bytes name)
 {
     if (s->stored.is_on)

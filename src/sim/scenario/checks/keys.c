@@ -43,8 +43,6 @@ static int begin(struct br_run *run, void **state)
     if (ledger == NULL || (ledger->gone_since = calloc(pairs, sizeof(bruit_time))) == NULL ||
         (ledger->stored_since = calloc(pairs, sizeof(bruit_time))) == NULL)
         return BRUIT_ENOMEM;
-    for (uint32_t i = 0; i < run->scenario->statement_count; i++)
-        ledger->has_rejections |= run->scenario->statements[i].rule.refuse;
     return 0;
 }
 
@@ -180,9 +178,9 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
-    ledger->has_stopped[node] = false;
+    ledger->has_stopped[node] = ledger->has_owned_up[node] = false;
     ledger->serving[node] = SERVING_UNSEEN;
-    br_note_running(run, ledger, node);
+    ledger->stop_began[node] = br_run_now(run);
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
     bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_kv_module) &&
                  !starts_empty(run, node);
@@ -452,6 +450,8 @@ static void on_trace(struct br_run *run, void *state, uint32_t node, const struc
 {
     if (state != NULL && record->id == br_trace_id_suspected)
         br_follow_health(run, state, node);
+    if (state != NULL && record->id == br_trace_id_stops_holding)
+        br_note_held(state, node, record);
 }
 
 static void on_event(struct br_run *run, void *state, uint32_t node, const struct bruit_event *event)
@@ -461,7 +461,7 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
         br_follow_clocks(run, ledger); /* a value may have ended since the last look */
         for (uint32_t i = 0; i < ledger->count; i++)
             follow_end(run, ledger, ledger->values[i]);
-        br_judge_stop(run, ledger, node, event->error);
+        br_judge_stop(run, ledger, node);
     }
     if (ledger != NULL && event->type == BRUIT_EVENT_CUT_OFF && !event->changes)
         ledger->rejoined_at[node] = br_run_now(run);
@@ -505,8 +505,8 @@ static void look(struct br_run *run, void *state)
                 ledger->unsynced_at[node] = br_run_now(run);
         }
     for (uint32_t node = 0; node < run->count; node++)
-        if (br_truth_runs(run, node) && !bruit_is_stopping(bruit_sim_engine(run->sim, node)))
-            br_note_running(run, ledger, node);
+        if (bruit_sim_engine(run->sim, node) != NULL && !bruit_is_stopping(bruit_sim_engine(run->sim, node)))
+            ledger->stop_began[node] = br_run_now(run);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
         if (awaits_end_of_rival(run, ledger, value))

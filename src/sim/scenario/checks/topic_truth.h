@@ -53,7 +53,7 @@ struct br_true_reader {
     bruit_time read_at;               /* when it last read a message or a gap */
     bruit_time looked_at;             /* when it last read all that there was */
     struct bruit_topic_options least; /* the lowest limits that its process has had */
-    bool has_owned_up;                /* its orderly stop has ended with an error */
+    bool has_owned_up;                /* its stop has logged messages, or has ended with an error */
     bool is_reported;
 };
 

@@ -22,6 +22,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define SPREAD_AFTER (60 * BRUIT_SECOND)
 
@@ -266,11 +267,22 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
     if (event->type == BRUIT_EVENT_TOPIC && node % 4 != 3)
         read_all(run, topics, node);
     if (topics != NULL && event->type == BRUIT_EVENT_LEAVE_DONE) {
-        topics->readers[node].has_owned_up = event->error != 0;
+        topics->readers[node].has_owned_up |= event->error != 0;
         for (uint32_t i = 0; i < topics->count; i++)
             for (uint32_t other = 0; other < run->count && topics->feeds[i].publisher == node; other++)
                 topics->feeds[i].at[other].was_live_at_stop = is_listed_as_live(run, node, other);
     }
+}
+
+static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
+{
+    struct br_topic_truth *topics = state;
+    char text[500];
+    (void)run;
+    if (topics == NULL || record->id != br_trace_id_stops_holding)
+        return;
+    (void)bruit_trace_text(record, text, sizeof text);
+    topics->readers[node].has_owned_up = strstr(text, "messages on topics") != NULL;
 }
 
 /* ---- the end of a process ---- */
@@ -541,6 +553,7 @@ const struct br_check br_check_topics = {
     .end = end,
     .on_start = on_start,
     .on_event = on_event,
+    .on_trace = on_trace,
     .on_stop = on_stop,
     .look = look,
 };

@@ -28,7 +28,6 @@ struct copy {
     bool is_awaited;    /* the store began empty after the write, and has waited for it since, across restarts too */
     bool is_refused;    /* likewise, but it was at a limit */
     bool could_be_heir; /* when the writer stopped */
-    bool was_held_at_stop;
 };
 
 struct value {
@@ -45,8 +44,8 @@ struct value {
     bool was_hidden; /* perhaps, by some node */
     bool was_hidden_when_forced_out; /* likewise, by the first look after a force-leave of its owner */
     bool did_all_know; /* at the last look and each start since, each store that lacked it had a sign of that */
-    bool is_reported; /* by the stop of a node that held it */
     bruit_time crashed_at;     /* when a process that held it last ended without a stop */
+    bruit_time held_until;     /* the last time at which an ended process had it, and was not stopping */
     bruit_time owner_replaced; /* when a process began that does not keep the value; BRUIT_NEVER: none has */
     bruit_time writer_ended;   /* in order; BRUIT_NEVER: there is no handover to judge */
     struct copy copies[BR_TRUTH_NODES_MAX];
@@ -62,7 +61,6 @@ enum serving {
 
 struct ledger {
     uint32_t count;
-    bool has_rejections;
     bool holds_up; /* since the clocks were read, a fault may have held up a message */
     bruit_time clocks[BR_TRUTH_NODES_MAX], clocks_read_at; /* 0: not read yet */
     bruit_time looked_at;                      /* the last look that is over */
@@ -72,14 +70,9 @@ struct ledger {
     bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its disk has an announced restart */
     bool was_stopping[BR_TRUTH_NODES_MAX];     /* or may have: a process ended in or after a SIGTERM */
     enum serving serving[BR_TRUTH_NODES_MAX];
-    bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its last stop said that something stayed behind */
+    bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its stop has logged its keys */
     bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
-    bool had_disk[BR_TRUTH_NODES_MAX];         /* at that stop */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
-    bool must_know[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* by observer and subject, at that time */
-    bruit_time told_at[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* likewise: when it had been told of a failure, or 0 */
-    /* By the node that stops and another: since when the path between them was clear when that stop was done. */
-    bruit_time clear_at_stop[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
     /* By observer and subject: the last look at which its status table lacked the subject. */
     bruit_time unlisted_at[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
     /* Likewise, the last look at which it was in a minority, and the subject counted. */
@@ -115,9 +108,9 @@ const char *br_find_overstay(const struct br_run *run, const struct ledger *ledg
 /* The node shows the value now, and did not at the last look. Has it hidden it, and must it go on doing so? */
 bool br_must_stay_hidden(const struct br_run *run, const struct value *value, uint32_t node);
 
-/* handover.c: a node is seen not to stop; its stop is done; its process ends; and at each look. */
-void br_note_running(const struct br_run *run, struct ledger *ledger, uint32_t node);
-void br_judge_stop(struct br_run *run, struct ledger *ledger, uint32_t node, int error);
+/* handover.c: a node traces `stops_holding`; its stop is done; its process ends; and at each look. */
+void br_note_held(struct ledger *ledger, uint32_t node, const struct bruit_trace_record *record);
+void br_judge_stop(struct br_run *run, struct ledger *ledger, uint32_t node);
 void br_note_heirs(const struct br_run *run, struct ledger *ledger, uint32_t node);
 void br_judge_handover(struct br_run *run, const struct ledger *ledger, struct value *value);
 
