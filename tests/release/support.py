@@ -65,7 +65,7 @@ def output_of(*command, **environment):
 
 @functools.cache
 def from_history(commit: str, *paths: str) -> Path:
-    """A folder with these paths of a commit, which lasts until the tests end. Without history, skips the test."""
+    """A folder with these paths of a commit, or all. It lasts until the tests end. Without history, skips the test."""
     try:
         archive = subprocess.run(["git", "-C", ROOT, "archive", commit, *paths], capture_output=True, check=True)
     except (FileNotFoundError, subprocess.CalledProcessError):
@@ -85,17 +85,19 @@ def build_unoptimised(source, *targets):
     return build
 
 
+def source_of(release: Release, builds: Path) -> Path:
+    """The sources of a release, which are taken once from git's history to a folder below `builds`."""
+    source = builds / release.commit
+    if not (source / "CMakeLists.txt").exists():
+        shutil.copytree(from_history(release.commit), source, symlinks=True, dirs_exist_ok=True)
+    return source
+
+
 def program_of(release: Release, builds: Path) -> Path:
     """The program `bruit` of a release: a ready one, or one that is built once from git's history below `builds`."""
-    source = builds / release.commit
-    program = Path(os.environ.get(release.variable, source / "build/bruit")).resolve()
+    program = Path(os.environ.get(release.variable, builds / release.commit / "build/bruit")).resolve()
     if release.variable not in os.environ and not program.exists():
-        source.mkdir(parents=True, exist_ok=True)
-        if subprocess.run(["git", "-C", ROOT, "archive", "-o", source / "source.tar", release.commit]).returncode != 0:
-            raise unittest.SkipTest(f"git has no commit {release.commit}: use a full clone, or set "
-                                    f"{release.variable} to that program")
-        output_of("tar", "-xf", source / "source.tar", "-C", source)
-        build_unoptimised(source, "bruit")
+        build_unoptimised(source_of(release, builds), "bruit")
     assert f"{release.version}.0" in output_of(program, "version"), f"{program} is not release {release.version}"
     return program
 
