@@ -84,8 +84,9 @@ def test_ctrl_c_ends_a_wait_and_the_member_leaves():
 def test_a_signal_handler_can_leave_in_the_middle_of_any_call(call):
     # A handler may run between any two lines. The trace function tries each line in turn.
     script = start_script(f"""
-import contextlib, faulthandler, itertools, sys
+import contextlib, faulthandler, itertools, logging, sys
 faulthandler.dump_traceback_later({PATIENCE}, exit=True)
+logging.disable(logging.WARNING)  # of the key that ends with each member
 def interrupt(frame, event, _):
     if frame.f_globals['__name__'].startswith(('bruit.', 'concurrent.')):
         if event == 'line' and next(lines) == chosen:
@@ -191,6 +192,8 @@ with bruit.BlockingMember('other', bind='{HOST}:0', join=m.addr) as other:
     print(reader.get().payload, asyncio._get_running_loop())
     with gevent.Timeout(0.01, False):
         next(checked)
+import logging
+logging.disable(logging.WARNING)  # of the key that ends with the last member
 m.leave()
 """)
     assert script.communicate(timeout=PATIENCE)[0] == "b'hello' None\n"

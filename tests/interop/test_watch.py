@@ -124,7 +124,7 @@ def test_a_stop_takes_no_reject_rule_for_an_agent_that_is_down(lab, is_rejected)
     other = lab.agent("ours", address=network.add_address(2, 1), namespace=network.sides[1], join=last)
     until(lambda: last.log_since(0, LINK_UP), 30, "the link is up")
     other.pause()
-    until(lambda: last.log_since(0, other.name + " has failed"), 30, "the failure is known")
+    until(lambda: last.log_since(0, "EventMemberFailed: " + other.name), 30, "the failure is known")
     other.kill()
     if is_rejected:
         add_rules(other.namespace, """chain input { type filter hook input priority 0;
