@@ -85,11 +85,11 @@ void br_service_follow_cut(struct br_services *services)
     bruit_reach_get(engine, &reach);
     if (reach.is_cut_off)
         end_graces_of_restarts(services);
-    bool misses_members = reach.reached < reach.total || br_remembered_has_just_missed(engine);
-    bool has_timed_out = !reach.is_cut_off && !misses_members && br_service_is_minority(services);
+    bool has_just_missed = br_remembered_has_just_missed(engine);
+    bool has_timed_out = !reach.is_cut_off && !has_just_missed && br_service_is_minority(services);
     if (services->cut_until == BRUIT_NEVER && has_timed_out) /* nobody is on the way back */
         services->cut_until = services->review_at = bruit_host_now(services->host);
-    else if (services->cut_until == BRUIT_NEVER || misses_members)
+    else if (services->cut_until == BRUIT_NEVER || reach.reached < reach.total || has_just_missed)
         begin_cut(services, reach.is_cut_off ? BRUIT_NEVER : bruit_host_now(services->host) + HEALING_TIME);
 }
 

@@ -135,6 +135,23 @@ static void test_a_timeout_before_the_verdicts_turns_services_critical(void **st
     assert_int_equal(count_passing(0), 0);
 }
 
+static void test_reads_are_answered_as_soon_as_the_timeout_has_ended_the_cut(void **state)
+{
+    world_free(w);
+    w = service_world();
+    w->config.watch = BRUIT_WATCH_OFF; /* the members are then lost, and written off, at different times */
+    begin_cluster(state);
+    set_cut_off_timeout(120 * S);
+    world_partition(w, 2, true);
+    world_run(w, 100 * S);
+    assert_true(bruit_is_cut_off(w->nodes[0].engine));
+    for (int i = 0; i < 1000 && bruit_is_cut_off(w->nodes[0].engine); i++)
+        world_run(w, 100 * MS);
+    world_run(w, MS);
+    assert_true(bruit_service_cut_since(w->nodes[0].engine) == BRUIT_NEVER);
+    assert_int_equal(count_passing(0), 0);
+}
+
 static void test_without_a_cut_off_timeout_a_short_cut_fails_no_read(void **state)
 {
     (void)state;
@@ -443,6 +460,7 @@ int main(void)
         TEST(test_services_come_with_the_name_of_a_hung_process),
         TEST(test_without_a_cut_off_timeout_no_read_is_held_back),
         TEST(test_a_timeout_before_the_verdicts_turns_services_critical),
+        TEST(test_reads_are_answered_as_soon_as_the_timeout_has_ended_the_cut),
         TEST(test_without_a_cut_off_timeout_a_short_cut_fails_no_read),
         TEST(test_a_cut_lasts_for_readers_until_the_records_have_come),
         TEST(test_services_come_with_the_name_after_a_crash),
