@@ -45,6 +45,8 @@ class Member(Agent):
         self.run = Run()
         self.is_flooded = False  # its publisher sends more than a slow link carries
         self.is_touched = False  # a fault of this round has made it hard or impossible to reach
+        self.is_gone = False  # a scale-in has taken its host, and the others must agree without it
+        self.is_doomed = False  # its host will die in this round, perhaps together with the second copy of its writes
 
     def start(self) -> None:
         self.address, self.run = self.host.addresses[-1], Run()
@@ -77,6 +79,10 @@ class Member(Agent):
         return rpc, run
 
 
+def present(members: list[Member]) -> list[Member]:
+    return [member for member in members if not member.is_gone]
+
+
 def new_key() -> str:
     return base64.b64encode(os.urandom(32)).decode()
 
@@ -84,7 +90,7 @@ def new_key() -> str:
 class Cluster:
     """`members` are all agents, and `agents` those of bruit. The last three of these run the service `pin`."""
 
-    def __init__(self, root: Path, programs: list[tuple[str, str]]) -> None:
+    def __init__(self, root: Path, programs: list[tuple[str, str]], cut_off_seconds: float | None = None) -> None:
         if not shutil.which("cc"):
             raise Skip("needs a C compiler with the name cc")
         subprocess.run(["cc", "-shared", "-fPIC", Path(__file__).parents[1] / "rig/wall_clock.c",
@@ -97,16 +103,21 @@ class Cluster:
         (root / "pin.json").write_text(json.dumps({"service": {"name": "pin", "port": 1}}))
         for agent in self.pinned:
             agent.flags.append(f"-config-file={root}/pin.json")
+        if cut_off_seconds is not None:
+            (root / "timeout.json").write_text(json.dumps({"cut_off_timeout": f"{cut_off_seconds:.0f}s"}))
+            for agent in self.agents:
+                agent.flags.append(f"-config-file={root}/timeout.json")
 
     def check_processes(self) -> None:
-        for member in self.members:
+        for member in present(self.members):
             member.check_process()
 
     def wrong_views(self) -> list[str]:
-        wanted = {member.name: (member.address, "alive") for member in self.members}
-        views = {member: {name: (row.address, row.status) for name, row in member.members().items()}
-                 for member in self.members}
-        answers = {agent: agent.get("bruit/ready") for agent in self.agents}
+        wanted = {member.name: (member.address, "alive") for member in present(self.members)}
+        gone = {(member.name, status) for member in self.members if member.is_gone for status in ("failed", "left")}
+        views = {member: {name: (row.address, row.status) for name, row in member.members().items()
+                          if (name, row.status) not in gone} for member in present(self.members)}
+        answers = {agent: agent.get("bruit/ready") for agent in present(self.agents)}
         return ([f"{member} sees {view}" for member, view in views.items() if view != wanted] +
                 [f"{agent} is not ready: {answer.text}" for agent, answer in answers.items()
                  if answer.status != 200 or answer.json["CutOff"]])

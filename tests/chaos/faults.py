@@ -2,16 +2,19 @@
 import contextlib
 import shutil
 import signal
+import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from cluster import Cluster, Member, new_key
+from cluster import Cluster, Member, new_key, present
 from network import run
 from rig.rpc import RpcError
-from rig.waiting import until
+from rig.waiting import PATIENCE, Failure, until
 
 Fault = Callable[[Cluster, list[Member]], Iterator[None]]  # with its victims
 DAY = 86400
+PROOF_SECONDS = 0.5 * PATIENCE  # after a failure, a member asks a sample of the others whether it has a majority
 
 
 def restart(cluster: Cluster, victims: list[Member], how: signal.Signals,
@@ -34,6 +37,55 @@ def move_host(member: Member) -> None:
 def lose_disk(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
     """Writes wait for two copies, so only one disk may be lost in a round."""
     yield from restart(cluster, victims[:1], signal.SIGKILL, lambda member: shutil.rmtree(member.data, True))
+
+
+def unplug(member: Member) -> None:
+    run(f"ip link set {member.host.port} nomaster")
+
+
+def take_hosts(victims: list[Member], how: signal.Signals) -> None:
+    """All at once. A host that loses its power sends nothing more, so its network goes before its agent."""
+    def take(member: Member) -> None:
+        member.end(how)
+        unplug(member)
+
+    for member in victims:
+        member.is_touched = member.is_gone = True
+        if how == signal.SIGKILL:
+            unplug(member)
+    with ThreadPoolExecutor(len(victims)) as pool:
+        list(pool.map(take, victims))
+
+
+def scale_out(victims: list[Member]) -> None:
+    """New hosts take the names, with new addresses and empty disks."""
+    for member in victims:
+        shutil.rmtree(member.data, True)
+        move_host(member)
+        run(f"ip link set {member.host.port} master hub")
+        member.start()
+        member.is_gone = member.is_doomed = False
+
+
+def scale_in(cluster: Cluster, victims: list[Member], how: signal.Signals) -> Iterator[None]:
+    take_hosts(victims, how)
+    yield
+    scale_out(victims)
+
+
+def lose_hosts_in_turn(cluster: Cluster, victims: list[Member]) -> Iterator[None]:
+    """Each host dies after the last one was declared failed, so they never add up to a partition."""
+    def is_known(victim: Member) -> bool:
+        return all(agent.members()[victim.name].status == "failed" for agent in present(cluster.agents))
+
+    for victim in victims:
+        take_hosts([victim], signal.SIGKILL)
+        until(partial(is_known, victim), 180, f"all have declared {victim} failed")
+        time.sleep(PROOF_SECONDS)
+    if cut_off := [agent.name for agent in present(cluster.agents) if agent.read("bruit/ready")["CutOff"]]:
+        raise Failure(f"{', '.join(cut_off)} take hosts that died one after the other for a partition")
+    yield
+    scale_out(victims)
 
 
 def stop_on_slow_link(cluster: Cluster, victims: list[Member], how: signal.Signals) -> Iterator[None]:
@@ -144,6 +196,13 @@ FAULTS: dict[str, Fault] = {
     "ahead": partial(clock_jump, seconds=30 * DAY),
     "behind": partial(clock_jump, seconds=-30 * DAY),
     "resolver": silent_resolver,
+}
+# The hosts of these are gone for good: the others must agree without them, before new hosts come.
+SHRINKING: dict[str, Fault] = {
+    "scale-leave": partial(scale_in, how=signal.SIGINT),
+    "scale-term": partial(scale_in, how=signal.SIGTERM),
+    "scale-plug": partial(scale_in, how=signal.SIGKILL),
+    "attrition": lose_hosts_in_turn,
 }
 FIREWALLS = {"cut", "deaf", "reject", "loss"}  # They stand between their victims and the other members.
 ONE_VICTIM = {"key", "disk", "slow-restart", "slow-leave"}

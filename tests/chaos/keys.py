@@ -4,7 +4,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
 
-from cluster import Cluster, Member, Run
+from cluster import Cluster, Member, Run, present
 from rig.rpc import Rpc
 from workload import Workload
 
@@ -60,14 +60,15 @@ class Keys(Workload):
             else:
                 self.keys[name], fields = Key({None}, agent, run), {"Lifetime": "owned", "Owner": agent.name}
             self.keys[name].possible.add(value)
-            if write(rpc, name, value, **fields):
+            if write(rpc, name, value, **fields) and not agent.is_doomed:
                 self.keys[name].possible = {value}
                 self.counts["confirmed"] += 1
 
     def note_ends_of_owners(self) -> None:
         """An owner that was out of reach, or announced its restart, keeps its keys only if it is back in time."""
         for key in self.keys.values():
-            if key.run and key.run.ended_by in (signal.SIGKILL, signal.SIGINT):
+            has_ended = key.run and key.run.ended_by in (signal.SIGKILL, signal.SIGINT)
+            if has_ended or (key.owner and key.owner.is_gone):
                 key.possible = {None}
             elif key.owner and key.owner.is_touched:
                 key.possible.add(None)
@@ -80,7 +81,7 @@ class Keys(Workload):
 
     def unsettled(self) -> list[str]:
         self.note_ends_of_owners()
-        stores = {agent: store_of(agent) for agent in self.cluster.agents}
+        stores = {agent: store_of(agent) for agent in present(self.cluster.agents)}
         found = []
         for name, key in self.keys.items():
             entries = {agent.name: store.get(name) for agent, store in stores.items()}

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from cluster import Cluster, Member, Run
+from cluster import Cluster, Member, Run, present
 from keys import as_bytes
 from rig.rpc import RpcError
 from workload import Workload
@@ -79,8 +79,10 @@ class Topics(Workload):
         reader.excused.discard(topic)
 
     def unsettled(self) -> list[str]:
-        readers = {agent: reader for agent, reader in list(self.readers.items()) if reader.run is agent.run}
-        found = [f"{agent} has no subscriber" for agent in self.cluster.agents if agent not in readers]
+        agents = present(self.cluster.agents)
+        readers = {agent: reader for agent, reader in list(self.readers.items())
+                   if reader.run is agent.run and agent in agents}
+        found = [f"{agent} has no subscriber" for agent in agents if agent not in readers]
         for topic, feed in self.feeds.items():
             owed = feed.confirmed
             if feed.run.ended_by and not feed.run.owes_its_messages:  # its last ones may vanish, but then for all
@@ -142,7 +144,7 @@ class Requests(Workload):
                 rpc.call("direct-respond", {"Handle": message["Handle"], "Payload": message["Payload"]})
 
     def unsettled(self) -> list[str]:
-        agents = self.cluster.agents
+        agents = present(self.cluster.agents)
         ring = zip(agents, agents[1:] + agents[:1], strict=True)
         return ([f"{letter.sender} was told that {letter.receiver} did not get request {number}, but it did"
                  for number, letter in enumerate(self.letters) if letter.is_refused and letter.is_taken] +

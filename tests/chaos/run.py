@@ -16,7 +16,7 @@ sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "release")]
 
 from cluster import Cluster  # noqa: E402
-from faults import FAULTS, FIREWALLS, ONE_VICTIM, SPARING  # noqa: E402
+from faults import FAULTS, FIREWALLS, ONE_VICTIM, SHRINKING, SPARING  # noqa: E402
 from keys import Keys  # noqa: E402
 from messages import Requests, Topics  # noqa: E402
 from rig.rpc import RpcError  # noqa: E402
@@ -26,6 +26,9 @@ from support import RELEASES, ROOT, program_of  # noqa: E402
 
 SHORT = ["key:1 delay:2 ahead:3 2", "crash:3 slow:1 behind:2 2", "resolver:1 disk:2 loss:4 2", "cut:1 5",
          "restart:4 leave:2 1", "pause:5 2", "reject:2 3", "slow:3 delay:4 3"]
+# For six agents. The first three are the seeds, and the last three run the service that all ask for.
+SHRINKING_SET = ["scale-leave:3,4,5,6 1", "scale-term:4,5,6 1", "scale-plug:1,4,5,6 1", "attrition:6,2,4,3 1"]
+ALL_FAULTS = FAULTS | SHRINKING
 SETTLING_SECONDS = 180  # ends only a test that hangs; Serf repairs a view every 30 s, with a peer drawn by lot
 MISTAKE = 2  # as argparse has it
 CANNOT_RUN = 77
@@ -47,8 +50,8 @@ def draw_round(draw: random.Random, member_count: int) -> str:
 
 
 class Trial:
-    def __init__(self, cluster: Cluster, seed: int) -> None:
-        self.cluster = cluster
+    def __init__(self, cluster: Cluster, seed: int, cut_off_seconds: float | None) -> None:
+        self.cluster, self.cut_off_seconds = cluster, cut_off_seconds
         for member in cluster.members:
             member.start()
         self.services = Services(cluster, seed)
@@ -58,19 +61,32 @@ class Trial:
     def play(self, plan: str) -> None:
         say(plan)
         *faults, seconds = plan.split()
+        hits = [(name, [self.cluster.members[int(number) - 1] for number in numbers.split(",")])
+                for name, numbers in (fault.split(":") for fault in faults)]
+        for name, victims in hits:
+            for victim in victims:
+                victim.is_doomed = name == "scale-plug"
         goals = {workload: workload.counts["confirmed"] + 3 for workload in self.workloads}
         for workload in self.workloads:
             workload.is_working = True
         until(lambda: all(workload.counts["confirmed"] >= goal for workload, goal in goals.items()), SETTLING_SECONDS,
               "each kind of user succeeds while there is no fault")
         with contextlib.ExitStack() as mending:
-            for name, numbers in (fault.split(":") for fault in faults):
-                victims = [self.cluster.members[int(number) - 1] for number in numbers.split(",")]
-                mending.enter_context(contextlib.contextmanager(FAULTS[name])(self.cluster, victims))
-                if name == "disk" and victims[0] in self.cluster.agents:
-                    self.services.forget(victims[0])
+            for name, victims in hits:
+                mending.enter_context(contextlib.contextmanager(ALL_FAULTS[name])(self.cluster, victims))
+                for victim in victims:
+                    if (name == "disk" or name in SHRINKING) and victim in self.cluster.agents:
+                        self.services.forget(victim)
             time.sleep(float(seconds))
+            if any(name in SHRINKING for name, _ in hits):
+                self.rest_and_settle()
+                say("the others agree; new hosts come")
+                for workload in self.workloads:
+                    workload.is_working = True
         time.sleep(1)  # users also meet the agents that have just returned
+        self.rest_and_settle()
+
+    def rest_and_settle(self) -> None:
         for workload in self.workloads:
             workload.rest()
         self.settle()
@@ -89,11 +105,12 @@ class Trial:
                 raise Failure("\n".join(wrong[:10]))
             return not found
 
-        until(is_settled, SETTLING_SECONDS, lambda: f"{len(found)} findings\n" + "\n".join(found[:10]))
+        until(is_settled, SETTLING_SECONDS + (self.cut_off_seconds or 0),
+              lambda: f"{len(found)} findings\n" + "\n".join(found[:10]))
         for workload in self.workloads:
             workload.on_settled()
         for member in self.cluster.members:
-            member.is_touched = False
+            member.is_touched = member.is_gone
 
 
 def mistake_in(plan: str, member_count: int) -> str | None:
@@ -104,14 +121,16 @@ def mistake_in(plan: str, member_count: int) -> str | None:
     names = [fault.partition(":")[0] for fault in faults]
     for name, _, numbers in (fault.partition(":") for fault in faults):
         victims = numbers.split(",")
-        if name not in FAULTS:
-            return f"there is no fault '{name}'; the faults are {', '.join(FAULTS)}"
+        if name not in ALL_FAULTS:
+            return f"there is no fault '{name}'; the faults are {', '.join(ALL_FAULTS)}"
         if len(set(victims) & {str(number + 1) for number in range(member_count)}) < len(victims):
             return f"'{name}' needs its victims, each once, from 1 to {member_count}, as in '{name}:1'"
         if name in ONE_VICTIM and len(victims) > 1:
             return f"'{name}' takes one victim"
         if name in FIREWALLS and len(victims) == member_count:
             return f"'{name}' parts its victims from the other members, so leave one out"
+        if name in SHRINKING and (len(faults) > 1 or len(victims) > member_count - 2):
+            return f"'{name}' must be the only fault of its round, and leave two members"
         if name in SPARING:
             continue
         if twice := hit & set(victims):
@@ -124,6 +143,12 @@ def mistake_in(plan: str, member_count: int) -> str | None:
     return None
 
 
+def cut_off_seconds_for(plans: list[str]) -> float | None:
+    """The default would outlast the test after a scale-in. But it must not end the doubt during another fault."""
+    others = [plan for plan in plans if plan.partition(":")[0] not in SHRINKING]
+    return None if others == plans else 20 + 2 * max((float(plan.split()[-1]) for plan in others), default=0)
+
+
 def short_set(member_count: int) -> list[str]:
     """In a cluster of four, the fourth member stands in for the fifth."""
     return [plan.replace(":5", f":{min(5, member_count)}") for plan in SHORT]
@@ -133,13 +158,18 @@ def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bruit", type=Path, help="the program")
     parser.add_argument("plans", nargs="*", metavar="ROUND", help="such as 'cut:1,2 crash:3 20'. Default: the short "
-                        "set. The faults are " + ", ".join(FAULTS))
+                        "set. The faults are " + ", ".join(ALL_FAULTS))
     parser.add_argument("--rounds", type=int, help="draw this many rounds at random instead")
+    parser.add_argument("--shrinking", action="store_true", help="play the scale-ins instead, among six agents")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--agents", type=int, default=5, choices=range(4, 50), metavar="4..49", help="of the program")
     parser.add_argument("--old", action="store_true", help="add an agent of the last release")
     parser.add_argument("--serf", action="store_true", help="add an agent of Serf")
     options = parser.parse_intermixed_args()
+    if options.shrinking:
+        if options.plans or options.rounds is not None:
+            parser.error("--shrinking has rounds of its own")
+        options.plans, options.agents = SHRINKING_SET, max(6, options.agents)
     if options.plans and options.rounds is not None:
         parser.error("name the rounds, or draw them with --rounds, but not both")
     if options.rounds is not None and options.rounds < 1:
@@ -169,8 +199,9 @@ def main() -> int:
     folder = Path(tempfile.mkdtemp(prefix="bruit-chaos-"))
     os.environ["PATH"] += ":/usr/sbin:/sbin"  # Debian has nft and tc where only root's PATH looks
     draw = random.Random(options.seed)
+    cut_off_seconds = cut_off_seconds_for(options.plans)
     try:
-        cluster = Cluster(folder, programs_of(options))
+        cluster = Cluster(folder, programs_of(options), cut_off_seconds)
     except (Skip, unittest.SkipTest) as reason:
         shutil.rmtree(folder)
         print(reason)
@@ -178,7 +209,7 @@ def main() -> int:
     plans = options.plans or [draw_round(draw, len(cluster.members)) for _ in range(options.rounds or 0)]
     plans = plans or short_set(len(cluster.members))
     try:
-        trial = Trial(cluster, options.seed)
+        trial = Trial(cluster, options.seed, cut_off_seconds)
         for plan in plans:
             trial.play(plan)
     except Failure as failure:

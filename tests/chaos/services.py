@@ -3,7 +3,7 @@ import socket
 import struct
 from functools import partial
 
-from cluster import DNS_PORT, Cluster, Member, Run
+from cluster import DNS_PORT, Cluster, Member, Run, present
 from rig.http_client import Answer
 from rig.linux import inside
 from workload import Workload
@@ -80,7 +80,7 @@ class Services(Workload):
             self.lock.release()
 
     def unsettled(self) -> list[str]:
-        agents = self.cluster.agents
+        agents = present(self.cluster.agents)
         ports = {agent: agent.read("agent/services").get("web", {}).get("Port") for agent in agents}
         wanted = {agent.name: (agent.address, port) for agent, port in ports.items() if port}
         found = [f"{agent} has the port {port}, and not one of {self.ports[agent]}" for agent, port in ports.items()
@@ -90,6 +90,6 @@ class Services(Workload):
                 found.append(f"{agent} lists {shown}, and not {wanted}")
             elif agent not in self.watched or instances_of(self.watched[agent][1]) != wanted:
                 found.append(f"the blocking query at {agent} has an old answer")
-            if (addresses := resolve_pin(agent)) != {member.address for member in self.cluster.pinned}:
+            if (addresses := resolve_pin(agent)) != {member.address for member in present(self.cluster.pinned)}:
                 found.append(f"{agent} resolves pin to {addresses}")
         return found
