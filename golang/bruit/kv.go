@@ -33,7 +33,7 @@ type WriteOptions struct {
 	AckTimeout time.Duration
 
 	TTL   time.Duration // the value expires after this
-	Owned bool          // the value ends some time after this member has failed or left
+	Owned bool          // an ephemeral key: hidden 30 s after this member has failed or left, or once it is replaced
 
 	// IfVersion writes only if the key has this version here, or with 0 no value; otherwise the result is ErrChanged.
 	// It waits for the first sync. It is no lock: two members can both succeed, and their values become siblings.

@@ -139,10 +139,10 @@ struct br_kv_owner_life br_kv_read_owner_life(const struct br_kv_past *past, uin
                                               struct br_kv_dot dot);
 
 /* An *absence* says what the holder of one copy of an owned value knows of the owner's end. 0: nothing. */
-#define BR_KV_HIDDEN (1u << 23)                /* the holder takes the owner for gone */
-#define BR_KV_LEFT (1u << 22)                  /* the life that the value names has said goodbye */
-#define BR_KV_ENDED (1u << 21)                 /* it is the owner, and the value belongs to an earlier life */
-#define BR_KV_ABSENT_SECONDS (BR_KV_ENDED - 1) /* so long it has hidden the value, or else missed the owner */
+#define BR_KV_HIDDEN (1u << 23) /* the holder does not show the value */
+#define BR_KV_LEFT (1u << 22)   /* the life that the value names has said goodbye */
+#define BR_KV_ENDED (1u << 21)  /* the holder is the owner, and the value belongs to an earlier life */
+#define BR_KV_UNSAVED 1u        /* its disk has another absence. Release 0.4 counts seconds in the lower 21 bits */
 struct br_kv_past br_kv_absence_attribute(uint32_t absence, struct br_kv_dot dot);
 uint32_t br_kv_read_absence(const struct br_kv_write *write);
 

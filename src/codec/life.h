@@ -26,13 +26,14 @@ enum br_trait {
     BR_TRAIT_RESTARTING = 4,    /* it has announced a restart */
     BR_TRAIT_PATIENCE = 56,     /* three bits: how often its watchers double their window */
     BR_TRAIT_LARGE_VALUES = 64, /* its kv module holds values above 64 KiB */
-    BR_TRAIT_CONTINUED = 128,   /* it follows a predecessor that announced its restart, mostly with its number */
+    BR_TRAIT_CONTINUED = 128,   /* it follows an announced restart, with the same number if its disk had that */
 };
 
 /* The bits of "More". A member neither keeps nor passes on bits that its release does not know. */
 #define BR_MORE_RELEASE_0_4 1u /* it has all traits that every member of release 0.4 has */
+#define BR_MORE_FILTERING 2u   /* its kv module hides the values of other lives, and its own name its life */
 #define BR_MORE_DISK 128u      /* its kv module has a disk */
-#define BR_MORE_KNOWN (BR_MORE_RELEASE_0_4 | BR_MORE_DISK)
+#define BR_MORE_KNOWN (BR_MORE_RELEASE_0_4 | BR_MORE_FILTERING | BR_MORE_DISK)
 /* The bytes of "More" for each member in a sync. A reader takes any width. */
 #define BR_MORE_WIDTH (BR_MORE_KNOWN > 255 ? 2u : 1u)
 /* Only in the view, which has it for each member: see br_process_rests_on_link(). */

@@ -355,7 +355,7 @@ static int alive_about_self(struct bruit_engine *engine, const struct br_alive *
 {
     const struct br_core *core = &engine->core;
     enum br_relation relation = br_relation_of(alive->incarnation, core->incarnation);
-    bool is_predecessor = relation != BR_OLDER && br_life_meet_predecessor(engine, br_alive_life(alive).word);
+    bool is_predecessor = relation != BR_OLDER && br_process_meet_predecessor(&engine->core, br_alive_life(alive).word);
     bool differs = is_predecessor || !br_fragment_matches_alive(br_core_fragment(core, core->self), alive);
     enum br_verdict verdict = br_transition_self(
         BRUIT_ALIVE, relation, (enum bruit_state)core->view.state[core->self], core->leaving, differs);
@@ -367,7 +367,7 @@ void br_claim_suspected_predecessor(struct bruit_engine *engine, const struct br
     const struct br_core *core = &engine->core;
     if (alive->incarnation >= core->incarnation && !core->leaving &&
         br_fragment_same_address(br_core_fragment(core, core->self), alive))
-        (void)br_life_meet_predecessor(engine, br_alive_life(alive).word); /* the suspicion is refuted anyway */
+        (void)br_process_meet_predecessor(&engine->core, br_alive_life(alive).word); /* we refute anyway */
 }
 
 static int alive_about_known(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)

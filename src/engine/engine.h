@@ -161,7 +161,6 @@ struct bruit_host {
     void (*on_reached)(void *self, bruit_node node); /* or NULL */
     void (*on_force_leave)(void *self, struct bruit_bytes name); /* or NULL */
     void (*on_dismissal)(void *self, struct bruit_bytes name);   /* or NULL */
-    bool (*may_take_over)(const void *self, uint32_t number);    /* or NULL */
     bool (*is_sole_keeper)(const void *self, bool has_dialled);  /* or NULL */
     bool delays_leave;                  /* until its bruit_host_leave_ready() */
     struct bruit_handover handover;     /* at the last look */
@@ -479,8 +478,6 @@ void br_life_on_link_lost(struct bruit_engine *engine, uint32_t slot);
  * incarnation, once. Otherwise Serf would pass no alive on, and members beyond it would keep the old life.
  */
 void br_life_outbid_predecessor(struct bruit_engine *engine);
-/* br_process_meet_predecessor(), and tells the modules if our life changes. */
-bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known);
 /* Pings the member if it is unmet (member/process.h), or its life rests on a link. Its ack tells life and modules. */
 void br_life_meet(struct bruit_engine *engine, uint32_t slot);
 bool br_life_is_anybody_unmet(const struct bruit_engine *engine);

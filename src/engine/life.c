@@ -48,8 +48,8 @@ void br_life_on_link_lost(struct bruit_engine *engine, uint32_t slot)
  * datagram may be lost, so we ask each time. A late word of an earlier process costs its successor only a refutation.
  * The same goes for the successor of an announced restart, which would not count until its alive came.
  *
- * A successor that has not heard of the announcement gets that instead. A suspicion would make it refute before it has
- * had the chance to take the life over.
+ * A successor that has not heard of the announcement gets that instead. A suspicion would make it refute before it can
+ * say that it follows an announced restart.
  */
 static void ask_for_proof_of_life(struct bruit_engine *engine, uint32_t slot, struct br_life life)
 {
@@ -83,32 +83,9 @@ void br_life_heard(struct bruit_engine *engine, uint32_t slot, enum br_heard hea
     br_life_tell_modules(engine, slot);
 }
 
-void br_host_set_may_take_over(struct bruit_host *host, bool (*may_take_over)(const void *self, uint32_t number))
+void br_host_continue_life(struct bruit_host *host, uint32_t number)
 {
-    host->may_take_over = may_take_over;
-}
-
-void br_host_follow_restart(struct bruit_host *host)
-{
-    br_process_follow_restart(&host->engine->core);
-}
-
-static bool may_take_life_over(const struct bruit_engine *engine, uint32_t number)
-{
-    for (size_t i = 0; i < engine->host_count; i++)
-        if (engine->hosts[i].may_take_over != NULL && !engine->hosts[i].may_take_over(engine->hosts[i].state, number))
-            return false;
-    return true;
-}
-
-bool br_life_meet_predecessor(struct bruit_engine *engine, uint32_t known)
-{
-    struct br_core *core = &engine->core;
-    uint32_t before = core->life, offered = br_process_offered_number(known);
-    bool must_refute = br_process_meet_predecessor(core, known, offered != 0 && may_take_life_over(engine, offered));
-    if (br_process_is_mistaken(core, before))
-        br_life_tell_modules(engine, core->self);
-    return must_refute;
+    br_process_follow_restart(&host->engine->core, number);
 }
 
 void br_life_meet(struct bruit_engine *engine, uint32_t slot)
@@ -233,17 +210,6 @@ uint32_t br_host_goodbye_life(const struct bruit_host *host, bruit_node node)
 bool br_host_is_restarting(const struct bruit_host *host, bruit_node node)
 {
     return br_process_is_restarting(&host->engine->core, node);
-}
-
-bool br_host_may_have_ended(const struct bruit_host *host, bruit_node node)
-{
-    BR_ASSERT(br_view_is_live(&host->engine->core.view, node));
-    return br_claim_may_have_ended(host->engine, node) || br_watch_examines(&host->engine->watch, node);
-}
-
-bool br_host_is_continued(const struct bruit_host *host, bruit_node node)
-{
-    return br_process_is_continued(&host->engine->core, node);
 }
 
 bool br_host_is_outlived(const struct bruit_host *host, bruit_node node, uint32_t life)

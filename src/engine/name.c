@@ -17,9 +17,6 @@
 #define PAUSE_MIN BRUIT_SECOND
 #define PAUSE_MAX (10 * BRUIT_SECOND)
 
-/* A rival gets several chances in the 30 s after which its values are removed. */
-#define RIVAL_ASK_INTERVAL (5 * BRUIT_SECOND)
-
 /* A member that has joined since the holder failed never held the name, so one answer does not speak for all. */
 #define FREE_ANSWERS 3
 
@@ -124,7 +121,7 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
     if (!is_other_form && !br_addr_equal(&holder, &wait->former))
         wait->former = (struct bruit_addr){0};
     if (!is_other_form)
-        br_name_note_rival(engine, &own->holder);
+        br_name_note_rival(engine);
     bool is_first = wait->since == BRUIT_NEVER;
     if (is_first) {
         wait->since = core->now;
@@ -285,10 +282,8 @@ bool br_host_is_join_displacing(const struct bruit_host *host)
     return host->engine->is_join_displacing;
 }
 
-void br_name_note_rival(struct bruit_engine *engine, const struct bruit_addr *addr)
+void br_name_note_rival(struct bruit_engine *engine)
 {
-    if (addr->size != 0)
-        engine->name_wait.rival = *addr;
     engine->name_wait.rival_at = br_time_max(engine->core.now, 1);
 }
 
@@ -296,28 +291,12 @@ void br_host_note_rival(struct bruit_host *host, const struct bruit_addr *addr)
 {
     struct bruit_addr plain = addr != NULL ? br_addr_unmapped(addr) : (struct bruit_addr){0};
     if (!is_home(&host->engine->core, &plain))
-        br_name_note_rival(host->engine, &plain);
+        br_name_note_rival(host->engine);
 }
 
 bruit_time br_host_rival_heard_at(const struct bruit_host *host)
 {
     return br_name_is_anothers(host->engine) ? host->engine->core.now : host->engine->name_wait.rival_at;
-}
-
-/* Our own line to the rival may be broken, so another member is asked too. */
-void br_host_ask_rival(struct bruit_host *host)
-{
-    struct bruit_engine *engine = host->engine;
-    struct br_name_wait *wait = &engine->name_wait;
-    struct br_core *core = &engine->core;
-    uint32_t slot;
-    if (core->now < wait->ask_at || core->config.detector != BRUIT_DETECTOR_SWIM || engine->leave_stage != BR_LEAVE_NOT)
-        return;
-    wait->ask_at = br_time_add(core->now, RIVAL_ASK_INTERVAL);
-    if (wait->rival.size != 0 && !is_home(core, &wait->rival))
-        br_name_claimed(engine, &wait->rival);
-    if (br_pick(&core->view, &engine->rng, 1, is_other_live, core, &slot) != 0)
-        (void)br_stream_sync_with(engine, slot); /* without memory: there is a next time */
 }
 
 void br_host_note_vote_lost(struct bruit_host *host, const struct bruit_addr *rival)

@@ -147,12 +147,6 @@ bool br_process_is_restarting(const struct br_core *core, uint32_t slot)
     return (slot == core->self ? core->life : core->view.life[slot]) & BR_TRAIT_RESTARTING;
 }
 
-bool br_process_is_continued(const struct br_core *core, uint32_t slot)
-{
-    BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
-    return br_core_life(core, slot).word & BR_TRAIT_CONTINUED;
-}
-
 bool br_process_is_last_word(uint32_t number, struct br_life heard)
 {
     return heard.word & BR_TRAIT_RESTARTING && !br_process_is_another(number, heard);
@@ -320,33 +314,27 @@ bool br_process_is_mistaken(const struct br_core *core, uint32_t known)
     return is_complete && br_life_number(known) != br_life_number(core->life);
 }
 
-uint32_t br_process_offered_number(uint32_t known)
+void br_process_follow_restart(struct br_core *core, uint32_t number)
 {
-    return known & BR_TRAIT_RESTARTING ? br_life_number(known) : 0;
-}
-
-void br_process_follow_restart(struct br_core *core)
-{
+    BR_ASSERT(number <= BR_LIFE_NUMBER_MAX);
     if (br_core_watches(core))
-        core->life |= BR_TRAIT_CONTINUED;
+        core->life = (number != 0 ? number << 8 | (core->life & BR_TRAITS) : core->life) | BR_TRAIT_CONTINUED;
 }
 
-static bool follow_predecessor(struct br_core *core, uint32_t known, bool takes_number)
+static bool follow_predecessor(struct br_core *core, uint32_t known)
 {
     if (core->life == 0 || core->life & BR_TRAIT_RESTARTING)
         return false;
     /* One that does not watch continues no life. It refutes too, or others would write values for the old one. */
     if (!br_core_watches(core) || !(known & BR_TRAIT_RESTARTING))
         return br_process_is_mistaken(core, known);
-    BR_ASSERT(!takes_number || br_life_number(known) != 0);
-    uint32_t number_from = takes_number ? known : core->life;
-    core->life = (number_from & ~BR_TRAITS) | (core->life & BR_TRAITS) | BR_TRAIT_CONTINUED;
+    br_process_follow_restart(core, 0);
     return true;
 }
 
-bool br_process_meet_predecessor(struct br_core *core, uint32_t known, bool takes_number)
+bool br_process_meet_predecessor(struct br_core *core, uint32_t known)
 {
-    bool is_predecessor = follow_predecessor(core, known, takes_number);
+    bool is_predecessor = follow_predecessor(core, known);
     core->has_met_predecessor |= is_predecessor;
     return is_predecessor;
 }

@@ -2,8 +2,8 @@
  * Which process stands behind a member's name. Like transition.h, this has no timer and tells nobody.
  *
  * A process that watches draws a number at its start: its *life* (codec/life.h). Another number under the same name
- * shows a restart, however quick it was. After an announced restart the successor continues the old number,
- * unless a module forbids that (module/kv/lives.c).
+ * shows a restart, however quick it was. After an announced restart the successor continues the old number
+ * if its disk has it (module/kv/owned.c). It takes no number on the cluster's word.
  *
  * Serf agents and older releases drop the life when they pass an alive on. The view then keeps the number without the
  * traits, until a complete copy or the member itself tells them again. If the member itself names no life either, the
@@ -58,8 +58,6 @@ void br_process_forget(struct br_core *core, uint32_t slot);
 /* The member has said on a link that it restarts. Its alive may come later than its end. */
 void br_process_expect_restart(struct br_core *core, uint32_t slot);
 bool br_process_is_restarting(const struct br_core *core, uint32_t slot);
-/* Does the process follow an announced restart, so that its number may be its predecessor's? */
-bool br_process_is_continued(const struct br_core *core, uint32_t slot);
 /* Does `heard` announce a restart of the life `number`? */
 bool br_process_is_last_word(uint32_t number, struct br_life heard);
 /* Does `heard` have another number than the one that the view has for this member, even if that is in doubt? */
@@ -107,16 +105,14 @@ uint8_t br_process_version(const struct br_core *core, uint8_t plain);
 uint8_t br_process_version_with(struct br_life life, uint8_t plain);
 /* Does `known`, the life that another member has for us, have another number than ours, or none where we have one? */
 bool br_process_is_mistaken(const struct br_core *core, uint32_t known);
-/* The number that we could take over from `known`; 0 if it announces no restart, or Serf has relayed no number. */
-uint32_t br_process_offered_number(uint32_t known);
-/* Says in our life that our predecessor has announced its restart. Without watching there is nothing to say. */
-void br_process_follow_restart(struct br_core *core);
+/* Says in our life that our predecessor has announced its restart, and takes its `number` unless that is 0. */
+void br_process_follow_restart(struct br_core *core, uint32_t number);
 /*
- * Others know us with the life `known`. If its restart was announced, we say that we follow it, with its number if
- * `takes_number` and otherwise with ours. So no member takes that restart for a failure, even if it has missed the
- * announcement. Returns true if `known` belongs to an earlier process, so that we have to refute.
+ * Others know us with the life `known`. If its restart was announced, we say that we follow it. So no member takes that
+ * restart for a failure, even if it has missed the announcement. Returns true if `known` belongs to an earlier process,
+ * so that we have to refute.
  */
-bool br_process_meet_predecessor(struct br_core *core, uint32_t known, bool takes_number);
+bool br_process_meet_predecessor(struct br_core *core, uint32_t known);
 
 /*
  * The last alives of a predecessor may have reached only a member that sleeps, or may still be on their way. So a

@@ -5,14 +5,8 @@
 #include <bruit/module.h>
 #include <bruit/status.h>
 
-/* When a goodbye named this life of a member that the view has forgotten since; or BRUIT_NEVER. */
-bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life);
-
-/*
- * Something waits for the doubt about a failure to end, and is due in `left`. Call this once a second or more often: it
- * pings for the missing answers when the time runs short.
- */
-void br_status_hasten_proof(struct bruit_host *host, bruit_time left);
+/* Has a goodbye named this life of a member that the view has forgotten since? */
+bool br_status_has_said_goodbye(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life);
 
 /* Do we list this member as left, although a peer has told of a later join? We have then missed how it ended. */
 bool br_status_is_leave_outdated(const struct bruit_engine *engine, struct bruit_bytes name);
@@ -33,9 +27,7 @@ bool br_status_is_beyond_cut(const struct bruit_engine *engine, struct bruit_byt
 /* Is cut_off_timeout 0? A minority then answers as a majority would. */
 bool br_status_is_never_cut_off(const struct bruit_engine *engine);
 
-/* Could a process of our name run beyond a cut, among enough members to keep the name? Costs a pass over the roll. */
-bool br_status_may_lose_name(const struct bruit_engine *engine);
-/* The same for another member's name, which a replacement has taken over on our side of the cut. */
+/* Has a replacement taken this name over, while its former holder may run beyond a cut and keep it there? */
 bool br_status_is_name_contested(const struct bruit_engine *engine, struct bruit_bytes name);
 
 #endif

@@ -69,8 +69,6 @@ void br_host_note_rival(struct bruit_host *host, const struct bruit_addr *addr);
 bool br_host_is_join_displacing(const struct bruit_host *host);
 /* When we last heard of a rival; 0 if never. */
 bruit_time br_host_rival_heard_at(const struct bruit_host *host);
-/* Finds out whether another process of our name still runs; it is then heard of again. Call it as often as you like. */
-void br_host_ask_rival(struct bruit_host *host);
 /*
  * The cluster has decided for the member at `rival`, which may have ended during the vote. The name is lost once that
  * one answers again, and on_conflict() follows then. Heartbeats cannot ask, so with them it is lost at once. A leave
@@ -121,16 +119,10 @@ uint32_t br_host_life(const struct bruit_host *host, bruit_node node);
 uint32_t br_host_goodbye_life(const struct bruit_host *host, bruit_node node);
 /* Has the member announced a restart, from which it has not returned yet? */
 bool br_host_is_restarting(const struct bruit_host *host, bruit_node node);
-/* Is there a sign that the process of this live member has ended: a suspicion, an examination, or its announcement? */
-bool br_host_may_have_ended(const struct bruit_host *host, bruit_node node);
-/* Does the process of this known member follow one that announced a restart? It may then have that one's life. */
-bool br_host_is_continued(const struct bruit_host *host, bruit_node node);
 /* Have we seen this life end, and do we know the member in another one since? */
 bool br_host_is_outlived(const struct bruit_host *host, bruit_node node, uint32_t life);
-/* Before we meet anybody: a disk shows that our predecessor has announced a restart, which members may have missed. */
-void br_host_follow_restart(struct bruit_host *host);
-/* `may_take_over` is asked before we take the life of a predecessor. If it refuses, we keep the life that we have. */
-void br_host_set_may_take_over(struct bruit_host *host, bool (*may_take_over)(const void *self, uint32_t number));
+/* Before we meet anybody: our disk has an announced restart. We take that life, unless `number` is 0. */
+void br_host_continue_life(struct bruit_host *host, uint32_t number);
 /* Has this live member acked no ping of ours since its latest alive? Always false unless we watch. */
 bool br_host_awaits_answer(const struct bruit_host *host, bruit_node node);
 /* Pings such a member. Its ack tells its life, and calls on_process(). */

@@ -352,9 +352,9 @@ def test_hidden_keys_are_counted_by_a_backup_and_can_be_deleted(lab):
     until(lambda: [value[0] for value in contents(node)[b"stays"]] == [b"0", b"1"], 60, "the restore has spared it")
 
 
-# An agent hides the keys of an owner 30 s after its failure, and for 30 s more after its return.
+# An agent hides the keys of an owner 30 s after its failure, and shows them as soon as it is back.
 @discovery(long=True)
-def test_a_prune_waits_for_the_hidden_keys_of_an_owner_that_is_back(lab):
+def test_a_prune_deletes_the_formerly_hidden_keys_of_an_owner_that_is_back(lab):
     node = Node(lab)
     owner = Node(lab, name="owner", flags=["-data-dir=" + folder(lab)], join=node.agent)
     Node(lab, name="third", join=node.agent)
@@ -367,9 +367,6 @@ def test_a_prune_waits_for_the_hidden_keys_of_an_owner_that_is_back(lab):
     until(lambda: call(node, "kv-stat").get("hidden"), 90, "the key is hidden")
     owner.start()
     until(lambda: node.members()["owner"].status == "alive", 40, "the owner is back")
-    for prefix, warns in (("app/", True), ("other/", False)):
-        err = run(lab, "restore", "-rpc-addr=" + node.rpc_text, "-prefix=" + prefix, "-", data=backup)[2]
-        same("1 values are still hidden" in err, warns)
     assert b"1 deleted" in command(lab, node, "restore", "-prune", "-prefix=app/", "-", data=backup)
     until(lambda: list(contents(owner)) == [b"app/keep"], 40, "the owner has lost the key too")
 

@@ -169,18 +169,18 @@ static void test_a_late_ack_without_a_life_keeps_the_number(void **state)
     assert_int_equal(br_process_succession(&t.core, peer, 7), BRUIT_PROCESS_SAME);
 }
 
-static void test_we_continue_only_an_announced_life(void **state)
+static void test_we_continue_only_the_life_that_a_disk_names(void **state)
 {
     (void)state;
     uint32_t ours = br_life_number(t.core.life);
-    assert_false(br_process_meet_predecessor(&t.core, 0, false));
-    assert_false(br_process_meet_predecessor(&t.core, t.core.life, false));
-    assert_true(br_process_meet_predecessor(&t.core, OLD | WATCHES, false));
+    assert_false(br_process_meet_predecessor(&t.core, 0));
+    assert_false(br_process_meet_predecessor(&t.core, t.core.life));
+    assert_true(br_process_meet_predecessor(&t.core, OLD | WATCHES));
     assert_int_equal(br_life_number(t.core.life), ours);
     uint32_t drawn = t.core.life;
-    assert_true(br_process_meet_predecessor(&t.core, OLD | BR_TRAIT_LINKS | BR_TRAIT_RESTARTING, false));
+    assert_true(br_process_meet_predecessor(&t.core, OLD | BR_TRAIT_LINKS | BR_TRAIT_RESTARTING));
     assert_int_equal(t.core.life, drawn | BR_TRAIT_CONTINUED);
-    assert_true(br_process_meet_predecessor(&t.core, OLD | BR_TRAIT_LINKS | BR_TRAIT_RESTARTING, true));
+    br_process_follow_restart(&t.core, br_life_number(OLD));
     assert_int_equal(t.core.life, OLD | WATCHES | BR_TRAIT_CONTINUED);
 }
 
@@ -191,9 +191,9 @@ static void test_only_a_predecessor_makes_the_incarnation_skip(void **state)
     assert_int_equal(br_process_next_incarnation(&t.core, 5), 6);
     assert_int_equal(br_process_next_incarnation(&t.core, 6), 101);
     assert_int_equal(br_process_next_incarnation(&t.core, 50), 201);
-    assert_false(br_process_meet_predecessor(&t.core, t.core.life, false));
+    assert_false(br_process_meet_predecessor(&t.core, t.core.life));
     assert_int_equal(br_process_next_incarnation(&t.core, 5), 6);
-    assert_true(br_process_meet_predecessor(&t.core, OLD | WATCHES, false));
+    assert_true(br_process_meet_predecessor(&t.core, OLD | WATCHES));
     assert_int_equal(br_process_next_incarnation(&t.core, 5), 101);
     br_process_take_incarnation(&t.core, 101);
     assert_int_equal(br_process_next_incarnation(&t.core, 101), 102);
@@ -253,7 +253,7 @@ int main(void)
         TEST(test_a_return_ends_a_restart_without_a_number),
         TEST(test_a_successor_without_a_life_ends_the_restart),
         TEST(test_a_late_ack_without_a_life_keeps_the_number),
-        TEST(test_we_continue_only_an_announced_life),
+        TEST(test_we_continue_only_the_life_that_a_disk_names),
         TEST(test_only_a_predecessor_makes_the_incarnation_skip),
         TEST(test_traits_are_counted_among_the_living),
         TEST(test_further_traits_survive_a_relay_by_release_0_3),

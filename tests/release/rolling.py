@@ -6,15 +6,17 @@ import random
 import signal
 import subprocess
 import threading
+import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 from agents import PATIENCE, Agent, address, wait_until
-from support import RELEASES, Case, since
+from support import RELEASES, ROOT, Case, program_of, since
 
 PORTS = range(17001, 17005)
+OWNER_GRACE = 30
 
 
 class Cluster(Case):
@@ -28,9 +30,10 @@ class Cluster(Case):
         for agent in self.agents.values():
             agent.wait(f"-members={len(PORTS)}")
 
-    def put_owned(self, agent: Agent) -> None:
-        self.values[f"owned/{agent.name}"] = agent.name
-        agent.command("kv", "put", f"-owner={agent.name}", f"owned/{agent.name}", agent.name)
+    def put_owned(self, writer: Agent, owner: Agent | None = None, prefix: str = "owned") -> None:
+        name = (owner or writer).name
+        self.values[f"{prefix}/{name}"] = name
+        writer.command("kv", "put", f"-owner={name}", f"{prefix}/{name}", name)
 
     def start(self, program: Path, port: int) -> None:
         seeds = [f"-join={address(other)}" for other in self.agents if other != port]
@@ -103,11 +106,11 @@ class RollingUpgrade(Cluster):
             if user.done():
                 user.result()
 
-    def upgrade(self, port: int, users: list[Future[None]]) -> None:
+    def replace(self, port: int, program: Path, users: list[Future[None]]) -> None:
         with self.writable:
             self.restarting = port
         self.agents[port].stop(signal.SIGTERM)
-        self.start(self.build / "bruit", port)
+        self.start(program, port)
         self.agents[port].wait("-synced")
         with self.writable:
             self.restarting = None
@@ -118,6 +121,10 @@ class RollingUpgrade(Cluster):
             self.values["step"] = str(port)
             self.agents[port].command("kv", "put", "step", str(port))
         self.wait_with(users, lambda: all(self.last_answers.get((each, "kv/step?raw")) == port for each in PORTS))
+
+    def roll(self, users: list[Future[None]]) -> None:
+        for port in PORTS:
+            self.replace(port, self.build / "bruit", users)
 
     def test_nothing_is_lost_and_no_service_is_taken_out(self) -> None:
         # 0.2 saves no results of checks, so its TTL checks are critical after the restart, as the manual says.
@@ -140,12 +147,45 @@ class RollingUpgrade(Cluster):
             users.append(pool.submit(self.keep_writing))
             try:
                 self.wait_with(users, lambda: self.write_count >= 40)
-                for port in PORTS:
-                    self.upgrade(port, users)
+                self.roll(users)
             finally:
                 self.is_over.set()
         for user in users:
             user.result()
+        self.wait_for_all()
+
+
+class ThereAndBack(RollingUpgrade):
+    """From 0.3 through 0.4 to this build, back to each, and up again. Each step adds owned keys, and all must stay."""
+
+    releases = [RELEASES[2]]
+
+    def roll(self, users: list[Future[None]]) -> None:
+        oldest, newer = (program_of(release, ROOT / "build/released") for release in RELEASES[2:4])
+        ours = self.build / "bruit"
+        for step, program in enumerate([newer, ours, newer, ours, oldest, ours]):
+            for port, other in zip(PORTS, [*PORTS[1:], PORTS[0]], strict=True):
+                self.replace(port, program, users)
+                with self.writable:
+                    self.put_owned(self.agents[port], prefix=f"own-{step}")
+                    self.put_owned(self.agents[port], self.agents[other], f"given-{step}")
+                    self.wait_for_all()
+            if step in (1, 5):
+                self.outlast_migration(users)
+
+    def outlast_migration(self, users: list[Future[None]]) -> None:
+        """No output shows when readers begin to filter an upgraded owner's keys, so this waits for that time."""
+        end = time.monotonic() + OWNER_GRACE + 5
+        self.wait_with(users, lambda: time.monotonic() >= end)
+        with self.writable:
+            self.wait_for_all()
+
+    def test_nothing_is_lost_and_no_service_is_taken_out(self) -> None:
+        super().test_nothing_is_lost_and_no_service_is_taken_out()
+        crashed = self.agents[PORTS[0]]
+        crashed.stop(signal.SIGKILL)
+        self.start(self.build / "bruit", PORTS[0])
+        self.values = {key: value for key, value in self.values.items() if not key.endswith("/" + crashed.name)}
         self.wait_for_all()
 
 

@@ -53,8 +53,8 @@ static const char *compare_key(const struct br_kv_store *running, uint32_t key, 
             return "a restart would change a value";
         /* Each start decides anew about the values of its own member. */
         if (was->life == BR_KV_OWNED && !br_bytes_equal(br_kv_store_owner(running, at), own_name) &&
-            br_kv_sibling_absence(was) != br_kv_sibling_absence(is))
-            return "a restart would forget how long an owner has been away";
+            !(br_kv_sibling_absence(was) & BR_KV_UNSAVED) && br_kv_sibling_absence(was) != br_kv_sibling_absence(is))
+            return "a restart would forget that an owner is gone";
     }
     return NULL;
 }
@@ -74,7 +74,8 @@ static const char *compare_stores(const struct br_kv *running, const struct br_k
         return "the disk is wrong about whether the store is incomplete";
     if (running->disk.deltas != loaded->disk.deltas)
         return "the store has lost count of its records of dots";
-    if ((running->lives.is_restarting || running->lives.is_unused) != loaded->lives.is_continued)
+    bool has_record = running->owned.record == BR_KV_RESTART_FOUND || running->owned.record == BR_KV_RESTART_WRITTEN;
+    if (has_record != loaded->owned.is_continued)
         return "the disk is wrong about whether a restart was announced";
     return NULL;
 }

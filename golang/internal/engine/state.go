@@ -8,7 +8,6 @@ package engine
 // #pragma GCC optimize("-ffp-contract=off")
 // #endif
 // #include "abi/br_native.h"
-// #include "module/kv/absent.c"
 // #include "module/kv/actors.c"
 // #include "module/kv/api.c"
 // #include "module/kv/commit.c"
@@ -18,10 +17,9 @@ package engine
 // #include "module/kv/expiry.c"
 // #include "module/kv/fork.c"
 // #include "module/kv/health.c"
-// #include "module/kv/lives.c"
 // #include "module/kv/load.c"
 // #include "module/kv/module.c"
-// #include "module/kv/owners.c"
+// #include "module/kv/owned.c"
 // #include "module/kv/replication/catchup.c"
 // #include "module/kv/replication/contacts.c"
 // #include "module/kv/replication/doubt.c"

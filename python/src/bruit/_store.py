@@ -119,8 +119,10 @@ class Store(LocalStore):
 
         With a data directory, the write is on our disk when this returns.
 
-        The value ends after `ttl` seconds, or with `owned` some time after this member. With `version` (0: no value)
-        it raises Changed if our copy has another one. With `seen` of an Entry it replaces only the values read then.
+        The value ends after `ttl` seconds. With `owned` it is an ephemeral key: others hide it 30 s after this member
+        has failed or left, or as soon as another process has its name, and show it again after a partition. With
+        `version` (0: no value) it raises Changed if our copy has another one. With `seen` of an Entry it replaces only
+        the values read then.
 
         A value that ends first waits up to 3 s for the first sync, so that it replaces the cluster's value.
         """

@@ -133,12 +133,6 @@ void br_exam_member_changed(struct br_watch *w, uint32_t slot)
     br_watch_set_timer(w, &exam->step_at, 0);
 }
 
-bool br_watch_examines(const struct br_watch *w, uint32_t slot)
-{
-    BR_ASSERT(slot != 0);
-    return find_exam(w, slot) != NULL;
-}
-
 void br_watch_abandon_exam(struct br_watch *w, uint32_t slot)
 {
     BR_ASSERT(slot != 0);

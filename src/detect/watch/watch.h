@@ -208,7 +208,6 @@ static inline bool br_watch_is_absent(const struct br_watch *w, uint32_t slot)
 /* Calls the roll if we are cut off, but most of those who count are not absent any more. */
 void br_watch_review_cut(struct br_watch *w);
 
-bool br_watch_examines(const struct br_watch *w, uint32_t slot);
 
 /* Is this another live member that takes part in watching? */
 bool br_watch_takes_part(const struct br_watch *w, uint32_t slot);

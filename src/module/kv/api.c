@@ -166,11 +166,13 @@ bool bruit_kv_list(const struct bruit_engine *engine, struct bruit_bytes prefix,
     return false;
 }
 
+/* Might a hidden value of another owner show again? One that a successor has outlived does not. */
 static bool is_hidden_for_another(const struct br_kv *kv, uint32_t slot)
 {
     const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, slot);
     return value->key != BR_KV_NONE && value->life == BR_KV_OWNED && value->is_expired &&
-           !br_bytes_equal(br_kv_store_owner(&kv->store, slot), br_kv_own_name(kv));
+           !br_bytes_equal(br_kv_store_owner(&kv->store, slot), br_kv_own_name(kv)) &&
+           !br_kv_owned_is_outlived(kv, slot);
 }
 
 uint64_t br_kv_count_hidden(const struct bruit_engine *engine)
@@ -182,7 +184,6 @@ uint64_t br_kv_count_hidden(const struct bruit_engine *engine)
     return count;
 }
 
-/* A member without a store never brings back the values of its name. */
 uint64_t br_kv_count_returning(const struct bruit_engine *engine, struct bruit_bytes prefix)
 {
     const struct br_kv *kv = br_kv_of(engine);
@@ -195,8 +196,7 @@ uint64_t br_kv_count_returning(const struct bruit_engine *engine, struct bruit_b
         struct bruit_member member;
         count += key.size >= prefix.size && br_bytes_equal(br_bytes(key.data, prefix.size), prefix) &&
                  bruit_member_get(engine, owner, &member) == 0 &&
-                 (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT) &&
-                 !br_host_lacks_module(kv->host, owner);
+                 (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT);
     }
     return count;
 }

@@ -13,10 +13,8 @@
  *     withheld.c      the keys that a source has left out of each comparison
  *     load.c          reads the records after a restart
  *     upgrade.c       the one check of an old disk of release 0.1 or 0.2
- *     expiry.c        deletes expired values, values of owners that are given up, and tombstones
- *     owners.c        hides the values of owners that are away
- *     absent.c        the phases of those owners
- *     lives.c         which of the values that we own belong to an earlier life
+ *     expiry.c        deletes expired values and tombstones
+ *     owned.c         ephemeral keys: hides the values of owners that are gone, and deletes them later
  *     health.c        whether we are behind or full, and which peer is full or has a wrong clock
  *     module.c        options and hooks
  *     reserved.c      the keys of module/service, which includes only reserved.h
@@ -40,8 +38,7 @@
 #include "module/kv/expiry.h"
 #include "module/kv/fork.h"
 #include "module/kv/handover.h"
-#include "module/kv/lives.h"
-#include "module/kv/owners.h"
+#include "module/kv/owned.h"
 #include "module/kv/replication.h"
 #include "module/kv/request.h"
 #include "module/kv/reserved.h"
@@ -63,10 +60,8 @@ struct br_kv {
     struct br_kv_waits waits;
     struct br_kv_actors actors;
     struct br_kv_upgrade upgrade;
-    struct br_kv_owners owners;
-    struct br_kv_lives lives;
+    struct br_kv_owned owned;
     struct br_kv_requests requests;
-    struct br_kv_disks disks;
     struct br_kv_gossip gossip;
     struct br_kv_log log;
     struct br_kv_feeds feeds;

@@ -22,7 +22,7 @@
 
 /* After so many records "d" the whole context is written instead. */
 #define BR_KV_DELTAS_MAX 256
-/* The number of the record "d" that lives.c writes. Release 0.3 deletes all numbers up to it, so it is a low one. */
+/* The number of the record "d" in which release 0.4 lists earlier lives. The next "c" deletes it like any other. */
 #define BR_KV_LIVES_RECORD 511
 /* The counter in the mark of the last member. It is no enum bruit_kv_limit, so release 0.4 ignores it. */
 #define BR_KV_MARK_LAST 255
@@ -60,7 +60,6 @@ struct br_kv_disk {
     uint64_t mark;     /* when this operation is durable, */
     size_t mark_bytes; /* `bytes` shrinks by so much */
     uint32_t deltas;   /* records "d" since the last "c" */
-    bool has_lives;    /* the record BR_KV_LIVES_RECORD is that of lives.c, which no "c" replaces */
 
     struct br_kv_dirty *dirty; /* owned */
     uint32_t dirty_count;
@@ -68,7 +67,7 @@ struct br_kv_disk {
     struct br_ring removals; /* struct br_kv_removal, by token */
 
     bruit_time try_at;   /* FAILED: time of the next test operation */
-    bruit_time lives_due_at; /* FAILED: the host has refused a record of lives.c, which is to save it again then */
+    bruit_time restart_due_at; /* FAILED: the host has refused the record "r", which owned.c saves again then */
     uint64_t awaited;    /* FAILED, RECOVERING: the operation whose result decides the next step; 0: none */
     uint32_t cursor;     /* RECOVERING: the slot of the next key to write */
     uint32_t dirty_next; /* RECOVERING: the next index into `dirty` */
@@ -110,11 +109,8 @@ void br_kv_disk_mark_complete(struct br_kv_disk *disk);
 void br_kv_disk_mark_last(struct br_kv_disk *disk, bool is_last);
 /* A record of the module, named by one letter. `value.data` NULL deletes it. */
 void br_kv_disk_save_note(struct br_kv_disk *disk, char name, struct bruit_bytes value);
-/*
- * Writes the two records of lives.c: "d", which `count` 0 deletes, and "r", which `restart.data` NULL deletes. It tries
- * that during an outage too, because they depend on no other record.
- */
-void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint32_t count, struct bruit_bytes restart);
+/* Writes the record "r", or deletes it if `value.data` is NULL. It tries that during an outage too. */
+void br_kv_disk_save_restart(struct br_kv_disk *disk, struct bruit_bytes value);
 /* Writes unsaved buckets of the archive until the disk is busy. */
 void br_kv_disk_save_archive(struct br_kv_disk *disk);
 /* Writes one of them. Returns false if there is none. */

@@ -2,20 +2,9 @@
 #ifndef BR_MODULE_KV_DISKS_H
 #define BR_MODULE_KV_DISKS_H
 
-#include "base/buf.h"
-
 #include <bruit/kv.h>
 
 struct br_kv;
-
-struct br_kv_disks {
-    /* Held; the names of failed members with a disk that the view has forgotten. No write waits for more. */
-    struct br_buf *absent[BRUIT_KV_ACK_MAX];
-    uint32_t absent_count;
-};
-
-void br_kv_disks_fini(struct br_kv *kv);
-void br_kv_disks_on_member(struct br_kv *kv, bruit_node node, uint32_t changes);
 
 /* Members of older releases do not say whether they have a disk, and count as if they had one. */
 bool br_kv_lacks_disk(const struct br_kv *kv, bruit_node node);

@@ -1,5 +1,5 @@
 /*
- * Lifetimes: expired values, values of owners that are given up, and old tombstones.
+ * Lifetimes: expired values and old tombstones. The alarms of owned values go to owned.c.
  *
  * Each member hides an expired value at once, by its own clock, and tells its watchers. To remove it for good, it is
  * deleted like by a program. The delete names only this value, so a newer one remains. First the writer deletes it.
@@ -7,11 +7,6 @@
  * another period any member. So a slow peer only causes a delay. Two deletes of the same value do no harm, but a
  * thousand would. So each member waits for a random time within a third period, and the first deletes make the others
  * unnecessary.
- *
- * The values of an owner that owners.c has given up are hidden already, and are deleted in the same turns.
- *
- * lives.c decides which of our own values belong to an earlier life. We hide those at once, and remove them as soon as
- * the name is known to be ours.
  */
 #include "base/check.h"
 #include "base/bytes.h"
@@ -32,8 +27,9 @@ static uint64_t rendezvous_rank(struct bruit_bytes name, uint64_t hash)
 }
 
 /* Rendezvous hashing (Thaler and Ravishankar, 1998): does no live peer come before us? */
-static bool is_first_in_turn(const struct br_kv *kv, uint64_t hash)
+bool br_kv_expiry_is_first_in_turn(const struct br_kv *kv, uint32_t sibling)
 {
+    uint64_t hash = br_kv_store_key(&kv->store, br_kv_store_sibling(&kv->store, sibling)->key)->hash;
     const struct bruit_engine *engine = bruit_host_engine(kv->host);
     uint64_t ours = rendezvous_rank(br_kv_own_name(kv), hash);
     for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;)
@@ -73,43 +69,13 @@ static bruit_time last_resort_delay(struct br_kv *kv, bruit_time grace)
 }
 
 /* The value expired at `since`. Removes it if our turn has come, and otherwise sets the alarm for our turn. */
-static void remove_in_turn(struct br_kv *kv, uint32_t sibling, bruit_time since, bool is_ours,
-                           bruit_time grace)
+static void remove_in_turn(struct br_kv *kv, uint32_t sibling, bruit_time since, bool is_ours)
 {
-    const struct br_kv_sibling *s = br_kv_store_sibling(&kv->store, sibling);
-    bruit_time late = br_time_since(since, br_kv_now(kv));
-    uint64_t hash = br_kv_store_key(&kv->store, s->key)->hash;
-    if (is_ours || late >= 2 * grace || (late >= grace && is_first_in_turn(kv, hash)))
+    bruit_time late = br_time_since(since, br_kv_now(kv)), grace = kv->options.ttl_grace;
+    if (is_ours || late >= 2 * grace || (late >= grace && br_kv_expiry_is_first_in_turn(kv, sibling)))
         br_kv_expiry_remove(kv, sibling);
     else
         set_alarm(kv, sibling, br_time_add(since, late >= grace ? last_resort_delay(kv, grace) : grace));
-}
-
-static void remove_leftover(struct br_kv *kv, uint32_t sibling)
-{
-    bruit_time wait = br_kv_lives_wait_to_delete(kv);
-    if (wait == 0) {
-        br_kv_expiry_remove(kv, sibling);
-        return;
-    }
-    set_alarm(kv, sibling, br_time_add(br_kv_now(kv), wait));
-    /* Without a life, readers cannot tell our new values from the ended ones, and would hide them all. */
-    if (br_host_life(kv->host, bruit_member_self(bruit_host_engine(kv->host))) != 0)
-        kv->lives.hides_until = br_time_add(br_kv_now(kv), wait + BRUIT_SECOND); /* the alarm may ring late */
-}
-
-/* The owner may have come back since the alarm was set. */
-static void on_owner_alarm(struct br_kv *kv, uint32_t sibling)
-{
-    BR_ASSERT(br_kv_store_sibling(&kv->store, sibling)->life == BR_KV_OWNED);
-    struct bruit_bytes owner = br_kv_store_owner(&kv->store, sibling);
-    bruit_time since = br_kv_owners_given_up_since(kv, sibling);
-    if (br_bytes_equal(owner, br_kv_own_name(kv))) /* then only an earlier life has an alarm */
-        remove_leftover(kv, sibling);
-    else if (br_kv_owners_is_forced_out(kv, sibling))
-        br_kv_expiry_remove(kv, sibling);
-    else if (since != BRUIT_NEVER)
-        remove_in_turn(kv, sibling, since, false, kv->options.owner_grace);
 }
 
 /*
@@ -139,30 +105,16 @@ static void on_ttl_alarm(struct br_kv *kv, uint32_t sibling)
     if (removable > now)
         set_alarm(kv, sibling, removable);
     else
-        remove_in_turn(kv, sibling, br_kv_sibling_expires(s), is_ours, kv->options.ttl_grace);
+        remove_in_turn(kv, sibling, br_kv_sibling_expires(s), is_ours);
 }
 
 static void on_alarm(struct br_kv *kv, uint32_t sibling)
 {
     BR_ASSERT(sibling != BR_KV_NONE);
     if (br_kv_store_sibling(&kv->store, sibling)->life == BR_KV_OWNED)
-        on_owner_alarm(kv, sibling);
+        br_kv_owned_on_alarm(kv, sibling);
     else
         on_ttl_alarm(kv, sibling);
-}
-
-void br_kv_expiry_plan_removal(struct br_kv *kv, uint32_t sibling, bruit_time since)
-{
-    if (!br_kv_store_has_alarm(&kv->store, sibling))
-        set_alarm(kv, sibling, br_time_add(since, kv->options.owner_grace));
-}
-
-void br_kv_expiry_end_own(struct br_kv *kv, uint32_t sibling)
-{
-    BR_ASSERT(br_bytes_equal(br_kv_store_owner(&kv->store, sibling), br_kv_own_name(kv)));
-    set_alarm(kv, sibling, br_kv_now(kv));
-    if (br_kv_store_expire(&kv->store, sibling) == 0) /* without memory it shows until it is removed */
-        br_kv_notify_watchers(kv);
 }
 
 /* ------------------------------------------------------------------ time */

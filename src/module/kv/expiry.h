@@ -1,4 +1,4 @@
-/* Deletes expired values, values of owners that are given up, and old tombstones. */
+/* Deletes expired values and old tombstones. */
 #ifndef BR_MODULE_KV_EXPIRY_H
 #define BR_MODULE_KV_EXPIRY_H
 
@@ -6,12 +6,10 @@
 
 struct br_kv;
 
-/* A value that we own belongs to an earlier life. It is hidden at once, and the next tick removes it. */
-void br_kv_expiry_end_own(struct br_kv *kv, uint32_t sibling);
-/* Deletes the value now, if the store can write. */
+/* Deletes the value now, or sets its alarm for another try if the store cannot write. */
 void br_kv_expiry_remove(struct br_kv *kv, uint32_t sibling);
-/* The owner of this value has been given up since `since` (owners.h). Sets the alarm for our turn to remove it. */
-void br_kv_expiry_plan_removal(struct br_kv *kv, uint32_t sibling, bruit_time since);
+/* Are we the first of all live stores to delete this value? */
+bool br_kv_expiry_is_first_in_turn(const struct br_kv *kv, uint32_t sibling);
 /* Before a change of `key`. If that is new and the store is at a limit, collects tombstones before their time. */
 void br_kv_expiry_make_room(struct br_kv *kv, struct bruit_bytes key);
 bruit_time br_kv_expiry_deadline(const struct br_kv *kv);

@@ -7,8 +7,8 @@
  *   repeat       a question of a comparison without an answer
  *   serve        questions that wait for the budget
  *   requests     missing acknowledgements, and the timeout of a request
- *   alarms       values that expire or whose owner is given up; tombstones to remove
- *   owners       the phases of owners that are away
+ *   alarms       values that expire or have been hidden for long; tombstones to remove
+ *   owned        the next walk over the owned values
  *   bursts       pulls, offers, and the expiry of the log
  *   silence      pings after a sign of a short cut; a digest to our successor after the last change
  *   watchers     repeats the event of a change that has found no memory
@@ -69,8 +69,7 @@ void br_kv_start(struct br_kv *kv)
     if (BR_LIKELY(kv->is_started))
         return;
     kv->is_started = true;
-    br_kv_lives_start(kv);
-    br_kv_owners_start(kv);
+    br_kv_owned_start(kv);
     br_kv_upgrade_start(kv);
     br_kv_actors_archive(kv);
 }
@@ -80,24 +79,23 @@ void br_kv_start(struct br_kv *kv)
 static void kv_on_member(void *self, bruit_node node, uint32_t changes)
 {
     struct br_kv *kv = self;
-    br_kv_owners_on_member(kv, node, changes);
+    br_kv_owned_on_members(kv);
     if (node == bruit_member_self(bruit_host_engine(kv->host)))
         return;
     if (changes & BRUIT_CHANGE_JOINED)
         br_kv_drop_unheard_broadcasts(kv);
     br_kv_catchup_on_member(kv, node, changes);
     if (changes & (BRUIT_CHANGE_SUSPECTED | BRUIT_CHANGE_FAILED) && br_host_has_module(kv->host, node))
-        br_kv_lives_on_separation(kv);
+        br_kv_owned_on_separation(kv);
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
-    br_kv_disks_on_member(kv, node, changes);
     if (changes & BRUIT_CHANGE_JOINED)
         br_kv_handover_on_newcomer(kv);
 }
 
 static void kv_on_process(void *self, bruit_node node)
 {
-    br_kv_owners_on_process(self, node);
+    br_kv_owned_on_members(self);
     br_kv_handover_on_process(self, node);
 }
 
@@ -111,19 +109,17 @@ static void kv_on_stall(void *self, bruit_time gap)
 {
     br_kv_actor_on_stall(self, gap);
     br_kv_catchup_on_stall(self, gap);
-    br_kv_lives_on_stall(self, gap);
     if (gap >= STALL_MIN && br_kv_next_peer(self, 0) != 0)
-        br_kv_lives_on_separation(self);
+        br_kv_owned_on_separation(self);
     if (gap >= STALL_MIN)
-        br_kv_owners_on_stall(self, gap);
+        br_kv_owned_on_stall(self, gap);
 }
 
 static void kv_on_restart(void *self)
 {
     struct br_kv *kv = self;
     br_kv_start(kv);
-    br_kv_lives_on_restart(kv); /* first, because both may fill the queue of the disk */
-    br_kv_owners_on_restart(kv);
+    br_kv_owned_on_restart(kv);
     bool may_lack_announcement = kv->disk.has_dropped_op || br_kv_disk_is_failed(&kv->disk);
     if (may_lack_announcement && bruit_is_stopping(bruit_host_engine(kv->host)))
         br_host_note_disk_failed(kv->host);
@@ -133,9 +129,7 @@ static void kv_on_stop(void *self, enum bruit_stop_kind kind)
 {
     struct br_kv *kv = self;
     if (kind == BRUIT_STOP_LEAVE)
-        br_kv_lives_on_leave(kv);
-    else if (kv->is_started)
-        (void)br_kv_lives_mark_ended(kv);
+        br_kv_owned_on_leave(kv);
     br_kv_on_stop(kv, kind);
 }
 
@@ -146,7 +140,7 @@ static void on_disk_news(struct br_kv *kv, struct br_kv_disk_news news)
         br_kv_upgrade_save(kv);
     }
     if (news.is_back || news.is_down)
-        br_kv_lives_save(kv);
+        br_kv_owned_save(kv);
     br_kv_waits_settle(kv, news.error);
 }
 
@@ -156,8 +150,6 @@ static void on_stored(void *self, uint64_t token, int status)
     if (kv->disk.state == BR_KV_DISK_NONE)
         return;
     on_disk_news(kv, br_kv_disk_stored(&kv->disk, token, status));
-    if (kv->lives.has_unmarked && !br_kv_disk_is_busy(&kv->disk))
-        (void)br_kv_lives_mark_ended(kv);
     bool has_unsaved = kv->store.context.archive.unsaved_count > 0 || kv->actors.has_leftovers;
     if (has_unsaved && kv->disk.state == BR_KV_DISK_WORKING && !br_kv_disk_is_busy(&kv->disk))
         br_kv_actors_archive(kv);
@@ -167,16 +159,15 @@ static void on_stored(void *self, uint64_t token, int status)
 static bruit_time kv_deadline(const void *self)
 {
     const struct br_kv *kv = self;
-    if ((kv->is_loaded && !kv->is_started) || (kv->lives.is_unused && !kv->catchup.is_awaited) ||
-        br_kv_actors_have_grown(kv))
+    if ((kv->is_loaded && !kv->is_started) || br_kv_actors_have_grown(kv))
         return 0;
     bruit_time next = br_time_min(br_kv_sync_deadline(kv), br_kv_serve_deadline(kv));
     next = br_time_min(next, br_time_min(kv->requests.due_at, br_kv_disk_deadline(&kv->disk)));
     next = br_time_min(next, br_time_min(br_kv_expiry_deadline(kv), kv->gossip.expire_at));
     next = br_time_min(next, br_time_min(kv->feeds.due_at, br_kv_log_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
-    next = br_time_min(next, br_time_min(br_kv_owners_deadline(kv), br_kv_silence_deadline(kv)));
-    next = br_time_min(next, br_time_min(kv->notify_at, kv->disk.lives_due_at));
+    next = br_time_min(next, br_time_min(br_kv_owned_deadline(kv), br_kv_silence_deadline(kv)));
+    next = br_time_min(next, br_time_min(kv->notify_at, kv->disk.restart_due_at));
     return next <= br_kv_now(kv) ? 0 : next;
 }
 
@@ -199,14 +190,12 @@ static void kv_on_time(void *self)
     release_burst_memory(kv);
     if (kv->is_loaded)
         br_kv_start(kv);
-    if (!kv->catchup.is_awaited)
-        br_kv_lives_on_serving(kv);
     struct br_kv_disk_news news = br_kv_disk_tick(&kv->disk);
     if (news.is_down)
         on_disk_news(kv, news);
-    if (kv->disk.lives_due_at <= br_kv_now(kv)) {
-        kv->disk.lives_due_at = BRUIT_NEVER;
-        br_kv_lives_save(kv);
+    if (kv->disk.restart_due_at <= br_kv_now(kv)) {
+        kv->disk.restart_due_at = BRUIT_NEVER;
+        br_kv_owned_save(kv);
     }
     if (br_kv_actors_have_grown(kv))
         br_kv_actors_archive(kv);
@@ -214,11 +203,10 @@ static void kv_on_time(void *self)
         br_kv_requests_tick(kv);
     if (kv->notify_at <= br_kv_now(kv))
         br_kv_notify_watchers(kv);
-    br_kv_owners_tick(kv);
+    br_kv_owned_tick(kv);
     br_kv_expiry_tick(kv);
     br_kv_serve_tick(kv);
     br_kv_catchup_tick(kv);
-    br_kv_lives_review_first_sync(kv, false);
     br_kv_sync_tick(kv);
     br_kv_silence_tick(kv);
     br_kv_log_expire(kv);
@@ -354,13 +342,11 @@ static int kv_init(void *self, struct bruit_host *host)
     bruit_kv_options_default(&kv->options);
     br_kv_disk_init(&kv->disk, host, &kv->store, &kv->clock);
     br_kv_waits_init(kv);
-    br_kv_lives_init(kv);
-    br_kv_owners_init(kv);
+    br_kv_owned_init(kv);
     br_kv_sync_init(kv);
     br_kv_silence_init(kv);
     br_host_set_on_silence(host, br_kv_on_silence);
-    br_host_set_on_force_leave(host, br_kv_owners_on_force_leave);
-    br_host_set_may_take_over(host, br_kv_lives_may_take_over);
+    br_host_set_on_force_leave(host, br_kv_owned_on_force_leave);
     br_kv_catchup_init(kv);
     br_kv_log_init(kv);
     open_store(kv);
@@ -373,8 +359,9 @@ static int kv_init(void *self, struct bruit_host *host)
                                 .hand_over = br_kv_hand_over};
     br_kv_link_hooks(&hooks);
     int status = kv->seen == NULL ? BRUIT_ENOMEM : bruit_host_hooks(host, &hooks);
-    return status != 0 ? status
-                       : br_host_set_trait(host, BRUIT_TRAIT_DISK, bruit_host_config(host)->has_store);
+    if (status == 0)
+        status = br_host_set_trait(host, BRUIT_TRAIT_FILTERING, true);
+    return status != 0 ? status : br_host_set_trait(host, BRUIT_TRAIT_DISK, bruit_host_config(host)->has_store);
 }
 
 static void kv_fini(void *self)
@@ -382,14 +369,12 @@ static void kv_fini(void *self)
     struct br_kv *kv = self;
     BR_ASSERT_SLOW(br_kv_store_is_consistent(&kv->store));
     br_kv_requests_fini(kv);
-    br_kv_disks_fini(kv);
     br_kv_serve_fini(kv);
     br_kv_handover_fini(kv);
     br_kv_sync_fini(kv);
     br_kv_catchup_fini(kv);
     br_kv_feeds_fini(kv);
     br_kv_log_fini(kv);
-    br_kv_owners_fini(kv);
     br_kv_waits_fini(kv);
     br_kv_disk_fini(&kv->disk);
     br_kv_upgrade_fini(kv);

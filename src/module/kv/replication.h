@@ -17,7 +17,6 @@
  *     replication/sync_archive.c  comparison with a peer: the archives
  *     replication/mirror.c      comparison with a peer: fetches a part of the missing keys from other peers
  *     replication/handover.c    an orderly stop: waits until a peer that stays has all our writes (handover.h)
- *     replication/stoppers.c    what a stop may rely on in members that are away for a restart (handover.h)
  *     replication/serve.c       comparison with a peer: answers its questions
  */
 #ifndef BR_MODULE_KV_REPLICATION_H
@@ -426,8 +425,6 @@ bool br_kv_archive_is_late(const struct br_kv *kv);
 void br_kv_ping(struct br_kv *kv, bruit_node to);
 /* Our whole answer to a ping. */
 void br_kv_write_pong(struct br_kv *kv, struct br_writer *w, bruit_node asker);
-/* Pings an owner by way of `relay`. Only br_kv_owners_on_pong() gets the answer, which proves no path to the owner. */
-void br_kv_ping_through(struct br_kv *kv, bruit_node relay, bruit_node owner);
 void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r);
 /* Pings some random peers. The first that answers replaces the silent peer of the comparison. */
 void br_kv_search_peer(struct br_kv *kv);

@@ -15,7 +15,7 @@ static void verify_kv_timers(const struct br_kv *kv)
     const bruit_time timers[] = {br_kv_sync_deadline(kv),    br_kv_serve_deadline(kv),  kv->requests.due_at,
                                  br_kv_expiry_deadline(kv),  br_kv_log_deadline(kv),    kv->gossip.expire_at,
                                  br_kv_catchup_deadline(kv), br_kv_health_deadline(kv), kv->feeds.due_at,
-                                 br_kv_owners_deadline(kv),  br_kv_disk_deadline(&kv->disk), kv->notify_at};
+                                 br_kv_owned_deadline(kv),   br_kv_disk_deadline(&kv->disk), kv->notify_at};
     for (size_t i = 0; i < sizeof timers / sizeof timers[0]; i++)
         BR_ASSERT(is_kv_woken_by(kv, timers[i]));
     BR_ASSERT(kv->gossip.expiring == kv->gossip.newest || kv->gossip.expire_at != BRUIT_NEVER);
@@ -135,15 +135,6 @@ static void verify_kv_health(const struct br_kv *kv)
     }
 }
 
-static void verify_kv_lives(const struct br_kv *kv)
-{
-    const struct br_kv_lives *lives = &kv->lives;
-    BR_ASSERT(!lives->is_unused || (lives->is_continued && !lives->is_restarting));
-    BR_ASSERT(!lives->is_unused || kv->catchup.is_awaited || is_kv_woken_by(kv, 0));
-    BR_ASSERT(!kv->is_started || lives->is_continued || lives->earlier_count == 0);
-    BR_ASSERT(!kv->is_loaded || kv->is_started || is_kv_woken_by(kv, 0));
-}
-
 /* What the options say is what the store enforces. */
 static void verify_kv_limits(const struct br_kv *kv)
 {
@@ -164,6 +155,7 @@ size_t br_kv_verify(const struct br_kv *kv)
 {
     BR_ASSERT(br_kv_store_is_consistent(&kv->store));
     BR_ASSERT(kv->is_started || kv->is_loaded || kv->store.context.actor_count == 0);
+    BR_ASSERT(!kv->is_loaded || kv->is_started || is_kv_woken_by(kv, 0));
     verify_kv_timers(kv);
     verify_kv_disk(&kv->disk);
     verify_kv_waits(kv);
@@ -172,13 +164,12 @@ size_t br_kv_verify(const struct br_kv *kv)
     verify_kv_server(&kv->server);
     verify_kv_catchup(kv);
     verify_kv_health(kv);
-    verify_kv_lives(kv);
     verify_kv_limits(kv);
     verify_kv_handover(kv);
-    br_kv_owners_verify(kv);
+    br_kv_owned_verify(kv);
     br_kv_requests_verify(kv);
     br_kv_feeds_verify(kv);
     br_kv_log_verify(kv);
-    return (size_t)kv->store.keys.used + kv->owners.count + kv->store.context.actor_count +
+    return (size_t)kv->store.keys.used + kv->store.context.actor_count +
            br_ring_count(&kv->waits.ring) + kv->requests.count + kv->sync.wanted_count;
 }

@@ -101,7 +101,6 @@ static void force_leave(struct br_run_statement *st, uint32_t node, uint32_t sub
         br_recorder_forget(run->recorder, node, name, prunes, now);
     run->changed = br_run_now(run);
     run->nodes[subject].forced_out = run->changed + (run->changed == 0); /* 0 would mean never */
-    run->nodes[node].forced_other = run->nodes[subject].forced_out;
     if (bruit_sim_engine(run->sim, subject) != NULL)
         br_run_shock(run, subject); /* It has to refute. */
     int status = bruit_force_leave(bruit_sim_engine(run->sim, node), name, prunes, &request, now);

@@ -58,7 +58,6 @@ struct br_run_node {
     bruit_time frozen_until; /* the last of those that have ends then */
     uint32_t incarnation;  /* the highest it ever gave itself, in all lives */
     bruit_time forced_out; /* when somebody last asked for its force-leave; 0: never */
-    bruit_time forced_other; /* when it last asked for that of another node; 0: never */
     bruit_time wall_told;  /* by its own clock: when its process last read the wall clock */
     bruit_time clock_moves_at; /* its clock was set back, and stands just before this reading; 0: it runs */
     bool is_retired;       /* a new host has replaced it, and it never starts again */

@@ -185,7 +185,6 @@ struct br_state_node {
     uint32_t isolation_rule; /* the rule that cuts it off from all */
     bool is_isolated;
     bruit_time down_since; /* BRUIT_NEVER: it runs */
-    bruit_time may_fail_until; /* the majority may take it for failed up to this time */
     uint64_t backup_actor; /* its actor when its backup was made, and which of its lives that was */
     uint32_t backup_life;
     bool is_stale;    /* what it shows may be older than what was known when all were equal */
@@ -325,12 +324,10 @@ void br_state_check_twins(struct br_state *state, uint32_t node);
 
 /* ------------------------------------------------------------------ lifetimes (lifetime.c) */
 
-/* Notes who is with the majority, now and from then on once a second. `context` is the state. */
-void br_state_follow_owners(struct bruit_sim *sim, void *context);
 /* False also for a write without a lifetime. */
 bool br_state_may_have_ended(const struct br_state *state, const struct br_write *write);
-/* A verdict about its owner may have hidden it. It must show again when all is quiet. */
-bool br_state_may_hide(const struct br_state *state, const struct br_write *write);
+/* Does the store of this running node keep the write without showing it? */
+bool br_state_hides(const struct br_state *state, uint32_t node, const struct br_write *write);
 /* A node that owns a value which must last, or BR_STATE_NONE. */
 uint32_t br_state_find_owner(const struct br_state *state);
 /* A node no longer shows this write. */

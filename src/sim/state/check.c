@@ -18,8 +18,6 @@
 #include "codec/kv.h"
 #include "sim/state/campaign.h"
 
-#include <bruit/member.h>
-
 #include <stdlib.h>
 #include <string.h>
 
@@ -76,18 +74,6 @@ static bool is_among(const uint32_t *writes, uint32_t count, uint32_t number)
     return false;
 }
 
-/* A node hides an owned value while it takes the owner for gone, and may show it again. */
-static bool may_be_hidden(const struct br_state *state, uint32_t node, uint32_t number)
-{
-    const struct br_write *write = &state->history.writes[number];
-    const struct bruit_engine *engine = bruit_sim_engine(state->sim, node);
-    struct bruit_member owner;
-    if (!write->is_owned)
-        return false;
-    bruit_node found = bruit_member_find(engine, bruit_sim_name(state->sim, write->node));
-    return bruit_member_get(engine, found, &owner) != 0 || owner.state > BRUIT_SUSPECT;
-}
-
 /* Something that was gone is back. */
 static void check_return_of(struct br_state *state, uint32_t node, uint32_t number)
 {
@@ -130,7 +116,7 @@ void br_state_check_change(struct br_state *state, uint32_t node, uint32_t key)
         uint32_t number = writes->writes[i];
         uint64_t bit = UINT64_C(1) << number % 64;
         if (has_bit(of->shown, number) && !is_among(shown, count, number)) {
-            of->gone[number / 64] |= may_be_hidden(state, node, number) ? 0 : bit;
+            of->gone[number / 64] |= br_state_hides(state, node, &state->history.writes[number]) ? 0 : bit;
             of->shown[number / 64] &= ~bit;
             has_changed = true;
             br_state_check_guarded(state, node, number);
@@ -277,7 +263,8 @@ void br_state_check_return(struct br_state *state, uint32_t node)
     for (uint32_t i = 0; i < history->count && !br_state_is_over(state); i++) {
         const struct br_write *write = &history->writes[i];
         bool is_owed = write->node == node && write->outcome == BR_WRITE_DONE && !write->is_delete &&
-                       !br_state_may_have_ended(state, write) && !br_state_may_hide(state, write) && !write->has_twin &&
+                       !br_state_may_have_ended(state, write) && !br_state_hides(state, node, write) &&
+                       !write->has_twin &&
                        (state->nodes[node].disk_lost == 0 || state->nodes[node].disk_lost < write->done);
         if (is_owed && !has_bit(state->nodes[node].shown, i) && !br_state_is_replaced(state, i))
             br_state_fail(state, "lost", "key-%u: %s was acknowledged, and is not on its disk after a crash",

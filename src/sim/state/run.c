@@ -409,7 +409,6 @@ static void run(struct br_state *state)
     if (state->world.has_many_writers)
         br_state_add_writers(state, 0, MANY_WRITERS);
     tell_walls(state->sim, state);
-    br_state_follow_owners(state->sim, state);
     for (uint32_t i = 0; i < EPOCHS && !br_state_is_over(state); i++)
         epoch(state, i);
     if (!br_state_is_over(state) && state->config->nodes <= OWNER_AWAY_NODES_MAX &&

@@ -57,21 +57,6 @@ static void test_a_raised_keys_max_allows_more_gaps_in_the_context(void **state)
     }
 }
 
-static void test_a_record_with_too_many_lives_is_damaged(void **state)
-{
-    uint8_t name[3] = {'d'};
-    (void)state;
-    start_alone();
-    br_store_u16(name + 1, BR_KV_LIVES_RECORD);
-    br_writer_init(&out, buffer, sizeof buffer);
-    br_write_u8(&out, BR_KV_VERSION);
-    for (uint64_t count = 1; count <= BR_KV_LIVES_MAX + 1; count++) {
-        br_kv_write_dot(&out, (struct br_kv_dot){BR_KV_ATTRIBUTE_ACTOR, count});
-        assert_int_equal(bruit_kv_load(engine, br_bytes(name, sizeof name), br_writer_bytes(&out)),
-                         count <= BR_KV_LIVES_MAX ? 0 : BRUIT_EFORMAT);
-    }
-}
-
 static void test_a_member_that_only_holds_large_values_does_not_show_them_to_its_program(void **state)
 {
     struct bruit_kv_entry entry;
@@ -319,7 +304,7 @@ static void test_an_engine_without_the_module_or_a_disk_ignores_calls_about_them
     assert_false(stat_now().is_failed);
 }
 
-static void test_hidden_values_count_as_returning_while_their_owner_is_alive_or_suspect(void **state)
+static void test_hidden_values_of_a_live_owner_count_as_returning_until_they_show(void **state)
 {
     struct br_kv_write write = value_of("a/owned", their_dot(1), 1);
     (void)state;
@@ -335,12 +320,15 @@ static void test_hidden_values_count_as_returning_while_their_owner_is_alive_or_
     set_reachable(2, false);
     world_run(w, options.owner_grace + S);
     assert_true(br_kv_count_hidden(engine) == 1 && br_kv_count_returning(engine, bruit_text("")) == 0);
-    set_reachable(2, true);
+    for (uint32_t other = 0; other < w->count; other++)
+        world_cut(w, 2, other, false);
+    assert_int_equal(world_join(w, 2, 0), 0);
+    while (world_state(w, 0, 2) != BRUIT_ALIVE)
+        world_run(w, MS);
     assert_int_equal(br_kv_count_returning(engine, bruit_text("a/")), 1);
     assert_int_equal(br_kv_count_returning(engine, bruit_text("b/")), 0);
-    world_kill(w, 2);
-    assert_true(world_wait_state(w, 0, 2, BRUIT_SUSPECT, 10 * S));
-    assert_int_equal(br_kv_count_returning(engine, bruit_text("a/")), 1);
+    world_run(w, 100 * MS);
+    assert_int_equal(br_kv_count_returning(engine, bruit_text("a/")), 0);
 }
 
 /* ---- a store that was full ---- */
@@ -558,7 +546,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_store_is_overfull_only_above_its_limits_and_takes_a_service_up_to_them),
         TEST(test_a_raised_keys_max_allows_more_gaps_in_the_context),
-        TEST(test_a_record_with_too_many_lives_is_damaged),
         TEST(test_a_member_that_only_holds_large_values_does_not_show_them_to_its_program),
         TEST(test_a_large_value_is_neither_offered_for_holding_nor_pulled_by_a_peer_that_cannot_read_it),
         TEST(test_half_of_the_places_of_those_who_wait_for_the_disk_are_kept_for_our_writes),
@@ -574,7 +561,7 @@ int main(void)
         TEST(test_a_write_replaces_a_forked_value_whose_new_name_is_already_deleted),
         TEST(test_only_a_peer_that_is_ahead_or_not_compared_means_catching_up),
         TEST(test_an_engine_without_the_module_or_a_disk_ignores_calls_about_them),
-        TEST(test_hidden_values_count_as_returning_while_their_owner_is_alive_or_suspect),
+        TEST(test_hidden_values_of_a_live_owner_count_as_returning_until_they_show),
         TEST(test_a_refused_write_that_a_failed_member_may_hold_counts_however_many_were_refused),
         TEST(test_a_peer_that_has_been_away_is_compared_again_before_the_store_is_complete),
         TEST(test_equal_keys_with_another_context_are_not_equal),

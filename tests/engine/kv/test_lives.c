@@ -1,5 +1,6 @@
 /* An owned value lasts exactly as long as the life that it was written for, even if clocks differ. */
 #include "module/kv/core.h"
+#include "module/kv_hidden.h"
 #include "support/kv.h"
 
 #include <setjmp.h>
@@ -39,6 +40,15 @@ static void put_for(struct world *w, uint32_t writer, uint32_t owner, const char
     assert_int_equal(kv_put_how(w, writer, key, "x", &how, NULL), 0);
 }
 
+static uint32_t count_shown(struct world *w, uint32_t node)
+{
+    struct bruit_kv_entry entry = {0};
+    uint32_t count = 0;
+    while (bruit_kv_list(w->nodes[node].engine, bruit_text(""), entry.key, &entry))
+        count++;
+    return count;
+}
+
 /* The new process has the time of today; the others may be ahead of it. */
 static void restart(struct world *w, uint32_t node, bool is_announced)
 {
@@ -51,7 +61,7 @@ static void restart(struct world *w, uint32_t node, bool is_announced)
     kv_restart(w, node, (node + 1) % NODES);
 }
 
-static void test_a_full_successor_removes_the_values_of_its_predecessor(void **state)
+static void test_a_full_successor_ends_the_values_of_its_predecessor(void **state)
 {
     (void)state;
     struct world *w = start_cluster(1, true, false);
@@ -67,7 +77,7 @@ static void test_a_full_successor_removes_the_values_of_its_predecessor(void **s
     assert_int_equal(bruit_kv_set_limits(w->nodes[2].engine, 100, 1000000), 0);
     world_run(w, 20 * S);
     assert_int_equal(kv_stat(w, 2).limit, BRUIT_KV_LIMIT_KEYS);
-    assert_int_equal(kv_stat(w, 0).keys, 1000);
+    assert_int_equal(count_shown(w, 0), 1000);
     world_free(w);
 }
 
@@ -209,35 +219,6 @@ static void test_a_restart_before_the_first_sync_continues_no_earlier_life(void 
     world_free(w);
 }
 
-/* Release 0.3 stores a peer's attribute "hidden". Its record "r" has a time, or after a rollback a life. */
-static void test_an_upgrade_keeps_a_value_that_release_0_3_has_stored_as_hidden(void **state)
-{
-    (void)state;
-    for (int was_rolled_back = 0; was_rolled_back <= 1; was_rolled_back++) {
-        struct world *w = start_cluster(1, true, true);
-        struct world_node *owner = &w->nodes[1];
-        put_for(w, 0, 1, "late");
-        world_run(w, S);
-        struct br_kv *kv = br_kv_of(owner->engine);
-        uint32_t key = br_kv_store_find(&kv->store, world_bytes("late"));
-        assert_int_equal(bruit_announce_restart(owner->engine, w->now), 0);
-        assert_true(br_kv_set_absence(kv, br_kv_store_first(&kv->store, key), BR_KV_HIDDEN));
-        world_settle(w, 1);
-        world_run(w, BRUIT_RESTART_LEAD);
-        world_kill(w, 1);
-        for (size_t i = 0; i < owner->record_count && !was_rolled_back; i++)
-            if (owner->records[i].key_size == 1 && owner->records[i].bytes[0] == 'r')
-                br_store_u64(owner->records[i].bytes + 2, 1700000000 * S);
-        kv_restart(w, 1, 0);
-        world_run(w, 15 * S);
-        restart(w, 1, true);
-        world_run(w, 15 * S);
-        for (uint32_t node = 0; node < NODES; node++)
-            assert_true(kv_has(w, node, "late", "x"));
-        world_free(w);
-    }
-}
-
 static void isolate(struct world *w, uint32_t node, bool is_cut)
 {
     for (uint32_t other = 0; other < NODES; other++)
@@ -293,12 +274,12 @@ static void test_an_orderly_restart_brings_no_large_ended_values_back(void **sta
     struct bruit_engine *engine = w->nodes[1].engine;
     assert_int_equal(bruit_stop(engine, BRUIT_STOP_RESTART, 20 * S, S, w->now), 0);
     world_settle(w, 1);
-    while (!br_kv_of(engine)->lives.has_announced)
+    while (br_kv_of(engine)->owned.record != BR_KV_RESTART_WRITTEN)
         world_run(w, MS);
     world_run(w, w->disk_delay);
     world_kill(w, 1);
     expect_after_start(w, "new", true);
-    assert_int_equal(kv_stat(w, 0).keys, 1);
+    assert_int_equal(count_shown(w, 0), 1);
     world_free(w);
 }
 
@@ -335,7 +316,7 @@ static void test_only_a_process_that_has_served_uses_an_announcement_up(void **s
     }
 }
 
-/* The disk of n1 has the value, or lacks it. Without the record "r", release 0.3 would end it too. */
+/* The disk of n1 has the value, or lacks it. */
 static void test_a_process_that_never_met_its_cluster_passes_no_crashed_life_on(void **state)
 {
     (void)state;
@@ -348,8 +329,6 @@ static void test_a_process_that_never_met_its_cluster_passes_no_crashed_life_on(
         world_run(w, S);
         start_in_vain(w);
         stop(w, 1);
-        for (size_t i = 0; i < w->nodes[1].record_count; i++)
-            assert_int_not_equal(w->nodes[1].records[i].bytes[0], 'r');
         expect_after_start(w, "job", false);
         world_free(w);
     }
@@ -370,7 +349,7 @@ static void test_an_unsynced_process_passes_on_what_it_has_written(void **state)
     world_free(w);
 }
 
-/* Returns when the others have forgotten n1, so that its next process keeps the life that it draws. */
+/* Returns when the others have forgotten n1, so that only its disk knows its life. */
 static void restart_slowly(struct world *w)
 {
     stop(w, 1);
@@ -386,7 +365,7 @@ static void test_a_late_value_outlasts_any_number_of_announced_restarts(void **s
     static const struct {
         uint32_t restarts;
         bool has_crashed;
-    } courses[] = {{2, false}, {4, true}, {BR_KV_LIVES_MAX + 2, false}};
+    } courses[] = {{2, false}, {4, true}, {34, false}};
     for (size_t i = 0; i < sizeof courses / sizeof courses[0]; i++) {
         struct world *w = start_cluster(1, true, true);
         isolate(w, 0, true);
@@ -589,6 +568,129 @@ static void test_an_orderly_restart_keeps_the_values_on_a_disk_that_has_taken_no
     world_free(w);
 }
 
+static void test_a_successor_deletes_nothing_and_readers_hide_as_soon_as_they_list_it(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, true);
+    put_for(w, 1, 1, "job");
+    world_run(w, S);
+    restart(w, 1, false);
+    while (life_seen_by(w, 0, 1) != life_seen_by(w, 1, 1))
+        world_run(w, MS);
+    world_run(w, 100 * MS);
+    assert_null(kv_get(w, 0, "job"));
+    world_run(w, 600 * S);
+    for (uint32_t node = 0; node < NODES; node++)
+        assert_true(kv_stat(w, node).keys == 1 && count_shown(w, node) == 0);
+    assert_true(br_kv_count_hidden(w->nodes[0].engine) == 0);
+    assert_true(br_kv_count_returning(w->nodes[0].engine, bruit_text("")) == 0);
+    world_free(w);
+}
+
+static void test_a_kept_value_shows_as_soon_as_its_owner_is_back(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, true);
+    put_for(w, 1, 1, "job");
+    world_run(w, S);
+    stop(w, 1);
+    world_run(w, 90 * S);
+    assert_null(kv_get(w, 0, "job"));
+    kv_restart(w, 1, 0);
+    world_run(w, S);
+    assert_true(kv_has(w, 0, "job", "x") && kv_has(w, 2, "job", "x"));
+    world_free(w);
+}
+
+/* n1 crashes in a loop, and writes new keys each time. */
+static void test_an_owner_deletes_its_earlier_lives_when_hidden_values_take_a_quarter_of_a_limit(void **state)
+{
+    (void)state;
+    for (int limits_bytes = 0; limits_bytes <= 1; limits_bytes++) {
+        struct world *w = start_cluster(1, true, false);
+        for (unsigned crashes = 1; crashes <= 10; crashes++) {
+            char key[] = {'k', (char)('a' + crashes), 0}; /* with its value and owner it takes 5 bytes */
+            put_for(w, 1, 1, key);
+            world_run(w, S);
+            restart(w, 1, false);
+            struct bruit_engine *engine = w->nodes[1].engine;
+            assert_int_equal(bruit_kv_set_limits(engine, limits_bytes ? 999 : 16, limits_bytes ? 80 : 999), 0);
+            world_run(w, 15 * S);
+            assert_int_equal(kv_stat(w, 0).keys, crashes < 4 ? crashes : 3);
+        }
+        world_free(w);
+    }
+}
+
+static void expect_shown_throughout(struct world *w, const char *key, bruit_time duration)
+{
+    for (bruit_time end = w->now + duration; w->now < end; world_run(w, 10 * MS))
+        for (uint32_t node = 0; node < NODES; node++)
+            assert_true(kv_has(w, node, key, "x"));
+}
+
+static bool has_trait(struct world *w, uint32_t observer, uint32_t node)
+{
+    const struct bruit_engine *engine = w->nodes[observer].engine;
+    return bruit_member_has_trait(engine, bruit_member_find(engine, world_bytes(w->nodes[node].name)),
+                                  BRUIT_TRAIT_FILTERING);
+}
+
+static void change_restart_record(struct world *w, uint32_t node, uint64_t content)
+{
+    for (size_t i = 0; i < w->nodes[node].record_count; i++)
+        if (w->nodes[node].records[i].key_size == 1 && w->nodes[node].records[i].bytes[0] == 'r')
+            br_store_u64(w->nodes[node].records[i].bytes + 2, content);
+}
+
+/* The record "r" has a time of release 0.3, no life, or only the last life of a row of restarts of release 0.4. */
+static void test_an_upgrade_keeps_the_values_of_earlier_lives_and_no_reader_misses_them(void **state)
+{
+    (void)state;
+    static const uint64_t contents[] = {1700000000 * S, 0, 12345};
+    for (size_t i = 0; i < 2 * sizeof contents / sizeof contents[0]; i++) {
+        struct world *w = start_cluster(1, true, true);
+        put_for(w, 1, 1, "crashed");
+        world_run(w, S);
+        restart(w, 1, false);
+        world_run(w, 5 * S);
+        put_for(w, 1, 1, "own");
+        put_for(w, 0, 1, "deleted");
+        world_run(w, S);
+        stop(w, 1);
+        put_for(w, 0, 1, "late");
+        kv_delete(w, 0, "deleted");
+        world_run(w, 2 * S);
+        change_restart_record(w, 1, contents[i / 2]);
+        kv_restart(w, 1, 0);
+        if (i % 2 == 1) /* before it has written anything again */
+            restart(w, 1, true);
+        expect_shown_throughout(w, "own", 40 * S);
+        for (uint32_t node = 0; node < NODES; node++)
+            assert_true(has_trait(w, node, 1) && kv_has(w, node, "late", "x") && count_shown(w, node) == 2);
+        restart(w, 1, false);
+        world_run(w, 2 * S);
+        assert_int_equal(count_shown(w, 0), 0);
+        world_free(w);
+    }
+}
+
+static void test_an_owner_keeps_its_values_when_it_switches_watching_off_and_on(void **state)
+{
+    (void)state;
+    struct world *w = start_cluster(1, true, true);
+    put_for(w, 1, 1, "own");
+    put_for(w, 0, 1, "given");
+    world_run(w, S);
+    for (int watches = 0; watches <= 1; watches++) {
+        w->nodes[1].config.watch = watches ? BRUIT_WATCH_ON : BRUIT_WATCH_OFF;
+        restart(w, 1, true);
+        expect_shown_throughout(w, "own", 60 * S);
+        assert_true(has_trait(w, 0, 1) && kv_has(w, 0, "given", "x"));
+    }
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -597,7 +699,6 @@ int main(void)
         cmocka_unit_test(test_a_value_for_the_new_life_stays_if_the_first_sync_brings_it),
         cmocka_unit_test(test_a_twin_ends_no_value_of_the_holder_of_its_name),
         cmocka_unit_test(test_a_restart_before_the_first_sync_continues_no_earlier_life),
-        cmocka_unit_test(test_an_upgrade_keeps_a_value_that_release_0_3_has_stored_as_hidden),
         cmocka_unit_test(test_an_orderly_restart_brings_no_large_ended_values_back),
         cmocka_unit_test(test_a_leave_takes_back_the_announcement_of_its_own_process),
         cmocka_unit_test(test_only_a_process_that_has_served_uses_an_announcement_up),
@@ -612,7 +713,12 @@ int main(void)
         cmocka_unit_test(test_an_announcement_is_used_up_by_the_write_that_begins_an_outage),
         cmocka_unit_test(test_an_announcement_is_used_up_after_a_recovery_that_fails),
         cmocka_unit_test(test_an_orderly_restart_keeps_the_values_on_a_disk_that_has_taken_nothing_since_the_last),
-        cmocka_unit_test(test_a_full_successor_removes_the_values_of_its_predecessor),
+        cmocka_unit_test(test_a_full_successor_ends_the_values_of_its_predecessor),
+        cmocka_unit_test(test_a_successor_deletes_nothing_and_readers_hide_as_soon_as_they_list_it),
+        cmocka_unit_test(test_a_kept_value_shows_as_soon_as_its_owner_is_back),
+        cmocka_unit_test(test_an_owner_deletes_its_earlier_lives_when_hidden_values_take_a_quarter_of_a_limit),
+        cmocka_unit_test(test_an_upgrade_keeps_the_values_of_earlier_lives_and_no_reader_misses_them),
+        cmocka_unit_test(test_an_owner_keeps_its_values_when_it_switches_watching_off_and_on),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

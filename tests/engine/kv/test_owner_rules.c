@@ -1,5 +1,6 @@
-/* The phases of an owner that is away (module/kv/owners.c), at their exact times. The peers are the owners. */
+/* When owned values hide, show and are deleted (module/kv/owned.c), at their exact times. The peers are the owners. */
 #include "engine/kv/puppets.h"
+#include "module/kv_hidden.h"
 
 #define GRACE (30 * S)
 
@@ -49,35 +50,12 @@ static void bring_back(uint32_t node)
         world_run(w, 10 * MS);
 }
 
-/* The puppet's link has ended with its failure. */
-static void pong(uint32_t node, uint8_t flags)
-{
-    begin_session(node, BR_KV_LEAVES, 0, ANSWER | flags);
-    bruit_host_input(br_kv_of(engine)->host, w->now);
-    br_kv_dispatch(br_kv_of(engine), member_of(node), br_writer_bytes(&out));
-}
-
-/* As from release 0.4, of a store that is not complete. */
-static void pong_incomplete(uint32_t node, bool is_settled)
-{
-    begin_session(node, BR_KV_LEAVES, 0, ANSWER | BR_KV_UNSYNCED);
-    br_write_u32(&out, 0);
-    br_write_u8(&out, is_settled);
-    bruit_host_input(br_kv_of(engine)->host, w->now);
-    br_kv_dispatch(br_kv_of(engine), member_of(node), br_writer_bytes(&out));
-}
-
 static void assert_turns_at(const char *key, bruit_time time, bool shows_then)
 {
     world_run_until(w, time - 15 * MS);
     assert_int_equal(shows(key), !shows_then);
     world_run_until(w, time);
     assert_int_equal(shows(key), shows_then);
-}
-
-static const struct br_kv_owners *owners(void)
-{
-    return &br_kv_of(engine)->owners;
 }
 
 static uint64_t disk_writes(void)
@@ -90,6 +68,7 @@ static void test_each_owner_has_a_grace_of_its_own(void **state)
     static const uint32_t order[] = {3, 1, 2};
     bruit_time lost[3];
     (void)state;
+    w->config.gossip_to_the_dead = 8 * GRACE; /* without the status module, only the view lists a failed owner */
     begin_without_lives(3);
     for (uint32_t node = 1; node <= 3; node++)
         put_for(w->nodes[node].name, w->nodes[node].name);
@@ -110,7 +89,6 @@ static void test_a_value_for_a_life_that_has_left_a_grace_ago_never_shows_and_is
     while (world_state(w, 0, 2) != BRUIT_LEFT)
         world_run(w, MS);
     world_run(w, GRACE + 10 * S);
-    assert_int_equal(owners()->count, 0);
     put_for("n2", "late");
     world_run(w, 2 * S);
     assert_false(shows("late"));
@@ -159,79 +137,6 @@ static void test_a_value_for_a_life_that_has_left_gets_the_rest_of_its_grace(voi
     assert_false(shows(key_name(2)));
 }
 
-/* The first value shows that the owner has ended. The second may be of a life that we have missed. */
-static void test_a_value_of_another_life_gets_a_whole_grace_beside_one_that_has_left(void **state)
-{
-    (void)state;
-    uint32_t life = begin_with_a_goodbye();
-    world_run(w, GRACE + 10 * S);
-    assert_int_equal(owners()->count, 0);
-    receive_owned("n2", 1, life);
-    assert_false(shows(key_name(1)));
-    receive_owned("n2", 2, life ^ 1);
-    world_settle(w, 0);
-    bruit_time came = w->now;
-    world_run(w, 10 * S);
-    receive_owned("n2", 3, life); /* it does not cut that grace short */
-    world_settle(w, 0);
-    assert_false(shows(key_name(1)) || shows(key_name(3)));
-    assert_turns_at(key_name(2), came + GRACE, false);
-}
-
-/* Its grace is over, so only the turns of the deletes remain. n0 comes first for about half of the keys. */
-static void test_late_values_of_a_life_that_has_left_are_deleted_a_grace_after_the_first_has_come(void **state)
-{
-    (void)state;
-    uint32_t life = begin_with_a_goodbye();
-    world_run(w, GRACE + 10 * S);
-    bruit_time came = w->now;
-    for (uint64_t counter = 1; counter <= 16; counter++) {
-        receive_owned("n2", counter, life);
-        world_settle(w, 0);
-        world_run(w, S);
-    }
-    const struct br_kv_store *store = &br_kv_of(engine)->store;
-    world_run_until(w, came + GRACE - 1);
-    assert_int_equal(store->owned_count, 16);
-    world_run(w, 1);
-    assert_in_range(store->owned_count, 4, 12);
-    world_run(w, 2 * GRACE);
-    assert_int_equal(store->owned_count, 0);
-}
-
-static void test_no_value_prolongs_a_grace_that_a_predecessor_has_begun(void **state)
-{
-    (void)state;
-    begin_without_lives(2);
-    tell_owned("n2", 1);
-    world_run_until(w, lose(2) + 20 * S); /* the disk has noted 16 s */
-    crash_and_restart();
-    bruit_time start = w->now;
-    world_run(w, 5 * S);
-    receive_owned("n2", 2, 0);
-    world_run_until(w, start + GRACE - 16 * S - 100 * MS);
-    assert_true(shows(key_name(1)) && shows(key_name(2)));
-    world_run(w, 1200 * MS);
-    assert_false(shows(key_name(1)) || shows(key_name(2)));
-}
-
-/* Alone, we know of the goodbye from the disk. It says nothing about the life of a value that comes later. */
-static void test_a_goodbye_on_the_disk_ends_only_the_values_of_its_life(void **state)
-{
-    (void)state;
-    receive_owned("n2", 1, begin_with_a_goodbye());
-    world_settle(w, 0);
-    world_run(w, 5 * S);
-    world_kill(w, 1);
-    crash_and_restart();
-    world_run(w, S);
-    receive_owned("n2", 2, 0);
-    assert_true(shows(key_name(1)));
-    world_run(w, 2 * GRACE);
-    assert_false(shows(key_name(1)));
-    assert_true(shows(key_name(2)));
-}
-
 static void test_a_stall_begins_the_grace_anew_and_shows_no_hidden_value(void **state)
 {
     (void)state;
@@ -266,101 +171,6 @@ static void test_only_a_stall_of_a_second_begins_the_grace_anew(void **state)
     }
 }
 
-static void test_a_value_that_comes_after_the_end_begins_another_grace(void **state)
-{
-    (void)state;
-    begin_without_lives(2);
-    tell_owned("n2", 1);
-    world_run_until(w, lose(2) + GRACE + 5 * S);
-    tell_owned("n2", 2);
-    bruit_time came = w->now;
-    world_run(w, 10 * S);
-    tell_owned("n2", 3); /* but none prolongs one */
-    assert_false(shows(key_name(1)));
-    assert_turns_at(key_name(2), came + GRACE, false);
-    assert_false(shows(key_name(3)));
-}
-
-static void test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets_a_grace_to_delete(void **state)
-{
-    (void)state;
-    begin_without_lives(2);
-    put_for("n2", "job");
-    for (int round = 0; round < 2; round++) {
-        world_run_until(w, lose(2) + GRACE + S);
-        bring_back(2);
-        world_run(w, 40 * S);
-        pong(2, BR_KV_UNSYNCED);
-        forget_heard();
-        world_run(w, 20 * S);
-        assert_true(count_of(2, PING) == 4 && !shows("job"));
-        pong(2, 0);
-        assert_turns_at("job", w->now + GRACE, true);
-        assert_int_equal(count_of(2, PING), 5); /* in case it has got the value since */
-        forget_heard();
-        world_run(w, 20 * S);
-        EXPECT_NONE(2, PING);
-    }
-}
-
-/* A host that stalls often must still show the values again. But in a grace, the owner may have ended once more. */
-static void test_the_wait_after_a_return_goes_on_after_a_stall_unless_that_has_lasted_a_grace(void **state)
-{
-    (void)state;
-    begin_without_lives(2);
-    put_for("n2", "job");
-    for (bruit_time gap = GRACE - 1; gap <= GRACE; gap++) {
-        world_run_until(w, lose(2) + GRACE + S);
-        bring_back(2);
-        world_run(w, S);
-        pong(2, 0);
-        bruit_time end = w->now + GRACE;
-        world_run(w, 10 * S);
-        bruit_time due = bruit_deadline(engine);
-        for (uint32_t node = 0; node < w->count; node++) /* or the others would fail n0 */
-            world_pause(w, node);
-        world_run_until(w, due + gap);
-        for (uint32_t node = 0; node < w->count; node++)
-            world_resume(w, node);
-        assert_turns_at("job", gap == GRACE ? w->now + GRACE : end + gap, true);
-    }
-}
-
-static void test_an_owner_that_finds_an_old_value_late_takes_its_answer_back(void **state)
-{
-    (void)state;
-    begin_without_lives(2);
-    put_for("n2", "job");
-    world_run_until(w, lose(2) + GRACE + S);
-    bring_back(2);
-    world_run(w, S);
-    pong(2, 0);
-    world_run(w, 6 * S);
-    pong_incomplete(2, false);
-    world_run(w, 2 * GRACE);
-    assert_false(shows("job"));
-    pong(2, 0);
-    assert_turns_at("job", w->now + GRACE, true);
-}
-
-static void test_each_incomplete_owner_says_for_itself_that_it_is_settled(void **state)
-{
-    (void)state;
-    begin_without_lives(4);
-    for (uint32_t node = 2; node <= 3; node++) {
-        put_for(w->nodes[node].name, w->nodes[node].name);
-        world_run_until(w, lose(node) + GRACE + S);
-        bring_back(node);
-        world_run(w, S);
-        pong_incomplete(node, false);
-    }
-    world_run(w, 40 * S);
-    for (uint32_t node = 2; node <= 3; node++) {
-        pong_incomplete(node, true);
-        assert_turns_at(w->nodes[node].name, w->now + GRACE, true);
-    }
-}
-
 static void test_a_full_store_says_that_it_is_settled(void **state)
 {
     (void)state;
@@ -375,22 +185,6 @@ static void test_a_full_store_says_that_it_is_settled(void **state)
     assert_true(stat_now().is_incomplete && (h->session.flags & BR_KV_UNSYNCED));
     assert_int_equal(br_read_u32(&h->body), 2); /* the members that it lists */
     assert_int_equal(br_read_u8(&h->body), 1);
-}
-
-static void test_the_disk_learns_of_an_absence_whenever_it_has_doubled(void **state)
-{
-    (void)state;
-    begin_without_lives(2);
-    put_for("n2", "job");
-    bruit_time lost = lose(2);
-    world_run_until(w, lost + 3500 * MS);
-    for (bruit_time seconds = 4; seconds <= 16; seconds *= 2) {
-        uint64_t before = disk_writes();
-        world_run_until(w, lost + seconds * S - 500 * MS);
-        assert_int_equal(disk_writes(), before);
-        world_run(w, 1500 * MS);
-        assert_int_equal(disk_writes(), before + 1);
-    }
 }
 
 static void test_the_program_hears_of_an_absence_only_when_it_hides_a_value(void **state)
@@ -438,51 +232,122 @@ static void test_a_value_is_hidden_soon_after_a_shortage_of_memory(void **state)
     world_run(w, 50 * MS);
     assert_true(shows(key_name(39))); /* there is no room to note the change */
     w->nodes[0].memory.fail_one_in = 0;
-    world_run(w, 200 * MS);
+    world_run(w, S);
     assert_false(shows(key_name(39)));
 }
 
-static void test_a_shortage_of_memory_at_the_failure_hardly_prolongs_the_grace(void **state)
+static uint32_t held_count(void)
+{
+    return br_kv_of(engine)->store.owned_count;
+}
+
+/* n0 is first in turn for about half of the keys. */
+static void test_values_of_a_life_that_has_left_are_deleted_one_to_two_graces_after_they_hide(void **state)
+{
+    (void)state;
+    uint32_t life = begin_with_a_goodbye();
+    world_run(w, GRACE + 10 * S);
+    bruit_time came = w->now;
+    for (uint64_t counter = 1; counter <= 16; counter++)
+        receive_owned("n2", counter, life);
+    receive_owned("n2", 17, life ^ 1);
+    world_settle(w, 0);
+    world_run_until(w, came + GRACE - 1);
+    assert_int_equal(held_count(), 17);
+    world_run(w, 1);
+    assert_in_range(held_count(), 5, 13);
+    world_run(w, GRACE);
+    assert_int_equal(held_count(), 1);
+}
+
+/* Alone, we know of the goodbye from the disk. It says nothing about the life of a value that comes later. */
+static void test_a_goodbye_on_the_disk_deletes_only_the_values_of_its_life(void **state)
+{
+    (void)state;
+    receive_owned("n2", 1, begin_with_a_goodbye());
+    world_settle(w, 0);
+    world_run(w, 5 * S);
+    world_kill(w, 1);
+    crash_and_restart();
+    world_run(w, S);
+    receive_owned("n2", 2, 0);
+    world_run(w, 5 * GRACE);
+    assert_true(held_count() == 1 && br_kv_is_deletable(engine, bruit_text(key_name(2))));
+}
+
+static void test_the_marks_of_a_peer_delete_nothing(void **state)
+{
+    (void)state;
+    begin_without_lives(1);
+    for (uint64_t counter = 1; counter <= 2; counter++) {
+        struct br_kv_past marks = br_kv_absence_attribute(BR_KV_HIDDEN | BR_KV_LEFT | BR_KV_ENDED, their_dot(counter));
+        begin_message(BR_KV_WRITE);
+        br_kv_write_tell(&out, &(struct br_kv_tell){0});
+        br_kv_write_item(&out,
+                         &(struct br_kv_write){.key = bruit_text(key_name(counter)),
+                                               .dot = their_dot(counter),
+                                               .hlc = counter,
+                                               .life = BR_KV_OWNED,
+                                               .owner = bruit_text(counter == 1 ? "stranger" : "n0"),
+                                               .past = &marks,
+                                               .past_count = 1},
+                         true);
+        say(1);
+    }
+    world_run(w, 10 * GRACE);
+    assert_true(held_count() == 2 && !shows(key_name(1)) && shows(key_name(2)));
+}
+
+static void test_a_value_for_an_owner_that_has_been_gone_for_a_grace_is_hidden_at_once(void **state)
+{
+    (void)state;
+    begin_without_lives(2);
+    world_run_until(w, lose(2) + GRACE + 5 * S);
+    tell_owned("n2", 1);
+    assert_true(held_count() == 1 && !shows(key_name(1)));
+    bring_back(2);
+    world_run(w, 100 * MS);
+    assert_true(shows(key_name(1)));
+}
+
+static void test_a_hidden_value_costs_one_write_of_the_disk_and_no_timer_until_its_delete(void **state)
 {
     (void)state;
     begin_without_lives(2);
     put_for("n2", "job");
-    bruit_time failure = lose(2);
-    br_kv_owners_fini(br_kv_of(engine)); /* the failure is told again, now that no entry can be made */
-    w->nodes[0].memory.fail_one_in = 1;
-    br_kv_owners_on_member(br_kv_of(engine), bruit_member_find(engine, bruit_text("n2")), BRUIT_CHANGE_FAILED);
-    w->nodes[0].memory.fail_one_in = 0;
-    assert_int_equal(owners()->count, 0);
-    world_run_until(w, failure + GRACE - 15 * MS);
-    assert_true(shows("job"));
-    world_run(w, 300 * MS);
-    assert_false(shows("job"));
+    world_run_until(w, lose(2) + GRACE + S);
+    uint64_t writes = disk_writes();
+    world_run(w, 10 * GRACE);
+    assert_int_equal(disk_writes(), writes);
+    assert_true(br_kv_owned_deadline(br_kv_of(engine)) == BRUIT_NEVER);
 }
 
-static void test_an_owner_without_values_costs_nothing_after_its_grace(void **state)
+static uint8_t ask_whether_settled(void)
 {
-    (void)state;
-    begin_without_lives(3);
-    world_run_until(w, lose(3) + 3 * GRACE);
-    assert_true(owners()->count == 0 && br_kv_owners_deadline(br_kv_of(engine)) == BRUIT_NEVER);
-    put_for("n2", "job");
-    world_run_until(w, lose(2) + 2 * GRACE);
-    assert_int_equal(owners()->count, 1);
-    kv_delete(w, 0, "job");
-    world_run(w, 61 * S);
-    assert_true(owners()->capacity == 0 && br_kv_owners_deadline(br_kv_of(engine)) == BRUIT_NEVER);
+    forget_heard();
+    begin_session(1, BR_KV_BRANCHES, 0, 0);
+    br_write_u64(&out, 0);
+    say(1);
+    struct heard *h = EXPECT_ONE(1, BR_KV_LEAVES);
+    (void)br_read_u32(&h->body);
+    return br_read_u8(&h->body);
 }
 
-static void test_the_grace_of_an_unknown_owner_runs_only_in_company(void **state)
+/* The puppets lack the trait, like members of release 0.4. */
+static void test_beside_older_stores_we_delete_an_earlier_life_once_our_name_is_ours(void **state)
 {
     (void)state;
-    begin_without_lives(1);
-    tell_owned("stranger", 1);
-    assert_turns_at(key_name(1), w->now + GRACE, false);
-    tell_owned("another", 2);
-    (void)lose(1);
-    world_run(w, 3 * GRACE);
-    assert_true(shows(key_name(2)));
+    w->config.watch = BRUIT_WATCH_ON;
+    w->config.push_pull_interval = 0;
+    begin(1);
+    hold_name(true);
+    receive_owned("n0", 1, br_kv_life_of_owner(br_kv_of(engine), bruit_text("n0")).number ^ 1);
+    world_settle(w, 0);
+    world_run(w, 10 * GRACE);
+    assert_true(held_count() == 1 && !shows(key_name(1)) && ask_whether_settled() == 0);
+    hold_name(false);
+    world_run(w, S);
+    assert_true(held_count() == 0 && ask_whether_settled() == 1);
 }
 
 int main(void)
@@ -491,25 +356,18 @@ int main(void)
         TEST(test_each_owner_has_a_grace_of_its_own),
         TEST(test_a_stall_begins_the_grace_anew_and_shows_no_hidden_value),
         TEST(test_only_a_stall_of_a_second_begins_the_grace_anew),
-        TEST(test_a_value_that_comes_after_the_end_begins_another_grace),
-        TEST(test_an_owner_that_is_back_is_asked_until_it_is_synced_and_then_gets_a_grace_to_delete),
-        TEST(test_the_wait_after_a_return_goes_on_after_a_stall_unless_that_has_lasted_a_grace),
-        TEST(test_an_owner_that_finds_an_old_value_late_takes_its_answer_back),
-        TEST(test_each_incomplete_owner_says_for_itself_that_it_is_settled),
         TEST(test_a_full_store_says_that_it_is_settled),
-        TEST(test_the_disk_learns_of_an_absence_whenever_it_has_doubled),
         TEST(test_the_program_hears_of_an_absence_only_when_it_hides_a_value),
         TEST(test_one_tick_hides_256_values),
         TEST(test_a_value_is_hidden_soon_after_a_shortage_of_memory),
-        TEST(test_a_shortage_of_memory_at_the_failure_hardly_prolongs_the_grace),
-        TEST(test_an_owner_without_values_costs_nothing_after_its_grace),
-        TEST(test_the_grace_of_an_unknown_owner_runs_only_in_company),
         TEST(test_a_value_for_a_life_that_has_left_a_grace_ago_never_shows_and_is_deleted),
         TEST(test_a_value_for_a_life_that_has_left_gets_the_rest_of_its_grace),
-        TEST(test_a_value_of_another_life_gets_a_whole_grace_beside_one_that_has_left),
-        TEST(test_late_values_of_a_life_that_has_left_are_deleted_a_grace_after_the_first_has_come),
-        TEST(test_no_value_prolongs_a_grace_that_a_predecessor_has_begun),
-        TEST(test_a_goodbye_on_the_disk_ends_only_the_values_of_its_life),
+        TEST(test_values_of_a_life_that_has_left_are_deleted_one_to_two_graces_after_they_hide),
+        TEST(test_a_goodbye_on_the_disk_deletes_only_the_values_of_its_life),
+        TEST(test_the_marks_of_a_peer_delete_nothing),
+        TEST(test_a_value_for_an_owner_that_has_been_gone_for_a_grace_is_hidden_at_once),
+        TEST(test_a_hidden_value_costs_one_write_of_the_disk_and_no_timer_until_its_delete),
+        TEST(test_beside_older_stores_we_delete_an_earlier_life_once_our_name_is_ours),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

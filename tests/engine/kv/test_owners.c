@@ -75,17 +75,6 @@ static void test_a_watch_hears_once_that_a_value_hides_and_once_that_it_is_back(
     world_free(w);
 }
 
-static void test_without_lives_a_value_is_back_after_another_grace(void **state)
-{
-    (void)state;
-    struct world *w = start_with_hidden_value(false);
-    heal(w);
-    assert_null(kv_get(w, 0, "job"));
-    world_run(w, 31 * S);
-    assert_true(kv_has(w, 0, "job", "x"));
-    world_free(w);
-}
-
 static void test_a_delete_ends_a_hidden_value_for_good(void **state)
 {
     (void)state;
@@ -102,9 +91,9 @@ static void test_a_delete_ends_a_hidden_value_for_good(void **state)
 static void test_a_new_life_brings_no_hidden_value_back(void **state)
 {
     (void)state;
-    for (unsigned kind = 0; kind < 4; kind++) {
-        struct world *w = start_with_value(kind & 1);
-        if (kind & 2)
+    for (int is_announced = 0; is_announced <= 1; is_announced++) {
+        struct world *w = start_with_value(true);
+        if (is_announced)
             assert_int_equal(bruit_announce_restart(w->nodes[OWNER].engine, w->now), 0);
         world_settle(w, OWNER);
         world_run(w, BRUIT_RESTART_LEAD);
@@ -115,7 +104,7 @@ static void test_a_new_life_brings_no_hidden_value_back(void **state)
         kv_restart(w, OWNER, 0);
         world_run(w, 60 * S);
         assert_int_equal(count_changes(w, 0, cursor), 0);
-        assert_int_equal(kv_stat(w, 0).keys, 0);
+        assert_null(kv_get(w, OWNER, "job"));
         world_free(w);
     }
 }
@@ -181,7 +170,11 @@ static void test_hidden_values_go_when_their_owner_is_forgotten(void **state)
 {
     (void)state;
     for (uint32_t node = 0; node <= 3; node += 3) {
-        struct world *w = start_with_hidden_value(true);
+        struct world *w = start_with_value(true);
+        if (node == 0)
+            shorten_memory(w, 0);
+        isolate_owner(w, true);
+        world_run(w, 50 * S);
         kv_start(w, world_add(w));
         shorten_memory(w, node);
         world_run(w, 250 * S);
@@ -190,46 +183,6 @@ static void test_hidden_values_go_when_their_owner_is_forgotten(void **state)
         assert_int_equal(kv_stat(w, 1).keys, 0);
         world_free(w);
     }
-}
-
-/* A count that a value brings along may span a return of its owner, which this process has not seen. */
-static void test_a_new_process_counts_the_last_eighth_itself(void **state)
-{
-    (void)state;
-    struct bruit_status_options options;
-    struct world *w = start_with_hidden_value(true);
-    bruit_status_options_default(&options);
-    options.reconnect_timeout = 1600 * S;
-    world_run(w, 2500 * S);
-    uint32_t node = world_add(w);
-    assert_int_equal(world_start(w, node), 0);
-    assert_int_equal(bruit_status_configure(w->nodes[node].engine, &options), 0);
-    assert_int_equal(world_join(w, node, 0), 0);
-    world_run(w, 190 * S);
-    assert_int_equal(kv_stat(w, 1).keys, 1);
-    world_run(w, 200 * S);
-    assert_int_equal(kv_stat(w, 1).keys, 0);
-    world_free(w);
-}
-
-/* So may the count of a member that has slept. It had 55 s left, and now has 200 s again. */
-static void test_a_member_that_has_slept_counts_the_last_eighth_again(void **state)
-{
-    (void)state;
-    struct bruit_status_options options;
-    struct world *w = start_with_hidden_value(true);
-    bruit_status_options_default(&options);
-    options.reconnect_timeout = 1600 * S;
-    assert_int_equal(bruit_status_configure(w->nodes[0].engine, &options), 0);
-    world_run(w, 1530 * S);
-    world_pause(w, 0);
-    world_run(w, 200 * S);
-    world_resume(w, 0);
-    world_run(w, 190 * S);
-    assert_int_equal(kv_stat(w, 1).keys, 1);
-    world_run(w, 240 * S);
-    assert_int_equal(kv_stat(w, 1).keys, 0);
-    world_free(w);
 }
 
 /* n3 sees the owner leave, and misses its next life. It returns while the owner is out of reach. */
@@ -293,7 +246,7 @@ static void test_a_failure_that_is_remembered_as_old_deletes_nothing(void **stat
     world_free(w);
 }
 
-/* n3 stays with the owner. n0 writes the key while it takes the owner for failed, so the value names no life. */
+/* n3 stays with the owner. n0 writes the key while it takes the owner for failed. */
 static void test_a_value_written_during_a_failure_shows_at_once_if_the_process_is_the_same(void **state)
 {
     (void)state;
@@ -355,37 +308,6 @@ static void restart_observer(struct world *w, uint32_t node, uint32_t seed_node,
     kv_restart(w, node, seed_node);
 }
 
-/* The wall clock of the new process gives the remembered failure any age. */
-static void test_a_grace_goes_on_after_a_restart_under_any_clock(void **state)
-{
-    (void)state;
-    for (unsigned kind = 0; kind < 4; kind++) {
-        struct world *w = start_with_failed_owner();
-        world_run(w, 14 * S);
-        restart_observer(w, 1, 0, true);
-        struct br_remembered other = {.name = bruit_text(w->nodes[0].name), .addr = w->nodes[0].addr};
-        assert_int_equal(br_remembered_add(w->nodes[1].engine, &other), 0);
-        remember_owner(w, kind & 1 ? 90 * S : 0, kind & 2 ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE);
-        world_run(w, 15 * S);
-        assert_true(kv_has(w, 1, "job", "x"));
-        world_run(w, 3 * S);
-        assert_null(kv_get(w, 1, "job"));
-        world_free(w);
-    }
-}
-
-static void test_a_member_that_crashes_again_and_again_still_hides_a_value(void **state)
-{
-    (void)state;
-    struct world *w = start_with_failed_owner();
-    for (unsigned i = 0; i < 6; i++) {
-        world_run(w, 12 * S);
-        restart_observer(w, 1, 0, false);
-    }
-    assert_null(kv_get(w, 1, "job"));
-    world_free(w);
-}
-
 /* n1 is the only member after its restart, so nobody can tell it of the leave again. */
 static void test_a_restart_does_not_forget_the_leave_of_an_owner(void **state)
 {
@@ -401,30 +323,6 @@ static void test_a_restart_does_not_forget_the_leave_of_an_owner(void **state)
         assert_null(kv_get(w, 1, "job"));
         world_run(w, 120 * S);
         assert_int_equal(kv_stat(w, 1).keys, 0);
-        world_free(w);
-    }
-}
-
-/* No process lasts for the 300 s after which an owner is forgotten. Members come back with their disk, or empty. */
-static void test_hidden_values_go_although_all_members_restart(void **state)
-{
-    (void)state;
-    for (int keeps_disk = 0; keeps_disk <= 1; keeps_disk++) {
-        struct world *w = start_with_failed_owner();
-        for (uint32_t turn = 0; turn < 10; turn++) {
-            uint32_t node = turn % 2;
-            world_run(w, 70 * S);
-            assert_true(turn > 3 || kv_stat(w, node).keys == 1);
-            world_kill(w, node);
-            if (keeps_disk) {
-                kv_restart(w, node, 1 - node);
-            } else {
-                assert_int_equal(world_start(w, node), 0);
-                assert_int_equal(world_join(w, node, 1 - node), 0);
-            }
-            shorten_memory(w, node);
-        }
-        assert_int_equal(kv_stat(w, 0).keys, 0);
         world_free(w);
     }
 }
@@ -457,21 +355,18 @@ static void test_a_successor_without_a_store_brings_no_value_back(void **state)
 static void test_a_successor_that_cannot_sync_brings_no_value_back(void **state)
 {
     (void)state;
-    for (int watches = 0; watches <= 1; watches++) {
-        struct bruit_kv_options options;
-        struct world *w = start_with_value(watches);
-        kill_owner_until_hidden(w);
-        uint64_t cursor = kv_stat(w, 0).change;
-        bruit_kv_options_default(&options);
-        options.sync_budget = 1;
-        assert_int_equal(world_start(w, OWNER), 0);
-        assert_int_equal(bruit_kv_configure(w->nodes[OWNER].engine, &options), 0);
-        assert_int_equal(world_join(w, OWNER, 0), 0);
-        world_run(w, 100 * S);
-        assert_int_equal(kv_stat(w, 0).keys, 1);
-        assert_int_equal(count_changes(w, 0, cursor), 0);
-        world_free(w);
-    }
+    struct bruit_kv_options options;
+    struct world *w = start_with_value(true);
+    kill_owner_until_hidden(w);
+    uint64_t cursor = kv_stat(w, 0).change;
+    bruit_kv_options_default(&options);
+    options.sync_budget = 1;
+    assert_int_equal(world_start(w, OWNER), 0);
+    assert_int_equal(bruit_kv_configure(w->nodes[OWNER].engine, &options), 0);
+    assert_int_equal(world_join(w, OWNER, 0), 0);
+    world_run(w, 100 * S);
+    assert_int_equal(count_changes(w, 0, cursor), 0);
+    world_free(w);
 }
 
 static void put_for_owner(struct world *w, uint32_t writer, const char *key)
@@ -636,25 +531,108 @@ static void test_a_quick_successor_without_a_store_ends_the_values(void **state)
     }
 }
 
+static void test_without_lives_a_value_is_back_with_its_owner(void **state)
+{
+    (void)state;
+    struct world *w = start_with_hidden_value(false);
+    heal(w);
+    world_run(w, S);
+    assert_true(kv_has(w, 0, "job", "x"));
+    world_free(w);
+}
+
+/* A pause may be a jump of the clock. n0 had 55 s left. */
+static void test_a_long_stall_begins_the_time_until_a_delete_anew(void **state)
+{
+    (void)state;
+    struct world *w = start_with_value(true);
+    shorten_memory(w, 0);
+    isolate_owner(w, true);
+    world_run(w, 280 * S);
+    world_pause(w, 0);
+    world_run(w, 200 * S);
+    world_resume(w, 0);
+    world_run(w, 295 * S);
+    assert_int_equal(kv_stat(w, 1).keys, 1);
+    world_run(w, 40 * S);
+    assert_int_equal(kv_stat(w, 1).keys, 0);
+    world_free(w);
+}
+
+static void test_a_restart_shows_no_hidden_value_again(void **state)
+{
+    (void)state;
+    struct world *w = start_with_failed_owner();
+    world_run(w, 31 * S);
+    restart_observer(w, 1, 0, false);
+    for (unsigned i = 0; i < 100; i++) {
+        assert_null(kv_get(w, 1, "job"));
+        world_run(w, 500 * MS);
+    }
+    world_free(w);
+}
+
+static void isolate_reader(struct world *w, bool is_cut)
+{
+    world_cut(w, 0, 1, is_cut);
+    world_cut(w, 0, OWNER, is_cut);
+}
+
+static void test_a_minority_hides_a_value_and_deletes_it_neither_by_time_nor_by_force_leave(void **state)
+{
+    (void)state;
+    struct world *w = start_with_value(true);
+    uint32_t request;
+    shorten_memory(w, 0);
+    isolate_reader(w, true);
+    world_run(w, 40 * S);
+    assert_null(kv_get(w, 0, "job"));
+    world_run(w, 1200 * S);
+    struct bruit_bytes owner = bruit_text(w->nodes[OWNER].name);
+    assert_int_equal(bruit_force_leave(w->nodes[0].engine, owner, false, &request, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, 100 * S);
+    assert_int_equal(kv_stat(w, 0).keys, 1);
+    isolate_reader(w, false);
+    world_run(w, 120 * S);
+    for (uint32_t node = 0; node <= OWNER; node++)
+        assert_true(kv_has(w, node, "job", "x"));
+    world_free(w);
+}
+
+/* The time of n0 is over long before it meets n1 again. The owner follows within the minute. */
+static void test_a_delete_waits_for_a_minute_after_a_partition(void **state)
+{
+    (void)state;
+    struct world *w = start_with_value(true);
+    shorten_memory(w, 0);
+    isolate_owner(w, true);
+    world_run(w, 60 * S);
+    world_cut(w, 0, 1, true);
+    world_run(w, 600 * S);
+    world_cut(w, 0, 1, false);
+    while (bruit_is_cut_off(w->nodes[0].engine))
+        world_run(w, 100 * MS);
+    world_run(w, 59 * S);
+    assert_int_equal(kv_stat(w, 0).keys, 1);
+    world_run(w, 60 * S);
+    assert_int_equal(kv_stat(w, 0).keys, 0);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_watch_hears_once_that_a_value_hides_and_once_that_it_is_back),
-        cmocka_unit_test(test_without_lives_a_value_is_back_after_another_grace),
         cmocka_unit_test(test_a_delete_ends_a_hidden_value_for_good),
         cmocka_unit_test(test_a_new_life_brings_no_hidden_value_back),
         cmocka_unit_test(test_a_force_leave_frees_the_room_of_hidden_values),
         cmocka_unit_test(test_a_force_leave_deletes_a_value_when_the_disk_has_room_again),
         cmocka_unit_test(test_hidden_values_go_when_their_owner_is_forgotten),
-        cmocka_unit_test(test_a_new_process_counts_the_last_eighth_itself),
-        cmocka_unit_test(test_a_member_that_has_slept_counts_the_last_eighth_again),
         cmocka_unit_test(test_an_old_leave_deletes_no_value_of_the_next_life),
         cmocka_unit_test(test_a_failure_that_is_remembered_as_old_deletes_nothing),
         cmocka_unit_test(test_a_value_written_during_a_failure_shows_at_once_if_the_process_is_the_same),
-        cmocka_unit_test(test_a_grace_goes_on_after_a_restart_under_any_clock),
-        cmocka_unit_test(test_a_member_that_crashes_again_and_again_still_hides_a_value),
         cmocka_unit_test(test_a_restart_does_not_forget_the_leave_of_an_owner),
-        cmocka_unit_test(test_hidden_values_go_although_all_members_restart),
         cmocka_unit_test(test_a_successor_without_a_store_brings_no_value_back),
         cmocka_unit_test(test_a_successor_that_cannot_sync_brings_no_value_back),
         cmocka_unit_test(test_a_value_that_is_written_after_a_leave_ends_with_the_others),
@@ -664,6 +642,11 @@ int main(void)
         cmocka_unit_test(test_a_minority_hides_the_value_of_a_removed_owner_that_it_no_longer_lists),
         cmocka_unit_test(test_an_early_force_leave_only_hides),
         cmocka_unit_test(test_a_quick_successor_without_a_store_ends_the_values),
+        cmocka_unit_test(test_without_lives_a_value_is_back_with_its_owner),
+        cmocka_unit_test(test_a_long_stall_begins_the_time_until_a_delete_anew),
+        cmocka_unit_test(test_a_restart_shows_no_hidden_value_again),
+        cmocka_unit_test(test_a_minority_hides_a_value_and_deletes_it_neither_by_time_nor_by_force_leave),
+        cmocka_unit_test(test_a_delete_waits_for_a_minute_after_a_partition),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -182,13 +182,13 @@ static void test_records_of_dots_leave_out_the_number_of_the_lives(void **state)
     begin_with_dots_up_to(BR_KV_LIVES_RECORD - 1);
     hand_empty_delete(2);
     w->nodes[0].memory.fail_above = 0;
-    assert_int_equal(bruit_announce_restart(engine, w->now), 0);
-    world_settle(w, 0);
+    world_run(w, S);
+    assert_null(find_record(name_of_dots(BR_KV_LIVES_RECORD)));
     restart();
     assert_true(has_seen((struct br_kv_dot){1, 2}));
 }
 
-static void test_a_context_does_not_replace_the_record_of_the_lives(void **state)
+static void test_the_next_context_deletes_the_earlier_lives_of_release_0_4(void **state)
 {
     (void)state;
     begin_with_dots_up_to(BR_KV_LIVES_RECORD + 1);
@@ -199,7 +199,7 @@ static void test_a_context_does_not_replace_the_record_of_the_lives(void **state
     w->nodes[0].memory.fail_above = 0;
     restart();
     kv_put(w, 0, "key", "value");
-    assert_true(is_recorded("c") && count_records('d') == 1 && find_record(name_of_dots(BR_KV_LIVES_RECORD)) != NULL);
+    assert_true(is_recorded("c") && count_records('d') == 0);
 }
 
 static void test_a_disk_whose_numbers_of_dots_are_used_up_recovers(void **state)
@@ -248,7 +248,7 @@ int main(void)
         TEST(test_a_key_that_goes_during_a_recovery_leaves_the_disk_although_that_fails_again),
         TEST(test_an_archived_actor_is_unlisted_when_a_busy_or_failed_disk_has_caught_up),
         TEST(test_records_of_dots_leave_out_the_number_of_the_lives),
-        TEST(test_a_context_does_not_replace_the_record_of_the_lives),
+        TEST(test_the_next_context_deletes_the_earlier_lives_of_release_0_4),
         TEST(test_a_disk_whose_numbers_of_dots_are_used_up_recovers),
         TEST(test_a_bucket_of_the_archive_is_loaded_up_to_its_last_byte),
     };

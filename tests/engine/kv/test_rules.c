@@ -1119,15 +1119,13 @@ static void test_the_values_of_an_owner_that_is_gone_are_hidden_and_then_removed
     assert_int_equal(removed_by(due + 30 * S + 20 * MS), MORTALS);
 }
 
-static void test_an_unknown_owner_counts_as_gone_after_the_grace(void **state)
+static void test_the_values_of_an_unknown_owner_are_hidden_and_kept(void **state)
 {
     (void)state;
     options.owner_grace = 10 * S;
     begin(1);
     push_mortals("nobody");
-    world_run(w, 9900 * MS);
-    assert_non_null(kv_get(w, 0, key_name(1)));
-    world_run(w, 200 * MS);
+    world_run(w, options.owner_grace);
     assert_null(kv_get(w, 0, key_name(1)));
     assert_int_equal(removed_by(w->now + 100 * S), 0);
 }
@@ -1284,7 +1282,7 @@ int main(void)
         TEST(test_a_stale_store_stays_so_until_it_meets_a_current_one),
         TEST(test_an_expired_value_is_removed_by_its_first_peer_and_later_by_anybody),
         TEST(test_the_values_of_an_owner_that_is_gone_are_hidden_and_then_removed_in_turns),
-        TEST(test_an_unknown_owner_counts_as_gone_after_the_grace),
+        TEST(test_the_values_of_an_unknown_owner_are_hidden_and_kept),
         TEST(test_the_notice_of_a_full_member_is_passed_on_and_expires),
         TEST(test_a_full_member_says_so_every_ten_seconds_until_a_comparison_is_complete),
         TEST(test_a_wrong_clock_is_named_and_asked_about_until_it_is_right),

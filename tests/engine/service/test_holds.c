@@ -59,14 +59,6 @@ static void assert_count_stays(uint32_t node, int count, bruit_time duration)
     assert_int_equal(count_passing(node), count);
 }
 
-static uint32_t life_of_n2_at(uint32_t node)
-{
-    const struct bruit_engine *engine = w->nodes[node].engine;
-    struct bruit_member member;
-    assert_int_equal(bruit_member_get(engine, bruit_member_find(engine, bruit_text("n2")), &member), 0);
-    return member.life;
-}
-
 static void stop_n2_for_a_restart(void)
 {
     assert_int_equal(bruit_announce_restart(w->nodes[2].engine, w->now), 0);
@@ -189,22 +181,6 @@ static void test_it_stays_critical_at_a_reader_that_starts_with_the_holder(void 
     expect_all_to_pass_after_a_put();
 }
 
-/* n1 sleeps through the failure, and so offers the successor the life that has ended. */
-static void let_n2_continue_its_life_after_an_outage(void)
-{
-    uint32_t life = life_of_n2_at(0);
-    stop_n2_for_a_restart();
-    world_pause(w, 1);
-    for (uint32_t node = 0; node < w->count; node++)
-        world_cut(w, 1, node, node != 1);
-    await_outage();
-    for (uint32_t node = 0; node < w->count; node++)
-        world_cut(w, 1, node, false);
-    world_resume(w, 1);
-    start_n2_with_a_hold(1);
-    assert_int_equal(life_of_n2_at(0), life);
-}
-
 /* n0 has failed n2 behind a cut, so its word is outdated when it reaches the reader. */
 static void test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_out(void **state)
 {
@@ -219,15 +195,6 @@ static void test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_ou
     assert_count_stays(reader, 1, S);
     assert_int_equal(world_join(w, reader, 0), 0);
     assert_count_stays(reader, 1, 2 * S);
-}
-
-static void test_the_held_records_of_a_continued_life_count_within_3_seconds(void **state)
-{
-    (void)state;
-    let_n2_continue_its_life_after_an_outage();
-    world_run(w, 3 * S);
-    assert_int_equal(count_passing(0), 1);
-    expect_at_new_readers(1);
 }
 
 /* The largest service that fits has no room for the life. */
@@ -294,7 +261,6 @@ int main(void)
         TEST(test_it_stays_critical_at_a_reader_that_has_expected_no_join),
         TEST(test_it_stays_critical_at_a_reader_that_starts_with_the_holder),
         TEST(test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_out),
-        TEST(test_the_held_records_of_a_continued_life_count_within_3_seconds),
         TEST(test_a_failure_during_a_hold_does_not_make_new_records_old),
         TEST(test_held_records_stay_critical_if_their_member_returns_into_a_minority),
     };

@@ -242,15 +242,14 @@ static void test_a_goodbye_is_remembered_for_its_life_after_the_view_has_forgott
     say_life("a", 1, LIFE);
     say_life("b", 1, LIFE);
     assert_int_equal(bruit_member_get(engine, bruit_member_find(engine, bruit_text("a")), &member), 0);
-    bruit_time left_at = w->now;
     say_goodbye("a", LIFE);
     say_goodbye("b", 0);
     world_run(w, 60 * S);
     assert_int_equal(bruit_member_count(engine), 1);
-    assert_int_equal(br_status_goodbye_time(engine, bruit_text("a"), member.life), left_at);
-    assert_int_equal(br_status_goodbye_time(engine, bruit_text("a"), member.life + 256), BRUIT_NEVER);
-    assert_int_equal(br_status_goodbye_time(engine, bruit_text("b"), member.life), BRUIT_NEVER);
-    assert_int_equal(br_status_goodbye_time(engine, bruit_text("nobody"), member.life), BRUIT_NEVER);
+    assert_true(br_status_has_said_goodbye(engine, bruit_text("a"), member.life));
+    assert_false(br_status_has_said_goodbye(engine, bruit_text("a"), member.life + 256));
+    assert_false(br_status_has_said_goodbye(engine, bruit_text("b"), member.life));
+    assert_false(br_status_has_said_goodbye(engine, bruit_text("nobody"), member.life));
 }
 
 static void test_a_prune_of_a_member_that_leaves_outlasts_its_goodbye_but_not_its_return(void **state)

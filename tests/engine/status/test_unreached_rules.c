@@ -35,10 +35,9 @@ static void test_a_name_is_contested_until_there_is_a_majority_against_its_forme
     (void)state;
     begin("abcd");
     say_failed("abcd", 1);
-    assert_true(br_status_may_lose_name(engine));
     say_alive("b", 2);
     say_replaced("a", 2);
-    assert_false(bruit_is_cut_off(engine) || br_status_may_lose_name(engine));
+    assert_false(bruit_is_cut_off(engine));
     world_run(w, 20 * S);
     assert_true(is_contested("a") && !is_contested("b") && !is_contested("c") && !is_contested("nobody"));
     struct strings list = unreached();
@@ -151,20 +150,15 @@ static void test_silent_members_count_for_a_rival_only_as_far_as_they_have_count
 
 static void test_a_sync_tells_of_a_rival_of_another_name_or_of_ours(void **state)
 {
-    struct strings list = {0};
     (void)state;
     begin("ab");
     say_failed("b", 1);
     tell("a", "ab", lost);
-    assert_false(is_contested("a") || is_contested("b") || br_status_may_lose_name(engine));
+    assert_false(is_contested("a") || is_contested("b"));
     tell("a", "a", contested);
-    assert_true(is_contested("a") && !br_status_may_lose_name(engine));
-    add_string(&list, bruit_text("a"));
-    add_record(&list, "n0", lost);
-    (void)sync_key(peer, "Unreached", &list);
-    assert_true(br_status_may_lose_name(engine));
+    assert_true(is_contested("a"));
     say_alive("b", 2);
-    assert_false(is_contested("a") || br_status_may_lose_name(engine));
+    assert_false(is_contested("a"));
 }
 
 /* We leave beside "a", and have lost b and c, which return at once. Returns whether a leave intent goes out. */
@@ -282,9 +276,9 @@ static void test_members_that_a_restarted_sender_only_presumes_lost_are_in_doubt
     tell("a", "xyz", presumed);
     world_run(w, MS);
     assert_true(total() == 2 && !bruit_is_cut_off(engine));
-    assert_true(is_in_doubt("x") && br_status_may_lose_name(engine));
+    assert_true(is_in_doubt("x"));
     say_alive("xyz", 1);
-    assert_false(br_status_may_lose_name(engine));
+    assert_false(is_in_doubt("x"));
 }
 
 /* An agent that is among its own seeds gets such a list from itself at each restart. */
@@ -300,7 +294,7 @@ static void test_a_doubt_does_not_return_when_the_strangers_have_come_and_gone(v
     world_run(w, MS);
     for (const char *name = "axyz"; *name != 0; name++)
         say_crashed((char[]){*name, 0});
-    assert_false(br_status_may_lose_name(engine));
+    assert_false(is_in_doubt("x"));
 }
 
 static void test_damaged_records_of_a_list_are_skipped(void **state)

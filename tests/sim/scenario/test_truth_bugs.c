@@ -50,14 +50,12 @@ enum bug {
     CUTS_VALUES,         /* a read lacks the last byte of the value */
     EXPIRES_EARLY,       /* a read lacks a value in the last 40 s of its time */
     NEVER_REVEALS,       /* a hidden value stays so when its owner is back */
-    DOUBTS_NOTHING,      /* a minority's verdict about an owner ends its values */
-    CLAIMS_THE_NAME,     /* a replacement in a minority takes the name for its own */
-    HIDES_AT_START,      /* a start hides the values whose grace had begun, as if the downtime counted */
+    FORGETS_EARLY,       /* a hidden value is deleted long before reconnect_timeout */
+    SUCCESSOR_DELETES,   /* a new process deletes what its name owns, although all readers filter */
     OPENING_USES_UP,     /* a process uses an announced restart up before it serves */
     ONLY_SYNC_USES_UP,   /* or not yet when it writes a value that it owns */
     KEEPS_EARLIER_LIFE,  /* a new process keeps the values that its crashed predecessor has owned */
     IGNORES_ITS_NOTE,    /* it does not read on its disk that its predecessor has announced the restart */
-    COUNTS_ITS_SLEEP,    /* the time of a pause counts towards the grace of a failed owner */
     STALE_IS_CRITICAL,   /* a stale read shows the services behind a cut as critical */
     TRUSTS_OLD_RECORDS,  /* a cut makes the service of an ended process pass again for stale reads */
     VERDICT_DELETES,     /* the store takes a failed owner for one that has left */
@@ -205,32 +203,26 @@ PLANT(const struct bruit_instance *, bruit_service_find, struct bruit_engine *en
     return &wrong;
 }
 
-PLANT(void, br_kv_expiry_end_own, struct br_kv *kv, uint32_t sibling)
+PLANT(void, br_kv_owned_on_write, struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
 {
     if (planted_bug != KEEPS_EARLIER_LIFE)
-        __real_br_kv_expiry_end_own(kv, sibling);
+        __real_br_kv_owned_on_write(kv, write, is_fresh);
 }
 
-PLANT(int, br_kv_lives_load, struct br_kv *kv, struct bruit_bytes value)
+PLANT(int, br_kv_owned_load, struct br_kv *kv, struct bruit_bytes value)
 {
-    return planted_bug == IGNORES_ITS_NOTE ? 0 : __real_br_kv_lives_load(kv, value);
+    return planted_bug == IGNORES_ITS_NOTE ? 0 : __real_br_kv_owned_load(kv, value);
 }
 
-PLANT(void, br_kv_owners_on_stall, struct br_kv *kv)
+PLANT(bruit_time, br_kv_owned_deadline, const struct br_kv *kv)
 {
-    if (planted_bug != COUNTS_ITS_SLEEP)
-        __real_br_kv_owners_on_stall(kv);
+    return planted_bug == NEVER_EXPIRES ? BRUIT_NEVER : __real_br_kv_owned_deadline(kv);
 }
 
-PLANT(bruit_time, br_kv_owners_deadline, const struct br_kv *kv)
-{
-    return planted_bug == NEVER_EXPIRES ? BRUIT_NEVER : __real_br_kv_owners_deadline(kv);
-}
-
-PLANT(void, br_kv_owners_tick, struct br_kv *kv)
+PLANT(void, br_kv_owned_tick, struct br_kv *kv)
 {
     if (planted_bug != NEVER_EXPIRES)
-        __real_br_kv_owners_tick(kv);
+        __real_br_kv_owned_tick(kv);
 }
 
 PLANT(uint32_t, br_host_goodbye_life, const struct bruit_host *host, bruit_node node)
@@ -238,29 +230,30 @@ PLANT(uint32_t, br_host_goodbye_life, const struct bruit_host *host, bruit_node 
     return planted_bug == VERDICT_DELETES ? br_host_life(host, node) : __real_br_host_goodbye_life(host, node);
 }
 
-PLANT(void, br_kv_owners_start, struct br_kv *kv)
+PLANT(bruit_time, br_kv_forgetting_time, const struct br_kv *kv)
 {
-    for (uint32_t slot = 0; slot < kv->store.siblings.used && planted_bug == HIDES_AT_START; slot++) {
-        const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, slot);
-        if (value->key != BR_KV_NONE && br_kv_sibling_absence(value) != 0)
-            assert_true(br_kv_set_absence(kv, slot, BR_KV_HIDDEN));
-    }
+    return planted_bug == FORGETS_EARLY ? 30 * BRUIT_SECOND : __real_br_kv_forgetting_time(kv);
+}
+
+PLANT(bool, br_host_runs_0_4, const struct bruit_host *host, bruit_node node)
+{
+    return planted_bug != SUCCESSOR_DELETES && __real_br_host_runs_0_4(host, node);
+}
+
+PLANT(void, br_kv_owned_start, struct br_kv *kv)
+{
     if (planted_bug == HIDES_EARLY || planted_bug == HIDES_LATE)
         kv->options.owner_grace = (planted_bug == HIDES_EARLY ? 27 : 33) * BRUIT_SECOND;
-    __real_br_kv_owners_start(kv);
-}
-
-PLANT(void, br_kv_lives_on_serving, struct br_kv *kv)
-{
-    if (planted_bug != ONLY_SYNC_USES_UP || !kv->catchup.is_awaited)
-        __real_br_kv_lives_on_serving(kv);
-}
-
-PLANT(void, br_kv_lives_start, struct br_kv *kv)
-{
-    __real_br_kv_lives_start(kv);
+    kv->owned.is_continued |= planted_bug == KEEPS_EARLIER_LIFE;
+    __real_br_kv_owned_start(kv);
     if (planted_bug == OPENING_USES_UP)
-        br_kv_lives_on_serving(kv);
+        br_kv_owned_on_serving(kv);
+}
+
+PLANT(void, br_kv_owned_on_serving, struct br_kv *kv)
+{
+    if (planted_bug != ONLY_SYNC_USES_UP)
+        __real_br_kv_owned_on_serving(kv);
 }
 
 PLANT(int, br_native_kv_get, const struct bruit_engine *engine, struct bruit_bytes key, uint32_t sibling,
@@ -276,22 +269,7 @@ PLANT(int, br_native_kv_get, const struct bruit_engine *engine, struct bruit_byt
 
 PLANT(int, br_kv_store_reveal, struct br_kv_store *s, uint32_t sibling)
 {
-    return planted_bug == NEVER_REVEALS ? 0 : __real_br_kv_store_reveal(s, sibling);
-}
-
-PLANT(bool, bruit_status_is_in_doubt, const struct bruit_engine *engine, struct bruit_bytes name)
-{
-    return planted_bug != DOUBTS_NOTHING && __real_bruit_status_is_in_doubt(engine, name);
-}
-
-PLANT(bool, br_status_may_lose_name, const struct bruit_engine *engine)
-{
-    return planted_bug != CLAIMS_THE_NAME && __real_br_status_may_lose_name(engine);
-}
-
-PLANT(bruit_time, br_host_rival_heard_at, const struct bruit_host *host)
-{
-    return planted_bug == CLAIMS_THE_NAME ? 0 : __real_br_host_rival_heard_at(host);
+    return planted_bug == NEVER_REVEALS ? BRUIT_ENOMEM : __real_br_kv_store_reveal(s, sibling);
 }
 
 PLANT(void, br_kv_hand_over, void *self, struct bruit_handover *out)
@@ -389,26 +367,20 @@ static const struct proof proofs[] = {
     {SPARES_DEAD_HOSTS, "outage", "for 30s\nat 12s freeze n0\nat 12s kill n0"},
     {RENEWS_TTL, "lifetimes", "for 80s\nat 5s put n1 session x ttl 1m\nat 40s restart n0 without state\n"
                               "at 50s kill n1"},
-    {HIDES_EARLY, "keys", "for 50s\nat 5s put n1 lease x owned\nat 12s kill n1"},
+    {HIDES_EARLY, "lifetimes", "for 50s\nat 5s put n1 lease x owned\nat 12s kill n1"},
     {HIDES_LATE, "lifetimes", "for 50s\nat 5s put n1 lease x owned\nat 12s kill n1"},
     {SERVES_THE_DEAD, "outage", "at 12s kill n0"},
     /* Without watching a restart has no grace, so the second after the verdict is too late. */
     {SERVES_THE_DEAD, "outage", "watch off\nfor 20s\nat 12s stop n0"},
     {NEVER_RENEWS, "renewal", "at 12s restart n0 after 10s"},
-    {DOUBTS_NOTHING, "keys", "at 5s put n1 lease x owned\nat 12s partition n0 for 70s"},
-    {CLAIMS_THE_NAME, "keys", "nodes 5\nfor 130s\nat 5s put n1 lease x owned\nat 9s clone n1\nat 70s kill n5\n"
-                              "at 10s partition n0,n5 for 65s\nat 25s restart n5 without state join n0"},
     {CUTS_VALUES, "keys", "for 10s\nat 5s put n1 colour red\nat 6s put n2 colour blue"},
     /* A wrong clock excuses only as much as it has gained since the write, or since the owner was lost. */
     {EXPIRES_EARLY, "keys", SESSION "at 6s clock n2 back 1ms\nat 7s clock n2 drift 1%\nat 1h clock n2 forward 1h"},
     {EXPIRES_EARLY, "keys", SESSION "at 1s clock n2 forward 1h\nat 6s clock n0 forward 10s"},
     {EXPIRES_EARLY, "keys", SESSION "at 6s wall n2 ahead 1h\nat 8s wall n0 ahead 10s\nat 9s restart n0"},
-    {HIDES_AT_START, "keys", "at 1s clock n2 forward 1m\nat 5s put n1 lease x owned\nat 12s kill n1\n"
-                             "at 18s stop n0\nat 80s restart n0"},
-    {NEVER_REVEALS, "keys", "at 5s put n1 lease x owned\nat 12s partition n1 for 45s"},
+    {NEVER_REVEALS, "lifetimes", "at 5s put n1 lease x owned\nat 12s partition n1 for 45s"},
     {NEVER_EXPIRES, "lifetimes", "at 5s put n1 lease x owned\nat 12s kill n1"},
-    {HIDES_AT_START, "keys", "at 5s put n1 lease x owned\nat 12s kill n1\nat 18s stop n0\nat 80s restart n0"},
-    {OPENING_USES_UP, "keys", "at 5s put n1 lease x owned\nat 12s stop n1\nat 13s partition n1 for 6s\n"
+    {OPENING_USES_UP, "lifetimes", "at 5s put n1 lease x owned\nat 12s stop n1\nat 13s partition n1 for 6s\n"
                               "at 14s restart n1\nat 17s restart n1 after 4s"},
     {ONLY_SYNC_USES_UP, "lifetimes", "at 5s put n1 lease x owned\nat 12s stop n1\nat 13s partition n1 for 6s\n"
                                      "at 14s restart n1\nat 15s put n1 other y owned\nat 17s restart n1 after 4s"},
@@ -418,14 +390,17 @@ static const struct proof proofs[] = {
     {KEEPS_EARLIER_LIFE, "lifetimes", "node n2 like 0.2\nat 5s put n2 lease x owned by n1\nat 12s restart n1 alone"},
     {KEEPS_EARLIER_LIFE, "lifetimes", "node n2 like 0.2\nat 5s put n2 lease x owned by n1\n"
                                       "at 12s restart n1 without state"},
-    {IGNORES_ITS_NOTE, "keys", "at 5s put n1 lease x owned\nat 12s stop n1\nat 14s restart n1"},
-    {COUNTS_ITS_SLEEP, "keys", "nodes 5\nat 5s put n1 lease x owned\nat 12s partition n1 for 100s\n"
-                               "at 20s pause n0 for 25s"},
+    {IGNORES_ITS_NOTE, "lifetimes", "at 5s put n1 lease x owned\nat 12s stop n1\nat 14s restart n1"},
     {STALE_IS_CRITICAL, "answers", "at 12s partition n0 for 30s"},
     {TRUSTS_OLD_RECORDS, "outage", "at 12s kill n0\nat 30s partition n1 for 30s"},
-    {VERDICT_DELETES, "keys", "at 5s put n1 lease x owned\nat 12s partition n1 for 140s"},
+    {FORGETS_EARLY, "lifetimes", "at 5s put n1 lease x owned\nat 12s partition n1 for 140s"},
+    {SUCCESSOR_DELETES, "lifetimes", "at 5s put n0 lease x owned by n1\nat 12s restart n1"},
+    {SUCCESSOR_DELETES, "lifetimes", "at 5s put n0 lease x owned by n1\nat 9s clone n1\n"
+                                     "at 10s partition n1 for 150s\nat 60s restart n3 without state"},
+    {VERDICT_DELETES, "lifetimes", "at 5s put n1 lease x owned\nat 12s partition n1 for 140s"},
     /* A force-leave deletes only what is hidden already. */
-    {NEVER_REVEALS, "keys", "at 5s put n1 lease x owned\nat 12s partition n1 for 60s\nat 20s force-leave n1 by n0"},
+    {NEVER_REVEALS, "lifetimes", "at 5s put n1 lease x owned\nat 12s partition n1 for 60s\n"
+                                 "at 20s force-leave n1 by n0"},
     {STOPS_AT_ONCE, "handover", "at 11s bandwidth n0 10kB\nat 12s publish n0 rules 50kB\n"
                                     "at 12200ms put n0 colour red\nat 12200ms stop n0"},
     {FORGETS_ITS_DUTY, "handover",

@@ -106,7 +106,7 @@ int __real_br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling);
 int __wrap_br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling);
 int __wrap_br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling)
 {
-    return bug == STAYS_HIDDEN ? 0 : __real_br_kv_store_reveal(s, sibling);
+    return bug == STAYS_HIDDEN ? BRUIT_ENOMEM : __real_br_kv_store_reveal(s, sibling);
 }
 
 int __real_br_native_kv_done_read(const struct bruit_event *event, struct bruit_kv_done *out);

@@ -5,7 +5,7 @@
  *     d NN      dots in the context that no record of a key shows any more (NN counts from one c to the next)
  *     c         the listed actors of the context; all earlier d are deleted
  *     w NN      a bucket of the archive; it is written before a c that no longer lists its actors
- *     f, o, r   notes of the module (module/kv/upgrade.c and lives.c)
+ *     f, o, r   notes of the module (module/kv/upgrade.c and owned.c)
  *
  * If the context contains a write that no record shows, the write was replaced or deleted. So the context must never
  * be written before the keys: first the key is written, then a context that contains it. If the new record of a key
@@ -15,7 +15,7 @@
  *
  * A record d without dots is the *mark* of an incomplete store. Release 0.3 refuses a record with a new name, but loads
  * this one, and deletes it with its next c. The mark of a store that lacked room has one dot, of the actor of
- * attributes, whose counter is the limit. The record d BR_KV_LIVES_RECORD has lives as such dots, for the same reason.
+ * attributes, whose counter is the limit. Release 0.4 has lives as such dots in the record d BR_KV_LIVES_RECORD.
  * A complete store whose member is the last of its cluster has such a mark with the counter BR_KV_MARK_LAST.
  *
  * module/kv/load.c reads the records, and outage.c handles disk errors.
@@ -43,7 +43,7 @@ void br_kv_disk_init(struct br_kv_disk *disk, struct bruit_host *host, struct br
                                 .clock = clock,
                                 .state =
                                     bruit_host_config(host)->has_store ? BR_KV_DISK_WORKING : BR_KV_DISK_NONE,
-                                .lives_due_at = BRUIT_NEVER,
+                                .restart_due_at = BRUIT_NEVER,
                                 .try_at = BRUIT_NEVER};
     br_ring_init(&disk->removals, disk->alloc, sizeof(struct br_kv_removal), REMOVALS_MAX);
 }
@@ -183,29 +183,15 @@ static uint32_t next_delta(const struct br_kv_disk *disk)
 }
 
 /* A process that has announced its restart ends long before the next test of its disk. */
-#define LIVES_RETRY (10 * BRUIT_MILLISECOND)
+#define RESTART_RETRY (10 * BRUIT_MILLISECOND)
 
-static void queue_despite_outage(struct br_kv_disk *disk, struct bruit_bytes key, struct bruit_bytes value)
+void br_kv_disk_save_restart(struct br_kv_disk *disk, struct bruit_bytes value)
 {
+    struct bruit_bytes key = br_bytes_text("r");
     if (disk->state != BR_KV_DISK_FAILED)
         queue_op(disk, key, value);
     else if (bruit_host_store(disk->host, key, value, &disk->token) != 0)
-        disk->lives_due_at = br_time_add(bruit_host_now(disk->host), LIVES_RETRY);
-}
-
-void br_kv_disk_save_lives(struct br_kv_disk *disk, const uint32_t *lives, uint32_t count, struct bruit_bytes restart)
-{
-    BR_ASSERT(count <= BR_KV_SIBLINGS_MAX);
-    uint8_t key[3], bytes[1 + 20 * BR_KV_SIBLINGS_MAX];
-    struct br_writer w;
-    br_writer_init(&w, bytes, sizeof bytes);
-    br_write_u8(&w, BR_KV_VERSION);
-    for (uint32_t i = 0; i < count; i++)
-        br_kv_write_dot(&w, (struct br_kv_dot){BR_KV_ATTRIBUTE_ACTOR, lives[i]});
-    BR_ASSERT(!w.failed);
-    disk->has_lives = count > 0;
-    queue_despite_outage(disk, delta_key(key, BR_KV_LIVES_RECORD), count > 0 ? br_writer_bytes(&w) : br_bytes(NULL, 0));
-    queue_despite_outage(disk, br_bytes_text("r"), restart);
+        disk->restart_due_at = br_time_add(bruit_host_now(disk->host), RESTART_RETRY);
 }
 
 #define MARK_SIZE_MAX 11
@@ -236,8 +222,7 @@ void br_kv_disk_save_context(struct br_kv_disk *disk)
     if (kept > 0) /* before the old mark goes */
         queue_op(disk, delta_key(key, 0), write_mark(disk->is_marked ? disk->marked_limit : BR_KV_MARK_LAST, mark));
     while (disk->deltas > kept)
-        if (--disk->deltas != BR_KV_LIVES_RECORD || !disk->has_lives)
-            queue_op(disk, delta_key(key, disk->deltas), br_bytes(NULL, 0));
+        queue_op(disk, delta_key(key, --disk->deltas), br_bytes(NULL, 0));
     disk->deltas = kept;
 }
 

@@ -246,7 +246,7 @@ static void on_search_news(void *self, enum br_search_news news)
 static bool is_alone_with_keys(const void *self, bool has_dialled)
 {
     const struct br_kv *kv = self;
-    bool is_starting = !kv->catchup.has_waited && br_time_since(kv->owners.awake_since, br_kv_now(kv)) < GIVE_UP;
+    bool is_starting = !kv->catchup.has_waited && br_time_since(kv->owned.awake_since, br_kv_now(kv)) < GIVE_UP;
     return !kv->catchup.is_awaited && !(has_dialled && is_starting) && !knows_others(kv) &&
            !br_kv_catchup_is_store_empty(kv) && !br_kv_has_failed_member(kv, 0);
 }

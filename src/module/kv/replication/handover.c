@@ -360,7 +360,7 @@ void br_kv_hand_over(void *self, struct bruit_handover *out)
     out->what = describe_writes(kv);
     out->is_waiting = kv->requests.count > 0; /* their writers wait for an answer */
     out->progress = h->progress;
-    if (h->is_restart && has_disk && kv->lives.has_unmarked) { /* the next process would keep those values */
+    if (h->is_restart && has_disk && br_kv_owned_is_disk_behind(kv)) {
         out->is_waiting = true;
         out->progress += kv->disk.stored;
     }

@@ -207,7 +207,7 @@ void br_kv_expire_broadcasts(struct br_kv *kv)
 
 /*
  * Such broadcasts would reach a new process as fresh writes, and it would keep values that were meant for its
- * predecessor (lives.c). Its first comparison brings them anyway. A member that is back from a cut keeps them, because
+ * predecessor (owned.c). Its first comparison brings them anyway. A member that is back from a cut keeps them, because
  * it has a whole cluster to tell.
  */
 void br_kv_drop_unheard_broadcasts(struct br_kv *kv)

@@ -4,8 +4,8 @@
  *
  * A *ping* is a question for no branches with session 0. Every release answers it with a few bytes.
  *
- * A ping of an owner can also go by way of a third member, the *relay*, because one broken line fails nobody and so may
- * last. Each of the four messages names the end that it does not touch, so the relay stores nothing.
+ * A reader of release 0.4 pings an owner before it shows that one's hidden values again, also by way of a third member,
+ * the *relay*. Each of the four messages names the end that it does not touch, so the relay stores nothing.
  */
 #include "base/check.h"
 #include "module/kv/core.h"
@@ -33,13 +33,10 @@ enum {
     UNCOMPARED = 2, /* it would be, but has not compared with the asker yet; that takes no earlier answer back */
 };
 
-/* What `asker` must know before it shows our hidden values again. Being complete is no part of that. */
+/* What an `asker` of release 0.4 must know before it shows our hidden values again. We need not be complete. */
 static uint8_t settlement_for(struct br_kv *kv, bruit_node asker)
 {
-    /* Alarms renew that time. After a pause, a ping that has waited in the socket comes before them. */
-    bool is_overdue = kv->lives.hides_until != 0 && br_kv_store_next_alarm(&kv->store) <= br_kv_now(kv);
-    bool has_ended_values = br_kv_now(kv) < kv->lives.hides_until || is_overdue;
-    if (has_ended_values || kv->catchup.is_awaited)
+    if (!br_kv_owned_is_settled(kv) || kv->catchup.is_awaited)
         return 0;
     return br_kv_catchup_has_caught_up_with(kv, asker) ? SETTLED : UNCOMPARED;
 }
@@ -65,13 +62,6 @@ static void send_hop(struct br_kv *kv, bruit_node to, enum hop hop, bool is_sett
     (void)br_kv_send(kv, to, br_writer_bytes(&w)); /* lost: the asker asks again */
 }
 
-void br_kv_ping_through(struct br_kv *kv, bruit_node relay, bruit_node owner)
-{
-    BR_ASSERT(relay != 0);
-    BR_ASSERT(relay != owner);
-    send_hop(kv, relay, HOP_ASKER_TO_RELAY, false, bruit_member_name(bruit_host_engine(kv->host), owner));
-}
-
 void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r)
 {
     uint8_t hop = br_read_u8(r);
@@ -86,11 +76,7 @@ void br_kv_on_relay(struct br_kv *kv, bruit_node from, struct br_reader *r)
         return;
     }
     bruit_node far_end = br_kv_peer(kv, name);
-    if (far_end == 0)
-        return;
-    if (hop == HOP_RELAY_TO_ASKER)
-        br_kv_owners_on_pong(kv, far_end, is_settled);
-    else
+    if (far_end != 0 && hop != HOP_RELAY_TO_ASKER)
         send_hop(kv, far_end, (enum hop)(hop + 1), is_settled, bruit_member_name(bruit_host_engine(kv->host), from));
 }
 
@@ -113,10 +99,8 @@ void br_kv_search_peer(struct br_kv *kv)
 void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_reader *r)
 {
     uint32_t members = br_reader_left(r) >= 4 ? br_read_u32(r) : 0;
-    /* Older releases lack the byte. But they drop the flag as soon as they serve, also when full or without a seed. */
-    uint8_t settlement = br_reader_left(r) > 0 ? br_read_u8(r) : flags & BR_KV_UNSYNCED ? 0 : SETTLED;
-    if (settlement != UNCOMPARED)
-        br_kv_owners_on_pong(kv, from, settlement & SETTLED);
+    if (br_reader_left(r) > 0)
+        (void)br_read_u8(r); /* only release 0.4 needs to know whether the sender is settled */
     if (kv->catchup.is_active)
         br_kv_catchup_on_answer(kv, from, flags, members);
     else if (br_kv_sync_is_unanswered(kv) && from != kv->sync.node)

@@ -546,7 +546,6 @@ static void note_complete(struct br_kv *kv)
     br_kv_sync_end_meeting(kv);
     sync->fresh_since = sync->began_at;
     sync->equal_at = br_kv_now(kv);
-    br_kv_owners_on_compared(kv);
     if (sync->lacks_archive)
         br_kv_sync_soon(kv, sync->node, ARCHIVE_PAUSE);
 }
@@ -566,7 +565,8 @@ static void finish_sync(struct br_kv *kv, bool is_complete, const char *outcome)
     bool is_walked = sync->state == BR_KV_SYNC_READY && sync->is_incomplete && sync->path_count == 0 &&
                      sync->wanted_count == 0;
     br_kv_catchup_on_compared(kv, is_complete, is_walked);
-    br_kv_lives_review_first_sync(kv, is_complete || is_walked);
+    if (is_complete || is_walked)
+        br_kv_owned_on_compared(kv);
     sync->count += is_complete;
     sync->is_in_use |= kv->store.context.actor_count > 0 || kv->store.context.archive.count > 0;
     sync->result = is_complete ? BRUIT_KV_EQUAL : BRUIT_KV_BEHIND;

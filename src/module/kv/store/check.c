@@ -1,9 +1,10 @@
 /* Recomputes what the store maintains incrementally, and compares. Debug builds and simulations call this. */
-#include "module/kv/store/map.h"
+#include "module/kv/store/edit.h"
 
 struct totals {
     uint64_t bytes, deleted_bytes, root;
     uint32_t keys, live_keys, empty_keys, live_siblings, tombstones, owned, changes;
+    struct br_kv_hidden hidden;
 };
 
 /* Runs ascend, with at least one missing dot before each. */
@@ -51,6 +52,7 @@ static bool is_key_consistent(const struct br_kv_store *s, uint32_t slot, struct
             return false;
         totals->bytes += sibling->value_size + sibling->owner_size;
         totals->owned += sibling->life == BR_KV_OWNED;
+        br_kv_count_if_hidden(s, at, 1, &totals->hidden);
         live += !sibling->is_delete;
     }
     totals->bytes += name.size;
@@ -78,6 +80,8 @@ bool br_kv_store_is_consistent(const struct br_kv_store *s)
            totals.keys == br_kv_slots_count(&s->keys) && totals.empty_keys == s->empty_keys &&
            totals.live_siblings == s->live_siblings && totals.tombstones == s->tombstone_count &&
            totals.tombstones == s->tombstones.count && totals.owned == s->owned_count &&
+           totals.hidden.count == s->hidden.count && totals.hidden.own_count == s->hidden.own_count &&
+           totals.hidden.bytes == s->hidden.bytes &&
            totals.changes == br_ring_count(&s->changes) && siblings == br_kv_slots_count(&s->siblings) &&
            is_context_consistent(&s->context, siblings);
 }

@@ -95,6 +95,17 @@ bool br_kv_key_release(struct br_kv_store *s, uint32_t at)
 
 /* ---- what is shown ------------------------------------------------------------------------------------- */
 
+void br_kv_count_if_hidden(const struct br_kv_store *s, uint32_t sibling, int by, struct br_kv_hidden *hidden)
+{
+    const struct br_kv_sibling *value = br_kv_store_sibling(s, sibling);
+    if (value->life != BR_KV_OWNED || !value->is_expired)
+        return;
+    uint64_t size = br_kv_store_name(s, value->key).size + value->value_size + value->owner_size;
+    hidden->count += (uint32_t)by;
+    hidden->own_count += br_bytes_equal(br_kv_store_owner(s, sibling), s->own_name) ? (uint32_t)by : 0;
+    hidden->bytes += (uint64_t)by * size;
+}
+
 /* Counts a live sibling in (`by` 1) or out (-1). It is in the list of its key meanwhile. */
 static void count_live(struct br_kv_store *s, const struct br_kv_sibling *sibling, uint32_t at, int by)
 {
@@ -107,6 +118,7 @@ static void count_live(struct br_kv_store *s, const struct br_kv_sibling *siblin
     s->deleted_bytes -= (uint64_t)keys_by * key->name_size;
     s->live_siblings += (uint32_t)by;
     s->owned_count += sibling->life == BR_KV_OWNED ? (uint32_t)by : 0;
+    br_kv_count_if_hidden(s, at, by, &s->hidden);
     if (s->has_index)
         br_kv_index_change(s, at, by > 0);
     if (BR_LIKELY(!br_kv_is_reserved(br_kv_key_name(key))))

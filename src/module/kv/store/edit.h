@@ -23,6 +23,9 @@ bool br_kv_key_release(struct br_kv_store *s, uint32_t key);
 uint32_t br_kv_sibling_add(struct br_kv_store *s, uint32_t key, const struct br_kv_write *write,
                            uint32_t actor, uint8_t *data, struct br_kv_pending *pending, bruit_time now);
 
+/* Counts a sibling in (`by` 1) or out (-1) of `hidden`, if it is an owned value that is hidden. */
+void br_kv_count_if_hidden(const struct br_kv_store *s, uint32_t sibling, int by, struct br_kv_hidden *hidden);
+
 /* Takes a sibling out; the key stays, even if it was the last one. */
 void br_kv_sibling_remove(struct br_kv_store *s, uint32_t sibling);
 

@@ -452,6 +452,7 @@ int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling)
     if (!br_ring_is_full(&s->changes) && br_ring_reserve(&s->changes, 1) != 0)
         return BRUIT_ENOMEM;
     at->is_expired = true;
+    br_kv_count_if_hidden(s, sibling, 1, &s->hidden);
     s->has_new_attributes |= at->life == BR_KV_OWNED;
     br_kv_change_record(s, at->key, BR_KV_CHANGE_REMOVE, (struct br_kv_dot){0});
     return 0;
@@ -460,9 +461,12 @@ int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling)
 int br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling)
 {
     struct br_kv_sibling *at = br_kv_sibling_at(&s->siblings, sibling);
-    BR_ASSERT(at->life == BR_KV_OWNED && at->is_expired);
+    BR_ASSERT(at->life == BR_KV_OWNED);
+    if (!at->is_expired)
+        return 0;
     if (!br_ring_is_full(&s->changes) && br_ring_reserve(&s->changes, 1) != 0)
         return BRUIT_ENOMEM;
+    br_kv_count_if_hidden(s, sibling, -1, &s->hidden);
     at->is_expired = false;
     br_kv_change_record(s, at->key, BR_KV_CHANGE_WRITE, br_kv_store_dot(s, sibling));
     return 0;

@@ -79,6 +79,13 @@ struct br_kv_reserved {
     void *context;
 };
 
+/* The owned values that are hidden. */
+struct br_kv_hidden {
+    uint32_t count;
+    uint32_t own_count; /* those whose owner is `own_name` */
+    uint64_t bytes;     /* with their keys and owners */
+};
+
 struct br_kv_store {
     struct br_alloc *alloc;
     struct br_kv_limits limits;
@@ -110,6 +117,7 @@ struct br_kv_store {
     uint8_t secret[16];
     struct br_kv_stats stats;
     struct br_kv_reserved reserved;
+    struct br_kv_hidden hidden;
 };
 
 /* ---- life ---------------------------------------------------------------------------------------------- */
@@ -334,7 +342,7 @@ bruit_time br_kv_store_next_alarm(const struct br_kv_store *s);
  * have lost the value already. An owned value is then exported with BR_KV_HIDDEN. 0, BRUIT_ENOMEM.
  */
 int br_kv_store_expire(struct br_kv_store *s, uint32_t sibling);
-/* Shows an owned value again after br_kv_store_expire(), and records that as a change. 0, BRUIT_ENOMEM. */
+/* Shows an owned value again if it is hidden, and records that as a change. 0, BRUIT_ENOMEM. */
 int br_kv_store_reveal(struct br_kv_store *s, uint32_t sibling);
 /* Sets br_kv_sibling_absence(), except for BR_KV_HIDDEN, which the two functions above change. */
 void br_kv_store_note_absence(struct br_kv_store *s, uint32_t sibling, uint32_t absence);

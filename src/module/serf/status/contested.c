@@ -50,22 +50,16 @@ static bool could_rival_win(const struct br_status *s)
 }
 
 /* A minority names a rival that it knows of. Until we have had the syncs for that, any cut may hide one. */
-static bool may_strangers_take_name(const struct br_status *s, uint32_t rivals)
+static bool may_strangers_take_name(const struct br_status *s)
 {
     bool is_newcomer = br_time_since(s->reach.company_since, bruit_host_now(s->host)) < NEWCOMER_TIME;
     return (is_newcomer || br_reach_is_disputed(s, br_host_self(s->host).name)) &&
-           br_reach_may_strangers_win(s, rivals);
+           br_reach_may_strangers_win(s, 1);
 }
 
 bool br_contested_is_own_name(const struct br_status *s)
 {
-    return br_host_rival_heard_at(s->host) != 0 && (could_rival_win(s) || may_strangers_take_name(s, 1));
-}
-
-bool br_status_may_lose_name(const struct bruit_engine *engine)
-{
-    const struct br_status *s = br_status_of(engine);
-    return s != NULL && (s->reach.is_minority || may_strangers_take_name(s, 0) || br_contested_is_own_name(s));
+    return br_host_rival_heard_at(s->host) != 0 && (could_rival_win(s) || may_strangers_take_name(s));
 }
 
 bool br_status_is_name_contested(const struct bruit_engine *engine, struct bruit_bytes name)

@@ -158,14 +158,12 @@ void br_status_dismiss_revoked(void *self)
             br_status_apply_leave(s, i, false);
 }
 
-bruit_time br_status_goodbye_time(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life)
+bool br_status_has_said_goodbye(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life)
 {
     const struct br_status *s = br_status_of(engine);
     uint32_t entry = s == NULL || life == 0 ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
-    if (entry == BR_ROLL_NONE)
-        return BRUIT_NEVER;
-    const struct br_roll_entry *e = &s->roll.entries[entry];
-    return e->copy != NULL && e->copy->is_life_over && e->copy->life == life ? e->leave_time : BRUIT_NEVER;
+    const struct br_roll_copy *copy = entry == BR_ROLL_NONE ? NULL : s->roll.entries[entry].copy;
+    return copy != NULL && copy->is_life_over && copy->life == life;
 }
 
 bool br_status_is_leave_outdated(const struct bruit_engine *engine, struct bruit_bytes name)

@@ -159,15 +159,6 @@ void br_reach_member_answered(void *self, bruit_node node)
     br_tally_member_answered(s, entry);
 }
 
-/* A tally that has found too few answers pings again within a second. */
-void br_status_hasten_proof(struct bruit_host *host, bruit_time left)
-{
-    struct br_status *s = br_status_of(bruit_host_engine(host));
-    if (s != NULL && s->tally.asked > 0 && s->tally.sample_at != BRUIT_NEVER)
-        s->tally.sample_at =
-            br_time_min(s->tally.sample_at, br_time_add(bruit_host_now(host), br_time_max(left, BRUIT_SECOND)));
-}
-
 /* ---- the cut ---- */
 
 void br_reach_review_soon(struct br_status *s)

@@ -1,7 +1,7 @@
 /*
  * The ledger of replicated values, and the checks of what each node shows of them.
  *
- * Keys: a value that a node has shown stays there until it may end (lifetimes.c), also across a restart with its disk.
+ * Keys: a value that a node has held stays there until it may end (lifetimes.c), also across a restart with its disk.
  * Its bytes are those of a write to its key.
  * Replication: it reaches all nodes that are in touch with one that holds it.
  * Synced: a new process that says it is synced has what all its possible sources had at its start.
@@ -28,8 +28,6 @@
 #define SYNC_WAIT_MIN (29 * BRUIT_SECOND)
 /* With the default retransmit_mult, the gossip of a write is over by then. */
 #define GOSSIP_ROUNDS 10
-/* A process with a rival must "have heard nothing of that address for 30 s". The ledger may be a look behind. */
-#define RIVAL_WAIT_MAX (31 * BRUIT_SECOND)
 
 /* ------------------------------------------------------------------ the ledger */
 
@@ -39,9 +37,7 @@ static int begin(struct br_run *run, void **state)
         return 0;
     size_t most = (size_t)run->scenario->statement_count + run->scenario->statement_capacity;
     struct ledger *ledger = *state = calloc(1, sizeof *ledger + most * sizeof(struct value *));
-    size_t pairs = (size_t)run->capacity * run->capacity;
-    if (ledger == NULL || (ledger->gone_since = calloc(pairs, sizeof(bruit_time))) == NULL ||
-        (ledger->stored_since = calloc(pairs, sizeof(bruit_time))) == NULL)
+    if (ledger == NULL)
         return BRUIT_ENOMEM;
     return 0;
 }
@@ -53,14 +49,9 @@ static void end(void *state)
         return;
     for (uint32_t i = 0; i < ledger->count; i++)
         free(ledger->values[i]);
-    free(ledger->gone_since);
-    free(ledger->stored_since);
 }
 
-/*
- * "If the owner has just restarted and the writer has not heard of it, the value ends with the old life." A value
- * without a life "ends if a new process of the owner finds it on its disk or in its first sync".
- */
+/* The writer names the life that it knows (E6), and a first sync ends a value without one (E23). */
 static bool may_miss_life(const struct br_run *run, uint32_t writer, uint32_t owner)
 {
     if (!has_store(run, owner) || !bruit_kv_is_synced(bruit_sim_engine(run->sim, owner)))
@@ -68,7 +59,7 @@ static bool may_miss_life(const struct br_run *run, uint32_t writer, uint32_t ow
     return bruit_sim_starts(run->sim, owner) > 1 && !br_truth_pair(run, writer, owner)->is_witness;
 }
 
-/* "A value for an owner that has left names the life that has left." An older store would drop that. */
+/* A value for an owner that has left names the life that has left. An older store would drop that. */
 static bool has_heard_leave(const struct br_run *run, uint32_t writer, uint32_t owner)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, writer);
@@ -78,17 +69,15 @@ static bool has_heard_leave(const struct br_run *run, uint32_t writer, uint32_t 
            member.state == BRUIT_LEFT && member.life != 0 && !br_run_is_member(run, owner);
 }
 
-/* "The writer knows no life if the owner has failed or does not watch, or if the writer is of release 0.3 or older." */
 static bool knows_no_life(const struct br_run *run, uint32_t writer, uint32_t owner)
 {
-    return !br_truth_pair(run, writer, owner)->lists || !run->truth->nodes[owner].watches ||
-           br_scenario_release(run->scenario, writer) != BR_RELEASE_CURRENT;
+    return !run->truth->nodes[owner].watches || br_scenario_release(run->scenario, writer) != BR_RELEASE_CURRENT;
 }
 
-/* "The first sync is over when the process has compared its store with another", even one that is synced at once. */
+/* The first sync is over when the process has compared its store with another, even if it was synced at once. */
 static bool has_compared(const struct br_run *run, uint32_t node)
 {
-    return has_store(run, node) && br_kv_of(bruit_sim_engine(run->sim, node))->lives.has_compared;
+    return has_store(run, node) && br_kv_of(bruit_sim_engine(run->sim, node))->owned.has_compared;
 }
 
 static void note_serving(struct ledger *ledger, uint32_t node, enum serving serving)
@@ -124,10 +113,14 @@ static void on_put(struct br_run *run, void *state, uint32_t node, uint32_t owne
     for (uint32_t i = 0; i < run->capacity; i++)
         value->copies[i].shown_since = BRUIT_NEVER;
     value->copies[node].is_owed = true;
-    value->may_end = lifetime_of(value) == BRUIT_KV_OWNED && owner != node && may_miss_life(run, node, owner);
-    value->is_after_leave = value->may_end && has_heard_leave(run, node, owner);
-    value->names_no_life = owner != node && !value->is_after_leave && knows_no_life(run, node, owner);
-    value->may_end |= lifetime_of(value) == BRUIT_KV_OWNED && value->names_no_life && !has_compared(run, owner);
+    if (lifetime_of(value) == BRUIT_KV_OWNED && owner != node) {
+        value->may_be_outlived = may_miss_life(run, node, owner);
+        value->is_after_leave = value->may_be_outlived && has_heard_leave(run, node, owner);
+        value->names_no_life = !value->is_after_leave && knows_no_life(run, node, owner);
+        /* The life that it names may be one that has left, or that of a clone. */
+        value->may_end = (value->may_be_outlived && ledger->has_ever_left[owner]) || run->nodes[owner].is_odd;
+        value->may_be_outlived |= value->names_no_life && !has_compared(run, owner);
+    }
     ledger->values[ledger->count++] = value;
 }
 
@@ -143,7 +136,10 @@ static void on_stop(struct br_run *run, void *state, uint32_t node)
     if (ledger == NULL)
         return;
     const struct br_run_node *process = &run->nodes[node];
-    /* "A start that fails before that", which is before it serves, "leaves it to the next one". */
+    for (uint32_t i = 0; i < ledger->count; i++)
+        br_follow_end(run, ledger, ledger->values[i]);
+    ledger->has_ever_left[node] |= process->has_left;
+    /* A start that fails before it serves leaves the announcement to the next one (E4). */
     ledger->was_stopping[node] &= ledger->serving[node] != SERVING_STORED;
     ledger->keeps_its_values[node] &= ledger->serving[node] == SERVING_NOT && !process->has_left;
     ledger->was_stopping[node] |= process->has_announced;
@@ -180,15 +176,15 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         return;
     ledger->has_stopped[node] = ledger->has_owned_up[node] = false;
     ledger->serving[node] = SERVING_UNSEEN;
+    ledger->has_run_unwatched[node] |= !br_core_watches(&bruit_sim_engine(run->sim, node)->core);
     ledger->stop_began[node] = br_run_now(run);
     bool has_disk = bruit_sim_disk_count(run->sim, node) > 0, has_contact = br_run_has_contact(run, node);
     bool waits = run->nodes[node].join != BR_JOIN_ALONE && br_run_has_module(run, node, &bruit_kv_module) &&
                  !starts_empty(run, node);
-    bool continues_without_disk =
-        ledger->was_stopping[node] && !bruit_sim_engine(run->sim, node)->core.config.has_store;
     ledger->was_stopping[node] &= has_disk;
     ledger->keeps_its_values[node] &= has_disk;
-    br_follow_start(run, ledger, node, has_disk);
+    if (has_disk)
+        br_follow_downtime(run, ledger, node);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
         struct copy *copy = &value->copies[node];
@@ -196,7 +192,8 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
         *copy = (struct copy){.shown_since = BRUIT_NEVER,
                               .is_owed = is_kept,
                               .is_durable = is_kept,
-                              .has_shown = is_kept && copy->has_shown && !copy->may_hide,
+                              .has_shown = is_kept && copy->has_shown,
+                              .met_owner_at = copy->met_owner_at,
                               .is_awaited = has_disk ? copy->is_awaited && !starts_empty(run, node) : waits,
                               .is_refused = has_disk && copy->is_refused};
         /*
@@ -211,21 +208,16 @@ static void on_start(struct br_run *run, void *state, uint32_t node)
             value->copies[other].is_owed_when_synced = false;
         if (lifetime_of(value) != BRUIT_KV_OWNED || value->owner != node || ledger->keeps_its_values[node])
             continue;
-        /*
-         * Nothing may tell that the value was meant for an earlier process: it names no life, or "An announced restart
-         * continues the life". It then ends "if a new process of the owner finds it on its disk or in its first sync".
-         */
-        bool fits_any_process = value->names_no_life || (continues_without_disk && value->writer != node);
-        /* It also stays if "gossip brings before the first sync does, which takes a write in the last moment". */
+        /* A value without a life ends only if the disk or the first sync has it (E23), and gossip may come first. */
         bool is_gossiped = !br_truth_has_lasted(run, value->written, GOSSIP_ROUNDS * run->limits.gossip_interval);
-        bool may_stay = fits_any_process && !is_kept && (!copy->is_owed_when_synced || is_gossiped);
-        if ((!value->may_end || value->is_after_leave) && !ledger->was_stopping[node] && !may_stay)
+        bool may_stay = value->names_no_life && !is_kept && (!copy->is_owed_when_synced || is_gossiped);
+        if ((!value->may_be_outlived || value->is_after_leave) && !ledger->was_stopping[node] && !may_stay)
             value->owner_replaced = br_run_now(run);
         /* A predecessor may have found it, and have lost its disk before it could remove it. */
         if (may_stay && !has_disk)
             value->owner_replaced = BRUIT_NEVER;
         value->is_after_leave = false;
-        value->may_end = true;
+        value->may_be_outlived = true;
     }
 }
 
@@ -307,34 +299,21 @@ static bool has_asked_only_successors(const struct br_run *run, const struct val
     return count > 1;
 }
 
-/* Whether the store still has a value that it does not show. */
-static bool is_hidden(const struct br_run *run, const struct value *value, uint32_t node)
-{
-    struct br_kv *kv = br_kv_of(bruit_sim_engine(run->sim, node));
-    struct bruit_bytes owner = bruit_sim_name(run->sim, value->owner);
-    uint32_t cursor = 0;
-    for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, owner)) != BR_KV_NONE;)
-        if (br_bytes_equal(br_kv_store_name(&kv->store, br_kv_store_sibling(&kv->store, at)->key), key_of(value)))
-            return true;
-    return false;
-}
-
 static void judge_missing(struct br_run *run, struct value *value, uint32_t node)
 {
     struct copy *copy = &value->copies[node];
     bool is_synced = bruit_kv_is_synced(bruit_sim_engine(run->sim, node));
-    copy->has_hidden |= copy->shown_since != BRUIT_NEVER;
     copy->shown_since = BRUIT_NEVER;
-    if (value->may_end || copy->may_hide)
+    if (value->may_end)
         return;
     if (copy->is_owed_when_synced && is_synced &&
         (has_any_given_up(run, value) || has_asked_only_successors(run, value, node)))
         for (uint32_t other = 0; other < run->count; other++)
             value->copies[other].is_owed_when_synced = false;
-    if (copy->is_owed && is_hidden(run, value, node)) {
-        find_hint(run, &br_check_keys, value, node, "hides a value that it must show");
-    } else if (copy->is_owed) {
-        find(run, &br_check_keys, value, node, "has lost a value");
+    if (copy->is_owed) {
+        bool is_owned = lifetime_of(value) == BRUIT_KV_OWNED;
+        tell(br_run_find_as, run, is_owned ? &br_check_lifetimes : &br_check_keys, BR_OUTCOME_WRONG, value, node,
+             "has lost a value");
         value->may_end = true; /* one finding for one value */
     } else if (is_shown_by_neighbour(run, value, node)) {
         find(run, &br_check_replication, value, node, "still lacks a value that a member in reach has");
@@ -361,25 +340,37 @@ static bool must_survive_crash(const struct br_run *run, const struct value *val
            is_on_disk(run, value, node);
 }
 
+static void note_held(struct br_run *run, struct value *value, uint32_t node, bool is_durable)
+{
+    struct copy *copy = &value->copies[node];
+    copy->shown_since = br_time_min(copy->shown_since, br_run_now(run));
+    copy->is_owed = copy->has_shown = true;
+    copy->is_durable = is_durable && must_survive_crash(run, value, node);
+    if (!value->may_end)
+        br_run_applies(run, lifetime_of(value) == BRUIT_KV_OWNED ? &br_check_lifetimes : &br_check_keys);
+}
+
 static void judge_shown(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node,
                         bool is_durable)
 {
     struct copy *copy = &value->copies[node];
-    bool is_revived = copy->shown_since == BRUIT_NEVER && br_must_stay_hidden(run, value, node);
-    copy->shown_since = br_time_min(copy->shown_since, br_run_now(run));
-    copy->is_owed = copy->has_shown = true;
-    copy->is_durable = is_durable && must_survive_crash(run, value, node);
+    note_held(run, value, node, is_durable);
     copy->last_shown_since = copy->shown_since;
-    if (!value->may_end && !copy->may_hide)
-        br_run_applies(run, &br_check_keys);
     if (lifetime_of(value) == BRUIT_KV_PERMANENT)
         return;
-    const char *overstay = is_revived ? "shows a value of an earlier life of its owner again"
-                                      : br_find_overstay(run, ledger, value, node, copy->shown_since);
+    const char *overstay = br_find_overstay(run, ledger, value, node, copy->shown_since);
     if (overstay != NULL && lifetime_of(value) == BRUIT_KV_OWNED)
         find_hint(run, &br_check_lifetimes, value, node, overstay);
     else if (overstay != NULL)
         find(run, &br_check_lifetimes, value, node, overstay);
+}
+
+static void judge_hidden(struct br_run *run, struct value *value, uint32_t node)
+{
+    note_held(run, value, node, value->copies[node].is_durable || is_on_disk(run, value, node));
+    if (br_must_show(run, value, node))
+        tell(br_run_find_hint, run, &br_check_lifetimes, BR_OUTCOME_WRONG, value, node,
+             "hides a value that it must show");
 }
 
 static bool was_written(const struct br_run *run, struct bruit_bytes key, struct bruit_bytes bytes)
@@ -410,7 +401,7 @@ static void judge_bytes(struct br_run *run, struct value *value, uint32_t node)
 static void count_deadlines(struct br_run *run, const struct ledger *ledger, struct value *value, uint32_t node)
 {
     struct copy *copy = &value->copies[node];
-    if (!copy->was_due && node != value->writer && !value->may_end && !copy->may_hide &&
+    if (!copy->was_due && node != value->writer && !value->may_end &&
         is_shown_by_neighbour(run, value, node)) {
         copy->was_due = true;
         br_run_applies(run, &br_check_replication);
@@ -435,21 +426,15 @@ static void judge_copy(struct br_run *run, const struct ledger *ledger, struct v
     count_deadlines(run, ledger, value, node);
     if (bruit_kv_get(bruit_sim_engine(run->sim, node), key_of(value), 0, &entry) == 0)
         judge_shown(run, ledger, value, node, entry.is_durable);
+    else if (br_hides_value(run, value, node))
+        judge_hidden(run, value, node);
     else
         judge_missing(run, value, node);
 }
 
-static void follow_end(const struct br_run *run, const struct ledger *ledger, struct value *value)
-{
-    br_follow_hiding(run, ledger, value);
-    value->may_end |= br_may_have_ended(run, ledger, value);
-}
-
-/* A failed probe worsens the local health, and the next answer may mend it before a look. */
 static void on_trace(struct br_run *run, void *state, uint32_t node, const struct bruit_trace_record *record)
 {
-    if (state != NULL && record->id == br_trace_id_suspected)
-        br_follow_health(run, state, node);
+    (void)run;
     if (state != NULL && record->id == br_trace_id_stops_holding)
         br_note_held(state, node, record);
 }
@@ -460,15 +445,13 @@ static void on_event(struct br_run *run, void *state, uint32_t node, const struc
     if (ledger != NULL && event->type == BRUIT_EVENT_LEAVE_DONE) {
         br_follow_clocks(run, ledger); /* a value may have ended since the last look */
         for (uint32_t i = 0; i < ledger->count; i++)
-            follow_end(run, ledger, ledger->values[i]);
+            br_follow_end(run, ledger, ledger->values[i]);
         br_judge_stop(run, ledger, node);
     }
-    if (ledger != NULL && event->type == BRUIT_EVENT_CUT_OFF && !event->changes)
-        ledger->rejoined_at[node] = br_run_now(run);
     if (ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED)
         note_serving(ledger, node, SERVING_BEGUN);
     for (uint32_t i = 0; ledger != NULL && event->type == BRUIT_EVENT_KV_SYNCED && i < ledger->count; i++) {
-        follow_end(run, ledger, ledger->values[i]);
+        br_follow_end(run, ledger, ledger->values[i]);
         judge_copy(run, ledger, ledger->values[i], node);
     }
 }
@@ -480,23 +463,12 @@ static bool is_stored_by_its_owner(const struct br_run *run, const struct value 
            value->writer_starts == bruit_sim_starts(run->sim, value->owner) && value->copies[value->owner].is_durable;
 }
 
-/* An owner that has moved keeps a value of an earlier life until it knows that the name is its own, and no longer. */
-static bool awaits_end_of_rival(const struct br_run *run, const struct ledger *ledger, const struct value *value)
-{
-    uint32_t owner = value->owner;
-    if (value->owner_replaced == BRUIT_NEVER || !has_store(run, owner) || !run->nodes[owner].has_moved)
-        return false;
-    bruit_time unsure_at = br_time_max(run->nodes[owner].started, ledger->name_unsure_at[owner]);
-    return !br_truth_has_lasted(run, unsure_at, RIVAL_WAIT_MAX) && is_hidden(run, value, owner);
-}
-
 static void look(struct br_run *run, void *state)
 {
     struct ledger *ledger = state;
     if (ledger == NULL)
         return;
     br_follow_clocks(run, ledger);
-    br_follow_verdicts(run, ledger);
     for (uint32_t node = 0; node < run->count; node++)
         if (has_store(run, node)) {
             bool is_synced = bruit_kv_is_synced(bruit_sim_engine(run->sim, node));
@@ -509,9 +481,7 @@ static void look(struct br_run *run, void *state)
             ledger->stop_began[node] = br_run_now(run);
     for (uint32_t i = 0; i < ledger->count; i++) {
         struct value *value = ledger->values[i];
-        if (awaits_end_of_rival(run, ledger, value))
-            ledger->outwaits_rival_at[value->owner] = br_run_now(run);
-        follow_end(run, ledger, value);
+        br_follow_end(run, ledger, value);
         for (uint32_t node = 0; node < run->count; node++)
             judge_copy(run, ledger, value, node);
         if (is_stored_by_its_owner(run, value))
@@ -521,12 +491,11 @@ static void look(struct br_run *run, void *state)
         br_judge_handover(run, ledger, value);
         br_judge_completeness(run, value);
     }
-    ledger->looked_at = br_run_now(run);
 }
 
 const struct br_check br_check_keys = {
     .name = "keys",
-    .sentence = "a value stays until it expires, or until its owner has left or started again; a verdict only hides it",
+    .sentence = "a value stays until it expires, and has the bytes that were written",
     .begin = begin,
     .end = end,
     .on_start = on_start,

@@ -16,14 +16,13 @@
 
 /* One value at one node. */
 struct copy {
-    bruit_time shown_since; /* by this process; BRUIT_NEVER: it does not show the value */
+    bruit_time shown_since; /* by this process, or kept hidden; BRUIT_NEVER: it lacks the value */
     bruit_time last_shown_since; /* the same, but it stays when the value goes; 0: its end has been counted */
+    bruit_time met_owner_at;     /* the last look at which it was in touch with the value's life; 0: none */
     bool was_due;           /* its time to arrive is over, and has been counted */
-    bool is_owed;           /* it must show the value from now on */
+    bool is_owed;           /* it must hold the value from now on */
     bool is_durable;
     bool has_shown; /* in this process, or on the disk that it has loaded */
-    bool has_hidden; /* this process has shown it, and later not */
-    bool may_hide;  /* because it takes the owner for gone, or has lately */
     bool is_owed_when_synced;
     bool is_awaited;    /* the store began empty after the write, and has waited for it since, across restarts too */
     bool is_refused;    /* likewise, but it was at a limit */
@@ -39,10 +38,10 @@ struct value {
     bool is_overwritten;
     bool is_garbled; /* some node has shown other bytes: one finding for one value */
     bool may_end;    /* for good */
+    bool may_be_outlived; /* the process that now runs as its owner may have another life than the value */
     bool is_after_leave; /* its writer had heard the owner leave */
     bool names_no_life;  /* of its owner, which is not its writer */
     bool was_hidden; /* perhaps, by some node */
-    bool was_hidden_when_forced_out; /* likewise, by the first look after a force-leave of its owner */
     bool did_all_know; /* at the last look and each start since, each store that lacked it had a sign of that */
     bruit_time crashed_at;     /* when a process that held it last ended without a stop */
     bruit_time held_until;     /* the last time at which an ended process had it, and was not stopping */
@@ -61,52 +60,32 @@ enum serving {
 
 struct ledger {
     uint32_t count;
+    bool has_store_without_filter; /* at any look so far */
     bool holds_up; /* since the clocks were read, a fault may have held up a message */
     bruit_time clocks[BR_TRUTH_NODES_MAX], clocks_read_at; /* 0: not read yet */
-    bruit_time looked_at;                      /* the last look that is over */
     bruit_time lag[BR_TRUTH_NODES_MAX];        /* what its monotonic clock has lost in all */
     bruit_time lagged_at[BR_TRUTH_NODES_MAX];  /* and when it last did */
-    bruit_time grace_lead[BR_TRUTH_NODES_MAX]; /* by owner: what clocks have gained since it was last well */
+    bool has_run_unwatched[BR_TRUTH_NODES_MAX], has_ever_left[BR_TRUTH_NODES_MAX]; /* in any of its processes */
     bool keeps_its_values[BR_TRUTH_NODES_MAX]; /* its disk has an announced restart */
     bool was_stopping[BR_TRUTH_NODES_MAX];     /* or may have: a process ended in or after a SIGTERM */
     enum serving serving[BR_TRUTH_NODES_MAX];
     bool has_owned_up[BR_TRUTH_NODES_MAX];     /* its stop has logged its keys */
     bool has_stopped[BR_TRUTH_NODES_MAX];      /* its stop is done, though the process may linger */
     bruit_time stop_began[BR_TRUTH_NODES_MAX]; /* or shortly before: when it was last seen not to stop */
-    /* By observer and subject: the last look at which its status table lacked the subject. */
-    bruit_time unlisted_at[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
-    /* Likewise, the last look at which it was in a minority, and the subject counted. */
-    bruit_time cut_from_at[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX];
     bruit_time unsynced_at[BR_TRUTH_NODES_MAX]; /* the last look at which its store was not synced */
-    bruit_time given_up_at[BR_TRUTH_NODES_MAX]; /* the last look at which it served without being complete */
-    bruit_time emptied_at[BR_TRUTH_NODES_MAX]; /* when it last started without a disk */
-    bruit_time name_unsure_at[BR_TRUTH_NODES_MAX]; /* when it last could not know that its name is its own */
-    bruit_time outwaits_rival_at[BR_TRUTH_NODES_MAX]; /* when a rival last kept it from removing an old value */
-    bruit_time held_until[BR_TRUTH_NODES_MAX];  /* how long its store may stay unsynced because it could not ask */
-    bruit_time rejoined_at[BR_TRUTH_NODES_MAX]; /* when it last said that it is no longer cut off */
-    bruit_time guessed_cut_at[BR_TRUTH_NODES_MAX]; /* when it last doubted a failure for its local health */
-    bruit_time refuted_at[BR_TRUTH_NODES_MAX];  /* when most nodes had heard it refute a force-leave */
-    bruit_time heard_out_at[BR_TRUTH_NODES_MAX][BR_TRUTH_NODES_MAX]; /* by observer and subject: of a force-leave */
-    /*
-     * By observer and subject: since when the observer has taken the subject for gone and may have been right. A start
-     * moves it on by the observer's downtime.
-     */
-    bruit_time *gone_since;
-    bruit_time *stored_since; /* what that was when it fell asleep: its disk keeps the count if it never wakes */
     struct value *values[]; /* one at most for each statement */
 };
 
-/* lifetimes.c. Follow the clocks, the verdicts and the hiding at each look, before asking the other two. */
+/* lifetimes.c. Follow the clocks and then the ends at each look, before asking the others. */
 void br_follow_clocks(const struct br_run *run, struct ledger *ledger); /* also at each action and write */
-void br_follow_health(const struct br_run *run, struct ledger *ledger, uint32_t node);
-void br_follow_verdicts(const struct br_run *run, struct ledger *ledger);
-void br_follow_start(const struct br_run *run, struct ledger *ledger, uint32_t node, bool has_disk);
-void br_follow_hiding(const struct br_run *run, const struct ledger *ledger, struct value *value);
-bool br_may_have_ended(const struct br_run *run, const struct ledger *ledger, const struct value *value);
+void br_follow_downtime(const struct br_run *run, struct ledger *ledger, uint32_t node); /* it starts with its disk */
+void br_follow_end(const struct br_run *run, struct ledger *ledger, struct value *value);
+/* Does the node's store keep this owned value without showing it? And should it show it? */
+bool br_hides_value(const struct br_run *run, const struct value *value, uint32_t node);
+bool br_must_show(const struct br_run *run, const struct value *value, uint32_t node);
+/* NULL if the node may still show the value, otherwise why it must not. */
 const char *br_find_overstay(const struct br_run *run, const struct ledger *ledger, const struct value *value,
                              uint32_t node, bruit_time shown_since);
-/* The node shows the value now, and did not at the last look. Has it hidden it, and must it go on doing so? */
-bool br_must_stay_hidden(const struct br_run *run, const struct value *value, uint32_t node);
 
 /* handover.c: a node traces `stops_holding`; its stop is done; its process ends; and at each look. */
 void br_note_held(struct ledger *ledger, uint32_t node, const struct bruit_trace_record *record);

@@ -1,0 +1,606 @@
+/*
+ * Ephemeral keys (docs/spec/ephemeral-keys.md). An owned value names a member, its owner, and the life of that member.
+ *
+ * The life is on the disk. An announced restart writes the record "r", and a process that finds it has that life from
+ * its first moment. Every other process draws a new one.
+ *
+ * Readers filter. Whether a value shows is a function of the member list, and no write:
+ *
+ *     the owner is listed                                               the value
+ *     as live, in the life that the value names                         shows
+ *     as live, in another life                                          is hidden
+ *     as live, and the value names no life or the owner lacks the trait shows
+ *     otherwise, for less than owner_grace, or while we are unsynced    stays as it is
+ *     otherwise                                                         is hidden
+ *
+ * Only delete_value() deletes, and only what is hidden. Hiding sets the alarm of a value, and showing clears it.
+ *
+ * Releases up to 0.4 neither filter nor keep one life through a row of restarts. The trait BRUIT_TRAIT_FILTERING says
+ * that a member does both. The section "our own values" has what is needed beside members that lack it.
+ *
+ * Nothing is stored for an owner. A walk over the store judges all values again after each change of the member list.
+ */
+#include "base/check.h"
+#include "module/hearsay.h"
+#include "module/kv/core.h"
+
+/* Limits of one tick: values that change, and slots searched. */
+#define CHANGE_BUDGET 256
+#define WALK_BUDGET 4096
+/* Many members may change at once, and one walk serves them all. */
+#define WALK_DELAY (50 * BRUIT_MILLISECOND)
+/* No hook tells us that the disk's queue has room again, that we are synced, or that our name is free. */
+#define RETRY BRUIT_SECOND
+
+/* The content of the record "r": a life, or 0 for the values of any life, and these marks. */
+#define RECORD_LIFE 0xffffffu
+#define RECORD_UNSYNCED (UINT32_C(1) << 29)     /* `awaits_first_sync` */
+#define RECORD_NO_LIFE (UINT32_C(1) << 30)      /* the process did not watch */
+#define RECORD_KEEPS_WRITES (UINT32_C(1) << 31) /* without it, release 0.4 deletes writes that its disk has missed */
+
+/* What the member list says of a value. */
+enum sight { SIGHT_SHOWN, SIGHT_UNCHANGED, SIGHT_HIDDEN };
+
+static const struct bruit_engine *engine_of(const struct br_kv *kv)
+{
+    return bruit_host_engine(kv->host);
+}
+
+static uint32_t our_life(const struct br_kv *kv)
+{
+    return br_host_life(kv->host, bruit_member_self(engine_of(kv)));
+}
+
+static bool is_owned_slot(const struct br_kv *kv, uint32_t slot)
+{
+    const struct br_kv_sibling *value = br_kv_store_sibling(&kv->store, slot);
+    return value->key != BR_KV_NONE && value->life == BR_KV_OWNED;
+}
+
+static bool has_our_name(const struct br_kv *kv, uint32_t sibling)
+{
+    return br_bytes_equal(br_kv_store_owner(&kv->store, sibling), br_kv_own_name(kv));
+}
+
+static uint32_t absence_of(const struct br_kv *kv, uint32_t sibling)
+{
+    return br_kv_sibling_absence(br_kv_store_sibling(&kv->store, sibling));
+}
+
+static struct br_kv_owner_life named_life(const struct br_kv *kv, uint32_t sibling)
+{
+    const struct br_kv_pending *pending = br_kv_sibling_pending(br_kv_store_sibling(&kv->store, sibling));
+    if (pending == NULL)
+        return (struct br_kv_owner_life){0};
+    return br_kv_read_owner_life(pending->past, pending->count, br_kv_store_dot(&kv->store, sibling));
+}
+
+/* The member of this name if it is alive or suspect, or 0. */
+static bruit_node find_live_owner(const struct br_kv *kv, struct bruit_bytes name)
+{
+    struct bruit_member member;
+    bool is_known = bruit_member_get(engine_of(kv), bruit_member_find(engine_of(kv), name), &member) == 0;
+    return is_known && (member.state == BRUIT_ALIVE || member.state == BRUIT_SUSPECT) ? member.node : 0;
+}
+
+static void walk_by(struct br_kv *kv, bruit_time time)
+{
+    kv->owned.walk_at = br_time_min(kv->owned.walk_at, time);
+}
+
+static void walk_after(struct br_kv *kv, bruit_time delay)
+{
+    walk_by(kv, br_time_add(br_kv_now(kv), delay));
+}
+
+/* ------------------------------------------------------------------ showing */
+
+static enum sight sight_with_live_owner(const struct br_kv *kv, uint32_t sibling, bruit_node owner)
+{
+    struct br_kv_owner_life named = named_life(kv, sibling);
+    if (named.number != 0 && named.number == br_host_life(kv->host, owner))
+        return SIGHT_SHOWN;
+    if (bruit_host_is_peer(kv->host, owner)) {
+        bool has_one_life = bruit_member_has_trait(engine_of(kv), owner, BRUIT_TRAIT_FILTERING);
+        return named.number != 0 && (has_one_life || absence_of(kv, sibling) & BR_KV_LEFT) ? SIGHT_HIDDEN : SIGHT_SHOWN;
+    }
+    if (named.number == 0 && !named.is_writer)
+        return SIGHT_SHOWN;
+    /* A process without a store deletes nothing. But Serf's gossip may only have dropped the news of its store. */
+    return br_host_lacks_module(kv->host, owner) ? SIGHT_HIDDEN : SIGHT_UNCHANGED;
+}
+
+bool br_kv_owned_is_outlived(const struct br_kv *kv, uint32_t sibling)
+{
+    bruit_node owner = find_live_owner(kv, br_kv_store_owner(&kv->store, sibling));
+    return owner != 0 && sight_with_live_owner(kv, sibling, owner) == SIGHT_HIDDEN;
+}
+
+/* When the values of an owner that is not live are hidden. Time in which we could not hear it does not count. */
+static bruit_time end_of_grace(const struct br_kv *kv, struct bruit_bytes name)
+{
+    struct bruit_member member;
+    struct bruit_status_member listed;
+    bruit_time gone_since = 0;
+    if (bruit_member_get(engine_of(kv), bruit_member_find(engine_of(kv), name), &member) == 0)
+        gone_since = member.since;
+    else if (bruit_status_find(engine_of(kv), name, &listed) == 0)
+        gone_since = listed.leave_time;
+    return br_time_add(br_time_max(gone_since, kv->owned.awake_since), kv->options.owner_grace);
+}
+
+static enum sight sight_of(struct br_kv *kv, uint32_t sibling)
+{
+    struct bruit_bytes name = br_kv_store_owner(&kv->store, sibling);
+    bruit_node owner = find_live_owner(kv, name);
+    if (owner != 0) {
+        enum sight sight = sight_with_live_owner(kv, sibling, owner);
+        if (sight == SIGHT_UNCHANGED)
+            br_host_ask_for_answer(kv->host, owner);
+        return sight;
+    }
+    bruit_time end = end_of_grace(kv, name);
+    if (end <= br_kv_now(kv) && !kv->catchup.is_awaited)
+        return SIGHT_HIDDEN;
+    walk_by(kv, end > br_kv_now(kv) ? end : br_time_add(br_kv_now(kv), RETRY));
+    return SIGHT_UNCHANGED;
+}
+
+/* A member that is listed as left may only have been forced out. A goodbye that names the life is its own word. */
+static bool has_said_goodbye(const struct br_kv *kv, uint32_t sibling)
+{
+    struct bruit_bytes name = br_kv_store_owner(&kv->store, sibling);
+    uint32_t life = named_life(kv, sibling).number;
+    bruit_node node = bruit_member_find(engine_of(kv), name);
+    return life != 0 && (node != 0 ? br_host_goodbye_life(kv->host, node) == life
+                                   : br_status_has_said_goodbye(engine_of(kv), name, life));
+}
+
+/* The value keeps the goodbye, which the member list forgets when a successor takes the name. */
+static uint32_t absence_for_reader(struct br_kv *kv, uint32_t sibling)
+{
+    enum sight sight = sight_of(kv, sibling);
+    if (sight == SIGHT_SHOWN)
+        return 0;
+    uint32_t absence = absence_of(kv, sibling) & (BR_KV_HIDDEN | BR_KV_LEFT);
+    return absence | (sight == SIGHT_HIDDEN ? BR_KV_HIDDEN : 0) | (has_said_goodbye(kv, sibling) ? BR_KV_LEFT : 0);
+}
+
+/* BR_KV_ENDED tells our next process, also one of release 0.4, that the value is not among those that it keeps. */
+static uint32_t absence_for_owner(const struct br_kv *kv, uint32_t sibling)
+{
+    uint32_t life = named_life(kv, sibling).number;
+    bool has_ended = absence_of(kv, sibling) & BR_KV_ENDED || (life != 0 && kv->owned.migrates_until == 0);
+    return has_ended && (life == 0 || life != our_life(kv)) ? BR_KV_HIDDEN | BR_KV_ENDED : 0;
+}
+
+/* Readers see the change at once. If the disk's queue has no room for the record, a later walk writes it. */
+static void set_absence(struct br_kv *kv, uint32_t sibling, uint32_t absence)
+{
+    struct br_kv_store *s = &kv->store;
+    struct br_kv_before before;
+    struct bruit_bytes key = br_kv_store_name(s, br_kv_store_sibling(s, sibling)->key);
+    int status = absence & BR_KV_HIDDEN ? br_kv_store_expire(s, sibling) : br_kv_store_reveal(s, sibling);
+    br_kv_notify_watchers(kv);
+    if (status != 0 || !br_kv_disk_has_room(&kv->disk, key, BR_KV_RECORD_MORE)) {
+        br_kv_store_note_absence(s, sibling, absence | BR_KV_UNSAVED);
+        kv->owned.has_unsaved = true;
+        walk_after(kv, RETRY);
+        return;
+    }
+    br_kv_store_note_absence(s, sibling, absence);
+    br_kv_disk_before_change(&kv->disk, key, &before);
+    br_kv_disk_after_change(&kv->disk, key, &before);
+    if (br_kv_store_cover_attributes(s))
+        br_kv_disk_save_context(&kv->disk);
+}
+
+/* ------------------------------------------------------------------ deleting */
+
+/* Each caller has one of the causes that invariant 5 of docs/spec/contract.md lists. */
+static void delete_value(struct br_kv *kv, uint32_t sibling)
+{
+    BR_ASSERT(absence_of(kv, sibling) & BR_KV_HIDDEN);
+    br_kv_expiry_remove(kv, sibling);
+}
+
+/* A program that crashes in a loop, with new keys each time, would otherwise fill the store within a day. */
+static bool is_short_of_room(const struct br_kv_store *s)
+{
+    return s->hidden.own_count > 0 &&
+           (s->hidden.count >= s->limits.keys_max / 4 || s->hidden.bytes >= s->limits.bytes_max / 4);
+}
+
+/* One member is first in turn. The others wait for its delete, because a thousand deletes would do harm. */
+static void set_deletion_alarm(struct br_kv *kv, uint32_t sibling, bruit_time delay)
+{
+    bruit_time half = kv->options.owner_grace / 2;
+    if (!br_kv_expiry_is_first_in_turn(kv, sibling))
+        delay = br_time_add(delay, half + bruit_host_random_below(kv->host, half + 1));
+    if (br_kv_store_set_alarm(&kv->store, sibling, br_time_add(br_kv_now(kv), delay)) != 0)
+        walk_after(kv, RETRY);
+}
+
+static void clear_deletion_alarm(struct br_kv *kv, uint32_t sibling)
+{
+    (void)br_kv_store_set_alarm(&kv->store, sibling, BRUIT_NEVER); /* that needs no memory */
+}
+
+/* Hides or shows the value, and sets or clears its alarm. Returns whether it had to change. */
+static bool judge_value(struct br_kv *kv, uint32_t sibling)
+{
+    uint32_t held = absence_of(kv, sibling);
+    uint32_t absence = has_our_name(kv, sibling) ? absence_for_owner(kv, sibling) : absence_for_reader(kv, sibling);
+    if (absence != held)
+        set_absence(kv, sibling, absence);
+    bool is_hidden = absence & absence_of(kv, sibling) & BR_KV_HIDDEN;
+    if (!is_hidden)
+        clear_deletion_alarm(kv, sibling);
+    else if (absence & ~held & BR_KV_LEFT || !br_kv_store_has_alarm(&kv->store, sibling))
+        set_deletion_alarm(kv, sibling, absence & BR_KV_LEFT ? kv->options.owner_grace : br_kv_forgetting_time(kv));
+    if (is_hidden && is_short_of_room(&kv->store))
+        walk_after(kv, RETRY);
+    return absence != held;
+}
+
+/* The owner may have been back while we could not hear it. The news of that needs time, and it may be away again. */
+static bool may_have_missed_return(const struct br_kv *kv, struct bruit_bytes owner)
+{
+    bruit_time now = br_kv_now(kv), wait = 2 * kv->options.owner_grace;
+    return br_host_is_name_held(kv->host) || br_time_since(kv->owned.awake_since, now) < wait ||
+           br_time_since(kv->owned.sure_since, now) < br_time_max(wait, br_kv_forgetting_time(kv) / 8) ||
+           (find_live_owner(kv, owner) == 0 && bruit_status_is_in_doubt(engine_of(kv), owner));
+}
+
+void br_kv_owned_on_alarm(struct br_kv *kv, uint32_t sibling)
+{
+    (void)judge_value(kv, sibling); /* the member list may be ahead of the walk */
+    uint32_t absence = absence_of(kv, sibling);
+    if (!br_kv_store_has_alarm(&kv->store, sibling))
+        return;
+    if (kv->catchup.is_awaited ||
+        (!(absence & BR_KV_LEFT) && may_have_missed_return(kv, br_kv_store_owner(&kv->store, sibling))))
+        set_deletion_alarm(kv, sibling, kv->options.owner_grace / 2 + RETRY);
+    else
+        delete_value(kv, sibling);
+}
+
+/* The operator's word counts as a goodbye, so that the alarm repeats a delete for which the disk has no room now. */
+void br_kv_owned_on_force_leave(void *self, struct bruit_bytes name)
+{
+    struct br_kv *kv = self;
+    uint32_t cursor = 0;
+    if (kv->catchup.is_awaited || br_kv_is_in_minority(kv) || find_live_owner(kv, name) != 0 ||
+        br_status_is_name_contested(engine_of(kv), name))
+        return;
+    for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, name)) != BR_KV_NONE;)
+        if (absence_of(kv, at) & BR_KV_HIDDEN) {
+            br_kv_store_note_absence(&kv->store, at, BR_KV_LEFT | BR_KV_UNSAVED);
+            delete_value(kv, at);
+        }
+}
+
+/* ------------------------------------------------------------------ our own values */
+
+/* The oldest kind of store among our peers. */
+enum peers {
+    PEERS_FILTER,
+    PEERS_KEEP_LIVES,
+    PEERS_DROP_LIVES, /* release 0.3 stores a value without its life, and no reader could filter that copy later */
+};
+
+static enum peers oldest_peers(const struct br_kv *kv)
+{
+    enum peers oldest = PEERS_FILTER;
+    for (bruit_node node = 0; (node = br_kv_next_peer(kv, node)) != 0;) {
+        if (!br_host_runs_0_4(kv->host, node))
+            return PEERS_DROP_LIVES;
+        if (!bruit_member_has_trait(engine_of(kv), node, BRUIT_TRAIT_FILTERING))
+            oldest = PEERS_KEEP_LIVES;
+    }
+    return oldest;
+}
+
+struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner)
+{
+    bruit_node node = bruit_member_find(engine_of(kv), owner);
+    bool is_writer = node == bruit_member_self(engine_of(kv));
+    bool names_life = node != 0 && !(is_writer && oldest_peers(kv) == PEERS_DROP_LIVES);
+    return (struct br_kv_owner_life){.number = names_life ? br_host_life(kv->host, node) : 0, .is_writer = is_writer};
+}
+
+/* May we write in the name of our member? Otherwise its holder may be another process, or we may lack its deletes. */
+static bool is_in_charge(const struct br_kv *kv)
+{
+    return !kv->is_leaving && !br_kv_catchup_may_learn_more(kv) && !br_kv_is_in_minority(kv) &&
+           !br_host_is_name_held(kv->host);
+}
+
+/* While we migrate, we lack the trait: readers show all values of our name, and we take those of any life for ours. */
+void br_kv_owned_set_migrating(struct br_kv *kv, bool is_migrating)
+{
+    if (br_host_set_trait(kv->host, BRUIT_TRAIT_FILTERING, !is_migrating) == 0 || is_migrating)
+        kv->owned.migrates_until = is_migrating ? BRUIT_NEVER : 0;
+}
+
+static void prolong_migration(struct br_kv *kv)
+{
+    if (kv->owned.migrates_until != 0)
+        kv->owned.migrates_until = BRUIT_NEVER;
+}
+
+/* Writes a value of ours again, so that it names our life. Returns 0, or the error of the write. */
+static int renew_value(struct br_kv *kv, uint32_t sibling)
+{
+    const struct br_kv_store *s = &kv->store;
+    struct br_kv_dot dot = br_kv_store_dot(s, sibling);
+    struct br_kv_put put = {.key = br_kv_store_name(s, br_kv_store_sibling(s, sibling)->key),
+                            .value = br_kv_store_value(s, sibling),
+                            .life = BR_KV_OWNED,
+                            .owner = br_kv_own_name(kv),
+                            .owner_life = {.number = our_life(kv), .is_writer = true},
+                            .hlc = br_kv_actor_stamp(kv),
+                            .replaces = &dot,
+                            .replaces_count = 1};
+    return br_kv_put_local(kv, &put, 0);
+}
+
+/* Deletes or renews a value of our name if readers would otherwise show the wrong thing. Returns whether it has. */
+static bool tend_own_value(struct br_kv *kv, uint32_t sibling, enum peers peers)
+{
+    uint32_t life = named_life(kv, sibling).number, absence = absence_of(kv, sibling);
+    bool must_renew = !(absence & BR_KV_ENDED) && life != our_life(kv) && peers != PEERS_DROP_LIVES;
+    bool must_delete = absence & BR_KV_ENDED && absence & BR_KV_HIDDEN &&
+                       (life == 0 || peers != PEERS_FILTER || is_short_of_room(&kv->store));
+    if (!must_renew && !must_delete)
+        return false;
+    walk_after(kv, RETRY);
+    if (must_renew)
+        prolong_migration(kv);
+    if (!is_in_charge(kv))
+        return false;
+    if (must_delete)
+        delete_value(kv, sibling);
+    else
+        (void)renew_value(kv, sibling); /* the next walk tries again */
+    return true;
+}
+
+/* Call this before a walk, which prolongs the migration if it finds work. Our writes get a grace to spread. */
+static void review_migration(struct br_kv *kv)
+{
+    struct br_kv_owned *o = &kv->owned;
+    if (o->migrates_until == 0 || oldest_peers(kv) == PEERS_DROP_LIVES) {
+        prolong_migration(kv);
+        return;
+    }
+    walk_after(kv, RETRY);
+    if (!is_in_charge(kv))
+        prolong_migration(kv);
+    else if (o->migrates_until == BRUIT_NEVER)
+        o->migrates_until = br_time_add(br_kv_now(kv), kv->options.owner_grace);
+    else if (o->migrates_until <= br_kv_now(kv))
+        br_kv_owned_set_migrating(kv, false);
+}
+
+bool br_kv_owned_is_settled(const struct br_kv *kv)
+{
+    /* Without a life, readers cannot tell our new values from the ended ones, and would hide them all. */
+    return kv->store.hidden.own_count == 0 || our_life(kv) == 0;
+}
+
+/*
+ * A value without a life was meant for a predecessor if the first sync brings it. So it was if our member wrote it and
+ * we lack it, unless we continue that member's disk, which may have missed the write.
+ */
+void br_kv_owned_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh)
+{
+    BR_ASSERT(kv->is_started);
+    uint32_t key = write->life == BR_KV_OWNED ? br_kv_store_find(&kv->store, write->key) : BR_KV_NONE;
+    uint32_t at = key == BR_KV_NONE ? BR_KV_NONE : br_kv_store_find_dot(&kv->store, key, write->dot);
+    if (at == BR_KV_NONE || !has_our_name(kv, at))
+        return;
+    struct br_kv_owner_life named = named_life(kv, at);
+    bool is_in_first_sync = kv->owned.awaits_first_sync && (named.is_writer || !is_fresh);
+    if (named.number == 0 && (is_in_first_sync || (named.is_writer && !kv->owned.is_continued)))
+        set_absence(kv, at, BR_KV_HIDDEN | BR_KV_ENDED);
+    if (named.number != our_life(kv))
+        prolong_migration(kv);
+    if (named.number != our_life(kv) || absence_of(kv, at) & BR_KV_ENDED)
+        walk_after(kv, WALK_DELAY);
+}
+
+/* A store that has given up may catch up for a day. It serves meanwhile, so others write for this very process. */
+static void review_first_sync(struct br_kv *kv)
+{
+    if (!kv->owned.awaits_first_sync || !kv->owned.has_compared || (kv->catchup.is_active && !kv->catchup.has_given_up))
+        return;
+    kv->owned.awaits_first_sync = false;
+    if (kv->owned.record == BR_KV_RESTART_WRITTEN)
+        br_kv_owned_save(kv);
+}
+
+void br_kv_owned_on_compared(struct br_kv *kv)
+{
+    kv->owned.has_compared = true;
+    review_first_sync(kv);
+}
+
+/* A store that awaits no sync must not take the comparison after a partition for its first. */
+void br_kv_owned_on_separation(struct br_kv *kv)
+{
+    if (!kv->catchup.is_active)
+        br_kv_owned_on_compared(kv);
+}
+
+/* ------------------------------------------------------------------ the record "r" */
+
+/* Release 0.3 has a time here, before which values have ended. It reads a life as a time in 1970, and keeps all. */
+int br_kv_owned_load(struct br_kv *kv, struct bruit_bytes value)
+{
+    if (value.size != 9 || value.data[0] != BR_KV_VERSION)
+        return BRUIT_EFORMAT;
+    uint64_t content = br_load_u64(value.data + 1);
+    uint32_t word = content <= UINT32_MAX ? (uint32_t)content : 0;
+    kv->owned.record = BR_KV_RESTART_FOUND;
+    kv->owned.is_continued = true;
+    kv->owned.awaits_first_sync = (word & RECORD_UNSYNCED) != 0;
+    br_host_continue_life(kv->host, word & RECORD_LIFE);
+    if ((word & (RECORD_LIFE | RECORD_NO_LIFE)) == 0 || (word & RECORD_LIFE) != our_life(kv))
+        br_kv_owned_set_migrating(kv, true);
+    return 0;
+}
+
+/* A migration that is under way goes on in the next process, to which a record without a life says so. */
+void br_kv_owned_save(struct br_kv *kv)
+{
+    const struct br_kv_owned *o = &kv->owned;
+    uint8_t bytes[9] = {BR_KV_VERSION};
+    uint32_t life = o->migrates_until != 0 ? 0 : our_life(kv) != 0 ? our_life(kv) : RECORD_NO_LIFE;
+    bool is_unsynced = o->awaits_first_sync && (kv->catchup.is_awaited || kv->catchup.has_given_up);
+    br_store_u64(bytes + 1, life | RECORD_KEEPS_WRITES | (is_unsynced ? RECORD_UNSYNCED : 0));
+    if (o->record == BR_KV_RESTART_WRITTEN)
+        br_kv_disk_save_restart(&kv->disk, br_bytes(bytes, sizeof bytes));
+    else if (o->record == BR_KV_RESTART_DELETED)
+        br_kv_disk_save_restart(&kv->disk, br_bytes(NULL, 0));
+}
+
+void br_kv_owned_on_restart(struct br_kv *kv)
+{
+    kv->owned.record = BR_KV_RESTART_WRITTEN;
+    br_kv_owned_save(kv);
+}
+
+void br_kv_owned_on_leave(struct br_kv *kv)
+{
+    if (kv->owned.record == BR_KV_RESTART_NONE)
+        return;
+    kv->owned.record = BR_KV_RESTART_DELETED;
+    br_kv_owned_save(kv);
+}
+
+/* A start that fails before it serves leaves the record to the next one. */
+void br_kv_owned_on_serving(struct br_kv *kv)
+{
+    if (kv->owned.record == BR_KV_RESTART_FOUND)
+        br_kv_owned_on_leave(kv);
+}
+
+bool br_kv_owned_is_disk_behind(const struct br_kv *kv)
+{
+    return kv->store.hidden.own_count > 0 && (kv->owned.has_unsaved || kv->owned.cursor != BR_KV_NONE);
+}
+
+/* ------------------------------------------------------------------ inputs */
+
+void br_kv_owned_init(struct br_kv *kv)
+{
+    kv->owned = (struct br_kv_owned){.walk_at = BRUIT_NEVER, .cursor = BR_KV_NONE, .awaits_first_sync = true};
+}
+
+/* Releases 0.1 and 0.2 announced no restart, and kept what they owned. An upgrade must not take that away. */
+void br_kv_owned_start(struct br_kv *kv)
+{
+    struct br_kv_owned *o = &kv->owned;
+    uint32_t cursor = 0;
+    o->awake_since = br_kv_now(kv);
+    o->is_continued |= kv->upgrade.old_record != NULL;
+    o->awaits_first_sync &= kv->upgrade.old_record == NULL;
+    if (!o->is_continued) /* a list of earlier lives may outlast the record "r" */
+        br_kv_owned_set_migrating(kv, false);
+    for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, br_kv_own_name(kv))) != BR_KV_NONE;) {
+        uint32_t life = named_life(kv, at).number;
+        if (!o->is_continued && !(absence_of(kv, at) & BR_KV_ENDED))
+            set_absence(kv, at, BR_KV_HIDDEN | BR_KV_ENDED);
+        else if (!(absence_of(kv, at) & BR_KV_ENDED) && life != 0 && life != our_life(kv))
+            br_kv_owned_set_migrating(kv, true);
+        (void)judge_value(kv, at);
+    }
+    br_kv_owned_on_members(kv);
+}
+
+/* Of a peer's absence we take only that the value is hidden: the rest would let its belief delete here. */
+void br_kv_owned_on_value(struct br_kv *kv, uint32_t sibling)
+{
+    if (absence_of(kv, sibling) & ~BR_KV_HIDDEN)
+        br_kv_store_note_absence(&kv->store, sibling, BR_KV_UNSAVED);
+    (void)judge_value(kv, sibling);
+}
+
+static void review_doubts(struct br_kv *kv)
+{
+    bool has_doubt = kv->catchup.is_awaited || br_kv_is_in_minority(kv);
+    kv->owned.sure_since = has_doubt ? BRUIT_NEVER : br_time_min(kv->owned.sure_since, br_kv_now(kv));
+}
+
+void br_kv_owned_on_members(struct br_kv *kv)
+{
+    review_doubts(kv);
+    if (kv->store.owned_count > 0 || kv->owned.migrates_until != 0)
+        walk_after(kv, WALK_DELAY);
+}
+
+/* A long stall may be a jump of our clock, so the time until each delete begins anew. */
+void br_kv_owned_on_stall(struct br_kv *kv, bruit_time gap)
+{
+    bool is_long = gap >= kv->options.owner_grace && kv->store.hidden.count > 0;
+    kv->owned.awake_since = br_kv_now(kv);
+    for (uint32_t slot = 0; is_long && slot < kv->store.siblings.used; slot++)
+        if (is_owned_slot(kv, slot))
+            clear_deletion_alarm(kv, slot);
+    br_kv_owned_on_members(kv);
+}
+
+static void continue_walk(struct br_kv *kv)
+{
+    struct br_kv_owned *o = &kv->owned;
+    enum peers peers = oldest_peers(kv);
+    for (uint32_t slots = 0, changes = 0; slots < WALK_BUDGET && changes < CHANGE_BUDGET; slots++) {
+        if (kv->store.owned_count == 0 || o->cursor >= kv->store.siblings.used) {
+            o->cursor = BR_KV_NONE;
+            return;
+        }
+        uint32_t slot = o->cursor++;
+        if (!is_owned_slot(kv, slot))
+            continue;
+        changes += judge_value(kv, slot);
+        changes += has_our_name(kv, slot) && tend_own_value(kv, slot, peers);
+    }
+}
+
+bruit_time br_kv_owned_deadline(const struct br_kv *kv)
+{
+    const struct br_kv_owned *o = &kv->owned;
+    bool begins_to_serve = o->record == BR_KV_RESTART_FOUND && !kv->catchup.is_awaited;
+    return begins_to_serve || o->cursor != BR_KV_NONE ? 0 : o->walk_at;
+}
+
+void br_kv_owned_tick(struct br_kv *kv)
+{
+    struct br_kv_owned *o = &kv->owned;
+    review_doubts(kv);
+    review_first_sync(kv);
+    if (!kv->catchup.is_awaited)
+        br_kv_owned_on_serving(kv);
+    if (o->cursor == BR_KV_NONE && o->walk_at <= br_kv_now(kv)) {
+        o->cursor = 0;
+        o->walk_at = BRUIT_NEVER;
+        o->has_unsaved = false;
+        review_migration(kv);
+    }
+    if (o->cursor != BR_KV_NONE)
+        continue_walk(kv);
+}
+
+/* A value that shows has no alarm, so nothing can delete it. A hidden one has an alarm, unless a walk is to come. */
+void br_kv_owned_verify(const struct br_kv *kv)
+{
+    bool awaits_walk = kv->owned.cursor != BR_KV_NONE || kv->owned.walk_at != BRUIT_NEVER;
+    BR_ASSERT(!kv->owned.has_unsaved || awaits_walk);
+    for (uint32_t slot = 0; kv->is_started && slot < kv->store.siblings.used; slot++) {
+        if (!is_owned_slot(kv, slot))
+            continue;
+        bool has_alarm = br_kv_store_has_alarm(&kv->store, slot);
+        BR_ASSERT(absence_of(kv, slot) & BR_KV_HIDDEN ? has_alarm || awaits_walk : !has_alarm);
+    }
+}

@@ -1,0 +1,74 @@
+/* Ephemeral keys: which owned values show, and when they are deleted. owned.c has the rules. */
+#ifndef BR_MODULE_KV_OWNED_H
+#define BR_MODULE_KV_OWNED_H
+
+#include "codec/kv.h"
+
+struct br_kv;
+
+/* The record "r" on our disk, which passes a life on to the next process. */
+enum br_kv_restart_record {
+    BR_KV_RESTART_NONE,
+    BR_KV_RESTART_FOUND,   /* our predecessor wrote it, and we have not served yet */
+    BR_KV_RESTART_WRITTEN, /* we have announced a restart */
+    BR_KV_RESTART_DELETED,
+};
+
+struct br_kv_owned {
+    bruit_time awake_since;    /* our start, or the end of our last stall */
+    bruit_time sure_since;     /* we have been synced and in a majority since then; BRUIT_NEVER: we are not */
+    bruit_time migrates_until; /* 0: we have the trait; BRUIT_NEVER: some values have yet to be written again */
+    bruit_time walk_at;        /* the next walk over all owned values */
+    uint32_t cursor;           /* the next sibling slot of the present walk; BR_KV_NONE: there is none */
+    enum br_kv_restart_record record;
+    bool is_continued;      /* our predecessor has announced its restart, so the values on its disk are ours */
+    bool awaits_first_sync; /* no process has been synced since the last start without an announcement */
+    bool has_compared;      /* a comparison has gone through all keys */
+    bool has_unsaved;       /* the last walk, or a later write, has found no room in the disk's queue for an absence */
+};
+
+void br_kv_owned_init(struct br_kv *kv);
+/* Loads the record "r". Returns 0, or BRUIT_EFORMAT. */
+int br_kv_owned_load(struct br_kv *kv, struct bruit_bytes value);
+/* A disk of release 0.4 may keep the values of earlier lives. They are ours, and we write them again under our life. */
+void br_kv_owned_set_migrating(struct br_kv *kv, bool is_migrating);
+/* All records are loaded. */
+void br_kv_owned_start(struct br_kv *kv);
+void br_kv_owned_verify(const struct br_kv *kv);
+
+/* The life that our write for the member `owner` names. */
+struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit_bytes owner);
+/* Is the owner of this value live, and known to be another process than the one that the value was written for? */
+bool br_kv_owned_is_outlived(const struct br_kv *kv, uint32_t sibling);
+/* Have we deleted all values of our predecessors that we hold? Readers of release 0.4 wait for that. */
+bool br_kv_owned_is_settled(const struct br_kv *kv);
+
+/* The store has got this owned value, by a write of ours or of a peer. */
+void br_kv_owned_on_value(struct br_kv *kv, uint32_t sibling);
+/* Call this afterwards for a peer's write. `is_fresh`: it came as a new write, and not by a comparison. */
+void br_kv_owned_on_write(struct br_kv *kv, const struct br_kv_write *write, bool is_fresh);
+void br_kv_owned_on_alarm(struct br_kv *kv, uint32_t sibling);
+/* The state, the life or the traits of some member may have changed. */
+void br_kv_owned_on_members(struct br_kv *kv);
+void br_kv_owned_on_force_leave(void *self, struct bruit_bytes name);
+void br_kv_owned_on_stall(struct br_kv *kv, bruit_time gap);
+/* A comparison has gone through all keys. */
+void br_kv_owned_on_compared(struct br_kv *kv);
+/* We have lost touch with a peer, or were stalled in company. */
+void br_kv_owned_on_separation(struct br_kv *kv);
+
+/* This process is synced, or is about to write a value that it owns. From now on a crash ends its life. */
+void br_kv_owned_on_serving(struct br_kv *kv);
+/* We announce a restart. */
+void br_kv_owned_on_restart(struct br_kv *kv);
+/* A leave ends our life, so it uses up any announcement: that of our predecessor, and our own. */
+void br_kv_owned_on_leave(struct br_kv *kv);
+/* Repeats our last change of the record "r", which a failing disk may have lost. */
+void br_kv_owned_save(struct br_kv *kv);
+/* Might the next process show a value of our predecessors, because the disk does not know yet that it has ended? */
+bool br_kv_owned_is_disk_behind(const struct br_kv *kv);
+
+bruit_time br_kv_owned_deadline(const struct br_kv *kv);
+void br_kv_owned_tick(struct br_kv *kv);
+
+#endif
