@@ -9,7 +9,6 @@
 #include "sim/scenario/record.h"
 #include "sim/scenario/run.h"
 #include "sim/scenario/topics.h"
-#include "sim/scenario/truth.h"
 
 #include <bruit/event.h>
 #include <bruit/query.h>
@@ -106,8 +105,6 @@ static void force_leave(struct br_run_statement *st, uint32_t node, uint32_t sub
     int status = bruit_force_leave(bruit_sim_engine(run->sim, node), name, prunes, &request, now);
     if (status == BRUIT_EBUSY)
         st->shortfall = "an engine takes 16 such requests at a time, and refused some; spread them over several times";
-    if (status == 0)
-        br_truth_forced_out(run, node, subject);
 }
 
 static void forget(struct br_run_statement *st, uint32_t node)

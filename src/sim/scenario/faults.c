@@ -4,7 +4,6 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "sim/scenario/hosts.h"
-#include "sim/scenario/truth.h"
 #include "sim/world/process.h"
 
 static void impose(struct br_run *run, const struct br_statement *s, uint32_t node)
@@ -230,10 +229,8 @@ void br_faults_impair(struct br_run_statement *st, uint32_t node)
     } else if (s->verb == BR_ACT_CLOCK) {
         const struct br_statement *drifting = br_run_fault_of(run, BR_ACT_CLOCK, node);
         bruit_sim_set_clock(run->sim, node, s->jump, drifting == NULL ? 0 : drifting->drift);
-        if (s->jump > 0) {
-            br_truth_clock_jumped(run, (bruit_time)s->jump);
+        if (s->jump > 0)
             br_run_read_wall_after_jump(run, node);
-        }
         bool begins_to_stand = s->jump < 0 && run->nodes[node].clock_moves_at == 0;
         if (s->jump < 0)
             run->nodes[node].clock_moves_at = bruit_sim_clock(run->sim, node) + 1; /* br_run_follow_clocks() ends it */

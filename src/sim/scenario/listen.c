@@ -81,7 +81,7 @@ static void on_stop(void *context, struct bruit_sim *sim, uint32_t node, struct 
     br_run_note_stop(run, node);
     keep_drops(&run->nodes[node], engine);
     br_run_tls_stopped(run, node);
-    br_truth_stopped(run, node, engine);
+    br_truth_update(run);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->on_stop != NULL)
             br_checks[i]->on_stop(run, run->check_state[i], node);
@@ -110,7 +110,6 @@ static void tell_status(struct br_run *run, uint32_t node, const struct bruit_ev
     uint32_t about = bruit_sim_named(run->sim, member.name);
     if (about == BRUIT_SIM_NOBODY)
         return;
-    br_truth_status(run, node, about, event->changes);
     for (size_t i = 0; i < BR_CHECK_COUNT; i++)
         if (br_run_is_checking(run, i) && br_checks[i]->on_status != NULL)
             br_checks[i]->on_status(run, run->check_state[i], node, about, event->changes);

@@ -55,59 +55,40 @@ static void expect_blame(enum br_check_id check, const char *text)
     struct br_run *run = prepare(text);
     overlook_slow_links(run);
     assert_true(br_run_all(run));
-    assert_true(run->coverage.checks[check].found + run->coverage.checks[check].wrong_seconds > 0);
+    assert_true(run->coverage.checks[check].found);
     end_play(run);
 }
 
-/* The timers are too short for the latency, so healthy nodes fail each other. */
-static void test_a_slow_node_excuses_no_verdict_of_others(void **state)
+static bool ends_strict(const char *text)
 {
-    (void)state;
-    expect_blame(br_check_id_accuracy,
-                 "nodes 5\nlike agent\nwatch off\nprobe_interval 100ms\nprobe_timeout 50ms\n"
-                 "gossip_interval 20ms\nsuspicion_mult 1\nlatency 200ms\nfor 30s\n"
-                 "at 0s cpu n4 1us\n");
+    struct br_run *run = play(text);
+    bool is_strict = br_run_are_hints_strict(run);
+    end_play(run);
+    return is_strict;
 }
 
-/* With this latency, healthy nodes fail each other, and take themselves for cut off. */
-static void test_a_short_pause_or_cut_excuses_nothing(void **state)
+static void test_hints_are_strict_only_for_one_fault_in_a_calm_cluster(void **state)
 {
     (void)state;
-    expect_blame(br_check_id_accuracy, "nodes 5\nlatency 2s\nfor 30s\nat 0s pause all for 1ms\n");
-    expect_blame(br_check_id_accuracy, "nodes 5\nlatency 2s\nfor 30s\nat 0s partition n0..n1 for 1ms\n");
-}
-
-static void test_a_witness_behind_a_new_cut_hides_no_crash(void **state)
-{
-    (void)state;
-    expect_finding("", "seed 687\nnodes 3\nlike agent\nfor 20s\nat 12s cut between n0 and n1 for 5050ms\n"
-                       "at 12050ms put n0 k v\nat 12050ms kill n0\n");
-}
-
-static void test_pauses_add_up(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 3\nlike agent\nfor 30s\nat 10s freeze n0 for 2s\nat 12001ms freeze n0 for 2s\n"
-                       "at 14002ms freeze n0 for 2s\n");
+    assert_true(ends_strict("nodes 3\nlatency 80ms\nfor 5s\n"));
+    assert_true(ends_strict("nodes 3\nlike agent\nat 5s put n0 k v\nat 10s partition n0 for 5s\n"));
+    assert_true(ends_strict("nodes 3\nat 10s stop n0\nat 14s restart n0\n"));
+    assert_true(ends_strict("nodes 3\nat 10s kill n0\nat 10s partition n0\n"));
+    assert_true(ends_strict("nodes 3\nat 10s kill n0\nat 70s kill n1\n"));
+    assert_true(ends_strict("nodes 3\nat 10s kill n0,n1\nfor 30m\n"));
+    assert_false(ends_strict("nodes 3\nat 10s kill n0\nat 69s kill n1\n"));
+    assert_false(ends_strict("nodes 3\nat 10s kill n0,n1\n"));
+    assert_false(ends_strict("nodes 3\nat 10s partition n0\nat 100s kill n1\n"));
+    assert_false(ends_strict("nodes 3\nat 4s kill n0\n"));
+    assert_false(ends_strict("nodes 3\nbegin stopped\nat 1s start all\nat 30s kill n0\n"));
+    assert_false(ends_strict("nodes 3\nsuspicion_mult 3\nat 10s kill n0\n"));
+    assert_false(ends_strict("nodes 3\nloss 0.5%\nat 10s kill n0\n"));
 }
 
 static void test_a_minority_without_watching_may_mislead_when_the_cut_ends(void **state)
 {
     (void)state;
     expect_finding("", "seed 3\nnodes 5\nlike agent\nwatch off\nfor 70s\nat 20s partition n0..n1 for 20s\n");
-}
-
-static void test_a_minority_excuses_no_verdict_while_the_cut_lasts(void **state)
-{
-    (void)state;
-    expect_blame(br_check_id_accuracy, "nodes 7\nlatency 2s\nfor 60s\nat 0s partition n0\n");
-}
-
-static void test_a_crash_is_known_after_round_trips_and_no_fixed_time(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 12\nlike agent\nprofile wan\nwatch_window 20s\nlatency 1200ms\n"
-                       "for 90s\nat 60s kill n1\n");
 }
 
 /* Whether the check had something to judge. */
@@ -183,15 +164,7 @@ static void test_keys_that_part_two_nodes_raise_no_alarm_at_others(void **state)
 static void test_a_check_goes_by_what_each_node_has_had(void **state)
 {
     (void)state;
-    assert_false(does_find(br_check_id_causes, "nodes 8\nlike agent\nlatency 40ms\nnode all probe_timeout 100ms\n"
-                                               "node all probe_interval 200ms\nat 20s pause n1..n3\nfor 25s\n"));
-    assert_false(does_find(br_check_id_causes, "seed 777253\nnodes 11\nprofile wan\nprobe_interval 1s\n"
-                                               "probe_timeout 2ms\nretransmit_mult 1\n"
-                                               "at 11159ms restart n8 after 5s\nat 12s leave n1\n"));
-    assert_false(does_find(br_check_id_causes, "nodes 3\nlike agent\nlatency 260ms\nat 0s network latency 1ms\n"
-                                               "at 60s heal\nat 60s kill n1\nfor 70s\n"));
     assert_false(does_find(br_check_id_accuracy, "nodes 6\nlatency 1900ms\nnode n5 probe_interval 0\nfor 5m\n"));
-    assert_true(does_apply(br_check_id_minority, THREE "at 0s proxy n0\nat 10s partition n0\nfor 20s\n"));
     assert_false(does_find(br_check_id_exclusion, "nodes 4\nlike agent\ntls require\nat 10s certify all over 100s\n"
                                                   "at 110s revoke n3 by n0 key\nat 110100ms put n0 k x\nfor 113s\n"));
 }
@@ -209,12 +182,6 @@ static void test_watching_applies_only_while_a_verdict_could_be_wrong(void **sta
     (void)state;
     assert_true(does_apply(br_check_id_watching, THREE "at 0s kill n0\nfor 10s\n"));
     assert_false(does_apply(br_check_id_watching, THREE "at 0s kill n0..n1\nfor 10s\n"));
-}
-
-static void test_members_that_were_forced_out_make_no_minority(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 5\nlike agent\nat 20s partition n0 for 200s\nat 21s force-leave n1..n4 by n0\n");
 }
 
 #define AGENTS "nodes 3\nlike agent\nfor 50s\n"
@@ -295,30 +262,11 @@ static void test_settling_counts_after_an_early_end(void **state)
                            "nodes 3\nlike agent\nat 1s expect one view within 10m\nuntil decided\nsettle 5s\n"));
 }
 
-/* n2 has no memory for the event of the leave, and tells it when the successor joins. */
-static void test_the_leave_of_a_predecessor_may_be_told_just_before_the_join(void **state)
-{
-    (void)state;
-    expect_finding("", "seed 1000000048\nnodes 5\nmodules status topic\nwatch on\nlatency 100us\njitter 697us\n"
-                       "loss 2.5%\nat 0s keep all 1s 256KiB\nat 0s keep 48% 120s 256KiB feeds 4\n"
-                       "at 1000ms publish n4 t0 56 every 1460ms for 21900ms\nat 2419ms memory n2 36% for 18053ms\n"
-                       "at 4159ms publish n0 t0 34370 every 230ms for 460ms\nat 7455ms pause n1\n"
-                       "at 8718ms publish n1 t2 883 every 944ms for 15104ms\nat 13636ms leave n3\nat 16191ms calm\n"
-                       "at 17191ms start all\nfor 20s\n");
-}
-
 static void test_a_leaver_whose_goodbye_was_lost_counts_against_a_name(void **state)
 {
     (void)state;
     expect_finding("", "nodes 3\nlike agent\nat 0s put n1 o1 x owned\nat 44900ms restart n2 at new address\n"
                        "at 45s leave n0,n1\nat 46901ms restart n1 at new address\nat 122s calm\nsettle 34s\n");
-}
-
-static void test_a_quiet_restart_ends_with_a_short_suspicion(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 5\nseed 11\nlike agent\nprobe_interval 200ms\nprobe_timeout 100ms\nat 10550ms stop n0\n"
-                       "for 15s\n");
 }
 
 static void test_all_settings_of_the_links_count(void **state)
@@ -327,45 +275,6 @@ static void test_all_settings_of_the_links_count(void **state)
     expect_finding("", "nodes 6\nzones 2\nacross loss 10%\nindirect_checks 0\nstream_pings no\nat 1s meta n0 x\n"
                        "for 16m\n");
     expect_finding("", "nodes 3\nlike agent\nlatency 10ms\nspread 3s\nat 1s meta n0 x\nfor 2m\n");
-}
-
-static void test_a_process_that_hangs_is_unreachable_on_slow_links(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 5\nlike agent\nlatency 260ms\nat 20s pause n0\nfor 30s\n");
-}
-
-static void test_no_service_of_a_revoked_node_is_owed_behind_a_cut(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 3\nlike agent\ntls require\nat 12s partition n0 for 70s\nat 17s restart n0\n"
-                       "at 22s revoke n2 by n0\nfor 40s\n");
-}
-
-/* n0 has no memory for the events of a leave and of the next join, and tells both 7 s after that join. */
-static void test_the_leave_of_a_predecessor_may_be_told_long_after_the_join(void **state)
-{
-    (void)state;
-    expect_finding("", "seed 13197\nnodes 6\nprofile local\nsuspicion_mult 5\nawareness_max 2\nwatch on\n"
-                       "watch_window 3s\nstream_pings yes\nmodules status event query coord\nlatency 500us\n"
-                       "jitter 4395us\nloss 6.5%\nreorder 9% by 32ms\nbegin stopped\nat 100ms start all over 4079ms\n"
-                       "at 11468ms pause n2 for 27074ms\nat 22391ms starve n0 run 82ms stall 1169ms for 19684ms\n"
-                       "at 48291ms restart 32% without state after 8221ms\nat 52383ms memory n0 37% for 8852ms\n"
-                       "at 59260ms calm\nat 52435ms restart n2 without state\nat 52442ms leave n2\nfor 70s\n");
-}
-
-/* Probes fail the first of them before the last is suspected. */
-static void test_members_that_hang_may_be_critical_until_the_cut_is_known(void **state)
-{
-    (void)state;
-    expect_finding("", "seed 2702\nnodes 8\nlike agent\nlatency 3ms\nbegin stopped\nat 100ms start all over 2391ms\n"
-                       "at 6s put n2 k0 v0\nat 6s put n7 k0 v1 owned\nat 24870ms pause 45% for 16435ms\n"
-                       "at 24948ms stop n7\nfor 45s\n");
-    expect_finding("", "seed 4626\nnodes 16\nlike agent\nkeys 000102030405060708090a0b0c0d0e0f\n"
-                       "begin stopped\nat 100ms start all over 768ms\n"
-                       "at 6s put n14 k0 v0 owned\nat 6s put n2 k1 v1 ttl 29s\nat 6s put n0 k2 v2\n"
-                       "at 6s put n5 k3 v3 ttl 18s\nat 6s put n4 k4 v4 owned by n1\n"
-                       "at 9859ms pause 57%\nat 20557ms kill n3\nfor 35s\n");
 }
 
 static void test_one_fault_is_listed_once(void **state)
@@ -383,19 +292,6 @@ static void test_a_store_without_services_waits_for_its_join(void **state)
     (void)state;
     expect_finding("", "nodes 3\nmodules status kv\nat 5s put n0 colour red\nat 10s restart n2 without state\n"
                        "for 15s\n");
-}
-
-static void test_a_member_whose_address_is_taken_may_be_stalled(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 3\nlike agent\nat 10s unplug n0\nat 11s replace n0 by n1\nfor 30s\n");
-}
-
-static void test_a_force_leave_may_take_the_majority_away(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 3\nlike agent\nat 10s kill n1\nat 15s kill n2\nat 20s restart n1\n"
-                       "at 21s force-leave n0 by n1\nfor 30s\n");
 }
 
 static void test_a_clock_that_stands_is_a_fault_until_it_runs_again(void **state)
@@ -461,104 +357,11 @@ static void test_a_value_without_a_life_may_end_in_the_first_comparison(void **s
                        "at 0s lose 49% of n2\n");
 }
 
-static void test_a_pause_continues_the_silence_of_a_cut(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 3\nlike agent\nprofile wan\nat 1s unplug 50%\nat 6s pause n1\nat 7s heal\n");
-}
-
 static void test_a_member_that_has_ended_is_no_holder_for_a_sync(void **state)
 {
     (void)state;
     expect_finding("", "nodes 4\nlike agent\nat 5s put n0 k v\nat 10s kill n0\n"
                        "at 20s restart n1..n3 without state\nfor 25s\n");
-}
-
-static void test_a_force_leave_counts_for_a_member_that_is_only_remembered(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 2\nlike agent\nat 10s partition n0\nat 20s restart n1\nat 25s force-leave n0 by n1\n"
-                       "for 5m\n");
-}
-
-static void test_a_shared_grace_takes_time_to_arrive(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 4\nlike agent\nat 10s pause n3 for 8s\nat 11s kill n2\nat 18s restart n0\nfor 25s\n");
-}
-
-static void test_a_restart_is_a_failure_however_late_it_is_heard_of(void **state)
-{
-    (void)state;
-    expect_finding("", "seed 9\nnodes 5\nlike agent\npush_pull_interval 0s\nat 10s suspend n1 for 90s\n"
-                       "at 20s restart n4\nat 20s replace n3\nfor 200s\n");
-}
-
-static void test_a_witness_that_has_synced_with_an_old_member_vetoes_no_crash(void **state)
-{
-    (void)state;
-    expect_finding("", "seed 1\nnodes 4\nlike agent\nnode n1 like 0.2\nat 45s restart n2 alone\nat 45s kill n3\n"
-                       "for 50s\n");
-}
-
-static void test_a_grace_may_be_shared_by_a_member_whose_clock_stood(void **state)
-{
-    (void)state;
-    expect_finding("", "like agent\nat 0s clock n3 back 6s\nat 1s kill n2\nat 6s restart n0\nfor 15s\n");
-}
-
-static void test_a_prune_comes_late_at_a_member_whose_clock_stood(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 3\nlike agent\nat 0s clock n1 back 38s\nat 2s suspend n0 for 3s\n"
-                       "at 2s forget n0 by n1\nat 3s partition n2 for 1s\nat 5s restart n2\nfor 60s\n");
-}
-
-static void test_a_minority_believes_what_its_members_know(void **state)
-{
-    (void)state;
-    expect_finding("", "like agent\nnodes 4\nat 43s stop n1\nat 45s partition n3\nat 50300ms partition n0\n"
-                       "at 55s restart n1\nfor 60s\n");
-    expect_finding("", "nodes 4\nlike agent\nseed 580\nat 8000ms stop n2\nat 48000ms stop n3\n"
-                       "at 49500ms partition n2,n1 for 120s\nat 51000ms restart n2 alone\nat 52500ms kill n1\n"
-                       "at 57500ms restart n1\nfor 68s\n");
-    expect_finding("", "like agent\nat 174000ms partition n2,n3\nat 176000ms stop n3\nat 184s force-leave n1 by n2\n"
-                       "at 189s restart n3\nfor 200s\n");
-}
-
-static void test_a_force_leave_may_arrive_after_a_cut(void **state)
-{
-    (void)state;
-    expect_finding("", "like agent\nnodes 4\nseed 10058\nat 12s partition n0 for 20s\n"
-                       "at 47050ms partition n0,n2 for 84s\nat 49s partition n1 for 40s\n"
-                       "at 49s force-leave n2 by n3\nfor 145s\n");
-}
-
-static void test_a_crash_may_be_found_after_the_restart(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 2\nlike agent\nat 55s restart n1\nat 55s cut refusing of n0\nfor 65s\n");
-}
-
-static void test_a_cut_moves_when_a_member_is_listed_again(void **state)
-{
-    (void)state;
-    expect_finding("", "seed 25\nlike agent\nnodes 5\nat 0s seed all with all\nat 0s kill n0\n"
-                       "at 14s partition n1,n2 for 97s\nat 90s restart n1\nat 14s partition n4\nat 114s cut of n1\n"
-                       "for 125s\n");
-}
-
-static void test_a_new_process_may_hear_a_minority_that_has_just_ended(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 4\nlike agent\nat 0s stop n1\nat 6s stop n0\nat 1s stop n3\nat 39s restart n1\n"
-                       "at 115500ms restart n2\nat 115500ms restart n3\nfor 118s\n");
-}
-
-static void test_a_moment_between_two_silences_goes_unnoticed(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 3\nlike agent\nat 10s unplug n0 for 22ms\nat 10300ms partition n2\nfor 15s\n");
 }
 
 static void test_a_process_that_never_wakes_keeps_its_count(void **state)
@@ -599,32 +402,6 @@ static void test_a_store_that_starts_empty_waits_for_no_seed(void **state)
                        "at 0s put n3 p x\nat 2s restart 45% with label \"b\"\nfor 40s\n");
 }
 
-static void test_a_crash_whose_watchers_are_beyond_a_cut_is_silence(void **state)
-{
-    (void)state;
-    expect_finding("", "like agent\nat 27100ms partition n4,n5\nat 27700ms kill n5\nfor 40s\n");
-    expect_finding("", "like agent\nat 27100ms partition n4,n5 for 5s\nat 27700ms kill n5\nfor 40s\n");
-}
-
-static void test_a_crash_closes_no_link_that_a_firewall_has_forgotten(void **state)
-{
-    (void)state;
-    expect_finding("", "like agent\nat 4s firewall n2 forgets\nat 5s restart n2 after 3s\n");
-}
-
-static void test_the_profile_sets_how_long_a_watcher_waits_for_witnesses(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 3\nlike agent\nprofile wan\nat 8900ms restart n2,n0 after 2s\nfor 15s\n");
-}
-
-static void test_a_second_cut_may_fall_into_a_connection_that_the_first_has_caused(void **state)
-{
-    (void)state;
-    expect_finding("", "seed 10384\nnodes 6\nlike agent\nlatency 160ms\nat 69s partition n5 for 127ms\n"
-                       "at 69910ms cut of n5 for 10s\nfor 85s\n");
-}
-
 static void test_a_window_below_the_round_trip_is_not_compared_with_probes(void **state)
 {
     (void)state;
@@ -635,12 +412,6 @@ static void test_the_end_of_a_doubled_window_is_news(void **state)
 {
     (void)state;
     expect_finding("", "nodes 3\nlike agent\nat 10s suspend n1 for 9s\nfor 62m\n");
-}
-
-static void test_a_newcomer_may_take_over_the_doubt_of_a_restarted_member(void **state)
-{
-    (void)state;
-    expect_finding("", "nodes 3\nlike agent\nlatency 200ms\nat 7s replace n1\nat 7s restart n0\nfor 15s\n");
 }
 
 static void test_a_handshake_takes_round_trips_too(void **state)
@@ -658,13 +429,8 @@ static void test_a_seed_that_knows_only_itself_has_nobody_to_join(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_slow_node_excuses_no_verdict_of_others),
-        cmocka_unit_test(test_a_short_pause_or_cut_excuses_nothing),
-        cmocka_unit_test(test_a_witness_behind_a_new_cut_hides_no_crash),
-        cmocka_unit_test(test_pauses_add_up),
+        cmocka_unit_test(test_hints_are_strict_only_for_one_fault_in_a_calm_cluster),
         cmocka_unit_test(test_a_minority_without_watching_may_mislead_when_the_cut_ends),
-        cmocka_unit_test(test_a_minority_excuses_no_verdict_while_the_cut_lasts),
-        cmocka_unit_test(test_a_crash_is_known_after_round_trips_and_no_fixed_time),
         cmocka_unit_test(test_a_check_applies_only_from_its_deadline_on),
         cmocka_unit_test(test_what_cannot_matter_keeps_no_check_from_applying),
         cmocka_unit_test(test_topics_are_owed_only_as_the_manual_says),
@@ -672,7 +438,6 @@ int main(void)
         cmocka_unit_test(test_a_check_goes_by_what_each_node_has_had),
         cmocka_unit_test(test_a_clone_that_never_starts_is_no_disagreement),
         cmocka_unit_test(test_watching_applies_only_while_a_verdict_could_be_wrong),
-        cmocka_unit_test(test_members_that_were_forced_out_make_no_minority),
         cmocka_unit_test(test_a_clock_that_gains_may_end_a_value_early),
         cmocka_unit_test(test_a_host_without_power_excuses_no_lost_message),
         cmocka_unit_test(test_the_cut_of_a_bystander_excuses_no_gap),
@@ -680,18 +445,10 @@ int main(void)
         cmocka_unit_test(test_the_checks_know_the_settings_of_single_nodes),
         cmocka_unit_test(test_a_process_may_give_up_on_seeds_that_have_ended),
         cmocka_unit_test(test_settling_counts_after_an_early_end),
-        cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_just_before_the_join),
         cmocka_unit_test(test_a_leaver_whose_goodbye_was_lost_counts_against_a_name),
-        cmocka_unit_test(test_a_quiet_restart_ends_with_a_short_suspicion),
         cmocka_unit_test(test_all_settings_of_the_links_count),
-        cmocka_unit_test(test_a_process_that_hangs_is_unreachable_on_slow_links),
-        cmocka_unit_test(test_no_service_of_a_revoked_node_is_owed_behind_a_cut),
-        cmocka_unit_test(test_the_leave_of_a_predecessor_may_be_told_long_after_the_join),
-        cmocka_unit_test(test_members_that_hang_may_be_critical_until_the_cut_is_known),
         cmocka_unit_test(test_one_fault_is_listed_once),
         cmocka_unit_test(test_a_store_without_services_waits_for_its_join),
-        cmocka_unit_test(test_a_member_whose_address_is_taken_may_be_stalled),
-        cmocka_unit_test(test_a_force_leave_may_take_the_majority_away),
         cmocka_unit_test(test_a_clock_that_stands_is_a_fault_until_it_runs_again),
         cmocka_unit_test(test_a_minority_without_the_status_module_may_hide_owned_values),
         cmocka_unit_test(test_a_reader_that_keeps_less_than_was_published_may_read_expired),
@@ -701,32 +458,14 @@ int main(void)
         cmocka_unit_test(test_a_member_like_serf_has_no_heartbeats),
         cmocka_unit_test(test_a_moved_process_has_to_refute_without_end),
         cmocka_unit_test(test_a_value_without_a_life_may_end_in_the_first_comparison),
-        cmocka_unit_test(test_a_pause_continues_the_silence_of_a_cut),
         cmocka_unit_test(test_a_member_that_has_ended_is_no_holder_for_a_sync),
-        cmocka_unit_test(test_a_force_leave_counts_for_a_member_that_is_only_remembered),
-        cmocka_unit_test(test_a_shared_grace_takes_time_to_arrive),
-        cmocka_unit_test(test_a_restart_is_a_failure_however_late_it_is_heard_of),
-        cmocka_unit_test(test_a_witness_that_has_synced_with_an_old_member_vetoes_no_crash),
-        cmocka_unit_test(test_a_grace_may_be_shared_by_a_member_whose_clock_stood),
-        cmocka_unit_test(test_a_prune_comes_late_at_a_member_whose_clock_stood),
-        cmocka_unit_test(test_a_minority_believes_what_its_members_know),
-        cmocka_unit_test(test_a_force_leave_may_arrive_after_a_cut),
-        cmocka_unit_test(test_a_crash_may_be_found_after_the_restart),
-        cmocka_unit_test(test_a_cut_moves_when_a_member_is_listed_again),
-        cmocka_unit_test(test_a_new_process_may_hear_a_minority_that_has_just_ended),
-        cmocka_unit_test(test_a_moment_between_two_silences_goes_unnoticed),
         cmocka_unit_test(test_a_process_that_never_wakes_keeps_its_count),
         cmocka_unit_test(test_a_new_process_counts_once_it_lists_the_owner),
         cmocka_unit_test(test_bad_health_delays_the_hiding_of_an_owner_that_runs),
         cmocka_unit_test(test_a_store_waits_only_for_its_seeds),
         cmocka_unit_test(test_a_store_that_starts_empty_waits_for_no_seed),
-        cmocka_unit_test(test_a_crash_whose_watchers_are_beyond_a_cut_is_silence),
-        cmocka_unit_test(test_a_crash_closes_no_link_that_a_firewall_has_forgotten),
-        cmocka_unit_test(test_the_profile_sets_how_long_a_watcher_waits_for_witnesses),
-        cmocka_unit_test(test_a_second_cut_may_fall_into_a_connection_that_the_first_has_caused),
         cmocka_unit_test(test_a_window_below_the_round_trip_is_not_compared_with_probes),
         cmocka_unit_test(test_the_end_of_a_doubled_window_is_news),
-        cmocka_unit_test(test_a_newcomer_may_take_over_the_doubt_of_a_restarted_member),
         cmocka_unit_test(test_a_handshake_takes_round_trips_too),
         cmocka_unit_test(test_a_seed_that_knows_only_itself_has_nobody_to_join),
     };

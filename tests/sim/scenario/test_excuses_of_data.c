@@ -20,29 +20,6 @@ static void expect_pass(const char *text)
     assert_int_equal(verdict.outcome, BR_OUTCOME_GOOD);
 }
 
-/* n2 never hears of the force-leave, but gets the delete that n3 makes a minute later. */
-static void test_a_neighbour_that_has_pruned_a_member_may_delete_its_services(void **state)
-{
-    (void)state;
-    expect_pass("nodes 4\nlike agent\nseed 1183\nnode n3 watch off\nfor 215s\nat 73s partition n3 for 70s\n"
-                "at 138s partition n1,n0 for 130s\nat 138100ms leave n2\nat 140600ms force-leave n1 by n3 prune\n"
-                "at 140605ms partition n0 for 70s\nat 149605ms restart n2\n");
-}
-
-static void test_the_suspicion_of_a_hung_member_may_end_just_after_a_cut(void **state)
-{
-    (void)state;
-    expect_pass("seed 441\nlike agent\nnodes 3\nat 16s cut between n0 and n1\nat 25s suspend n0\nat 25s pause n2\n"
-                "at 29s partition n1\n");
-}
-
-static void test_a_newcomer_goes_by_its_own_grace(void **state)
-{
-    (void)state;
-    expect_pass("nodes 4\nlike agent\nnode n0..n2 suspicion_mult 10\nat 10s stop n1\nat 24s restart n3\nfor 30s\n");
-    expect_pass("nodes 4\nlike agent\nnode n3 like 0.2\nat 15s stop n1\nat 19s restart n3 without state\nfor 25s\n");
-}
-
 /* `bounds` looks in the very instant of the burst. */
 static void test_writes_that_wait_for_the_disk_may_take_memory(void **state)
 {
@@ -51,19 +28,6 @@ static void test_writes_that_wait_for_the_disk_may_take_memory(void **state)
     for (unsigned i = 0; i < 1000; i++)
         (void)snprintf(text + strlen(text), sizeof text - strlen(text), "at 5s put n0 k%u v\n", i);
     expect_pass(text);
-}
-
-static void test_a_grace_travels_on_the_links_of_a_network_line(void **state)
-{
-    (void)state;
-    expect_pass(THREE "at 0s network latency 400ms\nat 23s restart n0 after 1m\nat 25s restart n2\nfor 40s\n");
-}
-
-static void test_the_service_of_a_pruned_member_waits_for_its_refutation(void **state)
-{
-    (void)state;
-    expect_pass("seed 1\nnodes 7\nlike agent\nprofile local\nlatency 100ms\nat 0s memory n1 27% for 17s\n"
-                "at 6s force-leave n1 by n6 prune\nfor 30s\n");
 }
 
 static void test_messages_may_be_handed_over_to_a_member_that_is_revoked(void **state)
@@ -169,13 +133,8 @@ static void test_a_member_that_cannot_ask_its_seeds_is_not_readmitted(void **sta
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_neighbour_that_has_pruned_a_member_may_delete_its_services),
-        cmocka_unit_test(test_the_suspicion_of_a_hung_member_may_end_just_after_a_cut),
-        cmocka_unit_test(test_a_newcomer_goes_by_its_own_grace),
         cmocka_unit_test(test_a_force_leave_lets_the_count_since_the_verdict_stand),
         cmocka_unit_test(test_messages_may_be_handed_over_to_a_member_that_is_revoked),
-        cmocka_unit_test(test_a_grace_travels_on_the_links_of_a_network_line),
-        cmocka_unit_test(test_the_service_of_a_pruned_member_waits_for_its_refutation),
         cmocka_unit_test(test_writes_that_wait_for_the_disk_may_take_memory),
         cmocka_unit_test(test_a_store_may_stop_waiting_for_a_seed),
         cmocka_unit_test(test_a_stop_measures_its_minute_on_its_own_clock),

@@ -460,7 +460,8 @@ static void test_what_harms_no_packet_silences_no_check(void **state)
         {"#overlook;nodes 3;latency 3s;duplicate 1%;for 40s;at 1s network duplicate 0%", "accuracy: "},
         {"#overlook;nodes 3;latency 3s;for 40s;at 0s cpu all 0s",
          "proves nothing: a fault of the size 0 changes nothing.\nVerdict: correctness"},
-        {"#overlook;nodes 3;latency 1h;without accuracy;settle 1s;at 3s calm;mtu 9000", "convergence: n0"},
+        {"#overlook;nodes 3;latency 1h;without accuracy;without majority;settle 1s;at 3s calm;mtu 9000",
+         "convergence: n0"},
         {"#overlook;nodes 3;latency 1h;without accuracy;settle 1s;at 1s network loss 50%;at 2s network loss 0%",
          "convergence: n0"},
     };

@@ -140,29 +140,6 @@ static void test_a_larger_cluster_waits_longer_for_an_announced_restart(void **s
     assert_false(run->truth->nodes[1].is_quiet_restart);
 }
 
-static void test_a_restart_excuses_no_verdict_once_all_know_the_new_process(void **state)
-{
-    (void)state;
-    expect_pass("nodes 3\nlike agent\nat 0s restart all\nfor 10s\n");
-    assert_false(has_applied(br_check_id_accuracy));
-    expect_pass("nodes 3\nlike agent\nat 0s restart all\nfor 15s\n");
-    assert_true(has_applied(br_check_id_accuracy));
-}
-
-static void test_a_window_lengthens_the_suspicion_of_an_announced_restart(void **state)
-{
-    (void)state;
-    play("nodes 3\nlike agent\nwatch_window 10s\nat 6s stop n1\nat 15s restart n1\nfor 16s\n");
-    assert_true(run->truth->nodes[1].is_quiet_restart);
-}
-
-static void test_a_majority_with_heartbeats_writes_the_failed_off(void **state)
-{
-    (void)state;
-    expect_pass("nodes 5\ndetector heartbeat\nat 10s kill n4\nat 70s kill n3\nat 130s kill n2\nfor 150s\n");
-    assert_int_equal(run->truth->nodes[0].standing, BR_STANDING_MAJORITY);
-}
-
 static void test_heartbeats_are_judged_by_their_own_timers(void **state)
 {
     (void)state;
@@ -172,29 +149,6 @@ static void test_heartbeats_are_judged_by_their_own_timers(void **state)
     expect_pass("seed 1\nnodes 13\ndetector heartbeat\nheartbeat_interval 3s\nheartbeat_deviation_min 3s\n"
                 "heartbeat_first_interval 6s\nbegin stopped\nat 0s start all\nfor 200s\n");
     assert_null(br_run_flaw_of_timers(run));
-}
-
-static void test_a_crash_without_witnesses_waits_for_a_part_of_the_window(void **state)
-{
-    (void)state;
-    expect_pass("nodes 3\nlike agent\nwatch_window 30s\nat 20s kill n0,n1\nfor 60s\n");
-}
-
-static void test_a_cut_may_fall_between_a_connection_and_its_answer(void **state)
-{
-    (void)state;
-    expect_pass("nodes 5\nseed 1029\nlike agent\nmodules none\njitter 80ms lognormal\ngossip_nodes 1\n"
-                "push_pull_interval 10m\nat 52s restart n0 without state\n"
-                "at 52s restart n4 without state at new address\nat 53100ms unplug all but n4\nfor 70s\n");
-}
-
-static void test_a_member_without_memory_tells_late(void **state)
-{
-    (void)state;
-    expect_pass("nodes 3\nlike agent\nat 11s partition n2\nat 12s memory n2 96% for 10s\n");
-    expect_pass("nodes 3\nlike agent\nat 0s memory n1 50% for 34s\nat 3s restart n2\nfor 49s\n");
-    expect_pass("nodes 2\nlike agent\nat 45030ms cut refusing of n1 for 3500ms\nat 47s memory n0 87% for 32s\n"
-                "for 94s\n");
 }
 
 static void test_very_slow_links_open_late(void **state)
@@ -221,14 +175,6 @@ static void test_settings_may_hide_a_pause_or_a_store(void **state)
                 "at 5s pause n1 for 20s\n");
     expect_pass("nodes 3\nlike agent\nmembers_max 2\nnode n2 like serf\nat 0s seed all with all\n"
                 "at 0s put n0 p x\nat 1s restart n1 without state\n");
-}
-
-static void test_a_newcomer_need_not_keep_what_only_a_sleeper_keeps(void **state)
-{
-    (void)state;
-    expect_pass("like agent\nwatch off\nnodes 8\nseed 671\nbegin stopped\nat 0s start n0\nat 1s start n1..n4\n"
-                "at 2s seed all with all\nat 95050ms stop n0\nat 159050ms cut between n2,n1 and all\n"
-                "at 163050ms suspend n4\nat 183s stop n3\nat 4s kill n2\nat 306s calm\nat 308s restart n0\n");
 }
 
 static void test_a_member_without_retries_joins_its_seeds_once(void **state)
@@ -276,12 +222,6 @@ static void test_a_clog_ends_with_a_burst_of_connections(void **state)
     expect_pass("nodes 4\nlike agent\nat 15s clog between n2 and n1 for 5m\n");
 }
 
-static void test_a_jump_of_a_clock_shortens_a_suspicion(void **state)
-{
-    (void)state;
-    expect_pass("nodes 5\nlike agent\nstall_guard no\nat 13s stop n4\nat 15s clock n3 forward 2s\n");
-}
-
 static void test_a_node_that_has_left_remembers_nobody(void **state)
 {
     (void)state;
@@ -305,24 +245,16 @@ int main(void)
         cmocka_unit_test(test_a_restart_at_the_first_instant_knows_nobody),
         cmocka_unit_test(test_departure_needs_the_status_module),
         cmocka_unit_test(test_a_larger_cluster_waits_longer_for_an_announced_restart),
-        cmocka_unit_test(test_a_restart_excuses_no_verdict_once_all_know_the_new_process),
-        cmocka_unit_test(test_a_window_lengthens_the_suspicion_of_an_announced_restart),
-        cmocka_unit_test(test_a_majority_with_heartbeats_writes_the_failed_off),
         cmocka_unit_test(test_heartbeats_are_judged_by_their_own_timers),
-        cmocka_unit_test(test_a_crash_without_witnesses_waits_for_a_part_of_the_window),
-        cmocka_unit_test(test_a_cut_may_fall_between_a_connection_and_its_answer),
-        cmocka_unit_test(test_a_member_without_memory_tells_late),
         cmocka_unit_test(test_very_slow_links_open_late),
         cmocka_unit_test(test_members_with_different_keys_stay_apart),
         cmocka_unit_test(test_settings_may_hide_a_pause_or_a_store),
-        cmocka_unit_test(test_a_newcomer_need_not_keep_what_only_a_sleeper_keeps),
         cmocka_unit_test(test_a_member_without_retries_joins_its_seeds_once),
         cmocka_unit_test(test_plain_messages_are_forgeable_if_a_member_takes_them),
         cmocka_unit_test(test_versions_or_a_limit_of_memory_excuse_the_engine),
         cmocka_unit_test(test_a_host_without_its_address_has_a_lasting_fault),
         cmocka_unit_test(test_nodes_that_begin_known_have_had_company),
         cmocka_unit_test(test_a_clog_ends_with_a_burst_of_connections),
-        cmocka_unit_test(test_a_jump_of_a_clock_shortens_a_suspicion),
         cmocka_unit_test(test_a_node_that_has_left_remembers_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, end_play);

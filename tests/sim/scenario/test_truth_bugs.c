@@ -39,6 +39,8 @@ enum bug {
     HIDES_JOINS,         /* programs are not told that one has joined again */
     TRUSTS_ONE_WATCHER,  /* one report of a watcher fails a member, without witnesses */
     HAS_SHORT_WINDOW,    /* silence counts after half of the window */
+    HAS_LONG_WINDOW,     /* or only after twice the window */
+    MISSES_CLOSED_LINKS, /* nobody examines a member whose link has ended */
     WAITS_FOR_THE_STALLED, /* a suspicion of a process that hangs never ends */
     SPARES_DEAD_HOSTS,   /* the services of a dead host get the grace of a restart */
     RENEWS_TTL,          /* a value goes to the disk and to a newcomer with its whole ttl */
@@ -129,7 +131,8 @@ PLANT(int, br_native_status_event, const struct bruit_event *event, struct bruit
 
 PLANT(void, br_engine_watch_link_down, struct bruit_engine *engine, const struct br_link_report *report)
 {
-    __real_br_engine_watch_link_down(engine, report);
+    if (planted_bug != MISSES_CLOSED_LINKS)
+        __real_br_engine_watch_link_down(engine, report);
     if (planted_bug == FORGETS_RESTARTS && report->end == BR_LINK_END_RESTART)
         (void)br_claim_verdict(engine, report->slot, BRUIT_CAUSE_CRASHED, BR_TELL_NOTHING);
 }
@@ -162,7 +165,7 @@ PLANT(void, br_exam_report, struct br_watch *w, uint32_t from, uint32_t subject,
 
 PLANT(bruit_time, br_watch_window_for, const struct br_watch *w, unsigned doublings)
 {
-    return __real_br_watch_window_for(w, doublings) / (planted_bug == HAS_SHORT_WINDOW ? 2 : 1);
+    return __real_br_watch_window_for(w, doublings + (planted_bug == HAS_LONG_WINDOW)) / (planted_bug == HAS_SHORT_WINDOW ? 2 : 1);
 }
 
 PLANT(bool, br_host_is_restarting, const struct bruit_host *host, bruit_node node)
@@ -334,7 +337,7 @@ struct proof {
 
 static const struct proof proofs[] = {
     {CRASHES_LEAVE, "causes", "at 12s kill n0"},
-    {LEAVE_STICKS, "causes", "at 12s leave n0\nat 20s restart n0\nat 40s pause n0 for 30s"},
+    {LEAVE_STICKS, "causes", "at 12s leave n0\nat 20s restart n0\nat 90s pause n0 for 30s"},
     {SILENCE_IS_CRASH, "causes", "at 12s partition n0 for 30s"},
     {SILENCE_IS_STALL, "causes", "at 12s partition n0 for 30s"},
     {SILENCE_IS_RESTART, "causes", "at 12s partition n0 for 30s"},
@@ -344,20 +347,21 @@ static const struct proof proofs[] = {
     {FORGETS_RESTARTS, "accuracy", "at 12s stop n0\nat 14s restart n0"},
     {ALWAYS_IN_MAJORITY, "answers", "at 12s partition n0 for 30s"},
     {ALWAYS_IN_MAJORITY, "minority", "for 300s\nat 12s pause n1,n2"},
-    {ALWAYS_IN_MAJORITY, "minority", "for 22s\nat 12s pause n1,n2\nat 15s partition n0"},
     {HAS_SHORT_WINDOW, "answers", "for 30s\nat 20s partition n0 for 2800ms"},
     {BELIEVES_HEARSAY, "revival", "at 12s pause n0 for 140s\nat 82s kill n1"},
     {HIDES_FAILURES, "restarts", "at 12s restart n0"},
     {HIDES_FAILURES, "restarts", "at 12s restart n0\nat 20s cpu n2 1us"},
     {HIDES_JOINS, "restarts", "watch off\nat 12s restart n0 after 20s"},
     {COUNTS_THE_STOPPED, "majority", "at 12s stop n0\nat 20s stop n1"},
-    /* A short pause is no cut, so the check does not wait for two rounds of probes after it. */
-    {COUNTS_THE_STOPPED, "majority", "nodes 9\nfor 26s\nat 1s pause all for 1ms\nat 8s stop n0..n4"},
+    {COUNTS_THE_STOPPED, "majority", "nodes 2\nfor 30s\nat 12s stop n0"},
     {ALWAYS_IN_MAJORITY, "minority", "at 12s partition n0 for 30s"},
     {TRUSTS_ONE_WATCHER, "watching", "at 12s cut between n0 and n1 for 1m"},
     {TRUSTS_ONE_WATCHER, "watching", "watch off\nnode all watch on\nat 12s cut between n0 and n1 for 1m"},
     {TRUSTS_ONE_WATCHER, "accuracy", "nodes 5\nat 12s cut between n0 and n1 for 1m"},
     {HAS_SHORT_WINDOW, "accuracy", "for 20s\nat 12s freeze n0 for 2890ms"},
+    {MISSES_CLOSED_LINKS, "completeness", "for 20s\nat 12s kill n0"},
+    {HAS_LONG_WINDOW, "completeness", "nodes 5\nfor 20s\nat 12s partition n0\nat 12s kill n0"},
+    {WAITS_FOR_THE_STALLED, "completeness", "for 30s\nat 12s stop n0"},
     /* A member that still runs is gone too. */
     {WAITS_FOR_THE_STALLED, "completeness", "for 120s\nat 12s pause n0"},
     {SERVES_THE_DEAD, "outage", "for 30s\nat 12s pause n0"},
@@ -392,7 +396,7 @@ static const struct proof proofs[] = {
                                       "at 12s restart n1 without state"},
     {IGNORES_ITS_NOTE, "lifetimes", "at 5s put n1 lease x owned\nat 12s stop n1\nat 14s restart n1"},
     {STALE_IS_CRITICAL, "answers", "at 12s partition n0 for 30s"},
-    {TRUSTS_OLD_RECORDS, "outage", "at 12s kill n0\nat 30s partition n1 for 30s"},
+    {TRUSTS_OLD_RECORDS, "outage", "at 12s kill n0\nat 80s partition n1 for 30s"},
     {FORGETS_EARLY, "lifetimes", "at 5s put n1 lease x owned\nat 12s partition n1 for 140s"},
     {SUCCESSOR_DELETES, "lifetimes", "at 5s put n0 lease x owned by n1\nat 12s restart n1"},
     {SUCCESSOR_DELETES, "lifetimes", "at 5s put n0 lease x owned by n1\nat 9s clone n1\n"

@@ -20,11 +20,16 @@ static bool is_fault(enum br_verb verb)
     return !is_request && verb != BR_ACT_RESUME;
 }
 
+static bool is_untouched(const struct br_run *run)
+{
+    return run->faults.count == 0 && run->scenario->begin == BR_BEGIN_KNOWN;
+}
+
 /* A cluster that has lost half of its members stays in doubt for longer than a minute, and is not calm meanwhile. */
 static bool is_calm(const struct br_run *run)
 {
-    if (run->faults.count == 0)
-        return run->scenario->begin == BR_BEGIN_KNOWN && br_run_now(run) >= BR_TRUTH_STEADY;
+    if (is_untouched(run))
+        return br_run_now(run) >= BR_TRUTH_STEADY;
     if (!br_truth_has_lasted(run, br_time_max(br_run_still_since(run), run->faults.last_at), CALM))
         return false;
     for (uint32_t node = 0; node < run->count; node++)
@@ -51,7 +56,7 @@ void br_run_count_fault(struct br_run *run, const struct br_statement *action, u
 {
     if (!is_fault(action->verb) || br_statement_is_void(action))
         return;
-    if (action->verb == BR_ACT_RULE && !action->has_whom)
+    if (action->verb == BR_ACT_RULE)
         node = only_node_of(run, &action->who);
     if (is_calm(run))
         run->faults.count = 1;
@@ -86,6 +91,6 @@ bool br_run_is_ordinary(const struct br_run *run)
 bool br_run_are_hints_strict(const struct br_run *run)
 {
     bruit_time still_since = br_time_max(br_run_still_since(run), run->faults.last_at);
-    return run->faults.count == 0 || (run->faults.count == 1 && br_run_is_ordinary(run)) ||
+    return is_untouched(run) || (run->faults.count == 1 && br_run_is_ordinary(run)) ||
            br_truth_has_lasted(run, still_since, br_run_time_to_agree(run));
 }

@@ -5,14 +5,18 @@
  * for the longest time, and sync. Then no node may consider it alive or suspect. It must not become alive again
  * either, as long as it does not run.
  *
- * The faults of others do not excuse a node that has been in the majority (truth.h) all that time. Nor does it need a
- * sync about a member that it has listed throughout, because it probes that member itself. Such a node must also
- * fail a member that still runs, but has been paused or out of everybody's reach for as long.
+ * Before that, the time limits L1 to L3 and L5 of docs/spec/contract.md apply.
  */
+#include "base/time.h"
 #include "sim/scenario/truth.h"
 
+/* A check looks once a second, so this stands for a few round trips. */
+#define CRASH BRUIT_SECOND
+#define DEAD_HOST (3700 * BRUIT_MILLISECOND)
+#define PARTITION (5 * BRUIT_SECOND)
+
 /*
- * Without a majority that gossips its verdicts, "probes find the lost members one after the other". Each is probed up
+ * Without a majority that gossips its verdicts, probes find the lost members one after the other. Each is probed up
  * to twice before the last, and each of those probes may have the worst local health.
  */
 bruit_time br_run_lone_detection_max(const struct br_run *run)
@@ -46,22 +50,34 @@ static void look_at(struct br_run *run, uint32_t node, bruit_time since)
     }
 }
 
-static void look_from_majority(struct br_run *run, uint32_t node)
+static bruit_time time_to_learn(const struct br_run *run, uint32_t observer, uint32_t subject, uint32_t members)
 {
-    const struct br_truth_node *truth = &run->truth->nodes[node];
-    bruit_time limit = br_run_lone_detection_max(run) - 2 * run->limits.push_pull_interval;
-    if (truth->standing != BR_STANDING_MAJORITY || !br_truth_has_lasted(run, truth->standing_since, limit))
-        return;
+    bruit_time dead_host = members <= 3 ? PARTITION : DEAD_HOST;
+    bool is_in_majority = run->truth->nodes[observer].standing == BR_STANDING_MAJORITY;
+    if (run->truth->is_timely && br_truth_saw_end(run, observer, subject))
+        return run->nodes[subject].has_announced ? br_truth_suspicion_min(run, run->count) + dead_host : CRASH;
+    if (run->truth->is_timely && is_in_majority &&
+        br_truth_pair(run, observer, subject)->path == BRUIT_SIM_PATH_BLOCKED)
+        return br_truth_runs(run, subject) ? PARTITION : dead_host;
+    return is_in_majority ? br_run_lone_detection_max(run) - 2 * run->limits.push_pull_interval : BRUIT_NEVER;
+}
+
+static void look_at_limits(struct br_run *run, uint32_t node)
+{
+    uint32_t members = 1;
+    for (uint32_t x = 0; x < run->count; x++)
+        members += x != node && br_truth_pair(run, node, x)->counts;
     for (uint32_t x = 0; x < run->count; x++) {
         const struct br_truth_pair *pair = br_truth_pair(run, node, x);
-        bruit_time gone_since = br_truth_gone_since(run, node, x);
-        if (run->nodes[x].is_odd || bruit_sim_starts(run->sim, x) == 0 || !br_truth_has_lasted(run, gone_since, limit))
+        bruit_time gone_since = br_truth_gone_since(run, node, x), limit = time_to_learn(run, node, x, members);
+        bruit_time since = br_time_max(gone_since, run->truth->nodes[node].sound_since);
+        if (run->nodes[x].is_odd || bruit_sim_starts(run->sim, x) == 0 || !br_truth_has_lasted(run, since, limit))
             continue;
         br_run_applies(run, &br_check_completeness);
         if (pair->lists && br_truth_has_lasted(run, pair->lists_since, limit))
             br_run_find_hint(run, &br_check_completeness, BR_OUTCOME_STUCK,
-                        "n%u is in the majority, and still lists n%u, which %s %.1f s ago", (unsigned)node, (unsigned)x,
-                        br_truth_runs(run, x) ? "fell silent" : "ended", (double)(br_run_now(run) - gone_since) / 1e9);
+                             "n%u still lists n%u, which %s over %.1f s ago", (unsigned)node, (unsigned)x,
+                             br_truth_runs(run, x) ? "fell silent" : "ended", (double)limit / 1e9);
     }
 }
 
@@ -73,7 +89,7 @@ static void look(struct br_run *run, void *state)
     (void)state;
     for (uint32_t i = 0; i < run->count && run->truth != NULL && detects; i++)
         if (br_run_is_member(run, i))
-            look_from_majority(run, i);
+            look_at_limits(run, i);
     if (!run->has_fair_network || !detects || calm == BRUIT_NEVER || now < limit || calm > now - limit)
         return;
     for (uint32_t i = 0; i < run->count; i++)

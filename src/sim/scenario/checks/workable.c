@@ -6,7 +6,7 @@
 #include "base/num.h"
 #include "sim/scenario/truth.h"
 
-/* "Do not set it below 4000, or healthy members will fail." */
+/* With a lower threshold of phi, healthy members fail. */
 #define THRESHOLD_MIN 4000
 
 bool br_run_do_streams_time_out(const struct br_run *run)
@@ -34,7 +34,7 @@ static bool is_phi_too_eager(const struct br_run *run)
     return config->heartbeat.rule == BRUIT_HEARTBEAT_PHI && config->heartbeat.threshold < THRESHOLD_MIN;
 }
 
-/* "With a longer `interval`, raise `deviation_min` and `first_interval` by the same factor." */
+/* `deviation_min` and `first_interval` must grow with the interval. */
 static bool are_beats_too_rare(const struct br_run *run)
 {
     const struct bruit_heartbeat_config *config = &run->weakest.heartbeat;
@@ -43,7 +43,14 @@ static bool are_beats_too_rare(const struct br_run *run)
            (config->deviation_min < interval || config->first_interval < 2 * interval);
 }
 
-/* "Where a round trip takes longer than a probe, the suspicion must last that round trip more." */
+bool br_truth_do_refutations_arrive(const struct br_run *run)
+{
+    const struct bruit_config *config = &run->weakest;
+    bool has_time = config->gossip_interval > 0 && br_truth_suspicion_min(run, 1) >= 5 * config->gossip_interval;
+    return config->retransmit_mult > 1 && (has_time || config->detector != BRUIT_DETECTOR_SWIM);
+}
+
+/* Where a round trip takes longer than a probe, the suspicion must last that round trip more. */
 static bool is_refutation_too_late(const struct br_run *run)
 {
     const struct bruit_config *config = &run->weakest;

@@ -189,7 +189,6 @@ void br_tls_revoke(struct br_run_statement *st, uint32_t node)
         st->has_effect = run->nodes[node].is_odd = true;
         run->nodes[node].is_only_copied = false;
         tls->hosts[node].revoked_at = run->changed = br_run_now(run);
-        br_truth_revoked(run);
     } else {
         tls->revocation_count--;
     }
