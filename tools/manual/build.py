@@ -48,7 +48,7 @@ def gather_sources() -> None:
     shutil.copy(TOOLS / "node_modules/iframe-worker/shim/index.js", pages / "assets/iframe-worker.js")
     shutil.copy(TOOLS / "node_modules/iframe-worker/LICENSE", pages / "assets/iframe-worker.LICENSE")
     settings = {"site_name": f"bruit {version()}", "nav": navigation(),
-                "not_in_nav": "/source/\n/internals/decisions/"}
+                "not_in_nav": "/source/\n/spec/\n/internals/decisions/"}
     (SOURCE / "navigation.yml").write_text(json.dumps(settings))
 
 
