@@ -43,6 +43,13 @@ def explain_and_remove_member(network: Network) -> None:
                    inline_code(MONITORING, "bruit force-leave NAME").replace("NAME", "web3"), failed + "0")
 
 
+@follows("troubleshooting.md", "An agent hangs or crashes")
+@on_new_cluster
+def take_backtrace(network: Network, block: str) -> None:
+    need("gdb")
+    network.hosts[0].run(block.strip() + "      # prints in main")
+
+
 @follows("monitoring.md", "The web page")
 def show_demo(network: Network) -> None:
     host = network.new_host()
