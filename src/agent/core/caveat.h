@@ -24,8 +24,15 @@ enum br_caveat {
  */
 #define BR_CAVEAT_PATIENCE (5 * BRUIT_SECOND)
 /* The same for BR_CAVEAT_SEEDS_SILENT, which ends a few rounds after the last seed has started. */
-#define BR_CAVEAT_SEED_PATIENCE BRUIT_SECOND
+#define BR_CAVEAT_SEED_PATIENCE (2 * BRUIT_SECOND)
 #define BR_CAVEAT_PAUSE (50 * BRUIT_MILLISECOND)
+
+/* Whether a command that has waited so long should ask again. */
+static inline bool br_caveat_may_end(enum br_caveat caveat, bruit_time waited)
+{
+    return (caveat == BR_CAVEAT_CATCHING_UP && waited < BR_CAVEAT_PATIENCE) ||
+           (caveat == BR_CAVEAT_SEEDS_SILENT && waited < BR_CAVEAT_SEED_PATIENCE);
+}
 
 /* Also begins the comparisons that the store has put off. Afterwards pull outputs; the deadline may have changed. */
 enum br_caveat br_caveat_of(struct bruit_engine *engine, bruit_time now);

@@ -148,9 +148,7 @@ int br_backup_source_check(struct br_backup_source *source, const struct br_cli 
         if (error == 0)
             error = ask_for_caveat(source, cli, stat, &caveat);
         bruit_time waited = br_clock_now() - begun;
-        bool may_end = caveat == BR_CAVEAT_CATCHING_UP ||
-                       (caveat == BR_CAVEAT_SEEDS_SILENT && waited < BR_CAVEAT_SEED_PATIENCE);
-        if (error != 0 || !may_end || waited >= patience)
+        if (error != 0 || !br_caveat_may_end(caveat, waited) || waited >= patience)
             break;
     }
     if (error == 0)

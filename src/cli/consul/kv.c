@@ -97,14 +97,14 @@ static bool print_export_entry(const struct br_invocation *call, const json_t *e
 /* Asks for the keys behind `last`. The first page waits for an agent that is catching up. */
 static bool fetch_export_page(struct br_invocation *call, struct br_blob *last, enum br_caveat *caveat)
 {
-    for (bruit_time until = br_clock_now() + BR_CAVEAT_PATIENCE;; br_clock_sleep(BR_CAVEAT_PAUSE)) {
+    for (bruit_time begun = br_clock_now();; br_clock_sleep(BR_CAVEAT_PAUSE)) {
         br_invocation_begin(call, "kv/", key_argument(call));
         br_invocation_param(call, "recurse", "true");
         br_blob_text(&call->target, "&bruit-after=");
         br_url_add_escaped(&call->target, br_blob_string(last));
         bool is_sound = br_invocation_send(call, "GET", QUERY_FAILED);
         *caveat = br_caveat_parse(br_bytes_string(call->caveat));
-        if (!is_sound || last->size > 0 || *caveat != BR_CAVEAT_CATCHING_UP || br_clock_now() >= until)
+        if (!is_sound || last->size > 0 || !br_caveat_may_end(*caveat, br_clock_now() - begun))
             return is_sound;
     }
 }

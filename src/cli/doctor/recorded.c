@@ -1,4 +1,5 @@
 /* bruit doctor: the checks of what the agent knows already: its flight recorder and its key-value store. */
+#include "agent/core/caveat.h"
 #include "cli/doctor/checks.h"
 
 bool br_doctor_check_history(struct br_doctor *doctor)
@@ -19,6 +20,17 @@ bool br_doctor_check_history(struct br_doctor *doctor)
                                   "no name conflict in the last minute, no strangers or stalls in two");
 }
 
+/* Members that have served without their last seed need a moment after its start to find that they lack nothing. */
+static int ask_for_store(struct br_doctor *doctor, struct br_reply *stat)
+{
+    for (bruit_time begun = br_clock_now();; br_clock_sleep(BR_CAVEAT_PAUSE)) {
+        int error = br_session_request(doctor->session, "kv-stat", NULL, stat);
+        if (error != 0 || !br_reply_is(*stat, "seeds", "silent") ||
+            !br_caveat_may_end(BR_CAVEAT_SEEDS_SILENT, br_clock_now() - begun))
+            return error;
+    }
+}
+
 bool br_doctor_check_store(struct br_doctor *doctor)
 {
     struct br_reply stat;
@@ -26,7 +38,7 @@ bool br_doctor_check_store(struct br_doctor *doctor)
     if (!doctor->is_bruit)
         return br_doctor_report_check(doctor, "store", BR_CHECK_SKIPPED,
                                       "Serf agents have no key-value store");
-    int error = br_session_request(doctor->session, "kv-stat", NULL, &stat);
+    int error = ask_for_store(doctor, &stat);
     if (error != 0)
         return error == BRUIT_EREMOTE &&
                br_doctor_report_check(doctor, "store", BR_CHECK_SKIPPED, "%s", doctor->session->why);
