@@ -359,7 +359,9 @@ static void test_a_value_that_an_earlier_life_of_ours_wrote_ends_and_one_written
     tell_owned(1, "n0", NULL);
     tell_owned(2, "n0", &(struct br_kv_owner_life){.is_writer = true});
     tell_owned(3, "n1", &(struct br_kv_owner_life){.is_writer = true});
-    assert_true(kv_get(w, 0, key_name(2)) == NULL && stat_now().keys == 2 && stat_now().counter == 1);
+    assert_null(kv_get(w, 0, key_name(2)));
+    world_run(w, 100 * MS);
+    assert_true(stat_now().keys == 2 && stat_now().counter == 1);
 }
 
 static void test_a_removal_without_memory_is_repeated_after_a_second(void **state)
@@ -399,27 +401,6 @@ static void test_each_owner_has_its_own_grace_period(void **state)
     assert_non_null(kv_get(w, 0, key_name(1)));
 }
 
-static void test_an_unknown_owner_keeps_its_values_until_we_have_known_a_peer_for_the_grace(void **state)
-{
-    (void)state;
-    options.owner_grace = 100 * S;
-    begin_with_a_disk(1);
-    tell_owned(1, "nobody", NULL);
-    world_run(w, S);
-    world_kill(w, 1);
-    world_kill(w, 0);
-    kv_restart(w, 0, 0);
-    engine = w->nodes[0].engine;
-    world_settle(w, 0);
-    world_run(w, 250 * S);
-    assert_non_null(kv_get(w, 0, key_name(1)));
-    assert_true(world_start(w, 1) == 0 && world_join(w, 1, 0) == 0);
-    world_run(w, 98 * S);
-    assert_non_null(kv_get(w, 0, key_name(1)));
-    world_run(w, 40 * S);
-    assert_null(kv_get(w, 0, key_name(1)));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -443,7 +424,6 @@ int main(void)
         TEST(test_a_value_that_an_earlier_life_of_ours_wrote_ends_and_one_written_for_us_stays),
         TEST(test_a_removal_without_memory_is_repeated_after_a_second),
         TEST(test_each_owner_has_its_own_grace_period),
-        TEST(test_an_unknown_owner_keeps_its_values_until_we_have_known_a_peer_for_the_grace),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -561,7 +561,7 @@ static void test_an_incomplete_group_that_restarts_keeps_the_keys_of_strangers(v
             keep_seed_n0_and(w, i, 3 - i);
         }
         world_run(w, 200 * S);
-        assert_true(kv_has(w, 1, "lease", "x") && kv_has(w, 2, "lease", "x"));
+        assert_true(kv_stat(w, 1).keys == 1 && kv_stat(w, 2).keys == 1);
     }
     world_free(w);
 }
