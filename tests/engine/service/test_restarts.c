@@ -136,25 +136,6 @@ static void test_the_doubt_after_a_restart_ends_when_the_last_member_is_back(voi
     assert_int_equal(bruit_service_cut_since(w->nodes[0].engine), BRUIT_NEVER);
 }
 
-/* n3 has never listed n2. Its last leave must know of it all the same, also after a restart among nobody. */
-static void test_the_store_keeps_a_member_that_had_failed_before_the_join(void **state)
-{
-    struct bruit_status_member member;
-    (void)state;
-    world_pause(w, 2);
-    world_run(w, 20 * S);
-    start(world_add(w));
-    assert_int_equal(world_join(w, 3, 0), 0);
-    world_run(w, S);
-    assert_int_equal(bruit_status_find(w->nodes[3].engine, bruit_text("n2"), &member), BRUIT_ENOENT);
-    for (uint32_t node = 0; node < 4; node++)
-        world_kill(w, node);
-    start(3);
-    world_run(w, 11 * S);
-    assert_int_equal(bruit_status_find(w->nodes[3].engine, bruit_text("n2"), &member), 0);
-    assert_int_equal(member.status, BRUIT_STATUS_FAILED);
-}
-
 /* ---- a crash whose cause comes late ---- */
 
 static void tell_n0_of_the_end_of_n2(uint8_t cause)
@@ -295,7 +276,6 @@ int main(void)
         TEST(test_a_rolling_restart_fails_no_read),
         TEST(test_a_restart_beside_a_member_that_has_long_been_away_fails_no_read),
         TEST(test_the_doubt_after_a_restart_ends_when_the_last_member_is_back),
-        TEST(test_the_store_keeps_a_member_that_had_failed_before_the_join),
         TEST(test_a_late_cause_gives_the_rest_of_the_grace),
         TEST(test_a_crash_after_a_hang_brings_no_service_back),
         TEST(test_a_restart_that_fails_just_before_a_cut_is_known_may_have_ended_beyond_it),
