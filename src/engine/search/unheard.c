@@ -15,7 +15,7 @@
 /* A result counts until the next round has had its own, with this much to spare. */
 #define UNHEARD_SLACK (30 * BRUIT_SECOND)
 
-static struct br_asked_seed *find_asked(const struct bruit_engine *engine, const struct bruit_addr *addr)
+static struct br_asked_seed *find_asked_seed(const struct bruit_engine *engine, const struct bruit_addr *addr)
 {
     struct bruit_addr plain = br_addr_unmapped(addr);
     for (uint32_t i = 0; i < engine->search.asked_count; i++)
@@ -86,7 +86,7 @@ static bool is_in_our_network(const struct br_core *core, const struct bruit_add
 
 void br_unheard_note(struct bruit_engine *engine, const struct bruit_addr *addr, enum br_seed_state state)
 {
-    struct br_asked_seed *seed = find_asked(engine, addr);
+    struct br_asked_seed *seed = find_asked_seed(engine, addr);
     if (seed != NULL && (state == BR_SEED_ASKED || (state == BR_SEED_MET && seed->state == BR_SEED_MET)))
         return;
     if (seed != NULL || (seed = make_asked_room(engine)) != NULL)
@@ -114,7 +114,8 @@ void br_unheard_note_contact(struct bruit_engine *engine, const struct br_stream
     if (stream->purpose == BR_STREAM_LOOK && stream->look.reason != BR_LOOK_SEED)
         return;
     enum br_seed_state state = state_after_contact(engine, stream, error);
-    if (state >= BR_SEED_DOWN || find_asked(engine, &addr) != NULL) /* a remembered member that answers is no seed */
+    if (state >= BR_SEED_DOWN ||
+        find_asked_seed(engine, &addr) != NULL) /* a remembered member that answers is no seed */
         br_unheard_note(engine, &addr, state);
 }
 
@@ -123,14 +124,14 @@ void br_unheard_note_member(struct bruit_engine *engine, uint32_t slot)
     if (engine->search.asked_count == 0)
         return;
     struct bruit_addr addr = br_core_addr(&engine->core, slot);
-    if (find_asked(engine, &addr) != NULL)
+    if (find_asked_seed(engine, &addr) != NULL)
         br_unheard_note(engine, &addr, BR_SEED_MET);
 }
 
 void br_unheard_note_gone(struct bruit_engine *engine, uint32_t slot)
 {
     struct bruit_addr addr = br_core_addr(&engine->core, slot);
-    struct br_asked_seed *seed = find_asked(engine, &addr);
+    struct br_asked_seed *seed = find_asked_seed(engine, &addr);
     if (seed != NULL && seed->state == BR_SEED_MET && !is_address_of_member(engine, &addr))
         br_unheard_note(engine, &addr, BR_SEED_APART);
 }
@@ -185,7 +186,7 @@ struct br_seed_tally br_host_tally_seeds(const struct bruit_host *host, bruit_ti
     }
     for (uint32_t i = 0; i < engine->seeds.count; i++) {
         const struct br_seed *seed = &engine->seeds.items[i];
-        if (find_asked(engine, &seed->addr) != NULL)
+        if (find_asked_seed(engine, &seed->addr) != NULL)
             continue;
         if (is_being_asked_first(seed))
             tally.settled_at = BRUIT_NEVER;

@@ -313,7 +313,7 @@ bool br_handover_look(struct bruit_engine *engine)
 
 /* ---- the end ---- */
 
-static void write_count(struct br_text *t, const char *what, uint64_t count)
+static void write_amount(struct br_text *t, const char *what, uint64_t count)
 {
     if (count == 0)
         return;
@@ -325,7 +325,7 @@ static void write_count(struct br_text *t, const char *what, uint64_t count)
 
 static void write_remains(struct br_text *t, const struct bruit_host *host)
 {
-    write_count(t, host->handover.what != NULL ? host->handover.what : host->module->name, host->handover.count);
+    write_amount(t, host->handover.what != NULL ? host->handover.what : host->module->name, host->handover.count);
 }
 
 /* Whatever we believe of the others may be wrong, so this is logged also when the stop succeeds. */
@@ -337,11 +337,11 @@ static void log_held(struct bruit_engine *engine)
     for (size_t i = 0; i < engine->host_count; i++) {
         const struct bruit_host *host = &engine->hosts[i];
         if (host->held > 0)
-            write_count(&t, host->held_what, host->held);
+            write_amount(&t, host->held_what, host->held);
         else
             write_remains(&t, host);
     }
-    write_count(&t, "revocations", engine->stop.notes);
+    write_amount(&t, "revocations", engine->stop.notes);
     (void)br_text_end(&t); /* cut is fine: it is for people */
     if (t.size > 0)
         BR_TRACE(&engine->core.tracer, stops_holding, .what = br_bytes_string(buffer));
@@ -374,7 +374,7 @@ uint64_t bruit_stop_remains(const struct bruit_engine *engine, char *text, size_
     br_text_init(&t, text, size);
     for (size_t i = 0; i < engine->host_count; i++)
         write_remains(&t, &engine->hosts[i]);
-    write_count(&t, "revocations", engine->stop.notes);
+    write_amount(&t, "revocations", engine->stop.notes);
     (void)br_text_end(&t); /* cut is fine: it is for people */
     return engine->stop.remains;
 }
