@@ -119,7 +119,7 @@ static int load_gone(struct br_kv *kv, uint32_t index, struct br_reader *r)
     }
     bool is_mark = count == 1 && dots[0].actor == BR_KV_ATTRIBUTE_ACTOR;
     if (is_mark && dots[0].counter == BR_KV_MARK_LAST) {
-        kv->disk.is_last = true;
+        kv->disk.is_last = kv->disk.state != BR_KV_DISK_NONE; /* a program may load records, and store none */
         return 0;
     }
     if (is_mark && dots[0].counter < BRUIT_KV_LIMIT_DISK) {
