@@ -312,7 +312,7 @@ struct br_kv_owner_life br_kv_life_of_owner(const struct br_kv *kv, struct bruit
 /* May we write in the name of our member? Otherwise its holder may be another process, or we may lack its deletes. */
 static bool is_in_charge(const struct br_kv *kv)
 {
-    return !kv->is_leaving && !br_kv_catchup_may_learn_more(kv) && !br_kv_is_in_minority(kv) &&
+    return !kv->is_leaving && !br_kv_catchup_may_learn_more(kv) && !bruit_is_cut_off(engine_of(kv)) &&
            !br_host_is_name_held(kv->host);
 }
 
@@ -350,14 +350,15 @@ static bool tend_own_value(struct br_kv *kv, uint32_t sibling, enum peers peers)
 {
     uint32_t life = named_life(kv, sibling).number, absence = absence_of(kv, sibling);
     bool must_renew = !(absence & BR_KV_ENDED) && life != our_life(kv) && peers != PEERS_DROP_LIVES;
-    bool must_delete = absence & BR_KV_ENDED && absence & BR_KV_HIDDEN &&
-                       (life == 0 || peers != PEERS_FILTER || is_short_of_room(&kv->store));
+    bool readers_would_show = life == 0 || peers != PEERS_FILTER, lacks_room = is_short_of_room(&kv->store);
+    bool must_delete = absence & BR_KV_ENDED && absence & BR_KV_HIDDEN && (readers_would_show || lacks_room);
     if (!must_renew && !must_delete)
         return false;
     walk_after(kv, RETRY);
     if (must_renew)
         prolong_migration(kv);
-    if (!is_in_charge(kv))
+    /* Even after cut_off_timeout, a predecessor may still run on the other side of a partition. */
+    if (!is_in_charge(kv) || (must_delete && !lacks_room && br_kv_is_in_minority(kv)))
         return false;
     if (must_delete)
         delete_value(kv, sibling);

@@ -18,6 +18,8 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
+#include <bruit/status.h>
+
 /* Gossip usually brings the last writes within the first pauses. The pause doubles up to the second value. */
 #define HANDOVER_PAUSE_MIN (10 * BRUIT_MILLISECOND)
 #define HANDOVER_PAUSE_MAX (250 * BRUIT_MILLISECOND)
@@ -56,11 +58,19 @@ void br_kv_reserved_owe_removal(struct br_kv *kv)
     kv->handover.removal = (struct br_kv_dot){.actor = kv->store.actor, .counter = kv->store.counter};
 }
 
-/* The peers of a minority may all stop before the cut ends, so what they confirm has not spread. */
+/*
+ * The peers of a minority may all stop before the partition ends, so what they confirm has not spread. After
+ * cut_off_timeout they are the cluster.
+ */
+static bool doubts_receipts(const struct br_kv *kv)
+{
+    return bruit_is_cut_off(bruit_host_engine(kv->host));
+}
+
 void br_kv_handover_on_context(struct br_kv *kv, const struct br_kv_context *theirs)
 {
     struct br_kv_handover *h = &kv->handover;
-    if (br_kv_is_in_minority(kv) || (theirs != NULL && h->has_many_actors))
+    if (doubts_receipts(kv) || (theirs != NULL && h->has_many_actors))
         return;
     uint64_t held = theirs != NULL ? br_kv_context_base(theirs, h->written.actor) : h->asked_counter;
     uint64_t lacking = held < h->written.counter ? h->written.counter - held : 0;
@@ -73,7 +83,7 @@ void br_kv_handover_on_ack(struct br_kv *kv, struct br_kv_dot dot)
 {
     struct br_kv_handover *h = &kv->handover;
     if (dot.actor == h->written.actor && h->written.counter - dot.counter < h->unconfirmed &&
-        !br_kv_is_in_minority(kv))
+        !doubts_receipts(kv))
         h->unconfirmed--;
 }
 
@@ -112,7 +122,7 @@ void br_kv_handover_on_newcomer(struct br_kv *kv)
 
 void br_kv_handover_on_question(struct br_kv *kv, bool is_stopping, uint64_t context)
 {
-    if (context == br_kv_context_digest(&kv->store.context) && !br_kv_is_in_minority(kv))
+    if (context == br_kv_context_digest(&kv->store.context) && !doubts_receipts(kv))
         kv->handover.unconfirmed = 0;
     if (!is_stopping || kv->is_leaving)
         return;
