@@ -72,7 +72,7 @@ struct br_doubt {
 struct br_truth {
     struct br_doubt first_doubt;
     bool is_fair; /* the links are so good that a false verdict is a mistake, and not chance */
-    /* The times of docs/spec/contract.md hold: br_run_is_ordinary(), every process has watched, and none has a proxy. */
+    /* The times of the contract hold: br_run_is_ordinary(), every process has watched, and none has a proxy. */
     bool is_timely;
     bool has_resets;   /* the scenario ends or refuses connections, which starts examinations at once */
     bruit_time window; /* the shortest that a process has had; BRUIT_NEVER: none has watched */

@@ -165,7 +165,8 @@ PLANT(void, br_exam_report, struct br_watch *w, uint32_t from, uint32_t subject,
 
 PLANT(bruit_time, br_watch_window_for, const struct br_watch *w, unsigned doublings)
 {
-    return __real_br_watch_window_for(w, doublings + (planted_bug == HAS_LONG_WINDOW)) / (planted_bug == HAS_SHORT_WINDOW ? 2 : 1);
+    doublings += planted_bug == HAS_LONG_WINDOW;
+    return __real_br_watch_window_for(w, doublings) / (planted_bug == HAS_SHORT_WINDOW ? 2 : 1);
 }
 
 PLANT(bool, br_host_is_restarting, const struct bruit_host *host, bruit_node node)
