@@ -992,7 +992,7 @@ static void test_who_knows_nobody_buries_nobody(void **state)
     world_run(w, 5 * S);
     kv_restart(w, 2, 2); /* finds nobody */
     world_run(w, 300 * S);
-    assert_true(kv_has(w, 2, "service", "n1"));
+    assert_null(kv_get(w, 2, "service")); /* hidden, not deleted */
     world_kill(w, 0); /* this one dies meanwhile */
     world_run(w, 30 * S);
     world_partition(w, 2, false);
