@@ -52,12 +52,18 @@ static uint32_t only_node_of(const struct br_run *run, const struct br_node_set 
     return br_run_first(run, set, first) == BRUIT_SIM_NOBODY ? first : BRUIT_SIM_NOBODY;
 }
 
+/* A broken line between two hosts is no part of the fault of either. */
+static bool is_between_two(const struct br_run *run, const struct br_statement *rule)
+{
+    return rule->has_whom && run->count > 2 && only_node_of(run, &rule->whom) != BRUIT_SIM_NOBODY;
+}
+
 void br_run_count_fault(struct br_run *run, const struct br_statement *action, uint32_t node)
 {
     if (!is_fault(action->verb) || br_statement_is_void(action))
         return;
     if (action->verb == BR_ACT_RULE)
-        node = only_node_of(run, &action->who);
+        node = is_between_two(run, action) ? BRUIT_SIM_NOBODY : only_node_of(run, &action->who);
     if (is_calm(run))
         run->faults.count = 1;
     else if (run->faults.count == 0 || !belongs_to_last_fault(run, action, node))
