@@ -10,6 +10,7 @@
 #include "engine/engine.h"
 #include "member/transition.h"
 #include "module/kv/core.h"
+#include "module/serf/status/member_table.h"
 #include "module/topic/state.h"
 #include "sim/scenario/swarm/shrink.h"
 #include "sim/scenario/swarm/swarm.h"
@@ -38,7 +39,7 @@ enum bug {
     KEEPS_MEMORY,        /* what is given back is not given back */
     TALKS_TOO_MUCH,      /* rumours are told three times as often */
     DECLARES_AT_ONCE,    /* a probe that failed is a death */
-    MISTAKES_GOODBYE,    /* a goodbye that overtakes its leave intent is a failure */
+    MISTAKES_GOODBYE,    /* a leave intent is ignored, and the goodbye is a failure */
     EXCUSES_ALL_ERRORS,  /* no probe with a send error has a verdict */
     KEEPS_LATEST_CHANGE, /* a member that has changed before we hear of its join is told as an update */
     JOINS_ONCE,          /* a member that has had company joins no seed */
@@ -167,6 +168,14 @@ void __wrap_br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_
     if (bug == KEEPS_LATEST_CHANGE && changes == BRUIT_CHANGE_JOINED &&
         engine->core.view.incarnation[slot] > 1)
         engine->core.view.news[slot] = BRUIT_CHANGE_UPDATED;
+}
+
+void __real_br_roll_set_status(struct br_roll *roll, uint32_t entry, enum bruit_status status);
+void __wrap_br_roll_set_status(struct br_roll *roll, uint32_t entry, enum bruit_status status);
+void __wrap_br_roll_set_status(struct br_roll *roll, uint32_t entry, enum bruit_status status)
+{
+    if (bug != MISTAKES_GOODBYE || status != BRUIT_STATUS_LEAVING)
+        __real_br_roll_set_status(roll, entry, status);
 }
 
 enum br_probe_event __real_br_probe_tick(struct br_probe *p, bruit_time now);
@@ -465,7 +474,7 @@ static void test_evidence_finds_verdicts_without_suspicion(void **state)
 static void test_departure_finds_leaves_that_count_as_failures(void **state)
 {
     (void)state;
-    expect_found_among(MISTAKES_GOODBYE, "departure", "nodes 3\nat 10s leave n0");
+    expect_found_among(MISTAKES_GOODBYE, "departure", "nodes 3\nmodules status\nat 10s leave n0");
 }
 
 static void test_isolation_finds_a_member_that_excuses_every_send_error(void **state)
