@@ -10,10 +10,11 @@
 #include "engine/engine.h"
 #include "member/transition.h"
 #include "module/kv/core.h"
-#include "module/serf/status/member_table.h"
 #include "module/topic/state.h"
 #include "sim/scenario/swarm/shrink.h"
 #include "sim/scenario/swarm/swarm.h"
+
+#include <bruit/status.h>
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -39,7 +40,7 @@ enum bug {
     KEEPS_MEMORY,        /* what is given back is not given back */
     TALKS_TOO_MUCH,      /* rumours are told three times as often */
     DECLARES_AT_ONCE,    /* a probe that failed is a death */
-    MISTAKES_GOODBYE,    /* a leave intent is ignored, and the goodbye is a failure */
+    MISTAKES_GOODBYE,    /* a leave is told as a failure */
     EXCUSES_ALL_ERRORS,  /* no probe with a send error has a verdict */
     KEEPS_LATEST_CHANGE, /* a member that has changed before we hear of its join is told as an update */
     JOINS_ONCE,          /* a member that has had company joins no seed */
@@ -162,20 +163,20 @@ void __real_br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_
 void __wrap_br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t changes);
 void __wrap_br_hosts_changed(struct bruit_engine *engine, uint32_t slot, uint32_t changes)
 {
-    if (bug == MISTAKES_GOODBYE && changes == BRUIT_CHANGE_LEFT)
-        br_hosts_told(engine, slot, BRUIT_CHANGE_FAILED);
     __real_br_hosts_changed(engine, slot, changes);
     if (bug == KEEPS_LATEST_CHANGE && changes == BRUIT_CHANGE_JOINED &&
         engine->core.view.incarnation[slot] > 1)
         engine->core.view.news[slot] = BRUIT_CHANGE_UPDATED;
 }
 
-void __real_br_roll_set_status(struct br_roll *roll, uint32_t entry, enum bruit_status status);
-void __wrap_br_roll_set_status(struct br_roll *roll, uint32_t entry, enum bruit_status status);
-void __wrap_br_roll_set_status(struct br_roll *roll, uint32_t entry, enum bruit_status status)
+int __real_br_native_host_emit(struct bruit_host *host, const struct bruit_event *event);
+int __wrap_br_native_host_emit(struct bruit_host *host, const struct bruit_event *event);
+int __wrap_br_native_host_emit(struct bruit_host *host, const struct bruit_event *event)
 {
-    if (bug != MISTAKES_GOODBYE || status != BRUIT_STATUS_LEAVING)
-        __real_br_roll_set_status(roll, entry, status);
+    struct bruit_event told = *event;
+    if (bug == MISTAKES_GOODBYE && told.type == BRUIT_EVENT_STATUS && told.changes == BRUIT_MEMBER_LEAVE)
+        told.changes = BRUIT_MEMBER_FAILED;
+    return __real_br_native_host_emit(host, &told);
 }
 
 enum br_probe_event __real_br_probe_tick(struct br_probe *p, bruit_time now);
@@ -474,7 +475,7 @@ static void test_evidence_finds_verdicts_without_suspicion(void **state)
 static void test_departure_finds_leaves_that_count_as_failures(void **state)
 {
     (void)state;
-    expect_found_among(MISTAKES_GOODBYE, "departure", "nodes 3\nmodules status\nat 10s leave n0");
+    expect_found_among(MISTAKES_GOODBYE, "departure", "nodes 3\nmodules status\nfor 60s\nat 10s leave n0");
 }
 
 static void test_isolation_finds_a_member_that_excuses_every_send_error(void **state)
