@@ -279,10 +279,11 @@ void br_seeds_looked(struct bruit_engine *engine, const struct bruit_addr *addr,
         return;
     seed->is_looking = false;
     if (error != 0) {
-        /* A seed that is down has no text, and is no news: its member's failure was logged. */
-        if (text.size > 0 && !seed->is_refusal_logged)
+        /* The end of a seed was logged. It has no text while it is down, and lists only our members while it leaves. */
+        bool is_news = text.size > 0 && (!look->lists_us || look->has_news);
+        if (is_news && !seed->is_refusal_logged)
             BR_TRACE(&engine->core.tracer, seed_refused, .addr = *addr, .why = text);
-        seed->is_refusal_logged |= text.size > 0;
+        seed->is_refusal_logged |= is_news;
         return;
     }
     seed->last_seen = look->answerer;

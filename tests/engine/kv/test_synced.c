@@ -483,6 +483,17 @@ static void test_the_cluster_calls_a_seed_that_is_gone_once_a_second(void **stat
     }
 }
 
+/* Its process still answers for a moment, with a list that lacks itself. */
+static void test_a_seed_that_leaves_is_not_taken_for_another_member(void **state)
+{
+    (void)state;
+    struct world *w = start_with_one_seed(1, 2);
+    world_leave(w, 0, 5 * S);
+    world_run(w, 10 * S);
+    assert_int_equal(world_traced(w, 1, "is not joined"), 0);
+    world_free(w);
+}
+
 /* As in Kubernetes: the name of the seed has no address while its pod is replaced. */
 static void test_the_cluster_looks_up_a_name_that_has_lost_its_address_once_a_second(void **state)
 {
@@ -1401,6 +1412,7 @@ int main(void)
         cmocka_unit_test(test_a_member_that_was_not_the_last_stays_incomplete),
         cmocka_unit_test(test_a_member_is_no_longer_the_last_once_another_has_joined),
         cmocka_unit_test(test_the_cluster_calls_a_seed_that_is_gone_once_a_second),
+        cmocka_unit_test(test_a_seed_that_leaves_is_not_taken_for_another_member),
         cmocka_unit_test(test_the_cluster_looks_up_a_name_that_has_lost_its_address_once_a_second),
         cmocka_unit_test(test_owners_are_unknown_until_the_expected_join_has_succeeded),
         cmocka_unit_test(test_an_empty_store_waits_while_a_seed_refuses_it),
