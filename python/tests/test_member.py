@@ -270,6 +270,7 @@ async def test_a_log_handler_that_raises_loses_no_event(caplog, monkeypatch):
     ({"profile": "fast"}, bruit.Invalid, "lan, local, wan"),
     ({"config": {"probe_intervall": 1}}, bruit.Invalid, "did you mean 'probe_interval'"),
     ({"config": {"probe_timeout": 5}}, bruit.Invalid, "probe_timeout"),
+    ({"config": {"owner_grace": None}}, TypeError, "owner_grace must be a number of seconds"),
     ({"config": {"gossip_nodes": -1}}, bruit.Invalid, "whole number"),
 ])
 async def test_a_failed_start_explains_itself_and_closes_everything(options, kind, words):

@@ -37,6 +37,8 @@ def to_list(texts: str | Iterable[str]) -> list[str]:
 
 
 def to_nanoseconds(name: str, seconds: float) -> int:
+    if not isinstance(seconds, str) and not hasattr(seconds, "__float__"):
+        raise TypeError(f"{name} must be a number of seconds, not {seconds!r}")
     if isinstance(seconds, str) or not 0 <= seconds <= SECONDS_MAX:
         raise Invalid(f"{name} must be a number of seconds from 0 to ten years, not {seconds!r}")
     return round(seconds * 1e9)
