@@ -243,7 +243,7 @@ def test_two_agents_with_the_same_wrong_key_stay_unready_and_take_the_right_one(
     nodes[0].put("kv/color", "red")
     becomes(lambda: [node.get("kv/color").status for node in nodes], [200] * 5)
     # The key may come by gossip first, and a store that has never been complete would wait like an empty one.
-    becomes(lambda: [node.get("bruit/ready").status for node in nodes], [200] * 5)
+    becomes(lambda: [node.rpc().call("readiness", has_answer=True)["CaughtUp"] for node in nodes], [True] * 5)
     volume.update(key_json=settings_of(NEW))
     for node in nodes[3:]:
         node.agent.stop(signal.SIGTERM)
