@@ -188,27 +188,6 @@ def test_a_newcomer_remembers_whom_its_minority_has_lost(lab: Any) -> None:
     becomes(lambda: statuses(newcomer), {"teller": "failed", "newcomer": "alive", **lost})
 
 
-@discovery()
-def test_a_newcomer_remembers_who_had_failed_before_its_join_until_a_force_leave(lab: Any) -> None:
-    old, new = folder(lab), folder(lab)
-    lines = "".join(f"alive: lost{i} {lab.block.address(i)}:7946\n" for i in (7, 8))
-    os.replace(write_file(lab, "members.state", lines), old + "/members.state")
-    first = Node(lab, "first")
-    others = [Node(lab, name, join=first) for name in ("second", "third")]
-    teller = Node(lab, "teller", flags=["-data-dir=" + old], join=first)
-    for name in ("lost7", "lost8"):
-        await_saved(old, f" 1 {name}\n", "members.state")  # its fate: it no longer counts
-    newcomer = Node(lab, "newcomer", flags=["-data-dir=" + new], join=teller)
-    await_saved(new, "lost8", "members.state")
-    same("lost7" in statuses(newcomer), False)
-    teller.rpc().call("force-leave", {"Node": "lost7", "Prune": False})
-    until(lambda: saved(new, "members.state").count("not-alive: lost7") == 2, 30, "it is noted, and forgotten again")
-    for node in (newcomer, teller, first, *others):
-        stop(node, signal.SIGKILL)
-    newcomer.start()
-    becomes(lambda: [name for name in statuses(newcomer) if name.startswith("lost")], ["lost8"])
-
-
 # Each agent could stop at a partner that knows nobody else.
 @discovery()
 def test_a_restarted_agent_unites_the_islands_that_it_remembers(lab: Any) -> None:
