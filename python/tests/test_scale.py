@@ -2,6 +2,7 @@
 import asyncio
 import ctypes
 import gc
+import logging
 import os
 import resource
 import sys
@@ -43,7 +44,8 @@ async def start_and_stop(count):
 
 
 @pytest.mark.parametrize("count", [300, pytest.param(10_000, marks=pytest.mark.long)])
-def test_starts_and_stops_leak_nothing(count):
+def test_starts_and_stops_leak_nothing(count, monkeypatch):
+    monkeypatch.setattr(logging.getLogger("bruit"), "propagate", False)  # pytest would keep the warning of each stop
     asyncio.run(start_and_stop(100))
     before = resources()
     asyncio.run(start_and_stop(count))
