@@ -34,6 +34,7 @@ enum br_look_reason {
     BR_LOOK_STOP,      /* stop/dials.c decides */
     BR_LOOK_PORT,      /* stop/ports.c decides */
 };
+#define BR_LOOK_REASON_COUNT (BR_LOOK_PORT + 1)
 
 struct br_look {
     struct br_identity expected; /* nobody: any member may answer */

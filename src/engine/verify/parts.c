@@ -67,7 +67,7 @@ static void verify_probe(const struct bruit_engine *engine)
 static void verify_looks(const struct bruit_engine *engine)
 {
     const struct br_seeds *seeds = &engine->seeds;
-    uint32_t looks[BR_LOOK_RIVAL + 1] = {0}, joins = 0, pending = 0;
+    uint32_t looks[BR_LOOK_REASON_COUNT] = {0}, joins = 0, pending = 0;
     bool has_request_of_seeds = false;
     for (uint32_t i = 0; i < engine->streams.count; i++) {
         const struct br_stream *stream = engine->streams.items[i];
