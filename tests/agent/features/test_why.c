@@ -54,7 +54,7 @@ static void ask(struct client *client, const char *name, uint32_t forgotten, uin
     receive(client);
     expect_header(client, 7, "");
     br_reader_init(r, br_blob_bytes(&client->got));
-    assert_int_equal(br_mp_read_map(r), 5);
+    assert_int_equal(br_mp_read_map(r), 6);
     expect_text(r, "Forgotten");
     assert_int_equal(br_mp_read_uint(r, UINT64_MAX), forgotten);
     expect_text(r, "Lines");
@@ -65,6 +65,8 @@ static void expect_status(struct client *client, struct br_reader *r, const char
 {
     expect_text(r, "Now");
     assert_true(br_mp_read_uint(r, UINT64_MAX) > UINT64_C(1700000000000));
+    expect_text(r, "Majority");
+    assert_true(br_mp_read_bool(r));
     expect_text(r, "OnlyMember");
     assert_true(br_mp_read_bool(r));
     expect_text(r, "Status");
