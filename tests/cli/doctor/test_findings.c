@@ -2,6 +2,7 @@
  * bruit doctor, against a mock agent: recent faults are findings, and old ones are not.
  * Real faults are in tests/interop/test_doctor.py.
  */
+#include "agent/core/caveat.h"
 #include "cli/mock_agent.h"
 
 #define NOW UINT64_C(1000000000000)
@@ -12,12 +13,24 @@ static void text(const char *text)
     br_pack_text(&server.replies, NULL, br_bytes_string(text));
 }
 
-/* The checks wait between their attempts; the mock agent does not need that. */
+/* The checks wait between their attempts. Only the clock advances, which is all that the mock agent needs. */
+static struct timespec clock_time = {.tv_sec = 1000};
+
 int __wrap_nanosleep(const struct timespec *time, struct timespec *left);
 int __wrap_nanosleep(const struct timespec *time, struct timespec *left)
 {
-    (void)time;
+    long nanoseconds = clock_time.tv_nsec + time->tv_nsec;
     (void)left;
+    clock_time.tv_sec += time->tv_sec + nanoseconds / 1000000000;
+    clock_time.tv_nsec = nanoseconds % 1000000000;
+    return 0;
+}
+
+int __wrap_clock_gettime(clockid_t clock, struct timespec *time);
+int __wrap_clock_gettime(clockid_t clock, struct timespec *time)
+{
+    (void)clock;
+    *time = clock_time;
     return 0;
 }
 
@@ -324,9 +337,11 @@ static void test_an_incomplete_store_without_peers_is_a_finding(void **state)
     memory(0);
     pings();
     views(2, 2);
-    store(2);
-    pair("seeds", "silent");
-    number("peers", 0);
+    for (bruit_time waited = 0; waited <= BR_CAVEAT_SEED_PATIENCE; waited += BR_CAVEAT_PAUSE) { /* it asks again */
+        store(2);
+        pair("seeds", "silent");
+        number("peers", 0);
+    }
     assert_int_equal(run_doctor(), 2);
     assert_contains(output, "no member with the whole state has synced it");
 }
