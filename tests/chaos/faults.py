@@ -2,7 +2,6 @@
 import contextlib
 import shutil
 import signal
-import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -10,11 +9,10 @@ from functools import partial
 from cluster import Cluster, Member, new_key, present
 from network import run
 from rig.rpc import RpcError
-from rig.waiting import PATIENCE, Failure, until
+from rig.waiting import Failure, until
 
 Fault = Callable[[Cluster, list[Member]], Iterator[None]]  # with its victims
 DAY = 86400
-PROOF_SECONDS = 0.5 * PATIENCE  # after a failure, a member asks a sample of the others whether it has a majority
 
 
 def restart(cluster: Cluster, victims: list[Member], how: signal.Signals,
@@ -81,7 +79,6 @@ def lose_hosts_in_turn(cluster: Cluster, victims: list[Member]) -> Iterator[None
     for victim in victims:
         take_hosts([victim], signal.SIGKILL)
         until(partial(is_known, victim), 180, f"all have declared {victim} failed")
-        time.sleep(PROOF_SECONDS)
     if cut_off := [agent.name for agent in present(cluster.agents) if agent.read("bruit/ready")["CutOff"]]:
         raise Failure(f"{', '.join(cut_off)} take hosts that died one after the other for a partition")
     yield
