@@ -87,7 +87,7 @@ void br_service_follow_cut(struct br_services *services)
         end_graces_of_restarts(services);
     bool has_just_missed = br_remembered_has_just_missed(engine);
     bool has_timed_out = !reach.is_cut_off && !has_just_missed && br_service_is_minority(services);
-    if (services->cut_until == BRUIT_NEVER && has_timed_out) /* nobody is on the way back */
+    if (services->cut_until == BRUIT_NEVER && has_timed_out) /* no healing time: the lost members are written off */
         services->cut_until = services->review_at = bruit_host_now(services->host);
     else if (services->cut_until == BRUIT_NEVER || reach.reached < reach.total || has_just_missed)
         begin_cut(services, reach.is_cut_off ? BRUIT_NEVER : bruit_host_now(services->host) + HEALING_TIME);
