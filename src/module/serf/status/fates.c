@@ -41,6 +41,7 @@ int br_fates_write(const struct br_status *s, struct bruit_document *document, b
 static void take_fate(struct br_status *s, uint32_t entry, const struct br_remembered *word)
 {
     struct br_roll_entry *e = &s->roll.entries[entry];
+    BR_ASSERT(e->used);
     if (!br_roll_is_only_heard_of(e) || word->status_time < e->status_time)
         return;
     if (word->fate.is_discounted)
