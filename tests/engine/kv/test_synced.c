@@ -432,6 +432,19 @@ static void test_a_member_is_no_longer_the_last_once_another_has_joined(void **s
     world_free(w);
 }
 
+/* A program may load records and store none. Its member has no disk from which to remove the mark. */
+static void test_the_records_of_the_last_member_load_without_a_disk(void **state)
+{
+    (void)state;
+    struct world *w = restart_as_last(LEAVES, true, BRUIT_EREFUSED);
+    world_kill(w, 2);
+    w->has_disks = w->config.has_store = false;
+    kv_restart(w, 2, 2);
+    world_run(w, S);
+    assert_true(kv_has(w, 2, "db", "up"));
+    world_free(w);
+}
+
 /* ---- a seed that comes back ---- */
 
 /* n0 is the only seed of all, and has no disk. */
@@ -1411,6 +1424,7 @@ int main(void)
         cmocka_unit_test(test_the_last_member_is_complete_after_a_restart),
         cmocka_unit_test(test_a_member_that_was_not_the_last_stays_incomplete),
         cmocka_unit_test(test_a_member_is_no_longer_the_last_once_another_has_joined),
+        cmocka_unit_test(test_the_records_of_the_last_member_load_without_a_disk),
         cmocka_unit_test(test_the_cluster_calls_a_seed_that_is_gone_once_a_second),
         cmocka_unit_test(test_a_seed_that_leaves_is_not_taken_for_another_member),
         cmocka_unit_test(test_the_cluster_looks_up_a_name_that_has_lost_its_address_once_a_second),
