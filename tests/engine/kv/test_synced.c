@@ -438,7 +438,7 @@ static void test_the_records_of_the_last_member_load_without_a_disk(void **state
     (void)state;
     struct world *w = restart_as_last(LEAVES, true, BRUIT_EREFUSED);
     world_kill(w, 2);
-    w->has_disks = w->config.has_store = false;
+    w->has_disks = w->nodes[2].config.has_store = false;
     kv_restart(w, 2, 2);
     world_run(w, S);
     assert_true(kv_has(w, 2, "db", "up"));
