@@ -1,4 +1,7 @@
-/* The functions of libssl and libcrypto that <bruit/tls.h> needs; declared here, so the build needs no OpenSSL. */
+/*
+ * The functions and constants of libssl and libcrypto that <bruit/tls.h> needs. They are declared here, so the build
+ * needs no OpenSSL. tests/cipher/declarations.py compares them with OpenSSL's headers.
+ */
 #ifndef BR_CIPHER_LIBSSL_H
 #define BR_CIPHER_LIBSSL_H
 
@@ -90,7 +93,8 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(const void *, X509_CRL_get0_lastUpdate, (const void *))                                      \
     X(void *, X509_CRL_get_REVOKED, (void *))                                                      \
     X(const void *, X509_REVOKED_get0_serialNumber, (const void *))                                \
-    X(void *, ASN1_TIME_set, (void *, long))                                                       \
+    X(void *, ASN1_TIME_new, (void))                                                               \
+    X(int, ASN1_TIME_set_string, (void *, const char *))                                           \
     X(void, ASN1_TIME_free, (void *))                                                              \
     X(int, EVP_DigestSignInit, (void *, void *, const void *, void *, void *))                     \
     X(int, EVP_DigestSign, (void *, uint8_t *, size_t *, const uint8_t *, size_t))                 \
@@ -124,7 +128,67 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void *, SSL_get_peer_cert_chain, (const void *))                                             \
     X(void *, SSL_get0_verified_chain, (const void *))
 
-#define BR_SSL_REASON_MASK 0x7fffffUL
+/* They are part of OpenSSL's ABI. Each gets the prefix BR_. */
+#define BR_SSL_CONSTANTS(X)                             \
+    X(BIO_CTRL_FLUSH, 11)                               \
+    X(BIO_FLAGS_READ, 0x1)                              \
+    X(BIO_FLAGS_SHOULD_RETRY, 0x8)                      \
+    X(BIO_TYPE_SOURCE_SINK, 0x400)                      \
+    X(ERR_REASON_MASK, 0x7fffff)                        \
+    X(GEN_DNS, 2)                                       \
+    X(GEN_URI, 6)                                       \
+    X(NID_crl_number, 88)                               \
+    X(NID_delta_crl, 140)                               \
+    X(NID_issuing_distribution_point, 770)              \
+    X(NID_subject_alt_name, 85)                         \
+    X(OPENSSL_INIT_NO_LOAD_CRYPTO_STRINGS, 0x1) \
+    X(OPENSSL_INIT_NO_LOAD_SSL_STRINGS, 0x100000) \
+    X(PEM_R_NO_START_LINE, 108)                         \
+    X(POINT_CONVERSION_UNCOMPRESSED, 4)                 \
+    X(SSL_AD_BAD_CERTIFICATE, 42)                       \
+    X(SSL_AD_CERTIFICATE_EXPIRED, 45)                   \
+    X(SSL_AD_CERTIFICATE_UNKNOWN, 46)                   \
+    X(SSL_AD_DECRYPT_ERROR, 51)                         \
+    X(SSL_AD_REASON_OFFSET, 1000)                       \
+    X(SSL_AD_UNKNOWN_CA, 48)                            \
+    X(SSL_AD_UNSUPPORTED_CERTIFICATE, 43)               \
+    X(SSL_CTRL_MODE, 33)                                \
+    X(SSL_CTRL_SET_GROUPS_LIST, 92)                     \
+    X(SSL_CTRL_SET_MAX_CERT_LIST, 51)                   \
+    X(SSL_CTRL_SET_MIN_PROTO_VERSION, 123)              \
+    X(SSL_CTRL_SET_READ_AHEAD, 41)                      \
+    X(SSL_CTRL_SET_SESS_CACHE_MODE, 44)                 \
+    X(SSL_ERROR_WANT_READ, 2)                           \
+    X(SSL_MODE_NO_AUTO_CHAIN, 0x8)                      \
+    X(SSL_MODE_RELEASE_BUFFERS, 0x10)                   \
+    X(SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE, 199)     \
+    X(SSL_VERIFY_FAIL_IF_NO_PEER_CERT, 2)               \
+    X(SSL_VERIFY_PEER, 1)                               \
+    X(TLS1_3_VERSION, 0x304)                            \
+    X(X509_PURPOSE_SSL_CLIENT, 1)                       \
+    X(X509_PURPOSE_SSL_SERVER, 2)                       \
+    X(X509_V_ERR_AKID_ISSUER_SERIAL_MISMATCH, 31)       \
+    X(X509_V_ERR_CA_KEY_TOO_SMALL, 67)                  \
+    X(X509_V_ERR_CA_MD_TOO_WEAK, 68)                    \
+    X(X509_V_ERR_CERT_HAS_EXPIRED, 10)                  \
+    X(X509_V_ERR_CERT_NOT_YET_VALID, 9)                 \
+    X(X509_V_ERR_CERT_SIGNATURE_FAILURE, 7)             \
+    X(X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, 18)       \
+    X(X509_V_ERR_EE_KEY_TOO_SMALL, 66)                  \
+    X(X509_V_ERR_EXCLUDED_VIOLATION, 48)                \
+    X(X509_V_ERR_INVALID_NON_CA, 37)                    \
+    X(X509_V_ERR_INVALID_PURPOSE, 26)                   \
+    X(X509_V_ERR_PERMITTED_VIOLATION, 47)               \
+    X(X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, 19)         \
+    X(X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT, 2)          \
+    X(X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, 20) \
+    X(X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE, 21)   \
+    X(X509_V_ERR_UNSPECIFIED, 1)                        \
+    X(X509_V_FLAG_PARTIAL_CHAIN, 0x80000)
+
+#define BR_SSL_ENUMERATOR(name, value) BR_##name = (value),
+enum { BR_SSL_CONSTANTS(BR_SSL_ENUMERATOR) };
+#undef BR_SSL_ENUMERATOR
 
 /* Certificates in a chain, with its authority. */
 #define BR_SSL_CHAIN_MAX 6
@@ -164,6 +228,8 @@ struct br_ssl {
 
 /* Fills in the functions. */
 bool br_ssl_load(struct br_ssl *ssl);
+/* A new value for `epoch`, or NULL without memory. */
+void *br_ssl_new_epoch(const struct br_ssl *ssl);
 #ifdef BRUIT_STATIC
 #define BR_SSL_MISSING "the static program has no TLS between members: use a package of bruit"
 #else

@@ -30,7 +30,7 @@ const char *br_signer_open(struct br_signer **out)
     if (*out == NULL)
         return "out of memory";
     (*out)->ssl = found;
-    (*out)->ssl.epoch = found.ASN1_TIME_set(NULL, 0);
+    (*out)->ssl.epoch = br_ssl_new_epoch(&found);
     return (*out)->ssl.epoch == NULL ? "out of memory" : NULL;
 }
 

@@ -8,12 +8,7 @@
 #include <dlfcn.h>
 #include <limits.h>
 
-/* Constants of OpenSSL's headers, which are part of its ABI. */
-#define INIT_WITHOUT_ERROR_STRINGS UINT64_C(0x100001)
-enum { BIO_FLUSH = 11, BIO_SOURCE_AND_SINK = 0x400, BIO_RETRY_READ = 0x9 };
-#define ERROR_WANT_READ 2
-#define REASON_NO_CERTIFICATE 199
-#define REASON_ALERT 1000
+#define BIO_RETRY_READ (BR_BIO_FLAGS_READ | BR_BIO_FLAGS_SHOULD_RETRY)
 
 struct ssl_session {
     const struct br_ssl *ssl;
@@ -64,13 +59,13 @@ static int write_transport(void *bio, const char *bytes, int size)
 static long control_transport(void *bio, int command, long number, void *pointer)
 {
     (void)bio, (void)number, (void)pointer;
-    return command == BIO_FLUSH;
+    return command == BR_BIO_CTRL_FLUSH;
 }
 
 static bool define_transport(struct br_ssl *ssl)
 {
     data_of_bio = ssl->BIO_get_data;
-    ssl->transport = ssl->BIO_meth_new(BIO_SOURCE_AND_SINK, "bruit");
+    ssl->transport = ssl->BIO_meth_new(BR_BIO_TYPE_SOURCE_SINK, "bruit");
     return ssl->transport != NULL && ssl->BIO_meth_set_read(ssl->transport, read_transport) == 1 &&
            ssl->BIO_meth_set_write(ssl->transport, write_transport) == 1 &&
            ssl->BIO_meth_set_ctrl(ssl->transport, control_transport) == 1;
@@ -83,14 +78,16 @@ static const char *explain_session(const struct ssl_session *session)
     long verified = session->ssl->SSL_get_verify_result(session->connection);
     if (verified != 0)
         return br_ssl_verify_text(verified, false);
-    switch (session->ssl->ERR_peek_last_error() & BR_SSL_REASON_MASK) {
-    case REASON_NO_CERTIFICATE: return "it has no certificate";
-    case REASON_ALERT + 42: return "it says that our certificate is not valid yet by its clock, or too weak";
-    case REASON_ALERT + 43: return "it says that our certificate is not for both servers and clients";
-    case REASON_ALERT + 45: return "it says that our certificate has expired";
-    case REASON_ALERT + 46: return "it refuses our certificate: its log says why";
-    case REASON_ALERT + 51: /* a wrong signature: it has tried an authority of the same name */
-    case REASON_ALERT + 48: return "it says that our certificate is from an unknown authority";
+    int reason = (int)(session->ssl->ERR_peek_last_error() & BR_ERR_REASON_MASK);
+    if (reason == BR_SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE)
+        return "it has no certificate";
+    switch (reason - BR_SSL_AD_REASON_OFFSET) {
+    case BR_SSL_AD_BAD_CERTIFICATE: return "it says that our certificate is not valid yet by its clock, or too weak";
+    case BR_SSL_AD_UNSUPPORTED_CERTIFICATE: return "it says that our certificate is not for both servers and clients";
+    case BR_SSL_AD_CERTIFICATE_EXPIRED: return "it says that our certificate has expired";
+    case BR_SSL_AD_CERTIFICATE_UNKNOWN: return "it refuses our certificate: its log says why";
+    case BR_SSL_AD_DECRYPT_ERROR: /* a wrong signature: it has tried an authority of the same name */
+    case BR_SSL_AD_UNKNOWN_CA: return "it says that our certificate is from an unknown authority";
     default: return "it does not speak TLS 1.3 as members do, or bytes were changed on the way";
     }
 }
@@ -129,7 +126,8 @@ static int read_session(void *opaque, struct bruit_bytes *input, uint8_t *plain,
     ssl->ERR_clear_error(); /* those of other users of OpenSSL on this thread would count as ours */
     while (session->failure == NULL && got > 0 && size < (int)capacity) {
         got = ssl->SSL_read(session->connection, plain + size, (int)capacity - size);
-        if ((got <= 0 && ssl->SSL_get_error(session->connection, got) != ERROR_WANT_READ) || !identify_peer(session))
+        if ((got <= 0 && ssl->SSL_get_error(session->connection, got) != BR_SSL_ERROR_WANT_READ) ||
+            !identify_peer(session))
             (void)fail_session(session);
         else if (got > 0)
             size += got;
@@ -283,7 +281,9 @@ static struct bruit_bytes list_authorities(void *context)
     return br_bytes(ssl->files.authorities, ssl->files.authorities_size);
 }
 
-/* The library is never unloaded: it has registered a function for the exit. The static program has none. */
+/*
+ * The library is never unloaded: it has registered a function for the exit. The static program has none.
+ */
 bool br_ssl_load(struct br_ssl *ssl)
 {
 #ifdef BRUIT_STATIC
@@ -304,8 +304,19 @@ bool br_ssl_load(struct br_ssl *ssl)
             return false;
         memcpy(member, (const void *)&address, sizeof address);
     }
-    return ssl->OPENSSL_init_ssl(INIT_WITHOUT_ERROR_STRINGS, NULL) == 1;
+    return ssl->OPENSSL_init_ssl(BR_OPENSSL_INIT_NO_LOAD_SSL_STRINGS | BR_OPENSSL_INIT_NO_LOAD_CRYPTO_STRINGS,
+                                 NULL) == 1;
 #endif
+}
+
+/* ASN1_TIME_set() takes a time_t, whose size on a 32-bit system depends on how the library was built. */
+void *br_ssl_new_epoch(const struct br_ssl *ssl)
+{
+    void *epoch = ssl->ASN1_TIME_new();
+    if (epoch != NULL && ssl->ASN1_TIME_set_string(epoch, "700101000000Z") == 1)
+        return epoch;
+    ssl->ASN1_TIME_free(epoch);
+    return NULL;
 }
 
 int bruit_tls_openssl(struct bruit_tls_provider *out, const struct bruit_tls_pem *pem, const char **why)
@@ -333,7 +344,7 @@ int bruit_tls_openssl(struct bruit_tls_provider *out, const struct bruit_tls_pem
                                        .failure = failure_of_session,
                                        .authority_lasts = br_ssl_authority_lasts,
                                        .verify_again = verify_peer_again};
-    ssl->epoch = ssl->ASN1_TIME_set(NULL, 0);
+    ssl->epoch = br_ssl_new_epoch(ssl);
     int error = ssl->epoch == NULL || !define_transport(ssl) ? BRUIT_ENOMEM : bruit_cipher_openssl(&ssl->cipher);
     if (error == 0)
         error = bruit_tls_openssl_renew(out, pem, why);

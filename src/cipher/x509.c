@@ -5,31 +5,20 @@
 
 #include <limits.h>
 
-/* Constants of OpenSSL's headers, which are part of its ABI. */
-enum { NID_ALT_NAME = 85, NID_CRL_NUMBER = 88, NAME_DNS = 2, NAME_URI = 6, PURPOSE_CLIENT = 1, PURPOSE_SERVER = 2 };
-enum { NID_DELTA_CRL = 140, NID_ISSUING_DISTRIBUTION_POINT = 770 };
-enum { CTRL_MODE = 33, CTRL_READ_AHEAD = 41, CTRL_CACHE = 44, CTRL_CERT_LIST = 51 };
-enum { CTRL_GROUPS = 92, CTRL_OLDEST = 123 };
-#define MODE_NO_AUTO_CHAIN 0x8
-#define MODE_RELEASE_BUFFERS 0x10
-#define VERIFY_BOTH_SIDES 3
 #define SECURITY_LEVEL 2
-#define POINT_UNCOMPRESSED 4
-#define TLS_1_3 0x304
-#define REASON_NO_START_LINE 108
-#define ERROR_ISSUER_SERIAL 31
-#define ERROR_CAN_ISSUE 37
-enum { ERROR_NAME_NOT_PERMITTED = 47, ERROR_NAME_EXCLUDED = 48 };
 
 /* OpenSSL's memory escapes the engine's accounting, so what a stranger can make it hold is bounded here. */
 #define CHAIN_SIZE_MAX 32768
 #define NAMES_SIZE_MAX 16384
 #define SERIAL_SIZE_MAX 64
 
-/* 7 is a wrong signature, which is what another authority of the same name looks like. */
+/* A wrong signature is what another authority of the same name looks like. */
 static bool is_unknown_authority(long error)
 {
-    return error == 2 || error == 7 || (error >= 18 && error <= 21);
+    return error == BR_X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT || error == BR_X509_V_ERR_CERT_SIGNATURE_FAILURE ||
+           error == BR_X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT || error == BR_X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
+           error == BR_X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY ||
+           error == BR_X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE;
 }
 
 const char *br_ssl_verify_text(long error, bool is_ours)
@@ -43,20 +32,27 @@ const char *br_ssl_verify_text(long error, bool is_ours)
         {"a key or a signature in its chain is too weak, as RSA below 2,048 bits and SHA-1 are",
          "a key or a signature in our chain is too weak, as RSA below 2,048 bits and SHA-1 are"},
     };
-    if (error == ERROR_CAN_ISSUE)
+    if (error == BR_X509_V_ERR_INVALID_NON_CA)
         return is_ours ? "our certificate can issue others: make one with \"bruit tls cert\", or with "
                          "basicConstraints=CA:FALSE and without keyCertSign"
                        : "its certificate can issue others: it needs one with basicConstraints=CA:FALSE";
-    if (error == ERROR_ISSUER_SERIAL)
+    if (error == BR_X509_V_ERR_AKID_ISSUER_SERIAL_MISMATCH)
         return is_ours ? "our chain names another serial number of its authority: list the authority's old and new "
                          "certificate in tls_ca_file, on all members"
                        : "its chain names another serial number of its authority: list the authority's old and new "
                          "certificate in tls_ca_file, on all members";
-    if (error == ERROR_NAME_NOT_PERMITTED || error == ERROR_NAME_EXCLUDED)
+    if (error == BR_X509_V_ERR_PERMITTED_VIOLATION || error == BR_X509_V_ERR_EXCLUDED_VIOLATION)
         return is_ours ? "our certificate has a name that the name constraints of its authority forbid"
                        : "its certificate has a name that the name constraints of its authority forbid";
-    bool is_weak = error >= 66 && error <= 68, is_unknown = is_unknown_authority(error);
-    return texts[error == 9 ? 1 : error == 10 ? 2 : is_unknown ? 3 : error == 26 ? 4 : is_weak ? 5 : 0][is_ours];
+    bool is_weak = error == BR_X509_V_ERR_EE_KEY_TOO_SMALL || error == BR_X509_V_ERR_CA_KEY_TOO_SMALL ||
+                   error == BR_X509_V_ERR_CA_MD_TOO_WEAK;
+    size_t row = error == BR_X509_V_ERR_CERT_NOT_YET_VALID ? 1
+                 : error == BR_X509_V_ERR_CERT_HAS_EXPIRED ? 2
+                 : is_unknown_authority(error)             ? 3
+                 : error == BR_X509_V_ERR_INVALID_PURPOSE  ? 4
+                 : is_weak                                 ? 5
+                                                           : 0;
+    return texts[row][is_ours];
 }
 
 /* ---- identities ---- */
@@ -78,10 +74,11 @@ bool br_ssl_mark_key(const struct br_ssl *ssl, const void *certificate, uint8_t 
     struct bruit_bytes shown = bytes_of_string(ssl, ssl->X509_get0_pubkey_bitstr(certificate));
     void *key = ssl->X509_get0_pubkey(certificate);
     uint8_t *point = NULL;
-    if (key == NULL || shown.size == 0 || shown.data[0] == POINT_UNCOMPRESSED || !ssl->EVP_PKEY_is_a(key, "EC"))
+    if (key == NULL || shown.size == 0 || shown.data[0] == BR_POINT_CONVERSION_UNCOMPRESSED ||
+        !ssl->EVP_PKEY_is_a(key, "EC"))
         return ssl->X509_pubkey_digest(certificate, ssl->EVP_sha256(), out, NULL) == 1;
     size_t size = ssl->EVP_PKEY_get1_encoded_public_key(key, &point);
-    bool is_good = size > 0 && point[0] == POINT_UNCOMPRESSED &&
+    bool is_good = size > 0 && point[0] == BR_POINT_CONVERSION_UNCOMPRESSED &&
                    ssl->EVP_Digest(point, size, out, NULL, ssl->EVP_sha256(), NULL) == 1;
     ssl->CRYPTO_free(point, "", 0);
     return is_good;
@@ -108,10 +105,10 @@ static size_t write_names(const struct br_ssl *ssl, const void *list, uint8_t *b
         int type;
         const void *value = ssl->GENERAL_NAME_get0_value(ssl->OPENSSL_sk_value(list, i), &type);
         struct bruit_bytes name =
-            type == NAME_DNS || type == NAME_URI ? bytes_of_string(ssl, value) : br_bytes(NULL, 0);
+            type == BR_GEN_DNS || type == BR_GEN_URI ? bytes_of_string(ssl, value) : br_bytes(NULL, 0);
         if (name.size == 0 || name.size > UINT8_MAX || size + 1 + name.size > NAMES_SIZE_MAX)
             continue;
-        if ((memchr(name.data, ':', name.size) != NULL) != (type == NAME_URI))
+        if ((memchr(name.data, ':', name.size) != NULL) != (type == BR_GEN_URI))
             continue;
         if (buffer != NULL) {
             buffer[size] = (uint8_t)name.size;
@@ -157,7 +154,7 @@ bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *ro
     out->marks_size -= BRUIT_TLS_MARK_SIZE; /* a root is its key: members may list it with different serial numbers */
     int64_t valid_from = seconds_of(ssl, ssl->X509_get0_notBefore(ssl->OPENSSL_sk_value(chain, 0)));
     out->valid_from = valid_from > 0 ? (uint64_t)valid_from : 0;
-    void *list = ssl->X509_get_ext_d2i(ssl->OPENSSL_sk_value(chain, 0), NID_ALT_NAME, NULL, NULL);
+    void *list = ssl->X509_get_ext_d2i(ssl->OPENSSL_sk_value(chain, 0), BR_NID_subject_alt_name, NULL, NULL);
     out->names = ssl->CRYPTO_zalloc(write_names(ssl, list, NULL) + 1, "", 0);
     if (out->names != NULL)
         out->names_size = write_names(ssl, list, out->names);
@@ -203,11 +200,11 @@ static bool fail_verification(const struct br_ssl *ssl, const void *listed, void
             void *copy = ssl->OPENSSL_sk_value(listed, k);
             int error = ssl->X509_check_issued(copy, certificate);
             has_issuer |= error == 0;
-            has_other_copy |=
-                error == ERROR_ISSUER_SERIAL && ssl->X509_verify(certificate, ssl->X509_get0_pubkey(copy)) == 1;
+            has_other_copy |= error == BR_X509_V_ERR_AKID_ISSUER_SERIAL_MISMATCH &&
+                              ssl->X509_verify(certificate, ssl->X509_get0_pubkey(copy)) == 1;
         }
         if (has_other_copy && !has_issuer)
-            ssl->X509_STORE_CTX_set_error(check, ERROR_ISSUER_SERIAL);
+            ssl->X509_STORE_CTX_set_error(check, BR_X509_V_ERR_AKID_ISSUER_SERIAL_MISMATCH);
     }
     return false;
 }
@@ -247,7 +244,7 @@ static bool verify_member(const struct br_ssl *ssl, const void *listed, void *ch
 {
     if (ssl->X509_check_ca(ssl->X509_STORE_CTX_get0_cert(check)) == 0)
         return verify_as_shown(ssl, listed, check);
-    ssl->X509_STORE_CTX_set_error(check, ERROR_CAN_ISSUE);
+    ssl->X509_STORE_CTX_set_error(check, BR_X509_V_ERR_INVALID_NON_CA);
     return false;
 }
 
@@ -261,7 +258,7 @@ static int verify_in_handshake(void *check, void *context)
 static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *files, void *certificates, int purpose,
                         int level, struct br_ssl_identity *out)
 {
-    int error = 1;
+    int error = BR_X509_V_ERR_UNSPECIFIED;
     void *check = ssl->X509_STORE_CTX_new();
     if (check != NULL && ssl->OPENSSL_sk_num(certificates) > 0 &&
         ssl->X509_STORE_CTX_init(check, ssl->SSL_CTX_get_cert_store(files->context),
@@ -285,7 +282,7 @@ bool br_ssl_verify_peer(const struct br_ssl *ssl, const void *connection, bool i
     bool is_good = chain != NULL && leaf != NULL && ssl->OPENSSL_sk_push(chain, leaf) > 0;
     for (int i = 0; i < ssl->OPENSSL_sk_num(shown) && is_good; i++)
         is_good = ssl->OPENSSL_sk_push(chain, ssl->OPENSSL_sk_value(shown, i)) > 0;
-    int purpose = is_dialler ? PURPOSE_SERVER : PURPOSE_CLIENT;
+    int purpose = is_dialler ? BR_X509_PURPOSE_SSL_SERVER : BR_X509_PURPOSE_SSL_CLIENT;
     is_good = is_good && verify_chain(ssl, &ssl->files, chain, purpose, SECURITY_LEVEL, out) == 0;
     ssl->OPENSSL_sk_free(chain);
     ssl->ERR_clear_error();
@@ -323,7 +320,7 @@ void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
     while (bio != NULL && list != NULL && (one = ssl->PEM_read_bio_X509(bio, NULL, refuse_password, NULL)) != NULL &&
            ssl->OPENSSL_sk_push(list, one) > 0)
         continue;
-    bool is_at_end = one == NULL && (ssl->ERR_peek_last_error() & BR_SSL_REASON_MASK) == REASON_NO_START_LINE;
+    bool is_at_end = one == NULL && (ssl->ERR_peek_last_error() & BR_ERR_REASON_MASK) == BR_PEM_R_NO_START_LINE;
     ssl->X509_free(one);
     (void)ssl->BIO_free(bio);
     if (pem.size == 0 || (is_at_end && br_ssl_has_whole_blocks(pem)))
@@ -336,16 +333,18 @@ void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
 static bool set_up_context(struct br_ssl *ssl, void *context)
 {
     char groups[] = "X25519:P-256";
-    (void)ssl->SSL_CTX_ctrl(context, CTRL_MODE, MODE_RELEASE_BUFFERS | MODE_NO_AUTO_CHAIN, NULL); /* these four */
-    (void)ssl->SSL_CTX_ctrl(context, CTRL_READ_AHEAD, 1, NULL);                                   /* return values, */
-    (void)ssl->SSL_CTX_ctrl(context, CTRL_CACHE, 0, NULL);                                        /* not errors */
-    (void)ssl->SSL_CTX_ctrl(context, CTRL_CERT_LIST, CHAIN_SIZE_MAX, NULL);
+    /* These four return values, not errors. */
+    (void)ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_MODE, BR_SSL_MODE_RELEASE_BUFFERS | BR_SSL_MODE_NO_AUTO_CHAIN, NULL);
+    (void)ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_SET_READ_AHEAD, 1, NULL);
+    (void)ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_SET_SESS_CACHE_MODE, 0, NULL);
+    (void)ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_SET_MAX_CERT_LIST, CHAIN_SIZE_MAX, NULL);
     ssl->SSL_CTX_set_security_level(context, SECURITY_LEVEL);
-    ssl->SSL_CTX_set_verify(context, VERIFY_BOTH_SIDES, NULL);
+    ssl->SSL_CTX_set_verify(context, BR_SSL_VERIFY_PEER | BR_SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     ssl->SSL_CTX_set_cert_verify_callback(context, verify_in_handshake, ssl);
     ssl->SSL_CTX_set_verify_depth(context, BR_SSL_CHAIN_MAX - 2);
-    return ssl->SSL_CTX_ctrl(context, CTRL_OLDEST, TLS_1_3, NULL) == 1 &&
-           ssl->SSL_CTX_ctrl(context, CTRL_GROUPS, 0, groups) == 1 && ssl->SSL_CTX_set_num_tickets(context, 0) == 1 &&
+    return ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_SET_MIN_PROTO_VERSION, BR_TLS1_3_VERSION, NULL) == 1 &&
+           ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_SET_GROUPS_LIST, 0, groups) == 1 &&
+           ssl->SSL_CTX_set_num_tickets(context, 0) == 1 &&
            ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
 }
 
@@ -382,9 +381,9 @@ static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, v
         return "the file of our certificate has a second one that is no intermediate: keep only the current one";
     if (key == NULL)
         return "the file of our key has none in PEM, or one with a password";
-    int error = verify_chain(ssl, files, chain, PURPOSE_CLIENT, 0, NULL);
+    int error = verify_chain(ssl, files, chain, BR_X509_PURPOSE_SSL_CLIENT, 0, NULL);
     if (error == 0)
-        error = verify_chain(ssl, files, chain, PURPOSE_SERVER, 0, &files->self);
+        error = verify_chain(ssl, files, chain, BR_X509_PURPOSE_SSL_SERVER, 0, &files->self);
     if (error != 0)
         return br_ssl_verify_text(error, true);
     void *intermediates = ssl->OPENSSL_sk_new_null();
@@ -461,7 +460,7 @@ static bool is_signed_by(const struct br_ssl *ssl, void *key, const struct bruit
 
 static void read_crl_number(const struct br_ssl *ssl, const void *crl, uint8_t out[BRUIT_TLS_CRL_NUMBER_SIZE])
 {
-    void *number = ssl->X509_CRL_get_ext_d2i(crl, NID_CRL_NUMBER, NULL, NULL);
+    void *number = ssl->X509_CRL_get_ext_d2i(crl, BR_NID_crl_number, NULL, NULL);
     struct bruit_bytes digits = number != NULL ? bytes_of_string(ssl, number) : br_bytes(NULL, 0);
     memset(out, 0, BRUIT_TLS_CRL_NUMBER_SIZE);
     if (digits.size > 0 && digits.size <= BRUIT_TLS_CRL_NUMBER_SIZE)
@@ -495,8 +494,8 @@ static void *join_crl(const struct br_ssl *ssl, const struct bruit_tls_proof *pr
 bool br_ssl_is_complete_crl(const struct br_ssl *ssl, const void *crl)
 {
     return ssl->X509_CRL_get_ext_by_critical(crl, 1, -1) < 0 &&
-           ssl->X509_CRL_get_ext_by_NID(crl, NID_DELTA_CRL, -1) < 0 &&
-           ssl->X509_CRL_get_ext_by_NID(crl, NID_ISSUING_DISTRIBUTION_POINT, -1) < 0;
+           ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_delta_crl, -1) < 0 &&
+           ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_issuing_distribution_point, -1) < 0;
 }
 
 static bool read_crl(struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof, struct bruit_tls_crl *out)
