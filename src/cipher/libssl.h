@@ -12,7 +12,6 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
 
 /* OpenSSL's objects are all `void *` here. */
 #define BR_SSL_FUNCTIONS(X)                                                                        \
-    X(int, OPENSSL_init_ssl, (uint64_t, const void *))                                             \
     X(void *, CRYPTO_zalloc, (size_t, const char *, int))                                          \
     X(void, CRYPTO_free, (void *, const char *, int))                                              \
     X(unsigned long, ERR_peek_last_error, (void))                                                  \
@@ -141,8 +140,6 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(NID_delta_crl, 140)                               \
     X(NID_issuing_distribution_point, 770)              \
     X(NID_subject_alt_name, 85)                         \
-    X(OPENSSL_INIT_NO_LOAD_CRYPTO_STRINGS, 0x1) \
-    X(OPENSSL_INIT_NO_LOAD_SSL_STRINGS, 0x100000) \
     X(PEM_R_NO_START_LINE, 108)                         \
     X(POINT_CONVERSION_UNCOMPRESSED, 4)                 \
     X(SSL_AD_BAD_CERTIFICATE, 42)                       \

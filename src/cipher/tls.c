@@ -283,6 +283,7 @@ static struct bruit_bytes list_authorities(void *context)
 
 /*
  * The library is never unloaded: it has registered a function for the exit. The static program has none.
+ * OpenSSL initialises itself. Any option that we gave to OPENSSL_init_ssl() would hold for the host program too.
  */
 bool br_ssl_load(struct br_ssl *ssl)
 {
@@ -304,8 +305,7 @@ bool br_ssl_load(struct br_ssl *ssl)
             return false;
         memcpy(member, (const void *)&address, sizeof address);
     }
-    return ssl->OPENSSL_init_ssl(BR_OPENSSL_INIT_NO_LOAD_SSL_STRINGS | BR_OPENSSL_INIT_NO_LOAD_CRYPTO_STRINGS,
-                                 NULL) == 1;
+    return true;
 #endif
 }
 
