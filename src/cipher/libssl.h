@@ -120,6 +120,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void, SSL_set_accept_state, (void *))                                                        \
     X(int, SSL_read, (void *, void *, int))                                                        \
     X(int, SSL_write, (void *, const void *, int))                                                 \
+    X(int, SSL_key_update, (void *, int))                                                          \
     X(int, SSL_get_error, (const void *, int))                                                     \
     X(int, SSL_has_pending, (const void *))                                                        \
     X(int, SSL_is_init_finished, (const void *))                                                   \
@@ -156,11 +157,13 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(SSL_CTRL_SET_READ_AHEAD, 41)                      \
     X(SSL_CTRL_SET_SESS_CACHE_MODE, 44)                 \
     X(SSL_ERROR_WANT_READ, 2)                           \
+    X(SSL_KEY_UPDATE_NOT_REQUESTED, 0)                  \
     X(SSL_MODE_NO_AUTO_CHAIN, 0x8)                      \
     X(SSL_MODE_RELEASE_BUFFERS, 0x10)                   \
     X(SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE, 199)     \
     X(SSL_VERIFY_FAIL_IF_NO_PEER_CERT, 2)               \
     X(SSL_VERIFY_PEER, 1)                               \
+    X(SSL3_RT_MAX_PLAIN_LENGTH, 16384)                  \
     X(TLS1_3_VERSION, 0x304)                            \
     X(X509_PURPOSE_SSL_CLIENT, 1)                       \
     X(X509_PURPOSE_SSL_SERVER, 2)                       \

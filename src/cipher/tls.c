@@ -10,6 +10,12 @@
 
 #define BIO_RETRY_READ (BR_BIO_FLAGS_READ | BR_BIO_FLAGS_SHOULD_RETRY)
 
+/*
+ * AES-GCM is safe for 2^24.5 full records under one key (RFC 8446, 5.5), which a busy link sends within an hour, and
+ * OpenSSL never updates a key by itself. An update costs about as much as one record, so we stay far below: 1 GiB.
+ */
+#define RECORDS_A_KEY_MAX 65536
+
 struct ssl_session {
     const struct br_ssl *ssl;
     void *connection;
@@ -19,6 +25,7 @@ struct ssl_session {
     struct br_ssl_identity peer;
     const char *failure;
     uint64_t renewals; /* br_ssl.renewals of the files that verify the peer */
+    size_t records;    /* that we have sent under the present key */
     bool is_dialler;
     bool is_verified;
 };
@@ -137,11 +144,24 @@ static int read_session(void *opaque, struct bruit_bytes *input, uint8_t *plain,
     return size == 0 && session->failure != NULL ? BRUIT_EKEY : size;
 }
 
+/* The peer counts its own records. Its OpenSSL follows our update inside SSL_read(). */
+static void update_key_if_due(struct ssl_session *session)
+{
+    if (session->records < RECORDS_A_KEY_MAX)
+        return;
+    if (session->ssl->SSL_key_update(session->connection, BR_SSL_KEY_UPDATE_NOT_REQUESTED) == 1)
+        session->records = 0;
+    else /* The peer's own update has come only in part. We try again with the next write. */
+        session->ssl->ERR_clear_error();
+}
+
 static int write_session(void *opaque, struct bruit_bytes plain)
 {
     struct ssl_session *session = opaque;
     BR_ASSERT(session->is_verified);
     BR_ASSERT(plain.size <= INT_MAX);
+    update_key_if_due(session);
+    session->records += (plain.size + BR_SSL3_RT_MAX_PLAIN_LENGTH - 1) / BR_SSL3_RT_MAX_PLAIN_LENGTH;
     if (session->failure != NULL || session->ssl->SSL_write(session->connection, plain.data, (int)plain.size) <= 0)
         return fail_session(session);
     return 0;
