@@ -329,10 +329,21 @@ void *br_ssl_read_certificates(const struct br_ssl *ssl, struct bruit_bytes pem)
     return NULL;
 }
 
-/* The group is pinned because P-384 takes four times as long. */
+/*
+ * P-384 takes four times as long as the other two, so a stranger must not be able to choose it. OpenSSL refuses a whole
+ * list if it lacks one group, and the FIPS provider of 3.5 lacks X25519.
+ */
+static bool choose_groups(const struct br_ssl *ssl, void *context)
+{
+    char lists[][sizeof "X25519:P-256"] = {"X25519:P-256", "P-256", "X25519", "P-384"};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
+        if (ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_SET_GROUPS_LIST, 0, lists[i]) == 1)
+            return true;
+    return false;
+}
+
 static bool set_up_context(struct br_ssl *ssl, void *context)
 {
-    char groups[] = "X25519:P-256";
     /* These four return values, not errors. */
     (void)ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_MODE, BR_SSL_MODE_RELEASE_BUFFERS | BR_SSL_MODE_NO_AUTO_CHAIN, NULL);
     (void)ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_SET_READ_AHEAD, 1, NULL);
@@ -343,8 +354,7 @@ static bool set_up_context(struct br_ssl *ssl, void *context)
     ssl->SSL_CTX_set_cert_verify_callback(context, verify_in_handshake, ssl);
     ssl->SSL_CTX_set_verify_depth(context, BR_SSL_CHAIN_MAX - 2);
     return ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_SET_MIN_PROTO_VERSION, BR_TLS1_3_VERSION, NULL) == 1 &&
-           ssl->SSL_CTX_ctrl(context, BR_SSL_CTRL_SET_GROUPS_LIST, 0, groups) == 1 &&
-           ssl->SSL_CTX_set_num_tickets(context, 0) == 1 &&
+           choose_groups(ssl, context) && ssl->SSL_CTX_set_num_tickets(context, 0) == 1 &&
            ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
 }
 
