@@ -80,6 +80,7 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(void *, X509_STORE_CTX_get0_untrusted, (const void *))                                       \
     X(void *, X509_STORE_CTX_get0_param, (const void *))                                           \
     X(int, X509_VERIFY_PARAM_set1, (void *, const void *))                                         \
+    X(int, X509_VERIFY_PARAM_set_flags, (void *, unsigned long))                                   \
     X(void, X509_VERIFY_PARAM_set_auth_level, (void *, int))                                       \
     X(void, X509_STORE_CTX_set0_trusted_stack, (void *, void *))                                   \
     X(int, X509_verify_cert, (void *))                                                             \
@@ -89,6 +90,8 @@ typedef int br_ssl_password_fn(char *, int, int, void *);
     X(int, X509_CRL_verify, (void *, void *))                                                      \
     X(int, X509_CRL_get_ext_by_critical, (const void *, int, int))                                 \
     X(int, X509_CRL_get_ext_by_NID, (const void *, int, int))                                      \
+    X(void *, X509_CRL_get_ext, (const void *, int))                                               \
+    X(void *, X509_EXTENSION_get_data, (void *))                                                   \
     X(const void *, X509_CRL_get0_lastUpdate, (const void *))                                      \
     X(void *, X509_CRL_get_REVOKED, (void *))                                                      \
     X(const void *, X509_REVOKED_get0_serialNumber, (const void *))                                \
@@ -207,6 +210,7 @@ struct br_ssl_identity {
 struct br_ssl_files {
     void *context; /* the one SSL_CTX */
     void *roots;   /* a stack of the authorities' certificates */
+    void *anchors; /* borrowed from it: the intermediates whose issuers it lacks */
     struct br_ssl_identity self;
     uint8_t authorities[BRUIT_TLS_AUTHORITIES_MAX * BRUIT_TLS_MARK_SIZE];
     size_t authorities_size;

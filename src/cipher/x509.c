@@ -210,40 +210,81 @@ static bool fail_verification(const struct br_ssl *ssl, const void *listed, void
 }
 
 /*
+ * Verifies the certificate of `check` by its parameters, but with other stacks. After success `check` has the chain.
+ * Returns 0, or an X509_V_ERR.
+ */
+static int verify_up_to(const struct br_ssl *ssl, void *trusted, void *untrusted, void *check)
+{
+    void *own = ssl->X509_STORE_CTX_new(), *chain = NULL;
+    int error = 0;
+    if (own != NULL && ssl->X509_STORE_CTX_init(own, NULL, ssl->X509_STORE_CTX_get0_cert(check), untrusted) == 1 &&
+        ssl->X509_VERIFY_PARAM_set1(ssl->X509_STORE_CTX_get0_param(own), ssl->X509_STORE_CTX_get0_param(check)) == 1 &&
+        ssl->X509_VERIFY_PARAM_set_flags(ssl->X509_STORE_CTX_get0_param(own), BR_X509_V_FLAG_PARTIAL_CHAIN) == 1) {
+        ssl->X509_STORE_CTX_set0_trusted_stack(own, trusted);
+        chain = ssl->X509_verify_cert(own) == 1 ? ssl->X509_STORE_CTX_get1_chain(own) : NULL;
+        error = ssl->X509_STORE_CTX_get_error(own);
+    }
+    ssl->X509_STORE_CTX_free(own);
+    ssl->ERR_clear_error(); /* SSL_get_error() would take what is left for a failure */
+    if (chain == NULL)
+        return error != 0 ? error : BR_X509_V_ERR_UNSPECIFIED;
+    ssl->X509_STORE_CTX_set0_verified_chain(check, chain);
+    return 0;
+}
+
+/*
  * X509_verify_cert(), but the intermediates that a member shows come before our copies of them. Copies differ between
  * members, who would then disagree on whom a CRL lists and on when a chain expires. Ours only stand in for a missing
  * or invalid one.
  */
-static bool verify_as_shown(const struct br_ssl *ssl, const void *listed, void *check)
+static bool verify_up_to_root(const struct br_ssl *ssl, const void *listed, void *check)
 {
-    void *roots = ssl->OPENSSL_sk_new_null(), *shown = ssl->X509_STORE_CTX_new(), *chain = NULL;
-    bool is_ready =
-        roots != NULL && shown != NULL &&
-        ssl->X509_STORE_CTX_init(shown, NULL, ssl->X509_STORE_CTX_get0_cert(check),
-                                 ssl->X509_STORE_CTX_get0_untrusted(check)) == 1 &&
-        ssl->X509_VERIFY_PARAM_set1(ssl->X509_STORE_CTX_get0_param(shown), ssl->X509_STORE_CTX_get0_param(check)) == 1;
-    for (int i = 0; i < ssl->OPENSSL_sk_num(listed) && is_ready; i++) {
+    void *roots = ssl->OPENSSL_sk_new_null();
+    bool is_good = roots != NULL;
+    for (int i = 0; i < ssl->OPENSSL_sk_num(listed) && is_good; i++) {
         void *one = ssl->OPENSSL_sk_value(listed, i);
-        is_ready = ssl->X509_self_signed(one, 0) != 1 || ssl->OPENSSL_sk_push(roots, one) > 0;
+        is_good = ssl->X509_self_signed(one, 0) != 1 || ssl->OPENSSL_sk_push(roots, one) > 0;
     }
-    if (is_ready) {
-        ssl->X509_STORE_CTX_set0_trusted_stack(shown, roots);
-        chain = ssl->X509_verify_cert(shown) == 1 ? ssl->X509_STORE_CTX_get1_chain(shown) : NULL;
-    }
-    ssl->X509_STORE_CTX_free(shown);
+    is_good = is_good && verify_up_to(ssl, roots, ssl->X509_STORE_CTX_get0_untrusted(check), check) == 0;
     ssl->OPENSSL_sk_free(roots);
-    ssl->ERR_clear_error(); /* SSL_get_error() would take what is left for a failure */
-    if (chain == NULL)
-        return ssl->X509_verify_cert(check) == 1 || fail_verification(ssl, listed, check);
-    ssl->X509_STORE_CTX_set0_verified_chain(check, chain);
+    return is_good || ssl->X509_verify_cert(check) == 1;
+}
+
+static bool push_all(const struct br_ssl *ssl, void *to, const void *from)
+{
+    for (int i = 0; i < ssl->OPENSSL_sk_num(from); i++)
+        if (ssl->OPENSSL_sk_push(to, ssl->OPENSSL_sk_value(from, i)) <= 0)
+            return false;
     return true;
 }
 
+/* As for a root, the shown intermediates come first, and then our copies. The result replaces the error of `check`. */
+static bool verify_up_to_anchor(const struct br_ssl *ssl, const struct br_ssl_files *files, void *check)
+{
+    void *shown = ssl->X509_STORE_CTX_get0_untrusted(check), *both = ssl->OPENSSL_sk_new_null();
+    int error = verify_up_to(ssl, files->anchors, shown, check);
+    if (error != 0 && both != NULL && push_all(ssl, both, files->roots) && push_all(ssl, both, shown))
+        error = verify_up_to(ssl, files->anchors, both, check);
+    ssl->OPENSSL_sk_free(both);
+    ssl->X509_STORE_CTX_set_error(check, error);
+    return error == 0;
+}
+
+/* A chain that reaches a root goes all the way, so that the root's CRL counts against each certificate in it. */
+static bool verify_as_shown(const struct br_ssl *ssl, const struct br_ssl_files *files, void *check)
+{
+    if (verify_up_to_root(ssl, files->roots, check))
+        return true;
+    bool may_have_anchor =
+        ssl->OPENSSL_sk_num(files->anchors) > 0 && is_unknown_authority(ssl->X509_STORE_CTX_get_error(check));
+    return (may_have_anchor && verify_up_to_anchor(ssl, files, check)) || fail_verification(ssl, files->roots, check);
+}
+
 /* Whoever steals a key that can issue certificates makes new members with it, which no ban of that key keeps out. */
-static bool verify_member(const struct br_ssl *ssl, const void *listed, void *check)
+static bool verify_member(const struct br_ssl *ssl, const struct br_ssl_files *files, void *check)
 {
     if (ssl->X509_check_ca(ssl->X509_STORE_CTX_get0_cert(check)) == 0)
-        return verify_as_shown(ssl, listed, check);
+        return verify_as_shown(ssl, files, check);
     ssl->X509_STORE_CTX_set_error(check, BR_X509_V_ERR_INVALID_NON_CA);
     return false;
 }
@@ -251,7 +292,7 @@ static bool verify_member(const struct br_ssl *ssl, const void *listed, void *ch
 static int verify_in_handshake(void *check, void *context)
 {
     const struct br_ssl *ssl = context;
-    return verify_member(ssl, ssl->files.roots, check);
+    return verify_member(ssl, &ssl->files, check);
 }
 
 /* Verifies the first of `certificates` for a purpose. Returns 0, or an X509_V_ERR. */
@@ -265,7 +306,7 @@ static int verify_chain(const struct br_ssl *ssl, const struct br_ssl_files *fil
                                  ssl->OPENSSL_sk_value(certificates, 0), certificates) == 1 &&
         ssl->X509_STORE_CTX_set_purpose(check, purpose) == 1) {
         ssl->X509_VERIFY_PARAM_set_auth_level(ssl->X509_STORE_CTX_get0_param(check), level);
-        if (verify_member(ssl, files->roots, check))
+        if (verify_member(ssl, files, check))
             error = out != NULL && !br_ssl_identify(ssl, ssl->X509_STORE_CTX_get0_chain(check), files->roots, out);
         else if (ssl->X509_STORE_CTX_get_error(check) != 0)
             error = ssl->X509_STORE_CTX_get_error(check);
@@ -279,9 +320,8 @@ bool br_ssl_verify_peer(const struct br_ssl *ssl, const void *connection, bool i
     /* For an acceptor, `shown` lacks the peer's own certificate. */
     void *shown = ssl->SSL_get_peer_cert_chain(connection), *chain = ssl->OPENSSL_sk_new_null();
     void *leaf = ssl->OPENSSL_sk_value(ssl->SSL_get0_verified_chain(connection), 0);
-    bool is_good = chain != NULL && leaf != NULL && ssl->OPENSSL_sk_push(chain, leaf) > 0;
-    for (int i = 0; i < ssl->OPENSSL_sk_num(shown) && is_good; i++)
-        is_good = ssl->OPENSSL_sk_push(chain, ssl->OPENSSL_sk_value(shown, i)) > 0;
+    bool is_good = chain != NULL && leaf != NULL && ssl->OPENSSL_sk_push(chain, leaf) > 0 &&
+                   push_all(ssl, chain, shown);
     int purpose = is_dialler ? BR_X509_PURPOSE_SSL_SERVER : BR_X509_PURPOSE_SSL_CLIENT;
     is_good = is_good && verify_chain(ssl, &ssl->files, chain, purpose, SECURITY_LEVEL, out) == 0;
     ssl->OPENSSL_sk_free(chain);
@@ -358,6 +398,39 @@ static bool set_up_context(struct br_ssl *ssl, void *context)
            ssl->SSL_CTX_set_ciphersuites(context, "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384") == 1;
 }
 
+static bool has_key(const struct br_ssl *ssl, const void *certificate, const uint8_t *key)
+{
+    uint8_t mark[BRUIT_TLS_MARK_SIZE];
+    return br_ssl_mark_key(ssl, certificate, mark) && memcmp(mark, key, sizeof mark) == 0;
+}
+
+/* The listed certificate of another key that has signed this one, or NULL. */
+static void *find_listed_issuer(const struct br_ssl *ssl, const void *listed, void *certificate)
+{
+    uint8_t own[BRUIT_TLS_MARK_SIZE];
+    if (ssl->X509_self_signed(certificate, 0) == 1 || !br_ssl_mark_key(ssl, certificate, own))
+        return NULL;
+    for (int i = 0; i < ssl->OPENSSL_sk_num(listed); i++) {
+        void *other = ssl->OPENSSL_sk_value(listed, i);
+        if (!has_key(ssl, other, own) && ssl->X509_verify(certificate, ssl->X509_get0_pubkey(other)) == 1)
+            return other;
+    }
+    return NULL;
+}
+
+/* An intermediate whose issuer is listed is no anchor: its members could otherwise evade that issuer's CRL. */
+static bool find_anchors(const struct br_ssl *ssl, struct br_ssl_files *files)
+{
+    files->anchors = ssl->OPENSSL_sk_new_null();
+    for (int i = 0; i < ssl->OPENSSL_sk_num(files->roots) && files->anchors != NULL; i++) {
+        void *one = ssl->OPENSSL_sk_value(files->roots, i);
+        if (ssl->X509_self_signed(one, 0) != 1 && find_listed_issuer(ssl, files->roots, one) == NULL &&
+            ssl->OPENSSL_sk_push(files->anchors, one) <= 0)
+            return false;
+    }
+    return files->anchors != NULL;
+}
+
 /* An authority is its key. While its certificate is being extended, the file may have both. */
 static const char *trust_authorities(const struct br_ssl *ssl, struct br_ssl_files *files)
 {
@@ -378,7 +451,7 @@ static const char *trust_authorities(const struct br_ssl *ssl, struct br_ssl_fil
             first += BRUIT_TLS_MARK_SIZE;
         files->authorities_size += first == mark ? BRUIT_TLS_MARK_SIZE : 0;
     }
-    return NULL;
+    return find_anchors(ssl, files) ? NULL : "out of memory";
 }
 
 static const char *take_own_certificate(const struct br_ssl *ssl, void *chain, void *key, struct br_ssl_files *files)
@@ -434,6 +507,7 @@ int br_ssl_read_files(struct br_ssl *ssl, const struct bruit_tls_pem *pem, struc
 void br_ssl_free_files(const struct br_ssl *ssl, struct br_ssl_files *files)
 {
     ssl->SSL_CTX_free(files->context);
+    ssl->OPENSSL_sk_free(files->anchors);
     ssl->OPENSSL_sk_pop_free(files->roots, ssl->X509_free);
     ssl->CRYPTO_free(files->self.names, "", 0);
     *files = (struct br_ssl_files){0};

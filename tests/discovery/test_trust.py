@@ -389,12 +389,16 @@ def test_a_change_of_authority_loses_nothing(lab: Any) -> None:
 
 
 @discovery()
-def test_an_intermediate_keeps_nobody_in_without_its_root(lab: Any) -> None:
+def test_an_intermediate_keeps_its_members_in_until_it_is_dropped_too(lab: Any) -> None:
     old, new = Pair(lab), Pair(lab)
     middle = Pair(lab, old)
     alpha = Peer(lab, "alpha", [old, middle, new], new.issue("alpha"))
-    await_cluster([alpha, Peer(lab, "beta", [old, middle, new], middle.issue("beta"), alpha)])
+    beta = Peer(lab, "beta", [old, middle, new], middle.issue("beta"), alpha)
+    await_cluster([alpha, beta])
     alpha.trust(middle, new)
+    alpha.reload()
+    alpha.says(0, "", "join", beta.gossip_address)
+    alpha.trust(new)
     alpha.reload()
     alpha.logs("an authority that we no longer trust")
     becomes(alpha.alive, ["alpha"], 2 * SECONDS)

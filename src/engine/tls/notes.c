@@ -607,6 +607,24 @@ static bool is_in_good_standing(const struct br_tls *tls)
     return !br_notes_ban_marks(tls, self.marks) && !is_shut_out_by_readmission(tls, tls->core->config.name, &self);
 }
 
+/* An intermediate of the dropped CA may stay as the anchor, and admit again those whom these notes have banned. */
+static void warn_of_ending_notes(const struct br_tls *tls, const struct bruit_tls_provider *provider)
+{
+    bool is_ending = false;
+    for (uint32_t i = 0; i < tls->note_count && tls->mode != BRUIT_TLS_OFF; i++) {
+        const uint8_t *authority = tls->notes[i].parts.proof.authority;
+        struct bruit_tls_identity self;
+        if (tls->notes[i].arrival == 0 || br_marks_have(provider->authorities(provider->context), authority))
+            continue;
+        tls->provider->self(tls->provider->context, &self);
+        is_ending |= br_marks_have(self.marks, authority);
+    }
+    if (is_ending)
+        BR_TRACE(&tls->core->tracer, module_warning, .name = "tls",
+                 .text = br_bytes_string("the revocations of the dropped authority end with it: repeat them, and give "
+                                         "each CRL again"));
+}
+
 const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struct bruit_tls_provider *provider,
                                   const char *pattern)
 {
@@ -623,6 +641,8 @@ const char *bruit_tls_check_notes(const struct bruit_engine *engine, const struc
                    "list it for as long as members have its certificates";
     }
     const char *wrong = check_own_marks(engine->tls, provider, pattern);
+    if (wrong == NULL)
+        warn_of_ending_notes(engine->tls, provider);
     if (wrong == NULL || is_in_good_standing(engine->tls))
         return wrong;
     BR_TRACE(&engine->tls->core->tracer, module_warning, .name = "tls", .text = br_bytes_string(wrong));
