@@ -111,8 +111,8 @@ const char *br_signer_take_crl(struct br_signer *signer, struct bruit_bytes cert
                         : !is_single
                             ? "the file has several CRLs, or a damaged rest: give each in a file of its own"
                         : !br_ssl_is_complete_crl(ssl, list)
-                            ? "the CRL is a delta, or has an issuing distribution point or a critical extension, as "
-                              "a part has: give a complete one without these"
+                            ? "the CRL is a delta, is indirect, is only for some reasons or for authorities, or has "
+                              "an unknown critical extension: give a complete one"
                             : take_chain(signer, certificates, list);
     ssl->X509_CRL_free(list);
     return wrong;

@@ -1,6 +1,7 @@
 /* Certificates, CRLs and signatures, for the provider of <bruit/tls.h>. */
 #include "base/bytes.h"
 #include "cipher/crl.h"
+#include "cipher/inspect.h"
 #include "cipher/libssl.h"
 
 #include <limits.h>
@@ -574,12 +575,23 @@ static void *join_crl(const struct br_ssl *ssl, const struct bruit_tls_proof *pr
     return crl;
 }
 
+/* The content of the CRL's extension at `place`, in DER. */
+static struct bruit_bytes extension_at(const struct br_ssl *ssl, const void *crl, int place)
+{
+    return bytes_of_string(ssl, ssl->X509_EXTENSION_get_data(ssl->X509_CRL_get_ext(crl, place)));
+}
+
 /* RFC 5280 wants both extensions critical (5.2.4, 5.2.5), but they mean the same if an issuer forgets that. */
 bool br_ssl_is_complete_crl(const struct br_ssl *ssl, const void *crl)
 {
-    return ssl->X509_CRL_get_ext_by_critical(crl, 1, -1) < 0 &&
-           ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_delta_crl, -1) < 0 &&
-           ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_issuing_distribution_point, -1) < 0;
+    int point = ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_issuing_distribution_point, -1);
+    for (int place = -1; (place = ssl->X509_CRL_get_ext_by_critical(crl, 1, place)) >= 0;)
+        if (place != point)
+            return false;
+    if (ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_delta_crl, -1) >= 0)
+        return false;
+    return point < 0 || (ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_issuing_distribution_point, point) < 0 &&
+                         br_crl_scope_has_members(extension_at(ssl, crl, point)));
 }
 
 static bool read_crl(struct br_ssl *ssl, void *key, const struct bruit_tls_proof *proof, struct bruit_tls_crl *out)
@@ -610,9 +622,7 @@ static void *key_of_authority(const struct br_ssl *ssl, const uint8_t *authority
 {
     for (int i = 0; i < ssl->OPENSSL_sk_num(ssl->files.roots); i++) {
         void *root = ssl->OPENSSL_sk_value(ssl->files.roots, i);
-        uint8_t mark[BRUIT_TLS_MARK_SIZE];
-        if (br_ssl_mark_key(ssl, root, mark) && memcmp(mark, authority, sizeof mark) == 0 &&
-            ssl->X509_check_ca(root) != 0)
+        if (has_key(ssl, root, authority) && ssl->X509_check_ca(root) != 0)
             return ssl->X509_get0_pubkey(root);
     }
     return NULL;
@@ -654,4 +664,73 @@ int br_ssl_verify_note(void *context, const struct bruit_tls_proof *proof, struc
     ssl->OPENSSL_sk_pop_free(chain, ssl->X509_free);
     ssl->ERR_clear_error();
     return is_good ? 0 : BRUIT_EKEY;
+}
+
+/* ---- what the agent asks before it takes a note; see inspect.h ---- */
+
+/* Of the listed certificates with this key, the one that lasts longest. */
+static void *find_latest_listed(const struct br_ssl *ssl, const uint8_t *key)
+{
+    void *latest = NULL;
+    int64_t last = INT64_MIN;
+    for (int i = 0; i < ssl->OPENSSL_sk_num(ssl->files.roots); i++) {
+        void *one = ssl->OPENSSL_sk_value(ssl->files.roots, i);
+        int64_t expires = seconds_of(ssl, ssl->X509_get0_notAfter(one));
+        if (expires >= last && has_key(ssl, one, key)) {
+            latest = one;
+            last = expires;
+        }
+    }
+    return latest;
+}
+
+/* Of an authority only our copy counts: whoever has its key can make up a certificate with any date. */
+static bool list_signer_chain(const struct br_ssl *ssl, void *signer, const uint8_t *authority, void *chain)
+{
+    if (!has_key(ssl, signer, authority) && ssl->OPENSSL_sk_push(chain, signer) <= 0)
+        return false;
+    void *next = find_latest_listed(ssl, authority);
+    while (next != NULL && ssl->OPENSSL_sk_num(chain) < BR_SSL_CHAIN_MAX) {
+        uint8_t key[BRUIT_TLS_MARK_SIZE];
+        const void *issuer = find_listed_issuer(ssl, ssl->files.roots, next);
+        if (ssl->OPENSSL_sk_push(chain, next) <= 0)
+            return false;
+        next = issuer != NULL && br_ssl_mark_key(ssl, issuer, key) ? find_latest_listed(ssl, key) : NULL;
+    }
+    return true;
+}
+
+static bool inspect_scope(const struct br_ssl *ssl, const struct bruit_tls_proof *proof, struct br_note_facts *out)
+{
+    void *crl = join_crl(ssl, proof);
+    if (crl == NULL)
+        return false;
+    int point = ssl->X509_CRL_get_ext_by_NID(crl, BR_NID_issuing_distribution_point, -1);
+    out->has_scope = point >= 0;
+    struct bruit_bytes scope = out->has_scope ? extension_at(ssl, crl, point) : br_bytes(NULL, 0);
+    bool is_good =
+        !out->has_scope || ssl->EVP_Digest(scope.data, scope.size, out->scope, NULL, ssl->EVP_sha256(), NULL) == 1;
+    ssl->X509_CRL_free(crl);
+    return is_good;
+}
+
+bool br_ssl_inspect_note(const struct bruit_tls_provider *provider, const struct bruit_tls_proof *proof,
+                         struct br_note_facts *out)
+{
+    const struct br_ssl *ssl = provider->context;
+    struct br_ssl_identity found = {0};
+    const uint8_t *at = proof->chain.data;
+    void *signer = ssl->d2i_X509(NULL, &at, (long)proof->chain.size), *chain = ssl->OPENSSL_sk_new_null();
+    bool is_good = signer != NULL && chain != NULL && list_signer_chain(ssl, signer, proof->authority, chain) &&
+                   br_ssl_identify(ssl, chain, NULL, &found);
+    _Static_assert(sizeof out->marks == sizeof found.marks, "BR_NOTE_FACTS_MARKS_MAX is twice BR_SSL_CHAIN_MAX");
+    *out = (struct br_note_facts){
+        .marks_size = found.marks_size, .valid_from = (int64_t)found.valid_from, .expires = found.expires};
+    memcpy(out->marks, found.marks, sizeof out->marks);
+    is_good = is_good && (!proof->is_crl || inspect_scope(ssl, proof, out));
+    ssl->CRYPTO_free(found.names, "", 0);
+    ssl->OPENSSL_sk_free(chain);
+    ssl->X509_free(signer);
+    ssl->ERR_clear_error();
+    return is_good;
 }

@@ -1,6 +1,8 @@
 """Today's agent forms a cluster with the agent of each release."""
+import subprocess
+
 from agents import PATIENCE, Agent, address, wait_until
-from support import FIRST, Case
+from support import FIRST, Case, output_of, since
 
 
 class Cluster(Case):
@@ -67,3 +69,36 @@ class ServicesThroughTheFirstRelease(Cluster):
             path.unlink()
         self.start(released, "owner", 17005, "-join", address(17004))
         wait_until(lambda: not reader.json("service", "list")["services"])
+
+
+class CrlWithDistributionPoint(Case):
+    """Release 0.4 cannot verify such a CRL, and would refuse each member that has it."""
+
+    releases = since("0.4")[:1]
+
+    def start(self, program, name, port, *flags):
+        return Agent(self, program, name, port, "-data-dir=" + name, "-tls-name={name}.bruit.internal",
+                     "-tls-ca-file=ca.pem", f"-tls-cert-file={name}.pem", f"-tls-key-file={name}-key.pem", *flags)
+
+    def test_it_waits_for_the_upgrade_and_does_not_bar_a_rollback(self):
+        released, today, folder = self.released_program(), self.build / "bruit", self.scratch
+        output_of("sh", "-ec", f"""cd {folder}; {today} tls ca; {today} tls cert old new; : >index
+            printf '[ca]\\ndefault_ca=c\\n[c]\\ndatabase=index\\n[e]\\n' >conf
+            echo 'issuingDistributionPoint=critical,fullname:URI:https://ca.test/crl,onlyuser:TRUE' >>conf
+            openssl ca -config conf -cert ca.pem -keyfile ca-key.pem -gencrl -md sha256 -crldays 1 -crlexts e >crl""")
+        old = self.start(released, "old", 17001)
+        new = self.start(today, "new", 17002, "-join", address(17001))
+        new.wait("-members=2", "-synced")
+
+        def give():
+            return subprocess.run([today, "revoke", "-rpc-addr=" + new.rpc_text, "-crl=crl"], cwd=folder, text=True,
+                                  stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False).stdout
+
+        self.assertIn("members of release 0.4", give())
+        old.kill()
+        old = self.start(today, "old", 17001, "-join", address(17002))
+        wait_until(lambda: "2 of 2 live members have confirmed" in give())
+        old.kill()
+        new.kill()
+        self.start(released, "old", 17001)
+        self.start(released, "new", 17002, "-join", address(17001)).wait("-members=2", "-synced")

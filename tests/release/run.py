@@ -11,6 +11,7 @@ QUICK = ["library.Interface", "library.Wrappers", "library.Programs", "agents.Co
          "agents.DirectRoutes", "stored.State", "stored.Services", "stored.Members", "stored.ConsulAgent",
          "stored.Backup", "stored.Sealed", "stored.Migration"]
 LONG = ["library.GrownStructs", "mixed.MixedCluster", "mixed.ServicesThroughTheFirstRelease",
+        "mixed.CrlWithDistributionPoint",
         "rolling.RollingUpgrade", "rolling.ThereAndBack", "rolling.Rollback", "rolling.Backup",
         "rolling.TiedServices", "rolling.LargeValues", "mixtures.Mixtures"]
 CANNOT_RUN = 77

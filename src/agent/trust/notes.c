@@ -4,25 +4,26 @@
  *     tls-notes              -> {Authorities, Name, Pattern,
  *                                Notes: [{Authority, Digest, ID, Keys, Kind, LiftedBy, Name, Nonce, Pattern, Serials,
  *                                         State}]}
- *     tls-note {Note}        -> {ID, State}
+ *     tls-note {Note, Restored} -> {ID, State}
+ *
+ * `tls-note` is where a note enters the cluster, and the only place where its signer must be valid (judge.c).
  */
 #include "agent/trust/state.h"
 
 #include "codec/tls/pattern.h"
 #include "engine/tls/view.h"
 
-#include <time.h>
-
 #define TLS_IS_OFF "TLS between members is off on this agent: see docs/operating/certificates.md"
-
-/* Clocks and time zones of issuers are a little off. */
-#define CRL_AHEAD_SECONDS_MAX 3600
 
 struct note_args {
     struct bruit_bytes note;
+    bool is_restored; /* it has been in force before, and comes from a backup */
 };
 
-static const struct br_mp_field note_fields[] = {BR_RPC_FIELD(note_args, note, "Note", BYTES, 0)};
+static const struct br_mp_field note_fields[] = {
+    BR_RPC_FIELD(note_args, note, "Note", BYTES, 0),
+    BR_RPC_FIELD(note_args, is_restored, "Restored", FLAG, BR_MP_NO_PLACE),
+};
 
 static const char *state_of_note(const struct br_agent *agent, const struct br_tls_note_view *note)
 {
@@ -110,28 +111,6 @@ static const char *explain_note_error(int error)
     }
 }
 
-/* Returns NULL, or why this agent does not bring the CRL into the cluster. Between members, no date counts. */
-static const char *judge_crl(const struct bruit_tls_provider *provider, const struct bruit_tls_proof *proof)
-{
-    struct bruit_tls_identity self;
-    struct bruit_tls_crl crl = {0};
-    struct br_blob own = BR_BLOB_EMPTY;
-    bool is_listed = false;
-    provider->self(provider->context, &self);
-    br_blob_add(&own, self.marks); /* the next call of the provider may overwrite them */
-    if (provider->verify(provider->context, proof, &crl) == 0)
-        for (size_t at = 0; at < own.size; at += BRUIT_TLS_MARK_SIZE)
-            is_listed |= br_marks_have(crl.marks, own.data + at);
-    br_blob_release(&own);
-    /* The others would stop listening to this agent before all had heard. The client cannot see its serial numbers. */
-    if (is_listed)
-        return "This CRL would revoke the asked agent itself. Ask a member that stays";
-    return (int64_t)crl.issued > (int64_t)time(NULL) + CRL_AHEAD_SECONDS_MAX
-               ? "This CRL is dated more than an hour ahead, and would block all of its issuer's until that date. "
-                 "Check the clocks of the issuer and of this agent"
-               : NULL;
-}
-
 static const char *execute_tls_note(struct br_request *request)
 {
     struct br_agent *agent = request->agent;
@@ -142,7 +121,7 @@ static const char *execute_tls_note(struct br_request *request)
     if (provider == NULL)
         return TLS_IS_OFF;
     int error = br_tls_note_decode(&parts, args->note);
-    const char *wrong = error == 0 && parts.proof.is_crl ? judge_crl(provider, &parts.proof) : NULL;
+    const char *wrong = error == 0 ? br_trust_judge_note(agent, &parts, args->is_restored) : NULL;
     if (wrong != NULL)
         return wrong;
     if (error == 0)
