@@ -507,6 +507,8 @@ const struct br_form br_forms_act[] = {
      BR_ACT_QUERY},
     {"put", "put NODES KEY VALUE [owned [by NODE] | ttl D] [if absent]",
      "they write a replicated key; needs \"modules kv\"", br_read_put, BR_ACT_PUT},
+    {"withdraw", "withdraw NODES", "their instances end: they offer no service until their next start", read_who,
+     BR_ACT_WITHDRAW},
     {"publish", "publish NODES TOPIC [BYTES] [every D for D]",
      "they publish a message; needs \"modules topic\"", br_read_publish, BR_ACT_PUBLISH},
     {"keep", "keep NODES D BYTES [feeds N]", "their limits for topics, also in later lives", br_read_keep,

@@ -242,6 +242,10 @@ void br_run_ask(struct br_run_statement *st, uint32_t node)
         if (can_ask)
             br_run_put(st, node);
         break;
+    case BR_ACT_WITHDRAW:
+        if (can_ask)
+            br_run_withdraw(st->run, node);
+        break;
     case BR_ACT_QUERY:
         if (can_ask)
             start_query(st, node);

@@ -18,6 +18,7 @@ static const struct bruit_module *module_of(enum br_verb verb)
     switch (verb) {
     case BR_ACT_FORGET:
     case BR_EXPECT_LISTED: return &bruit_status_module;
+    case BR_ACT_WITHDRAW:
     case BR_EXPECT_SERVICE: return &bruit_service_module;
     case BR_ACT_EVENT: return &bruit_event_module;
     case BR_ACT_QUERY: return &bruit_query_module;
@@ -101,6 +102,7 @@ static bool act_has_effect(const struct br_run_statement *st, uint32_t node)
     case BR_ACT_LEAVE:
     case BR_ACT_STOP:
     case BR_ACT_META:
+    case BR_ACT_WITHDRAW:
     case BR_ACT_EVENT:
     case BR_ACT_PUBLISH:
     case BR_ACT_QUERY: return takes_requests;

@@ -58,6 +58,7 @@ struct br_run_node {
     bruit_time frozen_until; /* the last of those that have ends then */
     uint32_t incarnation;  /* the highest it ever gave itself, in all lives */
     bruit_time forced_out; /* when somebody last asked for its force-leave; 0: never */
+    bruit_time withdrawn;  /* when its present process removed its service; 0: it has not */
     bruit_time wall_told;  /* by its own clock: when its process last read the wall clock */
     bruit_time clock_moves_at; /* its clock was set back, and stands just before this reading; 0: it runs */
     bool is_retired;       /* a new host has replaced it, and it never starts again */
@@ -391,6 +392,7 @@ const char *br_offer_name(const struct br_run *run, uint32_t node, char name[BRU
 const struct bruit_instance *br_offer_find(const struct br_run *run, uint32_t observer, uint32_t subject);
 /* Tells the store of the new process of `node` whether it will join, and offers its service, if it has the modules. */
 void br_run_offer(struct br_run *run, uint32_t node, bool will_join);
+void br_run_withdraw(struct br_run *run, uint32_t node);
 bool br_run_is_tied(const struct br_run *run, uint32_t node);
 
 /* tls/files.c. All but br_run_tls_act() do nothing in a run without TLS. */

@@ -94,6 +94,7 @@ enum br_verb {
     BR_ACT_KEY,
     BR_ACT_THROW,
     BR_ACT_FORGET,
+    BR_ACT_WITHDRAW,
     BR_ACT_EVENT,
     BR_ACT_QUERY,
     BR_ACT_PUT,
@@ -313,8 +314,8 @@ extern const size_t br_scenario_module_count;
 extern const char *const br_scenario_tls_modes[4];
 
 bool br_scenario_carries(const struct br_scenario *scenario, const struct bruit_module *module);
-/* What a new process does with the service module; a replay does the same. */
-enum br_offer_flag { BR_OFFER_WILL_JOIN = 1, BR_OFFER_TIED = 2 };
+/* What a process does with the service module; a replay does the same. */
+enum br_offer_flag { BR_OFFER_WILL_JOIN = 1, BR_OFFER_TIED = 2, BR_OFFER_WITHDRAWN = 4 };
 void br_scenario_offer(struct bruit_engine *engine, uint8_t flags, bruit_time now);
 
 /* Hands a record of a disk to the module whose space it is in: 0, or its error. Nobody's: 0. */

@@ -21,7 +21,7 @@
  *     EVENT      name: bytes; size of the payload u32     QUERY      name: bytes; timeout u64
  *     PUT        key: bytes; value: bytes          SEEDS      u8, and so many addresses
  *     PUT_ENDING as PUT; enum bruit_kv_lifetime u8; ttl u64; owner: bytes
- *     OFFER      1 if the process is going to join, u8
+ *     OFFER      enum br_offer_flag, u8
  *     TOPIC      enum br_topic_request_kind u8; name: bytes; three values u64
  *     STOP       the view's checksum u64
  *     END        hash of the trace u64, number of its records u64

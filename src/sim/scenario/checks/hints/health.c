@@ -2,7 +2,8 @@
  * The health of a service follows its process.
  *
  * Outage: once a node has failed a member that is gone (truth.h), and the grace is over, the service does not pass
- * there. A node that saw the process end does not let it pass for stale reads either.
+ * there. A node that saw the process end does not let it pass for stale reads either. Nor does an instance
+ * pass again that has ended while its member was away.
  * Renewal: a node that is in touch with a running member shows its service as passing within seconds.
  */
 #include "base/num.h"
@@ -55,13 +56,28 @@ static void judge_outage(struct br_run *run, uint32_t observer, uint32_t subject
                          (unsigned)observer, (unsigned)subject);
 }
 
+static void judge_return(struct br_run *run, uint32_t observer, uint32_t subject)
+{
+    const struct br_truth_pair *pair = br_truth_pair(run, observer, subject);
+    bruit_time ended = run->nodes[subject].withdrawn;
+    if (ended == 0 || !pair->lists || pair->lists_since <= ended)
+        return;
+    br_run_applies(run, &br_check_outage);
+    if (br_offer_passes(run, observer, subject))
+        br_run_find_hint(run, &br_check_outage, BR_OUTCOME_WRONG,
+                         "at n%u the service of n%u passes, which has ended while that member was away",
+                         (unsigned)observer, (unsigned)subject);
+}
+
 static void look_at_outages(struct br_run *run, void *state)
 {
     (void)state;
     for (uint32_t observer = 0; run->truth != NULL && observer < run->count; observer++)
         for (uint32_t subject = 0; subject < run->count; subject++)
-            if (is_judged(run, observer, subject))
+            if (is_judged(run, observer, subject)) {
                 judge_outage(run, observer, subject);
+                judge_return(run, observer, subject);
+            }
 }
 
 const struct br_check br_check_outage = {
@@ -79,6 +95,7 @@ static void look_at_renewals(struct br_run *run, void *state)
     for (uint32_t observer = 0; run->truth != NULL && observer < run->count; observer++)
         for (uint32_t subject = 0; subject < run->count; subject++) {
             if (!is_judged(run, observer, subject) || !br_offers_are_read_by(run, subject) ||
+                run->nodes[subject].withdrawn != 0 ||
                 !br_truth_has_lasted(run, br_truth_met_since(run, observer, subject), limit))
                 continue;
             br_run_applies(run, &br_check_renewal);
