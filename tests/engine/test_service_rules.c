@@ -206,19 +206,6 @@ static void test_each_call_is_an_input(void **state)
 
 /* ---- cuts ---- */
 
-/* Without a roll call the members behind a cut fail one by one. */
-static void test_no_member_behind_a_cut_is_absent_before_the_cut_is_known(void **state)
-{
-    (void)state;
-    begin(5, BRUIT_WATCH_OFF);
-    put_everywhere();
-    world_partition(w, 1, true);
-    for (bruit_time end = w->now + 60 * S; w->now < end; world_run(w, 50 * MS))
-        for (uint32_t node = 1; node < w->count; node++)
-            assert_int_not_equal(presence(node), BRUIT_ABSENT);
-    assert_true(bruit_is_cut_off(engine) && presence(4) == BRUIT_OUT_OF_REACH);
-}
-
 static void test_a_minority_that_fails_is_absent_and_no_cut_is_assumed(void **state)
 {
     (void)state;
@@ -272,8 +259,7 @@ static void test_a_suspect_that_refutes_during_a_cut_is_a_change(void **state)
     alive.addr = br_bytes(w->nodes[1].addr.ip, 4);
     peer_add_alive(peer, &alive);
     assert_int_equal(peer_send(peer), 0);
-    assert_true(has_changed("n1") && is_n1_out_of_reach(w)); /* until we have had time to fetch its records */
-    assert_false(bruit_status_is_out_of_reach(engine, bruit_text("n1")));
+    assert_true(has_changed("n1") && presence(1) == BRUIT_PRESENT);
     peer_free(peer);
 }
 
@@ -344,13 +330,11 @@ static void heal_and_follow_n3(void)
     world_partition(w, 3, false);
     for (bruit_time healed = w->now; world_state(w, 0, 3) != BRUIT_ALIVE; world_run(w, MS))
         assert_true(w->now < healed + 120 * S);
-    for (bruit_time back = w->now; w->now < back + 5 * S; world_run(w, MS)) {
-        assert_true(passes("n1", "runs") && !passes("n3", "ended"));
-        assert_true(passes("n3", "runs") || w->now < back + 2500 * MS);
-    }
+    world_run(w, 2 * S);
+    assert_true(passes("n1", "runs") && passes("n3", "runs") && !passes("n3", "ended"));
 }
 
-static void test_an_instance_that_ended_behind_a_cut_does_not_pass_at_a_reader_that_started_in_it(void **state)
+static void test_an_instance_that_ended_behind_a_cut_soon_goes_at_a_reader_that_started_in_it(void **state)
 {
     (void)state;
     start_reader_during_cut(BRUIT_WATCH_ON);
@@ -361,7 +345,7 @@ static void test_an_instance_that_ended_behind_a_cut_does_not_pass_at_a_reader_t
 }
 
 /* Serf relays an alive without the life. */
-static void test_nor_does_it_pass_there_if_a_serf_agent_tells_of_the_return(void **state)
+static void test_it_goes_there_too_if_a_serf_agent_tells_of_the_return(void **state)
 {
     (void)state;
     start_reader_during_cut(BRUIT_WATCH_ON);
@@ -578,13 +562,12 @@ int main(void)
         TEST(test_a_removal_or_a_leave_does_not_wait_for_the_end_of_a_hold),
         TEST(test_a_full_store_takes_a_service_again_after_a_restart),
         TEST(test_each_call_is_an_input),
-        TEST(test_no_member_behind_a_cut_is_absent_before_the_cut_is_known),
         TEST(test_a_minority_that_fails_is_absent_and_no_cut_is_assumed),
         TEST(test_a_member_that_had_failed_before_a_cut_stays_absent),
         TEST(test_a_suspect_that_refutes_during_a_cut_is_a_change),
         TEST(test_records_of_the_new_life_count_in_the_moment_of_the_return),
-        TEST(test_an_instance_that_ended_behind_a_cut_does_not_pass_at_a_reader_that_started_in_it),
-        TEST(test_nor_does_it_pass_there_if_a_serf_agent_tells_of_the_return),
+        TEST(test_an_instance_that_ended_behind_a_cut_soon_goes_at_a_reader_that_started_in_it),
+        TEST(test_it_goes_there_too_if_a_serf_agent_tells_of_the_return),
         TEST(test_each_absence_is_found_among_many_and_goes_with_the_records),
         TEST(test_a_sweep_spares_the_new_records_of_a_member_that_had_left),
         TEST(test_the_records_of_a_failed_member_stay_for_a_minute_after_its_removal),

@@ -2,9 +2,6 @@
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* One comparison serves all members that return together. */
-#define REFRESH_DELAY (200 * BRUIT_MILLISECOND)
-
 void br_kv_reserved_listen(struct br_kv *kv, br_kv_reserved_fn on_change, void *context)
 {
     BR_ASSERT(on_change == NULL || kv->store.reserved.on_change == NULL);
@@ -48,22 +45,9 @@ uint32_t br_kv_reserved_count_values(const struct br_kv *kv, struct bruit_bytes 
     return slot == BR_KV_NONE ? 0 : br_kv_store_live_count(&kv->store, slot);
 }
 
-uint64_t br_kv_reserved_stamp(const struct br_kv *kv, struct bruit_bytes key)
-{
-    uint32_t slot = br_kv_store_find(&kv->store, key);
-    BR_ASSERT(br_kv_store_has(&kv->store, slot));
-    return br_kv_store_sibling(&kv->store, br_kv_store_first(&kv->store, slot))->hlc;
-}
-
 bruit_time br_kv_reserved_fresh_since(const struct br_kv *kv)
 {
     return kv->sync.fresh_since;
-}
-
-void br_kv_reserved_refresh(struct br_kv *kv, bruit_node node)
-{
-    if (bruit_host_is_peer(kv->host, node))
-        br_kv_sync_soon(kv, node, REFRESH_DELAY);
 }
 
 bool br_kv_reserved_fits(const struct br_kv *kv, size_t size)

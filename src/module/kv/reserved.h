@@ -38,8 +38,6 @@ struct br_kv_reserved_value {
 bool br_kv_reserved_get(const struct br_kv *kv, struct bruit_bytes key, uint32_t rank,
                         struct br_kv_reserved_value *out);
 uint32_t br_kv_reserved_count_values(const struct br_kv *kv, struct bruit_bytes key);
-/* The timestamp of the newest write of a key that has a value. */
-uint64_t br_kv_reserved_stamp(const struct br_kv *kv, struct bruit_bytes key);
 
 /* Do the limits of the store allow one more key with a value of this size? */
 bool br_kv_reserved_fits(const struct br_kv *kv, size_t size);
@@ -51,8 +49,6 @@ int br_kv_reserved_write(struct br_kv *kv, struct bruit_bytes key, struct bruit_
 void br_kv_reserved_owe_removal(struct br_kv *kv);
 /* We have all that some peer had at this time: the beginning of the last complete comparison. */
 bruit_time br_kv_reserved_fresh_since(const struct br_kv *kv);
-/* Plans a comparison with this member, whose end advances br_kv_reserved_fresh_since(). */
-void br_kv_reserved_refresh(struct br_kv *kv, bruit_node node);
 /* Would another member hear of a write now? */
 bool br_kv_has_peer(const struct br_kv *kv);
 

@@ -5,8 +5,7 @@
  *     is alive                          shown              only by itself
  *     has failed                        see presence.c     no
  *     has left                          hidden             by itself, or else by a sweep, unless it has joined since
- *     was reaped                        hidden             by a sweep
- *     is unknown                        hidden             by a sweep, once it has been unknown for reconnect_timeout
+ *     is not listed                     hidden             by a sweep, once it has been away for reconnect_timeout
  *     came back without this module     shown              by the first member that it answers
  *
  * A wrong deletion heals, because a live member restores its records (own.c). But all deny its services until then, so
@@ -66,17 +65,25 @@ static bool may_be_in_a_minority(const struct br_services *services)
     return services->cut_since != BRUIT_NEVER || br_service_is_minority(services);
 }
 
-/* The removal of a member may be only a moment old. Its time to refute begins with the first sweep after it. */
+/*
+ * The time counts from the first sweep that finds the member away. Its leave may be only a moment old, so it gets
+ * SWEEP_DELAY to refute that. A member that has failed may return for as long as it is listed.
+ */
 static bool may_sweep_member(struct br_services *services, struct bruit_bytes name, enum bruit_status status)
 {
-    if (status == BRUIT_STATUS_ALIVE)
-        return true;
-    if (br_status_is_leave_outdated(bruit_host_engine(services->host), name))
+    const struct bruit_engine *engine = bruit_host_engine(services->host);
+    bruit_time now = bruit_host_now(services->host);
+    if (status == BRUIT_STATUS_ALIVE || status == BRUIT_STATUS_LEAVING)
+        return status == BRUIT_STATUS_ALIVE;
+    struct br_absence *absence = br_service_note_absence(services, name);
+    if (absence == NULL)
+        return false;
+    if (br_status_is_leave_outdated(engine, name))
         status = BRUIT_STATUS_FAILED;
-    bool is_orphan = status == BRUIT_STATUS_NONE || status == BRUIT_STATUS_FAILED
-                         ? br_service_is_given_up(services, name, status)
-                         : status == BRUIT_STATUS_LEFT;
-    return br_service_note_orphan(services, name, is_orphan) >= SWEEP_DELAY;
+    bool has_left = status == BRUIT_STATUS_LEFT || (status == BRUIT_STATUS_NONE && br_status_is_pruned(engine, name));
+    bruit_time kept = has_left ? SWEEP_DELAY : br_time_max(bruit_status_reconnect_timeout(engine), SWEEP_DELAY);
+    absence->sweep_from = br_time_min(absence->sweep_from, br_time_add(now, kept));
+    return absence->sweep_from <= now && status != BRUIT_STATUS_FAILED && !bruit_status_is_in_doubt(engine, name);
 }
 
 static void sweep_service_records(struct br_services *services)
@@ -90,11 +97,11 @@ static void sweep_service_records(struct br_services *services)
         enum bruit_status status = status_of_name(services, name);
         if (status == BRUIT_STATUS_ALIVE && !beats_without_module(services, name))
             continue;
-        if (!may_sweep_member(services, name, status) || !may_delete || br_status_is_name_contested(engine, name) ||
+        if (!may_sweep_member(services, name, status) || !may_delete ||
             !br_service_delete(services, br_service_key_bytes(&key)))
             schedule_service_sweep(services);
     }
-    br_service_prune_absences(services);
+    services->review_at = 0; /* an absence ends with its last record */
 }
 
 static void on_service_record(void *self, struct bruit_bytes key)
@@ -106,21 +113,19 @@ static void on_service_record(void *self, struct bruit_bytes key)
     }
     struct bruit_bytes id, name = br_service_key_split(key, &id);
     br_service_note_record(services, name, id);
-    br_service_follow_record(services, name);
+    struct br_absence *absence = br_service_find_absence(services, name);
+    if (absence != NULL)
+        services->review_at = 0; /* one review for all records of a message */
     if (services->is_writing)
         return;
     if (br_bytes_equal(name, br_service_own_name(services))) {
         br_service_repair_soon(services);
         return;
     }
-    enum bruit_status status = status_of_name(services, name);
-    bool has_ended = status != BRUIT_STATUS_ALIVE && status != BRUIT_STATUS_LEAVING;
-    if (has_ended && name.size > 0 && br_service_record(services, key).size > 0)
-        br_service_spare_later_process(services, name);
-    /* Either another member has swept, or this one is back. The delay begins anew, so that a sync can tell us. */
-    if (status == BRUIT_STATUS_LEFT)
-        services->sweep_at = BRUIT_NEVER;
-    if (status != BRUIT_STATUS_ALIVE)
+    /* Either another member has swept, or this one has been back. Its time begins anew, so that a sync can tell us. */
+    if (absence != NULL)
+        absence->sweep_from = BRUIT_NEVER;
+    if (status_of_name(services, name) != BRUIT_STATUS_ALIVE)
         schedule_service_sweep(services);
 }
 
@@ -152,7 +157,7 @@ static void on_service_process(void *self, bruit_node node)
     if (node == bruit_member_self(bruit_host_engine(services->host)))
         br_service_follow_own_life(services);
     else
-        br_service_follow_process(services, node);
+        br_service_follow_process(services, name);
 }
 
 /* Serf agents drop the capabilities from gossip, so only a member's own ack proves that it lacks the module. */
@@ -163,19 +168,12 @@ static void on_serviceless(void *self, bruit_node node)
         return;
     struct br_service_key key = {.size = 0};
     struct bruit_bytes name = bruit_member_name(bruit_host_engine(services->host), node);
-    /* The records may be those of a process beyond a cut. presence.c keeps them from passing here. */
-    if (br_status_is_name_contested(bruit_host_engine(services->host), name)) {
-        if (br_service_key_next(services, name, &key))
-            br_service_note_change(services, name);
-        return;
-    }
     while (status_of_name(services, name) == BRUIT_STATUS_ALIVE && br_service_key_next(services, name, &key))
         (void)br_service_delete(services, br_service_key_bytes(&key)); /* the next ack repeats it */
 }
 
 static void on_service_stall(void *self, bruit_time gap)
 {
-    br_service_note_stall(self, gap);
     if (gap >= SWEEP_STALL_MIN)
         postpone_service_sweep(self);
 }
@@ -189,8 +187,8 @@ static bruit_time service_repair_deadline(const struct br_services *services)
 static bruit_time service_deadline(const void *self)
 {
     const struct br_services *services = self;
-    bruit_time next = br_time_min(br_service_review_deadline(services),
-                                  br_time_min(service_repair_deadline(services), services->sweep_at));
+    bruit_time next =
+        br_time_min(br_time_min(services->review_at, services->sweep_at), service_repair_deadline(services));
     return next <= bruit_host_now(services->host) ? 0 : next;
 }
 
@@ -202,7 +200,7 @@ static void on_service_time(void *self)
         br_service_repair(services);
     if (services->sweep_at <= bruit_host_now(services->host))
         sweep_service_records(services);
-    if (br_service_review_deadline(services) <= bruit_host_now(services->host))
+    if (services->review_at <= bruit_host_now(services->host))
         br_service_review_presence(services);
 }
 
@@ -243,10 +241,9 @@ static int init_services(void *self, struct bruit_host *host)
     if (services->kv == NULL || bruit_engine_module(bruit_host_engine(host), &bruit_status_module) == NULL)
         return BRUIT_ENOENT;
     services->repair_at = services->sweep_at = services->review_at = services->cut_since = BRUIT_NEVER;
-    services->stale_since = services->met_at = BRUIT_NEVER;
+    services->grace = BRUIT_SERVICE_GRACE_DEFAULT;
     br_kv_reserved_listen(services->kv, on_service_record, services);
     br_host_set_on_dismissal(host, br_service_follow_dismissal);
-    br_host_set_on_reached(host, br_service_follow_answer);
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
                                                         .on_restart = on_service_restart,
                                                         .on_stop = on_service_stop,
@@ -266,20 +263,14 @@ static void fini_services(void *self)
     br_service_absences_fini(services);
 }
 
-static const char *const service_section_keys[] = {"Grace"};
-
 const struct bruit_module bruit_service_module = {
     .struct_size = sizeof bruit_service_module,
     .name = "service",
     .state_size = sizeof(struct br_services),
     .capability = SERVICE_CAPABILITY,
-    .section_keys = service_section_keys,
-    .section_key_count = 1,
     .init = init_services,
     .fini = fini_services,
     .on_member = on_service_member,
-    .export_section = br_service_export_graces,
-    .merge_sections = br_service_merge_graces,
     .deadline = service_deadline,
     .on_time = on_service_time,
 };

@@ -1,5 +1,5 @@
 /*
- * The whole-structure check of services: the tables are sorted, each phase has its timer, and our records equal our
+ * The whole-structure check of services: the tables are sorted, each grace has its timer, and our records equal our
  * services unless a repair is planned. It holds between any two calls of the engine.
  */
 #include "module/service/core.h"
@@ -10,11 +10,7 @@ static void verify_absences(const struct br_services *services)
         const struct br_absence *absence = &services->absences[i];
         BR_ASSERT(i == 0 ||
                   br_bytes_compare(br_buf_bytes(absence[-1].name), br_buf_bytes(absence->name)) < 0);
-        BR_ASSERT(absence->phase == BR_ABSENCE_UNKNOWN || services->review_at <= absence->until);
-        BR_ASSERT(absence->phase != BR_ABSENCE_DOWN || absence->until == BRUIT_NEVER);
-        BR_ASSERT(!absence->was_out_of_reach || services->cut_since != BRUIT_NEVER);
-        BR_ASSERT(absence->phase != BR_ABSENCE_STALE ||
-                  services->stale_since <= absence->until - BR_SERVICE_STALE_MAX);
+        BR_ASSERT(absence->grace_until == 0 || services->review_at <= absence->grace_until);
     }
     BR_ASSERT(services->cut_since == BRUIT_NEVER || services->review_at <= services->cut_until);
 }

@@ -1,7 +1,6 @@
 /*
- * The services of a member that is away: the key Grace (docs/internals/wire/watch.md), returns that a Serf agent has
- * relayed, and the end of records whose member nobody knows. Also our own records when memory or the disk
- * falls short.
+ * The services of a member that is away: its grace, returns that a Serf agent has relayed, and the end of records whose
+ * member nobody knows. Also our own records when memory or the disk falls short.
  */
 #include "engine/engine.h"
 #include "engine/sync_keys.h"
@@ -111,24 +110,7 @@ static void crash_n2(void)
     assert_int_equal(try_to_crash_n2(), 0);
 }
 
-/* ---- the key Grace ---- */
-
-static void add_grace(struct strings *list, const char *name, struct br_remembered member, bruit_time left)
-{
-    uint8_t bytes[22] = {0}; /* with one byte of a later release */
-    br_store_u64(bytes, left);
-    br_store_u32(bytes + 8, 0x12345600);
-    br_store_u64(bytes + 12, 77);
-    add_record(list, name, member);
-    add_string(list, br_bytes(bytes, sizeof bytes));
-}
-
-static void tell_grace(const char *name, struct br_remembered member, bruit_time left)
-{
-    struct strings list = {0};
-    add_grace(&list, name, member, left);
-    (void)sync_key(peer, "Grace", &list);
-}
+/* ---- the end of a grace ---- */
 
 static void expect_end_of_grace(const char *name, bruit_time time)
 {
@@ -139,104 +121,6 @@ static void expect_end_of_grace(const char *name, bruit_time time)
     assert_true(presence(name) == BRUIT_ABSENT && has_changed(name));
 }
 
-static void test_a_sync_tells_the_rest_of_each_grace_with_life_and_stamp(void **state)
-{
-    struct bruit_member member;
-    (void)state;
-    begin(0);
-    assert_int_equal(sync_key(peer, "Grace", NULL).count, 0);
-    assert_int_equal(bruit_member_get(engine, bruit_member_find(engine, bruit_text("n2")), &member), 0);
-    tell_grace("a", crashed, 2 * S);
-    crash_n2();
-    bruit_time end = w->now + GRACE;
-    run(3 * S);
-    bruit_time left = end - w->now;
-    struct strings list = sync_key(peer, "Grace", NULL);
-    assert_true(list.count == 3 && list.sizes[2] == 21 && record_at(&list, 0, "n2").has_failed);
-    assert_int_equal(br_load_u64(list.bytes[2]), left);
-    assert_int_equal(br_load_u32(list.bytes[2] + 8), member.life);
-    assert_true(br_load_u64(list.bytes[2] + 12) > 0);
-}
-
-/* Only a member whose first sync is at most a grace old takes graces. */
-static void become_newcomer(void)
-{
-    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    services->met_at = w->now;
-}
-
-static void test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours(void **state)
-{
-    struct br_remembered older = crashed;
-    struct strings list = {0};
-    (void)state;
-    begin(0);
-    (void)has_changed("x");
-    older.age = 3 * S;
-    add_grace(&list, "x", crashed, 2 * S);
-    add_grace(&list, "y", older, 60 * S);
-    bruit_time told_at = w->now;
-    (void)sync_key(peer, "Grace", &list);
-    assert_false(has_changed("x"));
-    become_newcomer();
-    (void)sync_key(peer, "Grace", &list);
-    assert_true(has_changed("x"));
-    struct strings passed_on = sync_key(peer, "Grace", NULL);
-    assert_memory_equal(passed_on.bytes[2] + 8, list.bytes[2] + 8, 12);
-    expect_end_of_grace("x", told_at + 2 * S);
-    expect_end_of_grace("y", told_at + GRACE - older.age);
-}
-
-/* It is about a later life than add_grace() names. */
-static void tell_outage(const char *name)
-{
-    struct strings list = {0};
-    uint8_t bytes[21] = {[20] = 2};
-    br_store_u32(bytes + 8, 0x65432100);
-    add_string(&list, bruit_text(name));
-    add_string(&list, bruit_text(""));
-    add_string(&list, br_bytes(bytes, sizeof bytes));
-    (void)sync_key(peer, "Grace", &list);
-}
-
-/* A member that has slept begins its grace when that of the others is over. */
-static void test_an_outage_outweighs_a_grace_in_either_order(void **state)
-{
-    (void)state;
-    make_world();
-    world_cluster(w, 1); /* it has yet to get the records of its cluster */
-    engine = w->nodes[0].engine;
-    peer = peer_new(w, 0, "p", 1);
-    become_newcomer();
-    tell_outage("x");
-    tell_grace("x", crashed, GRACE);
-    tell_grace("y", crashed, GRACE);
-    assert_int_equal(presence("y"), BRUIT_PRESENT);
-    tell_outage("y");
-    run(MS);
-    assert_int_equal(presence("x"), BRUIT_ABSENT);
-    assert_int_equal(presence("y"), BRUIT_ABSENT);
-}
-
-static bool tells_outage_at_a_join(void)
-{
-    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    for (uint32_t i = 0; i < services->absence_count; i++)
-        if (br_service_knows_outage(services, &services->absences[i]))
-            return true;
-    return false;
-}
-
-/* The others may keep those services in a grace, which the word of an outage would end. */
-static void test_the_verdict_of_a_minority_is_not_told_as_an_outage(void **state)
-{
-    (void)state;
-    begin(0);
-    world_partition(w, 1, true);
-    run(20 * S);
-    assert_true(presence("n2") == BRUIT_OUT_OF_REACH && !tells_outage_at_a_join());
-}
-
 static void test_a_force_leave_ends_a_grace_for_good(void **state)
 {
     (void)state;
@@ -245,49 +129,12 @@ static void test_a_force_leave_ends_a_grace_for_good(void **state)
     (void)has_changed("n2");
     assert_int_equal(bruit_force_leave(engine, bruit_text("n2"), false, &(uint32_t){0}, w->now), 0);
     run(MS);
-    assert_true(has_changed("n2") && tells_outage_at_a_join());
-}
-
-static void test_a_late_cause_gives_no_grace_after_a_force_leave(void **state)
-{
-    (void)state;
-    begin(0);
-    w->nodes[2].is_paused = true;
-    assert_int_equal(bruit_force_leave(engine, bruit_text("n2"), false, &(uint32_t){0}, w->now), 0);
-    struct br_dead dead = {
-        .incarnation = world_incarnation_of(w, 0, "n2"), .node = bruit_text("n2"), .from = bruit_text("n1")};
-    assert_int_equal(br_claim_dead(engine, &dead), 0);
-    run(MS);
-    crash_n2();
-    assert_true(tells_outage_at_a_join());
-}
-
-static void test_a_member_that_was_pruned_before_its_verdict_gets_no_grace(void **state)
-{
-    struct bruit_status_member member;
-    (void)state;
-    begin(0);
-    w->nodes[2].is_paused = true;
-    assert_int_equal(bruit_force_leave(engine, bruit_text("n2"), true, &(uint32_t){0}, w->now), 0);
-    struct br_status *status = br_status_of(engine);
-    status->roll.entries[br_roll_find(&status->roll, bruit_text("n2"))].prune_at = w->now; /* its wait is over */
-    run(MS);
-    assert_int_not_equal(bruit_status_find(engine, bruit_text("n2"), &member), 0);
-    crash_n2();
-    assert_true(tells_outage_at_a_join());
-}
-
-static void test_a_newcomer_takes_no_grace_of_a_member_that_was_pruned(void **state)
-{
-    struct strings names = {0};
-    (void)state;
-    begin(0);
-    become_newcomer();
-    add_string(&names, bruit_text("x"));
-    (void)sync_key(peer, "Pruned", &names);
-    tell_grace("x", crashed, GRACE);
-    tell_grace("y", crashed, GRACE);
-    assert_true(presence("x") == BRUIT_ABSENT && presence("y") == BRUIT_PRESENT);
+    assert_true(has_changed("n2"));
+    assert_int_equal(world_start(w, 2), 0);
+    assert_int_equal(bruit_service_hold(w->nodes[2].engine, 600 * S, w->now), 0);
+    assert_true(world_join(w, 2, 0) == 0 && world_wait_state(w, 0, 2, BRUIT_ALIVE, 5 * S));
+    run(S);
+    assert_int_equal(count_passing(), 0);
 }
 
 /* A sweep can meet a running member between its prune and its refutation, which is no join. */
@@ -296,52 +143,10 @@ static void test_a_refuted_prune_costs_no_grace(void **state)
     (void)state;
     begin(0);
     struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    assert_false(br_service_is_given_up(services, bruit_text("n2"), BRUIT_STATUS_NONE));
+    assert_non_null(br_service_note_absence(services, bruit_text("n2")));
+    br_service_review_presence(services); /* as after each sweep */
     crash_n2();
     expect_end_of_grace("n2", w->now + GRACE);
-}
-
-/* Every rule about a short cut or a restart would take the entry for an absence, so it must be gone. */
-static void test_news_of_a_running_member_ends_what_a_sweep_has_noted(void **state)
-{
-    (void)state;
-    begin(0);
-    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    assert_false(br_service_is_given_up(services, bruit_text("n2"), BRUIT_STATUS_NONE));
-    assert_int_equal(services->absence_count, 1);
-    br_service_follow_member(services, bruit_member_find(engine, bruit_text("n2")), BRUIT_CHANGE_SUSPECTED);
-    assert_int_equal(services->absence_count, 0);
-}
-
-static void test_a_sync_prolongs_no_grace_and_renews_none(void **state)
-{
-    (void)state;
-    begin(0);
-    crash_n2();
-    bruit_time end = w->now + GRACE;
-    run(S);
-    become_newcomer();
-    tell_grace("n2", crashed, GRACE);
-    expect_end_of_grace("n2", end);
-    become_newcomer();
-    tell_grace("n2", crashed, GRACE);
-    assert_int_equal(presence("n2"), BRUIT_ABSENT);
-}
-
-static void test_a_grace_that_is_over_or_damaged_or_about_a_live_member_changes_nothing(void **state)
-{
-    struct strings list = {0};
-    (void)state;
-    begin(0);
-    add_grace(&list, "x", crashed, 0);
-    add_grace(&list, "y", (struct br_remembered){0}, S);
-    add_grace(&list, "n2", crashed, S);
-    add_grace(&list, "z", crashed, S);
-    list.sizes[list.count - 1] = 19;
-    become_newcomer();
-    (void)sync_key(peer, "Grace", &list);
-    run(2 * S);
-    assert_true(bruit_status_count(engine) == 3 && count_passing() == 1);
 }
 
 /* ---- returns through a Serf agent, whose alive names no life ---- */
@@ -373,7 +178,7 @@ static void restart_n2_with_a_hold(void)
     assert_int_equal(bruit_service_hold(w->nodes[2].engine, 600 * S, w->now), 0);
 }
 
-static void test_a_member_whose_life_is_unknown_is_asked_at_once_and_again_until_it_answers(void **state)
+static void test_a_member_whose_life_is_unknown_is_asked_at_once_and_stays_critical_until_it_answers(void **state)
 {
     (void)state;
     begin(0);
@@ -384,7 +189,7 @@ static void test_a_member_whose_life_is_unknown_is_asked_at_once_and_again_until
     run(10 * MS);
     assert_true(pings_to_n2 >= 1 && count_passing() == 0);
     run(S);
-    assert_true(pings_to_n2 >= 2 && count_passing() == 0);
+    assert_int_equal(count_passing(), 0);
     world_resume(w, 2);
     run(10 * MS);
     assert_true(has_changed("n2"));
@@ -611,22 +416,10 @@ static void test_a_cluster_without_services_keeps_no_grace(void **state)
     engine = w->nodes[0].engine;
     peer = peer_new(w, 0, "p", 1);
     crash_n2();
-    assert_true(presence("n2") == BRUIT_ABSENT && sync_key(peer, "Grace", NULL).count == 0);
+    assert_int_equal(presence("n2"), BRUIT_ABSENT);
 }
 
-static void test_a_member_takes_graces_for_one_grace_after_its_first_sync(void **state)
-{
-    (void)state;
-    begin(0);
-    become_newcomer();
-    run(GRACE);
-    tell_grace("x", crashed, S);
-    run(1);
-    tell_grace("y", crashed, S);
-    assert_true(presence("x") == BRUIT_PRESENT && presence("y") == BRUIT_ABSENT);
-}
-
-/* ---- the phases of an absence (module/service/presence.c) ---- */
+/* ---- returns during a grace ---- */
 
 static void test_the_end_of_a_grace_does_not_hit_a_member_that_is_back_in_an_unknown_life(void **state)
 {
@@ -640,74 +433,6 @@ static void test_the_end_of_a_grace_does_not_hit_a_member_that_is_back_in_an_unk
     relay_return_of_n2();
     run(200 * MS);
     assert_true(presence("n2") == BRUIT_PRESENT && count_passing() == 1);
-}
-
-static void test_a_member_whose_life_proves_to_be_the_old_one_waits_for_a_comparison(void **state)
-{
-    (void)state;
-    begin(0);
-    world_pause(w, 2);
-    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 30 * S));
-    run(5 * S);
-    relay_return_of_n2();
-    run(10 * MS);
-    const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    world_resume(w, 2);
-    for (int i = 0; i < 100 && services->absences[0].phase == BR_ABSENCE_RENEWING; i++)
-        run(MS / 10);
-    assert_true(services->absence_count == 1 && services->absences[0].phase == BR_ABSENCE_STALE);
-    assert_int_equal(count_passing(), 0);
-}
-
-/* We have failed an earlier life, and got the records of this one from others. They may have changed since. */
-static void return_in_a_life_whose_records_we_have(bool is_relayed)
-{
-    begin(0);
-    world_pause(w, 2);
-    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 30 * S));
-    run(5 * S);
-    struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-    services->absences[0].ended.life ^= 0x10000;
-    if (is_relayed)
-        relay_return_of_n2();
-    world_resume(w, 2);
-    for (int i = 0; services->absence_count == 1 && services->absences[0].phase != BR_ABSENCE_STALE; i++) {
-        assert_true(i < 100000);
-        run(MS / 10);
-    }
-    assert_int_equal(count_passing(), 0);
-    run(BR_SERVICE_STALE_MAX);
-    assert_int_equal(count_passing(), 1);
-}
-
-static void test_records_from_before_a_return_wait_for_a_comparison_in_any_life(void **state)
-{
-    return_in_a_life_whose_records_we_have(false);
-    tear_down(state);
-    return_in_a_life_whose_records_we_have(true);
-}
-
-/* The largest record has no room for a life, like those of release 0.3. */
-static void test_an_old_record_without_a_life_counts_30_seconds_after_the_return(void **state)
-{
-    static char notes[BRUIT_SERVICE_SIZE_MAX];
-    struct bruit_service service = {.struct_size = sizeof service, .id = "a", .name = "web", .check_count = 1};
-    (void)state;
-    begin(0);
-    memset(notes, 'x', sizeof notes - 1);
-    struct bruit_check check = {.notes = notes};
-    service.checks = &check;
-    while (bruit_service_put(w->nodes[2].engine, &service, w->now) == BRUIT_ETOOBIG)
-        check.notes++;
-    run(3 * S);
-    crash_n2();
-    run(GRACE);
-    restart_n2_with_a_hold();
-    assert_true(world_join(w, 2, 0) == 0 && world_wait_state(w, 0, 2, BRUIT_ALIVE, 5 * S));
-    run(29 * S);
-    assert_int_equal(count_passing(), 0);
-    run(S);
-    assert_int_equal(count_passing(), 1);
 }
 
 static void test_the_largest_tied_service_stays_critical_after_a_quick_restart(void **state)
@@ -748,19 +473,9 @@ static void test_the_services_of_a_crashed_member_end_whichever_allocation_fails
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_a_sync_tells_the_rest_of_each_grace_with_life_and_stamp),
-        TEST(test_a_grace_from_a_sync_ends_with_that_of_the_sender_or_with_ours),
-        TEST(test_an_outage_outweighs_a_grace_in_either_order),
         TEST(test_a_refuted_prune_costs_no_grace),
-        TEST(test_a_late_cause_gives_no_grace_after_a_force_leave),
-        TEST(test_a_member_that_was_pruned_before_its_verdict_gets_no_grace),
-        TEST(test_a_newcomer_takes_no_grace_of_a_member_that_was_pruned),
-        TEST(test_the_verdict_of_a_minority_is_not_told_as_an_outage),
         TEST(test_a_force_leave_ends_a_grace_for_good),
-        TEST(test_news_of_a_running_member_ends_what_a_sweep_has_noted),
-        TEST(test_a_sync_prolongs_no_grace_and_renews_none),
-        TEST(test_a_grace_that_is_over_or_damaged_or_about_a_live_member_changes_nothing),
-        TEST(test_a_member_whose_life_is_unknown_is_asked_at_once_and_again_until_it_answers),
+        TEST(test_a_member_whose_life_is_unknown_is_asked_at_once_and_stays_critical_until_it_answers),
         TEST(test_the_services_of_an_earlier_life_stay_critical_when_a_new_one_answers),
         TEST(test_a_tied_service_stays_critical_beside_the_others_until_the_new_life_has_put_it),
         TEST(test_records_of_an_unknown_member_last_for_the_reconnect_timeout),
@@ -771,11 +486,7 @@ int main(void)
         TEST(test_a_failure_that_the_disk_cannot_take_yet_leaves_nothing_passing),
         TEST(test_a_service_that_is_put_while_the_store_may_not_write_is_written_later),
         TEST(test_a_cluster_without_services_keeps_no_grace),
-        TEST(test_a_member_takes_graces_for_one_grace_after_its_first_sync),
         TEST(test_the_end_of_a_grace_does_not_hit_a_member_that_is_back_in_an_unknown_life),
-        TEST(test_a_member_whose_life_proves_to_be_the_old_one_waits_for_a_comparison),
-        TEST(test_records_from_before_a_return_wait_for_a_comparison_in_any_life),
-        TEST(test_an_old_record_without_a_life_counts_30_seconds_after_the_return),
         TEST(test_the_largest_tied_service_stays_critical_after_a_quick_restart),
         TEST(test_the_services_of_a_crashed_member_end_whichever_allocation_fails),
     };

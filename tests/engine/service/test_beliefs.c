@@ -1,5 +1,4 @@
 /* What only a minority or a sleeper believes writes no record of a service, nor does a process without its name. */
-#include "codec/memberlist.h"
 #include "module/service/core.h"
 #include "engine/service/scene.h"
 
@@ -120,21 +119,6 @@ static void set_cut_off_timeout(bruit_time timeout)
     assert_int_equal(bruit_status_configure(w->nodes[0].engine, &options), 0);
 }
 
-static void test_a_timeout_before_the_verdicts_turns_services_critical(void **state)
-{
-    (void)state;
-    set_cut_off_timeout(100 * MS);
-    world_partition(w, 2, true);
-    for (int i = 0; i < 100 && count_passing(0) == 1; i++)
-        world_run(w, 100 * MS);
-    assert_int_equal(count_passing(0), BRUIT_EUNREACHABLE);
-    for (int i = 0; i < 200; i++) {
-        world_run(w, 100 * MS);
-        assert_int_not_equal(count_passing(0), 1);
-    }
-    assert_int_equal(count_passing(0), 0);
-}
-
 static void test_reads_are_answered_as_soon_as_the_timeout_has_ended_the_cut(void **state)
 {
     world_free(w);
@@ -216,24 +200,6 @@ static void test_a_sweep_waits_anew_after_a_sleep(void **state)
     assert_int_equal(services_of(0)->write_count, 0);
 }
 
-static void test_a_serf_agent_that_takes_a_name_in_a_minority_ends_no_service_beyond_the_cut(void **state)
-{
-    (void)state;
-    world_partition(w, 2, true);
-    world_run(w, 30 * S);
-    uint32_t node = add_namesake();
-    w->nodes[node].config.module_count = 1;
-    w->nodes[node].config.watch = BRUIT_WATCH_OFF;
-    for (uint32_t other = 0; other < 5; other++)
-        world_cut(w, node, other, other >= 2);
-    assert_int_equal(world_start(w, node), 0);
-    assert_int_equal(world_join(w, node, 0), 0);
-    world_run(w, 200 * S);
-    assert_int_equal(world_state_of(w, 0, "n4"), BRUIT_ALIVE);
-    assert_int_equal(services_of(0)->write_count + services_of(1)->write_count, 0);
-    assert_int_equal(count_passing(0), BRUIT_EUNREACHABLE);
-}
-
 /* Only its own sync could tell the namesake of the holder, and that is rarer here than the 30 s that it waits. */
 static void test_a_namesake_asks_the_holder_before_it_removes_a_value(void **state)
 {
@@ -257,36 +223,6 @@ static void test_a_namesake_asks_the_holder_before_it_removes_a_value(void **sta
         world_cut(w, node, other, false);
     world_run(w, 120 * S);
     assert_int_equal(bruit_kv_get(w->nodes[4].engine, bruit_text("k"), 0, &entry), 0);
-}
-
-/* ---- members that hang ---- */
-
-/* n1 tells n0 of a suspicion or of a verdict of its probes. */
-static void accuse(const char *name, enum bruit_state state)
-{
-    uint8_t buffer[128];
-    struct br_writer writer;
-    struct bruit_bytes node = bruit_text(name), from = bruit_text("n1");
-    uint32_t incarnation = world_incarnation_of(w, 0, name);
-    br_writer_init(&writer, buffer, sizeof buffer);
-    if (state == BRUIT_SUSPECT)
-        br_suspect_encode(&writer, &(struct br_suspect){.incarnation = incarnation, .node = node, .from = from});
-    else
-        br_dead_encode(&writer, &(struct br_dead){.incarnation = incarnation, .node = node, .from = from});
-    assert_int_equal(bruit_recv_datagram(w->nodes[0].engine, &w->nodes[1].addr, br_writer_bytes(&writer), w->now), 0);
-    world_settle(w, 0);
-}
-
-static void test_reads_fail_as_soon_as_the_suspects_would_make_a_cut(void **state)
-{
-    (void)state;
-    for (uint32_t node = 2; node <= 4; node++)
-        world_pause(w, node);
-    accuse("n4", BRUIT_DEAD);
-    accuse("n2", BRUIT_SUSPECT);
-    assert_int_equal(count_passing(0), 0);
-    accuse("n3", BRUIT_SUSPECT);
-    assert_int_equal(count_passing(0), BRUIT_EUNREACHABLE);
 }
 
 /* ---- our own records ---- */
@@ -448,9 +384,7 @@ int main(void)
         TEST(test_a_minority_sweeps_no_member_that_it_lists_as_left),
         TEST(test_a_sweep_waits_anew_after_a_cut),
         TEST(test_a_sweep_waits_anew_after_a_sleep),
-        TEST(test_a_serf_agent_that_takes_a_name_in_a_minority_ends_no_service_beyond_the_cut),
         TEST(test_a_namesake_asks_the_holder_before_it_removes_a_value),
-        TEST(test_reads_fail_as_soon_as_the_suspects_would_make_a_cut),
         TEST(test_a_process_that_waits_for_a_held_name_spreads_no_record),
         TEST_WITH_DISKS(test_a_namesake_with_a_copy_of_the_disk_publishes_nothing),
         TEST_WITH_DISKS(test_a_namesake_with_a_copy_of_the_disk_deletes_nothing),
@@ -459,7 +393,6 @@ int main(void)
         TEST(test_a_process_that_is_left_alone_in_its_wait_has_its_services),
         TEST(test_services_come_with_the_name_of_a_hung_process),
         TEST(test_without_a_cut_off_timeout_no_read_is_held_back),
-        TEST(test_a_timeout_before_the_verdicts_turns_services_critical),
         TEST(test_reads_are_answered_as_soon_as_the_timeout_has_ended_the_cut),
         TEST(test_without_a_cut_off_timeout_a_short_cut_fails_no_read),
         TEST(test_a_cut_lasts_for_readers_until_the_records_have_come),

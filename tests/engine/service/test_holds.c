@@ -1,6 +1,6 @@
 /*
- * A new process holds the records of its predecessor. If they were critical they stay so, and otherwise they pass, also
- * at a reader that starts meanwhile. n2 has the only service.
+ * A new process holds the records of its predecessor. If they were critical they stay so. Otherwise they pass, also at
+ * a reader that starts meanwhile. n2 has the only service.
  */
 #include "engine/service/scene.h"
 
@@ -105,32 +105,34 @@ static void expect_all_to_pass_after_a_put(void)
 }
 
 /* The first reader joins a witness, the second the first, and the third the holder itself. */
-static void expect_at_new_readers(int count)
+static void expect_to_pass_at_new_readers(void)
 {
     world_run(w, S);
-    assert_int_equal(count_passing(0), count);
-    assert_count_stays(start_reader(0), count, 2 * S);
-    assert_count_stays(start_reader(w->count - 1), count, 2 * S);
-    assert_count_stays(start_reader(2), count, 2 * S);
+    assert_int_equal(count_passing(0), 1);
+    assert_count_stays(start_reader(0), 1, 2 * S);
+    assert_count_stays(start_reader(w->count - 1), 1, 2 * S);
+    assert_count_stays(start_reader(2), 1, 2 * S);
     expect_all_to_pass_after_a_put();
 }
 
-static void test_what_was_critical_after_a_crash_stays_so_at_new_readers(void **state)
+static void test_what_was_critical_after_a_crash_stays_so_during_the_hold(void **state)
 {
     (void)state;
     world_kill(w, 2);
     await_outage();
     start_n2_with_a_hold(0);
-    expect_at_new_readers(0);
+    assert_count_stays(0, 0, 5 * S);
+    expect_all_to_pass_after_a_put();
 }
 
-static void test_what_was_critical_after_a_slow_restart_stays_so_at_new_readers(void **state)
+static void test_what_was_critical_after_a_slow_restart_stays_so_during_the_hold(void **state)
 {
     (void)state;
     stop_n2_for_a_restart();
     await_outage();
     start_n2_with_a_hold(0);
-    expect_at_new_readers(0);
+    assert_count_stays(0, 0, 5 * S);
+    expect_all_to_pass_after_a_put();
 }
 
 static void test_a_quick_restart_after_a_crash_takes_nothing_out_at_new_readers(void **state)
@@ -138,7 +140,7 @@ static void test_a_quick_restart_after_a_crash_takes_nothing_out_at_new_readers(
     (void)state;
     world_kill(w, 2);
     start_n2_with_a_hold(0);
-    expect_at_new_readers(1);
+    expect_to_pass_at_new_readers();
 }
 
 static void test_an_announced_restart_takes_nothing_out_at_new_readers(void **state)
@@ -146,55 +148,7 @@ static void test_an_announced_restart_takes_nothing_out_at_new_readers(void **st
     (void)state;
     stop_n2_for_a_restart();
     start_n2_with_a_hold(0);
-    expect_at_new_readers(1);
-}
-
-static void test_it_stays_critical_at_a_reader_that_has_expected_no_join(void **state)
-{
-    (void)state;
-    world_kill(w, 2);
-    await_outage();
-    start_n2_with_a_hold(0);
-    uint32_t reader = world_add(w);
-    assert_int_equal(world_start(w, reader), 0);
-    world_run(w, S);
-    assert_true(bruit_service_is_synced(w->nodes[reader].engine) && world_join(w, reader, 0) == 0);
-    assert_count_stays(reader, 0, 5 * S);
-    expect_all_to_pass_after_a_put();
-}
-
-/* The reader's seed does not list n2 yet, which returns before the reader has any record. */
-static void test_it_stays_critical_at_a_reader_that_starts_with_the_holder(void **state)
-{
-    (void)state;
-    world_kill(w, 2);
-    await_outage();
-    w->latency = 20 * MS;
-    uint32_t reader = start_reader(0);
-    assert_true(world_wait_state(w, reader, 0, BRUIT_ALIVE, S));
-    assert_int_equal(world_start(w, 2), 0);
-    assert_int_equal(bruit_service_hold(w->nodes[2].engine, 600 * S, w->now), 0);
-    assert_int_equal(world_join(w, 2, reader), 0);
-    assert_true(world_wait_state(w, reader, 2, BRUIT_ALIVE, S));
-    assert_false(bruit_service_is_synced(w->nodes[reader].engine));
-    assert_count_stays(reader, 0, 5 * S);
-    expect_all_to_pass_after_a_put();
-}
-
-/* n0 has failed n2 behind a cut, so its word is outdated when it reaches the reader. */
-static void test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_out(void **state)
-{
-    (void)state;
-    world_partition(w, 1, true);
-    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 60 * S));
-    world_kill(w, 2);
-    assert_true(world_start(w, 2) == 0 && world_join(w, 2, 1) == 0);
-    put();
-    world_run(w, 2 * S);
-    uint32_t reader = start_reader(1);
-    assert_count_stays(reader, 1, S);
-    assert_int_equal(world_join(w, reader, 0), 0);
-    assert_count_stays(reader, 1, 2 * S);
+    expect_to_pass_at_new_readers();
 }
 
 /* The largest service that fits has no room for the life. */
@@ -254,13 +208,10 @@ static void test_held_records_stay_critical_if_their_member_returns_into_a_minor
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_what_was_critical_after_a_crash_stays_so_at_new_readers),
-        TEST(test_what_was_critical_after_a_slow_restart_stays_so_at_new_readers),
+        TEST(test_what_was_critical_after_a_crash_stays_so_during_the_hold),
+        TEST(test_what_was_critical_after_a_slow_restart_stays_so_during_the_hold),
         TEST(test_a_quick_restart_after_a_crash_takes_nothing_out_at_new_readers),
         TEST(test_an_announced_restart_takes_nothing_out_at_new_readers),
-        TEST(test_it_stays_critical_at_a_reader_that_has_expected_no_join),
-        TEST(test_it_stays_critical_at_a_reader_that_starts_with_the_holder),
-        TEST(test_the_word_of_a_member_that_has_missed_a_renewal_takes_nothing_out),
         TEST(test_a_failure_during_a_hold_does_not_make_new_records_old),
         TEST(test_held_records_stay_critical_if_their_member_returns_into_a_minority),
     };

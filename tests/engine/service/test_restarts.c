@@ -148,22 +148,6 @@ static void tell_n0_of_the_end_of_n2(uint8_t cause)
     world_settle(w, 0);
 }
 
-/* The first copy of the verdict is as a Serf agent passes it on. */
-static void test_a_late_cause_gives_the_rest_of_the_grace(void **state)
-{
-    (void)state;
-    assert_int_equal(bruit_service_set_grace(w->nodes[0].engine, 3 * S), 0);
-    world_pause(w, 2);
-    world_run(w, MS);
-    tell_n0_of_the_end_of_n2(0);
-    assert_int_equal(count_passing(0, "n2"), 0);
-    world_run(w, S);
-    tell_n0_of_the_end_of_n2(br_cause_make(BRUIT_CAUSE_CRASHED, BRUIT_EVIDENCE_REFUSED));
-    assert_count_stays(0, "n2", 1, 1900 * MS);
-    world_run(w, 200 * MS);
-    assert_int_equal(count_passing(0, "n2"), 0);
-}
-
 static void test_a_crash_after_a_hang_brings_no_service_back(void **state)
 {
     (void)state;
@@ -207,55 +191,6 @@ static void test_a_restart_that_fails_just_before_a_cut_is_known_may_have_ended_
     assert_int_equal(count_passing(0, "n2"), BRUIT_EUNREACHABLE);
 }
 
-static void test_the_disk_knows_that_a_restart_may_have_ended_beyond_the_cut(void **state)
-{
-    (void)state;
-    lose_n2_in_its_restart();
-    for (int round = 0; round < 2; round++) {
-        stop(0, 0);
-        start(0);
-        world_run(w, 40 * S);
-        assert_int_equal(count_passing(0, "n2"), BRUIT_EUNREACHABLE);
-    }
-}
-
-/* With n3 and n4 beyond the cut, n0 and the newcomer are a minority. */
-static void test_a_newcomer_learns_that_a_restart_may_have_ended_beyond_the_cut(void **state)
-{
-    (void)state;
-    for (uint32_t i = 3; i <= 4; i++) {
-        start(world_add(w));
-        assert_int_equal(world_join(w, i, 1), 0);
-    }
-    world_run(w, 10 * S);
-    stop(2, 2);
-    await_suspicion_of_n2();
-    uint32_t newcomer = world_add(w);
-    for (uint32_t other = 1; other <= 4; other++) {
-        world_cut(w, 0, other, true);
-        world_cut(w, newcomer, other, true);
-    }
-    start(2);
-    world_run(w, 20 * S);
-    start(newcomer);
-    assert_int_equal(world_join(w, newcomer, 0), 0);
-    world_run(w, 10 * S);
-    assert_int_equal(count_passing(newcomer, "n2"), BRUIT_EUNREACHABLE);
-}
-
-static void test_a_restart_whose_long_grace_still_runs_may_have_ended_beyond_the_cut(void **state)
-{
-    (void)state;
-    assert_int_equal(bruit_service_set_grace(w->nodes[0].engine, 40 * S), 0);
-    stop(2, 2);
-    assert_true(world_wait_state(w, 0, 2, BRUIT_DEAD, 60 * S));
-    world_run(w, 10 * S);
-    cut_n0_off();
-    start(2);
-    world_run(w, 40 * S);
-    assert_int_equal(count_passing(0, "n2"), BRUIT_EUNREACHABLE);
-}
-
 static void test_a_restart_that_had_long_failed_stays_critical_in_a_cut(void **state)
 {
     (void)state;
@@ -276,12 +211,8 @@ int main(void)
         TEST(test_a_rolling_restart_fails_no_read),
         TEST(test_a_restart_beside_a_member_that_has_long_been_away_fails_no_read),
         TEST(test_the_doubt_after_a_restart_ends_when_the_last_member_is_back),
-        TEST(test_a_late_cause_gives_the_rest_of_the_grace),
         TEST(test_a_crash_after_a_hang_brings_no_service_back),
         TEST(test_a_restart_that_fails_just_before_a_cut_is_known_may_have_ended_beyond_it),
-        TEST(test_the_disk_knows_that_a_restart_may_have_ended_beyond_the_cut),
-        TEST(test_a_newcomer_learns_that_a_restart_may_have_ended_beyond_the_cut),
-        TEST(test_a_restart_whose_long_grace_still_runs_may_have_ended_beyond_the_cut),
         TEST(test_a_restart_that_had_long_failed_stays_critical_in_a_cut),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -152,7 +152,6 @@ static void test_restart_leaves_only_what_is_put_again(void **state)
 }
 
 struct return_story {
-    uint32_t cut_node;
     bool restarts, loses_life, relay_is_0_2;
 };
 
@@ -166,8 +165,8 @@ static void return_without_life(void **state, struct return_story story)
     w.is_serf[2] = !story.relay_is_0_2;
     (void)start_three(state);
     engine_of(2)->core.life = 0;
-    assert_int_equal(bruit_sim_partition(w.sim, &story.cut_node, 1, NULL), 0);
-    pass_seconds(story.cut_node == 0 ? 40 : 20);
+    assert_int_equal(bruit_sim_partition(w.sim, &(uint32_t){1}, 1, NULL), 0);
+    pass_seconds(20);
     assert_string_equal(view_of(0), "n1/1:80=c ");
     bruit_sim_heal(w.sim);
     bruit_sim_rule_default(&rule);
@@ -179,7 +178,7 @@ static void return_without_life(void **state, struct return_story story)
         assert_int_equal(bruit_sim_restart(w.sim, 1, true), 0);
     if (story.loses_life)
         engine_of(1)->core.life = 0;
-    assert_int_equal(bruit_sim_join(w.sim, story.cut_node, &(uint32_t){2}, 1, NULL), 0);
+    assert_int_equal(bruit_sim_join(w.sim, 1, &(uint32_t){2}, 1, NULL), 0);
     for (unsigned i = 0; i < 2000 && member.state != BRUIT_ALIVE; i++) {
         bruit_sim_run(w.sim, BRUIT_MILLISECOND);
         (void)bruit_member_get(engine_of(0), bruit_member_find(engine_of(0), bruit_text("n1")), &member);
@@ -192,7 +191,7 @@ static void return_without_life(void **state, struct return_story story)
 static void test_records_stay_critical_until_the_life_of_a_returning_member_is_known(void **state)
 {
     for (int kind = 0; kind < 3; kind++) {
-        return_without_life(state, (struct return_story){1, .restarts = kind > 0, .loses_life = kind == 2});
+        return_without_life(state, (struct return_story){.restarts = kind > 0, .loses_life = kind == 2});
         assert_int_equal(offer(1, 1, 80, BRUIT_HEALTH_PASSING), 0);
         pass_seconds(5);
         assert_string_equal(view_of(0), "n1/1:80=p ");
@@ -227,7 +226,7 @@ static void test_a_new_life_counts_when_it_has_published_whatever_its_clock(void
 
 static void test_a_later_alive_tells_the_life_of_a_returning_member(void **state)
 {
-    return_without_life(state, (struct return_story){1, .relay_is_0_2 = true});
+    return_without_life(state, (struct return_story){.relay_is_0_2 = true});
     assert_int_equal(bruit_set_meta(engine_of(1), bruit_text("new"), bruit_sim_clock(w.sim, 1)), 0);
     bruit_sim_kick(w.sim, 1);
     bruit_sim_run(w.sim, 50 * BRUIT_MILLISECOND);
@@ -236,12 +235,6 @@ static void test_a_later_alive_tells_the_life_of_a_returning_member(void **state
     assert_int_not_equal(member.life, 0);
     pass_seconds(3); /* for its records */
     assert_string_equal(view_of(0), "n1/1:80=p ");
-}
-
-static void test_a_return_without_life_leaves_a_cut_in_doubt(void **state)
-{
-    return_without_life(state, (struct return_story){.cut_node = 0});
-    assert_int_equal(bruit_service_count(engine_of(0), "web", BRUIT_HEALTH_PASSING), BRUIT_EUNREACHABLE);
 }
 
 static int offer_tied(void)
@@ -577,7 +570,7 @@ enum bug {
 PLANT(void, br_service_follow_member, struct br_services *services, bruit_node node, uint32_t changes)
 {
     if (planted_bug == GIVES_NO_GRACE)
-        br_status_of(bruit_host_engine(services->host))->grace = 0;
+        services->grace = 0;
     __real_br_service_follow_member(services, node, changes);
 }
 
@@ -623,9 +616,7 @@ int main(void)
         TEST(test_restart_leaves_only_what_is_put_again),
         TEST(test_records_stay_critical_until_the_life_of_a_returning_member_is_known),
         TEST(test_a_new_life_counts_when_it_has_published_whatever_its_clock),
-        TEST(test_a_return_without_life_leaves_a_cut_in_doubt),
         TEST(test_a_later_alive_tells_the_life_of_a_returning_member),
-        TEST(test_a_return_without_life_leaves_a_cut_in_doubt),
         TEST(test_a_tied_service_gets_no_grace_and_waits_for_its_new_process),
         TEST(test_a_tied_service_stays_critical_while_the_new_life_is_unknown),
         TEST(test_a_restart_removes_only_the_tied_services),
