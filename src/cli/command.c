@@ -19,8 +19,11 @@ static const struct br_flag shared_flags[] = {
      "The output format. Default: text."},
     {"rpc-addr", BR_FLAG_TEXT, offsetof(struct br_cli, rpc_addr), "127.0.0.1:7373", NULL,
      "The agent's RPC address. Default: $SERF_RPC_ADDR, $BRUIT_RPC_ADDR, or 127.0.0.1:7373."},
-    {"rpc-auth", BR_FLAG_TEXT, offsetof(struct br_cli, rpc_auth), "token", NULL,
+    {"rpc-auth", BR_FLAG_TEXT, offsetof(struct br_cli, login.token), "token", NULL,
      "The agent's RPC token. Default: $SERF_RPC_AUTH."},
+    {"token-file", BR_FLAG_TEXT, offsetof(struct br_cli, login.path), "path", NULL,
+     "A file with the token. Default: $" BR_TOKEN_FILE_VARIABLE ", or without any token " BR_LOCAL_TOKEN_FILE
+     " for an agent on loopback."},
 };
 
 static int compare_flag_names(const void *a, const void *b)
@@ -33,7 +36,7 @@ size_t br_command_flags(const struct br_command *command, struct br_flag out[BR_
 {
     if (command == &br_command_agent)
         return br_options_flags(out, BR_COMMAND_FLAGS_MAX);
-    size_t count = command->traits & BR_COMMAND_RPC ? 3 : command->traits & BR_COMMAND_FORMAT ? 1 : 0;
+    size_t count = command->traits & BR_COMMAND_RPC ? 4 : command->traits & BR_COMMAND_FORMAT ? 1 : 0;
     BR_ASSERT(count + command->flag_count <= BR_COMMAND_FLAGS_MAX);
     size_t first = command->traits & BR_COMMAND_NO_FORMAT ? 1 : 0;
     BR_ASSERT(first <= count);
@@ -172,6 +175,9 @@ static int check_and_run(struct br_cli *cli, const struct br_subcommand *subcomm
         return br_cli_usage_error(cli, arity.too_few);
     if (arity.too_many != NULL && cli->word_count > arity.max)
         return br_cli_usage_error(cli, arity.too_many);
+    char why[BR_WHY_MAX];
+    if (cli->command->traits & BR_COMMAND_RPC && br_login_prepare(&cli->login, why) != 0)
+        return br_cli_error(cli, "Error reading the token: %s", why);
     return subcommand != NULL ? subcommand->run(cli) : cli->command->run(cli);
 }
 
@@ -261,7 +267,6 @@ int br_command_run(const struct br_command *command, int argc, char **argv)
         .command = command,
         .format = "text",
         .rpc_addr = getenv_or("SERF_RPC_ADDR", getenv_or("BRUIT_RPC_ADDR", "127.0.0.1:7373")),
-        .rpc_auth = getenv("SERF_RPC_AUTH"),
         .options = cli + 1,
         .words = argv,
         .word_count = argc,
@@ -279,6 +284,7 @@ int br_command_run(const struct br_command *command, int argc, char **argv)
     if (code == 0 && command->traits & BR_COMMAND_CLUSTER && isatty(STDERR_FILENO))
         warn_of_absent_members(cli);
     br_session_close(&cli->session);
+    br_login_release(&cli->login);
     br_blob_release(&cli->request);
     br_blob_release(&cli->json.out);
     br_flags_release(flags, syntax.count, cli);
@@ -293,7 +299,7 @@ bool br_cli_connect(struct br_cli *cli)
     BR_ASSERT(cli->command->traits & BR_COMMAND_RPC);
     if (cli->session.state != BR_SESSION_CLOSED)
         return true;
-    int error = br_session_open_until(&cli->session, cli->rpc_addr, cli->rpc_auth, cli->deadline);
+    int error = br_login_open(&cli->login, &cli->session, cli->rpc_addr, cli->deadline);
     if (error == 0)
         return true;
     cli->failure = "Error connecting to Serf agent";

@@ -12,7 +12,7 @@
 
 #include "base/check.h"
 #include "cli/clock.h"
-#include "cli/session.h"
+#include "cli/login.h"
 #include "text/flags.h"
 #include "text/json.h"
 #include "text/pack.h"
@@ -27,7 +27,8 @@ struct br_cli {
     const char *subcommand; /* its name, or NULL */
 
     /* The command line. The flags of the command itself are in `options`. */
-    const char *format, *rpc_addr, *rpc_auth;
+    const char *format, *rpc_addr;
+    struct br_login login;
     bool is_json;
     const void *options;
     char **words; /* the arguments behind the flags */
@@ -47,7 +48,7 @@ struct br_cli {
 
 enum br_command_trait {
     BR_COMMAND_FORMAT = 1, /* has -format */
-    BR_COMMAND_RPC = 2,    /* has -format, -rpc-addr and -rpc-auth */
+    BR_COMMAND_RPC = 2,    /* has -format, -rpc-addr, -rpc-auth and -token-file */
     /* Handles the user's data: a word like -v is a value, and errors go to stderr. Serf prints errors on stdout. */
     BR_COMMAND_DATA = 4,
     BR_COMMAND_CHECKS_FORMAT = 8, /* refuses a wrong -format itself, when and how Serf does */

@@ -48,8 +48,8 @@ static void warn_of_exposed_http(const struct br_options *options)
 {
     char addr[BRUIT_ADDR_TEXT_MAX], warning[BR_WHY_MAX];
     const char *https = options->https_client_ca_file == NULL ? options->https_addr : NULL;
-    if (options->http_token_file != NULL || !(find_exposed_endpoint(options, options->http_addr, 8500, addr) ||
-                                              find_exposed_endpoint(options, https, 8501, addr)))
+    if (br_options_token_file(options) != NULL || !(find_exposed_endpoint(options, options->http_addr, 8500, addr) ||
+                                                    find_exposed_endpoint(options, https, 8501, addr)))
         return;
     (void)snprintf(warning, sizeof warning, "Warning: " BR_OPEN_HTTP_WARNING, addr);
     options->files.warn(options->files.context, options->http_open ? warning : "Warning: " BR_CLOSED_HTTP_WARNING);
@@ -71,16 +71,9 @@ static bool is_unreadable(const char *path)
     return path != NULL && path[0] != 0 && access(path, R_OK) != 0;
 }
 
-/* The start reads the tokens only for a listener. */
-static const char *token_file_of(const struct br_options *options)
-{
-    bool has_http = options->http_addr != NULL || options->https_addr != NULL || options->http_socket != NULL;
-    return has_http ? options->http_token_file : NULL;
-}
-
 const char *br_validate_unread_file(const struct br_options *options)
 {
-    const char *paths[] = {token_file_of(options),         options->https_cert_file, options->https_key_file,
+    const char *paths[] = {br_options_token_file(options), options->https_cert_file, options->https_key_file,
                            options->https_client_ca_file, options->tls_ca_file,     options->tls_cert_file,
                            options->tls_key_file};
     bool has_https = options->https_addr != NULL && options->https_addr[0] != 0;
@@ -92,10 +85,10 @@ const char *br_validate_unread_file(const struct br_options *options)
 
 static int check_token_file(const struct br_options *options, char *why)
 {
-    const char *path = token_file_of(options);
-    struct br_blob tokens = BR_BLOB_EMPTY;
-    int error = path == NULL || is_unreadable(path) ? 0 : br_read_http_tokens(path, &tokens, why);
-    br_blob_release(&tokens);
+    const char *path = br_options_token_file(options);
+    struct br_tokens tokens = {.count = 0};
+    int error = path == NULL || is_unreadable(path) ? 0 : br_agent_read_tokens(&tokens, options, why);
+    br_tokens_release(&tokens);
     if (error != 0 && options->dialect != NULL)
         options->dialect->reword(why);
     return error;
@@ -140,7 +133,7 @@ static int check_paths(const struct br_options *options, char *why)
 {
     const char *paths[] = {options->data_dir,       options->log_file,     options->snapshot,
                            options->tags_file,      options->keyring_file, options->generation_file,
-                           options->http_token_file};
+                           options->http_token_file, options->token_file};
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
         struct stat status;
         if (paths[i] == NULL || stat(paths[i], &status) != 0 || S_ISDIR(status.st_mode) == (i == 0))

@@ -24,6 +24,7 @@ import host_changes  # noqa: E402, F401
 import other_stores  # noqa: E402, F401
 import recovery  # noqa: E402, F401
 import revocations  # noqa: E402, F401
+import tokens  # noqa: E402, F401
 from hosts import Network  # noqa: E402
 from manual import DOCS, TRIAL_SECTIONS, blocks_of, shell_blocks  # noqa: E402
 from rig.waiting import Skip  # noqa: E402

@@ -187,7 +187,9 @@ def replay_query(lab, agent, name, agents):
 # Serf takes the body of a command that came before the token for another header, and answers twice; the specification
 # wants it skipped (docs/internals/wire/serf-rpc.md 2.3): the second of the two answers is left out.
 RECORDED = {
-    "handshake-bad-version": {}, "handshake-twice": {}, "members-filtered": {}, "auth-when-not-needed": {},
+    "handshake-bad-version": {}, "handshake-twice": {}, "members-filtered": {},
+    # Serf refuses a token that it does not need. We take it, so that clients can get their tokens first.
+    "auth-when-not-needed": {"change": lambda value: {**value, "Error": ""} if "Error" in value else value},
     "header-missing-seq-reuses-previous": {}, "stream-exists": {}, "stream-invalid": {}, "event-str-payload": {},
     "get-coordinate": {}, "respond-unknown": {}, "install-key-badb64": {}, "query-same-prefix": {},
     "no-handshake": {"ends": True}, "unsupported-command": {"ends": True}, "garbage": {"ends": True},

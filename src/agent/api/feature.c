@@ -122,7 +122,7 @@ static const struct br_http_route routes[] = {
      .handle = br_api_serve_file,
      .methods = BR_HTTP_GET | BR_HTTP_HEAD,
      .is_public = true},
-    {.path = "/v1/bruit/members", .handle = serve_members, .methods = BR_HTTP_GET},
+    {.path = "/v1/bruit/members", .handle = serve_members, .methods = BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
     {.path = "/v1/bruit/distances", .handle = br_api_serve_distances, .methods = BR_HTTP_GET},
     {.path = "/v1/bruit/doctor", .handle = br_api_serve_doctor, .methods = BR_HTTP_GET},
     COMMAND(BR_HTTP_GET, "why", WHY),
@@ -136,8 +136,8 @@ static const struct br_http_route routes[] = {
     COMMAND(BR_HTTP_PUT, "aggregate/*", PUBLISH),
     COMMAND(BR_HTTP_DELETE, "aggregate/*", WITHDRAW),
     COMMAND(BR_HTTP_GET, "top/*", TOP),
-    COMMAND(BR_HTTP_GET, "keys", KEYS),
-    COMMAND(BR_HTTP_GET, "key/*", KEY),
+    {"/v1/bruit/keys", serve_command, BR_HTTP_GET, .variant = KEYS, .rule = {BR_READ_KEY, "prefix"}},
+    {"/v1/bruit/key/*", serve_command, BR_HTTP_GET, .variant = KEY, .rule = {BR_READ_KEY, "key"}},
     {0},
 };
 

@@ -7,6 +7,7 @@
 
 #include "agent/core/gate.h"
 #include "agent/rpc/caller.h"
+#include "codec/addr.h"
 
 #include <stdlib.h>
 
@@ -151,7 +152,11 @@ void br_api_call(struct br_http_request *request, const struct br_api_command *c
     br_caller_init(&http->caller, &http_caller_ops, request->agent);
     br_list_init(&http->waiting);
     call.client = &http->caller;
+    struct bruit_addr peer = br_http_peer(request);
+    br_addr_format(&peer, http->caller.peer);
+    http->caller.token = br_http_token(request); /* the rule of the route has admitted it */
     const char *error = call.command->execute(&call);
+    http->caller.token = NULL; /* a reload may free it */
     if (!call.has_call)
         write_answer(http, error, &answer);
     br_blob_release(&answer);

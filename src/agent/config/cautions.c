@@ -59,7 +59,7 @@ void br_options_note_ineffective(struct br_options *options)
     static const char no_heartbeats[] =
         "SWIM has no heartbeats or generations. It needs -detector=heartbeat.";
     static const char no_https[] = "There is no -https-addr, and plain HTTP uses no certificates.";
-    static const char no_http[] = "There is no -http-addr or -https-addr. For the RPC, set -rpc-auth.";
+    static const char no_http[] = "There is no -http-addr or -https-addr. For the RPC, set -token-file.";
     static const char no_address[] = "There is no -http-addr or -https-addr.";
     static const char no_dns[] = "There is no -dns-addr.";
     const char *rule = heartbeat_setting(options, "rule");
@@ -94,8 +94,8 @@ void br_options_note_ineffective(struct br_options *options)
         {!has_http && options->http_token_file != NULL, "-http-token-file", no_http},
         {!has_http && options->http_writers.count > 0, "-http-writer", no_http},
         {is_own && !has_http && options->http_open, "-http-open", no_address},
-        {is_own && has_http && options->http_open && options->http_token_file != NULL, "-http-open",
-         "With -http-token-file, every client needs a token."},
+        {is_own && has_http && options->http_open && br_options_token_file(options) != NULL, "-http-open",
+         "With a token file, every client needs a token."},
         {!has_http && options->http_allow_hosts.count > 0, "-http-allow-host", no_address},
         {lacks_dns && options->recursors.count > 0, "-recursor", no_dns},
         {lacks_dns && options->alt_domain != NULL, "-alt-domain", no_dns},
@@ -115,6 +115,6 @@ void br_options_note_ineffective(struct br_options *options)
 
 bool br_options_is_rpc_open(const struct br_options *options)
 {
-    return options->rpc_use != BR_RPC_OFF && options->rpc_auth == NULL &&
+    return options->rpc_use != BR_RPC_OFF && !br_options_guards_rpc(options) &&
            !br_network_is_loopback(&options->rpc_bind);
 }

@@ -14,6 +14,11 @@ bool br_option_is_reloaded(const char *key)
                              "encrypt_key|decrypt_keys|auto_reload_config|check|checks|service|services");
 }
 
+bool br_options_reload_rpc_auth(const struct br_options *running, const struct br_options *fresh)
+{
+    return running->token_file != NULL || (running->rpc_auth != NULL && fresh->rpc_auth != NULL);
+}
+
 static bool is_same_text(const char *a, const char *b)
 {
     return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
@@ -47,6 +52,8 @@ void br_options_note_restarts(const struct br_options *running, const struct br_
         if (option->key == NULL || br_option_is_reloaded(option->key) ||
             offset == offsetof(struct br_options, ignored) ||
             is_same_value(option->flag.kind, (const char *)running + offset, (const char *)fresh + offset))
+            continue;
+        if (offset == offsetof(struct br_options, rpc_auth) && br_options_reload_rpc_auth(running, fresh))
             continue;
         (void)snprintf(sentence, sizeof sentence, "Warning: the new '%s' " BR_NEEDS_RESTART, option->key);
         note(context, sentence);

@@ -14,4 +14,10 @@ bool br_option_is_reloaded(const char *key);
 void br_options_note_restarts(const struct br_options *running, const struct br_options *fresh,
                               br_options_note_fn note, void *context);
 
+/*
+ * Whether a reload applies the fresh rpc_auth. It never changes whether RPC asks for a token: a file that is missing
+ * for a moment must not open the agent.
+ */
+bool br_options_reload_rpc_auth(const struct br_options *running, const struct br_options *fresh);
+
 #endif

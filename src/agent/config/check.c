@@ -435,13 +435,24 @@ static int choose_name(struct br_options *options, char *why)
     return 0;
 }
 
+const char *br_options_token_file(const struct br_options *options)
+{
+    bool has_http = options->http_addr != NULL || options->https_addr != NULL || options->http_socket != NULL;
+    return options->token_file != NULL ? options->token_file : has_http ? options->http_token_file : NULL;
+}
+
+bool br_options_guards_rpc(const struct br_options *options)
+{
+    return options->token_file != NULL || (options->rpc_auth != NULL && options->rpc_auth[0] != 0);
+}
+
 /* Without tokens, HTTP would give every local user the rights that rpc_auth withholds. */
 static bool is_rpc_auth_bypassed(const struct br_options *options)
 {
     bool has_http = (options->http_addr != NULL && options->http_addr[0] != 0) ||
                     (options->https_addr != NULL && options->https_addr[0] != 0);
     return options->rpc_auth != NULL && options->rpc_auth[0] != 0 && has_http &&
-           options->http_token_file == NULL;
+           br_options_token_file(options) == NULL;
 }
 
 int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX])
@@ -450,6 +461,10 @@ int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX])
     if (options->user_event_size_limit > BRUIT_USER_EVENT_SIZE_MAX)
         return REFUSE(&options->user_event_size_limit, BRUIT_EINVAL,
                       "user event size limit exceeds limit of %d bytes", BRUIT_USER_EVENT_SIZE_MAX);
+    if (options->token_file != NULL && options->http_token_file != NULL)
+        return REFUSE(options->http_token_file, BRUIT_EINVAL,
+                      "An agent has one token file: move the tokens of http_token_file into token_file, and "
+                      "remove http_token_file");
     if (is_rpc_auth_bypassed(options))
         return REFUSE(
             options->http_addr != NULL ? options->http_addr : options->https_addr, BRUIT_EINVAL,

@@ -13,7 +13,7 @@ static bool is_vital_key(const char *key)
 {
     return br_definitions_have_key(key) ||
            br_word_is_one_of(key, "encrypt|encrypt_key|decrypt_keys|keyring_file|rpc_auth|http_token_file|tls_mode|"
-                                  "tls_name");
+                                  "tls_name|token_file");
 }
 
 static bool is_our_key(const char *key)

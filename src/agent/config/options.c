@@ -100,15 +100,16 @@ static const struct br_option table[] = {
           "threshold=8000, which is phi 8, or rule=rounds with rounds=20."),
     FLAG("http-addr", BR_FLAG_TEXT, http_addr, "[addr]:port", NULL, "http_addr",
          "Serve Consul's discovery API, /metrics and the agent's web page here. \":8500\" listens on "
-         "loopback. Other hosts need -http-token-file or -http-open. May be repeated. Default: off."),
+         "loopback. Other hosts need -token-file or -http-open. May be repeated. Default: off."),
     FLAG("http-allow-host", BR_FLAG_LIST, http_allow_hosts, "name", NULL, "http_allow_hosts",
          "With -http-addr: a host name by which clients reach this agent, besides localhost and IP "
          "addresses; may be repeated."),
     FLAG("http-open", BR_FLAG_SWITCH, http_open, NULL, NULL, "http_open",
-         "Without -http-token-file, let every host read and write over HTTP, as Consul does. Scripts and the "
+         "Without a token file, let every host read and write over HTTP, as Consul does. Scripts and the "
          "keyring stay with loopback, and browsers need an address or -http-allow-host."),
     FLAG("http-token-file", BR_FLAG_TEXT, http_token_file, "path", NULL, "http_token_file",
-         "With -http-addr or -https-addr: a file with the tokens that allow reading and writing."),
+         "Like -token-file, but only HTTP asks for a token. RPC takes these tokens too, and asks for one only with "
+         "-rpc-auth."),
     FLAG("http-writer", BR_FLAG_LIST, http_writers, "network", NULL, "http_writers",
          "Refuse writes over HTTP from outside this network, such as 10.0.0.0/8, even with a token or on "
          "loopback; may be repeated. Default: no limit."),
@@ -119,7 +120,7 @@ static const struct br_option table[] = {
          "The certificate of -https-addr in PEM, followed by its chain. A reload reads it again."),
     FLAG("https-client-ca-file", BR_FLAG_TEXT, https_client_ca_file, "path", NULL, "https_client_ca_file",
          "Admit over HTTPS only clients with a certificate of the authorities in this PEM file. Without "
-         "-http-token-file they need no token."),
+         "a token file they need no token."),
     FLAG("https-key-file", BR_FLAG_TEXT, https_key_file, "path", NULL, "https_key_file",
          "The private key of -https-cert-file in PEM, without a passphrase."),
     FLAG("iface", BR_FLAG_TEXT, iface, "name", NULL, "interface",
@@ -188,7 +189,7 @@ static const struct br_option table[] = {
          "The address for \"bruit\" and other RPC clients. \":7373\" listens on all addresses. "
          "Default: 127.0.0.1:7373."),
     FLAG("rpc-auth", BR_FLAG_TEXT, rpc_auth, "token", NULL, "rpc_auth",
-         "The token that RPC clients must send."),
+         "A token for everything over RPC, which then asks for a token. Prefer -token-file."),
     FLAG("skip-leave-on-interrupt", BR_FLAG_SWITCH, skip_leave_on_interrupt, NULL, NULL,
          "skip_leave_on_interrupt", "Stop at once on SIGINT instead of leaving gracefully."),
     FLAG(
@@ -223,6 +224,10 @@ static const struct br_option table[] = {
     FLAG("tls-name", BR_FLAG_TEXT, tls_name, "pattern", NULL, "tls_name",
          "The DNS name or URI that the certificate of each member must have, such as {name}.prod.example, "
          "where {name} is the member's. Commas separate alternatives."),
+    FLAG("token-file", BR_FLAG_TEXT, token_file, "path", NULL, "token_file",
+         "Ask every client of RPC and HTTP for a token of this file. A line is \"write TOKEN\" or \"read TOKEN\", "
+         "and may go on with name=NAME and the scopes key:PREFIX, topic:PREFIX and service:NAME. A reload reads "
+         "the file again."),
     FLAG("topic-feeds", BR_FLAG_INT, topic_feeds, "count", "4096", "topic_feeds",
          "How many feeds this agent carries. Each publisher of each topic needs one."),
     FLAG("topic-keep", BR_FLAG_DURATION, topic_keep, "2m", "2m", "topic_keep",

@@ -73,6 +73,7 @@ struct br_options {
     enum bruit_tls_mode tls_step; /* set by br_options_read; a reload keeps that of the agent up to date */
 
     /* Service discovery. */
+    const char *token_file;
     const char *http_addr, *http_token_file, *dns_addr, *datacenter, *domain, *alt_domain;
     const char *https_addr, *https_cert_file, *https_key_file, *https_client_ca_file;
     bool http_open;
@@ -187,6 +188,12 @@ static inline bool br_options_is_encrypted(const struct br_options *options)
 {
     return options->key_size != 0 || options->tls_step == BRUIT_TLS_REQUIRE;
 }
+
+/* The token file that the agent reads, or NULL. That of -http-token-file counts only beside an HTTP listener. */
+const char *br_options_token_file(const struct br_options *options);
+
+/* Whether RPC clients need a token. */
+bool br_options_guards_rpc(const struct br_options *options);
 
 /* Encodes the tags into `meta`, unless a tags file provides them. Part of br_options_check_start. */
 int br_options_encode_tags(struct br_options *options, char why[BR_WHY_MAX]);

@@ -117,21 +117,27 @@ void br_consul_write_stats(const struct br_agent *agent, struct br_blob *out)
 #define WRITES (BR_HTTP_PUT | BR_HTTP_POST | BR_HTTP_DELETE)
 
 /* clang-format off */
-#define NAMED(allowed, name, handler, which, names) \
-    {.path = "/v1/" name, .handle = (handler), .methods = (allowed), .variant = (which), .names_stored = (names)}
-#define ROUTE(allowed, name, handler, which) NAMED(allowed, name, handler, which, NULL)
-#define LOCAL(allowed, path, handler, which) NAMED(allowed, path, handler, which, br_consul_names_local)
+#define RULED(needed, allowed, name, handler, which, names) \
+    {.path = "/v1/" name, .handle = (handler), .methods = (allowed), .variant = (which), .names_stored = (names), \
+     .rule.right = (needed)}
+#define NAMED(allowed, path, handler, which, names) RULED(BR_WRITE_ALL, allowed, path, handler, which, names)
+#define ROUTE(allowed, path, handler, which) NAMED(allowed, path, handler, which, NULL)
 #define GET(path, handler) ROUTE(BR_HTTP_GET, path, handler, 0)
 #define PUT(path, handler) ROUTE(BR_HTTP_PUT, path, handler, 0)
-#define VIEW(path, view) ROUTE(BR_HTTP_GET, path, br_consul_get_view, view)
-#define VIEW_OF(path, view) NAMED(BR_HTTP_GET, path, br_consul_get_view, view, br_consul_names_catalogued)
-#define CHANGE(path, change) LOCAL(BR_HTTP_PUT, path, br_consul_change_local, change)
+#define GET_FOR(needed, path, handler) RULED(needed, BR_HTTP_GET, path, handler, 0, NULL)
+#define VIEW(path, view) RULED(BR_READ_SERVICES, BR_HTTP_GET, path, br_consul_get_view, view, NULL)
+#define VIEW_OF(path, view) \
+    RULED(BR_READ_SERVICES, BR_HTTP_GET, path, br_consul_get_view, view, br_consul_names_catalogued)
+#define LOCAL(path, handler, which) RULED(BR_READ_SERVICES, BR_HTTP_GET, path, handler, which, br_consul_names_local)
+#define UPDATE(path, handler, which) \
+    RULED(BR_WRITE_SOME_SERVICE, BR_HTTP_PUT, path, handler, which, br_consul_names_local)
+#define CHANGE(path, change) UPDATE(path, br_consul_change_local, change)
 #define KEYRING(method, operation) \
     {"/v1/operator/keyring", br_consul_operate_keyring, method, .variant = (operation), .takes_any_type = true}
 #define REFUSE(path, lack) ROUTE(BR_HTTP_GET | WRITES, path, br_consul_refuse_route, lack)
 
 static const struct br_http_route routes[] = {
-    GET("catalog/datacenters", br_consul_get_datacenters),
+    GET_FOR(BR_ANY_TOKEN, "catalog/datacenters", br_consul_get_datacenters),
     VIEW("catalog/services", BR_VIEW_SERVICES),
     VIEW_OF("catalog/service/*", BR_VIEW_SERVICE),
     VIEW("catalog/nodes", BR_VIEW_NODES),
@@ -142,25 +148,25 @@ static const struct br_http_route routes[] = {
     VIEW_OF("health/node/*", BR_VIEW_HEALTH_NODE),
     VIEW("health/state/*", BR_VIEW_HEALTH_STATE),
 
-    GET("agent/self", br_consul_get_self),
-    GET("agent/version", br_consul_get_version),
+    GET_FOR(BR_ANY_TOKEN, "agent/self", br_consul_get_self),
+    GET_FOR(BR_ANY_TOKEN, "agent/version", br_consul_get_version),
     GET("agent/host", br_consul_get_host),
-    GET("agent/members", br_consul_get_members),
-    GET("agent/services", br_consul_get_local_services),
-    GET("agent/checks", br_consul_get_local_checks),
-    LOCAL(BR_HTTP_GET, "agent/service/*", br_consul_get_local_service, 0),
-    LOCAL(BR_HTTP_GET, "agent/health/service/id/*", br_consul_get_local_health, BR_LOOKUP_BY_ID),
-    LOCAL(BR_HTTP_GET, "agent/health/service/name/*", br_consul_get_local_health, BR_LOOKUP_BY_NAME),
+    GET_FOR(BR_ANY_TOKEN, "agent/members", br_consul_get_members),
+    GET_FOR(BR_READ_SERVICES, "agent/services", br_consul_get_local_services),
+    GET_FOR(BR_READ_SERVICES, "agent/checks", br_consul_get_local_checks),
+    LOCAL("agent/service/*", br_consul_get_local_service, 0),
+    LOCAL("agent/health/service/id/*", br_consul_get_local_health, BR_LOOKUP_BY_ID),
+    LOCAL("agent/health/service/name/*", br_consul_get_local_health, BR_LOOKUP_BY_NAME),
     CHANGE("agent/service/register", BR_REGISTER_SERVICE),
     CHANGE("agent/service/deregister/*", BR_DEREGISTER_SERVICE),
     CHANGE("agent/service/maintenance/*", BR_MAINTAIN_SERVICE),
-    CHANGE("agent/maintenance", BR_MAINTAIN_NODE),
+    ROUTE(BR_HTTP_PUT, "agent/maintenance", br_consul_change_local, BR_MAINTAIN_NODE),
     CHANGE("agent/check/register", BR_REGISTER_CHECK),
     CHANGE("agent/check/deregister/*", BR_DEREGISTER_CHECK),
-    LOCAL(BR_HTTP_PUT, "agent/check/pass/*", br_consul_report_check, BRUIT_HEALTH_PASSING),
-    LOCAL(BR_HTTP_PUT, "agent/check/warn/*", br_consul_report_check, BRUIT_HEALTH_WARNING),
-    LOCAL(BR_HTTP_PUT, "agent/check/fail/*", br_consul_report_check, BRUIT_HEALTH_CRITICAL),
-    LOCAL(BR_HTTP_PUT, "agent/check/update/*", br_consul_update_check, 0),
+    UPDATE("agent/check/pass/*", br_consul_report_check, BRUIT_HEALTH_PASSING),
+    UPDATE("agent/check/warn/*", br_consul_report_check, BRUIT_HEALTH_WARNING),
+    UPDATE("agent/check/fail/*", br_consul_report_check, BRUIT_HEALTH_CRITICAL),
+    UPDATE("agent/check/update/*", br_consul_update_check, 0),
 
     PUT("agent/join/*", br_consul_join),
     NAMED(BR_HTTP_PUT, "agent/force-leave/*", br_consul_force_leave, 0, br_consul_names_member),
@@ -174,18 +180,18 @@ static const struct br_http_route routes[] = {
     PUT("event/fire/*", br_consul_fire_event),
     GET("event/list", br_consul_list_events),
 
-    GET("kv/*", br_consul_get_kv),
-    ROUTE(BR_HTTP_PUT | BR_HTTP_DELETE, "kv/*", br_consul_write_kv, 0),
+    GET_FOR(BR_READ_KEY, "kv/*", br_consul_get_kv),
+    RULED(BR_WRITE_KEY, BR_HTTP_PUT | BR_HTTP_DELETE, "kv/*", br_consul_write_kv, 0, NULL),
 
-    GET("status/leader", br_consul_get_leader),
-    GET("status/peers", br_consul_get_peers),
+    GET_FOR(BR_ANY_TOKEN, "status/leader", br_consul_get_leader),
+    GET_FOR(BR_ANY_TOKEN, "status/peers", br_consul_get_peers),
     GET("coordinate/nodes", br_consul_get_coordinates),
     NAMED(BR_HTTP_GET, "coordinate/node/*", br_consul_get_coordinates, BR_COORDINATES_OF_NODE, br_consul_names_member),
     GET("coordinate/datacenters", br_consul_get_datacenter_coordinates),
     VIEW("catalog/connect/*", BR_VIEW_EMPTY),
     VIEW("health/connect/*", BR_VIEW_EMPTY),
-    VIEW("session/list", BR_VIEW_EMPTY),
-    VIEW("query", BR_VIEW_EMPTY),
+    ROUTE(BR_HTTP_GET, "session/list", br_consul_get_view, BR_VIEW_EMPTY),
+    ROUTE(BR_HTTP_GET, "query", br_consul_get_view, BR_VIEW_EMPTY),
 
     REFUSE("session/*", BR_LACKS_LOCKS),
     REFUSE("txn", BR_LACKS_TRANSACTIONS),

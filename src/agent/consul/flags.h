@@ -6,6 +6,7 @@
 #ifndef BR_AGENT_CONSUL_FLAGS_H
 #define BR_AGENT_CONSUL_FLAGS_H
 
+#include "agent/access/tokens.h"
 #include "agent/consul/value.h"
 #include "text/blob.h"
 
@@ -14,7 +15,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define BR_KV_FLAGS_PREFIX ".consul-flags/"
+#define BR_KV_FLAGS_PREFIX BR_RESERVED_KEY_PREFIX
 #define BR_KV_FLAGS_PREFIX_SIZE (sizeof BR_KV_FLAGS_PREFIX - 1)
 #define BR_KV_FLAGS_TEXT_MAX 64
 

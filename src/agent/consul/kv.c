@@ -9,6 +9,7 @@
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
 #include "agent/http/target.h"
+#include "codec/addr.h"
 #include "module/kv_hidden.h"
 
 #include <inttypes.h>
@@ -413,6 +414,15 @@ static bool read_write_params(struct br_http_request *request, uint64_t *flags)
     return false;
 }
 
+static void log_recursive_delete(struct br_http_request *request)
+{
+    char peer[BRUIT_ADDR_TEXT_MAX];
+    struct bruit_addr addr = br_http_peer(request);
+    br_addr_format(&addr, peer);
+    BR_LOG(request->agent, INFO, "Deleting all keys under '%s', by %s from %s",
+           BR_ESCAPED(br_bytes_string(request->rest)), br_http_token(request)->label, peer);
+}
+
 void br_consul_write_kv(struct br_http_request *request)
 {
     struct br_consul *consul = request->state;
@@ -435,6 +445,8 @@ void br_consul_write_kv(struct br_http_request *request)
     ((struct kv_write *)request->context)->may_miss =
         request->method == BR_HTTP_DELETE && br_kv_is_too_small(request->agent->engine) &&
         (is_recursive || !br_kv_is_deletable(request->agent->engine, br_bytes_string(request->rest)));
+    if (is_recursive)
+        log_recursive_delete(request);
     br_json_bool(&request->json, NULL, true);
     br_http_suspend(request, &consul->kv_writes, 0, NULL); /* the module has the timeout */
     if (request->method == BR_HTTP_PUT)

@@ -2,6 +2,7 @@
 #include "agent/consul/consul.h"
 
 #include "agent/config/why.h"
+#include "agent/service/scopes.h"
 #include "base/siphash.h"
 
 #include <inttypes.h>
@@ -242,6 +243,18 @@ static int apply_change(struct br_http_request *request, bool replaces_checks, c
     }
 }
 
+static bool allows_change(const struct br_http_request *request, char why[BR_WHY_MAX])
+{
+    const struct br_local *local = local_of(request);
+    const struct br_token *token = br_http_token(request);
+    switch (request->route->variant) {
+    case BR_REGISTER_SERVICE: return br_local_allows_definitions(local, token, "service", request->body, why);
+    case BR_REGISTER_CHECK: return br_local_allows_definitions(local, token, "check", request->body, why);
+    case BR_DEREGISTER_CHECK: return br_local_allows_check(local, token, request->rest, why);
+    default: return br_local_allows_service(local, token, request->rest, why);
+    }
+}
+
 static bool registers_script(const struct br_http_request *request)
 {
     unsigned change = request->route->variant;
@@ -258,6 +271,10 @@ void br_consul_change_local(struct br_http_request *request)
     if (!br_consul_check_scope(request) ||
         !br_consul_read_flag(request, "replace-existing-checks", &replaces_checks))
         return;
+    if (!allows_change(request, why)) {
+        br_http_deny(request, why);
+        return;
+    }
     if (!br_http_is_trusted(request) && registers_script(request)) {
         br_http_fail(request, 403, BR_HTTP_UNTRUSTED, "a check that runs a program");
         return;
@@ -279,19 +296,29 @@ void br_consul_change_local(struct br_http_request *request)
     br_http_suspend(request, &consul->local_writes, BR_CONSUL_DISK_TIMEOUT, on_save_timeout);
 }
 
+/* Returns false after it has answered with an error. */
+static bool admit_report(struct br_http_request *request)
+{
+    char why[BR_WHY_MAX];
+    if (br_local_allows_check(local_of(request), br_http_token(request), request->rest, why))
+        return br_consul_check_scope(request);
+    br_http_deny(request, why);
+    return false;
+}
+
 void br_consul_report_check(struct br_http_request *request)
 {
     char why[BR_WHY_MAX];
     enum bruit_health health = (enum bruit_health)request->route->variant;
     const char *note = br_http_param(request, "note");
-    if (br_consul_check_scope(request))
+    if (admit_report(request))
         answer_with_error(request, br_local_report(local_of(request), request->rest, health, note, why), why);
 }
 
 void br_consul_update_check(struct br_http_request *request)
 {
     char why[BR_WHY_MAX];
-    if (br_consul_check_scope(request))
+    if (admit_report(request))
         answer_with_error(request, br_local_report_body(local_of(request), request->rest, request->body, why),
                           why);
 }

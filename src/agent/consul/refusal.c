@@ -36,7 +36,7 @@ static const struct {
          "prepared queries. Use /v1/health/service/NAME with ?passing, ?near and ?filter"},
     [BR_LACKS_MESH] = {"mesh",
                        "service mesh. Use /v1/health/service/NAME, and connect to the instances directly"},
-    [BR_LACKS_ACLS] = {"acls", "ACLs. Use -http-token-file for read and write tokens"},
+    [BR_LACKS_ACLS] = {"acls", "ACLs. Use -token-file for tokens with scopes"},
     [BR_LACKS_SERVERS] = {"servers",
                           "servers to operate or back up. Use `bruit doctor`, `bruit keys` and -data-dir"},
     [BR_LACKS_FEDERATION] = {"federation",

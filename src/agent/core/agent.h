@@ -73,6 +73,7 @@ struct br_agent {
     struct br_options options;
     struct br_log log;
     struct br_syslog syslog;
+    struct br_access access;
     uv_loop_t loop;
     struct br_disk disk;
     uv_timer_t store_timer; /* limits the wait for the last batches */
@@ -142,6 +143,12 @@ void br_agent_ensure_timer(struct br_agent *agent, uv_timer_t *timer, uv_timer_c
 
 /* Watches a signal with a handle that the core closes likewise. Returns 0 or BRUIT_EIO. */
 int br_agent_watch_signal(struct br_agent *agent, uv_signal_t *handle, uv_signal_cb callback, int number);
+
+/* Reads the token file of `options`, which must have one, on any thread. Returns 0, or an error with a sentence. */
+int br_agent_read_tokens(struct br_tokens *tokens, const struct br_options *options, char why[BR_WHY_MAX]);
+
+/* Warns if the agent's tokens have scopes that any RPC client can go around. */
+void br_agent_warn_of_idle_scopes(struct br_agent *agent);
 
 /* A `reload` hook reports that its feature keeps the old settings. The log and the clients get the sentence. */
 void br_reload_fail(struct br_agent *agent, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -91,6 +91,31 @@ static bool create_engine(struct br_agent *agent)
     return true;
 }
 
+int br_agent_read_tokens(struct br_tokens *tokens, const struct br_options *options, char why[BR_WHY_MAX])
+{
+    bool is_for_http = options->token_file == NULL;
+    BR_ASSERT(br_options_token_file(options) != NULL);
+    return br_tokens_read(tokens, br_options_token_file(options), !is_for_http,
+                          is_for_http ? "-http-token-file" : "-token-file", why);
+}
+
+void br_agent_warn_of_idle_scopes(struct br_agent *agent)
+{
+    if (agent->access.tokens.has_scopes && agent->options.rpc_use != BR_RPC_OFF &&
+        !br_options_guards_rpc(&agent->options))
+        BR_LOG(agent, WARN,
+               "Tokens have scopes, but an RPC client without a token may do everything: write token_file in the "
+               "place of http_token_file, and restart");
+}
+
+static int load_tokens(struct br_agent *agent)
+{
+    agent->access.log = &agent->log;
+    if (br_options_token_file(&agent->options) == NULL)
+        return 0;
+    return br_agent_read_tokens(&agent->access.tokens, &agent->options, agent->why);
+}
+
 static bool open_features(struct br_agent *agent)
 {
     for (const struct br_feature *const *each = agent->features; *each != NULL; each++)
@@ -110,6 +135,8 @@ static int start_rpc_server(struct br_agent *agent)
         agent->options.rpc_bind = (struct bruit_addr){.size = 0};
     rpc.bind = agent->options.rpc_bind;
     rpc.auth = agent->options.rpc_auth;
+    rpc.access = &agent->access;
+    rpc.needs_token = br_options_guards_rpc(&agent->options);
     for (size_t i = 0; i < agent->feature_count; i++) {
         struct br_rpc_group group = {agent->features[i]->commands, agent->feature_states[i]};
         BR_ASSERT(rpc.table.count < BR_RPC_GROUPS_MAX);
@@ -177,7 +204,8 @@ void br_agent_start(struct br_agent *agent, const struct br_feature *const *feat
     if (!check_step(agent, allocate_feature_states(agent), NULL) ||
         !check_step(agent, load_saved_files(agent), "Failed to setup the Bruit agent: ") ||
         !check_step(agent, br_options_check_start(&agent->options, agent->why), NULL) ||
-        !create_engine(agent) || !open_features(agent) ||
+        !check_step(agent, load_tokens(agent), "Error reading the tokens: ") || !create_engine(agent) ||
+        !open_features(agent) ||
         !check_step(agent, start_rpc_server(agent), "Error starting RPC listener: ")) {
         br_agent_stop(agent, 1);
         return;
@@ -185,5 +213,6 @@ void br_agent_start(struct br_agent *agent, const struct br_feature *const *feat
     print_banner(agent);
     if (br_options_is_rpc_open(&agent->options))
         BR_LOG(agent, WARN, BR_OPEN_RPC_WARNING, agent->options.rpc_addr);
+    br_agent_warn_of_idle_scopes(agent);
     BR_CALL_FEATURES(agent, start, agent);
 }

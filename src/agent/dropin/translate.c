@@ -374,7 +374,7 @@ static void translate_rpc(struct translation *t)
         return;
     bool is_http_open =
         options->http_addr != NULL && options->http_token_file == NULL && options->http_writers.count == 0;
-    options->rpc_use = is_http_open || options->rpc_auth != NULL ? BR_RPC_ANY_PORT : BR_RPC_OFF;
+    options->rpc_use = is_http_open || br_options_guards_rpc(options) ? BR_RPC_ANY_PORT : BR_RPC_OFF;
 }
 
 /* ------------------------------------------------------------------ storage, keys and the log */

@@ -226,10 +226,10 @@ static const char *execute_stop(struct br_request *request)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"stream", execute_stream, BR_RPC_BODY(stream_fields)},
+    {"stream", execute_stream, BR_RPC_BODY(stream_fields), .rule = {.right = BR_READ_ALL}},
     {"respond", execute_respond, BR_RPC_BODY(respond_fields)},
-    {"monitor", execute_monitor, BR_RPC_BODY(monitor_fields)},
-    {"stop", execute_stop, BR_RPC_BODY(stop_fields)},
+    {"monitor", execute_monitor, BR_RPC_BODY(monitor_fields), .rule = {.right = BR_READ_ALL}},
+    {"stop", execute_stop, BR_RPC_BODY(stop_fields), .rule = {.right = BR_ANY_TOKEN}},
     {0},
 };
 

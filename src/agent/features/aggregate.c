@@ -302,12 +302,12 @@ static int open_aggregates(struct br_agent *agent)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"agg-ask", execute_agg_ask, BR_RPC_BODY(fields)},
-    {"agg-checksum", execute_agg_checksum, BR_RPC_NO_BODY},
-    {"agg-list", execute_agg_list, BR_RPC_BODY(fields)},
+    {"agg-ask", execute_agg_ask, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}},
+    {"agg-checksum", execute_agg_checksum, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
+    {"agg-list", execute_agg_list, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}},
     {"agg-publish", execute_agg_publish, BR_RPC_BODY(fields)},
-    {"agg-size", execute_agg_size, BR_RPC_NO_BODY},
-    {"agg-top", execute_agg_top, BR_RPC_BODY(fields)},
+    {"agg-size", execute_agg_size, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
+    {"agg-top", execute_agg_top, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}},
     {"agg-withdraw", execute_agg_withdraw, BR_RPC_BODY(fields)},
     {0},
 };

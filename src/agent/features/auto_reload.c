@@ -189,8 +189,7 @@ static void poll_files_of(struct br_agent *agent, const struct br_options *optio
         poll_path(agent, options, path, json_is_true(exists));
     }
     /* These two paths never change, and the start has needed the files. Only the agent writes Consul's keyring. */
-    if (br_agent_http(agent) != NULL)
-        poll_path(agent, options, agent->options.http_token_file, true);
+    poll_path(agent, options, br_options_token_file(&agent->options), true);
     if (agent->options.consul == NULL)
         poll_path(agent, options, agent->options.keyring_file, true);
 }

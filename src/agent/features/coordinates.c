@@ -31,6 +31,6 @@ static const char *execute_get_coordinate(struct br_request *request)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"get-coordinate", execute_get_coordinate, BR_RPC_BODY(fields)}, {0}};
+    {"get-coordinate", execute_get_coordinate, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}}, {0}};
 
 const struct br_feature br_feature_coordinates = {.module = &bruit_coord_module, .commands = commands};

@@ -144,10 +144,10 @@ static void save_raised_generation(struct br_agent *agent, const struct bruit_ev
 }
 
 static const struct br_rpc_command commands[] = {
-    {"heartbeat", execute_heartbeat, BR_RPC_NO_BODY},
+    {"heartbeat", execute_heartbeat, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
     {"heartbeat-delete", execute_heartbeat_delete, BR_RPC_BODY(fields)},
     {"heartbeat-set", execute_heartbeat_set, BR_RPC_BODY(fields)},
-    {"heartbeat-state", execute_heartbeat_state, BR_RPC_BODY(fields)},
+    {"heartbeat-state", execute_heartbeat_state, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}},
     {0},
 };
 

@@ -194,6 +194,7 @@ static const char *execute_key_command(struct br_request *request)
     const char *error = request->why;
     BR_ASSERT(row < sizeof kinds / sizeof kinds[0]);
     BR_LOG(request->agent, INFO, "Initiating %s", labels[row]);
+    BR_LOG(request->agent, INFO, "The %s is ordered by %s", labels[row], BR_REQUEST_WHO(request));
     if (args->key.size > KEY_TEXT_MAX)
         return "query exceeds limit of 1024 bytes";
     if (args->key.size > 0)

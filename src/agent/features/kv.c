@@ -4,6 +4,7 @@
 #include "agent/consul/flag_records.h"
 #include "agent/consul/flags.h"
 #include "agent/core/gate.h"
+#include "agent/rpc/caller.h"
 #include "agent/service/feature.h"
 #include "agent/service/local.h"
 #include "module/kv_hidden.h"
@@ -323,6 +324,19 @@ static void answer_or_await_write(struct br_request *request, const uint32_t *aw
         call->value = br_kv_shown_version(engine, args->key);
 }
 
+/*
+ * RPC has no recursive delete: "bruit restore -prune" and scripts send one for each key. The server logs their number
+ * when the connection ends. One that stays open is logged at 100 keys, at 1,000 and so on.
+ */
+static void count_delete(struct br_request *request)
+{
+    uint64_t count = ++request->client->deleted_keys;
+    while (count > 100 && count % 10 == 0)
+        count /= 10;
+    if (count == 100)
+        br_caller_log_deletes(request->client, &request->agent->log);
+}
+
 /* `kv-put` and `kv-delete`: write. If a disk or other members must confirm it, finish_write() answers later. */
 static const char *execute_kv_write(struct br_request *request)
 {
@@ -334,6 +348,9 @@ static const char *execute_kv_write(struct br_request *request)
     bruit_time now = br_agent_now(request->agent);
     bool has_flags = !is_delete && args->flags != 0;
     uint32_t id = 0, flags_id = 0;
+    if ((lifetime == BRUIT_KV_OWNED || args->how.owner.size > 0) &&
+        !br_token_allows_part(br_request_token(request), "an owner", request->why))
+        return br_request_deny(request, &request->agent->access);
     if (has_flags && args->key.size > BRUIT_KV_KEY_MAX - BR_KV_FLAGS_PREFIX_SIZE)
         return br_request_error(request, "a key with flags has at most %zu bytes",
                                 BRUIT_KV_KEY_MAX - BR_KV_FLAGS_PREFIX_SIZE);
@@ -367,6 +384,8 @@ static const char *execute_kv_write(struct br_request *request)
                           : bruit_kv_put(engine, args->key, args->value, &args->how, awaited, now);
     if (error != 0)
         return explain_refused_write(request, is_delete, error);
+    if (is_delete)
+        count_delete(request);
     if (!has_flags || mode == BRUIT_KV_SEEN) /* otherwise the new record replaces them */
         br_flag_records_drop(engine, args->key, &records, now);
     if (has_flags)
@@ -595,13 +614,16 @@ static int open_kv(struct br_agent *agent)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"kv-delete", execute_kv_write, BR_RPC_BODY(write_fields), .cancel = cancel_write, .is_batched = true},
-    {"kv-get", execute_kv_get, BR_RPC_BODY(get_fields)},
-    {"kv-list", execute_kv_list, BR_RPC_BODY(list_fields)},
-    {"kv-put", execute_kv_write, BR_RPC_BODY(write_fields), .cancel = cancel_write, .is_batched = true,
+    {"kv-delete", execute_kv_write, BR_RPC_BODY(write_fields),
+     .rule = {BR_WRITE_KEY, "Key"}, .cancel = cancel_write, .is_batched = true},
+    {"kv-get", execute_kv_get, BR_RPC_BODY(get_fields), .rule = {BR_READ_KEY, "Key"}},
+    {"kv-list", execute_kv_list, BR_RPC_BODY(list_fields), .rule = {BR_READ_KEY, "Prefix"}},
+    {"kv-put", execute_kv_write, BR_RPC_BODY(write_fields),
+     .rule = {BR_WRITE_KEY, "Key"}, .cancel = cancel_write, .is_batched = true,
      .body_max = BRUIT_KV_LARGE_VALUE_MAX},
-    {"kv-stat", execute_kv_stat, BR_RPC_NO_BODY},
-    {"kv-watch", execute_kv_watch, BR_RPC_BODY(watch_fields), .resume = send_watched_changes},
+    {"kv-stat", execute_kv_stat, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
+    {"kv-watch", execute_kv_watch, BR_RPC_BODY(watch_fields),
+     .rule = {BR_READ_KEY, "Prefix"}, .resume = send_watched_changes},
     {0},
 };
 

@@ -24,6 +24,7 @@ static const char *execute_force_leave(struct br_request *request)
     uint32_t id;
     BR_LOG(agent, INFO, "Force leaving node%s: %s", args->prune ? " (with prune)" : "",
            BR_ESCAPED(args->node));
+    BR_LOG(agent, INFO, "The removal of %s is ordered by %s", BR_ESCAPED(args->node), BR_REQUEST_WHO(request));
     int error = bruit_force_leave(agent->engine, args->node, args->prune, &id, br_agent_now(agent));
     if (error != 0)
         return br_agent_strerror(error);

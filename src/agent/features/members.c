@@ -134,8 +134,8 @@ static int configure_status(struct br_agent *agent)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"members", execute_members, BR_RPC_NO_BODY},
-    {"members-filtered", execute_members_filtered, BR_RPC_BODY(filter_fields)},
+    {"members", execute_members, BR_RPC_NO_BODY, .rule = {.right = BR_ANY_TOKEN}},
+    {"members-filtered", execute_members_filtered, BR_RPC_BODY(filter_fields), .rule = {.right = BR_ANY_TOKEN}},
     {0},
 };
 

@@ -92,8 +92,8 @@ static int configure_ownership(struct br_agent *agent)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"owner", execute_owner, BR_RPC_BODY(fields)},
-    {"owner-shares", execute_owner_shares, BR_RPC_NO_BODY},
+    {"owner", execute_owner, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}},
+    {"owner-shares", execute_owner_shares, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
     {0},
 };
 

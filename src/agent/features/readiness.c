@@ -207,7 +207,8 @@ static void serve_readiness(struct br_http_request *request)
         br_json_text(&request->json, "Why", why_unready(request->agent, why));
 }
 
-static const struct br_rpc_command commands[] = {{"readiness", execute_readiness, BR_RPC_NO_BODY}, {0}};
+static const struct br_rpc_command commands[] = {
+    {"readiness", execute_readiness, BR_RPC_NO_BODY, .rule = {.right = BR_ANY_TOKEN}}, {0}};
 
 /* Probes have no token. */
 static const struct br_http_route routes[] = {

@@ -46,7 +46,7 @@ struct br_reload_attempt {
     struct br_options fresh;
     bool has_options; /* `fresh` is whole, though it may be invalid */
     struct br_https_paths *https; /* those of `struct br_reload`, or NULL without HTTPS */
-    struct br_blob tokens;
+    struct br_tokens tokens;
     bool has_tokens;
     struct br_tls *tls; /* or NULL, with the reason in `tls_why` unless the files no longer ask for HTTPS */
     char tls_why[BR_WHY_MAX];
@@ -132,7 +132,7 @@ static void read_fresh_options(void *context)
     const struct br_agent *agent = attempt->agent;
     char *why = attempt->why, tokens_why[BR_WHY_MAX];
     attempt->has_tokens = attempt->token_file != NULL &&
-                          br_read_http_tokens(attempt->token_file, &attempt->tokens, tokens_why) == 0;
+                          br_agent_read_tokens(&attempt->tokens, &agent->options, tokens_why) == 0;
     attempt->has_options = agent->parse_options(&attempt->fresh, agent->argc, agent->argv, why) == BR_FLAGS_OK &&
                            br_options_read(&attempt->fresh, keep_warning, attempt, why) == 0;
     attempt->has_keys = has_tried_keys(attempt) && br_keyring_read(attempt->keyring_file, &attempt->fresh,
@@ -143,7 +143,8 @@ static void read_fresh_options(void *context)
     if (!attempt->has_options)
         return;
     if (attempt->token_file != NULL && !attempt->has_tokens)
-        (void)br_why(why, BRUIT_EINVAL, "Keeping the old HTTP tokens: %s", tokens_why);
+        (void)br_why(why, BRUIT_EINVAL, "Keeping %s: %s",
+                     agent->options.token_file != NULL ? "the old tokens" : "the old HTTP tokens", tokens_why);
     else
         why[0] = 0;
 }
@@ -251,15 +252,16 @@ static void append_parts(struct br_reload *reload, const char *first, const char
 /* Names what still is as before the reload. A reason might quote a secret, so only the log has it. */
 static void describe_failure(struct br_reload *reload, const struct br_reload_attempt *attempt, bool is_valid)
 {
+    const char *tokens = attempt->agent->options.token_file != NULL ? "the tokens" : "the HTTP tokens";
     char restarts[sizeof attempt->restart_keys + 40] = "";
     if (attempt->restart_keys[0] != 0)
         (void)snprintf(restarts, sizeof restarts, "settings that need a restart (%s)", attempt->restart_keys + 1);
-    const char *parts[] = {attempt->token_file != NULL && !attempt->has_tokens ? "the HTTP tokens" : NULL,
+    const char *parts[] = {attempt->token_file != NULL && !attempt->has_tokens ? tokens : NULL,
                            attempt->tls_why[0] != 0 ? "the HTTPS certificate" : NULL,
                            attempt->trust_why[0] != 0 && !attempt->awaits_trust_files ? "TLS between members" : NULL,
                            attempt->keeps_keys ? "the gossip keys" : NULL,
                            attempt->keeps_settings ? "some settings" : restarts[0] != 0 ? restarts : NULL};
-    const char *applied[] = {attempt->has_tokens ? "the HTTP tokens" : NULL,
+    const char *applied[] = {attempt->has_tokens ? tokens : NULL,
                              attempt->has_set_certificate ? "the HTTPS certificate" : NULL,
                              attempt->trust.settings.mode != BRUIT_TLS_OFF && attempt->trust_why[0] == 0
                                  ? "TLS between members"
@@ -273,10 +275,28 @@ static void describe_failure(struct br_reload *reload, const struct br_reload_at
         append_parts(reload, " except ", applied, sizeof applied / sizeof applied[0]);
 }
 
+/* The old tokens move into the attempt, and stay there until the servers have judged their clients again. */
+static void apply_fresh_tokens(struct br_agent *agent, struct br_reload_attempt *attempt)
+{
+    struct br_blob auth = BR_BLOB_EMPTY;
+    bool has_auth = attempt->has_options && br_options_reload_rpc_auth(&agent->options, &attempt->fresh);
+    if (has_auth && attempt->fresh.rpc_auth != NULL)
+        br_blob_text(&auth, attempt->fresh.rpc_auth);
+    if (auth.failed)
+        BR_LOG(agent, ERROR, "Keeping the old rpc_auth: out of memory");
+    if (attempt->has_tokens) {
+        struct br_tokens old = agent->access.tokens;
+        agent->access.tokens = attempt->tokens;
+        attempt->tokens = old;
+        br_agent_warn_of_idle_scopes(agent);
+    }
+    br_rpc_review_clients(agent->rpc, has_auth && !auth.failed ? &auth : NULL);
+    if (br_agent_http(agent) != NULL)
+        br_http_review_requests(br_agent_http(agent));
+}
+
 static void apply_fresh_secrets(struct br_agent *agent, struct br_reload_attempt *attempt)
 {
-    if (attempt->has_tokens)
-        br_http_set_tokens(br_agent_http(agent), &attempt->tokens);
     apply_fresh_certificate(agent, attempt);
     attempt->keeps_keys =
         has_tried_keys(attempt) &&
@@ -313,10 +333,12 @@ static void on_options_read(void *context)
     }
     describe_failure(reload, attempt, is_valid);
     answer_clients(reload, attempt);
+    if (agent->state < BR_AGENT_STOPPED) /* only now, so that a client hears of the reload that removes its token */
+        apply_fresh_tokens(agent, attempt);
     br_systemd_reloaded(agent);
     reload->attempt = NULL;
     br_options_release(&attempt->fresh);
-    br_blob_release(&attempt->tokens);
+    br_tokens_release(&attempt->tokens);
     br_tls_release(attempt->tls);
     br_trust_files_release(&attempt->trust);
     br_blob_release(&attempt->warnings);
@@ -404,7 +426,7 @@ static void start_attempt(struct br_agent *agent)
         return;
     }
     attempt->agent = agent;
-    attempt->token_file = br_agent_http(agent) != NULL ? agent->options.http_token_file : NULL;
+    attempt->token_file = br_options_token_file(&agent->options);
     attempt->keyring_file = agent->options.keyring_file;
     if (br_trust_settings_of(agent) != NULL)
         attempt->trust.settings = *br_trust_settings_of(agent);

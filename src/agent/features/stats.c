@@ -203,6 +203,7 @@ static const char *execute_stats(struct br_request *request)
     return NULL;
 }
 
-static const struct br_rpc_command commands[] = {{"stats", execute_stats, BR_RPC_NO_BODY}, {0}};
+static const struct br_rpc_command commands[] = {
+    {"stats", execute_stats, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}}, {0}};
 
 const struct br_feature br_feature_stats = {.commands = commands, .reload = reload_ineffective_settings};

@@ -118,6 +118,7 @@ static const char *execute_why(struct br_request *request)
     return NULL;
 }
 
-static const struct br_rpc_command commands[] = {{"why", execute_why, BR_RPC_BODY(fields)}, {0}};
+static const struct br_rpc_command commands[] = {
+    {"why", execute_why, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}}, {0}};
 
 const struct br_feature br_feature_why = {.commands = commands};

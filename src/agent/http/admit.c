@@ -72,6 +72,13 @@ static unsigned find_route(struct br_http_connection *connection, unsigned metho
     return methods;
 }
 
+/* The key or topic of a request, as its handler will read it. */
+static const char *name_for_rule(const struct br_http_request *request)
+{
+    const char *param = request->route->rule.name;
+    return request->rest[0] != 0 || param == NULL ? request->rest : br_http_param(request, param);
+}
+
 static struct br_http_attempt describe_attempt(const struct br_http_connection *connection)
 {
     const struct br_http_request *request = &connection->request;
@@ -83,6 +90,8 @@ static struct br_http_attempt describe_attempt(const struct br_http_connection *
         .method = request->route != NULL ? request->method : 0,
         .is_public = request->route != NULL && request->route->is_public,
         .takes_any_type = request->route != NULL && request->route->takes_any_type,
+        .right = request->route != NULL ? request->route->rule.right : BR_WRITE_ALL,
+        .name = request->route != NULL ? name_for_rule(request) : NULL,
         .host = br_http_header(request, "Host"),
         .origin = br_http_header(request, "Origin"),
         .fetch_site = br_http_header(request, "Sec-Fetch-Site"),
@@ -254,6 +263,8 @@ bool br_http_admit(struct br_http_connection *connection, const char *method, co
         br_http_add_header(request, "Retry-After", "1");
         br_http_fail(request, 429, "Too many requests: one address may make %d reads or %d writes a second",
                      BR_HTTP_RATE, BR_HTTP_RATE / BR_HTTP_WRITE_COST);
+    } else if (refusal.lacks_right) {
+        br_http_deny(request, refusal.reason);
     } else if (refusal.status != 0) {
         br_http_fail(request, refusal.status, "%s", refusal.reason);
     } else if (br_http_has_unclean_path(request) && (of_path == NULL || !ends_in_literal_name(request, of_path))) {
@@ -295,6 +306,27 @@ struct bruit_addr br_http_peer(const struct br_http_request *request)
     return br_addr_unmapped(&BR_HTTP_CONNECTION_OF(request)->peer);
 }
 
+const struct br_token *br_http_token(const struct br_http_request *request)
+{
+    const struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    if (connection->http == NULL) /* the agent asks itself */
+        return &br_token_unasked;
+    struct br_http_attempt attempt = describe_attempt(connection);
+    const struct br_token *token = br_http_guard_token(&connection->http->guard, &attempt);
+    BR_ASSERT(token != NULL); /* a reload ends the requests of a removed token */
+    return token;
+}
+
+void br_http_deny(struct br_http_request *request, const char *why)
+{
+    char route[80], peer[BRUIT_ADDR_TEXT_MAX];
+    struct bruit_addr addr = br_http_peer(request);
+    br_addr_format(&addr, peer);
+    (void)snprintf(route, sizeof route, "%s %s", method_names[__builtin_ctz(request->method)], request->route->path);
+    br_access_log_refusal(BR_HTTP_CONNECTION_OF(request)->http->options.access, route, peer, why);
+    br_http_fail(request, 403, "%s", why);
+}
+
 bool br_http_is_trusted(const struct br_http_request *request)
 {
     const struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
@@ -314,7 +346,7 @@ struct br_http_refusal br_http_readmit(struct br_http_connection *connection)
 {
     if (connection->state != BR_HTTP_RECEIVING && connection->state != BR_HTTP_WAITING &&
         connection->state != BR_HTTP_STREAMING)
-        return (struct br_http_refusal){0, NULL};
+        return (struct br_http_refusal){.status = 0};
     struct br_http_attempt attempt = describe_attempt(connection);
     return br_http_guard_check(&connection->http->guard, &attempt);
 }

@@ -309,7 +309,8 @@ static bool is_waiting_write(const struct br_http_connection *connection)
 void br_http_cancel_at_end(struct br_http_connection *connection)
 {
     static const struct br_http_refusal unconfirmed = {
-        500, "The agent is shutting down, and cannot confirm this request: it may have taken effect"};
+        .status = 500,
+        .reason = "The agent is shutting down, and cannot confirm this request: it may have taken effect"};
     br_http_cancel(connection, is_waiting_write(connection) ? unconfirmed : BR_HTTP_SHUTDOWN);
 }
 

@@ -20,7 +20,7 @@
 /* Go's clients close idle connections after 90 s. If the server closed first, a request could cross the close. */
 #define BR_HTTP_IDLE_SECONDS 120u
 
-#define BR_HTTP_SHUTDOWN ((struct br_http_refusal){503, "The agent is shutting down"})
+#define BR_HTTP_SHUTDOWN ((struct br_http_refusal){.status = 503, .reason = "The agent is shutting down"})
 
 /* The number of reasons for which a TLS handshake fails; handshake.c has them. */
 #define BR_HTTP_HANDSHAKE_FAULTS 12

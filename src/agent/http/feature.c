@@ -1,8 +1,7 @@
-/* -http-addr and -https-addr: serves the routes of all features, and reads -http-token-file. */
+/* -http-addr and -https-addr: serves the routes of all features. */
 #include "agent/http/feature.h"
 
 #include "agent/config/cautions.h"
-#include "agent/config/json.h"
 #include "agent/config/network.h"
 #include "agent/core/gate.h"
 #include "agent/http/server.h"
@@ -14,16 +13,6 @@
 struct http {
     struct br_http *server; /* or NULL */
 };
-
-int br_read_http_tokens(const char *path, struct br_blob *tokens, char why[BR_WHY_MAX])
-{
-    struct br_json_file file = {.root = NULL}; /* only its bounded reading is used */
-    int error = br_json_file_read(&file, path, why);
-    if (error == 0)
-        error = br_http_tokens_parse(tokens, br_blob_bytes(&file.text), why);
-    br_json_file_release(&file);
-    return error == 0 ? 0 : br_why(why, error, "-http-token-file %s: %s", path, why);
-}
 
 static bool is_given(const char *addr)
 {
@@ -61,7 +50,6 @@ static int open_http(struct br_agent *agent)
 {
     struct http *http = br_feature_state(agent, &br_feature_http);
     const struct br_options *given = &agent->options;
-    struct br_blob tokens = BR_BLOB_EMPTY;
     struct br_http_options options = {.hosts = given->http_allow_hosts.items,
                                       .host_count = given->http_allow_hosts.count,
                                       .writers = given->http_writers.items,
@@ -69,6 +57,7 @@ static int open_http(struct br_agent *agent)
                                       .adopts = given->http_socket != NULL,
                                       .needs_tls13 = given->https_needs_tls13,
                                       .is_open = given->http_open,
+                                      .access = &agent->access,
                                       .agent = agent,
                                       .after_write = br_agent_kick,
                                       .on_failed_handshake = log_failed_handshake};
@@ -84,15 +73,10 @@ static int open_http(struct br_agent *agent)
     int error = 0;
     if (is_given(given->http_addr))
         error = br_options_listen_addrs(given, given->http_addr, HTTP_PORT, &options.binds, agent->why);
-    if (error == 0 && given->http_token_file != NULL)
-        error = br_read_http_tokens(given->http_token_file, &tokens, agent->why);
     if (error == 0 && is_given(given->https_addr))
         error = prepare_tls(agent, &options);
     if (error == 0)
         error = br_http_new(&http->server, &agent->loop, &options, agent->why);
-    if (error == 0 && given->http_token_file != NULL)
-        br_http_set_tokens(http->server, &tokens);
-    br_blob_release(&tokens);
     return error;
 }
 
@@ -127,7 +111,7 @@ static bool find_exposed_addr(const struct br_http *server, struct bruit_addr *a
 bool br_agent_is_http_open(const struct br_agent *agent, char addr_text[BRUIT_ADDR_TEXT_MAX])
 {
     struct bruit_addr addr;
-    if (!agent->options.http_open || agent->options.http_token_file != NULL ||
+    if (!agent->options.http_open || agent->access.tokens.count > 0 ||
         !find_exposed_addr(br_agent_http(agent), &addr))
         return false;
     br_addr_format(&addr, addr_text);
@@ -153,7 +137,7 @@ static void announce_http(struct br_agent *agent)
         br_addr_format(&addr, text);
         br_log_detail(&agent->log, "%22s addr: '%s'", is_tls ? "HTTPS" : "HTTP", text);
     }
-    if (!br_agent_warn_of_open_http(agent) && agent->options.http_token_file == NULL &&
+    if (!br_agent_warn_of_open_http(agent) && agent->access.tokens.count == 0 &&
         find_exposed_addr(server, &addr))
         BR_LOG(agent, WARN, BR_CLOSED_HTTP_WARNING);
 }

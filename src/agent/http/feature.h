@@ -18,7 +18,4 @@ bool br_agent_warn_of_open_http(struct br_agent *agent);
 /* core/gate.h for a request without a body. Returns false if the request is postponed or has failed. */
 bool br_gate_http(struct br_http_request *request);
 
-/* Reads -http-token-file, on any thread. Returns 0, or an error with a sentence in `why`. */
-int br_read_http_tokens(const char *path, struct br_blob *tokens, char why[BR_WHY_MAX]);
-
 #endif

@@ -2,151 +2,63 @@
 #include "agent/http/guard.h"
 
 #include "agent/config/network.h"
-#include "agent/config/why.h"
 #include "base/check.h"
 #include "codec/addr.h"
 
 #include <strings.h>
 
-#define TOKEN_SIZE_MAX 255
 #define WRITES (BR_HTTP_PUT | BR_HTTP_POST | BR_HTTP_DELETE)
-
-enum { MAY_READ = 1, MAY_WRITE = 2 };
 
 /* ------------------------------------------------------------------ tokens */
 
-static bool is_blank(uint8_t c)
+static bool has_tokens(const struct br_http_guard *guard)
 {
-    return c == ' ' || c == '\t';
+    return guard->tokens != NULL && guard->tokens->count > 0;
 }
 
-static struct bruit_bytes read_word(struct br_reader *line)
+static const struct br_token *find_token(const struct br_tokens *tokens, const char *offered)
 {
-    while (br_reader_left(line) > 0 && is_blank(br_peek_u8(line)))
-        (void)br_read_u8(line);
-    struct bruit_bytes rest = br_reader_rest(line);
-    size_t size = 0;
-    while (size < rest.size && !is_blank(rest.data[size]))
-        size++;
-    return br_read_bytes(line, size);
+    return offered == NULL ? NULL : br_tokens_find(tokens, br_bytes_string(offered));
 }
 
-/* Appends the line's token as: rights, size, bytes. Returns false if the line is invalid. */
-static bool parse_token_line(struct br_blob *tokens, struct bruit_bytes text)
+/* Finds a bearer token, or the password of basic authorization. */
+static const struct br_token *find_authorization(const struct br_tokens *tokens, const char *header)
 {
-    struct br_reader line;
-    br_reader_init(&line, text);
-    struct bruit_bytes token = read_word(&line);
-    if (token.size == 0 || token.data[0] == '#')
-        return true;
-    bool is_read = br_bytes_equal(token, br_bytes_string("read"));
-    if (is_read || br_bytes_equal(token, br_bytes_string("write")))
-        token = read_word(&line);
-    else if (token.size > 5 && (memcmp(token.data, "read=", 5) == 0 || memcmp(token.data, "read:", 5) == 0))
-        return false; /* a mistyped read token must not become a write token */
-    struct bruit_bytes more = read_word(&line);
-    if (token.size == 0 || token.size > TOKEN_SIZE_MAX || token.data[0] == '#' ||
-        (more.size > 0 && more.data[0] != '#'))
-        return false;
-    for (size_t i = 0; i < token.size; i++)
-        if (token.data[i] < ' ' || token.data[i] > '~')
-            return false;
-    uint8_t head[] = {is_read ? MAY_READ : MAY_READ | MAY_WRITE, (uint8_t)token.size};
-    br_blob_add(tokens, br_bytes(head, sizeof head));
-    br_blob_add(tokens, token);
-    return true;
-}
-
-/* Takes a line from the reader. It may end with LF, CR LF or CR. */
-static struct bruit_bytes read_token_line(struct br_reader *text)
-{
-    struct bruit_bytes rest = br_reader_rest(text);
-    size_t size = 0;
-    while (size < rest.size && rest.data[size] != '\r' && rest.data[size] != '\n')
-        size++;
-    struct bruit_bytes line = br_read_bytes(text, size);
-    if (br_reader_left(text) > 0 && br_read_u8(text) == '\r' && br_reader_left(text) > 0 &&
-        br_peek_u8(text) == '\n')
-        (void)br_read_u8(text);
-    return line;
-}
-
-int br_http_tokens_parse(struct br_blob *tokens, struct bruit_bytes text, char why[BR_WHY_MAX])
-{
-    BR_ASSERT(tokens->size == 0);
-    struct br_reader lines;
-    br_reader_init(&lines, text);
-    if (text.size >= 2 && (memcmp(text.data, "\xff\xfe", 2) == 0 || memcmp(text.data, "\xfe\xff", 2) == 0))
-        return br_why(why, BRUIT_EINVAL, "it is UTF-16: save it as UTF-8");
-    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
-        (void)br_read_bytes(&lines, 3);
-    for (size_t number = 1; br_reader_left(&lines) > 0; number++) {
-        if (!parse_token_line(tokens, read_token_line(&lines)))
-            return br_why(
-                why, BRUIT_EINVAL,
-                "line %zu must be 'read TOKEN' or 'write TOKEN', with up to %d ASCII characters and no "
-                "blank in TOKEN",
-                number, TOKEN_SIZE_MAX);
-    }
-    if (tokens->failed)
-        return br_why(why, BRUIT_ENOMEM, "out of memory");
-    if (tokens->size == 0)
-        return br_why(why, BRUIT_EINVAL,
-                      "it has no token: add a line 'write TOKEN'; `bruit keygen` makes a good one");
-    return 0;
-}
-
-/* The rights of a token, found in a time that does not reveal how much of it was right. */
-static unsigned rights_of_token(const struct br_blob *tokens, const char *offered)
-{
-    size_t offered_size = offered == NULL ? 0 : strlen(offered);
-    unsigned rights = 0;
-    struct br_reader known;
-    br_reader_init(&known, br_blob_bytes(tokens));
-    while (offered_size > 0 && br_reader_left(&known) > 0) {
-        uint8_t granted = br_read_u8(&known);
-        struct bruit_bytes token = br_read_bytes(&known, br_read_u8(&known));
-        size_t difference = token.size ^ offered_size;
-        for (size_t i = 0; i < token.size; i++)
-            difference |= (size_t)(token.data[i] ^ (uint8_t)offered[i % offered_size]);
-        rights |= difference == 0 ? granted : 0;
-    }
-    BR_ASSERT(!known.failed);
-    return rights;
-}
-
-/* The rights of a bearer token, or of the password in basic authorization. */
-static unsigned rights_of_authorization(const struct br_blob *tokens, const char *header)
-{
-    char pair[2 * TOKEN_SIZE_MAX], why[BR_WHY_MAX];
+    char pair[2 * BR_TOKEN_SIZE_MAX], why[BR_WHY_MAX];
     size_t size = sizeof pair - 1;
     if (header == NULL)
-        return 0;
+        return NULL;
     const char *value = header + strcspn(header, " ");
     value += strspn(value, " ");
     if (strncasecmp(header, "Bearer ", 7) == 0)
-        return rights_of_token(tokens, value);
+        return find_token(tokens, value);
     if (strncasecmp(header, "Basic ", 6) != 0 || br_base64_decode(value, (uint8_t *)pair, &size, why) != 0)
-        return 0;
+        return NULL;
     pair[size] = 0;
     const char *colon = strchr(pair, ':');
-    return colon == NULL ? 0 : rights_of_token(tokens, colon + 1);
+    return colon == NULL ? NULL : find_token(tokens, colon + 1);
 }
 
-static unsigned rights_of_attempt(const struct br_blob *tokens, const struct br_http_attempt *attempt)
+/* A proxy may add its own token to the client's. Then one for everything counts, and else the first valid one. */
+const struct br_token *br_http_guard_token(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
 {
-    return rights_of_token(tokens, attempt->token_header) | rights_of_token(tokens, attempt->token_param) |
-           rights_of_authorization(tokens, attempt->authorization);
+    if (!has_tokens(guard))
+        return &br_token_unasked;
+    const struct br_token *chosen = NULL, *sent[] = {find_token(guard->tokens, attempt->token_header),
+                                                     find_token(guard->tokens, attempt->token_param),
+                                                     find_authorization(guard->tokens, attempt->authorization)};
+    for (size_t i = 0; i < sizeof sent / sizeof sent[0]; i++)
+        if (chosen == NULL || (sent[i] != NULL && sent[i]->writes_all && !chosen->writes_all))
+            chosen = sent[i];
+    return chosen;
 }
 
-static const char *check_token(const struct br_blob *tokens, const struct br_http_attempt *attempt)
+/* A request that no handler will get learns only that there is no such path or method. */
+static enum br_right right_of(const struct br_http_attempt *attempt)
 {
-    unsigned rights = rights_of_attempt(tokens, attempt);
-    if (rights == 0)
-        return "Permission denied: send a token that is in -http-token-file, as X-Consul-Token or as a bearer token";
-    if ((attempt->method & WRITES) != 0 && (rights & MAY_WRITE) == 0)
-        return "Permission denied: this token may only read: send a write token";
-    return NULL;
+    if (attempt->method == 0)
+        return BR_ANY_TOKEN;
+    return attempt->right == BR_WRITE_ALL && (attempt->method & WRITES) == 0 ? BR_READ_ALL : attempt->right;
 }
 
 /* ------------------------------------------------------------------ browsers */
@@ -229,29 +141,42 @@ static bool may_write_from(const struct br_http_guard *guard, const struct bruit
 struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard,
                                            const struct br_http_attempt *attempt)
 {
+    struct br_http_refusal refusal = {.status = 403};
+    const struct br_token *token = br_http_guard_token(guard, attempt);
     const char *reason = NULL;
     BR_ASSERT(!attempt->is_public || (attempt->method & WRITES) == 0);
     if (!attempt->is_public && is_from_foreign_page(attempt))
         reason = "Permission denied: the request comes from a page of another origin";
     else if ((attempt->method & WRITES) != 0 && !may_write_from(guard, &attempt->peer))
         reason = "Access is restricted: this agent takes no writes from your address";
-    else if (guard->tokens.size > 0)
-        reason = attempt->is_public ? NULL : check_token(&guard->tokens, attempt);
+    else if (token == NULL && !attempt->is_public)
+        reason = BR_HTTP_SEND_TOKEN "-token-file or -http-token-file, as X-Consul-Token or as a bearer token";
+    else if (has_tokens(guard))
+        refusal.lacks_right =
+            !attempt->is_public && !br_token_allows(token, right_of(attempt),
+                                                    br_bytes_string(attempt->name == NULL ? "" : attempt->name),
+                                                    refusal.reason);
     else if (!br_network_is_loopback(&attempt->peer) && !guard->is_open && !attempt->is_certified)
         reason = "Permission denied: without -http-token-file, this agent serves only clients on loopback";
     else
         reason = check_host(guard, attempt);
-    if (reason == NULL && could_be_form(attempt) && (!attempt->takes_any_type || is_from_browser(attempt)))
+    if (reason != NULL)
+        (void)snprintf(refusal.reason, sizeof refusal.reason, "%s", reason);
+    if (reason != NULL || refusal.lacks_right)
+        return refusal;
+    if (could_be_form(attempt) && (!attempt->takes_any_type || is_from_browser(attempt)))
         return (struct br_http_refusal){
-            415, "POST needs the Content-Type application/json or application/octet-stream"};
-    return (struct br_http_refusal){reason == NULL ? 0 : 403, reason};
+            .status = 415, .reason = "POST needs the Content-Type application/json or application/octet-stream"};
+    refusal.status = 0;
+    return refusal;
 }
 
 /* A health check comes from loopback, but any admitted host can define its request and read its output. */
 bool br_http_guard_trusts(const struct br_http_guard *guard, const struct br_http_attempt *attempt)
 {
-    return guard->tokens.size > 0 ? (rights_of_attempt(&guard->tokens, attempt) & MAY_WRITE) != 0
-                                  : br_network_is_loopback(&attempt->peer) && !attempt->is_from_check;
+    const struct br_token *token = br_http_guard_token(guard, attempt);
+    return has_tokens(guard) ? token != NULL && token->writes_all
+                             : br_network_is_loopback(&attempt->peer) && !attempt->is_from_check;
 }
 
 /* Finds the budget of an address. A new address replaces the one that has used least. */

@@ -13,7 +13,7 @@
 
 /* A zeroed guard has no tokens, and so admits only loopback. */
 struct br_http_guard {
-    struct br_blob tokens;    /* from br_http_tokens_parse() */
+    const struct br_tokens *tokens; /* borrowed; NULL or empty without a token file */
     const char *const *hosts; /* of -http-allow-host; borrowed */
     size_t host_count;
     const char *const *writers; /* networks of -http-writer; borrowed */
@@ -30,6 +30,8 @@ struct br_http_attempt {
     struct bruit_addr peer;
     unsigned method; /* enum br_http_method, or 0 for one that no handler will get */
     bool is_public, takes_any_type; /* of the route */
+    enum br_right right;            /* of its rule */
+    const char *name;               /* for that right */
     bool is_tls, is_certified;      /* the second: the handshake has verified a certificate of the client */
     bool is_from_check;             /* a health check of some agent has opened the connection */
     const char *host, *origin, *fetch_site, *fetch_mode, *user_agent, *language, *content_type;
@@ -38,14 +40,15 @@ struct br_http_attempt {
 
 struct br_http_refusal {
     unsigned status; /* 0 if the request is admitted */
-    const char *reason;
+    char reason[BR_WHY_MAX];
+    bool lacks_right; /* the token is valid, but not for this */
 };
 
-/*
- * Reads the text of a token file into `tokens`: lines of `read TOKEN`, `write TOKEN` or only a write token, and
- * comments that begin with '#'. Returns 0, or an error with a sentence that never contains a token.
- */
-int br_http_tokens_parse(struct br_blob *tokens, struct bruit_bytes text, char why[BR_WHY_MAX]);
+/* The client's token: br_token_unasked without a token file, and NULL if it sent no valid one. */
+const struct br_token *br_http_guard_token(const struct br_http_guard *guard, const struct br_http_attempt *attempt);
+
+/* The start of the refusal of such a client. "bruit consul" looks for it. */
+#define BR_HTTP_SEND_TOKEN BR_DENIED "send a token that is in "
 
 /* Checks the rights of the client. */
 struct br_http_refusal br_http_guard_check(const struct br_http_guard *guard,

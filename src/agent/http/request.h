@@ -10,6 +10,7 @@
 #ifndef BR_AGENT_HTTP_REQUEST_H
 #define BR_AGENT_HTTP_REQUEST_H
 
+#include "agent/access/rights.h"
 #include "base/list.h"
 #include "text/json.h"
 
@@ -26,7 +27,6 @@ struct br_http_request;
 
 typedef void br_http_fn(struct br_http_request *request);
 
-/* GET and HEAD need the right to read, the others the right to write. */
 enum br_http_method {
     BR_HTTP_GET = 1,
     BR_HTTP_PUT = 2,
@@ -51,6 +51,7 @@ struct br_http_route {
     uint32_t body_max;   /* 0: BR_HTTP_BODY_MAX */
     /* Optional: does request->rest name something that exists? Then a path with "//", "." or ".." is not cleaned. */
     bool (*names_stored)(const struct br_http_request *request);
+    struct br_rule rule; /* without one, GET and HEAD need BR_READ_ALL, and the other methods BR_WRITE_ALL */
 };
 
 struct br_http_request {
@@ -90,14 +91,20 @@ const char *br_http_header(const struct br_http_request *request, const char *na
 /* The address of the client. That of a Unix socket is 127.0.0.1. */
 struct bruit_addr br_http_peer(const struct br_http_request *request);
 
-/* Whether the client may register scripts and see keys: it has a write token, or is on loopback where none exist. */
+/* The token of an admitted request to a route that is not public. It is valid until the handler returns. */
+const struct br_token *br_http_token(const struct br_http_request *request);
+
+/* Answers with 403 and a refusal of br_token_allows(), and logs it. */
+void br_http_deny(struct br_http_request *request, const char *why);
+
+/* Whether the client may register scripts and see keys: it may write all, or is on loopback where no tokens exist. */
 bool br_http_is_trusted(const struct br_http_request *request);
 
 /* Each HTTP check sends this header. Loopback does not make such a client trusted. */
 #define BR_HTTP_CHECK_HEADER "Bruit-Check"
 
 #define BR_HTTP_UNTRUSTED \
-    "Permission denied: %s needs a write token of -http-token-file, or without that file a client on loopback"
+    "Permission denied: %s needs a write token without scopes, or without a token file a client on loopback"
 
 /* ------------------------------------------------------------------ answering */
 

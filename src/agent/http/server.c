@@ -208,6 +208,7 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
         return error;
     }
     http->options = *options;
+    http->guard.tokens = options->access != NULL ? &options->access->tokens : NULL;
     http->guard.is_open = options->is_open;
     http->guard.hosts = options->hosts;
     http->guard.host_count = options->host_count;
@@ -232,12 +233,8 @@ int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_opti
     return 0;
 }
 
-void br_http_set_tokens(struct br_http *http, struct br_blob *tokens)
+void br_http_review_requests(struct br_http *http)
 {
-    BR_ASSERT(tokens->size > 0);
-    br_blob_release(&http->guard.tokens);
-    http->guard.tokens = *tokens;
-    *tokens = BR_BLOB_EMPTY;
     BR_LIST_EACH(link, &http->connections)
     {
         struct br_http_connection *connection = BR_LIST_OF(link, struct br_http_connection, link);
@@ -287,7 +284,6 @@ static void on_server_handle_closed(uv_handle_t *handle)
     br_tls_release(http->options.tls);
     BR_ASSERT(http->stats.connections == 0);
     BR_ASSERT(http->held == 0);
-    br_blob_release(&http->guard.tokens);
     free(http);
 }
 

@@ -29,6 +29,7 @@ struct br_http_options {
     size_t host_count;
     const char *const *writers; /* of -http-writer; borrowed */
     size_t writer_count;
+    struct br_access *access; /* borrowed; NULL: there are no tokens */
     struct br_agent *agent;
     void (*after_write)(struct br_agent *agent); /* may close the server */
     /* Needed with `tls_binds`. `is_repeat`: another handshake has failed for this reason within a minute. */
@@ -51,8 +52,8 @@ struct br_http_stats {
 int br_http_new(struct br_http **out, uv_loop_t *loop, const struct br_http_options *options,
                 char why[BR_WHY_MAX]);
 
-/* Takes over the result of br_http_tokens_parse(), and ends the open requests whose token is no longer valid. */
-void br_http_set_tokens(struct br_http *http, struct br_blob *tokens);
+/* After access->tokens was replaced: ends the open requests that their token no longer allows. */
+void br_http_review_requests(struct br_http *http);
 
 /* Takes over credentials for new connections. If they have other authorities, the old HTTPS connections end. */
 void br_http_set_tls(struct br_http *http, struct br_tls *tls);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 void br_caller_init(struct br_caller *caller, const struct br_caller_ops *ops, struct br_agent *agent)
@@ -27,6 +28,31 @@ void br_caller_fini(struct br_caller *caller)
 void br_caller_reject(struct br_caller *caller, enum br_rejection rejection, const char *reason)
 {
     caller->ops->reject(caller, rejection, reason);
+}
+
+void br_caller_log_deletes(const struct br_caller *caller, struct br_log *log)
+{
+    br_log(log, BRUIT_TRACE_INFO, "agent", "Deleted %" PRIu64 " keys over one connection, by %s from %s",
+           caller->deleted_keys, caller->token->label, caller->peer);
+}
+
+const struct br_token *br_request_token(const struct br_request *request)
+{
+    BR_ASSERT(request->client != NULL);
+    BR_ASSERT(request->client->token != NULL);
+    return request->client->token;
+}
+
+const char *br_request_who(const struct br_request *request, char out[BR_WHO_MAX])
+{
+    (void)snprintf(out, BR_WHO_MAX, "%s from %s", br_request_token(request)->label, request->client->peer);
+    return out;
+}
+
+const char *br_request_deny(struct br_request *request, struct br_access *access)
+{
+    br_access_log_refusal(access, request->command->name, request->client->peer, request->why);
+    return request->why;
 }
 
 void br_request_postpone(struct br_request *request, bruit_time patience)

@@ -87,6 +87,17 @@ size_t br_calls_count(const struct br_calls *list, const struct br_caller *clien
 /* Whether `client` may open another of at most `max` calls. It must leave as many places free as it uses itself. */
 bool br_calls_have_room(const struct br_calls *list, const struct br_caller *client, size_t max);
 
+/* The token of the request's client. */
+const struct br_token *br_request_token(const struct br_request *request);
+
+/* Names that token and the client's address for the log. The text lives until the end of the enclosing block. */
+#define BR_WHO_MAX 160
+#define BR_REQUEST_WHO(request) br_request_who(request, (char[BR_WHO_MAX]){0})
+const char *br_request_who(const struct br_request *request, char out[BR_WHO_MAX]);
+
+/* Logs the refusal that is in request->why, and returns it. */
+const char *br_request_deny(struct br_request *request, struct br_access *access);
+
 enum br_rejection { BR_REJECT_NO_MEMORY, BR_REJECT_TOO_BIG, BR_REJECT_INVALID };
 
 /* Ends the client's connection or request, and discards the answer. Its calls stay valid until the loop turns. */

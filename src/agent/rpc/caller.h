@@ -24,11 +24,19 @@ struct br_caller_ops {
 struct br_caller {
     const struct br_caller_ops *ops;
     struct br_agent *agent;
+    /* NULL before a client has shown one. An HTTP request has it only while its command executes. */
+    const struct br_token *token;
+    char peer[BRUIT_ADDR_TEXT_MAX];
+    bool is_expelled;     /* a reload has taken its token or a scope; it may come back with another token */
+    uint64_t deleted_keys; /* for the log */
     struct br_list calls;
     void *feature_states[BR_RPC_GROUPS_MAX];
 };
 
 void br_caller_init(struct br_caller *caller, const struct br_caller_ops *ops, struct br_agent *agent);
+
+/* Logs how many keys the caller has deleted so far. */
+void br_caller_log_deletes(const struct br_caller *caller, struct br_log *log);
 
 /* Cancels the open calls, and frees the states of the features. */
 void br_caller_fini(struct br_caller *caller);

@@ -74,10 +74,10 @@ struct br_client *br_client_new(struct br_rpc *rpc, int fd, bool is_surplus)
     }
     client->tcp.data = client;
     client->rpc = rpc;
-    client->is_authenticated = rpc->options.auth == NULL || rpc->options.auth[0] == 0;
     br_rpc_decoder_init(&client->decoder, &rpc->options.table);
     br_list_init(&client->turn_link);
     br_caller_init(&client->caller, &br_client_ops, rpc->options.agent);
+    client->caller.token = rpc->options.needs_token ? NULL : &br_token_unasked;
     br_list_push_back(&rpc->clients, &client->link);
     client->is_surplus = is_surplus;
     *(is_surplus ? &rpc->surplus_count : &rpc->stats.clients) += 1;
@@ -90,13 +90,13 @@ struct br_client *br_client_new(struct br_rpc *rpc, int fd, bool is_surplus)
     (void)uv_send_buffer_size((uv_handle_t *)&client->tcp, &(int){KERNEL_BUFFER});
     (void)uv_read_start((uv_stream_t *)&client->tcp, on_allocate, on_read);
     if (getpeername(fd, &name.any, &(socklen_t){sizeof name}) == 0 && br_sockaddr_read(&peer, &name))
-        br_addr_format(&peer, client->peer);
+        br_addr_format(&peer, client->caller.peer);
     else
-        (void)snprintf(client->peer, sizeof client->peer, "local");
+        (void)snprintf(client->caller.peer, sizeof client->caller.peer, "local");
     if (is_surplus)
         return client;
     rpc->stats.accepted++;
-    br_log(rpc->options.log, BRUIT_TRACE_INFO, "agent.ipc", "Accepted client: %s", client->peer);
+    br_log(rpc->options.log, BRUIT_TRACE_DEBUG, "agent.ipc", "Accepted client: %s", client->caller.peer);
     return client;
 }
 
@@ -124,6 +124,8 @@ void br_client_close(struct br_client *client)
     set_client_state(client, BR_CLIENT_CLOSED);
     *(client->is_surplus ? &client->rpc->surplus_count : &client->rpc->stats.clients) -= 1;
     br_client_report_drops(client, "is gone");
+    if (client->caller.deleted_keys > 1)
+        br_caller_log_deletes(&client->caller, client->rpc->options.log);
     uv_close((uv_handle_t *)&client->tcp, on_client_closed);
 }
 
@@ -133,7 +135,7 @@ void br_client_cut_off(struct br_client *client, uint64_t *counter, const char *
         return;
     (*counter)++;
     br_client_close(client); /* first, because the client may monitor the log */
-    br_log(client->rpc->options.log, BRUIT_TRACE_ERROR, "agent.ipc", "Closed client %s: %s", client->peer,
+    br_log(client->rpc->options.log, BRUIT_TRACE_ERROR, "agent.ipc", "Closed client %s: %s", client->caller.peer,
            reason);
 }
 
@@ -214,7 +216,7 @@ static bool execute_next_request(struct br_client *client, size_t *offset)
     struct br_request request;
     size_t consumed;
     struct bruit_bytes unread = br_bytes(client->input.data + *offset, client->input.size - *offset);
-    client->decoder.is_trusted = client->is_authenticated;
+    client->decoder.is_trusted = client->caller.token != NULL;
     struct br_rpc_decoder before = client->decoder;
     int result = br_rpc_decode(&client->decoder, unread, &consumed, &request);
     request.is_postponed = false;
@@ -224,7 +226,7 @@ static bool execute_next_request(struct br_client *client, size_t *offset)
         result = BR_MP_MORE;
     if (result == 0)
         br_client_execute(client, &request);
-    else if (result == BRUIT_ETOOBIG && client->decoder.expects_body && client->is_authenticated &&
+    else if (result == BRUIT_ETOOBIG && client->decoder.expects_body && client->decoder.is_trusted &&
              client->decoder.command->body_max > 0)
         refuse_payload(client, &request);
     else if (result == BRUIT_ETOOBIG)

@@ -17,6 +17,7 @@
 struct br_rpc {
     struct br_uv_listener listener;
     struct br_rpc_options options;
+    struct br_blob auth; /* in the place of options.auth */
     struct br_rpc_stats stats;
     struct br_list clients; /* including closed ones that are not freed yet */
     size_t clients_max;
@@ -50,10 +51,8 @@ struct br_client {
     struct br_list link, turn_link;
     enum br_client_state state;
     bool is_surplus; /* its first request is answered with the limit of clients */
-    bool is_authenticated;
     bool is_postponed;       /* its next command waits for br_rpc_resume_postponed() */
     bruit_time postponed_at; /* when that command began to wait, or 0 */
-    char peer[BRUIT_ADDR_TEXT_MAX];
     struct br_rpc_decoder decoder;
     struct br_blob input;
     struct br_blob batch;    /* answers to pipelined commands, collected for one write */

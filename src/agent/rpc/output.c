@@ -150,7 +150,7 @@ void br_client_report_drops(struct br_client *client, const char *occasion)
     client->dropped = 0;
     if (dropped > 0)
         br_log(client->rpc->options.log, BRUIT_TRACE_WARN, "agent.ipc",
-               "Client %s %s: %" PRIu64 " records were dropped", client->peer, occasion, dropped);
+               "Client %s %s: %" PRIu64 " records were dropped", client->caller.peer, occasion, dropped);
 }
 
 /* The client has read some output: it is not stalled, and its commands and deferred records may continue. */
@@ -293,7 +293,7 @@ static void drop_record(struct br_client *client)
     if (client->dropped++ == 0) {
         client->stalled_ms = uv_now(client->tcp.loop);
         br_log(rpc->options.log, BRUIT_TRACE_WARN, "agent.ipc",
-               "Dropping records for client %s: it does not read, and too many wait", client->peer);
+               "Dropping records for client %s: it does not read, and too many wait", client->caller.peer);
     } else if (uv_now(client->tcp.loop) - client->stalled_ms > STALL_TIMEOUT_MS) {
         br_client_cut_off(client, &rpc->stats.cut_slow, "it lost records, and reads nothing");
     }

@@ -153,6 +153,21 @@ int br_rpc_decode(struct br_rpc_decoder *decoder, struct bruit_bytes unread, siz
     return 0;
 }
 
+struct bruit_bytes br_request_name(const struct br_request *request)
+{
+    const struct br_rpc_command *command = request->command;
+    struct bruit_bytes name = br_bytes(NULL, 0);
+    if (command->rule.name == NULL)
+        return name;
+    const struct br_mp_field *field = command->fields, *end = field + command->field_count;
+    while (field < end && !br_bytes_equal(br_bytes(field->key, field->key_size), br_bytes_string(command->rule.name)))
+        field++;
+    BR_ASSERT(field < end);
+    BR_ASSERT(field->kind == BR_MP_BYTES || field->kind == BR_MP_TEXT);
+    memcpy(&name, (const uint8_t *)request->args + field->offset, sizeof name);
+    return name;
+}
+
 bool br_rpc_next_text(struct br_mp_list *list, struct bruit_bytes *text)
 {
     return br_rpc_next_pair(list, text, NULL);

@@ -8,6 +8,7 @@
 #ifndef BR_AGENT_RPC_REQUEST_H
 #define BR_AGENT_RPC_REQUEST_H
 
+#include "agent/access/rights.h"
 #include "agent/rpc/write.h"
 #include "codec/msgpack.h"
 #include "text/value.h"
@@ -33,6 +34,7 @@ struct br_rpc_command {
     size_t field_count;
 
     /* The rest is optional. */
+    struct br_rule rule; /* a stream with a name keeps it as its filter, so that a reload can judge it again */
     void (*write_error_body)(
         struct br_blob *out); /* for commands whose clients read a body even after an error */
     void (*cancel)(struct br_agent *agent, struct br_call *call); /* the client of an open call has gone */
@@ -96,6 +98,9 @@ void br_rpc_decoder_init(struct br_rpc_decoder *decoder, const struct br_rpc_tab
  */
 int br_rpc_decode(struct br_rpc_decoder *decoder, struct bruit_bytes unread, size_t *consumed,
                   struct br_request *out);
+
+/* The field of the decoded body that the command's rule names; empty if it names none. */
+struct bruit_bytes br_request_name(const struct br_request *request);
 
 /* Removes the first text of a decoded list, or the first pair of a map. Returns false at the end. */
 bool br_rpc_next_text(struct br_mp_list *list, struct bruit_bytes *text);

@@ -65,11 +65,15 @@ int br_rpc_new(struct br_rpc **out, uv_loop_t *loop, const struct br_rpc_options
 {
     BR_ASSERT(options->table.count < BR_RPC_GROUPS_MAX);
     struct br_rpc *rpc = calloc(1, sizeof *rpc);
-    int error = rpc == NULL ? UV_ENOMEM : start_listening(rpc, loop, &options->bind);
+    if (rpc != NULL && options->auth != NULL)
+        br_blob_text(&rpc->auth, options->auth);
+    int error = rpc == NULL || rpc->auth.failed ? UV_ENOMEM : start_listening(rpc, loop, &options->bind);
     if (error != 0) {
         char text[BRUIT_ADDR_TEXT_MAX];
         br_addr_format(&options->bind, text);
         (void)snprintf(why, BR_WHY_MAX, "listen tcp %s: bind: %s", text, bind_error_text(error));
+        if (rpc != NULL)
+            br_blob_release(&rpc->auth);
         free(rpc);
         return BRUIT_EIO;
     }
@@ -108,6 +112,7 @@ void br_rpc_release(struct br_rpc *rpc)
     if (--rpc->handle_count > 0)
         return;
     BR_ASSERT(rpc->stats.held == 0);
+    br_blob_release(&rpc->auth);
     free(rpc);
 }
 

@@ -18,7 +18,9 @@
 
 struct br_rpc_options {
     struct bruit_addr bind;
-    const char *auth; /* the token, borrowed; NULL or "": clients need none */
+    struct br_access *access; /* borrowed */
+    const char *auth;         /* one more token, for everything; or NULL or "". The server copies it. */
+    bool needs_token;
     struct br_log *log;
     struct br_rpc_table table;
     struct br_agent *agent;
@@ -46,6 +48,12 @@ int br_rpc_new(struct br_rpc **out, uv_loop_t *loop, const struct br_rpc_options
 
 /* Answers open calls with an error and closes every connection. A later turn of the loop frees the server. */
 void br_rpc_close(struct br_rpc *rpc);
+
+/*
+ * After access->tokens was replaced, and while the old tokens still exist: judges all clients again, and closes those
+ * whose token has gone, or no longer allows one of their streams. The server takes over `auth`, unless that is NULL.
+ */
+void br_rpc_review_clients(struct br_rpc *rpc, struct br_blob *auth);
 
 /* The listening address, with its port. */
 struct bruit_addr br_rpc_bound(const struct br_rpc *rpc);

@@ -24,18 +24,43 @@ static const char *execute_handshake(struct br_request *request)
     return NULL;
 }
 
-/* `auth`: checks the token of -rpc-auth, in a time that does not reveal how much of it was right. */
+static const struct br_token token_of_rpc_auth = {
+    .reads_all = true, .writes_all = true, .label = "the token of rpc_auth"};
+
+/* An agent that needs no token takes any, so that its clients can get theirs before it begins to ask. */
+static const struct br_token *find_token(const struct br_rpc *rpc, struct bruit_bytes secret)
+{
+    const struct br_token *token = br_tokens_find(&rpc->options.access->tokens, secret);
+    if (rpc->auth.size > 0 && br_secret_matches(br_blob_bytes(&rpc->auth), secret))
+        return &token_of_rpc_auth;
+    return token != NULL || rpc->options.needs_token ? token : &br_token_unasked;
+}
+
+static bool allows_streams(const struct br_client *client, const struct br_token *token, char why[BR_WHY_MAX])
+{
+    BR_LIST_EACH(link, &client->caller.calls)
+    {
+        const struct br_call *call = BR_LIST_OF(link, struct br_call, client_link);
+        /* The handler has found out which service it is, and has made that name the filter. */
+        enum br_right right =
+            call->command->rule.right == BR_WRITE_SOME_SERVICE ? BR_WRITE_SERVICE : call->command->rule.right;
+        if (call->kind == BR_CALL_STREAM && !br_token_allows(token, right, br_blob_bytes(&call->filter), why))
+            return false;
+    }
+    return true;
+}
+
+/* `auth`: gives the connection the rights of a token. A reload judges its streams by that token alone. */
 static const char *execute_auth(struct br_request *request)
 {
     const struct session_args *args = request->args;
-    const char *auth = BR_CLIENT_OF(request->client)->rpc->options.auth;
-    struct bruit_bytes wanted = br_bytes_string(auth == NULL ? "" : auth);
-    unsigned difference = args->token.size != wanted.size;
-    for (size_t i = 0; i < args->token.size && wanted.size > 0; i++)
-        difference |= (unsigned)(args->token.data[i] ^ wanted.data[i % wanted.size]);
-    if (difference != 0)
+    const struct br_client *client = BR_CLIENT_OF(request->client);
+    const struct br_token *token = find_token(client->rpc, args->token);
+    if (token == NULL)
         return "Invalid authentication token";
-    BR_CLIENT_OF(request->client)->is_authenticated = true;
+    if (!allows_streams(client, token, request->why))
+        return br_request_deny(request, client->rpc->options.access);
+    request->client->token = token;
     return NULL;
 }
 
@@ -44,6 +69,38 @@ const struct br_rpc_command br_rpc_session_commands[] = {
     {"auth", execute_auth, BR_RPC_BODY(auth_fields)},
     {0},
 };
+
+static void review_client(struct br_client *client, struct bruit_bytes old_auth)
+{
+    const struct br_token *old = client->caller.token;
+    char why[BR_WHY_MAX];
+    const struct br_token *token = find_token(client->rpc, old == &token_of_rpc_auth ? old_auth : old->secret);
+    if (token == NULL)
+        (void)snprintf(why, sizeof why, "%s was removed", old->label);
+    if (client->state != BR_CLIENT_CLOSED && (token == NULL || !allows_streams(client, token, why))) {
+        client->caller.is_expelled = true;
+        br_client_close(client); /* first, because the client may monitor the log */
+        br_log(client->rpc->options.log, BRUIT_TRACE_INFO, "agent.ipc", "Closed client %s: %s", client->caller.peer,
+               why);
+    }
+    client->caller.token = token;
+}
+
+void br_rpc_review_clients(struct br_rpc *rpc, struct br_blob *auth)
+{
+    struct br_blob old_auth = rpc->auth;
+    BR_ASSERT(auth == NULL || !auth->failed);
+    if (auth != NULL)
+        rpc->auth = *auth;
+    BR_LIST_EACH(link, &rpc->clients)
+    {
+        struct br_client *client = BR_LIST_OF(link, struct br_client, link);
+        if (client->caller.token != NULL)
+            review_client(client, br_blob_bytes(&old_auth));
+    }
+    if (auth != NULL)
+        br_blob_release(&old_auth);
+}
 
 void br_client_refuse(struct br_client *client, uint64_t seq, const char *error)
 {
@@ -59,15 +116,18 @@ void br_rpc_end_batch(struct br_rpc *rpc)
     rpc->options.after_command(rpc->options.agent);
 }
 
-/* Executes a permitted command. The answer precedes the engine's output, which may cause records for this client. */
-static void dispatch_request(struct br_client *client, struct br_request *request)
+/* Executes a command if allowed. The answer precedes the engine's output, which may cause records for this client. */
+static void dispatch_request(struct br_client *client, struct br_request *request, bool needs_right)
 {
     struct br_blob body = BR_BLOB_EMPTY;
     request->agent = client->rpc->options.agent;
     request->client = &client->caller;
     request->out = &body;
     request->has_call = false;
-    const char *error = request->command->execute(request);
+    bool is_allowed = !needs_right || br_token_allows(client->caller.token, request->command->rule.right,
+                                                      br_request_name(request), request->why);
+    const char *error =
+        is_allowed ? request->command->execute(request) : br_request_deny(request, client->rpc->options.access);
     BR_ASSERT(!request->has_call || error == NULL);
     BR_ASSERT(!request->is_postponed || error != NULL);
     if (error != NULL || request->has_call)
@@ -93,7 +153,7 @@ void br_client_execute(struct br_client *client, struct br_request *request)
     } else if (!client->decoder.has_handshake && !is_handshake) {
         br_client_refuse(client, request->seq, "Handshake required");
         br_client_log_refusal(client, "Handshake required");
-    } else if (!client->is_authenticated && !is_handshake && !is_auth) {
+    } else if (client->caller.token == NULL && !is_handshake && !is_auth) {
         br_client_answer(client, NULL, request->seq, "Authentication required", NULL);
         br_log(client->rpc->options.log, BRUIT_TRACE_WARN, "agent.ipc",
                "Client sending commands before auth");
@@ -103,6 +163,6 @@ void br_client_execute(struct br_client *client, struct br_request *request)
         br_client_refuse(client, request->seq, "Unsupported command");
         br_client_log_refusal(client, br_request_error(request, "command '%s' not recognized", name));
     } else {
-        dispatch_request(client, request);
+        dispatch_request(client, request, !is_handshake && !is_auth);
     }
 }

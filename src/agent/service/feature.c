@@ -3,6 +3,7 @@
 
 #include "agent/catalog/feature.h"
 #include "agent/rpc/caller.h"
+#include "agent/service/scopes.h"
 #include "agent/service/state.h"
 
 /* Longer than any ID, so a longer one is still unknown after the cut. */
@@ -96,9 +97,31 @@ static const char *answer_when_saved(struct br_request *request, int error)
     return NULL;
 }
 
+/* These two return false with the refusal in request->why. */
+static bool allows_definitions(struct br_request *request)
+{
+    const struct services_args *args = request->args;
+    return br_local_allows_definitions(br_agent_local(request->agent), br_request_token(request), NULL, args->text,
+                                       request->why);
+}
+
+static bool allows_service(struct br_request *request)
+{
+    const struct services_args *args = request->args;
+    return br_local_allows_service(br_agent_local(request->agent), br_request_token(request),
+                                   ARGUMENT(args->id, ID_ROOM), request->why);
+}
+
+static const char *deny(struct br_request *request)
+{
+    return br_request_deny(request, &request->agent->access);
+}
+
 static const char *execute_service_register(struct br_request *request)
 {
     const struct services_args *args = request->args;
+    if (!allows_definitions(request))
+        return deny(request);
     return answer_when_saved(
         request, br_local_register(br_agent_local(request->agent), NULL, args->text, true, request->why));
 }
@@ -124,13 +147,16 @@ static const char *execute_service_wrap(struct br_request *request)
     json_t *set;
     if (find_wrapped_check(&services->local, request->client) != NULL)
         return "A connection holds one service: open another";
+    if (!allows_definitions(request))
+        return deny(request);
     int error = br_local_read(&set, NULL, args->text, request->why);
     if (error == 0)
         error = br_local_wrap(&services->local, set, &claim, &check, request->why);
     json_decref(set);
     if (error == 0) {
         br_caller_watch_closely(request->client);
-        check->wrapper = br_call_open(request, &services->wrappers, BR_CALL_STREAM, request->seq);
+        check->wrapper =
+            br_call_open_filtered(request, &services->wrappers, br_bytes_string(check->service->view.name));
     }
     br_local_wake(&services->local, 0); /* the timer publishes, so that no record precedes the answer */
     return error == 0 ? NULL : request->why;
@@ -138,7 +164,7 @@ static const char *execute_service_wrap(struct br_request *request)
 
 static void cancel_service_wrap(struct br_agent *agent, struct br_call *call)
 {
-    br_local_lose_wrapper(find_wrapped_check(br_agent_local(agent), call->client));
+    br_local_lose_wrapper(find_wrapped_check(br_agent_local(agent), call->client), call->client->is_expelled);
 }
 
 static const char *execute_service_process(struct br_request *request)
@@ -159,6 +185,8 @@ static const char *execute_service_process(struct br_request *request)
 static const char *execute_service_unwrap(struct br_request *request)
 {
     const struct services_args *args = request->args;
+    if (!allows_service(request))
+        return deny(request);
     int error = br_local_unwrap(br_agent_local(request->agent), ARGUMENT(args->id, ID_ROOM),
                                 ARGUMENT(args->token, BR_LOCAL_TOKEN_MAX + 2), request->why);
     return answer_when_saved(request, error);
@@ -167,6 +195,8 @@ static const char *execute_service_unwrap(struct br_request *request)
 static const char *execute_service_deregister(struct br_request *request)
 {
     const struct services_args *args = request->args;
+    if (!allows_service(request))
+        return deny(request);
     return answer_when_saved(request, br_local_deregister_service(br_agent_local(request->agent),
                                                                   ARGUMENT(args->id, ID_ROOM), request->why));
 }
@@ -178,6 +208,8 @@ static const char *execute_check_update(struct br_request *request)
     struct br_local *local = br_agent_local(request->agent);
     const char *id = ARGUMENT(args->id, ID_ROOM);
     int health = br_rpc_find_word(states, args->status);
+    if (!br_local_allows_check(local, br_request_token(request), id, request->why))
+        return deny(request);
     if (health < 0)
         return "Invalid check status: write passing, warning or critical";
     int error = br_local_report(local, id, (enum bruit_health)health,
@@ -193,6 +225,8 @@ static const char *execute_check_update(struct br_request *request)
 static const char *execute_maintenance(struct br_request *request)
 {
     const struct services_args *args = request->args;
+    if (!allows_service(request))
+        return deny(request);
     int error = br_local_set_maintenance(br_agent_local(request->agent), ARGUMENT(args->id, ID_ROOM),
                                          args->is_enabled, ARGUMENT(args->text, BR_WHY_MAX), request->why);
     return answer_when_saved(request, error);
@@ -239,13 +273,16 @@ static void free_services(struct br_agent *agent)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"service-register", execute_service_register, BR_RPC_BODY(register_fields)},
-    {"service-deregister", execute_service_deregister, BR_RPC_BODY(deregister_fields)},
-    {"service-wrap", execute_service_wrap, BR_RPC_BODY(wrap_fields), .cancel = cancel_service_wrap},
-    {"service-unwrap", execute_service_unwrap, BR_RPC_BODY(unwrap_fields)},
-    {"service-process", execute_service_process, BR_RPC_BODY(process_fields)},
-    {"check-update", execute_check_update, BR_RPC_BODY(update_fields)},
-    {"maintenance", execute_maintenance, BR_RPC_BODY(maintenance_fields)},
+    {"service-register", execute_service_register, BR_RPC_BODY(register_fields),
+     .rule = {.right = BR_WRITE_SOME_SERVICE}},
+    {"service-deregister", execute_service_deregister, BR_RPC_BODY(deregister_fields),
+     .rule = {.right = BR_WRITE_SOME_SERVICE}},
+    {"service-wrap", execute_service_wrap, BR_RPC_BODY(wrap_fields),
+     .rule = {.right = BR_WRITE_SOME_SERVICE}, .cancel = cancel_service_wrap},
+    {"service-unwrap", execute_service_unwrap, BR_RPC_BODY(unwrap_fields), .rule = {.right = BR_WRITE_SOME_SERVICE}},
+    {"service-process", execute_service_process, BR_RPC_BODY(process_fields), .rule = {.right = BR_WRITE_SOME_SERVICE}},
+    {"check-update", execute_check_update, BR_RPC_BODY(update_fields), .rule = {.right = BR_WRITE_SOME_SERVICE}},
+    {"maintenance", execute_maintenance, BR_RPC_BODY(maintenance_fields), .rule = {.right = BR_WRITE_SOME_SERVICE}},
     {0},
 };
 

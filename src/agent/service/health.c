@@ -268,6 +268,8 @@ static void handle_due_checks(struct br_local *local, bruit_time now)
             if (check->service->publish_at == 0)
                 br_local_publish(local);
         }
+        if (check->expires_at <= now && br_local_is_wrapped(check))
+            br_local_give_up_wrapper(check);
         if (check->expires_at <= now) {
             check->expires_at = BRUIT_NEVER;
             br_local_set_health(check, BRUIT_HEALTH_CRITICAL,

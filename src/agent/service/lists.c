@@ -167,9 +167,9 @@ static const char *execute_service_local(struct br_request *request)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"service-local", execute_service_local, BR_RPC_NO_BODY},
-    {"service-list", execute_service_list, BR_RPC_NO_BODY},
-    {"service-show", execute_service_show, BR_RPC_BODY(show_fields)},
+    {"service-local", execute_service_local, BR_RPC_NO_BODY, .rule = {.right = BR_READ_SERVICES}},
+    {"service-list", execute_service_list, BR_RPC_NO_BODY, .rule = {.right = BR_READ_SERVICES}},
+    {"service-show", execute_service_show, BR_RPC_BODY(show_fields), .rule = {.right = BR_READ_SERVICES}},
     {0},
 };
 

@@ -8,6 +8,7 @@
  *     alias.c    checks that copy the state of a node or service
  *     process.c  checks that tie a service to its process
  *     wrapper.c  who owns the service of a wrapper
+ *     scopes.c   which of them a token may change
  *     saved.c    the definitions of clients in -data-dir
  *     resume.c   the states of checks in -data-dir
  */
@@ -72,7 +73,7 @@ struct br_local_check {
     bool is_settled;          /* that client knows that its registration is saved, if there is a disk */
     uint64_t settles_at;      /* the version of the store that must be saved for that */
     bool has_met_wrapper;     /* such a client has connected since the agent started */
-    bool is_awaited;          /* one was connected to the agent's last life, and may come back during the hold */
+    bool is_awaited;          /* one may come back: after a restart during the hold, or with a new access token */
     int32_t streak;           /* results in a row: successes above 0, failures below; 0 before the first */
     bool is_alias;
     bool is_pending;                      /* its first result after a restart decides what is published */
@@ -290,8 +291,11 @@ int br_local_refuse_untying(const struct br_local_check *check, char why[BR_WHY_
 /* Would the check's wrapper dial our successor, if we stopped now? Not once it has reported its command's end. */
 bool br_local_wrapper_would_return(const struct br_local_check *check);
 
-/* The connection of the check's wrapper has ended. The service stays, and is critical. */
-void br_local_lose_wrapper(struct br_local_check *check);
+/* The connection of the check's wrapper has ended. The service stays, and is critical: soon if `is_expelled`. */
+void br_local_lose_wrapper(struct br_local_check *check, bool is_expelled);
+
+/* Makes such a check critical, without publishing it. */
+void br_local_give_up_wrapper(struct br_local_check *check);
 
 /* Does this result of a wrapper's check say how the command or the wrapper has ended? Then it outlasts the wrapper. */
 bool br_local_tells_end(enum bruit_health health, const char *output);

@@ -21,6 +21,9 @@
 /* Crashed wrappers never return, so dismissals are forgotten in the end. Nothing is special about this number. */
 #define DISMISSED_MAX 1024
 
+/* How long a service stays as it is while its wrapper fetches a new access token. As long as after a restart. */
+#define EXPELLED_PATIENCE (2 * BRUIT_SECOND)
+
 #define COMMAND_STARTS "The command is starting"
 
 bool br_local_is_wrapped(const struct br_local_check *check)
@@ -212,6 +215,7 @@ int br_local_wrap(struct br_local *local, json_t *set, const struct br_local_cla
     check->has_met_wrapper = true;
     check->is_settled = false;
     check->is_awaited = false;
+    check->expires_at = BRUIT_NEVER;
     br_local_note_state(local, true); /* the connection is saved */
     check->service->publish_at = 0;
     br_local_report_process(check, claim->resumes,
@@ -301,26 +305,39 @@ bool br_local_wrapper_would_return(const struct br_local_check *check)
     return check->wrapper != NULL ? !has_told_end(check) : check->is_awaited;
 }
 
-void br_local_lose_wrapper(struct br_local_check *check)
+void br_local_lose_wrapper(struct br_local_check *check, bool is_expelled)
 {
     struct br_local *local = check->local;
     bool has_waited = !check->is_confirmed;
     BR_ASSERT(check->wrapper != NULL);
     bool is_stopped = local->agent->state == BR_AGENT_STOPPED;
-    check->is_awaited = is_stopped && br_local_wrapper_would_return(check);
+    check->is_awaited = (is_stopped || is_expelled) && br_local_wrapper_would_return(check);
     check->wrapper = NULL;
     check->is_confirmed = false;
     if (is_stopped)
         return;
-    br_local_note_state(local, true);
     if (has_waited) /* the time of a slow start does not count */
         br_local_delay_deregistration(local, check->service);
+    if (check->is_awaited) {
+        check->expires_at = br_agent_now(local->agent) + EXPELLED_PATIENCE;
+        br_local_wake(local, check->expires_at);
+        return;
+    }
+    br_local_give_up_wrapper(check);
+    br_local_publish(local);
+}
+
+void br_local_give_up_wrapper(struct br_local_check *check)
+{
+    BR_ASSERT(check->wrapper == NULL);
+    check->is_awaited = false;
+    check->expires_at = BRUIT_NEVER;
+    br_local_note_state(check->local, true);
     /* The command may still run, so the results of its checks stay until another registration takes the ID. */
     if (!has_told_end(check))
         br_local_set_health(check, BRUIT_HEALTH_CRITICAL,
                             br_bytes_text("\"bruit service run\" has ended, or has lost its connection"));
     check->service->publish_at = 0;
-    br_local_publish(local);
 }
 
 int br_local_refuse_untying(const struct br_local_check *check, char why[BR_WHY_MAX])
@@ -374,6 +391,10 @@ void br_local_dismiss_wrapper(struct br_local_check *check)
         br_local_report_process(check, false, "\"bruit service run\" has not come back");
     else if (br_local_is_wrapped(check) && check->process[0] != 0 && check->process_number != 0)
         memcpy(check->process, check->process_identity, sizeof check->process); /* the next tie may name it */
+    if (br_local_is_wrapped(check) && check->expires_at != BRUIT_NEVER) { /* its expelled wrapper is too late */
+        check->is_awaited = false;
+        check->expires_at = BRUIT_NEVER;
+    }
     if (br_local_is_wrapped(check)) /* also while the wrapper is away */
         set_starting(check->local, check->service, false);
     br_local_release_wrapper(check);

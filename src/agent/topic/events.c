@@ -241,7 +241,8 @@ static int prepare_readers(struct br_agent *agent, struct br_engine_setup *setup
 }
 
 static const struct br_http_route routes[] = {
-    {.path = "/v1/bruit/topic/*", .handle = serve_events, .methods = BR_HTTP_GET}, {0}};
+    {.path = "/v1/bruit/topic/*", .handle = serve_events, .methods = BR_HTTP_GET, .rule.right = BR_READ_TOPIC},
+    {0}};
 
 const struct br_feature br_feature_topic_events = {.state_size = sizeof(struct readers),
                                                    .routes = routes,

@@ -228,9 +228,10 @@ static int configure_topics(struct br_agent *agent)
 }
 
 static const struct br_rpc_command commands[] = {
-    {"topic-publish", execute_publish, BR_RPC_BODY(publish_fields), .cancel = release_held,
+    {"topic-publish", execute_publish, BR_RPC_BODY(publish_fields),
+     .rule = {BR_WRITE_TOPIC, "Topic"}, .cancel = release_held,
      .is_batched = true, .body_max = BRUIT_TOPIC_MESSAGE_MAX},
-    {"topic-list", execute_list, BR_RPC_BODY(list_fields)},
+    {"topic-list", execute_list, BR_RPC_BODY(list_fields), .rule = {BR_READ_TOPIC, "Prefix"}},
     {0},
 };
 
@@ -238,8 +239,9 @@ static const struct br_http_route routes[] = {
     {.path = "/v1/bruit/topic/*",
      .handle = serve_publish,
      .methods = BR_HTTP_PUT | BR_HTTP_POST,
-     .body_max = BRUIT_TOPIC_MESSAGE_MAX},
-    {.path = "/v1/bruit/topics", .handle = serve_list, .methods = BR_HTTP_GET},
+     .body_max = BRUIT_TOPIC_MESSAGE_MAX,
+     .rule = {BR_WRITE_TOPIC, "name"}},
+    {.path = "/v1/bruit/topics", .handle = serve_list, .methods = BR_HTTP_GET, .rule = {BR_READ_TOPIC, "prefix"}},
     {0},
 };
 

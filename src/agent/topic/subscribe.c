@@ -156,10 +156,11 @@ static const char *execute_subscribe(struct br_request *request)
     return NULL;
 }
 
-static const struct br_rpc_command commands[] = {{"topic-subscribe", execute_subscribe,
-                                                  BR_RPC_BODY(subscribe_fields), .cancel = free_subscription,
-                                                  .resume = resume_subscribers},
-                                                 {0}};
+static const struct br_rpc_command commands[] = {
+    {"topic-subscribe", execute_subscribe, BR_RPC_BODY(subscribe_fields), .rule = {BR_READ_TOPIC, "Prefix"},
+     .cancel = free_subscription, .resume = resume_subscribers},
+    {0},
+};
 
 const struct br_feature br_feature_subscribers = {
     .state_size = sizeof(struct subscribers), .commands = commands, .engine_event = on_topic_event};

@@ -130,10 +130,11 @@ static const char *execute_tls_note(struct br_request *request)
         return explain_note_error(error);
     provider->sha256(provider->context, parts.text, id);
     if (parts.order.name.size > 0)
-        BR_LOG(agent, INFO, "A client has %s '%s'", parts.order.lift != 0 ? "readmitted" : "revoked",
-               BR_ESCAPED(parts.order.name));
+        BR_LOG(agent, INFO, "A client has %s '%s': %s", parts.order.lift != 0 ? "readmitted" : "revoked",
+               BR_ESCAPED(parts.order.name), BR_REQUEST_WHO(request));
     else
-        BR_LOG(agent, INFO, "A client has %s", parts.proof.is_crl ? "given a CRL" : "changed the revocations");
+        BR_LOG(agent, INFO, "A client has %s: %s", parts.proof.is_crl ? "given a CRL" : "changed the revocations",
+               BR_REQUEST_WHO(request));
     br_pack_map(request->out, NULL, 2);
     br_rpc_write_bytes(request->out, "ID", br_bytes(id, sizeof id));
     br_pack_string(request->out, "State", state_by_id(agent, id));
@@ -142,6 +143,6 @@ static const char *execute_tls_note(struct br_request *request)
 
 const struct br_rpc_command br_trust_commands[] = {
     {"tls-note", execute_tls_note, BR_RPC_BODY(note_fields)},
-    {"tls-notes", execute_tls_notes, BR_RPC_NO_BODY},
+    {"tls-notes", execute_tls_notes, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
     {0},
 };

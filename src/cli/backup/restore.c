@@ -378,7 +378,7 @@ static int make_plan(struct restoring *r)
                       "-ack is %" PRId64 ", but only %" PRIu64
                       " alive members hold keys: wait for more, or lower it",
                       r->options->ack, r->source.store_count);
-    error = br_session_open(session, r->cli->rpc_addr, r->cli->rpc_auth);
+    error = br_login_open(&r->cli->login, session, r->cli->rpc_addr, BRUIT_NEVER);
     if (error != 0)
         return br_backup_source_blame(&r->source, session, error);
     if ((error = await_owners(r)) != 0)

@@ -92,7 +92,7 @@ int br_backup_source_open(struct br_backup_source *source, const struct br_cli *
     struct br_session *sessions[] = {&source->pages, &source->siblings, &source->flags};
     int error = 0;
     for (size_t i = 0; i < sizeof sessions / sizeof sessions[0] && error == 0; i++)
-        error = adopt_error(source, sessions[i], br_session_open(sessions[i], cli->rpc_addr, cli->rpc_auth));
+        error = adopt_error(source, sessions[i], br_login_open(&cli->login, sessions[i], cli->rpc_addr, BRUIT_NEVER));
     return error;
 }
 
@@ -119,7 +119,7 @@ static int ask_for_caveat(struct br_backup_source *source, const struct br_cli *
 {
     struct br_session session;
     struct br_reply reply;
-    int error = adopt_error(source, &session, br_session_open(&session, cli->rpc_addr, cli->rpc_auth));
+    int error = adopt_error(source, &session, br_login_open(&cli->login, &session, cli->rpc_addr, BRUIT_NEVER));
     if (error == 0)
         error = ask_agent(source, &session, "readiness", NULL, &reply);
     if (error == 0 && !br_reply_bool(reply, "Synced"))

@@ -64,7 +64,7 @@ static bool has_majority(const struct br_cli *cli, const struct br_members *memb
     bool answer = br_members_count(members, "alive") > br_members_count(members, "failed");
     br_pack_map(&body, NULL, 1);
     br_pack_string(&body, "Name", "");
-    if (br_session_open(&session, cli->rpc_addr, cli->rpc_auth) == 0 &&
+    if (br_login_open(&cli->login, &session, cli->rpc_addr, BRUIT_NEVER) == 0 &&
         br_session_request(&session, "why", &body, &reply) == 0 &&
         br_reply_type(reply, "Majority") != BR_MP_INVALID)
         answer = br_reply_bool(reply, "Majority");

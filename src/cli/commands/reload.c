@@ -4,9 +4,15 @@
 #include "agent/config/json.h"
 #include "agent/config/options.h"
 #include "agent/config/why.h"
+#include "cli/clock.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
+
+/* How long an agent may take to read its files after SIGHUP, and the pause between two attempts to log in. */
+#define SIGNAL_PATIENCE (10 * BRUIT_SECOND)
+#define SIGNAL_PAUSE (50 * BRUIT_MILLISECOND)
 
 struct options {
     int64_t pid;
@@ -15,7 +21,8 @@ struct options {
 static const struct br_flag flags[] = {
     {"pid", BR_FLAG_INT, offsetof(struct options, pid), "number", NULL,
      "Take the RPC address and token from the flags and files of the agent with this process ID, as the "
-     "systemd unit does. Needs Linux, and the agent's working directory."},
+     "systemd unit does. This also works after all tokens were replaced. Needs Linux,"
+     " and the agent's working directory."},
 };
 
 static void ignore_warning(void *context, const char *sentence)
@@ -61,6 +68,55 @@ static int call_reload(struct br_cli *cli)
     return 0;
 }
 
+static bool has_token_for_reload(const struct br_login *login, char why[BR_WHY_MAX])
+{
+    if (login->path == NULL || br_login_next_token(&login->tokens, NULL)->writes_all)
+        return true;
+    (void)snprintf(why, BR_WHY_MAX,
+                   "the agent got SIGHUP, but only its log has the result: %.300s has no write token without scopes",
+                   login->path);
+    return false;
+}
+
+static bool is_login_refused(const struct br_cli *cli)
+{
+    struct br_session session;
+    struct br_reply reply;
+    int error = br_login_open(&cli->login, &session, cli->rpc_addr, BRUIT_NEVER);
+    if (error == 0 && cli->login.token != NULL && cli->login.token[0] == 0)
+        error = br_session_request(&session, "readiness", NULL, &reply);
+    bool is_refused = br_login_is_refused(&session, error);
+    br_session_close(&session);
+    return is_refused;
+}
+
+/*
+ * After a theft, the files have only tokens that the agent does not know yet. SIGHUP makes it read them, and the
+ * reload that follows over RPC gives us the result.
+ */
+static int reload_with_tokens_of(struct br_cli *cli, pid_t pid, const struct br_options *agent)
+{
+    char why[BR_WHY_MAX];
+    br_login_release(&cli->login);
+    cli->login = (struct br_login){.token = agent->rpc_auth != NULL ? agent->rpc_auth : "",
+                                   .path = agent->rpc_auth != NULL ? NULL : agent->token_file};
+    cli->rpc_addr = agent->rpc_addr;
+    if (br_login_prepare(&cli->login, why) != 0 || !has_token_for_reload(&cli->login, why)) {
+        (void)kill(pid, SIGHUP); /* the agent applies what it can, and logs the rest */
+        return br_cli_error(cli, "%s: %s", cli->failure, why);
+    }
+    if (is_login_refused(cli)) {
+        if (kill(pid, SIGHUP) != 0)
+            return br_cli_error(cli, "%s: the agent does not know the token of its files yet, and SIGHUP failed: %s",
+                                cli->failure, strerror(errno));
+        /* Without a token there is nothing to wait for: only a restart makes the agent stop asking. */
+        bruit_time until = br_clock_now() + (br_options_guards_rpc(agent) ? SIGNAL_PATIENCE : 0);
+        while (br_clock_now() < until && is_login_refused(cli))
+            br_clock_sleep(SIGNAL_PAUSE);
+    }
+    return call_reload(cli);
+}
+
 static int reload_process(struct br_cli *cli, pid_t pid)
 {
     struct br_json_file file = {.root = NULL};
@@ -74,11 +130,9 @@ static int reload_process(struct br_cli *cli, pid_t pid)
         (void)kill(pid, SIGHUP); /* the agent logs the same mistake, and reopens its log file */
         code = br_cli_error(cli, "%s: %s", cli->failure, why);
     } else {
-        cli->rpc_addr = agent.rpc_addr;
-        cli->rpc_auth = agent.rpc_auth;
-        code = call_reload(cli);
+        code = reload_with_tokens_of(cli, pid, &agent);
         cli->rpc_addr = "";
-        cli->rpc_auth = NULL;
+        cli->login.token = cli->login.path = NULL;
     }
     br_options_release(&agent);
     free(words.items);

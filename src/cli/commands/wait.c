@@ -70,6 +70,7 @@ struct waiter {
     const struct options *options;
     bruit_time start, deadline;
     struct br_session streams[STREAM_COUNT];
+    bool has_scopes; /* the token may open no stream, so only CHECK_INTERVAL wakes us */
     struct br_members members;
     struct br_blob seen; /* what the last check found, as clauses that each begin with "; " */
 };
@@ -78,7 +79,7 @@ struct waiter {
 
 static int open_session(const struct waiter *w, struct br_session *session)
 {
-    return br_session_open_until(session, w->cli->rpc_addr, w->cli->rpc_auth, w->deadline + GRACE_TIME);
+    return br_login_open(&w->cli->login, session, w->cli->rpc_addr, w->deadline + GRACE_TIME);
 }
 
 /* Opens the main session and both streams. This precedes the first check, so that every later change wakes us. */
@@ -92,8 +93,12 @@ static int connect_all(struct waiter *w)
     int error = open_session(w, &w->cli->session);
     for (size_t i = 0; i < STREAM_COUNT && error == 0; i++) {
         error = open_session(w, &w->streams[i]);
-        if (error == 0)
+        if (error == 0 && !w->has_scopes)
             error = br_session_call_text(&w->streams[i], requests[i][0], requests[i][1], requests[i][2]);
+        if (br_login_lacks_scope(&w->streams[i], error)) {
+            w->has_scopes = true;
+            error = 0;
+        }
         if (error != 0)
             return br_session_fail(&w->cli->session, error, w->streams[i].why);
     }
@@ -189,6 +194,10 @@ static bool check_first_fetch(struct waiter *w, bool has_caught_up)
 {
     struct br_session *session = &w->cli->session;
     struct br_reply stat;
+    if (w->has_scopes) { /* an agent that knows scopes has said in `readiness` whether it fetches */
+        br_blob_text(&w->seen, "; the agent is synced");
+        return true;
+    }
     if (br_session_request(session, "kv-stat", NULL, &stat) != 0) {
         br_blob_printf(&w->seen, "; the agent did not answer: %s", session->why);
         return false;
@@ -277,7 +286,11 @@ static bool check_converged(struct waiter *w)
     struct br_cli_query query = {.name = BR_QUERY_PING, .wants_acks = true};
     struct br_session ping;
     bruit_time stable_at = br_clock_now() + STABLE_TIME;
-    bool is_sent = open_session(w, &ping) == 0 && br_cli_query_send(&ping, &query) == 0;
+    int error = open_session(w, &ping);
+    error = error != 0 ? error : br_cli_query_send(&ping, &query);
+    if (br_login_lacks_scope(&ping, error)) /* that does not heal with time */
+        w->deadline = 0;
+    bool is_sent = error == 0;
     bool all_acked = is_sent && check_acks(w, &ping, stable_at);
     br_session_close(&ping);
     if (is_sent)

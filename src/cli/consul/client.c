@@ -2,8 +2,12 @@
 #include "cli/consul/invocation.h"
 
 #include "agent/check/curl.h"
+#include "agent/config/network.h"
 #include "agent/dropin/watch_config.h"
+#include "agent/http/guard.h"
 #include "cli/clock.h"
+#include "cli/login.h"
+#include "codec/addr.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -95,7 +99,11 @@ static size_t take_reply_bytes(char *data, size_t size, size_t count, void *repl
 
 static size_t print_reply_bytes(char *data, size_t size, size_t count, void *reply)
 {
-    (void)reply;
+    const struct br_invocation *call = BR_LIST_OF(reply, struct br_invocation, text);
+    long status = 0;
+    (void)br_curl.easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &status);
+    if (status == 403) /* we may find a token, and ask again */
+        return take_reply_bytes(data, size, count, reply);
     return fwrite(data, 1, size * count, stdout) == size * count && fflush(stdout) == 0 ? size * count : 0;
 }
 
@@ -169,7 +177,7 @@ static bool write_token_header(struct br_invocation *call, struct br_blob *heade
     const char *path = flag_or_variable(call->token_file, "CONSUL_HTTP_TOKEN_FILE");
     bool reads_file = path != NULL && (call->token_file[0] != 0 || call->token[0] == 0);
     int error = reads_file ? br_json_file_read(&file, path, call->why) : 0;
-    token = reads_file ? br_blob_string(&file.text) : token == NULL ? "" : token;
+    token = reads_file ? br_blob_string(&file.text) : token == NULL ? call->found_token : token;
     token += strncmp(token, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* the byte order mark of a file */
     token += strspn(token, " \t\r\n");
     br_blob_printf(header, "X-Consul-Token: %.*s", (int)strcspn(token, "\r\n"), token);
@@ -235,12 +243,54 @@ static long perform_request(struct br_invocation *call, const char *method)
     return status;
 }
 
+static bool is_agent_on_this_host(const struct br_invocation *call)
+{
+    struct bruit_addr addr;
+    const char *address = flag_or_variable(call->http_addr, "CONSUL_HTTP_ADDR");
+    if (address == NULL || strncmp(address, "unix://", 7) == 0)
+        return true;
+    const char *host = strstr(address, "://") != NULL ? strstr(address, "://") + 3 : address;
+    char text[BRUIT_ADDR_TEXT_MAX];
+    (void)snprintf(text, sizeof text, "%.*s", (int)strcspn(host, "/"), host);
+    if (strncmp(text, "localhost", 9) == 0)
+        return strchr(text, '@') == NULL && (text[9] == 0 || text[9] == ':');
+    return br_addr_parse(&addr, text, 0) == 0 && br_network_is_loopback(&addr);
+}
+
+/* The agent may be a real Consul, so bruit's own files are read only once it has asked for a token in bruit's words. */
+static bool wants_our_token(struct br_invocation *call, long status)
+{
+    return status == 403 && flag_or_variable(call->token, "CONSUL_HTTP_TOKEN") == NULL &&
+           flag_or_variable(call->token_file, "CONSUL_HTTP_TOKEN_FILE") == NULL &&
+           strncmp(br_blob_string(&call->text), BR_HTTP_SEND_TOKEN, strlen(BR_HTTP_SEND_TOKEN)) == 0;
+}
+
+static long perform_with_our_tokens(struct br_invocation *call, const char *method)
+{
+    struct br_tokens tokens = {.count = 0};
+    const char *path = flag_or_variable("", BR_TOKEN_FILE_VARIABLE);
+    long status = perform_request(call, method);
+    if (!wants_our_token(call, status) || (path == NULL && !is_agent_on_this_host(call)))
+        return status;
+    if (br_tokens_read(&tokens, path != NULL ? path : BR_LOCAL_TOKEN_FILE, false, "$" BR_TOKEN_FILE_VARIABLE,
+                       call->why) != 0)
+        return path != NULL ? 0 : status;
+    for (const struct br_token *token = NULL;
+         wants_our_token(call, status) && (token = br_login_next_token(&tokens, token)) != NULL;) {
+        (void)snprintf(call->found_token, sizeof call->found_token, "%.*s", BR_PRINT_BYTES(token->secret));
+        call->text.size = 0;
+        status = perform_request(call, method);
+    }
+    br_tokens_release(&tokens);
+    return status;
+}
+
 static long send_request(struct br_invocation *call, const char *method)
 {
     if (call->curl == NULL && br_curl_load(call->why) == 0)
         call->curl = br_curl.easy_init();
     if (call->curl != NULL)
-        return perform_request(call, method);
+        return perform_with_our_tokens(call, method);
     (void)br_why(call->why, BRUIT_ENOSYS, "this command needs libcurl.so.4: install the package libcurl4");
     return 0;
 }

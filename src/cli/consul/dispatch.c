@@ -140,7 +140,7 @@ static const struct consul_command {
 #define CONSUL_COMMAND_COUNT (sizeof consul_commands / sizeof consul_commands[0])
 
 static const char *const absent_commands[][2] = {
-    {"acl|login|logout", "bruit has no ACLs: http_token_file gives read and write tokens"},
+    {"acl|login|logout", "bruit has no ACLs: token_file gives tokens with scopes"},
     {"config|connect|intention|peering|troubleshoot|resource", "bruit has no service mesh"},
     {"lock", "a lock needs consensus, and bruit has no servers"},
     {"operator", "bruit has no servers and no Raft: \"consul members\" shows the cluster"},

@@ -34,6 +34,7 @@ struct br_invocation {
     bool prints_reply; /* as it arrives */
     long silence_seconds_max; /* it fails if no byte comes for this long; 0: never */
 
+    char found_token[256]; /* from a file of bruit's own, if the agent wanted one and none was given */
     void *curl;       /* NULL before the first request */
     long http_status; /* of the last request; 0 if there was no answer */
     char index[24];   /* its X-Consul-Index, or "" */

@@ -146,7 +146,7 @@ static void check_acls(struct br_preflight *preflight, const json_t *self)
         check_acls_of_servers(preflight, br_schema_text(json_object_get(self, "Config"), "NodeName"));
     br_preflight_report(
         preflight, "acls", "off",
-        "bruit has one kind of token to read and one to write (http_token_file), and no policies. If "
+        "bruit has a file of tokens (token_file), with scopes for keys, topics and services, and no policies. If "
         "that is enough, turn ACLs off for the move.");
 }
 

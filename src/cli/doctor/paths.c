@@ -121,7 +121,7 @@ static bool agent_can_join(const struct br_cli *cli, const char *address)
 {
     struct br_session session;
     struct br_blob body = BR_BLOB_EMPTY;
-    int error = br_session_open_until(&session, cli->rpc_addr, cli->rpc_auth, br_clock_now() + TCP_TIMEOUT);
+    int error = br_login_open(&cli->login, &session, cli->rpc_addr, br_clock_now() + TCP_TIMEOUT);
     if (error == 0) {
         br_pack_map(&body, NULL, 3);
         br_pack_strings(&body, "Existing", &address, 1);

@@ -23,6 +23,7 @@
 
 #include <poll.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 /* How long the agent may take for an answer. The first SIGTERM or SIGINT waits meanwhile. */
@@ -177,7 +178,7 @@ static int connect_to_agent(struct wrapper *w)
 {
     struct br_cli *cli = w->cli;
     struct br_pid pid;
-    int error = br_session_open_until(&cli->session, cli->rpc_addr, cli->rpc_auth, answer_deadline(w));
+    int error = br_login_open(&cli->login, &cli->session, cli->rpc_addr, answer_deadline(w));
     if (error != 0)
         return error;
     br_socket_watch_closely(cli->session.fd); /* as the agent does, so that both give up together */
@@ -425,6 +426,7 @@ static int run_command(struct wrapper *w)
         return br_end_by_signal(stop_signal);
     if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !is_refused_with(w, error, BR_DEFINITION_AGENT_STOPS)))
         return br_cli_session_error(cli);
+    (void)unsetenv(BR_TOKEN_FILE_VARIABLE); /* the token is ours, and not the command's; the name is valid */
     w->started_at = br_clock_now();
     code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {
@@ -517,7 +519,8 @@ const struct br_command br_command_service_run = {
              "  Starts the command, and registers the service once no check fails or, without\n"
              "  checks, once its port accepts. The service is critical as soon as the command\n"
              "  ends. At SIGTERM or SIGINT it is removed, and the command gets the signal\n"
-             "  after -drain. Exits as the command did.\n",
+             "  after -drain. Exits as the command did. A token from a file is not passed to\n"
+             "  the command, and is read again when the agent drops it.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_NO_FORMAT | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {.min = 1, .too_few = "The command is missing: write it behind --."},

@@ -32,7 +32,7 @@ static const char examples[] =
     "|rpc_addr '127.0.0.1:7374'|rpc_auth 'TOKEN'|snapshot_path 'snapshot'|tags {'role': 'web'}|tags_file 'tags'"
     "|https_addr ':8501'|https_cert_file 'agent.pem'|https_client_ca_file 'ca.pem'|https_key_file 'agent.key'"
     "|http_writers ['10.0.0.0/8']|cut_off_timeout '1h'|dns_config.srv_record_limit 100"
-    "|topic_feeds 10000|topic_keep '10m'|topic_memory '256MiB'"
+    "|token_file 'tokens'|topic_feeds 10000|topic_keep '10m'|topic_memory '256MiB'"
     "|check_deregister_interval_min '10s'|check_update_interval '30s'|dns_config.a_record_limit 8"
     "|dns_config.node_ttl '1m'|dns_config.recursor_timeout '1s'|dns_config.service_ttl {'*': '5s'}"
     "|dns_config.soa.min_ttl 5|dns_config.udp_answer_limit 3|query_response_size_limit 1300|query_size_limit 1300"
@@ -85,8 +85,9 @@ static void write_row(struct br_blob *out, const struct br_option *option)
 static void write_reloaded_keys(struct br_blob *out)
 {
     br_blob_text(out,
-                 "\n## What a reload applies\n\nA reload reads the files of `http_token_file` and `keyring_file` "
-                 "again, and applies these keys. All others need a restart.\n\n");
+                 "\n## What a reload applies\n\nA reload reads the files of `token_file`, `http_token_file` "
+                 "and `keyring_file` again. It applies a new `rpc_auth` if RPC asks for a token before and after, and "
+                 "these keys. All others need a restart.\n\n");
     const struct br_option *option;
     for (size_t i = 0; (option = br_option_at(i)) != NULL; i++)
         if (option->key != NULL && option->flag.help != NULL && br_option_is_reloaded(option->key))

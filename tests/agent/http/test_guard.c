@@ -24,7 +24,8 @@ static unsigned status_of(const struct br_http_guard *guard, const char *ip, uns
 
 static void test_other_hosts_need_a_token(void **state)
 {
-    struct br_http_guard guard = {.host_count = 0};
+    struct br_tokens tokens = {.count = 0};
+    struct br_http_guard guard = {.tokens = &tokens};
     char why[BR_WHY_MAX];
     (void)state;
     assert_int_equal(status_of(&guard, "::1", BR_HTTP_PUT, NULL), 0);
@@ -32,33 +33,16 @@ static void test_other_hosts_need_a_token(void **state)
     assert_int_equal(status_of(&guard, "7f00::1", BR_HTTP_GET, NULL), 403);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_GET, "abab"), 403);
     const char *file = "\xef\xbb\xbf# tokens\r\n\r\n read\tabab # Prometheus\rbare";
-    assert_int_equal(br_http_tokens_parse(&guard.tokens, br_bytes_string(file), why), 0);
+    assert_int_equal(br_tokens_parse(&tokens, br_bytes_string(file), false, why), 0);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_GET, "abab"), 0);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_GET, "ab"), 403);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_DELETE, "abab"), 403);
     assert_int_equal(status_of(&guard, "192.0.2.1", BR_HTTP_DELETE, "bare"), 0);
-    br_blob_release(&guard.tokens);
-}
-
-static void test_a_mistyped_token_file_grants_nothing(void **state)
-{
-    static const char *const files[] = {"",
-                                        "# none",
-                                        "read",
-                                        "write # later",
-                                        "raed secret",
-                                        "read secret more",
-                                        "read=secret",
-                                        "read:secret",
-                                        "\xff\xfer"};
-    (void)state;
-    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
-        struct br_blob tokens = BR_BLOB_EMPTY;
-        char why[BR_WHY_MAX];
-        assert_int_equal(br_http_tokens_parse(&tokens, br_bytes_string(files[i]), why), BRUIT_EINVAL);
-        assert_null(strstr(why, "secret"));
-        br_blob_release(&tokens);
-    }
+    struct br_http_attempt proxied = attempt_from("192.0.2.1", BR_HTTP_DELETE);
+    proxied.token_header = "abab";
+    proxied.authorization = "Bearer bare";
+    assert_int_equal(br_http_guard_check(&guard, &proxied).status, 0);
+    br_tokens_release(&tokens);
 }
 
 static unsigned count_admitted(struct br_http_guard *guard, const char *ip, unsigned method, bruit_time now)
@@ -101,7 +85,6 @@ static void test_a_probe_passes_beside_a_busy_client_of_its_address(void **state
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_other_hosts_need_a_token),
-                                       cmocka_unit_test(test_a_mistyped_token_file_grants_nothing),
                                        cmocka_unit_test(test_each_address_has_its_own_rate),
                                        cmocka_unit_test(test_a_probe_passes_beside_a_busy_client_of_its_address)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -153,7 +153,7 @@ static inline bool has_unsent_output(const struct client *client)
     (void)snprintf(peer, sizeof peer, "127.0.0.1:%u", ntohs(name.sin_port));
     EACH_CLIENT(each)
     {
-        if (strcmp(each->peer, peer) == 0 && uv_fileno((uv_handle_t *)&each->tcp, &fd) == 0)
+        if (strcmp(each->caller.peer, peer) == 0 && uv_fileno((uv_handle_t *)&each->tcp, &fd) == 0)
             return each->tcp.write_queue_size > 0 || (count_unsent(fd, &unsent) && unsent > 0);
     }
     return false;

@@ -61,7 +61,6 @@ static void test_recorded_conversations_get_the_same_answers(void **state)
         {"rpc-raw-no-handshake", true},
         {"rpc-raw-unsupported-command", true},
         {"rpc-raw-members-filtered", false},
-        {"rpc-raw-auth-when-not-needed", false},
         {"rpc-raw-header-missing-seq-reuses-previous", false},
         {"rpc-raw-stream-exists", false},
         {"rpc-raw-stream-invalid", false},

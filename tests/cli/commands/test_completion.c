@@ -152,7 +152,7 @@ static void test_bash_completes_groups(void **state)
     expect_offers("bruit kv w", "watch\n");
     expect_offers("bruit kv get -al", "-all\n");
     expect_offers("bruit kv get --al", "--all\n");
-    expect_offers("bruit kv put -t", "-timeout -ttl\n");
+    expect_offers("bruit kv put -t", "-timeout -token-file -ttl\n");
     expect_offers("bruit kv list -format = j", "json\n");
     expect_offers("bruit kv -", "-help\n");
     expect_offers("bruit members kv -nam", "-name\n");

@@ -1,0 +1,99 @@
+/* The decision about a request; see rights.h. */
+#include "agent/access/rights.h"
+
+#include "base/check.h"
+
+#include <uv.h>
+
+/* A program with a wrong scope may retry without a pause, and must not fill the disk. */
+#define REFUSALS_A_SECOND 2
+#define REFUSALS_AT_ONCE 200
+
+const struct br_token br_token_unasked = {.reads_all = true, .writes_all = true, .label = "a client without a token"};
+
+static const struct need {
+    enum br_scope_kind kind;
+    bool writes;
+    bool takes_any_scope; /* of its kind */
+    const char *word;
+} needs[] = {
+    [BR_WRITE_ALL] = {BR_SCOPE_NONE, true, false, NULL},
+    [BR_READ_ALL] = {BR_SCOPE_NONE, false, false, NULL},
+    [BR_ANY_TOKEN] = {BR_SCOPE_NONE, false, true, NULL},
+    [BR_READ_KEY] = {BR_SCOPE_KEY, false, false, "key"},
+    [BR_WRITE_KEY] = {BR_SCOPE_KEY, true, false, "key"},
+    [BR_READ_TOPIC] = {BR_SCOPE_TOPIC, false, false, "topic"},
+    [BR_WRITE_TOPIC] = {BR_SCOPE_TOPIC, true, false, "topic"},
+    [BR_READ_SERVICES] = {BR_SCOPE_SERVICE, false, true, "service"},
+    [BR_WRITE_SOME_SERVICE] = {BR_SCOPE_SERVICE, true, true, "service"},
+    [BR_WRITE_SERVICE] = {BR_SCOPE_SERVICE, true, false, "service"},
+};
+
+static bool has_prefix(struct bruit_bytes name, struct bruit_bytes prefix)
+{
+    return name.size >= prefix.size && br_bytes_equal(br_bytes(name.data, prefix.size), prefix);
+}
+
+static bool covers(const struct br_grant *grant, const struct need *need, struct bruit_bytes name)
+{
+    if (grant->kind != need->kind || (need->writes && !grant->may_write))
+        return false;
+    if (need->takes_any_scope || grant->scope.size == 0)
+        return true;
+    return need->kind == BR_SCOPE_SERVICE ? br_bytes_equal(name, grant->scope) : has_prefix(name, grant->scope);
+}
+
+static void explain_refusal(const struct br_token *token, const struct need *need, struct bruit_bytes name, char *why)
+{
+    char shown[BR_LOG_SHOWN_MAX];
+    const char *verb = need->writes ? "write" : "read";
+    bool may_write = false;
+    for (size_t i = 0; i < token->grant_count; i++)
+        may_write |= token->grants[i].may_write;
+    if (token->reads_all && !may_write)
+        (void)snprintf(why, BR_WHY_MAX, BR_DENIED "this token may only read: send a write token");
+    else if (need->kind == BR_SCOPE_NONE)
+        (void)snprintf(why, BR_WHY_MAX, BR_DENIED "%s has scopes, and this needs a %s token without scopes",
+                       token->label, verb);
+    else
+        (void)snprintf(why, BR_WHY_MAX, BR_DENIED "%s lacks the scope '%s %s:%s'", token->label, verb, need->word,
+                       name.size > 0           ? br_log_shown(name, shown)
+                       : need->takes_any_scope ? "NAME"
+                                               : "*");
+}
+
+bool br_token_allows(const struct br_token *token, enum br_right right, struct bruit_bytes name, char why[BR_WHY_MAX])
+{
+    BR_ASSERT(token != NULL);
+    BR_ASSERT(right <= BR_WRITE_SERVICE);
+    const struct need *need = &needs[right];
+    if (right == BR_ANY_TOKEN || (need->writes ? token->writes_all : token->reads_all))
+        return true;
+    if (need->kind == BR_SCOPE_KEY && has_prefix(name, br_bytes_text(BR_RESERVED_KEY_PREFIX)))
+        need = &needs[need->writes ? BR_WRITE_ALL : BR_READ_ALL];
+    for (size_t i = 0; i < token->grant_count; i++)
+        if (covers(&token->grants[i], need, name))
+            return true;
+    explain_refusal(token, need, need->takes_any_scope ? br_bytes(NULL, 0) : name, why);
+    return false;
+}
+
+bool br_token_allows_part(const struct br_token *token, const char *part, char why[BR_WHY_MAX])
+{
+    if (br_token_allows(token, BR_WRITE_ALL, br_bytes(NULL, 0), why))
+        return true;
+    (void)snprintf(why, BR_WHY_MAX, BR_DENIED "%s has scopes, and %s needs a write token without scopes", token->label,
+                   part);
+    return false;
+}
+
+void br_access_log_refusal(struct br_access *access, const char *request, const char *peer, const char *why)
+{
+    if (access->refusals.rate == 0)
+        br_token_bucket_init(&access->refusals, REFUSALS_A_SECOND, REFUSALS_AT_ONCE, uv_hrtime());
+    br_token_bucket_fill(&access->refusals, uv_hrtime());
+    if (access->refusals.level <= 0)
+        return;
+    br_token_bucket_take(&access->refusals, 1);
+    br_log(access->log, BRUIT_TRACE_WARN, "agent", "Refused %s from %s: %s", request, peer, why);
+}

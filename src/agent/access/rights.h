@@ -1,0 +1,58 @@
+/*
+ * What a token may do. br_token_allows() decides for HTTP and RPC alike (docs/spec/tokens.md).
+ *
+ * Each route and each command has a rule. A request is admitted or refused whole: no answer is filtered, so caches,
+ * indexes and streams need not know who reads them.
+ */
+#ifndef BR_AGENT_ACCESS_RIGHTS_H
+#define BR_AGENT_ACCESS_RIGHTS_H
+
+#include "agent/access/tokens.h"
+#include "agent/log/console.h"
+#include "base/token_bucket.h"
+
+/* The start of each refusal. Consul's clients look for it. */
+#define BR_DENIED "Permission denied: "
+
+enum br_right {
+    BR_WRITE_ALL, /* zero, so that a row without a rule admits no scoped token */
+    BR_READ_ALL,
+    BR_ANY_TOKEN,
+    BR_READ_KEY, /* these four are for a name or a prefix, which must lie within one scope */
+    BR_WRITE_KEY,
+    BR_READ_TOPIC,
+    BR_WRITE_TOPIC,
+    BR_READ_SERVICES,      /* the whole catalogue: DNS shows it anyway */
+    BR_WRITE_SOME_SERVICE, /* only the registry knows which one, so the handler asks it (agent/service/scopes.h) */
+    BR_WRITE_SERVICE,      /* for a name */
+};
+
+struct br_rule {
+    enum br_right right;
+    /*
+     * Where the request has the key or topic. For a command this is a field of its body. For a route it is the rest of
+     * the path or, if that is empty, this parameter; NULL: there is no such parameter.
+     */
+    const char *name;
+};
+
+/* The tokens of an agent, which its servers borrow. */
+struct br_access {
+    struct br_tokens tokens;
+    struct br_log *log;
+    struct br_token_bucket refusals; /* lines for the log */
+};
+
+/* Stands for a client of whom the agent asks no token. It may do everything. */
+extern const struct br_token br_token_unasked;
+
+/* Whether the token has the right for `name`, which only some rights use. If not, `why` names what it lacks. */
+bool br_token_allows(const struct br_token *token, enum br_right right, struct bruit_bytes name, char why[BR_WHY_MAX]);
+
+/* The same for BR_WRITE_ALL, where a part of a request needs that. `part` is a noun, such as "a script". */
+bool br_token_allows_part(const struct br_token *token, const char *part, char why[BR_WHY_MAX]);
+
+/* Logs a refusal of the command or route `request`, unless too many have come lately. */
+void br_access_log_refusal(struct br_access *access, const char *request, const char *peer, const char *why);
+
+#endif

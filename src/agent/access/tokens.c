@@ -1,0 +1,344 @@
+/* Reads the token file; see tokens.h. A mistake refuses the whole file, because a guess could grant too much. */
+#include "agent/access/tokens.h"
+
+#include "agent/config/json.h"
+#include "agent/config/why.h"
+#include "base/check.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#define NAME_WORD "name="
+
+static const char *const scope_words[] = {
+    [BR_SCOPE_KEY] = "key:", [BR_SCOPE_TOPIC] = "topic:", [BR_SCOPE_SERVICE] = "service:"};
+
+static bool starts_with(struct bruit_bytes text, const char *start)
+{
+    return text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0;
+}
+
+static struct bruit_bytes without_start(struct bruit_bytes text, const char *start)
+{
+    BR_ASSERT(starts_with(text, start));
+    return br_bytes(text.data + strlen(start), text.size - strlen(start));
+}
+
+static bool is_one_of(uint8_t c, const char *set)
+{
+    return c != 0 && strchr(set, c) != NULL;
+}
+
+static void wipe_and_release(struct br_blob *blob)
+{
+    if (blob->data != NULL)
+        explicit_bzero(blob->data, blob->capacity);
+    br_blob_release(blob);
+}
+
+/* ------------------------------------------------------------------ encodings */
+
+static uint32_t read_utf16_unit(struct br_reader *r, bool is_big_endian)
+{
+    uint32_t first = br_read_u8(r), second = br_read_u8(r);
+    return is_big_endian ? first << 8 | second : second << 8 | first;
+}
+
+static void add_utf8(struct br_blob *out, uint32_t rune)
+{
+    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
+    size_t more = (size_t)(rune >= 0x80) + (rune >= 0x800) + (rune >= 0x10000);
+    uint8_t bytes[4] = {(uint8_t)(leads[more] | rune >> (6 * more))};
+    for (size_t i = 1; i <= more; i++)
+        bytes[i] = (uint8_t)(0x80 | (rune >> (6 * (more - i)) & 0x3f));
+    br_blob_add(out, br_bytes(bytes, more + 1));
+}
+
+/* PowerShell's `>` and Notepad's "Unicode" write UTF-16. Returns false if the text is damaged. */
+static bool convert_utf16(struct br_blob *out, struct bruit_bytes text)
+{
+    struct br_reader r;
+    bool is_big_endian = text.data[0] == 0xfe;
+    for (br_reader_init(&r, text); br_reader_left(&r) > 0 && !r.failed;) {
+        uint32_t rune = read_utf16_unit(&r, is_big_endian);
+        if (rune >= 0xd800 && rune < 0xe000) {
+            uint32_t low = read_utf16_unit(&r, is_big_endian);
+            if (rune >= 0xdc00 || low < 0xdc00 || low >= 0xe000)
+                return false;
+            rune = 0x10000 + ((rune - 0xd800) << 10) + (low - 0xdc00);
+        }
+        add_utf8(out, rune);
+    }
+    return !r.failed;
+}
+
+/*
+ * The size of the blank at the start of `text`, or 0. A line that is copied from a web page brings no-break and
+ * zero-width spaces, and files that are joined bring their byte order marks and the Ctrl-Z of DOS.
+ */
+static size_t blank_size(struct bruit_bytes text)
+{
+    static const char *const blanks[] = {" ", "\t", "\f", "\x1a", "\xc2\xa0", "\xe2\x80\x8b", "\xef\xbb\xbf"};
+    for (size_t i = 0; i < sizeof blanks / sizeof blanks[0]; i++)
+        if (starts_with(text, blanks[i]))
+            return strlen(blanks[i]);
+    return 0;
+}
+
+/* ------------------------------------------------------------------ lines */
+
+/* Takes a line from the reader. It may end with LF, CR LF or CR. */
+static struct bruit_bytes read_line(struct br_reader *text)
+{
+    struct bruit_bytes rest = br_reader_rest(text);
+    size_t size = 0;
+    while (size < rest.size && rest.data[size] != '\r' && rest.data[size] != '\n')
+        size++;
+    struct bruit_bytes line = br_read_bytes(text, size);
+    if (br_reader_left(text) > 0 && br_read_u8(text) == '\r' && br_reader_left(text) > 0 && br_peek_u8(text) == '\n')
+        (void)br_read_u8(text);
+    return line;
+}
+
+/* Takes a word from the reader. It is empty at the end of the line, and where a comment begins. */
+static struct bruit_bytes read_word(struct br_reader *line)
+{
+    for (size_t size; (size = blank_size(br_reader_rest(line))) > 0;)
+        (void)br_read_bytes(line, size);
+    struct bruit_bytes rest = br_reader_rest(line);
+    size_t size = 0;
+    while (size < rest.size && rest.data[0] != '#' && blank_size(br_bytes(rest.data + size, rest.size - size)) == 0)
+        size++;
+    return br_read_bytes(line, size);
+}
+
+static enum br_scope_kind scope_kind_of(struct bruit_bytes word)
+{
+    for (enum br_scope_kind kind = BR_SCOPE_KEY; kind <= BR_SCOPE_SERVICE; kind++)
+        if (starts_with(word, scope_words[kind]))
+            return kind;
+    return BR_SCOPE_NONE;
+}
+
+static bool is_valid_secret(struct bruit_bytes secret)
+{
+    for (size_t i = 0; i < secret.size; i++)
+        if (secret.data[i] < ' ' || secret.data[i] > '~')
+            return false;
+    return secret.size > 0 && secret.size <= BR_TOKEN_SIZE_MAX;
+}
+
+/* The functions that judge a part of a line return NULL, or what is wrong as a clause that follows "line 3". */
+static const char *judge_name(struct bruit_bytes name, struct bruit_bytes secret)
+{
+    size_t size = 0;
+    while (size < name.size && (isalnum(name.data[size]) || is_one_of(name.data[size], "._-")))
+        size++;
+    if (size == 0 || size != name.size || size > BR_TOKEN_NAME_MAX)
+        return "has an invalid name: write up to 64 letters, digits, '.', '_' and '-' behind name=";
+    return br_bytes_equal(name, secret) ? "has its token as its name, which the log shows: choose another name" : NULL;
+}
+
+static const char *judge_scope(enum br_scope_kind kind, struct bruit_bytes scope)
+{
+    struct bruit_bytes reserved = br_bytes_text(BR_RESERVED_KEY_PREFIX);
+    if (scope.size == 0) /* an unset variable of a script must not grant all keys */
+        return "has an empty scope: write a prefix or a name directly behind the colon, or * for all";
+    for (size_t i = 0; i < scope.size; i++) {
+        if (scope.data[i] < ' ' || scope.data[i] == 0x7f)
+            return "has a control character in a scope: remove it";
+        if (is_one_of(scope.data[i], "\"',;") || starts_with(br_bytes(scope.data + i, scope.size - i), "\xe2\x80"))
+            return "has a quote, a comma or other punctuation in a scope: write each scope as a plain word, such as "
+                   "service:web service:api";
+        if (scope.data[i] == '*' && scope.size > 1)
+            return "has a * inside a scope: key: and topic: take a prefix such as key:app/, service: takes a whole "
+                   "name, and * alone means all";
+    }
+    if (kind == BR_SCOPE_KEY &&
+        memcmp(scope.data, reserved.data, scope.size < reserved.size ? scope.size : reserved.size) == 0)
+        return "has a prefix that covers the reserved keys under " BR_RESERVED_KEY_PREFIX ": choose another";
+    return NULL;
+}
+
+/* Appends a grant for each scope that is left in `line`, or `grant` itself if there is none. */
+static const char *parse_scopes(struct br_blob *grants, struct br_grant grant, struct br_reader *line)
+{
+    struct br_reader again = *line;
+    for (struct bruit_bytes word; (word = read_word(&again)).size > 0;) {
+        if (!starts_with(word, NAME_WORD))
+            continue;
+        if (grant.name.size > 0)
+            return "has two names: keep one";
+        grant.name = without_start(word, NAME_WORD);
+        const char *wrong = judge_name(grant.name, grant.secret);
+        if (wrong != NULL)
+            return wrong;
+    }
+    for (struct bruit_bytes word; (word = read_word(line)).size > 0;) {
+        if (starts_with(word, NAME_WORD))
+            continue;
+        grant.kind = scope_kind_of(word);
+        if (grant.kind == BR_SCOPE_NONE)
+            return "must be 'read TOKEN' or 'write TOKEN', with no blank in TOKEN, and then only name=NAME, "
+                   "key:PREFIX, topic:PREFIX and service:NAME";
+        grant.scope = without_start(word, scope_words[grant.kind]);
+        const char *wrong = judge_scope(grant.kind, grant.scope);
+        if (wrong != NULL)
+            return wrong;
+        if (br_bytes_equal(grant.scope, br_bytes_text("*")))
+            grant.scope.size = 0;
+        br_blob_add(grants, br_bytes(&grant, sizeof grant));
+    }
+    if (grant.kind == BR_SCOPE_NONE)
+        br_blob_add(grants, br_bytes(&grant, sizeof grant));
+    return NULL;
+}
+
+static const char *parse_line(struct br_blob *grants, struct bruit_bytes text, uint32_t number)
+{
+    struct br_reader line;
+    br_reader_init(&line, text);
+    struct bruit_bytes first = read_word(&line);
+    if (first.size == 0)
+        return NULL;
+    bool is_read = br_bytes_equal(first, br_bytes_text("read"));
+    bool is_bare = !is_read && !br_bytes_equal(first, br_bytes_text("write"));
+    struct br_grant grant = {.secret = is_bare ? first : read_word(&line), .line = number, .may_write = !is_read};
+    /* A mistyped read token must not become a write token. */
+    bool is_mistyped = is_bare && ((first.size > 5 && (starts_with(first, "read=") || starts_with(first, "read:"))) ||
+                                   read_word(&line).size > 0);
+    if (is_mistyped || !is_valid_secret(grant.secret))
+        return "must be 'read TOKEN' or 'write TOKEN', with up to 255 ASCII characters and no blank in TOKEN";
+    return parse_scopes(grants, grant, &line);
+}
+
+/* ------------------------------------------------------------------ tokens */
+
+static int compare_grants(const void *left, const void *right)
+{
+    const struct br_grant *a = left, *b = right;
+    if (a->secret.size != b->secret.size)
+        return a->secret.size < b->secret.size ? -1 : 1;
+    int order = memcmp(a->secret.data, b->secret.data, a->secret.size);
+    return order != 0 ? order : (a->line > b->line) - (a->line < b->line);
+}
+
+static int compare_first_lines(const void *left, const void *right)
+{
+    uint32_t a = ((const struct br_token *)left)->grants->line, b = ((const struct br_token *)right)->grants->line;
+    return (a > b) - (a < b);
+}
+
+/* Makes a token of the first of `count` sorted grants, and of the others that have its secret. */
+static int gather_token(struct br_token *token, const struct br_grant *grants, size_t count, char *why)
+{
+    struct bruit_bytes name = br_bytes(NULL, 0);
+    *token = (struct br_token){.secret = grants->secret, .grants = grants};
+    for (const struct br_grant *grant = grants; grant < grants + count && br_bytes_equal(grant->secret, token->secret);
+         grant++, token->grant_count++) {
+        if (name.size > 0 && grant->name.size > 0 && !br_bytes_equal(name, grant->name))
+            return br_why(why, BRUIT_EINVAL, "line %u gives the token of line %u a second name: make a token for each",
+                          grant->line, grants->line);
+        name = grant->name.size > 0 ? grant->name : name;
+        token->reads_all |= grant->kind == BR_SCOPE_NONE;
+        token->writes_all |= grant->kind == BR_SCOPE_NONE && grant->may_write;
+    }
+    if (name.size > 0)
+        (void)snprintf(token->label, sizeof token->label, "the token '%.*s'", BR_PRINT_BYTES(name));
+    else
+        (void)snprintf(token->label, sizeof token->label, "the token of line %u", grants->line);
+    return 0;
+}
+
+static int gather_tokens(struct br_tokens *tokens, bool is_strict, char *why)
+{
+    struct br_grant *grants = (struct br_grant *)(void *)tokens->grants.data;
+    size_t count = tokens->grants.size / sizeof *grants;
+    for (size_t i = 0; i < count; i++) {
+        tokens->has_scopes |= grants[i].kind != BR_SCOPE_NONE;
+        is_strict |= tokens->has_scopes || grants[i].name.size > 0;
+    }
+    for (size_t i = 0; is_strict && i < count; i++)
+        if (scope_kind_of(grants[i].secret) != BR_SCOPE_NONE || starts_with(grants[i].secret, NAME_WORD))
+            return br_why(why, BRUIT_EINVAL,
+                          "line %u has a scope or a name in the place of its token: begin it with 'read TOKEN' or "
+                          "'write TOKEN'",
+                          grants[i].line);
+    if (count == 0)
+        return br_why(why, BRUIT_EINVAL, "it has no token: add a line 'write TOKEN'; `bruit keygen` makes a good one");
+    tokens->items = calloc(count, sizeof *tokens->items);
+    if (tokens->items == NULL)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
+    qsort(grants, count, sizeof *grants, compare_grants);
+    for (size_t i = 0; i < count; i += tokens->items[tokens->count++].grant_count) {
+        int error = gather_token(&tokens->items[tokens->count], grants + i, count - i, why);
+        if (error != 0)
+            return error;
+    }
+    qsort(tokens->items, tokens->count, sizeof *tokens->items, compare_first_lines);
+    return 0;
+}
+
+static int parse_text(struct br_tokens *tokens, struct bruit_bytes text, bool is_strict, char *why)
+{
+    struct br_reader lines;
+    if (!starts_with(text, "\xff\xfe") && !starts_with(text, "\xfe\xff"))
+        br_blob_add(&tokens->text, text);
+    else if (!convert_utf16(&tokens->text, text))
+        return br_why(why, BRUIT_EINVAL, "it is damaged UTF-16: save it as UTF-8");
+    br_reader_init(&lines, br_blob_bytes(&tokens->text));
+    for (uint32_t number = 1; !tokens->text.failed && br_reader_left(&lines) > 0; number++) {
+        struct bruit_bytes line = read_line(&lines);
+        const char *wrong = parse_line(&tokens->grants, line, number);
+        if (wrong != NULL && memchr(line.data, 0, line.size) != NULL)
+            wrong = "has a zero byte: save the file as UTF-8";
+        if (wrong != NULL)
+            return br_why(why, BRUIT_EINVAL, "line %u %s", number, wrong);
+    }
+    if (tokens->text.failed || tokens->grants.failed)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
+    return gather_tokens(tokens, is_strict, why);
+}
+
+int br_tokens_parse(struct br_tokens *tokens, struct bruit_bytes text, bool is_strict, char why[BR_WHY_MAX])
+{
+    BR_ASSERT(tokens->count == 0);
+    int error = parse_text(tokens, text, is_strict, why);
+    if (error != 0)
+        br_tokens_release(tokens);
+    return error;
+}
+
+int br_tokens_read(struct br_tokens *tokens, const char *path, bool is_strict, const char *flag, char why[BR_WHY_MAX])
+{
+    struct br_json_file file = {.root = NULL}; /* only its bounded reading is used */
+    int error = br_json_file_read(&file, path, why);
+    if (error == 0)
+        error = br_tokens_parse(tokens, br_blob_bytes(&file.text), is_strict, why);
+    br_json_file_release(&file);
+    return error == 0 ? 0 : br_why(why, error, "%s %s: %s", flag, path, why);
+}
+
+void br_tokens_release(struct br_tokens *tokens)
+{
+    wipe_and_release(&tokens->text);
+    br_blob_release(&tokens->grants);
+    free(tokens->items);
+    *tokens = (struct br_tokens){.count = 0};
+}
+
+bool br_secret_matches(struct bruit_bytes secret, struct bruit_bytes offered)
+{
+    size_t difference = secret.size ^ offered.size;
+    for (size_t i = 0; i < secret.size && offered.size > 0; i++)
+        difference |= (size_t)(secret.data[i] ^ offered.data[i % offered.size]);
+    return difference == 0;
+}
+
+const struct br_token *br_tokens_find(const struct br_tokens *tokens, struct bruit_bytes offered)
+{
+    const struct br_token *found = NULL;
+    for (size_t i = 0; i < tokens->count && offered.size > 0; i++)
+        found = br_secret_matches(tokens->items[i].secret, offered) ? &tokens->items[i] : found;
+    return found;
+}

@@ -1,0 +1,73 @@
+/*
+ * The token file: which tokens exist, and what each is granted (docs/spec/tokens.md). rights.h judges requests.
+ *
+ *     write TOKEN name=admin                            everything
+ *     read  TOKEN                                       reads everything
+ *     write TOKEN service:web key:app/web/ topic:web.   only within these scopes
+ *     TOKEN                                             short for "write TOKEN"
+ *
+ * The lines of one token add up. A word that begins with '#' ends its line.
+ */
+#ifndef BR_AGENT_ACCESS_TOKENS_H
+#define BR_AGENT_ACCESS_TOKENS_H
+
+#include "text/blob.h"
+#include "text/value.h"
+
+/* Where the commands look for a token if they are given none. */
+#define BR_LOCAL_TOKEN_FILE "/etc/bruit/tokens"
+
+#define BR_TOKEN_SIZE_MAX 255
+#define BR_TOKEN_NAME_MAX 64
+
+/* The agent keeps Consul's flags of all keys here, so no scope reaches these keys. */
+#define BR_RESERVED_KEY_PREFIX ".consul-flags/"
+
+enum br_scope_kind { BR_SCOPE_NONE, BR_SCOPE_KEY, BR_SCOPE_TOPIC, BR_SCOPE_SERVICE };
+
+/* One scope of one line, or a line without scopes. The texts point into the file. */
+struct br_grant {
+    struct bruit_bytes secret, name;
+    struct bruit_bytes scope; /* a prefix, or the name of a service; empty for "*" */
+    enum br_scope_kind kind;
+    uint32_t line;
+    bool may_write;
+};
+
+struct br_token {
+    struct bruit_bytes secret;
+    const struct br_grant *grants; /* in the order of the file */
+    size_t grant_count;
+    bool reads_all, writes_all;
+    char label[BR_TOKEN_NAME_MAX + 16]; /* for sentences and the log: "the token 'shop'" or "the token of line 3" */
+};
+
+/* All zero: there is no token file. Pointers to the items stay valid when this struct is moved. */
+struct br_tokens {
+    struct br_token *items; /* in the order of their first lines */
+    size_t count;
+    bool has_scopes;
+    struct br_blob text, grants;
+};
+
+/*
+ * Parses a token file in UTF-8, or in UTF-16 with a byte order mark, into the zeroed `tokens`.
+ *
+ * A token that looks like a scope is the sign of a forgotten token or a broken line, and would grant everything. It is
+ * refused if `is_strict`, or if the file has a scope or a name. Other files may be older than scopes.
+ *
+ * Returns 0 with at least one token, or an error with a sentence that never quotes the file. `tokens` is then zero.
+ */
+int br_tokens_parse(struct br_tokens *tokens, struct bruit_bytes text, bool is_strict, char why[BR_WHY_MAX]);
+
+/* The same for the file at `path`, on any thread. The sentence begins with `flag` and the path. */
+int br_tokens_read(struct br_tokens *tokens, const char *path, bool is_strict, const char *flag, char why[BR_WHY_MAX]);
+
+/* Wipes and frees the tokens, and leaves the struct zero. */
+void br_tokens_release(struct br_tokens *tokens);
+
+/* These two take a time that does not reveal how much of `offered` was right. The second may return NULL. */
+bool br_secret_matches(struct bruit_bytes secret, struct bruit_bytes offered);
+const struct br_token *br_tokens_find(const struct br_tokens *tokens, struct bruit_bytes offered);
+
+#endif

@@ -1,0 +1,126 @@
+/* The token of a command; see login.h. */
+#include "cli/login.h"
+
+#include "agent/access/rights.h"
+#include "agent/config/network.h"
+#include "agent/config/why.h"
+#include "driver/uv/sock.h"
+#include "text/pack.h"
+
+#include <stdlib.h>
+
+#define FILE_FLAG "-token-file"
+#define WRONG_TOKEN "Invalid authentication token"
+
+static const char *unless_empty(const char *text)
+{
+    return text != NULL && text[0] != 0 ? text : NULL;
+}
+
+int br_login_prepare(struct br_login *login, char why[BR_WHY_MAX])
+{
+    const char *source = FILE_FLAG;
+    login->path = unless_empty(login->path);
+    if (login->path == NULL && login->token == NULL) { /* an empty -rpc-auth asks for no token at all */
+        source = "$" BR_TOKEN_FILE_VARIABLE;
+        login->path = unless_empty(getenv(BR_TOKEN_FILE_VARIABLE));
+        login->token = unless_empty(getenv("SERF_RPC_AUTH"));
+    }
+    if (login->path == NULL)
+        return 0;
+    login->token = NULL;
+    return br_tokens_read(&login->tokens, login->path, false, source, why);
+}
+
+void br_login_release(struct br_login *login)
+{
+    br_tokens_release(&login->tokens);
+}
+
+const struct br_token *br_login_next_token(const struct br_tokens *tokens, const struct br_token *previous)
+{
+    bool has_admin = false;
+    for (size_t i = 0; i < tokens->count; i++)
+        has_admin |= tokens->items[i].writes_all;
+    for (size_t i = previous == NULL ? 0 : (size_t)(previous - tokens->items) + 1; i < tokens->count; i++)
+        if (tokens->items[i].writes_all || !has_admin)
+            return &tokens->items[i];
+    return NULL;
+}
+
+static int offer_secret(struct br_session *session, struct bruit_bytes secret)
+{
+    struct br_blob body = BR_BLOB_EMPTY;
+    br_pack_map(&body, NULL, 1);
+    br_pack_text(&body, "AuthKey", secret);
+    return br_session_request(session, "auth", &body, NULL);
+}
+
+static int offer_tokens(struct br_session *session, const struct br_tokens *tokens, const char *path)
+{
+    for (const struct br_token *token = NULL; (token = br_login_next_token(tokens, token)) != NULL;) {
+        int error = offer_secret(session, token->secret);
+        if (error != BRUIT_EREMOTE || strcmp(session->why, WRONG_TOKEN) != 0)
+            return error;
+    }
+    return br_why(session->why, BRUIT_EREMOTE,
+                  WRONG_TOKEN ": the agent knows none of those in %.300s. If they are new, it needs a reload: "
+                              "\"systemctl reload bruit\", or SIGHUP",
+                  path);
+}
+
+static int offer_file(struct br_session *session, const struct br_login *login)
+{
+    struct br_tokens fresh = {.count = 0};
+    bool is_read = br_tokens_read(&fresh, login->path, false, FILE_FLAG, (char[BR_WHY_MAX]){0}) == 0;
+    int error = offer_tokens(session, is_read ? &fresh : &login->tokens, login->path);
+    br_tokens_release(&fresh);
+    return error;
+}
+
+static bool is_on_loopback(const struct br_session *session)
+{
+    union br_sockaddr name;
+    struct bruit_addr peer;
+    return getpeername(session->fd, &name.any, &(socklen_t){sizeof name}) == 0 && br_sockaddr_read(&peer, &name) &&
+           br_network_is_loopback(&peer);
+}
+
+/* Without a usable file the command goes on, and the agent says whether it misses a token. */
+static int offer_local_file(struct br_session *session)
+{
+    struct br_tokens tokens = {.count = 0};
+    if (!is_on_loopback(session) ||
+        br_tokens_read(&tokens, BR_LOCAL_TOKEN_FILE, false, FILE_FLAG, (char[BR_WHY_MAX]){0}) != 0)
+        return 0;
+    int error = offer_secret(session, br_bytes_text("")); /* only an agent that wants no token takes this one */
+    if (error == BRUIT_EREMOTE)
+        error = offer_tokens(session, &tokens, BR_LOCAL_TOKEN_FILE);
+    br_tokens_release(&tokens);
+    return error;
+}
+
+static int offer_any_file(struct br_session *session, const struct br_login *login)
+{
+    return login->path != NULL ? offer_file(session, login) : offer_local_file(session);
+}
+
+int br_login_open(const struct br_login *login, struct br_session *session, const char *address, bruit_time deadline)
+{
+    int error = br_session_open_until(session, address, login->token, deadline);
+    if (error != 0 || login->token != NULL)
+        return error;
+    error = offer_any_file(session, login);
+    return error == BRUIT_EREMOTE ? offer_any_file(session, login) : error;
+}
+
+bool br_login_is_refused(const struct br_session *session, int error)
+{
+    return error == BRUIT_EREMOTE && (strcmp(session->why, "Authentication required") == 0 ||
+                                      strncmp(session->why, WRONG_TOKEN, strlen(WRONG_TOKEN)) == 0);
+}
+
+bool br_login_lacks_scope(const struct br_session *session, int error)
+{
+    return error == BRUIT_EREMOTE && strncmp(session->why, BR_DENIED, strlen(BR_DENIED)) == 0;
+}

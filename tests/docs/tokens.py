@@ -1,0 +1,45 @@
+"""Follows tokens.md on a host of its own; see sections.py."""
+from hosts import Host, Network
+from manual import inline_code, shell_blocks
+from sections import follows
+
+PAGE = "operating/tokens.md"
+
+
+def set_up(network: Network, sections: int) -> tuple[Host, str]:
+    """A host that has followed the first sections, and the start of a script for it."""
+    host = network.new_host()
+    # The hosts of this test have their /etc/bruit in a folder, where a command does not look by itself.
+    start = f"cd {host.folder}; export BRUIT_TOKEN_FILE={host.folder}/tokens\n"
+    host.run("mkdir -p /var/lib/bruit; systemctl start bruit")
+    host.run(start + "".join(shell_blocks(PAGE)[:sections]))
+    return host, start
+
+
+@follows("tokens.md", "Tokens")
+def ask_for_tokens(network: Network, _script: str) -> None:
+    host, _ = set_up(network, 1)
+    host.run("bruit members || true      # prints Authentication required")
+    host.kill_agent()
+
+
+@follows("tokens.md", "A token for a team")
+def add_team(network: Network, script: str) -> None:
+    host, start = set_up(network, 1)
+    host.run(start + script + "bruit leave -token-file=shop.token || true      # prints Permission denied")
+    host.kill_agent()
+
+
+@follows("tokens.md", "Change a token")
+def change_token(network: Network, change: str) -> None:
+    host, start = set_up(network, 2)
+    log = host.start(start + "bruit service run -token-file=shop.token -name=web -port=1 -no-wait -- sleep 600")
+    host.run(start + "bruit service show web      # prints passing\ncp shop.token old.token\n" + change + """
+        bruit kv get -token-file=shop.token app/web/colour      # prints red
+        bruit kv put -token-file=shop.token config/a 1 2>&1 || true      # prints write key:config/a
+        bruit members -token-file=old.token || true      # prints Invalid authentication token
+        bruit service show web      # prints passing""")
+    assert "trying again" in log.read_text()
+    host.run("echo write replaced >/etc/bruit/tokens\n" + inline_code(PAGE, "systemctl reload bruit") +
+             "\nbruit members -rpc-auth=replaced")
+    host.kill_agent()
