@@ -239,6 +239,7 @@ func (c *Config) toC(a *arena) (*C.struct_bruit_config, error) {
 		return nil, fail(ErrIO, "the operating system gives no random numbers: %w", err)
 	}
 	out.seed = C.uint64_t(seed)
+	out.wall_clock = C.uint64_t(max(time.Now().UnixNano(), 0))
 	return out, nil
 }
 

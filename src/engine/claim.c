@@ -125,13 +125,12 @@ static int refute(struct bruit_engine *engine, uint32_t accused, const char *wha
         br_core_drop(core, BRUIT_DROP_INCARNATION_MAX);
         return 0;
     }
-    core->has_met_predecessor |= core->view.count == 1; /* we have met nobody, so nobody can mean us */
-    uint32_t incarnation = br_process_next_incarnation(core, accused);
+    uint32_t incarnation = (accused > core->incarnation ? accused : core->incarnation) + 1;
     int status = br_gossip_refute(&engine->gossip, core->view.record[slot], incarnation, core->now);
     if (status != 0)
         return status;
     BR_TRACE(&core->tracer, refuting, .what = what, .from = from, .theirs = accused, .ours = incarnation);
-    br_process_take_incarnation(core, incarnation);
+    core->incarnation = incarnation;
     br_awareness_apply(&engine->awareness, BR_AWARENESS_REFUTED);
     br_engine_watch_refuted(engine, cause);
     br_view_believe(&core->view, slot, (enum bruit_state)core->view.state[slot], incarnation, core->now);
@@ -310,7 +309,6 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
         return status;
     if (slot != 0 && br_process_step(core, slot, BR_HEARD_ALIVE, life) == BR_PROCESS_END)
         br_life_end(engine, slot);
-    br_hearsay_ask_to_rise(engine, slot, alive);
     uint64_t checksum_before = core->view.checksum;
     engine->is_join_displacing = slot != 0 && displaces_silent_member(core, slot, alive);
     if (slot == 0) {
@@ -354,9 +352,12 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
 static int alive_about_self(struct bruit_engine *engine, const struct br_alive *alive)
 {
     const struct br_core *core = &engine->core;
+    uint32_t known = br_alive_life(alive).word;
     enum br_relation relation = br_relation_of(alive->incarnation, core->incarnation);
-    bool is_predecessor = relation != BR_OLDER && br_process_meet_predecessor(&engine->core, br_alive_life(alive).word);
-    bool differs = is_predecessor || !br_fragment_matches_alive(br_core_fragment(core, core->self), alive);
+    bool differs =
+        br_process_is_mistaken(core, known) || !br_fragment_matches_alive(br_core_fragment(core, core->self), alive);
+    if (br_process_meet_announcement(&engine->core, known))
+        relation = BR_NEWER; /* however old it is, the others must hear that we follow it */
     enum br_verdict verdict = br_transition_self(
         BRUIT_ALIVE, relation, (enum bruit_state)core->view.state[core->self], core->leaving, differs);
     return verdict == BR_REFUTE ? refute(engine, alive->incarnation, "an alive", alive->node, 0) : 0;
@@ -365,9 +366,9 @@ static int alive_about_self(struct bruit_engine *engine, const struct br_alive *
 void br_claim_suspected_predecessor(struct bruit_engine *engine, const struct br_alive *alive)
 {
     const struct br_core *core = &engine->core;
-    if (alive->incarnation >= core->incarnation && !core->leaving &&
+    if (br_process_is_last_word(0, br_alive_life(alive)) &&
         br_fragment_same_address(br_core_fragment(core, core->self), alive))
-        (void)br_process_meet_predecessor(&engine->core, br_alive_life(alive).word); /* we refute anyway */
+        (void)alive_about_self(engine, alive); /* without memory, the next sync repeats it */
 }
 
 static int alive_about_known(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
@@ -472,12 +473,12 @@ int br_claim_alive_self(struct bruit_engine *engine, const struct br_alive *iden
     struct br_alive alive = *identity;
     if (core->incarnation == UINT32_MAX)
         return BRUIT_EFULL;
-    alive.incarnation = br_process_next_incarnation(core, core->incarnation);
+    alive.incarnation = core->incarnation + 1;
     int status = core->self == 0 ? add_own_record(engine, &alive) : 0;
     if (status == 0)
         status = become_alive(engine, core->self, &alive);
     if (status == 0)
-        br_process_take_incarnation(core, alive.incarnation);
+        core->incarnation = alive.incarnation;
     return status;
 }
 
@@ -667,9 +668,7 @@ int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
         return br_claim_suspect(engine, &(struct br_suspect){dead.incarnation, dead.node, dead.from, 0});
     switch (verdict_of(engine, slot, state, dead.incarnation)) {
     case BR_BECOME: return become_dead(engine, slot, &dead, state, BR_TELL_DEAD);
-    case BR_REFUTE:
-        engine->core.has_met_predecessor |= br_process_is_mistaken(&engine->core, dead.life);
-        return refute(engine, dead.incarnation, "a dead", dead.from, dead.cause);
+    case BR_REFUTE: return refute(engine, dead.incarnation, "a dead", dead.from, dead.cause);
     case BR_CONFIRM:
     case BR_IGNORE:
         learn_cause(engine, slot, &dead);

@@ -162,6 +162,8 @@ static int create_self(struct bruit_engine *engine, const struct bruit_config *c
                             .port = config->advertise.port,
                             .meta = config->meta,
                             .vsn = br_bytes(vsn, sizeof vsn)};
+    if (config->detector == BRUIT_DETECTOR_SWIM) /* the announcement takes the next number */
+        engine->core.incarnation = br_process_first_incarnation(config->wall_clock) - 1;
     int status = br_claim_self(engine, &self);
     if (status == 0)
         br_view_set_capabilities(&engine->core.view, engine->core.self, engine->core.capabilities);

@@ -254,7 +254,6 @@ struct bruit_engine {
 
     const struct bruit_addr *packet_from; /* of the datagram at hand, else NULL */
     bruit_time lossy_until;   /* a ping was not answered lately, so the network seems to lose packets */
-    bool has_outbid;          /* br_life_outbid_predecessor() */
     bool is_repairing;        /* a state is being merged that is not part of a join */
     bool is_catching_up;      /* a state is being merged that has many more members than ours */
     bool is_join_partial;     /* a partial sync follows the join at hand */
@@ -406,9 +405,6 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner);
 /* The same for a member's word about itself. True if it would move a name with an incarnation that has not risen. */
 bool br_hearsay_is_late_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive);
-/* The same for the entry of a live member in another's state. True if its other life may be an earlier one. */
-bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
-                                   const struct bruit_addr *partner);
 /* Another member tells of one that is in the view. True if that has failed since the restart that it announces. */
 bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
 /* A newer alive of a listed member at its address. True if that may be a late one of a process that has crashed. */
@@ -417,8 +413,6 @@ bool br_hearsay_may_precede_crash(struct bruit_engine *engine, uint32_t slot, co
 void br_hearsay_examine_outdated_crash(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead);
 /* A third member tells of one that has announced a restart. If that runs elsewhere now, its old process ends. */
 void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive);
-/* We are about to accept this alive. If its incarnation is not beyond what we remember of the name, we make it rise. */
-void br_hearsay_ask_to_rise(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
 /* Sends a member a suspicion of itself. */
 void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes name,
                               const struct bruit_addr *to, uint32_t incarnation);
@@ -433,8 +427,6 @@ void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const 
 void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_suspect *suspect);
 /* The same: tells the suspect of one that is news, if it comes from its accuser. */
 void br_hearsay_pass_suspicion_on(struct bruit_engine *engine, const struct br_suspect *suspect);
-/* Answers a suspicion of ourselves that we have refuted, if it has come from an address that we do not list. */
-void br_hearsay_refute_to_stranger(struct bruit_engine *engine, const struct br_suspect *suspect);
 
 /* ---- output.c ---- */
 
@@ -473,11 +465,6 @@ void br_life_tell_modules(struct bruit_engine *engine, uint32_t slot);
 bool br_life_is_kept_by_link(struct bruit_engine *engine, uint32_t slot, struct br_life life);
 /* A link has ended without a word from the member. What rested only on that link is in doubt now. */
 void br_life_on_link_lost(struct bruit_engine *engine, uint32_t slot);
-/*
- * A Serf agent that we join lists us already, with our incarnation. That may be our predecessor, so we take a new
- * incarnation, once. Otherwise Serf would pass no alive on, and members beyond it would keep the old life.
- */
-void br_life_outbid_predecessor(struct bruit_engine *engine);
 /* Pings the member if it is unmet (member/process.h), or its life rests on a link. Its ack tells life and modules. */
 void br_life_meet(struct bruit_engine *engine, uint32_t slot);
 bool br_life_is_anybody_unmet(const struct bruit_engine *engine);
@@ -646,7 +633,5 @@ void br_requests_progress(struct bruit_engine *engine);
 /* A target of a join was reached (`error` 0) or not. */
 void br_requests_joined(struct bruit_engine *engine, uint32_t request, uint32_t index, int error,
                         struct bruit_bytes text);
-/* As br_host_awaits_members(). */
-bool br_requests_await_members(const struct bruit_engine *engine);
 
 #endif

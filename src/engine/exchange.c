@@ -227,25 +227,8 @@ static bool is_old_news(struct bruit_engine *engine, uint32_t slot, struct br_al
     if (slot == 0 || !br_view_is_live(&engine->core.view, slot))
         return br_hearsay_is_stale(engine, alive, partner) ||
                (slot != 0 && br_hearsay_is_last_word(engine, slot, alive));
-    if (br_hearsay_may_be_predecessor(engine, slot, alive, partner))
-        return true;
     br_hearsay_follow_move(engine, slot, alive);
     return false;
-}
-
-static bool is_lifeless_copy_of_us(const struct bruit_engine *engine, const struct br_entry *entry)
-{
-    const struct br_core *core = &engine->core;
-    return !br_life_has_trait(br_alive_life(&entry->alive), BRUIT_TRAIT_LINKS) &&
-           entry->alive.incarnation == core->incarnation &&
-           br_fragment_same_address(br_core_fragment(core, core->self), &entry->alive);
-}
-
-/* Nobody can have accused us before our first list of members, so there an entry without a life tells enough. */
-static bool is_end_of_predecessor(const struct bruit_engine *engine, const struct br_entry *entry)
-{
-    return entry->state != BR_ENTRY_ALIVE && entry->alive.incarnation >= engine->core.incarnation &&
-           (!engine->join.has_list || br_process_is_mistaken(&engine->core, br_alive_life(&entry->alive).word));
 }
 
 /* Step by step through a body that was read to its end before. */
@@ -284,30 +267,15 @@ static int merge_entries(struct bruit_engine *engine, const struct bruit_addr *p
             (is_sender ? br_hearsay_is_late_move(engine, known, &entry.alive)
                        : is_old_news(engine, known, &entry.alive, purpose == BR_STREAM_SYNC ? peer : NULL)))
             continue;
-        if (known == engine->core.self && is_end_of_predecessor(engine, &entry))
-            engine->core.has_met_predecessor = true;
         int status = is_added ? br_claim_alive_of(engine, 0, &entry.alive) : 0;
         if (status == 0)
             status = merge_entry(engine, known, &entry, sender);
         if (status != 0)
             return status;
-        if (purpose == BR_STREAM_JOIN && known == engine->core.self && is_lifeless_copy_of_us(engine, &entry))
-            br_life_outbid_predecessor(engine);
         if (is_run)
             slot += skip_agreed(&engine->core, slot, &reader, &r);
     }
     return 0;
-}
-
-/*
- * An answer has come, but it lacks our predecessor if the peer's view has forgotten that. So we refute what
- * awaits_predecessor() in swim.c has put off. Without memory, the next answer tries again.
- */
-static void refute_put_off_accusation(struct bruit_engine *engine)
-{
-    struct bruit_bytes self = engine->core.config.name;
-    if (engine->join.put_off_accusation > engine->core.incarnation)
-        (void)br_claim_suspect(engine, &(struct br_suspect){engine->join.put_off_accusation, self, self, 0});
 }
 
 int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer,
@@ -327,10 +295,7 @@ int br_exchange_merge(struct bruit_engine *engine, const struct bruit_addr *peer
     engine->suspicion.members_min = 0;
     engine->is_catching_up = false;
     engine->join.has_answer |= status == 0 && purpose == BR_STREAM_SYNC && header->sums.size == 0;
-    bool is_list = status == 0 && header->nodes > 0 && header->sums.size == 0;
-    engine->join.has_list |= is_list;
-    if (is_list && purpose != BR_STREAM_THEIRS)
-        refute_put_off_accusation(engine);
+    engine->join.has_list |= status == 0 && header->nodes > 0 && header->sums.size == 0;
     if (header->join)
         br_path_joined(&engine->path);
     if (status == 0 && header->user_state_size > 0)

@@ -11,9 +11,7 @@
  * incarnation, so the view alone would take the address before the last move for a new one. Here even the word of the
  * member itself may be a late one of an earlier process.
  *
- * All of this needs incarnations that rise from one process of a name to the next. A new process counts from 1, so
- * whoever remembers a higher number tells it, and it skips beyond that (member/process.h). If all have restarted
- * since, nobody tells it. So when a sync has another life than that of a live member, we ask that member too.
+ * All of this needs incarnations that rise from one process of a name to the next (member/process.h).
  *
  * The announcement of a restart is an alive with a new incarnation too. If only a paused member got it, it arrives
  * after the verdict. It is the last word of a process, and no sign that one runs.
@@ -122,12 +120,13 @@ void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const 
 
 /*
  * Gossip may miss a member, above all behind broken lines, and one that does not watch asks no suspect before its
- * verdict. After a cut, one packet can hold dozens of old suspicions, so no such answer queues behind another.
+ * verdict. A suspicion of our predecessor needs no refutation, but shows that its sender lacks our alive. After a
+ * partition, one packet can hold dozens of old suspicions, so no such answer queues behind another.
  */
 static bool owes_refutation(const struct bruit_engine *engine, uint32_t slot, uint32_t incarnation)
 {
     const struct br_core *core = &engine->core;
-    return br_watch_is_on(&engine->watch) && slot != core->self && core->view.state[slot] == BRUIT_ALIVE &&
+    return br_watch_is_on(&engine->watch) && core->view.state[slot] == BRUIT_ALIVE &&
            core->view.incarnation[slot] > incarnation && !br_process_is_restarting(core, slot) &&
            br_ring_count(&engine->raw_sends) == 0;
 }
@@ -157,23 +156,6 @@ void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_su
     /* A suspicion does not name its sender. At an address that nobody advertises, only the accuser can be meant. */
     bool is_home = engine->wire.wrapping == 0 || br_engine_member_at(engine, engine->packet_from) != 0;
     br_engine_send_raw(engine, engine->packet_from, is_home ? 0 : br_heartbeat_id(suspect->from), br_writer_bytes(&w));
-}
-
-/* Gossip misses a member that waits for its name here, since it goes to the old address. */
-void br_hearsay_refute_to_stranger(struct bruit_engine *engine, const struct br_suspect *suspect)
-{
-    const struct br_core *core = &engine->core;
-    uint8_t buffer[CORRECTION_SIZE_MAX];
-    struct br_writer w;
-    BR_ASSERT(engine->packet_from != NULL);
-    if (!br_watch_is_on(&engine->watch) || core->view.state[core->self] != BRUIT_ALIVE ||
-        core->view.incarnation[core->self] <= suspect->incarnation || br_ring_count(&engine->raw_sends) > 0 ||
-        br_view_find_text(&core->view, suspect->from) == 0 || br_engine_member_at(engine, engine->packet_from) != 0)
-        return;
-    br_writer_init(&w, buffer, sizeof buffer);
-    write_held_alive(core, core->self, &w);
-    BR_ASSERT(!w.failed);
-    br_engine_send_raw(engine, engine->packet_from, br_heartbeat_id(suspect->from), br_writer_bytes(&w));
 }
 
 /*
@@ -239,11 +221,6 @@ void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct b
         br_life_end(engine, slot);
 }
 
-static struct br_former former_in_view(const struct br_core *core, uint32_t slot)
-{
-    return (struct br_former){.incarnation = core->view.incarnation[slot], .life = br_process_number(core, slot)};
-}
-
 /* At the address that the view has, the table of transitions decides. A name that may not move is a conflict. */
 static bool find_former(const struct bruit_engine *engine, const struct br_alive *alive, struct br_former *out)
 {
@@ -252,57 +229,18 @@ static bool find_former(const struct bruit_engine *engine, const struct br_alive
     if (slot == 0)
         return recall_former(engine, alive->node, out) && !out->may_run;
     BR_ASSERT(!br_view_is_live(&core->view, slot));
-    *out = former_in_view(core, slot);
+    *out = (struct br_former){.incarnation = core->view.incarnation[slot], .life = br_process_number(core, slot)};
     return slot != core->self && !br_fragment_same_address(br_core_fragment(core, slot), alive) &&
            has_memory(engine) && br_claim_may_move(engine, slot);
 }
 
-/* May this alive be that of a new process, which has not skipped past the former one yet? */
-static bool counts_anew(const struct br_core *core, struct br_former former, const struct br_alive *alive)
-{
-    struct br_life life = br_alive_life(alive);
-    /* Without a number, only an incarnation that has not risen shows another process. */
-    uint32_t margin = former.life != 0 ? BR_INCARNATION_BLOCK / 2 : 0;
-    return br_core_keeps_lives(core) && br_life_has_trait(life, BRUIT_TRAIT_LINKS) &&
-           !br_process_is_same(former.life, life) && former.incarnation != 0 &&
-           former.incarnation < BR_INCARNATION_SKIP_BELOW && alive->incarnation <= former.incarnation + margin;
-}
-
-/* We take its own word that it runs. But a sleeper may still hold our verdict, and that would fail it once more. */
-static bool has_not_refuted(struct br_former former, const struct br_alive *alive)
-{
-    return alive->incarnation <= former.incarnation && br_process_is_same(former.life, br_alive_life(alive));
-}
-
-/* We name one more than we know, because only an incarnation above its own shows it that another process is meant. */
-void br_hearsay_ask_to_rise(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
-{
-    const struct br_core *core = &engine->core;
-    struct br_former former = {0};
-    struct bruit_addr addr;
-    if (slot != 0 && slot == core->self)
-        return;
-    if (slot != 0)
-        former = former_in_view(core, slot);
-    else if (!recall_former(engine, alive->node, &former))
-        return;
-    uint32_t highest = alive->incarnation > former.incarnation ? alive->incarnation : former.incarnation;
-    if (br_addr_make(&addr, alive->addr, alive->port) != 0)
-        return;
-    if (counts_anew(core, former, alive))
-        br_hearsay_ask_to_refute(engine, alive->node, &addr, highest + 1);
-    else if (slot == 0 && has_not_refuted(former, alive))
-        br_hearsay_ask_to_refute(engine, alive->node, &addr, former.incarnation);
-}
-
-static void ask_subject_to_speak(struct bruit_engine *engine, struct br_alive *alive, struct br_former former,
+static void ask_subject_to_speak(struct bruit_engine *engine, struct br_alive *alive, uint32_t incarnation,
                                  const struct bruit_addr *partner)
 {
     struct bruit_addr addr;
-    uint32_t incarnation = former.incarnation;
     if (!br_claim_is_fit(engine, alive) || br_addr_make(&addr, alive->addr, alive->port) != 0)
         return;
-    br_hearsay_ask_to_refute(engine, alive->node, &addr, incarnation + counts_anew(&engine->core, former, alive));
+    br_hearsay_ask_to_refute(engine, alive->node, &addr, incarnation);
     if (partner == NULL)
         return;
     BR_TRACE(&engine->core.tracer, end_recalled, .partner = *partner, .node = alive->node, .incarnation = incarnation);
@@ -320,7 +258,7 @@ bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, co
     /* Nobody can refute the highest incarnation. */
     if (alive->incarnation > former.incarnation || former.incarnation == UINT32_MAX)
         return false;
-    ask_subject_to_speak(engine, alive, former, partner);
+    ask_subject_to_speak(engine, alive, former.incarnation, partner);
     return true;
 }
 
@@ -329,19 +267,4 @@ bool br_hearsay_is_late_move(struct bruit_engine *engine, uint32_t slot, struct 
 {
     return slot != 0 && !br_view_is_live(&engine->core.view, slot) &&
            br_life_has_trait(br_alive_life(alive), BRUIT_TRAIT_LINKS) && br_hearsay_is_stale(engine, alive, NULL);
-}
-
-/* That the other life has continued an announced restart says nothing: it keeps that trait until its end. */
-bool br_hearsay_may_be_predecessor(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive,
-                                   const struct bruit_addr *partner)
-{
-    const struct br_core *core = &engine->core;
-    BR_ASSERT(br_view_is_live(&core->view, slot));
-    if (slot == core->self || !br_process_differs(core, slot, br_alive_life(alive)) ||
-        br_process_is_restarting(core, slot) || alive->incarnation <= core->view.incarnation[slot] ||
-        alive->incarnation == UINT32_MAX || !br_fragment_same_address(br_core_fragment(core, slot), alive))
-        return false;
-    struct br_former held = {.incarnation = alive->incarnation, .life = br_process_number(core, slot)};
-    ask_subject_to_speak(engine, alive, held, partner);
-    return true;
 }

@@ -166,15 +166,6 @@ int br_life_announce(struct bruit_engine *engine, struct br_life life)
     return status;
 }
 
-void br_life_outbid_predecessor(struct bruit_engine *engine)
-{
-    struct br_core *core = &engine->core;
-    if (engine->has_outbid || !br_core_watches(core) || core->leaving || core->is_address_gone)
-        return;
-    core->has_met_predecessor = true;
-    engine->has_outbid = br_life_announce(engine, br_core_own_life(core)) == 0;
-}
-
 void br_life_take_links(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;

@@ -163,12 +163,11 @@ static void fill(struct bruit_engine *engine, const struct br_send *send, struct
 
 /*
  * Has this member been dead, or gone, for long enough to be told? Somebody whom only answers reach, through a firewall,
- * refutes, is suspected and declared dead again, and so on. Each time its incarnation grows, and with it the wait.
+ * refutes, is suspected and declared dead again, and so on. The wait slows that down.
  */
 static bool is_long_dead(const struct br_core *core, uint32_t slot)
 {
-    uint32_t used = br_process_incarnations_used(core->view.incarnation[slot]);
-    bruit_time wait = br_time_mul(core->config.probe_interval, used);
+    bruit_time wait = br_time_mul(core->config.probe_interval, 2);
     return core->view.state[slot] >= BRUIT_DEAD && br_time_since(core->view.since[slot], core->now) > wait;
 }
 

@@ -67,14 +67,9 @@ bool br_host_is_join_target(const struct bruit_host *host, bruit_node node)
     return false;
 }
 
-bool br_requests_await_members(const struct bruit_engine *engine)
-{
-    return !engine->join.has_answer && br_search_is_asking(engine);
-}
-
 bool br_host_awaits_members(const struct bruit_host *host)
 {
-    return br_requests_await_members(host->engine);
+    return !host->engine->join.has_answer && br_search_is_asking(host->engine);
 }
 
 bool br_host_knows_only_rumours(const struct bruit_host *host)

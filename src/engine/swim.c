@@ -205,34 +205,16 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
     return br_claim_alive_of(engine, slot, &alive);
 }
 
-/*
- * An incarnation above ours is that of an earlier process, which may have announced a restart. A refutation would
- * spread our own life before we can continue that one. So it waits for the answer to our join, which brings that life.
- */
-static bool awaits_predecessor(const struct bruit_engine *engine, const struct br_suspect *suspect)
-{
-    const struct br_core *core = &engine->core;
-    return br_core_watches(core) && suspect->incarnation > core->incarnation && br_requests_await_members(engine);
-}
-
 static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_suspect suspect;
     if (br_suspect_decode(&suspect, body) != 0)
         return malformed(engine);
-    if (br_bytes_equal(suspect.node, engine->core.config.name)) {
-        if (awaits_predecessor(engine, &suspect)) {
-            if (suspect.incarnation > engine->join.put_off_accusation)
-                engine->join.put_off_accusation = suspect.incarnation;
-            return 0;
-        }
+    if (br_bytes_equal(suspect.node, engine->core.config.name))
         br_watch_accused(&engine->watch, engine->packet_from);
-    }
-    br_hearsay_answer_suspicion(engine, &suspect);
     br_hearsay_pass_suspicion_on(engine, &suspect);
     int status = br_claim_suspect(engine, &suspect);
-    if (br_bytes_equal(suspect.node, engine->core.config.name))
-        br_hearsay_refute_to_stranger(engine, &suspect);
+    br_hearsay_answer_suspicion(engine, &suspect);
     return status;
 }
 

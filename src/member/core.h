@@ -42,7 +42,6 @@ struct br_core {
     uint32_t ended_count;                      /* may wrap */
     uint8_t capabilities; /* of our own modules; 0: it does not matter who else runs bruit */
     bool leaving;         /* we said goodbye: news that we are alive is not ours any more */
-    bool has_met_predecessor; /* and our incarnation has not skipped for that yet (member/process.h) */
     bool is_address_gone; /* the host lacks ours at present, whether or not the program has given it up */
     struct br_counters counters;
 };

@@ -3,6 +3,12 @@
 
 #include "base/check.h"
 
+/* Quarters of a second since the start of 2026 last for thirty years. */
+#define INCARNATION_EPOCH (UINT64_C(1767225600) * BRUIT_SECOND)
+#define INCARNATION_STEP (BRUIT_SECOND / 4)
+/* A wild date must leave so many numbers for refutations. */
+#define INCARNATIONS_SPARE (UINT32_C(1) << 28)
+
 /*
  * Only an alive can prove a restart, because only an alive is ordered by an incarnation. A late copy says nothing that
  * the member would not have told us itself, unless it tells of a restart.
@@ -321,42 +327,17 @@ void br_process_follow_restart(struct br_core *core, uint32_t number)
         core->life = (number != 0 ? number << 8 | (core->life & BR_TRAITS) : core->life) | BR_TRAIT_CONTINUED;
 }
 
-static bool follow_predecessor(struct br_core *core, uint32_t known)
+bool br_process_meet_announcement(struct br_core *core, uint32_t known)
 {
-    if (core->life == 0 || core->life & BR_TRAIT_RESTARTING)
+    if (!br_core_watches(core) || !(known & BR_TRAIT_RESTARTING) ||
+        core->life & (BR_TRAIT_RESTARTING | BR_TRAIT_CONTINUED))
         return false;
-    /* One that does not watch continues no life. It refutes too, or others would write values for the old one. */
-    if (!br_core_watches(core) || !(known & BR_TRAIT_RESTARTING))
-        return br_process_is_mistaken(core, known);
     br_process_follow_restart(core, 0);
     return true;
 }
 
-bool br_process_meet_predecessor(struct br_core *core, uint32_t known)
+uint32_t br_process_first_incarnation(uint64_t wall_clock)
 {
-    bool is_predecessor = follow_predecessor(core, known);
-    core->has_met_predecessor |= is_predecessor;
-    return is_predecessor;
-}
-
-uint32_t br_process_next_incarnation(const struct br_core *core, uint32_t accused)
-{
-    uint32_t highest = accused > core->incarnation ? accused : core->incarnation;
-    BR_ASSERT(highest < UINT32_MAX);
-    bool skips = core->has_met_predecessor || accused > core->incarnation;
-    if (!skips || core->life == 0 || highest >= BR_INCARNATION_SKIP_BELOW)
-        return highest + 1;
-    return (highest + BR_INCARNATION_BLOCK * 3 / 2) / BR_INCARNATION_BLOCK * BR_INCARNATION_BLOCK + 1;
-}
-
-uint32_t br_process_incarnations_used(uint32_t incarnation)
-{
-    return incarnation == 0 ? 0 : (incarnation - 1) % BR_INCARNATION_BLOCK + 1;
-}
-
-void br_process_take_incarnation(struct br_core *core, uint32_t incarnation)
-{
-    BR_ASSERT(incarnation > core->incarnation);
-    core->incarnation = incarnation;
-    core->has_met_predecessor = false;
+    uint64_t steps = wall_clock < INCARNATION_EPOCH ? 0 : (wall_clock - INCARNATION_EPOCH) / INCARNATION_STEP;
+    return steps < UINT32_MAX - INCARNATIONS_SPARE ? (uint32_t)steps + 1 : 1;
 }

@@ -5,6 +5,10 @@
  * shows a restart, however quick it was. After an announced restart the successor continues the old number
  * if its disk has it (module/kv/owned.c). It takes no number on the cluster's word.
  *
+ * Lives have no order, but incarnations do: a process takes its first one from the wall clock. So the table of
+ * transitions discards all news of earlier processes, also at Serf agents. If the clock is behind, or the last process
+ * was ahead, the new one refutes what it hears, as in memberlist (decision 97).
+ *
  * Serf agents and older releases drop the life when they pass an alive on. The view then keeps the number without the
  * traits, until a complete copy or the member itself tells them again. If the member itself names no life either, the
  * view forgets the number too.
@@ -108,23 +112,12 @@ bool br_process_is_mistaken(const struct br_core *core, uint32_t known);
 /* Says in our life that our predecessor has announced its restart, and takes its `number` unless that is 0. */
 void br_process_follow_restart(struct br_core *core, uint32_t number);
 /*
- * Others know us with the life `known`. If its restart was announced, we say that we follow it. So no member takes that
- * restart for a failure, even if it has missed the announcement. Returns true if `known` belongs to an earlier process,
- * so that we have to refute.
+ * Others know us with the life `known`. If that announces a restart which is news to us, we say that we follow it. So
+ * no member takes that restart for a failure, even if it has missed the announcement. Returns true if our life has
+ * changed, so that the others need a new alive.
  */
-bool br_process_meet_predecessor(struct br_core *core, uint32_t known);
-
-/*
- * The last alives of a predecessor may have reached only a member that sleeps, or may still be on their way. So a
- * process that learns of one skips to the first incarnation of a later block (101, 201, ...), at least half a block
- * ahead. Those alives are then old news everywhere, also to Serf agents.
- */
-#define BR_INCARNATION_BLOCK 100
-#define BR_INCARNATION_SKIP_BELOW (UINT32_MAX / 2) /* or a crash loop could use up the numbers */
-/* Our next incarnation, which refutes `accused`. If that is above ours, it was a predecessor's. */
-uint32_t br_process_next_incarnation(const struct br_core *core, uint32_t accused);
-void br_process_take_incarnation(struct br_core *core, uint32_t incarnation);
-/* How many incarnations a process has had in the block of this one. */
-uint32_t br_process_incarnations_used(uint32_t incarnation);
+bool br_process_meet_announcement(struct br_core *core, uint32_t known);
+/* The incarnation with which a process begins at config.wall_clock; 1 if that is unknown or wild. */
+uint32_t br_process_first_incarnation(uint64_t wall_clock);
 
 #endif

@@ -36,7 +36,6 @@ struct br_join {
     bool has_list; /* we have merged the whole state of another member, whichever side dialled */
     bool awaits_state; /* br_host_set_awaits_state() */
     bool requires_list; /* br_host_require_list() */
-    uint32_t put_off_accusation; /* the highest incarnation of a suspicion of us that came before has_answer */
     bruit_time list_ask_at; /* until then no module gets another sync for that */
 };
 

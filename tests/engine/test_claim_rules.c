@@ -414,8 +414,7 @@ static void test_a_range_of_one_family_admits_no_address_of_the_other(void **sta
 
 /* ---- what travels with a packet ---- */
 
-static void test_an_ack_tells_a_dead_member_of_its_death_after_a_probe_interval_for_each_incarnation(
-    void **state)
+static void test_an_ack_tells_a_dead_member_of_its_death_after_two_probe_intervals(void **state)
 {
     (void)state;
     struct br_suspect suspect;
@@ -423,7 +422,7 @@ static void test_an_ack_tells_a_dead_member_of_its_death_after_a_probe_interval_
     begin();
     announce_as(1, 3, 0, 0);
     accuse(BR_DEAD, 3, "m2", 0, 0);
-    world_run(w, 3 * S);
+    world_run(w, 2 * S);
     for (int late = 0; late <= 1; late++, world_run(w, 1)) {
         peer_hear_at(peer, NULL);
         ping_as(1, 1, 0, 0);
@@ -538,7 +537,7 @@ int main(void)
         TEST(test_a_probe_that_needs_relays_marks_the_network_as_lossy_for_ten_seconds),
         TEST(test_a_verdict_that_finds_no_memory_changes_nothing),
         TEST(test_a_range_of_one_family_admits_no_address_of_the_other),
-        TEST(test_an_ack_tells_a_dead_member_of_its_death_after_a_probe_interval_for_each_incarnation),
+        TEST(test_an_ack_tells_a_dead_member_of_its_death_after_two_probe_intervals),
         TEST(test_broadcasts_are_not_wasted_on_the_dead_and_fill_a_datagram_to_the_byte),
         TEST(test_the_courier_takes_three_quarters_of_the_streams_of_modules_and_the_rest_waits),
         TEST(test_without_dead_reclaim_the_name_of_a_failed_member_never_moves),

@@ -414,7 +414,7 @@ static bool is_ack_accusing(struct peer *p)
 
 /*
  * A member that only answers reach, as behind a firewall, is declared dead, and each ack can tell it so. It must not
- * come back at once each time, so the acks wait a probe interval for each incarnation.
+ * come back at once each time, so the acks wait two probe intervals.
  */
 static void test_whom_only_answers_reach_comes_back_rarely(void **state)
 {
@@ -426,7 +426,7 @@ static void test_whom_only_answers_reach_comes_back_rarely(void **state)
     peer_alive(p, 5);
     peer_dead(p, "p", 5, "q");
     assert_int_equal(peer_send(p), 0);
-    world_run(w, 4900 * MS);
+    world_run(w, 1900 * MS);
     assert_false(is_ack_accusing(p));
     world_run(w, 200 * MS);
     assert_true(is_ack_accusing(p));

@@ -246,7 +246,7 @@ static void test_a_hello_that_knows_us_with_another_life_is_refuted(void **state
     for (uint32_t is_another = 0; is_another <= 1; is_another++) {
         hello.known_life = engine->core.life ^ is_another << 8;
         (void)greeted();
-        assert_int_equal(world_incarnation_of(w, 0, "n0"), is_another ? 101 : 1);
+        assert_int_equal(world_incarnation_of(w, 0, "n0"), is_another ? 5 : 1);
     }
 }
 

@@ -109,19 +109,15 @@ static void hear_state(const struct actor *sender, const struct actor *about, ui
     play(0);
 }
 
-static void test_another_life_in_a_sync_counts_only_when_the_member_tells_it(void **state)
+static void test_another_life_in_a_sync_counts_only_with_a_higher_incarnation(void **state)
 {
     (void)state;
     begin(4);
     uint32_t known = member(subject).life;
-    hear_state(asker, subject, 5, OTHER_LIFE);
+    hear_state(asker, subject, 5, LIFE);
+    hear_state(asker, subject, 4, OTHER_LIFE);
     assert_int_equal(member(subject).life, known);
-    assert_int_equal(subject->suspicions, 1);
-    hear_state(asker, subject, 1, OTHER_LIFE);
-    hear_state(asker, subject, 2, LIFE);
-    assert_int_equal(member(subject).incarnation, 2);
-    assert_int_equal(subject->suspicions, 1);
-    hear_state(subject, subject, 6, OTHER_LIFE);
+    hear_state(asker, subject, 6, OTHER_LIFE);
     assert_int_not_equal(member(subject).life, known);
 }
 
@@ -132,7 +128,7 @@ int main(void)
         TEST(test_no_news_is_spent_on_members_that_restart_unless_all_do),
         TEST(test_a_witness_answers_with_the_announcement_that_the_asker_has_missed),
         TEST(test_an_announcement_ends_the_examination_although_its_suspicion_came_first),
-        TEST(test_another_life_in_a_sync_counts_only_when_the_member_tells_it),
+        TEST(test_another_life_in_a_sync_counts_only_with_a_higher_incarnation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -172,36 +172,30 @@ static void test_a_late_ack_without_a_life_keeps_the_number(void **state)
 static void test_we_continue_only_the_life_that_a_disk_names(void **state)
 {
     (void)state;
-    uint32_t ours = br_life_number(t.core.life);
-    assert_false(br_process_meet_predecessor(&t.core, 0));
-    assert_false(br_process_meet_predecessor(&t.core, t.core.life));
-    assert_true(br_process_meet_predecessor(&t.core, OLD | WATCHES));
-    assert_int_equal(br_life_number(t.core.life), ours);
     uint32_t drawn = t.core.life;
-    assert_true(br_process_meet_predecessor(&t.core, OLD | BR_TRAIT_LINKS | BR_TRAIT_RESTARTING));
+    assert_false(br_process_meet_announcement(&t.core, 0));
+    assert_false(br_process_meet_announcement(&t.core, OLD | WATCHES));
+    assert_int_equal(t.core.life, drawn);
+    assert_true(br_process_meet_announcement(&t.core, OLD | BR_TRAIT_LINKS | BR_TRAIT_RESTARTING));
     assert_int_equal(t.core.life, drawn | BR_TRAIT_CONTINUED);
+    assert_false(br_process_meet_announcement(&t.core, OLD | BR_TRAIT_LINKS | BR_TRAIT_RESTARTING));
     br_process_follow_restart(&t.core, br_life_number(OLD));
     assert_int_equal(t.core.life, OLD | WATCHES | BR_TRAIT_CONTINUED);
 }
 
-static void test_only_a_predecessor_makes_the_incarnation_skip(void **state)
+static void test_the_first_incarnation_counts_quarter_seconds_since_2026(void **state)
 {
     (void)state;
-    br_process_take_incarnation(&t.core, 5);
-    assert_int_equal(br_process_next_incarnation(&t.core, 5), 6);
-    assert_int_equal(br_process_next_incarnation(&t.core, 6), 101);
-    assert_int_equal(br_process_next_incarnation(&t.core, 50), 201);
-    assert_false(br_process_meet_predecessor(&t.core, t.core.life));
-    assert_int_equal(br_process_next_incarnation(&t.core, 5), 6);
-    assert_true(br_process_meet_predecessor(&t.core, OLD | WATCHES));
-    assert_int_equal(br_process_next_incarnation(&t.core, 5), 101);
-    br_process_take_incarnation(&t.core, 101);
-    assert_int_equal(br_process_next_incarnation(&t.core, 101), 102);
-    assert_int_equal(br_process_incarnations_used(101), 1);
-    assert_int_equal(br_process_incarnations_used(200), 100);
-    assert_int_equal(br_process_next_incarnation(&t.core, UINT32_MAX / 2), UINT32_MAX / 2 + 1);
-    t.core.life = 0; /* as memberlist */
-    assert_int_equal(br_process_next_incarnation(&t.core, 200), 201);
+    const uint64_t epoch = UINT64_C(1767225600) * BRUIT_SECOND, step = BRUIT_SECOND / 4;
+    const uint32_t highest = UINT32_MAX - (UINT32_C(1) << 28);
+    assert_int_equal(br_process_first_incarnation(0), 1);
+    assert_int_equal(br_process_first_incarnation(epoch - 1), 1);
+    assert_int_equal(br_process_first_incarnation(epoch + step - 1), 1);
+    assert_int_equal(br_process_first_incarnation(epoch + step), 2);
+    assert_int_equal(br_process_first_incarnation(epoch + 3600 * BRUIT_SECOND), 14401);
+    assert_int_equal(br_process_first_incarnation(epoch + (highest - 1) * step), highest);
+    assert_int_equal(br_process_first_incarnation(epoch + highest * step), 1);
+    assert_int_equal(br_process_first_incarnation(UINT64_MAX), 1);
 }
 
 static void test_traits_are_counted_among_the_living(void **state)
@@ -254,7 +248,7 @@ int main(void)
         TEST(test_a_successor_without_a_life_ends_the_restart),
         TEST(test_a_late_ack_without_a_life_keeps_the_number),
         TEST(test_we_continue_only_the_life_that_a_disk_names),
-        TEST(test_only_a_predecessor_makes_the_incarnation_skip),
+        TEST(test_the_first_incarnation_counts_quarter_seconds_since_2026),
         TEST(test_traits_are_counted_among_the_living),
         TEST(test_further_traits_survive_a_relay_by_release_0_3),
     };

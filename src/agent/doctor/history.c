@@ -28,24 +28,12 @@ struct last_times {
     uint64_t stall_ms, restart_ms;
 };
 
-/* Only a new process skips incarnations, past those of its predecessor (member/process.h). */
-static bool skips_incarnations(struct bruit_bytes text)
-{
-    static const char before[] = "), incarnation ";
-    char end[64];
-    size_t size = text.size < sizeof end ? text.size : sizeof end - 1; /* the numbers stand behind the name */
-    (void)snprintf(end, sizeof end, "%.*s", (int)size, size == 0 ? "" : (const char *)text.data + text.size - size);
-    const char *numbers = strstr(end, before);
-    const char *ours = numbers == NULL ? NULL : strrchr(numbers, ' ');
-    return ours != NULL && strtoull(ours, NULL, 10) > strtoull(numbers + strlen(before), NULL, 10) + 1;
-}
-
-/* A restarted member also refutes the alive of its predecessor, or a suspicion of that, without being accused. */
+/* A restarted member may refute the alive of its predecessor without being accused. */
 static bool refutes_accusation(struct br_reply line)
 {
     static const char alive[] = "Refuting an alive";
     struct bruit_bytes text = br_reply_text(line, "Text");
-    return br_reply_is(line, "Kind", "refuting") && !skips_incarnations(text) &&
+    return br_reply_is(line, "Kind", "refuting") &&
            (text.size == 0 || memmem(text.data, text.size, alive, sizeof alive - 1) == NULL);
 }
 

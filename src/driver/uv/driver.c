@@ -131,6 +131,9 @@ static int complete(struct bruit_config *config, struct bruit_env *env, struct b
     if (config->bind_port == 0)
         config->bind_port = uv->bound.port;
     config->has_store = uv->store.write != NULL;
+    uv_timeval64_t wall;
+    if (config->wall_clock == 0 && uv_gettimeofday(&wall) == 0 && wall.tv_sec > 0)
+        config->wall_clock = (uint64_t)wall.tv_sec * BRUIT_SECOND + (uint64_t)wall.tv_usec * 1000;
     if (env->entropy == NULL)
         env->entropy = system_entropy;
     if (config->seed == 0 && system_entropy(NULL, (uint8_t *)&config->seed, sizeof config->seed) != 0)

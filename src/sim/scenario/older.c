@@ -51,6 +51,7 @@ void br_run_configure_older(struct br_run *run, uint32_t node, struct bruit_conf
     config->module_count = count;
     config->watch = BRUIT_WATCH_OFF;
     config->watch_window = 0;
+    config->wall_clock = 0;
     if (release == BR_RELEASE_SERF)
         config->detector = BRUIT_DETECTOR_SWIM;
 }

@@ -331,6 +331,8 @@ static int make_engine(struct br_sim_node *node)
     config.seed = br_sim_mix(br_sim_mix(sim->config.seed + node->starts) ^ node->index);
     if (config.heartbeat.generation == 0) /* the counter that its driver keeps on disk */
         config.heartbeat.generation = node->starts;
+    if (config.wall_clock == 0)
+        config.wall_clock = bruit_sim_wall_clock(sim, node->index);
     if (sim->config.configure != NULL) {
         int status = sim->config.configure(sim->config.context, sim, node->index, &config);
         if (status != 0)

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <time.h>
 #include <unistd.h>
 
 /* A peer: a plain UDP socket of the test. */
@@ -711,6 +712,7 @@ static void test_a_free_port_is_one_for_both(void **state)
     assert_true(br_addr_equal(&fake->config.advertise, &bound));
     assert_int_equal(fake->config.bind_port, bound.port);
     assert_int_not_equal(fake->config.seed, 0);
+    assert_in_range(fake->config.wall_clock / BRUIT_SECOND, (uint64_t)time(NULL) - 600, (uint64_t)time(NULL) + 1);
     assert_int_equal(rig.config.advertise.size, 0);
     int stream = socket(AF_INET, SOCK_STREAM, 0);
     socklen_t size = br_sockaddr_write(&address, &bound, AF_INET);

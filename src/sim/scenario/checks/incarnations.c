@@ -73,8 +73,11 @@ static void judge_refutations(struct br_run *run, uint32_t node)
 {
     const struct bruit_engine *engine = bruit_sim_engine(run->sim, node);
     uint64_t seconds = (br_run_now(run) - run->nodes[node].started) / BRUIT_SECOND;
-    if (engine != NULL && !run->is_forgeable && engine->core.incarnation > REFUTATIONS_MIN &&
-        bruit_sim_starts(run->sim, node) == 1 && engine->core.incarnation > seconds * REFUTATIONS_MAX)
+    if (engine == NULL || run->is_forgeable || bruit_sim_starts(run->sim, node) > 1)
+        return;
+    uint32_t first = br_process_first_incarnation(engine->core.config.wall_clock);
+    uint32_t refutations = engine->core.incarnation > first ? engine->core.incarnation - first : 0;
+    if (refutations >= REFUTATIONS_MIN && refutations >= seconds * REFUTATIONS_MAX)
         br_run_find(run, &br_check_incarnations, "n%u refutes without end", (unsigned)node);
 }
 

@@ -11,6 +11,7 @@
  *     KNOWN_LIVES  the same, always with the life; since 0.4 it is written in the place of KNOWN
  *     PRELUDE    comes before START: the counter of the node's entropy u64; then what is no key:
  *                profile_suspicion u64, and the generation of heartbeats u64
+ *     BIRTH      comes before START: config.wall_clock u64
  *     PULLING    u32: the next entry came in the middle of a pull, after so many outputs
  *     TIMEOUTS   the fields of struct br_timeouts, u64 each; without this entry they have their defaults
  *     OLDER      nothing: the process acts as an older release
@@ -62,6 +63,7 @@ enum br_record_type {
     BR_RECORD_PULLING,
     BR_RECORD_TIMEOUTS,
     BR_RECORD_SEALED_END,
+    BR_RECORD_BIRTH,
 };
 
 /* FNV-1a, which can be continued. A file begins with BR_RECORD_CHECKSUM_BASIS. */

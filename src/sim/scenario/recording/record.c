@@ -188,6 +188,8 @@ void br_recorder_started(struct br_recorder *r, uint32_t node, bruit_time now)
     put_u64(r, r->entropy_counter);
     put_u64(r, r->config.profile_suspicion);
     put_u64(r, r->config.heartbeat.generation);
+    put_head(r, BR_RECORD_BIRTH, now);
+    put_u64(r, r->config.wall_clock);
     put_head(r, BR_RECORD_START, now);
     put_u64(r, r->config.seed);
     put_u16(r, r->config.bind_port);

@@ -45,6 +45,7 @@ struct replay {
     uint64_t entropy_counter;
     bruit_time profile_suspicion; /* 0: the recording does not say */
     uint64_t generation;
+    uint64_t wall_clock;
     struct pull pull;
     bool has_lives; /* the entry that is being read gives the life of each member */
     uint8_t buffer[65600];
@@ -163,6 +164,7 @@ static void start(struct replay *p, bruit_time now)
     if (p->profile_suspicion != 0)
         config.profile_suspicion = p->profile_suspicion;
     config.heartbeat.generation = p->generation;
+    config.wall_clock = p->wall_clock;
     config.seed = br_read_u64(r);
     config.bind_port = br_read_u16(r);
     config.name = get_bytes(r);
@@ -481,6 +483,8 @@ static void replay_entry(struct replay *p)
         p->entropy_counter = br_read_u64(r);
         p->profile_suspicion = br_read_u64(r);
         p->generation = br_read_u64(r);
+    } else if (type == BR_RECORD_BIRTH) {
+        p->wall_clock = br_read_u64(r);
     } else if (type == BR_RECORD_END || type == BR_RECORD_SEALED_END) {
         end(p, type == BR_RECORD_SEALED_END);
     } else if (p->engine == NULL || now < p->engine->core.now * (type != BR_RECORD_STOP)) {
