@@ -2,6 +2,7 @@
 
     tools/mutate --seed 7                         100 bugs, in some twenty minutes
     tools/mutate --bugs 10 --rooms module/topic   a few in one room
+    tools/mutate --files src/module/kv/owned.c    only in the files that you have rewritten
     tools/mutate --seed 7 --list                  only shows them
     tools/mutate --seed 7 --only 12,40            tries these two of the hundred again
 
@@ -22,11 +23,13 @@ from trials import ROOMS, Workshop
 ROOT = Path(__file__).resolve().parents[2]
 
 
-def draw(rooms: list[str], seed: int) -> Iterator[tuple[str, Bug]]:
+def draw(rooms: list[str], files: list[Path] | None, seed: int) -> Iterator[tuple[str, Bug]]:
     """Every line that can have a bug is equally likely, so a large room gets more of them."""
     lines: dict[tuple[str, str, int], list[Bug]] = collections.defaultdict(list)
     for room in rooms:
         for path in sorted((ROOT / "src" / room).rglob("*.c")):
+            if files is not None and path not in files:
+                continue
             for bug in bugs_in(str(path.relative_to(ROOT)), path.read_bytes()):
                 lines[room, bug.path, bug.line].append(bug)
     chance = random.Random(seed)
@@ -53,19 +56,24 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--seed", type=int, default=1, help="with the same source, the same bugs (default 1)")
     parser.add_argument("--rooms", type=lambda text: text.split(","), default=list(ROOMS), metavar="ROOM,...",
                         help=", ".join(ROOMS))
+    parser.add_argument("--files", type=lambda text: Path(text).resolve(), nargs="+", metavar="FILE",
+                        help="plant bugs only in these files of the rooms")
     parser.add_argument("--only", type=lambda text: {int(number) for number in text.split(",")}, metavar="NUMBER,...",
                         help="try only the bugs with these numbers")
     parser.add_argument("--list", action="store_true", help="show the bugs, and try none")
     options = parser.parse_args()
     for room in set(options.rooms) - set(ROOMS):
         parser.error(f"there is no room '{room}'; --rooms takes some of {', '.join(ROOMS)}")
+    for path in options.files or []:
+        if not path.is_file() or not any(path.is_relative_to(ROOT / "src" / room) for room in options.rooms):
+            parser.error(f"{path} is no file of the rooms {', '.join(options.rooms)}")
     return options
 
 
 def main() -> None:
     options = parse_arguments()
-    drawn = [(number, room, bug, describe(bug))
-             for number, (room, bug) in enumerate(islice(draw(options.rooms, options.seed), options.bugs), 1)
+    bugs = islice(draw(options.rooms, options.files, options.seed), options.bugs)
+    drawn = [(number, room, bug, describe(bug)) for number, (room, bug) in enumerate(bugs, 1)
              if not options.only or number in options.only]
     if options.list:
         print(*(f"{number:3} {text}" for number, _, _, text in drawn), sep="\n")
