@@ -36,6 +36,10 @@ const (
 	ErrRemote      Code = C.BRUIT_EREMOTE
 	ErrChanged     Code = C.BRUIT_ECHANGED
 	ErrUnsent      Code = C.BRUIT_EUNSENT // the hand-over of a stop has failed
+
+	// A member that is shut out returns these from reads that find nothing, and a revoked one also from writes.
+	ErrExpired Code = C.BRUIT_EEXPIRED // its certificate, or one above it
+	ErrRevoked Code = C.BRUIT_EREVOKED
 )
 
 func (c Code) Error() string { return "bruit: " + C.GoString(C.bruit_strerror(C.int(c))) }

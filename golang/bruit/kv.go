@@ -5,6 +5,7 @@ import "C"
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 	"unsafe"
@@ -61,23 +62,38 @@ func (m *Member) explain(state string) string {
 // refuses it: see [Config.StartEmpty]. Reads of state, services and owners wait in the same way.
 //
 // If the state does not fit into Config.KVMemory, the error is ErrFull. So is that of each read that might be wrong for
-// this reason: a key that is missing here, a listing, or the instances of a service.
+// this reason: a key that is missing here, a listing, or the instances of a service. A member that is shut out returns
+// ErrExpired or ErrRevoked, as do its reads that find nothing.
 func (m *Member) WaitSynced(ctx context.Context) error {
 	return inOp("wait", m.until(ctx, unsynced, func(C.bruit_time) (bool, error) { return m.hasState() }))
 }
 
 // hasState reports whether a key that this member lacks does not exist. It fails if waiting does not help.
 func (m *Member) hasState() (bool, error) {
-	code, why := core.DoubtState(unsafe.Pointer(m.engine))
-	if Code(code) == ErrFull {
-		return false, fail(ErrFull, "%s", why)
-	}
-	return code == 0, nil
+	return settled(core.DoubtState(unsafe.Pointer(m.engine)))
 }
+
+func settled(doubt int, why string) (bool, error) {
+	if doubt != 0 && Code(doubt) != ErrBusy {
+		return false, fail(Code(doubt), "%s", why)
+	}
+	return doubt == 0, nil
+}
+
+// checkRoom returns ErrFull if the cluster's state does not fit.
+func (m *Member) checkRoom() error {
+	if _, err := m.hasState(); errors.Is(err, ErrFull) {
+		return err
+	}
+	return nil
+}
+
+// standing returns ErrExpired or ErrRevoked while this member is shut out.
+func (m *Member) standing() error { return check(C.bruit_tls_standing(m.engine), nil) }
 
 // noteFull reports whether the state does not fit. It returns the error only if that is new to a watcher.
 func (m *Member) noteFull(wasFull *bool) (isFull bool, news error) {
-	_, err := m.hasState()
+	err := m.checkRoom()
 	if !*wasFull {
 		news = err
 	}
@@ -98,8 +114,11 @@ func (m *Member) Synced() bool {
 
 func (m *Member) whenSynced(ctx context.Context, look func() error) error {
 	return m.until(ctx, unsynced, func(C.bruit_time) (bool, error) {
-		if err := m.needModules(); err != nil || !C.bruit_kv_is_synced(m.engine) {
+		if err := m.needModules(); err != nil {
 			return false, err
+		}
+		if !C.bruit_kv_is_synced(m.engine) {
+			return false, m.standing()
 		}
 		return true, look()
 	})
@@ -131,7 +150,7 @@ func (m *Member) List(ctx context.Context, prefix string) (entries []Entry, err 
 		if err := m.needModules(); err != nil {
 			return false, err
 		}
-		if _, err := m.hasState(); err != nil || !C.bruit_kv_can_answer(m.engine, borrow(prefix), true) {
+		if isCertain, err := settled(core.DoubtPrefix(unsafe.Pointer(m.engine), prefix)); !isCertain {
 			return false, err
 		}
 		entries = m.entriesOf(prefix)

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"unsafe"
+
+	"bruit/golang/internal/core"
 )
 
 // Health is the state of a check or service. A worse state is greater.
@@ -68,6 +70,9 @@ func (m *Member) Register(ctx context.Context, service Service) error {
 	}
 	if err == nil {
 		err = m.call(ctx, func(now C.bruit_time) error {
+			if code := core.CheckService(unsafe.Pointer(m.engine), unsafe.Pointer(raw.id)); code != 0 {
+				return Code(code)
+			}
 			return check(C.bruit_service_put_sized(m.engine, raw, now, raw.struct_size), whys{
 				ErrInvalid: "the Health of a check is not Passing, Warning or Critical",
 				ErrTooBig:  "ID and name may have 240 bytes each, and the whole service 64 KiB",
@@ -143,10 +148,13 @@ func (m *Member) Deregister(ctx context.Context, id string) error {
 // It waits for the first sync.
 func (m *Member) Instances(ctx context.Context, name string) (instances []Instance, err error) {
 	err = m.whenSynced(ctx, func() error {
-		if _, err = m.hasState(); err == nil {
-			instances = m.instancesOf(name)
+		if err := m.checkRoom(); err != nil {
+			return err
 		}
-		return err
+		if instances = m.instancesOf(name); len(instances) == 0 {
+			return m.standing()
+		}
+		return nil
 	})
 	return instances, inOp("instances", err)
 }
@@ -155,7 +163,7 @@ func (m *Member) Instances(ctx context.Context, name string) (instances []Instan
 // that there is none. If this member is cut off from all that were healthy, the error is ErrUnreachable.
 func (m *Member) Lookup(ctx context.Context, name string) (healthy []Instance, err error) {
 	err = m.whenSynced(ctx, func() error {
-		if _, err := m.hasState(); err != nil {
+		if err := m.checkRoom(); err != nil {
 			return err
 		}
 		instances := m.instancesOf(name)
@@ -163,6 +171,9 @@ func (m *Member) Lookup(ctx context.Context, name string) (healthy []Instance, e
 		healthy = slices.DeleteFunc(instances, func(i Instance) bool { return i.Health == Critical })
 		if len(healthy) == 0 && isInDoubt {
 			return fail(ErrUnreachable, "this member is cut off from all healthy instances of %q", name)
+		}
+		if len(healthy) == 0 {
+			return m.standing()
 		}
 		return nil
 	})
@@ -239,6 +250,9 @@ func (w *ServiceWatcher) Next(ctx context.Context) (instances []Instance, err er
 			return false, nil
 		}
 		present := m.instancesOf(w.name)
+		if len(present) == 0 && m.standing() != nil {
+			return false, nil // the last list stands
+		}
 		isNew := !w.hasResult || !reflect.DeepEqual(present, w.last)
 		w.hasResult, w.changes, w.last = true, m.serviceChanges, present
 		if isNew {

@@ -143,3 +143,13 @@ func (m *Member) AddNote(ctx context.Context, note []byte) error {
 		return nil
 	}))
 }
+
+// Standing returns nil, or while this member is shut out of its cluster an error with ErrExpired or ErrRevoked.
+func (m *Member) Standing() error {
+	m.lock.Lock()
+	defer m.lock.Unlock()
+	if m.engine == nil {
+		return inOp("standing", ErrClosed)
+	}
+	return inOp("standing", m.standing())
+}

@@ -131,7 +131,29 @@ func TestARevokedMemberLearnsNothingAlsoAfterARestart(t *testing.T) {
 	expect(t, b.CloseForRestart(ctx), nil)
 	a.Close()
 	expectRefusal(ctx, t, c, start(t, stored), "revoked")
-	expect(t, errorOf(c.Get(soon(t), "after")) == nil, false)
+	expect(t, errorOf(c.Get(ctx, "before")), nil)
+	expect(t, len(must(c.List(ctx, ""))), 1)
+	for _, err := range []error{c.Standing(), errorOf(c.Get(ctx, "after")), errorOf(c.List(ctx, "none/")),
+		errorOf(c.Lookup(ctx, "web")), c.Put(ctx, "key", nil, nil), c.Delete(ctx, "before", nil),
+		c.Publish(ctx, "topic", nil), c.Send(ctx, "event", nil), c.Register(ctx, bruit.Service{Name: "web"})} {
+		expectError(t, err, bruit.ErrRevoked, "has been revoked")
+	}
+}
+
+func TestAnExpiredMemberFailsReadsThatFindNothingUntilItIsRenewed(t *testing.T) {
+	t.Parallel()
+	ctx, authority := begin(t), issue(nil, "ca", 900*day)
+	files := filesOf(t, "a", authority)
+	issue(authority, "a", 3*time.Second).write(t, files, authority)
+	a := start(t, bruit.Config{Name: "a", TLS: files})
+	eventually(ctx, t, "a has expired", func() bool { return a.Standing() != nil })
+	expect(t, a.Put(ctx, "held", nil, nil), nil)
+	expect(t, errorOf(a.Get(ctx, "held")), nil)
+	expectError(t, errorOf(a.Get(ctx, "none")), bruit.ErrExpired, "has expired")
+	expectError(t, errorOf(a.Instances(ctx, "web")), bruit.ErrExpired, "has expired")
+	issue(authority, "a", day).write(t, files, authority)
+	expect(t, a.SetTLS(ctx, files), nil)
+	expectError(t, errorOf(a.Get(ctx, "none")), bruit.ErrNotFound, "no key")
 }
 
 func TestRenewedFilesAndASecondAuthorityNeedNoRestart(t *testing.T) {

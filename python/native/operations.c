@@ -88,11 +88,9 @@ static int require_whole_state(struct br_py_context *c)
     return br_thread_doubt_state(c->engine, c->why);
 }
 
-/* A store that was loaded from its disk may list its keys before a sync. */
 static int require_whole_prefix(struct br_py_context *c)
 {
-    int doubt = require_whole_state(c);
-    return doubt == BRUIT_EBUSY && bruit_kv_can_answer(c->engine, c->call->name, true) ? 0 : doubt;
+    return br_thread_doubt_prefix(c->engine, c->call->name, c->why);
 }
 
 static void pack_entry(struct br_blob *out, const struct bruit_kv_entry *entry)

@@ -2,11 +2,15 @@
 #include "operations.h"
 
 #include "base/check.h"
+#include "driver/thread/modules.h"
 
 static int put_service(struct br_py_context *c)
 {
     BR_ASSERT(c->call->options != NULL);
-    int error = bruit_service_put(c->engine, c->call->options, c->now);
+    const struct bruit_service *service = c->call->options;
+    int error = br_thread_check_service(c->engine, service->id);
+    if (error == 0)
+        error = bruit_service_put(c->engine, service, c->now);
     if (error == BRUIT_ETOOBIG)
         (void)snprintf(c->why, sizeof c->why,
                        "a service has at most %d bytes of name or ID, %d tags or pairs, and %d bytes in all",

@@ -84,6 +84,7 @@ def test_members_confirm_a_revocation_and_the_revoked_one_learns_nothing():
     with subprocess.Popen(words) as agent, contextlib.closing(blocking_member("c", tls=files("c")).start()) as thief:
         try:
             thief.join(seed, timeout=PATIENCE)
+            thief.services.register("own", port=80)
             with blocking_member("a", tls=files("a"), data_dir="data", join=seed) as a:
                 a.wait(3, PATIENCE)
                 a.kv.put("before", "known", ack=3, timeout=PATIENCE)
@@ -107,6 +108,14 @@ def test_members_confirm_a_revocation_and_the_revoked_one_learns_nothing():
             with pytest.raises(bruit.Error, match="has been revoked"):
                 b.tls.configure(files("c"))
         assert dict(thief.kv.items()) == {"before": b"known"}
+        assert (thief.tls.status.shut_out, thief.kv.synced, thief.kv["before"]) == ("revoked", False, b"known")
+        assert [instance.member for instance in thief.services.find("own")] == ["c"]
+        thief.services.set_health("own", "warning")
+        for refused in (lambda: thief.kv.get("after"), lambda: thief.kv.items("none/"), lambda: thief.kv.put("k", "v"),
+                        lambda: thief.kv.delete("before"), lambda: thief.topic("t").publish("m"),
+                        lambda: thief.services.find("web"), lambda: thief.services.register("new", port=1)):
+            with pytest.raises(bruit.ShutOut, match="has been revoked"):
+                refused()
 
 
 def test_an_intermediate_that_has_revoked_stays_listed() -> None:

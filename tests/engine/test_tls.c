@@ -23,7 +23,7 @@ static void test_a_key_lasts_a_minute_to_a_week(void **state)
     (void)state;
     cluster(1, BRUIT_TLS_REQUIRE);
     for (size_t i = 0; i < 4; i++) {
-        struct bruit_tls_options options = {BRUIT_TLS_REQUIRE, &providers[0], PATTERN, lifetimes[i], false};
+        struct bruit_tls_options options = {BRUIT_TLS_REQUIRE, &providers[0], PATTERN, lifetimes[i], false, 0};
         assert_int_equal(bruit_tls_configure(w->nodes[0].engine, &options, w->now), i % 3 == 0 ? BRUIT_EINVAL : 0);
     }
 }

@@ -19,7 +19,7 @@ static void test_wrong_settings_are_explained_and_leave_tls_off(void **state)
                  {PATTERN ",{name}", "more than {name}"},
                  {PATTERN ",{name}.{zone}", "no other braces"},
                  {"{name}.other", "our own certificate lacks the name"}};
-    struct bruit_tls_options options = {BRUIT_TLS_REQUIRE, &stand_ins[0].provider, NULL, 0, false};
+    struct bruit_tls_options options = {BRUIT_TLS_REQUIRE, &stand_ins[0].provider, NULL, 0, false, 0};
     (void)state;
     add_member();
     for (size_t i = 0; i < COUNT_OF(cases); i++) {

@@ -358,7 +358,7 @@ static void test_a_note_that_the_disk_has_refused_is_written_again(void **state)
 
 static void test_each_failed_allocation_of_the_first_call_leaves_tls_off(void **state)
 {
-    struct bruit_tls_options options = {BRUIT_TLS_REQUIRE, &providers[0], PATTERN, 0, false};
+    struct bruit_tls_options options = {BRUIT_TLS_REQUIRE, &providers[0], PATTERN, 0, false, 0};
     (void)state;
     cluster(1, BRUIT_TLS_OFF);
     for (uint64_t nth = 1; nth <= 2; nth++) {

@@ -71,7 +71,7 @@ static inline void provide(uint32_t node, const char *authorities, const char *n
 
 static inline void configure(uint32_t node, enum bruit_tls_mode mode, const char *pattern, bool is_renewed)
 {
-    struct bruit_tls_options options = {mode, &providers[node], pattern, 60 * BRUIT_SECOND, is_renewed};
+    struct bruit_tls_options options = {mode, &providers[node], pattern, 60 * BRUIT_SECOND, is_renewed, 0};
     assert_int_equal(bruit_tls_configure(w->nodes[node].engine, &options, w->now), 0);
     world_settle(w, node);
 }

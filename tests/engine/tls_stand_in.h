@@ -279,7 +279,7 @@ static inline void init_stand_in(struct stand_in *self, struct certificate own)
 
 static inline void configure(uint32_t node, enum bruit_tls_mode mode, const char *pattern)
 {
-    struct bruit_tls_options options = {mode, &stand_ins[node].provider, pattern, 0, true};
+    struct bruit_tls_options options = {mode, &stand_ins[node].provider, pattern, 0, true, 0};
     assert_int_equal(bruit_tls_configure(w->nodes[node].engine, &options, w->now), 0);
     world_settle(w, node);
 }

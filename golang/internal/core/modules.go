@@ -105,3 +105,15 @@ func ExplainResponse(engine unsafe.Pointer, handle uint64, payload []byte, code 
 		&why[0])
 	return why.String()
 }
+
+// DoubtPrefix returns the code and the sentence of br_thread_doubt_prefix().
+func DoubtPrefix(engine unsafe.Pointer, prefix string) (int, string) {
+	var why explanation
+	code := C.br_thread_doubt_prefix((*C.struct_bruit_engine)(engine), borrow([]byte(prefix)), &why[0])
+	return int(code), why.String()
+}
+
+// CheckService returns the code of br_thread_check_service(). id is a text of C.
+func CheckService(engine, id unsafe.Pointer) int {
+	return int(C.br_thread_check_service((*C.struct_bruit_engine)(engine), (*C.char)(id)))
+}

@@ -51,6 +51,16 @@ class Incomplete(Unsynced):
     code = "BRUIT_EFULL"
 
 
+class ShutOut(Unsynced):
+    """This member's certificate has expired (the code BRUIT_EEXPIRED), or it has been revoked (BRUIT_EREVOKED).
+
+    Reads that find nothing raise it, and so do the writes of a revoked member.
+    """
+
+    __module__ = "bruit"
+    code = "BRUIT_EREVOKED"
+
+
 class Unreachable(Error):
     """The other member has failed, has left or is unknown, or we are cut off from it."""
 
@@ -89,6 +99,8 @@ CLASSES: dict[int, type[Error]] = {
     lib.BRUIT_EREFUSED: Refused,
     lib.BRUIT_EREMOTE: RemoteError,
     lib.BRUIT_EUNSENT: Unsent,
+    lib.BRUIT_EEXPIRED: ShutOut,
+    lib.BRUIT_EREVOKED: ShutOut,
 }
 
 

@@ -5,7 +5,7 @@ from typing import Any, Literal
 
 from ._config import choose
 from ._convert import Arena, Engine, host_of, to_count, to_list
-from ._errors import Incomplete, Invalid, Unreachable, Unsynced
+from ._errors import Incomplete, Invalid, ShutOut, Unreachable, Unsynced
 from ._ffi import ffi, lib
 from ._inbox import Inbox
 from ._store import read_certainly
@@ -90,7 +90,7 @@ class LocalServices:
         """The instances whose health is `health` or better, by member and ID. An empty list means that there is none.
 
         In doubt it raises: Unsynced before the first sync, Incomplete while the cluster's state does not fit into
-        `kv_memory`, Unreachable if we are cut off from all that were healthy.
+        `kv_memory`, Unreachable if we are cut off from all that were healthy, ShutOut if we know none and are shut out.
         """
         if not name:
             raise Invalid("the name of the service is empty: names() lists them")
@@ -99,16 +99,28 @@ class LocalServices:
         found = [instance for instance, _ in tagged if HEALTHS[instance.health] <= worst]
         if not found and any(HEALTHS[last] <= worst for _, last in tagged):
             raise Unreachable(f"we are cut off from all instances of {name!r}; they may be well: keep your last list")
+        if not found:
+            self._require_standing()
         return sorted(found, key=lambda instance: (instance.member, instance.id))
 
     def names(self) -> list[str]:
         """The names of all services, whatever their health. Raises Unsynced as find() does."""
-        return sorted({instance.name for instance, _ in self._list("")})
+        names = sorted({instance.name for instance, _ in self._list("")})
+        if not names:
+            self._require_standing()
+        return names
+
+    def _require_standing(self) -> None:
+        read_certainly(self._engine, "services may be missing", "require state")
 
     def _list(self, wanted: str) -> list[tuple[Instance, Health]]:
         """Each instance with the health that it had while we reached it."""
         is_synced, *rows = self._engine.call("instances", wanted)
-        read_certainly(self._engine, "services may be missing", "require state")
+        try:
+            read_certainly(self._engine, "services may be missing", "require state")
+        except ShutOut:
+            if not is_synced:  # otherwise it answers from what it holds
+                raise
         if not is_synced:
             raise Unsynced("this member has not got the cluster's services yet: try again, or use watch()")
         return [(Instance(name, member, id, address or host_of(member_addr), port, tags, meta, health), last)

@@ -50,7 +50,10 @@ class LocalStore:
 
     @property
     def synced(self) -> bool:
-        """False while a missing key may exist: a join has not brought the cluster's state yet, or that is too large."""
+        """False while a missing key may exist: a join has not brought the cluster's state yet, or that is too large.
+
+        It is also False while this member is shut out.
+        """
         return self._doubt() is None
 
     def _doubt(self) -> Unsynced | None:
@@ -168,7 +171,7 @@ class Store(LocalStore):
             raise doubt
 
     async def _until_synced(self) -> None:
-        """Also returns if the state does not fit."""
+        """Also returns if the state does not fit, or this member is shut out."""
         while type(self._doubt()) is Unsynced:
             await self._inbox.news()
 

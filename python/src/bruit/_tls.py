@@ -11,6 +11,7 @@ from ._thread import EngineThread
 
 Mode = Literal["accept", "send", "require"]
 MODES: dict[Any, int] = {"accept": lib.BRUIT_TLS_ACCEPT, "send": lib.BRUIT_TLS_SEND, "require": lib.BRUIT_TLS_REQUIRE}
+STANDINGS: dict[int, Literal["expired", "revoked"]] = {lib.BRUIT_EEXPIRED: "expired", lib.BRUIT_EREVOKED: "revoked"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,6 +37,7 @@ class TLSStatus:
     """`notes` counts the revocations in force, and `expires_in` the seconds for which our certificate lasts.
 
     `refusal` is the cause of the latest refusal by either side, and `files_error` says why renewed files are not taken.
+    `shut_out` says why this member no longer hears the others.
     """
 
     mode: Mode | Literal["off"]
@@ -44,6 +46,7 @@ class TLSStatus:
     expires_in: float
     refusal: str | None
     files_error: str | None
+    shut_out: Literal["expired", "revoked"] | None = None
 
 
 def to_struct(tls: TLS | None, arena: Arena) -> Any:
@@ -82,7 +85,8 @@ class Trust:
         check(lib.br_py_tls_status(self._engine.require_running(), raw))
         refusal, files_error = (os.fsdecode(ffi.string(text)) or None for text in (raw.refusal, raw.files_error))
         mode = next((mode for mode, number in MODES.items() if number == raw.mode), None)
-        return TLSStatus(mode or "off", raw.notes, raw.handshakes, raw.lasts / 1e9, refusal, files_error)
+        return TLSStatus(mode or "off", raw.notes, raw.handshakes, raw.lasts / 1e9, refusal, files_error,
+                         STANDINGS.get(raw.standing))
 
     def add_note(self, note: Data) -> None:
         """Puts a revocation of `bruit revoke -out` in force, stores it, and spreads it."""

@@ -156,10 +156,15 @@ int br_thread_doubt_state(const struct bruit_engine *engine, char *why)
     struct bruit_kv_stat stat;
     char obstacle[BRUIT_KV_WHY_MAX] = "try again later";
     const char *advice = bruit_kv_stat(engine, &stat) == 0 ? advice_for_limit(stat.limit) : NULL;
+    int standing = bruit_tls_standing(engine);
     if (advice != NULL) {
         (void)snprintf(why, BR_THREAD_WHY_MAX, "this member can hold only a part of the cluster's state: %s",
                        advice);
         return BRUIT_EFULL;
+    }
+    if (standing != 0) {
+        (void)snprintf(why, BR_THREAD_WHY_MAX, "%s", bruit_strerror(standing));
+        return standing;
     }
     if (bruit_kv_is_synced(engine) && bruit_kv_can_answer(engine, (struct bruit_bytes){0}, true))
         return 0;
@@ -171,6 +176,23 @@ int br_thread_doubt_state(const struct bruit_engine *engine, char *why)
     (void)bruit_kv_is_held_back(engine, obstacle, sizeof obstacle); /* else the text stays */
     (void)snprintf(why, BR_THREAD_WHY_MAX, "this member has not got the cluster's state yet: %s", obstacle);
     return BRUIT_EBUSY;
+}
+
+int br_thread_doubt_prefix(const struct bruit_engine *engine, struct bruit_bytes prefix, char *why)
+{
+    struct bruit_kv_entry entry;
+    int doubt = br_thread_doubt_state(engine, why);
+    if (doubt == BRUIT_EEXPIRED || doubt == BRUIT_EREVOKED)
+        return bruit_kv_can_answer(engine, prefix, true) && bruit_kv_list(engine, prefix, bruit_text(""), &entry)
+                   ? 0
+                   : doubt;
+    return doubt == BRUIT_EBUSY && bruit_kv_can_answer(engine, prefix, true) ? 0 : doubt;
+}
+
+int br_thread_check_service(struct bruit_engine *engine, const char *id)
+{
+    struct bruit_bytes self = bruit_member_name(engine, bruit_member_self(engine));
+    return bruit_tls_is_revoked(engine) && bruit_service_find(engine, self, id) == NULL ? BRUIT_EREVOKED : 0;
 }
 
 void br_thread_explain_write(const struct bruit_engine *engine, struct bruit_bytes key,

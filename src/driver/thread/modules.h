@@ -26,6 +26,10 @@ void br_thread_configure_modules(struct bruit_engine *engine, const struct bruit
  * does not fit into the store.
  */
 int br_thread_doubt_state(const struct bruit_engine *engine, char *why);
+/* The same for a listing. A store that was loaded may list before a sync, and one that is shut out what it holds. */
+int br_thread_doubt_prefix(const struct bruit_engine *engine, struct bruit_bytes prefix, char *why);
+/* Returns BRUIT_EREVOKED for a new service of a revoked member, which nobody would find; otherwise 0. */
+int br_thread_check_service(struct bruit_engine *engine, const char *id);
 
 /* Each takes the result of a request. If it can say more than bruit_strerror(), it writes a sentence to `why`. */
 void br_thread_explain_write(const struct bruit_engine *engine, struct bruit_bytes key,

@@ -312,6 +312,7 @@ void br_member_trust_status(const struct br_member_trust *trust, const struct br
     *out = (struct bruit_thread_tls_status){.mode = status.mode,
                                             .notes = status.notes,
                                             .handshakes = status.handshakes,
+                                            .standing = bruit_tls_standing(engine),
                                             .lasts = trust->in_force != NULL ? certificate_lasts(trust) : 0,
                                             .refusal = status.refusal != NULL ? status.refusal : ""};
     memcpy(out->files_error, trust->failure, sizeof out->files_error);

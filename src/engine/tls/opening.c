@@ -240,6 +240,7 @@ void br_opening_take(struct br_tunnel *tunnel, uint8_t type, struct bruit_bytes 
     if (type == BR_CONTROL_REFUSAL) {
         uint8_t code = body.size > 0 && body.data[0] < BR_REFUSAL_COUNT ? body.data[0] : BR_REFUSAL_OTHER;
         bool may_have_renewed = code == BR_REFUSAL_REVOKED && tunnel->epoch != tunnel->tls->epoch;
+        tunnel->tls->is_told_revoked |= code == BR_REFUSAL_REVOKED && !may_have_renewed;
         br_tunnel_fail(tunnel, BRUIT_EKEY,
                        may_have_renewed ? "it refuses the certificate that we had when this connection began"
                                         : refusal_texts[code][1]);

@@ -11,6 +11,8 @@
 #include "engine/tls/state.h"
 #include "engine/tls/view.h"
 
+#include <bruit/status.h>
+
 /* ---- trials: only a handshake shows all that would make members refuse each other ---- */
 
 static bool is_live_peer(const void *context, uint32_t slot)
@@ -160,6 +162,43 @@ static bool was_last_seen_banned(const struct br_tls *tls, struct bruit_bytes na
     return false;
 }
 
+/* ---- our own standing (docs/internals/decisions/0109-shut-out.md) ---- */
+
+/* Members that were revoked together still admit each other, so in a minority only a peer from beyond it counts. */
+static bool does_admission_count(const struct br_tunnel *tunnel)
+{
+    const struct br_view *view = &tunnel->tls->core->view;
+    uint32_t slot = br_view_find_text(view, br_buf_bytes(tunnel->name));
+    return slot == 0 || !br_view_is_live(view, slot) || !bruit_is_cut_off(tunnel->tls->engine);
+}
+
+void br_report_note_admission(const struct br_tunnel *tunnel)
+{
+    if (tunnel->tls->is_told_revoked && does_admission_count(tunnel))
+        tunnel->tls->is_told_revoked = false;
+}
+
+/* The peer that has told us may have missed an undo. Then the others keep their connections with us. */
+bool bruit_tls_is_revoked(const struct bruit_engine *engine)
+{
+    const struct br_tls *tls = engine->tls;
+    if (tls == NULL || !tls->is_told_revoked || tls->mode < BRUIT_TLS_SEND)
+        return false;
+    for (uint32_t i = 0; i < tls->tunnel_count; i++)
+        if (tls->tunnels[i]->stage == BR_TUNNEL_OPEN && does_admission_count(tls->tunnels[i]))
+            return false;
+    return true;
+}
+
+int bruit_tls_standing(const struct bruit_engine *engine)
+{
+    struct bruit_tls_identity self;
+    if (engine->tls == NULL || engine->tls->mode < BRUIT_TLS_SEND)
+        return 0;
+    engine->tls->provider->self(engine->tls->provider->context, &self);
+    return bruit_tls_is_revoked(engine) ? BRUIT_EREVOKED : self.lasts == 0 ? BRUIT_EEXPIRED : 0;
+}
+
 /* ---- the answer to a member ---- */
 
 static bool is_tls_settling(const struct br_tls *tls)
@@ -292,6 +331,7 @@ bool br_tls_answer(struct bruit_host *host, const struct bruit_question *questio
             report.flags |= answer_trial(tls, mark.data);
             report.pattern = tls->pattern;
             report.expiries = list_expiries(tls->provider, expiries);
+            report.notice_seconds = seconds_in_report(tls->expiry_notice);
         } else {
             report.seen = list_seen_keys(tls, name, mark.data, seen);
             report.flags |= was_last_seen_banned(tls, name) ? BR_REPORT_SAW_BANNED : 0;
@@ -331,6 +371,11 @@ uint32_t br_tls_notes_percent(const struct bruit_engine *engine)
     }
     size_t by_count = 100 * count / BRUIT_TLS_NOTES_MAX, by_size = 100 * size / BRUIT_TLS_NOTES_SIZE_MAX;
     return (uint32_t)(by_count > by_size ? by_count : by_size);
+}
+
+bool br_tls_has_revoked(const struct bruit_engine *engine, struct bruit_bytes name)
+{
+    return engine->tls != NULL && (br_tls_bans_name(engine->tls, name) || was_last_seen_banned(engine->tls, name));
 }
 
 bool br_tls_has_note(const struct bruit_engine *engine, const uint8_t *id)

@@ -200,6 +200,7 @@ int bruit_tls_configure(struct bruit_engine *engine, const struct bruit_tls_opti
         tls->pattern = br_bytes(tls->pattern_text, pattern.size);
         tls->provider = options->provider;
         tls->key_lifetime = options->key_lifetime != 0 ? options->key_lifetime : 3600 * BRUIT_SECOND;
+        tls->expiry_notice = options->expiry_notice;
         br_notes_review(tls);
         br_notes_settle(tls, arrivals);
         /* Another certificate of the same authority may admit fewer too. Who is refused must also lose the key. */

@@ -45,6 +45,14 @@ struct br_tls_trial {
     uint32_t count;
 };
 
+/* The log takes so many different refusals in a second. */
+#define BR_TLS_LOGGED_MAX 8
+
+struct br_logged_refusal {
+    struct bruit_addr addr;
+    const char *why;
+};
+
 struct br_kept_note {
     struct br_buf *bytes;
     struct br_tls_note parts; /* points into `bytes` */
@@ -170,9 +178,13 @@ struct br_tls {
     const char *refusal;
     struct bruit_addr refusal_addr;
     bruit_time refused_at;
+    bool is_told_revoked; /* by a peer, and none has admitted us since */
     struct br_seen_peer seen[BR_TLS_SEEN_MAX];
     struct br_tls_trial trial;
-    bruit_time quiet_until;  /* of the log about refusals */
+    struct br_logged_refusal logged[BR_TLS_LOGGED_MAX]; /* those that the log does not repeat until `quiet_until` */
+    uint32_t logged_count;
+    bruit_time expiry_notice; /* of the options, for reports */
+    bruit_time quiet_until;
     bruit_time hand_over_at; /* the next visit of a stop may begin then */
 
     uint32_t epoch;         /* grows when all tunnels are out of date */
@@ -253,6 +265,8 @@ void br_tunnels_tick(struct br_tls *tls);
 void br_report_fini(struct br_tls *tls);
 /* Remembers the name and the certificate of a peer whose hello was welcome. */
 void br_report_note_peer(const struct br_tunnel *tunnel);
+/* The peer has admitted us. */
+void br_report_note_admission(const struct br_tunnel *tunnel);
 /* Do we remember that a member of this name was admitted with this key? */
 bool br_report_knows_peer(const struct br_tunnel *tunnel);
 

@@ -137,6 +137,20 @@ static void remember_refusal(const struct br_tunnel *tunnel, const char *why)
     tls->refused_at = tls->core->now;
 }
 
+/* A stranger must not fill the log, and one host that keeps trying must not keep the fault of another out of it. */
+static bool take_log_turn(struct br_tls *tls, const struct bruit_addr *addr, const char *why)
+{
+    if (tls->core->now >= tls->quiet_until) {
+        tls->quiet_until = br_time_add(tls->core->now, BRUIT_SECOND);
+        tls->logged_count = 0;
+    }
+    for (uint32_t i = 0; i < tls->logged_count; i++)
+        if (i + 1 == BR_TLS_LOGGED_MAX || (tls->logged[i].why == why && br_addr_same_host(&tls->logged[i].addr, addr)))
+            return false;
+    tls->logged[tls->logged_count++] = (struct br_logged_refusal){*addr, why};
+    return true;
+}
+
 void br_tunnel_fail(struct br_tunnel *tunnel, int error, const char *why)
 {
     struct br_tls *tls = tunnel->tls;
@@ -146,8 +160,7 @@ void br_tunnel_fail(struct br_tunnel *tunnel, int error, const char *why)
         return;
     remember_refusal(tunnel, why);
     br_core_drop(tls->core, BRUIT_DROP_TLS_REFUSED);
-    if (tls->core->now >= tls->quiet_until) { /* a stranger must not fill the log */
-        tls->quiet_until = br_time_add(tls->core->now, BRUIT_SECOND);
+    if (take_log_turn(tls, &tunnel->addr, why)) {
         br_text_init(&text, line, sizeof line);
         br_text_string(&text, "no connection with ");
         br_text_addr(&text, &tunnel->addr);
@@ -218,6 +231,7 @@ void br_tunnel_open(struct br_tunnel *tunnel)
 {
     tunnel->stage = BR_TUNNEL_OPEN;
     br_report_note_peer(tunnel);
+    br_report_note_admission(tunnel);
     if (tunnel->held.size > 0)
         br_tunnel_write(tunnel, BR_CONTROL_DATA, br_bytes(tunnel->held.memory.data, tunnel->held.size));
     clear_tunnel_bytes(tunnel->tls, &tunnel->held);

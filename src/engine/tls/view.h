@@ -24,6 +24,9 @@ bool br_tls_note_is_lifted_by(const struct bruit_engine *engine, size_t index, s
 /* How much of the table the notes in force take, by number or by size. The others give way. */
 uint32_t br_tls_notes_percent(const struct bruit_engine *engine);
 
+/* Do our notes ban this name, or the certificate with which its member has last connected to us? */
+bool br_tls_has_revoked(const struct bruit_engine *engine, struct bruit_bytes name);
+
 /* Is the note with this ID in force? */
 bool br_tls_has_note(const struct bruit_engine *engine, const uint8_t *id);
 

@@ -11,6 +11,8 @@
 #include "module/kv_hidden.h"
 #include "module/kv_version.h"
 
+#include <bruit/tls.h>
+
 #define DOT_SIZE 16
 #define NOTIFY_AGAIN (100 * BRUIT_MILLISECOND)
 #define TTL_MAX (10 * UINT64_C(366) * 24 * 3600 * BRUIT_SECOND)
@@ -441,6 +443,8 @@ static int write_local(struct bruit_engine *engine, struct bruit_bytes key, stru
         how = &plain;
     if (kv->is_leaving)
         return BRUIT_ECLOSED;
+    if (bruit_tls_is_revoked(engine))
+        return BRUIT_EREVOKED;
     int status = br_kv_is_reserved(key) ? BRUIT_EINVAL : check_how(kv, how);
     if (status == 0)
         status = is_delete && key.size > 0 && key.size <= BRUIT_KV_KEY_MAX

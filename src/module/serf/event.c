@@ -23,6 +23,7 @@
 #include "module/broadcast_log.h"
 
 #include <bruit/event.h>
+#include <bruit/tls.h>
 
 /* Broadcasts go out in the order intents, queries, events (section 13). */
 #define ORDER 2
@@ -318,6 +319,8 @@ int bruit_user_event(struct bruit_engine *engine, struct bruit_bytes name, struc
         bruit_is_stopping(engine) ? BRUIT_ECLOSED : bruit_user_event_check(engine, name, payload, NULL, 0);
     if (status != 0)
         return status;
+    if (bruit_tls_is_revoked(engine))
+        return BRUIT_EREVOKED;
     struct br_serf_event event = {.name = name, .payload = payload, .coalesce = coalesce};
     if (br_outbox_held(&e->outbox) == 0 && br_outbox_is_open(&e->outbox, e->clock.time))
         return send_event(e, &event);

@@ -1,6 +1,8 @@
 /* Reads the records of all members, and tells the program whose have changed. core.h has the format. */
 #include "module/service/core.h"
 
+#include <bruit/tls.h>
+
 _Static_assert(BR_KV_RESERVED_SIZE + 1 + BRUIT_NAME_MAX + BRUIT_SERVICE_ID_MAX <= BR_KV_KEY_MAX,
                "a key fits");
 
@@ -207,7 +209,7 @@ int bruit_service_count(struct bruit_engine *engine, const char *name, enum brui
     }
     if (services->reader->has_skipped)
         return BRUIT_ENOMEM;
-    return count == 0 && was_healthy ? BRUIT_EUNREACHABLE : count;
+    return count > 0 ? count : was_healthy ? BRUIT_EUNREACHABLE : bruit_tls_standing(engine);
 }
 
 const struct bruit_instance *bruit_service_find(struct bruit_engine *engine, struct bruit_bytes member,

@@ -3,6 +3,8 @@
 #include "base/siphash.h"
 #include "module/topic/state.h"
 
+#include <bruit/tls.h>
+
 #define TOPIC_KEEP_TIME_MAX (1800 * BRUIT_SECOND)
 #define TOPIC_KEEP_BYTES_MIN 65536
 #define TOPIC_FEEDS_MAX 1048576
@@ -342,6 +344,8 @@ int bruit_topic_publish(struct bruit_engine *engine, struct bruit_bytes topic, s
         return BRUIT_ETOOBIG;
     if (t->stop.is_on)
         return BRUIT_ECLOSED;
+    if (bruit_tls_is_revoked(engine))
+        return BRUIT_EREVOKED;
     if (br_topic_holds_back(t)) {
         t->stats.held_back++;
         return BRUIT_EFULL;

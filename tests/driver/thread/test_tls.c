@@ -180,7 +180,12 @@ static void test_a_revoked_member_learns_nothing_also_after_a_restart(void **sta
     assert_int_equal(status_of(b)->notes, 1);
     UNTIL(is_refused(c, b, "revoked"));
     assert_non_null(strstr(status_of(b)->refusal, "revoked"));
-    assert_true(bruit_thread_get(c, bruit_text("after"), value, sizeof value) < 0);
+    assert_int_equal(bruit_thread_get(c, bruit_text("after"), value, sizeof value), BRUIT_EREVOKED);
+    assert_int_equal(bruit_thread_get(c, bruit_text("before"), value, sizeof value), 1);
+    assert_int_equal(bruit_thread_put(c, bruit_text("key"), bruit_text("v"), 0, 0), BRUIT_EREVOKED);
+    assert_non_null(strstr(bruit_thread_strerror(BRUIT_EREVOKED), "has been revoked"));
+    assert_int_equal(bruit_thread_wait_synced(c, 0), BRUIT_EREVOKED);
+    assert_int_equal(status_of(c)->standing, BRUIT_EREVOKED);
     bruit_thread_free(b);
     bruit_thread_free(c);
 }
