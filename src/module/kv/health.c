@@ -25,6 +25,9 @@
 #define CLAIM_LIFETIME (25 * BRUIT_SECOND)
 #define LOG_INTERVAL (60 * BRUIT_SECOND)
 #define NEXT_PEER_DELAY (100 * BRUIT_MILLISECOND)
+/* The log warns at each further tenth from here on. A store must fall by more than a tenth to be told of again. */
+#define FILLING_TENTHS 8
+#define FILLING(percent) "the store is at least " percent " % full: delete keys, or raise kv_memory on all members"
 
 /* ------------------------------------------------------------------ limits */
 
@@ -119,6 +122,24 @@ bool br_kv_is_overfull(const struct bruit_engine *engine)
     const struct br_kv *kv = br_kv_of(engine);
     return kv != NULL && (kv->store.live_keys > kv->store.limits.keys_max ||
                           br_kv_store_live_bytes(&kv->store) > kv->store.limits.bytes_max);
+}
+
+static uint64_t used_percent(const struct br_kv_store *store)
+{
+    uint64_t by_bytes = 100 * (uint64_t)br_kv_store_live_bytes(store) / store->limits.bytes_max;
+    uint64_t by_keys = 100 * (uint64_t)store->live_keys / store->limits.keys_max;
+    return by_bytes > by_keys ? by_bytes : by_keys;
+}
+
+void br_kv_health_warn_of_filling(struct br_kv *kv)
+{
+    uint64_t tenths = used_percent(&kv->store) / 10;
+    if (tenths + 1 < FILLING_TENTHS)
+        kv->health.warned_tenths = 0;
+    if (tenths < FILLING_TENTHS || tenths <= kv->health.warned_tenths)
+        return;
+    kv->health.warned_tenths = tenths;
+    bruit_host_trace(kv->host, BRUIT_TRACE_WARN, tenths == FILLING_TENTHS ? FILLING("80") : FILLING("90"));
 }
 
 void br_kv_health_review_room(struct br_kv *kv)
@@ -421,6 +442,9 @@ void br_kv_health_report(const struct br_kv *kv, struct bruit_kv_stat *out)
 {
     const struct br_kv_health *health = &kv->health;
     out->limit = limit_of_store(kv);
+    out->bytes_max = kv->store.limits.bytes_max;
+    out->keys_max = kv->store.limits.keys_max;
+    out->percent = used_percent(&kv->store);
     out->is_incomplete = out->limit != BRUIT_KV_LIMIT_NONE;
     out->full_member = br_kv_health_full_peer(kv);
     out->full_limit = out->full_member != 0 ? health->full_limit : BRUIT_KV_LIMIT_NONE;

@@ -20,6 +20,7 @@ struct br_kv_health {
     bruit_node compared_up_to; /* since the last refusal we have taken all from the peers up to this one */
     bruit_time notice_at;      /* with a limit: when we tell the others again */
     bruit_time log_at;         /* no log line about our limit before this */
+    uint64_t warned_tenths;    /* of the store that were used at the last warning; 0 once it has room again */
 
     bruit_node full_node; /* the last peer that said that it refuses writes */
     enum bruit_kv_limit full_limit;
@@ -41,6 +42,8 @@ enum bruit_kv_limit br_kv_limit_of(enum br_kv_refusal refusal);
 /* We have refused `count` writes of a peer, or other data if that is 0. Counts and logs that, and tells the others. */
 void br_kv_health_refused(struct br_kv *kv, enum bruit_kv_limit limit, const struct br_kv_write *writes,
                           uint32_t count);
+/* Logs that the store is filling up, if that is news. */
+void br_kv_health_warn_of_filling(struct br_kv *kv);
 /* Tells module/service if br_kv_lacks_room() has changed. */
 void br_kv_health_review_room(struct br_kv *kv);
 /* A peer lacks a large value, and cannot hold it. It counts as a member that refuses writes. */

@@ -213,6 +213,7 @@ static void kv_on_time(void *self)
     br_kv_expire_broadcasts(kv);
     br_kv_feeds_tick(kv);
     br_kv_health_review_room(kv);
+    br_kv_health_warn_of_filling(kv);
     br_kv_health_tick(kv);
 }
 
