@@ -338,6 +338,14 @@ def test_a_command_reads_its_token_from_a_pipe_or_says_what_is_wrong(lab: Any) -
 
 
 @discovery()
+def test_an_agent_has_one_token_file(lab: Any) -> None:
+    tokens = write_file(lab, "tokens", ADMIN)
+    for other, code in ((tokens, 0), (write_file(lab, "tokens", TEAM), 1)):
+        settings = {"http_addr": ":8500", "token_file": tokens, "http_token_file": other}
+        same(lab.command("ours", "validate", write_file(lab, "agent.json", settings))[0], code)
+
+
+@discovery()
 def test_consul_agent_takes_a_token_file(lab: Any) -> None:
     for text, code in ((TEAM, 0), ("write te4m key:app/*", 1)):
         settings = {"data_dir": folder(lab), "token_file": write_file(lab, "tokens", text)}

@@ -461,7 +461,8 @@ int br_options_check_start(struct br_options *options, char why[BR_WHY_MAX])
     if (options->user_event_size_limit > BRUIT_USER_EVENT_SIZE_MAX)
         return REFUSE(&options->user_event_size_limit, BRUIT_EINVAL,
                       "user event size limit exceeds limit of %d bytes", BRUIT_USER_EVENT_SIZE_MAX);
-    if (options->token_file != NULL && options->http_token_file != NULL)
+    if (options->token_file != NULL && options->http_token_file != NULL &&
+        strcmp(options->token_file, options->http_token_file) != 0)
         return REFUSE(options->http_token_file, BRUIT_EINVAL,
                       "An agent has one token file: move the tokens of http_token_file into token_file, and "
                       "remove http_token_file");
