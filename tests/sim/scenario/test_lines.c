@@ -715,7 +715,7 @@ static void test_a_warning_names_the_real_reason(void **state)
         {"nodes 2;like agent;at 5s network latency 10s;at 5s put n0 k v ttl 20s;at 5500ms kill n0;at 6s heal;for 50s",
          PASSES},
         {"nodes 7;seed 8;like agent;begin stopped;at 0s start n0..n5;at 0s start n6 alone;at 5s kill n0..n5;"
-         "at 5s memory n1 2% for 1us;at 5s restart n1 join n6",
+         "at 5s memory n1 30% for 1us;at 5s restart n1 join n6",
          "part: a node did not start"},
         {"nodes 3;like agent;at 5s partition n1;at 5s memory n1 100% for 1s;at 5s restart n1 without state alone;"
          "at 7s restart n1 alone;at 8s expect listed n0 gone at n1 stays 30s",
