@@ -18,7 +18,6 @@ static const char *const document_keys[BR_SERF_STATE_KEYS] = {
     [BR_SERF_STATE_UNREACHED] = "Unreached",
     [BR_SERF_STATE_STOPPING] = "Stopping",
     [BR_SERF_STATE_GRACE] = "Grace",
-    [BR_SERF_STATE_PRUNED] = "Pruned",
     [BR_SERF_STATE_MISSING] = "Missing",
     [BR_SERF_STATE_FATES] = "Fates",
 };
@@ -59,7 +58,6 @@ static void write_default(struct br_writer *w, enum br_serf_state_key key)
     case BR_SERF_STATE_UNREACHED:
     case BR_SERF_STATE_STOPPING:
     case BR_SERF_STATE_GRACE:
-    case BR_SERF_STATE_PRUNED:
     case BR_SERF_STATE_MISSING:
     case BR_SERF_STATE_FATES:
     case BR_SERF_STATE_KEYS: break;

@@ -14,16 +14,6 @@ bool br_status_is_leave_outdated(const struct bruit_engine *engine, struct bruit
 /* Has a force-leave removed this name from our list? That is remembered for tombstone_timeout. */
 bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes name);
 
-/*
- * How long the services of a crashed or restarting member keep their state. The list of members has to know it, because
- * only until then may a cut hide a restart. BRUIT_NEVER sets the default, which grows with the cluster.
- */
-void br_status_set_grace(struct bruit_engine *engine, bruit_time grace);
-bruit_time br_status_grace(const struct bruit_engine *engine);
-
-/* Are we a minority, and has this member failed in an announced restart that may have ended beyond the cut? */
-bool br_status_is_beyond_cut(const struct bruit_engine *engine, struct bruit_bytes name);
-
 /* Is cut_off_timeout 0? A minority then answers as a majority would. */
 bool br_status_is_never_cut_off(const struct bruit_engine *engine);
 

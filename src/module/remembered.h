@@ -17,7 +17,6 @@ struct br_fate {
     uint8_t cause;      /* enum bruit_cause; 0: it was not recorded */
     uint8_t evidence;   /* enum bruit_evidence */
     bool is_discounted; /* it did not count as out of reach */
-    bool is_beyond_cut; /* but it had announced a restart, and its successor may run beyond our cut */
 };
 
 /* Such a member is remembered however long ago it failed, because a cut may outlast reconnect_timeout. */
@@ -61,13 +60,6 @@ int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *m
  * alive when we stopped?
  */
 bool br_remembered_has_just_missed(const struct bruit_engine *engine);
-/*
- * Has our last process ended in a cut, and do we list a majority that has neither answered nor missed a roll call yet?
- * Its word may come from a member that has slept. The cut has usually ended by now, so it is not reported meanwhile.
- */
-bool br_remembered_is_unsure(const struct bruit_engine *engine);
-/* Has this process started with remembered members? */
-bool br_remembered_has_any(const struct bruit_engine *engine);
 
 /* Has this member been out of reach for cut_off_timeout, in all our processes? Answers then take it for gone. */
 bool br_status_is_written_off(const struct bruit_engine *engine, struct bruit_bytes name);

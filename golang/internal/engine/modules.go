@@ -48,7 +48,6 @@ package engine
 // #include "module/serf/status/missing.c"
 // #include "module/serf/status/module.c"
 // #include "module/serf/status/namelist.c"
-// #include "module/serf/status/pruned.c"
 // #include "module/serf/status/reach.c"
 // #include "module/serf/status/recent_intents.c"
 // #include "module/serf/status/rejoin.c"

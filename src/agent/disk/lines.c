@@ -169,7 +169,7 @@ static void take_fate(struct reader *r, struct bruit_bytes line)
         return;
     struct br_known_member *member = br_known_find(&r->content->known, line);
     if (member != NULL)
-        member->fate = (struct br_fate){cause, evidence, is_discounted != 0, is_discounted == 2};
+        member->fate = (struct br_fate){cause, evidence, is_discounted != 0}; /* release 0.4 also writes 2 */
 }
 
 static void take_line(struct reader *r, struct bruit_bytes line)
@@ -229,7 +229,7 @@ void br_lines_add_not_alive(struct br_blob *out, struct bruit_bytes name)
 void br_lines_add_fate(struct br_blob *out, const struct br_known_member *member)
 {
     br_blob_printf(out, "#fate: %u %u %u ", member->fate.cause, member->fate.evidence,
-                   member->fate.is_beyond_cut ? 2u : member->fate.is_discounted);
+                   (unsigned)member->fate.is_discounted);
     br_blob_add(out, br_known_name(member));
     br_blob_text(out, "\n");
 }

@@ -10,7 +10,7 @@
  *
  * There are three differences from Serf. A failed member stays known through `#failed: UNIX-SECONDS NAME ADDR`, which
  * is a comment to Serf and to earlier releases; `#fate: CAUSE EVIDENCE DISCOUNTED NAME` may follow it or `alive:`,
- * with the numbers of struct br_fate; DISCOUNTED is 2 for is_beyond_cut. So may `#joined: LAMPORT-TIME NAME`,
+ * with the numbers of struct br_fate. So may `#joined: LAMPORT-TIME NAME`,
  * and `#lost: UNIX-SECONDS NAME` for a member that went out of reach before it failed; 0 takes that back.
  * An incomplete last line is removed before new lines are appended.
  * Names with a line break are omitted, because the format cannot represent them.

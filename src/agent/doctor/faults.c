@@ -157,7 +157,8 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
     [BR_FAULT_MINORITY] =
         {"minority", "this agent is cut off from most of the cluster",
          "The other members may be well. This agent answers with the instances that it reaches, or with an error.",
-         "Check the network between the two sides. If the others are gone, run `bruit force-leave -failed`."},
+         "Check the network between the two sides. If the others are gone, run `bruit force-leave -failed`. An agent "
+         "that was down or unreachable during `force-leave -prune` has missed it, and needs a force-leave of its own."},
     [BR_FAULT_NO_LINK] =
         {"no-link", "it is alive, but TCP connections from this agent to it fail",
          "Its crash may be known late. Syncs, large messages and direct messages fail, and topics may not reach it.",

@@ -165,7 +165,7 @@ static void shorten_memory(struct world *w, uint32_t node)
     assert_int_equal(bruit_status_configure(w->nodes[node].engine, &options), 0);
 }
 
-/* n0 has known the owner. The newcomer n3 has not, and counts from when it got the value. */
+/* n0 has known the owner. The newcomer n3 has never met it, and counts from when it got the value. */
 static void test_hidden_values_go_when_their_owner_is_forgotten(void **state)
 {
     (void)state;
@@ -175,7 +175,9 @@ static void test_hidden_values_go_when_their_owner_is_forgotten(void **state)
             shorten_memory(w, 0);
         isolate_owner(w, true);
         world_run(w, 50 * S);
-        kv_start(w, world_add(w));
+        uint32_t newcomer = world_add(w);
+        world_cut(w, OWNER, newcomer, true);
+        kv_start(w, newcomer);
         shorten_memory(w, node);
         world_run(w, 250 * S);
         assert_true(kv_stat(w, 3).keys == 1 && kv_get(w, 3, "job") == NULL);

@@ -26,58 +26,15 @@ static void say_goodbye(const char *name, uint32_t life)
 
 /* ---- the end of a cut ---- */
 
-/* We watch, and hear that a and b are back, who make a majority of five. No probe fails anybody meanwhile. */
-static void hear_of_a_majority(void)
+static void test_a_partition_ends_as_soon_as_a_majority_is_listed_as_alive(void **state)
 {
+    (void)state;
     w->config.watch = BRUIT_WATCH_ON;
-    w->config.probe_interval = S;
-    w->config.suspicion_mult = 30;
     begin("abcd");
     say_failed("abcd", 1);
-    say_alive("ab", 2);
-}
-
-static void test_a_member_that_watches_ends_a_cut_only_when_a_majority_has_answered(void **state)
-{
-    struct br_ping ping;
-    (void)state;
-    hear_of_a_majority();
-    for (unsigned round = 0; round < 5; round++) {
-        peer_hear_at(peer, NULL);
-        world_run(w, 100 * MS);
-        peer_hear_at(peer, NULL);
-        assert_true(peer_heard_ping(peer, "a", &ping) && peer_heard_ping(peer, "b", &ping));
-    }
-    run_with("a", S);
+    say_alive("a", 2);
     assert_true(bruit_is_cut_off(engine));
-    run_with("ab", 500 * MS);
-    assert_false(bruit_is_cut_off(engine));
-}
-
-/* The witnesses were of our minority, and the refusal may be the firewall of the cut. */
-static void test_a_refusal_takes_nobody_out_of_the_count_of_a_minority(void **state)
-{
-    uint8_t bytes[64], cause = br_cause_make(BRUIT_CAUSE_UNREACHABLE, BRUIT_EVIDENCE_REFUSED);
-    struct br_writer out;
-    (void)state;
-    begin("abcdex");
-    say_failed("abcd", 1);
-    world_run(w, 10 * MS);
-    assert_true(bruit_is_cut_off(engine));
-    br_writer_init(&out, bytes, sizeof bytes);
-    br_dead_encode(&out, &(struct br_dead){1, bruit_text("e"), bruit_text("x"), cause, 0});
-    peer_raw(peer, br_writer_bytes(&out));
-    deliver();
-    assert_true(status_of("e") == BRUIT_STATUS_FAILED && total() == 7);
-}
-
-static void test_a_cut_ends_without_answers_after_a_round_of_probes(void **state)
-{
-    (void)state;
-    hear_of_a_majority();
-    world_run(w, (5 + w->config.awareness_max) * S - 100 * MS);
-    assert_true(bruit_is_cut_off(engine));
-    world_run(w, 200 * MS);
+    say_alive("b", 2);
     assert_false(bruit_is_cut_off(engine));
 }
 
@@ -264,23 +221,6 @@ static void test_a_prune_of_a_member_that_leaves_outlasts_its_goodbye_but_not_it
     force_leave("b", false);
     world_run(w, 7 * S);
     assert_true(status_of("a") == BRUIT_STATUS_NONE && status_of("b") == BRUIT_STATUS_LEAVING);
-}
-
-/* Its successor may run beyond the cut, and readers would be told that its services are gone. */
-static void test_a_member_that_fails_in_a_restart_is_not_forgotten_during_a_cut(void **state)
-{
-    (void)state;
-    w->config.watch = BRUIT_WATCH_ON;
-    options.reconnect_timeout = 10 * S;
-    begin("bc");
-    say_life("a", 1, LIFE);
-    say_failed("bc", 1);
-    say_life("a", 2, LIFE | BR_TRAIT_RESTARTING);
-    say_failed("a", 2);
-    world_run(w, options.cut_off_timeout - S);
-    assert_int_equal(status_of("a"), BRUIT_STATUS_FAILED);
-    world_run(w, 2 * options.reap_interval);
-    assert_int_equal(status_of("a"), BRUIT_STATUS_NONE);
 }
 
 /* ---- restarts ---- */
@@ -553,15 +493,12 @@ static void test_a_member_is_remembered_only_with_a_name_and_an_address(void **s
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_a_member_that_watches_ends_a_cut_only_when_a_majority_has_answered),
-        TEST(test_a_refusal_takes_nobody_out_of_the_count_of_a_minority),
-        TEST(test_a_cut_ends_without_answers_after_a_round_of_probes),
+        TEST(test_a_partition_ends_as_soon_as_a_majority_is_listed_as_alive),
         TEST(test_those_still_away_at_the_end_of_a_cut_count_for_two_more_seconds_and_a_tally),
         TEST(test_the_members_of_a_large_minority_share_the_calls_at_the_end_of_its_cut),
         TEST(test_a_member_that_leaves_keeps_its_last_judgement),
         TEST(test_answers_that_were_too_few_settle_a_failure_when_the_silent_have_left),
         TEST(test_with_heartbeats_a_majority_settles_a_failure_by_outlasting_it),
-        TEST(test_a_member_that_fails_in_a_restart_is_not_forgotten_during_a_cut),
         TEST(test_a_member_that_announces_a_restart_counts_neither_now_nor_on_the_disk),
         TEST(test_a_minority_doubts_neither_a_crash_nor_a_prune_until_it_has_forgotten_that),
         TEST(test_old_news_bring_back_no_member_that_was_pruned_or_has_crashed),

@@ -415,8 +415,6 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         br_host_ask_for_list(kv->host, kv->sync.node);
         return;
     }
-    if (br_remembered_is_unsure(bruit_host_engine(kv->host))) /* a synced store would answer as a majority */
-        return;
     c->walks += is_walked && !is_complete;
     if (is_walked && is_source && br_kv_withheld_review(&c->withheld)) {
         if (c->withheld_until == 0)

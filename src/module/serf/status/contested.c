@@ -9,14 +9,10 @@
  * outlasts the replacement, which may restart or leave.
  */
 #include "base/check.h"
-#include "base/time.h"
 #include "codec/addr.h"
 #include "member/reach.h"
 #include "module/hearsay.h"
 #include "module/serf/status/core.h"
-
-/* A restarted member lists its lost ones within 10 s, and the next periodic sync comes within 30 s. */
-#define NEWCOMER_TIME (45 * BRUIT_SECOND)
 
 bool br_contested_is_silent(const struct br_status *s, uint32_t entry)
 {
@@ -49,17 +45,9 @@ static bool could_rival_win(const struct br_status *s)
     return br_contested_could_rival_win(s, &silent_count);
 }
 
-/* A minority names a rival that it knows of. Until we have had the syncs for that, any cut may hide one. */
-static bool may_strangers_take_name(const struct br_status *s)
-{
-    bool is_newcomer = br_time_since(s->reach.company_since, bruit_host_now(s->host)) < NEWCOMER_TIME;
-    return (is_newcomer || br_reach_is_disputed(s, br_host_self(s->host).name)) &&
-           br_reach_may_strangers_win(s, 1);
-}
-
 bool br_contested_is_own_name(const struct br_status *s)
 {
-    return br_host_rival_heard_at(s->host) != 0 && (could_rival_win(s) || may_strangers_take_name(s));
+    return br_host_rival_heard_at(s->host) != 0 && could_rival_win(s);
 }
 
 bool br_status_is_name_contested(const struct bruit_engine *engine, struct bruit_bytes name)

@@ -7,7 +7,7 @@
  *     api.c     the functions of <bruit/status.h> that only read
  *     reach.c   whether we are cut off
  *     tally.c   proves that a failure has left us with a majority
- *     unreached.c  tells newcomers whom a minority has lost
+ *     unreached.c, missing.c  tell a newcomer who has failed
  *     fates.c   tells a restarted process how the members on its disk have failed
  *     unrefuted.c  brings back live members that are said to have left
  *     remember.c, rejoin.c, stored.c   what is remembered across a restart: module/remembered.h
@@ -46,20 +46,10 @@ struct br_status_removal {
 struct br_reach {
     bruit_time review_at;
     bruit_time since; /* when we last became a minority, or cut off */
-    bruit_time proof_until; /* we list a majority again, and wait until then for its answers; else 0 */
-    bruit_time ask_at;      /* when we ping for them next */
-    bruit_time company_since; /* when we first listed another member, or BRUIT_NEVER */
-    bruit_time
-        strangers_until;    /* until then, members that we do not know may be behind a cut (unreached.c) */
-    uint64_t disputed_names[8];    /* a Bloom filter of the names that those reports had */
-    uint32_t total_with_strangers; /* how many count if they are */
-    uint32_t left_at_report;       /* how many were listed as left then */
-    uint32_t pruned_since_report;  /* entries; those are no longer listed at all */
     uint32_t total_max;     /* the most that have counted, here or in a minority that has told us */
     uint32_t minority_size; /* how many we reached when we last were a minority */
     bool is_minority; /* it also counts the members that are written off, and `is_cut_off` does not */
     bool is_cut_off;
-    bool is_unsure;     /* see br_remembered_is_unsure() */
     bool has_rivals;    /* some entry of the roll may have `has_rival` */
     bool has_just_missed; /* see br_remembered_has_just_missed() */
     bool may_miss_live; /* some live member may not be reached: it is absent from a roll call, or restarts */
@@ -90,11 +80,7 @@ struct br_status {
     struct br_rejoin *rejoin; /* owned; NULL unless remembered members are being joined */
     struct br_stored stored;
     struct br_intents intents;
-    /*
-     * For tombstone_timeout. Bits 63 to 32 of `time` are the prune's Lamport time, or 0; the rest, the incarnation.
-     * Without `is_leave`, we never knew the member. That only keeps a peer's word from listing it as failed.
-     */
-    struct br_intents pruned;
+    struct br_intents pruned; /* for tombstone_timeout; `time` is the member's last incarnation */
     struct br_namelist left; /* the left list of the document that is being merged */
     struct br_status_removal removals[BR_STATUS_REMOVALS_MAX];
     uint32_t request_last;
@@ -102,7 +88,6 @@ struct br_status {
     uint32_t prune_count; /* entries whose prune_at is set */
     bruit_handle goodbye;
     bruit_time goodbye_deadline;
-    bruit_time grace; /* see br_status_set_grace() */
     bruit_time reap_at;
     bruit_time reconnect_at;
     bruit_time remind_at; /* unrefuted.c */
@@ -111,7 +96,7 @@ struct br_status {
     bool is_behind;  /* somebody whom the engine knows found no room on the roll */
     bool has_untold; /* some entry may have untold changes */
     bool has_unannounced; /* what is remembered has changed since the last BRUIT_EVENT_STATUS_LISTED */
-    bool has_remembered; /* this process has started with remembered members */
+    bool is_newcomer; /* it remembers nobody, and has had no sync with another member yet */
 };
 
 /* The state of an engine's status module; NULL: it has none. */
@@ -187,11 +172,6 @@ void br_reach_note_pruned(struct br_status *s, uint32_t entry);
 extern const struct br_count_keeper br_reach_keeper;
 /* For br_host_set_recall(). */
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out);
-/* Do we lack a majority if the members that others have told us of count too, and `rivals` more? */
-bool br_reach_may_strangers_win(const struct br_status *s, uint32_t rivals);
-/* A name is *disputed* if a minority that we do not believe has told of it. A few others count as such too. */
-void br_reach_note_disputed(struct br_status *s, struct bruit_bytes name);
-bool br_reach_is_disputed(const struct br_status *s, struct bruit_bytes name);
 /* Raises `total_max` to those that count now and `unknown` others. */
 void br_reach_note_total(struct br_status *s, uint32_t unknown);
 
@@ -239,7 +219,6 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
 
 /* The value of the key "Missing" in a sync. 0 or BRUIT_ENOMEM. */
 int br_missing_write(const struct br_status *s, struct bruit_document *document);
-void br_missing_merge(struct br_status *s, struct br_mp_list records);
 
 /* ---- fates.c ---- */
 
@@ -247,20 +226,13 @@ void br_missing_merge(struct br_status *s, struct br_mp_list records);
 int br_fates_write(const struct br_status *s, struct bruit_document *document, bool join);
 void br_fates_merge(struct br_status *s, struct br_mp_list records);
 
-/* ---- pruned.c ---- */
-
-/* The value of the key "Pruned" in a sync; nothing unless it is a join. 0 or BRUIT_ENOMEM. */
-int br_pruned_write(const struct br_status *s, struct bruit_document *document, bool join);
-/* Takes a peer's list, and empties it. */
-void br_pruned_merge(struct br_status *s, struct br_namelist *names);
-/* The entry `sender` (or BR_ROLL_NONE) counts `name` as lost. If we have pruned that name, we repeat the prune. */
-void br_pruned_remind(struct br_status *s, uint32_t sender, struct bruit_bytes name);
-
 /* ---- unreached.c ---- */
 
 /* The value of the key "Unreached" in a sync; nothing without a minority or a contested name. 0 or BRUIT_ENOMEM. */
 int br_status_write_unreached(const struct br_status *s, struct bruit_document *document);
-void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, bool is_our_join);
+void br_status_merge_unreached(struct br_status *s, struct br_mp_list records);
+/* Lists the failed members that the value of "Unreached" or "Missing" names. */
+void br_status_copy_failed(struct br_status *s, struct br_mp_list records);
 
 /* ---- unrefuted.c ---- */
 

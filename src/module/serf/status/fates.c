@@ -55,7 +55,7 @@ static void take_fate(struct br_status *s, uint32_t entry, const struct br_remem
 void br_fates_merge(struct br_status *s, struct br_mp_list records)
 {
     struct br_remembered word;
-    while (s->has_remembered && br_remembered_next_exported(&records, &word)) {
+    while (br_remembered_next_exported(&records, &word)) {
         uint32_t entry = br_roll_find(&s->roll, word.name);
         if (entry != BR_ROLL_NONE)
             take_fate(s, entry, &word);

@@ -392,8 +392,6 @@ int br_status_export_section(void *self, struct bruit_document *document, const 
         return write_left_members(s, document, join);
     if (strcmp(key, "Unreached") == 0)
         return br_status_write_unreached(s, document);
-    if (strcmp(key, "Pruned") == 0)
-        return br_pruned_write(s, document, join);
     if (strcmp(key, "Fates") == 0)
         return br_fates_write(s, document, join);
     if (strcmp(key, "Missing") == 0)
@@ -476,12 +474,12 @@ void br_status_merge_sections(void *self, const struct bruit_document *document,
     if (load_left(s, list_of(document, "LeftMembers", false)) == 0)
         merge_intents(s, list_of(document, "StatusLTimes", true));
     br_namelist_end(&s->left);
-    struct br_mp_list pruned = list_of(document, "Pruned", false);
-    if (pruned.count > 0 && load_left(s, pruned) == 0)
-        br_pruned_merge(s, &s->left);
-    br_namelist_end(&s->left);
     br_fates_merge(s, list_of(document, "Fates", false));
-    br_status_merge_unreached(s, list_of(document, "Unreached", false), join && active);
-    br_missing_merge(s, list_of(document, "Missing", false));
+    br_status_merge_unreached(s, list_of(document, "Unreached", false));
+    if (s->is_newcomer && !br_status_knows_nobody(s)) { /* a member among its own seeds also syncs with itself */
+        s->is_newcomer = false;
+        br_status_copy_failed(s, list_of(document, "Unreached", false));
+        br_status_copy_failed(s, list_of(document, "Missing", false));
+    }
     br_rejoin_note_sync(s);
 }

@@ -39,7 +39,6 @@ struct br_roll_entry {
     bool is_time_synced : 1;   /* a sync set status_time, and the intent with this time may still arrive */
     bool is_unconfirmed : 1;   /* no answer and no join intent since its leave; syncs do not count */
     bool is_settled : 1;       /* its failure no longer counts towards a cut (tally.c) */
-    bool is_refusal_void : 1;  /* its failure counts although its host refused (reach.c) */
     bool has_announced : 1;    /* a restart, from which it is not back */
     bool has_answered : 1;     /* it has acked a ping in the present tally (tally.c) */
     bool is_unsaved : 1;       /* these two are for stored.c */
@@ -48,8 +47,6 @@ struct br_roll_entry {
     uint8_t last_cause : 3;    /* enum bruit_cause of its last failure, which may be told after its return */
     bool is_superseded : 1;    /* status_time is that of a join, and no leave or goodbye has come since */
     bool has_rival : 1;        /* the name has moved here from a member that was out of reach (contested.c) */
-    bool has_sent_unreached : 1; /* it has named lost members that we do not know (unreached.c) */
-    bool is_beyond_cut : 1;      /* it has failed in a restart that may have ended beyond our cut (reach.c) */
     bool used : 1;
 };
 

@@ -1,21 +1,24 @@
 /*
  * The key "Missing" of a sync: the members that have failed in silence (docs/internals/wire/watch.md).
  *
- * A sync brings only the live members. The stop of release 0.4 also reckons with these, so we tell of them. From the
- * list of a peer we learn only whether that peer has missed a prune.
+ * A sync brings only the live members. A newcomer copies these too, and the stop of release 0.4 reckons with them.
  */
 #include "base/check.h"
-#include "codec/serf.h"
 #include "module/serf/status/core.h"
 
 /* Release 0.4 reads no more. */
 #define MISSING_MAX 64
 
-/* A member whose end we saw is down if its address refuses, which only we can test. */
+/*
+ * A member whose end we saw is down if its address refuses, which only we can test. A failure from before our clock
+ * began seems younger than it is. If newcomers on fresh hosts passed it on to each other, nobody would ever reap it.
+ */
 static bool describe_failed(const struct br_status *s, uint32_t entry, struct br_remembered *out)
 {
-    return br_status_describe_remembered(s, entry, out) && out->has_failed &&
-           out->fate.cause != BRUIT_CAUSE_CRASHED && !s->roll.entries[entry].has_announced;
+    const struct br_roll_entry *e = &s->roll.entries[entry];
+    if (e->has_announced || (e->is_settled && e->leave_time <= 1))
+        return false;
+    return br_status_describe_remembered(s, entry, out) && out->fate.cause != BRUIT_CAUSE_CRASHED;
 }
 
 /* Start with *entry 0. */
@@ -50,15 +53,4 @@ int br_missing_write(const struct br_status *s, struct bruit_document *document)
     for (position = 0; status == 0 && count-- > 0 && next_missing(s, &position, &member);)
         status = br_remembered_export(document, &member);
     return status;
-}
-
-void br_missing_merge(struct br_status *s, struct br_mp_list records)
-{
-    struct bruit_bytes sender;
-    struct br_remembered member;
-    if (!br_serf_next_name(&records, &sender))
-        return;
-    for (uint32_t i = 0; i < MISSING_MAX && br_remembered_next_exported(&records, &member); i++)
-        if (br_roll_find(&s->roll, member.name) == BR_ROLL_NONE)
-            br_pruned_remind(s, br_roll_find(&s->roll, sender), member.name);
 }

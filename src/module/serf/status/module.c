@@ -257,8 +257,6 @@ void br_status_add_member(struct br_status *s, bruit_node node)
     br_roll_set_status(&s->roll, entry, BRUIT_STATUS_ALIVE);
     s->roll.entries[entry].leave_time = 0;
     br_reach_member_listed(s, entry);
-    if (!member.is_self)
-        s->reach.company_since = br_time_min(s->reach.company_since, bruit_host_now(s->host));
     set_prune(s, entry, BRUIT_NEVER);
     if (is_new)
         apply_recent_intent(s, entry);
@@ -606,7 +604,7 @@ static int status_init(void *self, struct bruit_host *host)
     s->tracer = br_host_tracer(host);
     bruit_status_options_default(&s->options);
     br_host_set_recall(host, br_reach_recall);
-    s->grace = BRUIT_NEVER;
+    s->is_newcomer = true;
     br_host_set_count_keeper(host, &br_reach_keeper);
     br_host_set_on_reached(host, br_reach_member_answered);
     br_host_set_on_revocation(host, br_status_dismiss_revoked);
@@ -616,7 +614,7 @@ static int status_init(void *self, struct bruit_host *host)
     br_intents_init(&s->pruned, alloc, key);
     br_namelist_init(&s->left, alloc, key);
     s->goodbye_deadline = s->reap_at = s->reconnect_at = s->reach.review_at = BRUIT_NEVER;
-    s->remind_at = s->stored.save_at = s->reach.company_since = s->tally.sample_at = BRUIT_NEVER;
+    s->remind_at = s->stored.save_at = s->tally.sample_at = BRUIT_NEVER;
     for (size_t i = 0; i < BR_STATUS_REMOVALS_MAX; i++)
         s->removals[i].deadline = BRUIT_NEVER;
     return bruit_host_hooks(host, &(struct bruit_hooks){.struct_size = sizeof(struct bruit_hooks),
@@ -635,8 +633,8 @@ static void status_fini(void *self)
 }
 
 static const uint8_t status_message_types[] = {BR_SERF_LEAVE, BR_SERF_JOIN};
-static const char *const status_section_keys[] = {"LTime",  "LeftMembers", "StatusLTimes", "Unreached",
-                                                  "Pruned", "Missing",     "Fates"};
+static const char *const status_section_keys[] = {"LTime",     "LeftMembers", "StatusLTimes",
+                                                  "Unreached", "Missing",     "Fates"};
 
 const struct bruit_module bruit_status_module = {
     .struct_size = sizeof bruit_status_module,

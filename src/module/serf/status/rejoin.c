@@ -133,7 +133,7 @@ int br_rejoin_add(struct br_status *s, const struct br_remembered *member)
     struct br_previous *previous = &rejoin->members[rejoin->count++];
     *previous = (struct br_previous){name, *member};
     previous->member.name = br_buf_bytes(name);
-    s->has_remembered = true;
+    s->is_newcomer = false;
     br_host_tell_search(s->host, BR_SEARCH_BEGUN);
     return 0;
 }
@@ -161,10 +161,8 @@ bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct
 static struct br_remembered describe_as_failed(const struct br_status *s, size_t index)
 {
     struct br_remembered member = describe_previous(s, index);
-    if (!member.has_failed) {
+    if (!member.has_failed)
         member.fate.cause = BRUIT_CAUSE_SILENT;
-        member.fate.is_beyond_cut = member.fate.is_discounted;
-    }
     member.has_failed = true;
     return member;
 }
@@ -219,12 +217,6 @@ bool br_remembered_has_just_missed(const struct bruit_engine *engine)
     return s != NULL && s->reach.has_just_missed;
 }
 
-bool br_remembered_has_any(const struct bruit_engine *engine)
-{
-    const struct br_status *s = br_status_of(engine);
-    return s != NULL && s->has_remembered;
-}
-
 static void announce_listing(struct br_status *s, bool has_missed)
 {
     br_status_announce_listing(s);
@@ -236,17 +228,6 @@ static void announce_listing(struct br_status *s, bool has_missed)
 static bool was_lost(const struct br_remembered *member)
 {
     return member->loss_age != 0 || (member->has_failed && br_fate_counts(member->fate));
-}
-
-static bool was_minority_at_stop(const struct br_rejoin *rejoin)
-{
-    uint32_t reached = 1, lost = 0;
-    for (uint32_t i = 0; i < rejoin->count; i++) {
-        const struct br_remembered *member = &rejoin->members[i].member;
-        reached += !member->has_failed && !member->fate.is_discounted && !was_lost(member);
-        lost += was_lost(member);
-    }
-    return !br_is_majority(reached, reached + lost);
 }
 
 static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
@@ -270,7 +251,6 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
         else if (entry != BR_ROLL_NONE && may_run_unseen(s, &member))
             br_contested_note_rival(s, entry);
     }
-    s->reach.is_unsure = was_minority_at_stop(rejoin);
     br_reach_review(s);
     br_tally_review(s);
     announce_listing(s, has_missed);

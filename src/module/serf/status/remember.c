@@ -43,8 +43,7 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     br_lamport_witness(&s->clock, remembered->status_time); /* or our own force-leave would be too old */
     br_reach_note_loss(s, entry, br_time_max(remembered->age, remembered->loss_age));
     s->roll.entries[entry].is_settled = remembered->fate.is_discounted;
-    s->roll.entries[entry].is_beyond_cut = remembered->fate.is_beyond_cut;
-    if (bruit_is_stopping(s->roll.engine)) /* a minority that we join may name it only now */
+    if (bruit_is_stopping(s->roll.engine)) /* our first sync may come only now */
         br_status_tell_stop(s, entry);
     br_reach_review_soon(s);
     br_status_arm_timers(s);
@@ -93,6 +92,7 @@ int bruit_status_remember(struct bruit_engine *engine, struct bruit_bytes name, 
     bruit_host_input(s->host, now);
     if (name.size == 0 || name.size > BRUIT_NAME_MAX || (addr->size != 4 && addr->size != 16))
         return BRUIT_EINVAL;
+    s->is_newcomer = false;
     return br_status_list_failed(
         s, &(struct br_remembered){.name = name, .addr = *addr, .has_failed = true, .age = age});
 }
@@ -118,9 +118,6 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
                                  .is_discounted = !bruit_status_is_out_of_reach(s->roll.engine, member.name)};
     if (out->fate.is_discounted || out->loss_age <= out->age)
         out->loss_age = 0;
-    out->fate.is_beyond_cut = out->fate.is_discounted && e->is_beyond_cut;
-    if (e->is_refusal_void)
-        out->fate.evidence &= (uint8_t)~BRUIT_EVIDENCE_REFUSED;
     /* A later process does not know when the cut began, and would take a minority's witnesses for the majority's. */
     if (s->reach.is_minority && member.leave_time >= s->reach.since && !out->fate.is_discounted)
         out->fate.evidence &= (uint8_t)~BRUIT_EVIDENCE_WITNESSED;

@@ -14,7 +14,7 @@ void br_status_on_process(void *self, bruit_node node)
         br_stored_note(s, entry);
     s->roll.entries[entry].has_announced = is_restarting;
     s->reach.may_miss_live |= is_restarting;
-    br_reach_review_soon(s); /* an answer may end a cut, and a restart changes who counts */
+    br_reach_review_soon(s); /* a restart changes who counts */
 }
 
 /* A failed member may run behind a cut or a firewall, even if its failure no longer counts towards a cut. */

@@ -5,13 +5,12 @@
  *     key     'm', name
  *     value   u8 version (1), u8 size of the IP address, the address, u16 port,
  *             u64 time of the failure in milliseconds since 1970 (0: it is alive),
- *             u8 cause, u8 evidence, u8 flags (1: it did not count as out of reach, or had announced a restart;
- *             4: its successor may run beyond our cut),
+ *             u8 cause, u8 evidence, u8 flags (1: it did not count as out of reach, or had announced a restart),
  *             u64 Lamport time of its last join,
  *             u64 time of the loss, if that came before the failure; these two are left out at the end if they are 0
  *
- * Readers ignore further bytes and flags. Timer: the next save, at once after a change, so that a list of verdicts
- * costs one pass over the roll.
+ * Readers ignore further bytes and flags; release 0.4 has used the flag 4. Timer: the next save, at once after a
+ * change, so that a list of verdicts costs one pass over the roll.
  */
 #include "base/check.h"
 #include "base/time.h"
@@ -21,8 +20,7 @@
 #define MEMBER_KEY 'm'
 #define MEMBER_VERSION 1
 #define MEMBER_IS_DISCOUNTED 1u
-#define MEMBER_IS_PRESUMED 2u /* never on a disk */
-#define MEMBER_IS_BEYOND_CUT 4u
+#define MEMBER_IS_PRESUMED 2u /* only in a sync, for release 0.4 */
 
 /* The queue of writes is full, or there is no memory. */
 #define SAVE_RETRY BRUIT_SECOND
@@ -52,7 +50,6 @@ void br_remembered_write_value(struct br_writer *w, const struct br_remembered *
     br_write_u8(w, member->fate.cause);
     br_write_u8(w, member->fate.evidence);
     br_write_u8(w, (uint8_t)((member->fate.is_discounted ? MEMBER_IS_DISCOUNTED : 0) |
-                             (member->fate.is_beyond_cut ? MEMBER_IS_BEYOND_CUT : 0) |
                              (member->is_presumed ? MEMBER_IS_PRESUMED : 0)));
     if (member->status_time != 0 || member->loss_age != 0)
         br_write_u64(w, member->status_time);
@@ -76,7 +73,6 @@ bool br_remembered_read(struct br_remembered *out, struct bruit_bytes key, struc
     fate.evidence = br_read_u8(&r);
     uint8_t flags = br_read_u8(&r);
     fate.is_discounted = (flags & MEMBER_IS_DISCOUNTED) != 0;
-    fate.is_beyond_cut = fate.is_discounted && (flags & MEMBER_IS_BEYOND_CUT) != 0;
     out->is_presumed = (flags & MEMBER_IS_PRESUMED) != 0;
     if (br_reader_left(&r) >= sizeof out->status_time)
         out->status_time = br_read_u64(&r);

@@ -1,34 +1,19 @@
 /*
  * Tells newcomers whom a minority has lost.
  *
- * A sync brings a newcomer only the live members. In a minority it would take those for the whole cluster, deny the
- * services of the others, and delete the keys that they own. So the syncs of a minority also carry the failed members
- * that count as out of reach, as the records of module/remembered.h. The receiver lists those that it does not know,
- * but only if it has come into the cluster through the sender, and if that leaves it without a majority. What a
- * minority believes must not reach the other side.
- *
- * A host that returns late sends the same list, of members that were removed meanwhile. What tells it from a minority
- * is that the members around it send none. So one list is enough only for a receiver that has no other knowledge.
- * Any other receiver asks around, and believes when most of those that it reaches have sent a list.
+ * A sync brings a newcomer only the live members. In a minority it would take those for the whole cluster, and deny the
+ * services of the others. So the syncs of a minority also carry the failed members that count as out of reach, as the
+ * records of module/remembered.h. A newcomer copies them from its first sync, and ignores later lists
+ * (docs/internals/decisions/0101-newcomers-copy.md).
  *
  * While a name is contested (contested.c), the list also has the silent members that count for that, and the name
  * itself, as a record without a failure.
  *
- * A member that has just restarted sends those that it presumes out of reach (rejoin.c). A receiver without other
- * knowledge lists them, as the sender does after this very sync. Any other lists nobody on such a word, but deletes
- * nothing that they could dispute.
+ * A member that has just restarted sends those that it presumes out of reach (rejoin.c), which it lists after this sync.
  */
 #include "base/check.h"
-#include "base/time.h"
 #include "codec/serf.h"
-#include "member/reach.h"
 #include "module/serf/status/core.h"
-
-/* The first sync brings its members at once. The joins of the other seeds end within stream_timeout. */
-#define FIRST_SYNC_TIME BRUIT_SECOND
-
-/* A report must outlast the syncs that repeat it. A short cut_off_timeout is about reads, and permits no delete. */
-#define REPORT_TIME_MIN (900 * BRUIT_SECOND)
 
 /* What a list has beside the members that are out of reach. */
 struct contest {
@@ -49,7 +34,7 @@ static bool describe_unreached(const struct br_status *s, uint32_t entry, struct
 {
     if (s->roll.entries[entry].status != BRUIT_STATUS_FAILED || !br_status_describe_remembered(s, entry, out))
         return false;
-    if (!out->fate.is_discounted || out->fate.is_beyond_cut)
+    if (!out->fate.is_discounted)
         return true;
     if (contest->silent_count == 0 || !br_contested_is_silent(s, entry))
         return false;
@@ -157,122 +142,31 @@ static uint32_t look_for_rivals(struct br_status *s, struct br_mp_list records)
             br_host_note_rival(s->host, member.has_failed ? &member.addr : NULL);
         if (entry != BR_ROLL_NONE && !member.has_failed)
             br_contested_note_rival(s, entry);
-        else if (entry != BR_ROLL_NONE && member.fate.is_discounted && !member.fate.is_beyond_cut)
+        else if (entry != BR_ROLL_NONE && member.fate.is_discounted)
             silent_count += br_contested_is_silent(s, entry);
     }
     return silent_count;
 }
 
-static bool have_we_come_through(const struct br_status *s, struct bruit_bytes sender, bool is_our_join)
-{
-    struct bruit_member member;
-    if (br_host_awaits_state(s->host))
-        return true;
-    if (is_our_join && br_time_since(s->reach.company_since, bruit_host_now(s->host)) <=
-                           bruit_host_config(s->host)->stream_timeout)
-        return true;
-    return bruit_member_get(s->roll.engine, bruit_member_find(s->roll.engine, sender), &member) == 0 &&
-           br_time_since(s->reach.company_since, member.since) <= FIRST_SYNC_TIME;
-}
-
-/* We remember nobody, and the sync that is being merged is the first that we hear of its sender. */
-static bool is_only_source(const struct br_status *s, uint32_t sender)
-{
-    struct bruit_member member;
-    return !s->has_remembered && bruit_member_get(s->roll.engine, s->roll.entries[sender].node, &member) == 0 &&
-           member.since == bruit_host_now(s->host);
-}
-
-/*
- * Counts the sender's list, and returns whether most other live members have sent one. If not, a new voice makes us
- * sync with one more member. So a minority is heard within a few round trips, and a healthy member ends the asking.
- * Remembered members that have had no time to answer count too, since the sender may only have been the fastest.
- */
-static bool poll_members(struct br_status *s, uint32_t sender)
-{
-    struct bruit_status_member member;
-    struct br_remembered remembered;
-    bool is_new_poll = bruit_host_now(s->host) >= s->reach.strangers_until;
-    bool is_new_voice = is_new_poll || !s->roll.entries[sender].has_sent_unreached;
-    uint32_t others = 0, unheard = 0, next = BR_ROLL_NONE;
-    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
-        struct br_roll_entry *e = &s->roll.entries[entry];
-        e->has_sent_unreached = entry == sender || (e->has_sent_unreached && !is_new_poll);
-        if (!e->used || e->status != BRUIT_STATUS_ALIVE || br_status_is_self(s, entry))
-            continue;
-        others++;
-        if (!e->has_sent_unreached && bruit_host_random_below(s->host, ++unheard) == 0)
-            next = entry;
-    }
-    uint32_t awaited = 0;
-    for (size_t position = 0; br_rejoin_next_presumed(s, &position, &remembered);)
-        awaited++;
-    if (br_is_majority(others - unheard, others + awaited))
-        return true;
-    if (is_new_voice && next != BR_ROLL_NONE) {
-        br_roll_describe(&s->roll, next, &member);
-        (void)br_host_reconnect(s->host, member.name, &member.addr); /* else the periodic syncs bring the lists */
-    }
-    return false;
-}
-
-/* The sender may be right, so the values of the members that it names must stay. */
-static void keep_in_doubt(struct br_status *s, struct br_mp_list records, uint32_t total)
-{
-    struct br_remembered member;
-    bruit_time now = bruit_host_now(s->host);
-    if (now >= s->reach.strangers_until)
-        memset(s->reach.disputed_names, 0, sizeof s->reach.disputed_names);
-    while (br_remembered_next_exported(&records, &member))
-        br_reach_note_disputed(s, member.name);
-    s->reach.strangers_until = br_time_add(now, br_time_max(s->options.cut_off_timeout, REPORT_TIME_MIN));
-    s->reach.total_with_strangers = total;
-    s->reach.left_at_report = s->roll.count[BRUIT_STATUS_LEFT];
-    s->reach.pruned_since_report = 0;
-}
-
-/* The members that the sender has failed, and that we only suspect so far. */
-static uint32_t count_lost_suspects(const struct br_status *s, struct br_mp_list records)
-{
-    struct br_remembered lost;
-    struct bruit_member member;
-    uint32_t count = 0;
-    while (br_remembered_next_exported(&records, &lost))
-        count += lost.has_failed &&
-                 bruit_member_get(s->roll.engine, bruit_member_find(s->roll.engine, lost.name), &member) == 0 &&
-                 member.state == BRUIT_SUSPECT;
-    return count;
-}
-
-void br_status_merge_unreached(struct br_status *s, struct br_mp_list records, bool is_our_join)
+void br_status_merge_unreached(struct br_status *s, struct br_mp_list records)
 {
     struct bruit_bytes sender;
     struct br_remembered member;
     uint32_t unknown = 0;
-    bool is_presumed = false;
     if (!br_serf_next_name(&records, &sender))
         return;
-    uint32_t entry = br_roll_find(&s->roll, sender);
-    for (struct br_mp_list rest = records; next_unknown(s, &rest, &member);) {
-        br_pruned_remind(s, entry, member.name);
-        unknown += !member.fate.is_beyond_cut;
-        is_presumed |= member.is_presumed;
-    }
+    for (struct br_mp_list rest = records; next_unknown(s, &rest, &member);)
+        unknown++;
     br_reach_note_total(s, unknown + look_for_rivals(s, records));
-    if (unknown == 0)
+}
+
+void br_status_copy_failed(struct br_status *s, struct br_mp_list records)
+{
+    struct bruit_bytes sender;
+    struct br_remembered member;
+    if (!br_serf_next_name(&records, &sender))
         return;
-    struct br_count reach = br_reach_count(s);
-    uint32_t rivals = br_host_rival_heard_at(s->host) != 0 || s->reach.has_rivals;
-    uint32_t suspects = count_lost_suspects(s, records);
-    if (br_is_majority(reach.reached > suspects ? reach.reached - suspects : 0, reach.total + unknown + rivals))
-        return;
-    bool is_believed = entry != BR_ROLL_NONE && !br_is_majority(reach.reached, reach.total + unknown + rivals) &&
-                       have_we_come_through(s, sender, is_our_join) &&
-                       (is_only_source(s, entry) || (!is_presumed && poll_members(s, entry)));
-    if (!is_believed) {
-        keep_in_doubt(s, records, reach.total + unknown);
-        return;
-    }
     while (next_unknown(s, &records, &member))
-        (void)br_status_list_heard(s, &member); /* else the next sync brings it again */
+        if (br_status_list_heard(s, &member) == 0) /* else we count without it, as after a sync with Serf */
+            br_tally_member_failed(s, br_roll_find(&s->roll, member.name));
 }

@@ -44,10 +44,9 @@ static void verify_reach(const struct br_status *s)
     if (s->leaving || reach->review_at <= bruit_host_now(s->host))
         return;
     struct br_count count = br_reach_count(s);
-    BR_ASSERT(!reach->is_minority || !br_is_majority(count.reached, count.total) || reach->proof_until != 0);
+    BR_ASSERT(!reach->is_minority || !br_is_majority(count.reached, count.total));
     BR_ASSERT(reach->is_minority || !reach->is_cut_off);
     BR_ASSERT(!reach->is_cut_off || reach->review_at != BRUIT_NEVER || s->options.cut_off_timeout == BRUIT_NEVER);
-    BR_ASSERT(reach->proof_until == 0 || reach->review_at <= reach->ask_at);
 }
 
 size_t br_status_verify(const struct br_status *s)
