@@ -17,7 +17,4 @@ bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes n
 /* Is cut_off_timeout 0? A minority then answers as a majority would. */
 bool br_status_is_never_cut_off(const struct bruit_engine *engine);
 
-/* Has a replacement taken this name over, while its former holder may run beyond a cut and keep it there? */
-bool br_status_is_name_contested(const struct bruit_engine *engine, struct bruit_bytes name);
-
 #endif

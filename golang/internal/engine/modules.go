@@ -41,7 +41,6 @@ package engine
 // #include "module/serf/query/module.c"
 // #include "module/serf/recent.c"
 // #include "module/serf/status/api.c"
-// #include "module/serf/status/contested.c"
 // #include "module/serf/status/fates.c"
 // #include "module/serf/status/intent.c"
 // #include "module/serf/status/member_table.c"

@@ -270,8 +270,7 @@ void br_kv_owned_on_force_leave(void *self, struct bruit_bytes name)
 {
     struct br_kv *kv = self;
     uint32_t cursor = 0;
-    if (kv->catchup.is_awaited || br_kv_is_in_minority(kv) || find_live_owner(kv, name) != 0 ||
-        br_status_is_name_contested(engine_of(kv), name))
+    if (kv->catchup.is_awaited || br_kv_is_in_minority(kv) || find_live_owner(kv, name) != 0)
         return;
     for (uint32_t at; (at = br_kv_store_walk_owned(&kv->store, &cursor, name)) != BR_KV_NONE;)
         if (absence_of(kv, at) & BR_KV_HIDDEN) {

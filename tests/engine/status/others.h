@@ -8,7 +8,7 @@
 #define S BRUIT_SECOND
 #define MS BRUIT_MILLISECOND
 #define WALL (UINT64_C(1700000000) * S)
-#define ELSEWHERE 100 /* the first number of the addresses of replacements */
+#define ELSEWHERE 100 /* the number of an address that say_alive() gives to nobody */
 
 static struct world *w;
 static struct bruit_engine *engine;
@@ -62,13 +62,6 @@ static inline void say_alive(const char *names, uint32_t incarnation)
 {
     for (; *names != 0; names++)
         say_alive_at((char[]){*names, 0}, (uint8_t)(*names - 'a' + 1), incarnation);
-}
-
-/* A failed member keeps its name for `dead_reclaim`. */
-static inline void say_replaced(const char *name, uint32_t incarnation)
-{
-    world_run(w, w->config.dead_reclaim + MS);
-    say_alive_at(name, (uint8_t)(ELSEWHERE + *name - 'a'), incarnation);
 }
 
 static inline void say_failed(const char *names, uint32_t incarnation)

@@ -464,20 +464,6 @@ static void test_a_member_that_had_left_fails_later_only_in_another_life(void **
     assert_true(status_of("a") == BRUIT_STATUS_LEFT && status_of("b") == BRUIT_STATUS_FAILED);
 }
 
-static void test_after_our_restart_a_name_at_a_new_address_is_contested_unless_its_holder_had_crashed(void **state)
-{
-    (void)state;
-    begin("abcde");
-    say_crashed("a");
-    restart_after(S);
-    assert_int_equal(load_members(), 0);
-    say_replaced("a", 2);
-    say_replaced("b", 2);
-    world_run(w, 10 * S);
-    assert_true(br_status_is_name_contested(engine, bruit_text("b")));
-    assert_false(br_status_is_name_contested(engine, bruit_text("a")));
-}
-
 static void test_a_member_is_remembered_only_with_a_name_and_an_address(void **state)
 {
     static const uint8_t name[BRUIT_NAME_MAX + 1];
@@ -515,7 +501,6 @@ int main(void)
         TEST(test_a_member_that_found_no_memory_is_not_told_that_it_has_left),
         TEST(test_a_member_that_is_left_alone_is_not_cut_off_whichever_allocation_of_its_start_fails),
         TEST(test_a_member_that_had_left_fails_later_only_in_another_life),
-        TEST(test_after_our_restart_a_name_at_a_new_address_is_contested_unless_its_holder_had_crashed),
         TEST(test_a_member_is_remembered_only_with_a_name_and_an_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

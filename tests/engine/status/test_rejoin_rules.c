@@ -1,6 +1,5 @@
 /* Whom a restarted member presumes out of reach until its listing (src/module/serf/status/rejoin.c). */
 #include "engine/status/others.h"
-#include "module/hearsay.h"
 
 static const struct br_remembered alive = {0};
 
@@ -20,7 +19,7 @@ static void begin_rejoin(void)
     world_settle(w, 0);
 }
 
-static void test_a_remembered_member_is_presumed_lost_unless_it_has_ended_or_is_known_at_its_address(void **state)
+static void test_a_remembered_member_is_presumed_lost_unless_it_has_ended_or_is_known(void **state)
 {
     enum { UNKNOWN, AT_ITS_ADDRESS, AT_ANOTHER, PLACES };
     static const struct {
@@ -44,7 +43,7 @@ static void test_a_remembered_member_is_presumed_lost_unless_it_has_ended_or_is_
             say_alive_at("a", run % PLACES == AT_ANOTHER ? ELSEWHERE : 1, 1);
         assert_int_equal(status_of("a"), run % PLACES == UNKNOWN ? BRUIT_STATUS_NONE : BRUIT_STATUS_ALIVE);
         struct strings list = sync_key(peer, "Unreached", NULL);
-        assert_int_equal(list.count, cases[run / PLACES].may_run && run % PLACES != AT_ITS_ADDRESS ? 3 : 0);
+        assert_int_equal(list.count, cases[run / PLACES].may_run && run % PLACES == UNKNOWN ? 3 : 0);
         if (list.count == 0)
             continue;
         struct br_remembered told = record_at(&list, 1, "a");
@@ -68,27 +67,11 @@ static void test_the_listing_after_ten_seconds_ends_the_presumption(void **state
     }
 }
 
-/* Three of five are a majority only if the former holder of "a" has ended. */
-static void test_the_listing_finds_a_rival_only_for_a_name_that_has_moved(void **state)
-{
-    (void)state;
-    begin("");
-    remember("abcd", alive);
-    begin_rejoin();
-    say_alive_at("a", ELSEWHERE, 1);
-    say_alive("b", 1);
-    world_run(w, 10 * S);
-    assert_int_equal(total(), 5);
-    for (const char *name = "abcd"; *name != 0; name++)
-        assert_int_equal(br_status_is_name_contested(engine, br_bytes(name, 1)), *name == 'a');
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_a_remembered_member_is_presumed_lost_unless_it_has_ended_or_is_known_at_its_address),
+        TEST(test_a_remembered_member_is_presumed_lost_unless_it_has_ended_or_is_known),
         TEST(test_the_listing_after_ten_seconds_ends_the_presumption),
-        TEST(test_the_listing_finds_a_rival_only_for_a_name_that_has_moved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,11 +46,9 @@ struct br_status_removal {
 struct br_reach {
     bruit_time review_at;
     bruit_time since; /* when we last became a minority, or cut off */
-    uint32_t total_max;     /* the most that have counted, here or in a minority that has told us */
     uint32_t minority_size; /* how many we reached when we last were a minority */
     bool is_minority; /* it also counts the members that are written off, and `is_cut_off` does not */
     bool is_cut_off;
-    bool has_rivals;    /* some entry of the roll may have `has_rival` */
     bool has_just_missed; /* see br_remembered_has_just_missed() */
     bool may_miss_live; /* some live member may not be reached: it is absent from a roll call, or restarts */
 };
@@ -92,7 +90,6 @@ struct br_status {
     bruit_time reconnect_at;
     bruit_time remind_at; /* unrefuted.c */
     bool leaving;    /* the instance's state, not our member status (section 5.10) */
-    bool hides_leave; /* we leave without an intent, since our name may be another's */
     bool is_behind;  /* somebody whom the engine knows found no room on the roll */
     bool has_untold; /* some entry may have untold changes */
     bool has_unannounced; /* what is remembered has changed since the last BRUIT_EVENT_STATUS_LISTED */
@@ -172,8 +169,6 @@ void br_reach_note_pruned(struct br_status *s, uint32_t entry);
 extern const struct br_count_keeper br_reach_keeper;
 /* For br_host_set_recall(). */
 bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out);
-/* Raises `total_max` to those that count now and `unknown` others. */
-void br_reach_note_total(struct br_status *s, uint32_t unknown);
 
 /* ---- tally.c ---- */
 
@@ -188,20 +183,6 @@ void br_tally_member_answered(struct br_status *s, uint32_t entry);
 void br_tally_review(struct br_status *s);
 /* Call it after br_reach_review(). */
 void br_tally_tick(struct br_status *s);
-
-/* ---- contested.c ---- */
-
-/* Is this a failure that no longer counts towards a cut, although its member may still run? */
-bool br_contested_is_silent(const struct br_status *s, uint32_t entry);
-/* Do we lack a majority against a rival? Sets how many of the silent have counted for that. */
-bool br_contested_could_rival_win(const struct br_status *s, uint32_t *silent_count);
-/* Have we heard of another process of our name, against which we lack a majority? */
-bool br_contested_is_own_name(const struct br_status *s);
-void br_contested_note_rival(struct br_status *s, uint32_t entry);
-/* The member is about to be listed as alive again, at `addr`. */
-void br_contested_member_returns(struct br_status *s, uint32_t entry, const struct bruit_addr *addr);
-/* At each reap: forgets the rivals once they cannot win. */
-void br_contested_review(struct br_status *s);
 
 /* ---- remember.c ---- */
 
@@ -228,9 +209,8 @@ void br_fates_merge(struct br_status *s, struct br_mp_list records);
 
 /* ---- unreached.c ---- */
 
-/* The value of the key "Unreached" in a sync; nothing without a minority or a contested name. 0 or BRUIT_ENOMEM. */
+/* The value of the key "Unreached" in a sync; nothing in a majority. 0 or BRUIT_ENOMEM. */
 int br_status_write_unreached(const struct br_status *s, struct bruit_document *document);
-void br_status_merge_unreached(struct br_status *s, struct br_mp_list records);
 /* Lists the failed members that the value of "Unreached" or "Missing" names. */
 void br_status_copy_failed(struct br_status *s, struct br_mp_list records);
 
@@ -257,7 +237,7 @@ bool br_rejoin_describe_unlisted(const struct br_status *s, size_t index, struct
 void br_rejoin_list_early(struct br_status *s, struct bruit_bytes name);
 /* Takes a peer's word on how one of them has failed, unless we know a later join of it. */
 void br_rejoin_take_fate(struct br_status *s, const struct br_remembered *word);
-/* Iterates over those of them that count as out of reach unless they turn up at their address. Start with 0. */
+/* Iterates over those of them that count as out of reach unless they turn up. Start with 0. */
 bool br_rejoin_next_presumed(const struct br_status *s, size_t *position, struct br_remembered *out);
 bruit_time br_rejoin_deadline(const struct br_status *s);
 void br_rejoin_tick(struct br_status *s);

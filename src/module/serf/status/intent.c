@@ -113,8 +113,6 @@ void br_status_announce(struct br_status *s)
     br_lamport_increment(&s->clock);
     if (entry != BR_ROLL_NONE)
         s->roll.entries[entry].status_time = time;
-    if (s->hides_leave)
-        return;
     struct br_serf_leave leave = {.ltime = time, .node = name, .life = br_host_self(s->host).life};
     struct bruit_bytes message = s->leaving ? br_status_encode_leave(buffer, leave) : encode_join(buffer, time, name);
     bruit_handle handle = bruit_host_broadcast(s->host, message, 0); /* best effort, as all gossip */
@@ -475,7 +473,6 @@ void br_status_merge_sections(void *self, const struct bruit_document *document,
         merge_intents(s, list_of(document, "StatusLTimes", true));
     br_namelist_end(&s->left);
     br_fates_merge(s, list_of(document, "Fates", false));
-    br_status_merge_unreached(s, list_of(document, "Unreached", false));
     if (s->is_newcomer && !br_status_knows_nobody(s)) { /* a member among its own seeds also syncs with itself */
         s->is_newcomer = false;
         br_status_copy_failed(s, list_of(document, "Unreached", false));

@@ -46,7 +46,6 @@ struct br_roll_entry {
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */
     uint8_t last_cause : 3;    /* enum bruit_cause of its last failure, which may be told after its return */
     bool is_superseded : 1;    /* status_time is that of a join, and no leave or goodbye has come since */
-    bool has_rival : 1;        /* the name has moved here from a member that was out of reach (contested.c) */
     bool used : 1;
 };
 

@@ -149,7 +149,7 @@ void br_status_arm_timers(struct br_status *s)
     if (count[BRUIT_STATUS_FAILED] > 0)
         arm(&s->reconnect_at, bruit_host_now(s->host), s->options.reconnect_interval);
     if (count[BRUIT_STATUS_FAILED] > 0 || count[BRUIT_STATUS_LEFT] > 0 || s->intents.count > 0 ||
-        s->pruned.count > 0 || s->is_behind || s->has_untold || s->reach.has_rivals)
+        s->pruned.count > 0 || s->is_behind || s->has_untold)
         arm(&s->reap_at, bruit_host_now(s->host), s->options.reap_interval);
 }
 
@@ -245,7 +245,6 @@ void br_status_add_member(struct br_status *s, bruit_node node)
     } else {
         if (s->roll.entries[entry].status == BRUIT_STATUS_FAILED)
             br_host_note_return(s->host, s->roll.entries[entry].leave_time);
-        br_contested_member_returns(s, entry, &member.addr);
         confirm_other_life(s, entry, node);
     }
     if (entry == BR_ROLL_NONE || br_roll_bind(&s->roll, entry, node) != 0) {
@@ -417,9 +416,7 @@ static bool status_on_leave(void *self)
     br_stored_forget_all(s);
     s->leaving = true;
     struct bruit_bytes message = br_status_make_leave(s, buffer, br_host_self(s->host).name, false);
-    /* An intent names no life, so it would hit a rival if the cut healed while it spreads. Our goodbye names one. */
-    s->hides_leave = br_contested_is_own_name(s);
-    if (s->hides_leave || !is_anybody_else_alive(s))
+    if (!is_anybody_else_alive(s))
         return false;
     s->goodbye = bruit_host_broadcast(s->host, message, 0);
     s->goodbye_deadline = br_time_add(bruit_host_now(s->host), s->options.broadcast_timeout);
@@ -499,7 +496,6 @@ static void reap(struct br_status *s)
     catch_up(s);
     emit_all_untold(s);
     br_tally_review(s);
-    br_contested_review(s);
     for (uint32_t i = 0; i < s->roll.used; i++)
         if (s->roll.entries[i].used && is_expired(s, i))
             erase(s, i, false);

@@ -55,13 +55,6 @@ struct br_count br_reach_count(const struct br_status *s)
     return count;
 }
 
-void br_reach_note_total(struct br_status *s, uint32_t unknown)
-{
-    uint32_t total = br_reach_count(s).total + unknown;
-    if (s->reach.total_max < total)
-        s->reach.total_max = total;
-}
-
 /* ---- losses ---- */
 
 void br_reach_note_loss(struct br_status *s, uint32_t entry, bruit_time age)

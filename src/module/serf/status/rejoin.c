@@ -10,7 +10,7 @@
  * others. Reconnects then go on trying them.
  *
  * Until then they are *presumed* out of reach. We show nothing of that, since most will answer. But our syncs tell it
- * (unreached.c), and a name that turns up at another address has a rival, as if the listing had come first.
+ * (unreached.c), so that a newcomer lists them too.
  *
  * Timers:
  *   attempt   the next attempt, or the next round
@@ -167,17 +167,12 @@ static struct br_remembered describe_as_failed(const struct br_status *s, size_t
     return member;
 }
 
-/* May a process still run at the remembered address, of which the roll says nothing? */
+/* May it still run, although the roll says nothing of it? */
 static bool may_run_unseen(const struct br_status *s, const struct br_remembered *member)
 {
-    struct bruit_status_member known;
     uint8_t cause = br_cause_make((enum bruit_cause)member->fate.cause, member->fate.evidence);
-    if (br_standing_of(BRUIT_DEAD, cause, member->fate.is_discounted) != BR_OUT_OF_REACH)
-        return false;
-    if (bruit_status_find(s->roll.engine, member->name, &known) != 0)
-        return true;
-    struct bruit_addr before = br_addr_unmapped(&member->addr), after = br_addr_unmapped(&known.addr);
-    return !br_addr_equal(&before, &after);
+    return br_standing_of(BRUIT_DEAD, cause, member->fate.is_discounted) == BR_OUT_OF_REACH &&
+           br_roll_find(&s->roll, member->name) == BR_ROLL_NONE;
 }
 
 bool br_rejoin_next_presumed(const struct br_status *s, size_t *position, struct br_remembered *out)
@@ -248,8 +243,6 @@ static void list_unknown_members(struct br_status *s, struct br_rejoin *rejoin)
             br_stored_forget(s, member.name);
         else if (status == 0 && was_alive)
             br_stored_note(s, entry);
-        else if (entry != BR_ROLL_NONE && may_run_unseen(s, &member))
-            br_contested_note_rival(s, entry);
     }
     br_reach_review(s);
     br_tally_review(s);

@@ -58,7 +58,6 @@ void br_tally_member_failed(struct br_status *s, uint32_t entry)
 static bool settle_failures(struct br_status *s, bruit_time until)
 {
     bool has_later = false;
-    br_reach_note_total(s, 0);
     for (uint32_t entry = 0; entry < s->roll.used; entry++) {
         struct br_roll_entry *e = &s->roll.entries[entry];
         if (!is_unsettled(s, entry))

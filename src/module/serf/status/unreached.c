@@ -6,51 +6,16 @@
  * records of module/remembered.h. A newcomer copies them from its first sync, and ignores later lists
  * (docs/internals/decisions/0101-newcomers-copy.md).
  *
- * While a name is contested (contested.c), the list also has the silent members that count for that, and the name
- * itself, as a record without a failure.
- *
  * A member that has just restarted sends those that it presumes out of reach (rejoin.c), which it lists after this sync.
  */
 #include "base/check.h"
 #include "codec/serf.h"
 #include "module/serf/status/core.h"
 
-/* What a list has beside the members that are out of reach. */
-struct contest {
-    bool has_names;
-    uint32_t silent_count; /* that are still to be listed */
-};
-
-static struct contest find_contest(const struct br_status *s)
+static bool describe_unreached(const struct br_status *s, uint32_t entry, struct br_remembered *out)
 {
-    uint32_t silent_count;
-    if (!s->reach.has_rivals || !br_contested_could_rival_win(s, &silent_count))
-        return (struct contest){0};
-    return (struct contest){.has_names = true, .silent_count = silent_count};
-}
-
-static bool describe_unreached(const struct br_status *s, uint32_t entry, struct contest *contest,
-                               struct br_remembered *out)
-{
-    if (s->roll.entries[entry].status != BRUIT_STATUS_FAILED || !br_status_describe_remembered(s, entry, out))
-        return false;
-    if (!out->fate.is_discounted)
-        return true;
-    if (contest->silent_count == 0 || !br_contested_is_silent(s, entry))
-        return false;
-    contest->silent_count--;
-    return true;
-}
-
-static bool describe_contested(const struct br_status *s, uint32_t entry, const struct contest *contest,
-                               struct br_remembered *out)
-{
-    struct bruit_status_member member;
-    if (!contest->has_names || !s->roll.entries[entry].used || !s->roll.entries[entry].has_rival)
-        return false;
-    br_roll_describe(&s->roll, entry, &member);
-    *out = (struct br_remembered){.name = member.name, .addr = member.addr};
-    return true;
+    return s->roll.entries[entry].status == BRUIT_STATUS_FAILED && br_status_describe_remembered(s, entry, out) &&
+           !out->fate.is_discounted;
 }
 
 int br_remembered_export_whole(struct bruit_document *document, const struct br_remembered *member)
@@ -82,29 +47,23 @@ int br_status_write_unreached(const struct br_status *s, struct bruit_document *
     uint8_t header[BRUIT_NAME_MAX + 8];
     struct br_writer w;
     uint32_t count = 0;
-    struct contest contest = find_contest(s), counted = contest;
     /* An engine that carries only Serf's modules has nothing to delete, and writes what Serf does. */
     if (!br_host_has_capabilities(s->host))
         return 0;
     for (size_t position = 0; br_rejoin_next_presumed(s, &position, &member);)
         count++;
-    if (count == 0 && !s->reach.is_minority && !contest.has_names)
+    if (count == 0 && !s->reach.is_minority)
         return 0;
-    for (uint32_t entry = 0; entry < s->roll.used; entry++) {
-        count += describe_unreached(s, entry, &counted, &member);
-        count += describe_contested(s, entry, &counted, &member);
-    }
+    for (uint32_t entry = 0; entry < s->roll.used; entry++)
+        count += describe_unreached(s, entry, &member);
     br_writer_init(&w, header, sizeof header);
     br_mp_write_array(&w, 1 + 2 * count);
     br_mp_write_str(&w, br_host_self(s->host).name);
     BR_ASSERT(!w.failed);
     int status = bruit_document_write(document, br_writer_bytes(&w));
-    for (uint32_t entry = 0; entry < s->roll.used && status == 0; entry++) {
-        if (describe_unreached(s, entry, &contest, &member))
+    for (uint32_t entry = 0; entry < s->roll.used && status == 0; entry++)
+        if (describe_unreached(s, entry, &member))
             status = br_remembered_export(document, &member);
-        if (status == 0 && describe_contested(s, entry, &contest, &member))
-            status = br_remembered_export(document, &member);
-    }
     for (size_t position = 0; status == 0 && br_rejoin_next_presumed(s, &position, &member);)
         status = br_remembered_export(document, &member);
     return status;
@@ -126,38 +85,6 @@ static bool next_unknown(const struct br_status *s, struct br_mp_list *records, 
         if (out->has_failed && br_roll_find(&s->roll, out->name) == BR_ROLL_NONE)
             return true;
     return false;
-}
-
-/*
- * The sender may have lost a process of our name together with the majority, or know that a name is contested. Returns
- * how many of the silent members that it counts against a rival are silent here too.
- */
-static uint32_t look_for_rivals(struct br_status *s, struct br_mp_list records)
-{
-    struct br_remembered member;
-    uint32_t silent_count = 0;
-    while (br_remembered_next_exported(&records, &member)) {
-        uint32_t entry = br_roll_find(&s->roll, member.name);
-        if (br_bytes_equal(member.name, br_host_self(s->host).name))
-            br_host_note_rival(s->host, member.has_failed ? &member.addr : NULL);
-        if (entry != BR_ROLL_NONE && !member.has_failed)
-            br_contested_note_rival(s, entry);
-        else if (entry != BR_ROLL_NONE && member.fate.is_discounted)
-            silent_count += br_contested_is_silent(s, entry);
-    }
-    return silent_count;
-}
-
-void br_status_merge_unreached(struct br_status *s, struct br_mp_list records)
-{
-    struct bruit_bytes sender;
-    struct br_remembered member;
-    uint32_t unknown = 0;
-    if (!br_serf_next_name(&records, &sender))
-        return;
-    for (struct br_mp_list rest = records; next_unknown(s, &rest, &member);)
-        unknown++;
-    br_reach_note_total(s, unknown + look_for_rivals(s, records));
 }
 
 void br_status_copy_failed(struct br_status *s, struct br_mp_list records)

@@ -32,7 +32,7 @@ static void verify_status_timers(const struct br_status *s)
     for (size_t i = 0; i < sizeof timers / sizeof timers[0]; i++)
         BR_ASSERT(bruit_status_module.deadline(s) <= timers[i]);
     BR_ASSERT(count[BRUIT_STATUS_FAILED] == 0 || s->reconnect_at != BRUIT_NEVER || s->options.reconnect_interval == 0);
-    BR_ASSERT(!(needs_reap || s->is_behind || s->has_untold || s->reach.has_rivals) || s->reap_at != BRUIT_NEVER ||
+    BR_ASSERT(!(needs_reap || s->is_behind || s->has_untold) || s->reap_at != BRUIT_NEVER ||
               s->options.reap_interval == 0);
     BR_ASSERT(s->goodbye == 0 || s->goodbye_deadline != BRUIT_NEVER);
 }
@@ -62,7 +62,6 @@ size_t br_status_verify(const struct br_status *s)
         BR_ASSERT(!e->is_unsaved || !s->stored.is_on || s->stored.save_at != BRUIT_NEVER);
         BR_ASSERT(!e->has_announced || !br_status_is_self(s, i)); /* a stop would count us among the absent */
         BR_ASSERT(e->untold == 0 || s->has_untold);
-        BR_ASSERT(!e->has_rival || s->reach.has_rivals);
         counts[e->status]++;
         copies += e->copy != NULL;
         prunes += e->prune_at != BRUIT_NEVER;
