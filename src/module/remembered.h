@@ -64,20 +64,6 @@ bool br_remembered_has_just_missed(const struct bruit_engine *engine);
 /* Has this member been out of reach for cut_off_timeout, in all our processes? Answers then take it for gone. */
 bool br_status_is_written_off(const struct bruit_engine *engine, struct bruit_bytes name);
 
-/* ---- in a sync ---- */
-
-struct br_mp_list;
-struct bruit_document;
-
-/* Writes the key and the value of the record as two strings. 0, or BRUIT_ENOMEM. */
-int br_remembered_export(struct bruit_document *document, const struct br_remembered *member);
-/* The same with `status_time`. */
-int br_remembered_export_whole(struct bruit_document *document, const struct br_remembered *member);
-/* Reads the next of these records from a list, and skips damaged ones. The name points into the list. */
-bool br_remembered_next_exported(struct br_mp_list *records, struct br_remembered *out);
-/* Lists a failed member that a peer names, unless we know it or have pruned it. Returns whether it is failed now. */
-bool br_remembered_adopt(const struct bruit_engine *engine, const struct br_remembered *member);
-
 /* ---- records; `wall_ms` is the present time since 1970 ---- */
 
 #define BR_REMEMBERED_KEY_MAX (1 + BRUIT_NAME_MAX)

@@ -7,8 +7,7 @@
  *     api.c     the functions of <bruit/status.h> that only read
  *     reach.c   whether we are cut off
  *     tally.c   proves that a failure has left us with a majority
- *     unreached.c, missing.c  tell a newcomer who has failed
- *     fates.c   tells a restarted process how the members on its disk have failed
+ *     failed_lists.c  tells newcomers and restarted processes who has failed
  *     unrefuted.c  brings back live members that are said to have left
  *     remember.c, rejoin.c, stored.c   what is remembered across a restart: module/remembered.h
  *     stop.c    who may still run when we stop
@@ -188,31 +187,17 @@ void br_tally_tick(struct br_status *s);
 
 /* Puts a member that the engine does not know onto the roll as failed. Returns as bruit_status_remember(). */
 int br_status_list_failed(struct br_status *s, const struct br_remembered *remembered);
-/* The same for a member that a peer names, which our disk does not have yet. */
-int br_status_list_heard(struct br_status *s, const struct br_remembered *remembered);
-/* When br_status_announce_listing() is due for such members. One BRUIT_EVENT_STATUS_LISTED serves a whole sync. */
+/* When br_status_announce_listing() is due for copied members. One BRUIT_EVENT_STATUS_LISTED serves a whole sync. */
 bruit_time br_status_listing_deadline(const struct br_status *s);
 void br_status_announce_listing(struct br_status *s);
 /* False if this entry is not worth remembering. */
 bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, struct br_remembered *out);
 
-/* ---- missing.c ---- */
+/* ---- failed_lists.c ---- */
 
-/* The value of the key "Missing" in a sync. 0 or BRUIT_ENOMEM. */
-int br_missing_write(const struct br_status *s, struct bruit_document *document);
-
-/* ---- fates.c ---- */
-
-/* The value of the key "Fates" in a sync; nothing unless it is a join. 0 or BRUIT_ENOMEM. */
-int br_fates_write(const struct br_status *s, struct bruit_document *document, bool join);
-void br_fates_merge(struct br_status *s, struct br_mp_list records);
-
-/* ---- unreached.c ---- */
-
-/* The value of the key "Unreached" in a sync; nothing in a majority. 0 or BRUIT_ENOMEM. */
-int br_status_write_unreached(const struct br_status *s, struct bruit_document *document);
-/* Lists the failed members that the value of "Unreached" or "Missing" names. */
-void br_status_copy_failed(struct br_status *s, struct br_mp_list records);
+/* The value of the key "Unreached", "Missing" or "Fates" in a sync, or nothing. 0 or BRUIT_ENOMEM. */
+int br_failed_lists_write(const struct br_status *s, struct bruit_document *document, const char *key, bool join);
+void br_failed_lists_merge(struct br_status *s, const struct bruit_document *document);
 
 /* ---- unrefuted.c ---- */
 
@@ -285,6 +270,9 @@ void br_status_dismiss_revoked(void *self);
  */
 struct bruit_bytes br_status_make_leave(struct br_status *s, uint8_t *buffer, struct bruit_bytes name,
                                         bool prune);
+
+/* The items or pairs under this key of a peer's document; none if the key is missing. */
+struct br_mp_list br_status_list_of(const struct bruit_document *document, const char *key, bool is_map);
 
 /* Hooks of the module. */
 void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_bytes body,

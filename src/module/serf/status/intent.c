@@ -388,16 +388,12 @@ int br_status_export_section(void *self, struct bruit_document *document, const 
         return br_lamport_export(&s->clock, document);
     if (strcmp(key, "LeftMembers") == 0)
         return write_left_members(s, document, join);
-    if (strcmp(key, "Unreached") == 0)
-        return br_status_write_unreached(s, document);
-    if (strcmp(key, "Fates") == 0)
-        return br_fates_write(s, document, join);
-    if (strcmp(key, "Missing") == 0)
-        return br_missing_write(s, document);
-    return write_status_times(s, document, join);
+    if (strcmp(key, "StatusLTimes") == 0)
+        return write_status_times(s, document, join);
+    return br_failed_lists_write(s, document, key, join);
 }
 
-static struct br_mp_list list_of(const struct bruit_document *document, const char *key, bool is_map)
+struct br_mp_list br_status_list_of(const struct bruit_document *document, const char *key, bool is_map)
 {
     struct br_reader r;
     br_reader_init(&r, bruit_document_find(document, key));
@@ -469,14 +465,9 @@ void br_status_merge_sections(void *self, const struct bruit_document *document,
     (void)br_lamport_merge(&s->clock, document, "LTime");
     if (join && !active)
         announce_first_company(s);
-    if (load_left(s, list_of(document, "LeftMembers", false)) == 0)
-        merge_intents(s, list_of(document, "StatusLTimes", true));
+    if (load_left(s, br_status_list_of(document, "LeftMembers", false)) == 0)
+        merge_intents(s, br_status_list_of(document, "StatusLTimes", true));
     br_namelist_end(&s->left);
-    br_fates_merge(s, list_of(document, "Fates", false));
-    if (s->is_newcomer && !br_status_knows_nobody(s)) { /* a member among its own seeds also syncs with itself */
-        s->is_newcomer = false;
-        br_status_copy_failed(s, list_of(document, "Unreached", false));
-        br_status_copy_failed(s, list_of(document, "Missing", false));
-    }
+    br_failed_lists_merge(s, document);
     br_rejoin_note_sync(s);
 }

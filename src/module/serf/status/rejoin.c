@@ -10,7 +10,7 @@
  * others. Reconnects then go on trying them.
  *
  * Until then they are *presumed* out of reach. We show nothing of that, since most will answer. But our syncs tell it
- * (unreached.c), so that a newcomer lists them too.
+ * (failed_lists.c), so that a newcomer lists them too.
  *
  * Timers:
  *   attempt   the next attempt, or the next round

@@ -50,16 +50,6 @@ int br_status_list_failed(struct br_status *s, const struct br_remembered *remem
     return 0;
 }
 
-int br_status_list_heard(struct br_status *s, const struct br_remembered *remembered)
-{
-    int status = br_status_list_failed(s, remembered);
-    if (status != 0)
-        return status;
-    br_stored_note(s, br_roll_find(&s->roll, remembered->name));
-    s->has_unannounced = true;
-    return 0;
-}
-
 /* The event also says that the disk's members are listed, so it waits for them. */
 bruit_time br_status_listing_deadline(const struct br_status *s)
 {
@@ -72,15 +62,6 @@ void br_status_announce_listing(struct br_status *s)
     s->has_unannounced = false;
     if (br_host_conclude(s->host, &(struct bruit_event){.type = BRUIT_EVENT_STATUS_LISTED}) != 0)
         BR_TRACE(s->tracer, event_lost, .name = br_host_self(s->host).name);
-}
-
-bool br_remembered_adopt(const struct bruit_engine *engine, const struct br_remembered *member)
-{
-    struct br_status *s = br_status_of(engine);
-    BR_ASSERT(s != NULL);
-    (void)br_status_list_heard(s, member); /* the roll has the result */
-    uint32_t entry = br_roll_find(&s->roll, member->name);
-    return entry != BR_ROLL_NONE && s->roll.entries[entry].status == BRUIT_STATUS_FAILED;
 }
 
 int bruit_status_remember(struct bruit_engine *engine, struct bruit_bytes name, const struct bruit_addr *addr,
