@@ -82,7 +82,6 @@ static const struct br_mp_field state_fields[] = {
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_STATUS_LTIMES], "StatusLTimes", BR_MP_RAW, 1, false),
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_UNREACHED], "Unreached", BR_MP_RAW, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_STOPPING], "Stopping", BR_MP_RAW, BR_MP_NO_PLACE, true),
-    BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_GRACE], "Grace", BR_MP_RAW, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_MISSING], "Missing", BR_MP_RAW, BR_MP_NO_PLACE, true),
     BR_MP_FIELD(struct br_serf_state, raw[BR_SERF_STATE_FATES], "Fates", BR_MP_RAW, BR_MP_NO_PLACE, true),
 };
@@ -206,7 +205,6 @@ int br_serf_state_check(enum br_serf_state_key key, struct bruit_bytes raw)
         good = true;
         break;
     case BR_SERF_STATE_UNREACHED:
-    case BR_SERF_STATE_GRACE:
     case BR_SERF_STATE_MISSING:
     case BR_SERF_STATE_FATES:
     case BR_SERF_STATE_LEFT_MEMBERS: good = check_names(br_mp_read_list(&r)); break;

@@ -61,7 +61,6 @@ enum br_serf_state_key {
     BR_SERF_STATE_STATUS_LTIMES, /* map of name to uint, every known member */
     BR_SERF_STATE_UNREACHED,     /* bruit's own, and left out when empty: array of a key and a value for each record */
     BR_SERF_STATE_STOPPING,      /* likewise: the name of a sender that stops */
-    BR_SERF_STATE_GRACE,         /* likewise: three strings for each member whose services are in their grace */
     BR_SERF_STATE_MISSING,       /* likewise: the sender's name, and two strings for each failed member */
     BR_SERF_STATE_FATES,         /* likewise: two strings for each failed member */
     BR_SERF_STATE_KEYS,

@@ -17,7 +17,6 @@ static const char *const document_keys[BR_SERF_STATE_KEYS] = {
     [BR_SERF_STATE_STATUS_LTIMES] = "StatusLTimes",
     [BR_SERF_STATE_UNREACHED] = "Unreached",
     [BR_SERF_STATE_STOPPING] = "Stopping",
-    [BR_SERF_STATE_GRACE] = "Grace",
     [BR_SERF_STATE_MISSING] = "Missing",
     [BR_SERF_STATE_FATES] = "Fates",
 };
@@ -57,7 +56,6 @@ static void write_default(struct br_writer *w, enum br_serf_state_key key)
     case BR_SERF_STATE_STATUS_LTIMES: br_mp_write_map(w, 0); break;
     case BR_SERF_STATE_UNREACHED:
     case BR_SERF_STATE_STOPPING:
-    case BR_SERF_STATE_GRACE:
     case BR_SERF_STATE_MISSING:
     case BR_SERF_STATE_FATES:
     case BR_SERF_STATE_KEYS: break;
