@@ -15,7 +15,6 @@
 #include "engine/engine.h"
 #include "engine/veto.h"
 #include "member/cause.h"
-#include "member/reach.h"
 #include "member/transition.h"
 
 /* ---- who belongs ---- */
@@ -289,12 +288,6 @@ static uint32_t changes_with(const struct br_core *core, uint32_t slot, const st
     return same_meta || changes & BRUIT_CHANGE_JOINED ? changes : changes | BRUIT_CHANGE_UPDATED;
 }
 
-static bool displaces_silent_member(const struct br_core *core, uint32_t slot, const struct br_alive *alive)
-{
-    return core->view.state[slot] == BRUIT_DEAD && !br_fragment_same_address(br_core_fragment(core, slot), alive) &&
-           br_standing_of(BRUIT_DEAD, core->view.cause[slot], false) == BR_OUT_OF_REACH;
-}
-
 /* The verdict BECOME of an alive: identity, belief, rumour, and whoever wants to know. */
 static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
 {
@@ -310,7 +303,6 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
     if (slot != 0 && br_process_step(core, slot, BR_HEARD_ALIVE, life) == BR_PROCESS_END)
         br_life_end(engine, slot);
     uint64_t checksum_before = core->view.checksum;
-    engine->is_join_displacing = slot != 0 && displaces_silent_member(core, slot, alive);
     if (slot == 0) {
         br_roster_hold(core->roster, record);
         slot = br_claim_add(engine, record);
@@ -338,7 +330,6 @@ static int become_alive(struct bruit_engine *engine, uint32_t slot, const struct
         br_joins_repair(engine, kind);
     br_engine_member_changed(engine, slot);
     br_hosts_changed(engine, slot, changes);
-    engine->is_join_displacing = false;
     if (was_absent && changes == 0)
         br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
     if (has_new_capabilities || (lacked_life && br_has_trait(core, slot, BRUIT_TRAIT_LINKS)))

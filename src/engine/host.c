@@ -46,8 +46,6 @@ void br_hosts_told(struct bruit_engine *engine, uint32_t slot, uint32_t changes)
 
 void br_hosts_conflict(struct bruit_engine *engine, uint32_t slot, const struct bruit_addr *claimant)
 {
-    if (slot == engine->core.self)
-        br_name_note_rival(engine);
     br_hosts_told(engine, slot, BRUIT_CHANGE_CONFLICT);
     for (size_t i = 0; i < engine->host_count; i++)
         if (engine->hosts[i].hooks.on_conflict != NULL)

@@ -72,7 +72,6 @@ struct br_datacenter {
 struct br_name_wait {
     bruit_time since;    /* BRUIT_NEVER: our name is not held elsewhere */
     bruit_time retry_at; /* likewise */
-    bruit_time rival_at; /* when we last heard of our name at another address; 0: never */
     bruit_time yields_until;  /* see br_host_yield_name() */
     struct bruit_addr former; /* from which we have moved; empty once an answer shows another holder */
     uint8_t free_answers; /* in a row */
@@ -137,8 +136,6 @@ void br_name_claimed(struct bruit_engine *engine, const struct bruit_addr *rival
 void br_name_rival_seen(struct bruit_engine *engine, const struct bruit_addr *rival, bool lives);
 /* Does the cluster know another, live member by our name? Our goodbye would then remove that one. */
 bool br_name_is_anothers(const struct bruit_engine *engine);
-/* We hear of our name at another address. */
-void br_name_note_rival(struct bruit_engine *engine);
 void br_name_tick(struct bruit_engine *engine);
 
 #endif

@@ -120,8 +120,6 @@ void br_name_answered(struct bruit_engine *engine, const struct bruit_addr *peer
     wait->free_answers = 0;
     if (!is_other_form && !br_addr_equal(&holder, &wait->former))
         wait->former = (struct bruit_addr){0};
-    if (!is_other_form)
-        br_name_note_rival(engine);
     bool is_first = wait->since == BRUIT_NEVER;
     if (is_first) {
         wait->since = core->now;
@@ -275,28 +273,6 @@ bool br_host_has_live_namesake(const struct bruit_host *host)
 bool br_host_has_lost_name(const struct bruit_host *host)
 {
     return host->engine->name_wait.is_lost;
-}
-
-bool br_host_is_join_displacing(const struct bruit_host *host)
-{
-    return host->engine->is_join_displacing;
-}
-
-void br_name_note_rival(struct bruit_engine *engine)
-{
-    engine->name_wait.rival_at = br_time_max(engine->core.now, 1);
-}
-
-void br_host_note_rival(struct bruit_host *host, const struct bruit_addr *addr)
-{
-    struct bruit_addr plain = addr != NULL ? br_addr_unmapped(addr) : (struct bruit_addr){0};
-    if (!is_home(&host->engine->core, &plain))
-        br_name_note_rival(host->engine);
-}
-
-bruit_time br_host_rival_heard_at(const struct bruit_host *host)
-{
-    return br_name_is_anothers(host->engine) ? host->engine->core.now : host->engine->name_wait.rival_at;
 }
 
 void br_host_note_vote_lost(struct bruit_host *host, const struct bruit_addr *rival)

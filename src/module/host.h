@@ -63,12 +63,6 @@ void br_host_set_is_sole_keeper(struct bruit_host *host, bool (*is_sole_keeper)(
 bool br_host_has_lost_name(const struct bruit_host *host);
 /* Does our host lack the address that we advertise? A change is told as BRUIT_CHANGE_EVIDENCE of our own member. */
 bool br_host_is_address_gone(const struct bruit_host *host);
-/* A *rival* is a process of our name at another address, which may still run. `addr` is NULL if it is unknown. */
-void br_host_note_rival(struct bruit_host *host, const struct bruit_addr *addr);
-/* During BRUIT_CHANGE_JOINED: did the view have this name at another address, for a member that may still run? */
-bool br_host_is_join_displacing(const struct bruit_host *host);
-/* When we last heard of a rival; 0 if never. */
-bruit_time br_host_rival_heard_at(const struct bruit_host *host);
 /*
  * The cluster has decided for the member at `rival`, which may have ended during the vote. The name is lost once that
  * one answers again, and on_conflict() follows then. Heartbeats cannot ask, so with them it is lost at once. A leave
