@@ -154,8 +154,9 @@ void br_carry_tick(struct bruit_engine *engine)
         br_sync_doubt(&engine->sync, br_successors_first(&engine->gossip.successors), core->now);
     }
     for (uint32_t slot; (slot = br_path_next_greeting(&engine->path)) != 0;) /* without memory: in the next round */
-        (void)br_stream_ping(engine, slot, BR_SEQ_GREETING,
-                             br_time_add(core->now, core->config.stream_timeout));
+        if (!br_reuse_send(engine, slot, NULL, br_bytes(NULL, 0)))
+            (void)br_stream_ping(engine, slot, BR_SEQ_GREETING, br_time_add(core->now, core->config.stream_timeout));
+    br_reuse_serve_probe(engine);
 }
 
 /* A delivery whose receiver has all its streams in use must not hold up the others, so each gets its turn. */
@@ -168,6 +169,7 @@ void br_carry_open_streams(struct bruit_engine *engine)
     for (uint32_t turns = br_ring_count(&courier->deliveries); turns > 0; turns--) {
         const struct br_delivery *delivery = br_ring_front(&courier->deliveries);
         if (br_courier_is_wanted(courier, delivery) &&
+            !br_reuse_send(engine, delivery->slot, &delivery->to, br_buf_bytes(delivery->message)) &&
             (engine->streams.users >= COURIER_STREAMS_MAX ||
              br_stream_user(engine, &delivery->to, br_buf_bytes(delivery->message)) == BRUIT_EFULL)) {
             br_courier_postpone(courier);

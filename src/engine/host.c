@@ -204,6 +204,7 @@ int bruit_host_hooks(struct bruit_host *host, const struct bruit_hooks *given)
         br_links_add_channel(&engine->links, (unsigned)(host - engine->hosts), host->module->name,
                              hooks.link_message_max == 0 ? 65536 : (uint32_t)hooks.link_message_max,
                              hooks.link_resumes);
+        br_reuse_add_channel(engine);
         br_life_take_links(engine);
     }
     return 0;

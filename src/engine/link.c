@@ -14,6 +14,8 @@ static void on_link_up(void *context, const struct br_link *link)
     struct bruit_engine *engine = context;
     uint32_t slot = link->slot;
     br_watch_reached(&engine->watch, slot);
+    if (link->purpose == BR_LINK_DATA)
+        br_reuse_review(engine, slot);
     for (unsigned i = 0; i < engine->host_count && link->stage == BR_LINK_UP; i++)
         if ((link->common & ~link->resumed) >> i & 1 && engine->hosts[i].hooks.on_link_up != NULL)
             engine->hosts[i].hooks.on_link_up(engine->hosts[i].state, slot);
@@ -34,6 +36,8 @@ static void on_link_down(void *context, const struct br_link_report *report)
         br_links_check_all(&engine->links);
     if (report->purpose == BR_LINK_WATCH)
         br_engine_watch_link_down(engine, report);
+    else
+        br_reuse_review(engine, report->slot);
     /* BRUIT_ENOENT says here that another member has answered. To a module it would say that the member lacks it. */
     int error = report->error == BRUIT_ENOENT ? BRUIT_EUNREACHABLE : report->error;
     for (unsigned i = 0; i < engine->host_count && report->purpose == BR_LINK_DATA; i++)
@@ -46,6 +50,10 @@ static void on_link_down(void *context, const struct br_link_report *report)
 static void on_link_message(void *context, uint32_t slot, unsigned channel, struct bruit_bytes message)
 {
     struct bruit_engine *engine = context;
+    if (channel == br_reuse_channel(engine)) {
+        br_reuse_receive(engine, slot, message);
+        return;
+    }
     engine->core.counters.user_in++;
     engine->core.counters.user_bytes_in += message.size;
     engine->hosts[channel].hooks.on_link_message(engine->hosts[channel].state, slot, message);
@@ -53,9 +61,9 @@ static void on_link_message(void *context, uint32_t slot, unsigned channel, stru
 
 static void on_link_writable(void *context, uint32_t slot, unsigned channel)
 {
-    const struct bruit_host *host = &((struct bruit_engine *)context)->hosts[channel];
-    if (host->hooks.on_link_writable != NULL)
-        host->hooks.on_link_writable(host->state, slot);
+    const struct bruit_engine *engine = context;
+    if (channel != br_reuse_channel(engine) && engine->hosts[channel].hooks.on_link_writable != NULL)
+        engine->hosts[channel].hooks.on_link_writable(engine->hosts[channel].state, slot);
 }
 
 static bool probe_by_module(void *context, const struct br_link *link)

@@ -46,4 +46,18 @@ bool br_tunnels_next_op(struct br_tls *tls, struct bruit_stream_op *out);
 /* False if the stream has TLS, and its peer is not the member `name`. */
 bool br_tunnel_may_speak_for(const struct br_tls *tls, uint32_t number, struct bruit_bytes name);
 
+/* ---- tls/reuse.c: data links in place of streams, to members that no datagram reaches ---- */
+
+/* Our channel follows those of the modules. With BR_MODULES_MAX of them there is none. */
+unsigned br_reuse_channel(const struct bruit_engine *engine);
+/* Before the first link, if a module has a channel. */
+void br_reuse_add_channel(struct bruit_engine *engine);
+/* `slot` may be 0, which stands for the member at `to`. An empty message is a greeting. False: use a stream. */
+bool br_reuse_send(struct bruit_engine *engine, uint32_t slot, const struct bruit_addr *to, struct bruit_bytes message);
+void br_reuse_receive(struct bruit_engine *engine, uint32_t slot, struct bruit_bytes message);
+/* A dial has ended either way: lets the link go unless it is worth keeping. */
+void br_reuse_review(struct bruit_engine *engine, uint32_t slot);
+/* After the detector's tick. */
+void br_reuse_serve_probe(struct bruit_engine *engine);
+
 #endif

@@ -88,6 +88,7 @@ struct br_link {
     struct bruit_addr peer;
     bruit_time deadline;
     bruit_time since; /* when it came up */
+    bruit_time heard_at; /* when its latest bytes came */
     bruit_time receipt_at; /* when we send a receipt; this and the next three are BRUIT_NEVER if unused */
     bruit_time stall_at;   /* when silence makes us probe, or dial a replacement */
     bruit_time stalled_since;

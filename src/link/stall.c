@@ -96,6 +96,7 @@ static void cancel_replacement(struct br_links *links, const struct br_link *lin
 void br_link_heard(struct br_links *links, struct br_link *link)
 {
     BR_ASSERT(link->stage == BR_LINK_UP);
+    link->heard_at = links->core->now;
     if (link->stall_at == BRUIT_NEVER)
         return;
     if (link->stalled_since != BRUIT_NEVER)

@@ -14,7 +14,7 @@ static void expect_refusal(enum br_link_refusal refusal)
     assert_int_equal(e.hello.refusal, refusal);
     assert_int_equal(is_open(&e), refusal == BR_LINK_WELCOME);
     assert_int_equal(e.hello.to.size > 0, refusal == BR_LINK_WELCOME);
-    assert_int_equal(e.hello.channels.size, refusal == BR_LINK_WELCOME ? 6 : 0);
+    assert_int_equal(e.hello.channels.size, refusal == BR_LINK_WELCOME ? 6 + 2 + strlen("bruit.courier") : 0);
 }
 
 static void test_a_hello_is_refused_with_its_reason(void **state)
@@ -559,7 +559,8 @@ static void expect_resumed(struct end *e, const struct end *older)
 {
     EXPECT(e, BR_LINK_RESUME, 1);
     const uint8_t *resume = e->payloads[BR_LINK_RESUME];
-    assert_true(br_load_u32(resume + 1) == older->id && br_load_u32(resume + 5) == 2 && resume[10] == 1);
+    assert_true(br_load_u32(resume + 1) == older->id && br_load_u32(resume + 5) == 2);
+    assert_int_equal(br_load_u16(resume + 9), 1u | 1u << w->config.module_count); /* ours, and the courier's */
     assert_int_equal(e->cost, 204 + 304);
     say_message(e, 2);
     assert_true(told.size == 42 && told.ups == 1 && told.downs == 0 && !is_open(older));

@@ -56,6 +56,7 @@ package engine
 // #include "engine/tls/notes.c"
 // #include "engine/tls/opening.c"
 // #include "engine/tls/report.c"
+// #include "engine/tls/reuse.c"
 // #include "engine/tls/settings.c"
 // #include "engine/tls/tunnel.c"
 // #include "engine/verify/parts.c"
