@@ -93,6 +93,14 @@ foreach(source IN LISTS tests)
     endif()
 endforeach()
 
+# This test is a program that uses OpenSSL itself.
+target_link_libraries(test-cipher-tls PRIVATE ssl crypto)
+if(NOT BRUIT_FUZZ AND NOT BRUIT_SANITIZE)
+    add_test(NAME cipher/declarations
+        COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tests/cipher/declarations.py)
+    set_tests_properties(cipher/declarations PROPERTIES LABELS unit TIMEOUT 300)
+endif()
+
 # Same seed, same inputs, same hash: a program that prints it. `check --all` compares four builds of it.
 file(GLOB determinism CONFIGURE_DEPENDS tests/determinism/*.c)
 if(determinism)
