@@ -9,7 +9,9 @@
  *     replication/schedule.c    comparison with a peer: when, and with which one
  *     replication/search.c      comparison with a peer: finds one that answers
  *     replication/silence.c     repairs soon after a cut that has failed nobody (silence.h)
- *     replication/catchup.c     the first comparisons after a start; when the store is synced
+ *     replication/catchup.c     catching up after a start: when the store is synced, and when complete
+ *     replication/sources.c     catching up: with whom the store compares
+ *     replication/marks.c       catching up: what the disk says of it
  *     replication/obstacles.c   what holds an empty store back, and how it says why
  *     replication/doubt.c       signs of a store that we could not compare with
  *     replication/sync.c        comparison with a peer: asks the questions
@@ -431,7 +433,7 @@ void br_kv_search_peer(struct br_kv *kv);
 /* `members`: how many live ones the sender lists; 0 if it does not say. */
 void br_kv_on_pong(struct br_kv *kv, bruit_node from, uint8_t flags, struct br_reader *r);
 
-/* ---- catchup.c ---- */
+/* ---- catchup.c, sources.c and marks.c ---- */
 
 struct br_kv_catchup {
     bool is_active;

@@ -12,46 +12,35 @@
  *     it is alone without a doubt, and neither the program nor the engine has anybody left to ask
  *     it is alone without a doubt, and all members that it knew have left; if its disk says so, its seeds get 2 s
  *
- * doubt.c says what a doubt is. A newcomer marks its disk until it is complete, so that a restart does not make it
- * the equal of a member that has had the whole state.
+ * doubt.c says what a doubt is, sources.c with whom the store compares, and marks.c what its disk says of all this.
  *
  * The program waits until the store is complete, or *gives up*. A store that has given up serves, still catches up,
  * and tells its peers so. It gives up as soon as more waiting is unlikely to bring anything:
  *
  *     each seed has answered, has a closed port, or was silent for 2 s; no synced peer is known; and
  *         it has compared with a peer that serves, or with all peers while most of its seeds are members
- *     GIVE_UP has passed without progress, not counting the time in which we were stalled, or our name was held at
- *         another address
+ *     BR_KV_GIVE_UP has passed without progress, not counting the time in which we were stalled, or our name was
+ *         held at another address
  *
  * An empty store does not give up while it is *held back*; obstacles.c says when that is.
  *
  * *Progress* is keys that arrive, or the first answer of a synced peer. For a store without a source, it is also a peer
  * that still waits for its own. Such a peer is held by nobody in turn, so waits form no circle.
  *
- * It compares at once with the first synced peer that answers a ping (contacts.c), so dead members cost no time. A
- * source that does not begin to answer makes way for the next, which gets twice the time: the links may just be slow.
- *
  * The program sees "not synced" only if it or the engine expects a join. An agent that has served for a week must not
  * stop because somebody joins it to another one.
  */
 #include "base/check.h"
 #include "member/reach.h"
-#include "module/kv/core.h"
+#include "module/kv/replication/catchup.h"
 #include "module/kv/replication/contacts.h"
 #include "module/kv_hidden.h"
-#include "module/remembered.h"
 #include "module/search.h"
 
-#define GIVE_UP (30 * BRUIT_SECOND)
-/* The first peer that answers gets this long, also if it is as empty as we are: together we may found the cluster. */
-#define FIRST_COMPARISON (10 * BRUIT_SECOND)
-/* A lookup of the seeds precedes most joins. One that ends this soon leaves them enough of GIVE_UP. */
+/* A lookup of the seeds precedes most joins. One that ends this soon leaves them enough of BR_KV_GIVE_UP. */
 #define USUAL_LOOKUP (2 * BRUIT_SECOND)
 /* Members that run answer a join well within this. A dead host would take stream_timeout. */
 #define FIRST_ANSWERS BRUIT_SECOND
-#define ROUND (200 * BRUIT_MILLISECOND)
-/* A source then has 6.4 s for its first answer. With more, few sources could be tried within GIVE_UP. */
-#define DOUBLINGS_MAX 5
 /* A store that has given up may stay incomplete for a day. */
 #define GIVEN_UP_ROUND (5 * BRUIT_SECOND)
 /* A busy peer always has a key that waits for its disk, and a full store never completes a comparison. */
@@ -76,7 +65,7 @@ bool br_kv_catchup_is_store_empty(const struct br_kv *kv)
     return !bruit_kv_list(bruit_host_engine(kv->host), none, none, &entry);
 }
 
-static void begin_catchup(struct br_kv *kv)
+void br_kv_catchup_begin(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
     if (c->is_active || c->is_done || kv->options.sync_interval == 0)
@@ -89,13 +78,13 @@ static void begin_catchup(struct br_kv *kv)
                                .is_active = true,
                                .is_ignorant =
                                    !bruit_host_config(kv->host)->start_empty && br_kv_catchup_is_store_empty(kv),
-                               .give_up_at = br_time_add(br_kv_now(kv), GIVE_UP),
+                               .give_up_at = br_time_add(br_kv_now(kv), BR_KV_GIVE_UP),
                                .begun_at = br_kv_now(kv),
                                .round_at = BRUIT_NEVER};
 }
 
 /* After our own leave we are no longer among the alive. */
-static bool knows_others(const struct br_kv *kv)
+bool br_kv_knows_others(const struct br_kv *kv)
 {
     return bruit_member_alive_count(bruit_host_engine(kv->host)) > 1 || br_kv_next_peer(kv, 0) != 0;
 }
@@ -116,13 +105,13 @@ static void set_awaited(struct br_kv *kv, bool is_awaited)
 static void await_catchup(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
-    begin_catchup(kv);
+    br_kv_catchup_begin(kv);
     if (c->has_given_up && !c->is_awaited) {
         br_kv_catchup_on_progress(kv);
         c->withheld_until = 0;
     }
     set_awaited(kv, c->is_active);
-    if (knows_others(kv) || kv->has_joined)
+    if (br_kv_knows_others(kv) || kv->has_joined)
         c->round_at = br_kv_now(kv);
 }
 
@@ -140,50 +129,6 @@ static void end_wait(struct br_kv *kv)
     become_synced(kv);
 }
 
-/*
- * A store that began empty has the mark before its first write, whatever its seeds do. One that began with keys and
- * without the mark has been complete, and lacks something only if it has company, or has lost a source.
- */
-void br_kv_catchup_mark_disk(struct br_kv *kv)
-{
-    const struct br_kv_catchup *c = &kv->catchup;
-    if (!c->is_active)
-        return;
-    bool may_lack_keys = (c->is_ignorant && kv->is_started) || br_kv_next_peer(kv, 0) != 0;
-    if ((br_kv_is_newcomer(kv) && may_lack_keys) || br_kv_doubt_flags(kv) & BR_KV_LOST_SOURCE)
-        br_kv_disk_mark_incomplete(&kv->disk);
-}
-
-/* Before the start, not all records may be loaded. The first comparison then takes the mark away. */
-static void unmark_if_complete(struct br_kv *kv)
-{
-    if (kv->catchup.is_active || kv->health.limit != BRUIT_KV_LIMIT_NONE || !kv->is_started)
-        return;
-    kv->catchup.was_incomplete = false;
-    br_kv_disk_mark_complete(&kv->disk);
-}
-
-/*
- * Should the disk say that no other member is left? A member that has neither looked for others nor met any proves
- * nothing: its disk may be a copy. No hook tells us of each force-leave, so the deadline asks this.
- */
-static bool should_be_marked_last(const struct br_kv *kv)
-{
-    if (kv->disk.state == BR_KV_DISK_NONE || kv->disk.is_marked || knows_others(kv))
-        return false;
-    return kv->disk.is_last || (!kv->catchup.is_active && !kv->is_leaving &&
-                                (kv->catchup.has_waited || kv->sync.met_at != 0) && !br_kv_has_failed_member(kv, 0));
-}
-
-static void review_last_mark(struct br_kv *kv)
-{
-    if (should_be_marked_last(kv) == kv->disk.is_last)
-        return;
-    kv->catchup.has_members |= kv->disk.is_last; /* its first company must not make it a newcomer */
-    br_kv_start(kv);
-    br_kv_disk_mark_last(&kv->disk, !kv->disk.is_last);
-}
-
 static void end_catchup(struct br_kv *kv)
 {
     br_kv_catchup_fini(kv);
@@ -191,7 +136,7 @@ static void end_catchup(struct br_kv *kv)
     kv->catchup.is_active = kv->catchup.has_given_up = false;
     br_host_set_awaits_state(kv->host, false);
     kv->sync.met_while_empty = br_kv_catchup_is_store_empty(kv); /* our source may be as new as we are */
-    unmark_if_complete(kv);
+    br_kv_unmark_if_complete(kv);
     br_kv_health_review_room(kv);
     br_kv_sync_plan_meeting(kv);
 }
@@ -210,7 +155,7 @@ static void end_as_only_store(struct br_kv *kv)
         c->round_at = br_time_add(br_kv_now(kv), BR_KV_HELD_ROUND); /* no hook tells us of each end of a doubt */
         br_kv_catchup_mark_disk(kv);
         become_synced(kv); /* the census keeps its answers, so that it asks only members that appear */
-    } else if (c->has_given_up && !knows_others(kv)) {
+    } else if (c->has_given_up && !br_kv_knows_others(kv)) {
         end_wait(kv);
     } else {
         end_catchup(kv);
@@ -246,8 +191,8 @@ static void on_search_news(void *self, enum br_search_news news)
 static bool is_alone_with_keys(const void *self, bool has_dialled)
 {
     const struct br_kv *kv = self;
-    bool is_starting = !kv->catchup.has_waited && br_time_since(kv->owned.awake_since, br_kv_now(kv)) < GIVE_UP;
-    return !kv->catchup.is_awaited && !(has_dialled && is_starting) && !knows_others(kv) &&
+    bool is_starting = !kv->catchup.has_waited && br_time_since(kv->owned.awake_since, br_kv_now(kv)) < BR_KV_GIVE_UP;
+    return !kv->catchup.is_awaited && !(has_dialled && is_starting) && !br_kv_knows_others(kv) &&
            !br_kv_catchup_is_store_empty(kv) && !br_kv_has_failed_member(kv, 0);
 }
 
@@ -258,82 +203,20 @@ void br_kv_catchup_init(struct br_kv *kv)
 }
 
 /* Without a peer, members may appear even after the wait that have a store, and do not show it. */
-static bool takes_census(const struct br_kv *kv)
+bool br_kv_takes_census(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
     return c->is_awaited || (c->has_given_up && kv->has_joined && br_kv_next_peer(kv, 0) == 0);
 }
 
-/*
- * A complete peer has keys for every store. So may each member that we have not compared with, if our store is empty or
- * has found a source. Otherwise the whole cluster may be restarting from its disks, and need not wait for its dead.
- */
-static bool may_have_keys_for_us(const struct br_kv *kv, bruit_node node)
-{
-    const struct br_kv_catchup *c = &kv->catchup;
-    struct br_kv_contact contact = br_kv_contact_peek(kv, node);
-    bool may_have_store =
-        br_host_has_module(kv->host, node) || (takes_census(kv) && br_host_is_hearsay(kv->host, node));
-    bool lacks_keys = c->is_ignorant || c->source != 0;
-    return contact.is_synced || (lacks_keys && may_have_store && !contact.is_compared);
-}
-
-void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
-{
-    struct br_kv_catchup *c = &kv->catchup;
-    if (changes & BRUIT_CHANGE_FAILED && c->is_active && may_have_keys_for_us(kv, node)) {
-        br_kv_doubt_note_lost(kv, node);
-        c->has_lost_store |= br_host_runs_0_4(kv->host, node);
-    }
-    if (c->is_awaited && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED)
-        c->round_at = br_kv_now(kv); /* for the census */
-    if (c->is_done || !(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) ||
-        !bruit_host_is_peer(kv->host, node))
-        return;
-    bool is_seed = br_host_is_join_target(kv->host, node);
-    if (is_seed || kv->has_joined)
-        begin_catchup(kv);
-    struct br_kv_contact *contact = c->is_active ? br_kv_contact_of(kv, node) : NULL;
-    if (contact == NULL)
-        return;
-    *contact = (struct br_kv_contact){.is_seed = is_seed || contact->is_seed};
-    c->seeds_go_first |= is_seed;
-    if (is_seed || c->round_at == BRUIT_NEVER || br_host_seed_met_at(kv->host) == br_kv_now(kv))
-        c->round_at = br_kv_now(kv);
-}
-
-void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted)
-{
-    if (contacted == 0 || !knows_others(kv))
-        return;
-    kv->has_joined = true;
-    if (br_kv_next_peer(kv, 0) != 0)
-        begin_catchup(kv);
-    if (kv->catchup.is_active && (kv->catchup.round_at == BRUIT_NEVER || br_kv_next_peer(kv, 0) == 0))
-        kv->catchup.round_at = br_kv_now(kv);
-}
-
-static bool has_source(const struct br_kv *kv)
+bool br_kv_has_source(const struct br_kv *kv)
 {
     return kv->catchup.source != 0 && bruit_host_is_peer(kv->host, kv->catchup.source);
 }
 
-/* A comparison that has not got an answer yet, or is with a peer that knows no more than we do, makes way. */
-static bool may_interrupt(const struct br_kv *kv, bruit_node node)
-{
-    const struct br_kv_sync *sync = &kv->sync;
-    bruit_time patience = ROUND << kv->catchup.doublings;
-    if (sync->state == BR_KV_SYNC_IDLE)
-        return true;
-    if (sync->state == BR_KV_SYNC_DIGEST)
-        return sync->node != node &&
-               (sync->node != kv->catchup.source || br_time_since(sync->asked_at, br_kv_now(kv)) >= patience);
-    return (sync->peer_flags & BR_KV_UNSYNCED) != 0;
-}
-
 void br_kv_catchup_on_progress(struct br_kv *kv)
 {
-    kv->catchup.give_up_at = br_time_add(br_kv_now(kv), GIVE_UP);
+    kv->catchup.give_up_at = br_time_add(br_kv_now(kv), BR_KV_GIVE_UP);
 }
 
 /* Nobody could answer us meanwhile. */
@@ -341,41 +224,6 @@ void br_kv_catchup_on_stall(struct br_kv *kv, bruit_time gap)
 {
     kv->catchup.give_up_at = br_time_add(kv->catchup.give_up_at, gap);
     kv->catchup.withheld_until = 0;
-}
-
-void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)
-{
-    BR_ASSERT(kv->catchup.is_active);
-    struct br_kv_contact *contact = br_kv_contact_of(kv, from);
-    if (contact == NULL)
-        return;
-    bool awaits_source = (flags & BR_KV_HAS_SOURCE) && !(flags & BR_KV_ACCEPTS);
-    if ((!contact->has_answered && !(flags & BR_KV_UNSYNCED)) || (awaits_source && !has_source(kv)))
-        br_kv_catchup_on_progress(kv);
-    if (!kv->catchup.has_any_answer)
-        kv->catchup.give_up_at = br_time_max(kv->catchup.give_up_at, br_time_add(br_kv_now(kv), FIRST_COMPARISON));
-    if (!contact->has_answered) /* its answers may have gone to our former address so far */
-        br_kv_sync_on_first_answer(kv, from);
-    contact->has_answered = kv->catchup.has_any_answer = true;
-    contact->members = members;
-    contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
-    kv->catchup.has_met_newcomer |= !contact->is_synced;
-    contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
-    contact->doubt = flags & (BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE);
-    if (flags & (BR_KV_HELD_BACK | BR_KV_IN_DOUBT) && !contact->is_synced)
-        kv->catchup.has_heard_doubt = true;
-    br_kv_obstacle_note_peer(kv, from, !contact->is_synced && (flags & BR_KV_HELD_BACK));
-    if (kv->catchup.is_awaited)
-        br_kv_obstacle_note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
-    if (!contact->is_synced && kv->catchup.source == from) /* it has restarted */
-        kv->catchup.source = 0;
-    if (!contact->is_synced || !may_interrupt(kv, from))
-        return;
-    bool is_passed_over = kv->sync.state == BR_KV_SYNC_DIGEST && kv->sync.node == kv->catchup.source;
-    if (is_passed_over && kv->catchup.doublings < DOUBLINGS_MAX)
-        kv->catchup.doublings++;
-    kv->catchup.source = from;
-    br_kv_sync_with(kv, from);
 }
 
 /* A value that is too large for us would be withheld for ever. */
@@ -396,10 +244,10 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     if (!c->is_active) {
         c->is_done |= is_complete && is_source;
         c->has_heard_doubt &= !c->is_done;
-        unmark_if_complete(kv);
+        br_kv_unmark_if_complete(kv);
         return;
     }
-    /* A source that falls silent in the middle has used up GIVE_UP, and the other peers need time too. */
+    /* A source that falls silent in the middle has used up BR_KV_GIVE_UP, and the other peers need time too. */
     struct br_kv_contact *failed = is_complete ? NULL : br_kv_contact_of(kv, kv->sync.node);
     if (kv->sync.has_brought_keys || (failed != NULL && failed->is_synced && !failed->has_failed))
         br_kv_catchup_on_progress(kv);
@@ -418,7 +266,7 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
     c->walks += is_walked && !is_complete;
     if (is_walked && is_source && br_kv_withheld_review(&c->withheld)) {
         if (c->withheld_until == 0)
-            c->withheld_until = br_time_add(br_kv_now(kv), GIVE_UP);
+            c->withheld_until = br_time_add(br_kv_now(kv), BR_KV_GIVE_UP);
         c->give_up_at = br_time_min(c->give_up_at, c->withheld_until); /* other keys that arrive are no progress now */
         return;
     }
@@ -433,19 +281,11 @@ void br_kv_catchup_on_compared(struct br_kv *kv, bool is_complete, bool is_walke
         c->wants_next = true;
 }
 
-void br_kv_catchup_on_hidden(struct br_kv *kv)
-{
-    struct br_kv_contact *contact = kv->catchup.is_active ? br_kv_contact_of(kv, kv->sync.node) : NULL;
-    if (contact != NULL)
-        *contact = (struct br_kv_contact){.has_answered = true, .is_compared = true, .is_outdated = true};
-    kv->catchup.source = 0;
-}
-
 bool br_kv_catchup_may_learn_more(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
     bool has_met_lately = br_time_since(kv->sync.met_at, br_kv_now(kv)) < 2 * GIVEN_UP_ROUND;
-    return c->is_awaited || (awaits_state(c) && (has_met_lately || has_source(kv)));
+    return c->is_awaited || (awaits_state(c) && (has_met_lately || br_kv_has_source(kv)));
 }
 
 /* An incomplete store compares with each peer that answers, so this needs no seed that may stay down for a day. */
@@ -460,7 +300,7 @@ uint8_t br_kv_catchup_flags(const struct br_kv *kv)
     const struct br_kv_catchup *c = &kv->catchup;
     if (!c->is_active) /* a store that has refused keys must end nobody's wait either */
         return kv->health.limit == BRUIT_KV_LIMIT_NONE ? 0 : BR_KV_UNSYNCED;
-    if (has_source(kv))
+    if (br_kv_has_source(kv))
         return BR_KV_UNSYNCED | BR_KV_HAS_SOURCE;
     return br_kv_obstacle_holds_peers(kv) ? BR_KV_UNSYNCED | BR_KV_HELD_BACK : BR_KV_UNSYNCED;
 }
@@ -495,13 +335,13 @@ static bruit_time given_up_at(const struct br_kv *kv)
     if (kv->catchup.has_given_up && !kv->catchup.is_awaited)
         return BRUIT_NEVER;
     bool was_delayed = until > br_time_add(kv->catchup.begun_at, USUAL_LOOKUP);
-    return br_time_max(kv->catchup.give_up_at, was_delayed ? br_time_add(until, GIVE_UP) : 0);
+    return br_time_max(kv->catchup.give_up_at, was_delayed ? br_time_add(until, BR_KV_GIVE_UP) : 0);
 }
 
 /* Could a member that seems to lack the module still turn out to have it? */
 static bool awaits_census(const struct br_kv *kv)
 {
-    return takes_census(kv) && !br_host_census_is_complete(kv->host);
+    return br_kv_takes_census(kv) && !br_host_census_is_complete(kv->host);
 }
 
 /* A member without a store may just be the first to answer. */
@@ -516,7 +356,7 @@ static bool is_only_store(const struct br_kv *kv)
     bool awaits_return = kv->catchup.has_lost_store && kv->catchup.is_awaited && br_kv_doubt_flags(kv) != 0;
     if (br_kv_next_peer(kv, 0) != 0 || awaits_census(kv) || awaits_return)
         return false;
-    return (kv->has_joined && knows_others(kv) && !awaits_first_answers(kv)) ||
+    return (kv->has_joined && br_kv_knows_others(kv) && !awaits_first_answers(kv)) ||
            (has_nobody_to_ask(kv) && alone_synced_at(kv) <= br_kv_now(kv));
 }
 
@@ -527,7 +367,7 @@ static bool is_only_store(const struct br_kv *kv)
 static bool has_asked_enough(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    if (!c->is_awaited || has_source(kv) || awaits_census(kv) || br_kv_obstacle_stands(kv))
+    if (!c->is_awaited || br_kv_has_source(kv) || awaits_census(kv) || br_kv_obstacle_stands(kv))
         return false;
     struct br_seed_tally seeds = br_host_tally_seeds(kv->host, c->begun_at);
     if (seeds.settled_at > br_kv_now(kv))
@@ -548,12 +388,12 @@ static bool is_fetching(const struct br_kv *kv)
 bruit_time br_kv_catchup_deadline(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
-    if (should_be_marked_last(kv) != kv->disk.is_last)
+    if (br_kv_should_be_marked_last(kv) != kv->disk.is_last)
         return 0;
     if (!c->is_active || is_fetching(kv)) /* the comparison has time limits of its own */
         return BRUIT_NEVER;
     bruit_time end = br_time_min(given_up_at(kv), br_kv_obstacle_next_warning(kv));
-    if (has_nobody_to_ask(kv) && !knows_others(kv))
+    if (has_nobody_to_ask(kv) && !br_kv_knows_others(kv))
         end = br_time_min(end, alone_synced_at(kv));
     /* These times move with the engine's search, so one that has passed does not show a stall. */
     return c->wants_next || end <= br_kv_now(kv) ? 0 : br_time_min(c->round_at, end);
@@ -570,7 +410,7 @@ static void give_up(struct br_kv *kv, bruit_time waited)
     BR_TRACE(kv->tracer, kv_unsynced, .waited = waited);
     c->has_given_up = true;
     c->source = 0;
-    c->round_at = br_time_min(c->round_at, br_time_add(br_kv_now(kv), ROUND));
+    c->round_at = br_time_min(c->round_at, br_time_add(br_kv_now(kv), BR_KV_ROUND));
     end_wait(kv);
 }
 
@@ -589,27 +429,27 @@ static bruit_time time_of_round(const struct br_kv *kv)
 {
     bruit_time calm = br_time_since(br_host_seed_met_at(kv->host), br_kv_now(kv));
     if (kv->catchup.has_given_up && !kv->catchup.is_awaited)
-        return br_time_min(br_time_max(calm / 2, ROUND), GIVEN_UP_ROUND);
-    return br_kv_obstacle_told_from(kv) <= br_kv_now(kv) ? BR_KV_HELD_ROUND : ROUND;
+        return br_time_min(br_time_max(calm / 2, BR_KV_ROUND), GIVEN_UP_ROUND);
+    return br_kv_obstacle_told_from(kv) <= br_kv_now(kv) ? BR_KV_HELD_ROUND : BR_KV_ROUND;
 }
 
 void br_kv_catchup_tick(struct br_kv *kv)
 {
     struct br_kv_catchup *c = &kv->catchup;
     bruit_time now = br_kv_now(kv);
-    review_last_mark(kv);
+    br_kv_review_last_mark(kv);
     if (br_kv_catchup_deadline(kv) > now)
         return;
     c->wants_next = false;
     if (br_host_is_name_held(kv->host)) /* the peers are not silent: their answers go to our former address */
-        c->give_up_at = br_time_add(now, GIVE_UP);
+        c->give_up_at = br_time_add(now, BR_KV_GIVE_UP);
     br_kv_obstacle_warn(kv);
     br_kv_catchup_mark_disk(kv);
     if (is_only_store(kv)) {
         end_as_only_store(kv);
     } else if (given_up_at(kv) <= now) {
-        give_up(kv, GIVE_UP);
-    } else if (!knows_others(kv)) {
+        give_up(kv, BR_KV_GIVE_UP);
+    } else if (!br_kv_knows_others(kv)) {
         review_alone(kv);
     } else if (br_kv_contacts_compare_next(kv) && !awaits_census(kv) && alone_synced_at(kv) <= now) {
         complete_catchup(kv);
@@ -680,6 +520,7 @@ bool bruit_kv_can_answer(const struct bruit_engine *engine, struct bruit_bytes n
         return true;
     if (!is_prefix)
         return bruit_kv_get(engine, name, 0, &entry) == 0;
-    bool has_only_disk = kv->is_loaded && kv->catchup.is_unanswered && !kv->catchup.is_expected && !knows_others(kv);
+    bool has_only_disk =
+        kv->is_loaded && kv->catchup.is_unanswered && !kv->catchup.is_expected && !br_kv_knows_others(kv);
     return has_only_disk && bruit_kv_list(engine, name, br_bytes_text(""), &entry);
 }

@@ -1,4 +1,4 @@
-/* What a store that catches up knows of each peer. Only catchup.c uses this. */
+/* What a store that catches up knows of each peer. Only catchup.c and sources.c use this. */
 #ifndef BR_MODULE_KV_REPLICATION_CONTACTS_H
 #define BR_MODULE_KV_REPLICATION_CONTACTS_H
 

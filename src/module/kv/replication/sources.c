@@ -1,0 +1,121 @@
+/*
+ * With whom a store compares while it catches up.
+ *
+ * It compares at once with the first synced peer that answers a ping (contacts.c), so dead members cost no time. A
+ * source that does not begin to answer makes way for the next, which gets twice the time: the links may just be slow.
+ */
+#include "base/check.h"
+#include "module/kv/replication/catchup.h"
+#include "module/kv/replication/contacts.h"
+#include "module/kv_hidden.h"
+#include "module/search.h"
+
+/* The first peer that answers gets this long, also if it is as empty as we are: together we may found the cluster. */
+#define FIRST_COMPARISON (10 * BRUIT_SECOND)
+/* A source then has 6.4 s for its first answer. With more, few sources could be tried within BR_KV_GIVE_UP. */
+#define DOUBLINGS_MAX 5
+
+/*
+ * A complete peer has keys for every store. So may each member that we have not compared with, if our store is empty or
+ * has found a source. Otherwise the whole cluster may be restarting from its disks, and need not wait for its dead.
+ */
+static bool may_have_keys_for_us(const struct br_kv *kv, bruit_node node)
+{
+    const struct br_kv_catchup *c = &kv->catchup;
+    struct br_kv_contact contact = br_kv_contact_peek(kv, node);
+    bool may_have_store =
+        br_host_has_module(kv->host, node) || (br_kv_takes_census(kv) && br_host_is_hearsay(kv->host, node));
+    bool lacks_keys = c->is_ignorant || c->source != 0;
+    return contact.is_synced || (lacks_keys && may_have_store && !contact.is_compared);
+}
+
+void br_kv_catchup_on_member(struct br_kv *kv, bruit_node node, uint32_t changes)
+{
+    struct br_kv_catchup *c = &kv->catchup;
+    if (changes & BRUIT_CHANGE_FAILED && c->is_active && may_have_keys_for_us(kv, node)) {
+        br_kv_doubt_note_lost(kv, node);
+        c->has_lost_store |= br_host_runs_0_4(kv->host, node);
+    }
+    if (c->is_awaited && c->round_at == BRUIT_NEVER && changes & BRUIT_CHANGE_JOINED)
+        c->round_at = br_kv_now(kv); /* for the census */
+    if (c->is_done || !(changes & (BRUIT_CHANGE_PEER | BRUIT_CHANGE_JOINED)) ||
+        !bruit_host_is_peer(kv->host, node))
+        return;
+    bool is_seed = br_host_is_join_target(kv->host, node);
+    if (is_seed || kv->has_joined)
+        br_kv_catchup_begin(kv);
+    struct br_kv_contact *contact = c->is_active ? br_kv_contact_of(kv, node) : NULL;
+    if (contact == NULL)
+        return;
+    *contact = (struct br_kv_contact){.is_seed = is_seed || contact->is_seed};
+    c->seeds_go_first |= is_seed;
+    if (is_seed || c->round_at == BRUIT_NEVER || br_host_seed_met_at(kv->host) == br_kv_now(kv))
+        c->round_at = br_kv_now(kv);
+}
+
+void br_kv_catchup_on_joined(struct br_kv *kv, uint32_t contacted)
+{
+    if (contacted == 0 || !br_kv_knows_others(kv))
+        return;
+    kv->has_joined = true;
+    if (br_kv_next_peer(kv, 0) != 0)
+        br_kv_catchup_begin(kv);
+    if (kv->catchup.is_active && (kv->catchup.round_at == BRUIT_NEVER || br_kv_next_peer(kv, 0) == 0))
+        kv->catchup.round_at = br_kv_now(kv);
+}
+
+/* A comparison that has not got an answer yet, or is with a peer that knows no more than we do, makes way. */
+static bool may_interrupt(const struct br_kv *kv, bruit_node node)
+{
+    const struct br_kv_sync *sync = &kv->sync;
+    bruit_time patience = BR_KV_ROUND << kv->catchup.doublings;
+    if (sync->state == BR_KV_SYNC_IDLE)
+        return true;
+    if (sync->state == BR_KV_SYNC_DIGEST)
+        return sync->node != node &&
+               (sync->node != kv->catchup.source || br_time_since(sync->asked_at, br_kv_now(kv)) >= patience);
+    return (sync->peer_flags & BR_KV_UNSYNCED) != 0;
+}
+
+void br_kv_catchup_on_answer(struct br_kv *kv, bruit_node from, uint8_t flags, uint32_t members)
+{
+    BR_ASSERT(kv->catchup.is_active);
+    struct br_kv_contact *contact = br_kv_contact_of(kv, from);
+    if (contact == NULL)
+        return;
+    bool awaits_source = (flags & BR_KV_HAS_SOURCE) && !(flags & BR_KV_ACCEPTS);
+    if ((!contact->has_answered && !(flags & BR_KV_UNSYNCED)) || (awaits_source && !br_kv_has_source(kv)))
+        br_kv_catchup_on_progress(kv);
+    if (!kv->catchup.has_any_answer)
+        kv->catchup.give_up_at = br_time_max(kv->catchup.give_up_at, br_time_add(br_kv_now(kv), FIRST_COMPARISON));
+    if (!contact->has_answered) /* its answers may have gone to our former address so far */
+        br_kv_sync_on_first_answer(kv, from);
+    contact->has_answered = kv->catchup.has_any_answer = true;
+    contact->members = members;
+    contact->is_synced = !(flags & BR_KV_UNSYNCED) && !contact->is_outdated;
+    kv->catchup.has_met_newcomer |= !contact->is_synced;
+    contact->has_source = !contact->is_synced && (flags & BR_KV_HAS_SOURCE);
+    contact->doubt = flags & (BR_KV_IN_DOUBT | BR_KV_LOST_SOURCE);
+    if (flags & (BR_KV_HELD_BACK | BR_KV_IN_DOUBT) && !contact->is_synced)
+        kv->catchup.has_heard_doubt = true;
+    br_kv_obstacle_note_peer(kv, from, !contact->is_synced && (flags & BR_KV_HELD_BACK));
+    if (kv->catchup.is_awaited)
+        br_kv_obstacle_note_acceptance(kv, from, contact->is_compared && (flags & BR_KV_ACCEPTS));
+    if (!contact->is_synced && kv->catchup.source == from) /* it has restarted */
+        kv->catchup.source = 0;
+    if (!contact->is_synced || !may_interrupt(kv, from))
+        return;
+    bool is_passed_over = kv->sync.state == BR_KV_SYNC_DIGEST && kv->sync.node == kv->catchup.source;
+    if (is_passed_over && kv->catchup.doublings < DOUBLINGS_MAX)
+        kv->catchup.doublings++;
+    kv->catchup.source = from;
+    br_kv_sync_with(kv, from);
+}
+
+void br_kv_catchup_on_hidden(struct br_kv *kv)
+{
+    struct br_kv_contact *contact = kv->catchup.is_active ? br_kv_contact_of(kv, kv->sync.node) : NULL;
+    if (contact != NULL)
+        *contact = (struct br_kv_contact){.has_answered = true, .is_compared = true, .is_outdated = true};
+    kv->catchup.source = 0;
+}
