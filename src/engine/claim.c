@@ -499,7 +499,6 @@ static int become_suspect(struct bruit_engine *engine, uint32_t slot, const stru
     br_view_believe(&core->view, slot, BRUIT_SUSPECT, suspect->incarnation, core->now);
     note_stall(core, slot, suspect);
     core->counters.suspect++;
-    br_watch_suspected(&engine->watch);
     br_suspicion_start(&engine->suspicion, slot, suspect->from, core->now);
     br_carry_suspicion(engine, slot);
     if (!was_suspect)
@@ -637,14 +636,28 @@ static void learn_cause(struct bruit_engine *engine, uint32_t slot, const struct
     br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
 }
 
-/* The verdict or goodbye may be about an earlier process, or come from the other side of a partition. */
+/*
+ * A verdict of silence may come from the other side of a partition, so it only shortens our own suspicion
+ * (docs/internals/decisions/0099-verdicts-shorten-suspicions.md). That of a dead host has long been running by then.
+ */
+static int take_verdict_of_silence(struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead)
+{
+    const struct br_view *view = &engine->core.view;
+    if (view->state[slot] != BRUIT_SUSPECT || view->incarnation[slot] != dead->incarnation) {
+        int status = become_suspect(engine, slot, &(struct br_suspect){dead->incarnation, dead->node, dead->from, 0});
+        if (status != 0)
+            return status;
+    }
+    if (!br_suspicion_take_verdict(&engine->suspicion, slot, dead->cause, engine->watch.window / 4))
+        return 0;
+    return become_dead(engine, slot, dead, BRUIT_DEAD, BR_TELL_DEAD);
+}
+
+/* The verdict or goodbye may be about an earlier process. */
 static bool is_doubtful(const struct bruit_engine *engine, uint32_t slot, const struct br_dead *dead)
 {
-    if (br_process_step(&engine->core, slot, BR_HEARD_VERDICT, (struct br_life){.word = dead->life}) ==
-        BR_PROCESS_DOUBT)
-        return true;
-    return br_cause_kind(dead->cause) == BRUIT_CAUSE_UNREACHABLE &&
-           br_watch_vouches_for(&engine->watch, slot);
+    return br_process_step(&engine->core, slot, BR_HEARD_VERDICT, (struct br_life){.word = dead->life}) ==
+           BR_PROCESS_DOUBT;
 }
 
 int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
@@ -658,7 +671,10 @@ int br_claim_dead(struct bruit_engine *engine, const struct br_dead *claim)
     if (!is_self(engine, slot) && is_doubtful(engine, slot, &dead))
         return br_claim_suspect(engine, &(struct br_suspect){dead.incarnation, dead.node, dead.from, 0});
     switch (verdict_of(engine, slot, state, dead.incarnation)) {
-    case BR_BECOME: return become_dead(engine, slot, &dead, state, BR_TELL_DEAD);
+    case BR_BECOME:
+        if (state == BRUIT_DEAD && br_cause_kind(dead.cause) != BRUIT_CAUSE_CRASHED && br_watch_is_on(&engine->watch))
+            return take_verdict_of_silence(engine, slot, &dead);
+        return become_dead(engine, slot, &dead, state, BR_TELL_DEAD);
     case BR_REFUTE: return refute(engine, dead.incarnation, "a dead", dead.from, dead.cause);
     case BR_CONFIRM:
     case BR_IGNORE:

@@ -66,7 +66,6 @@ static int take_indirect_ping(struct bruit_engine *engine, struct bruit_bytes bo
         return malformed(engine);
     engine->answer.round_trip = br_watch_is_on(&engine->watch) ? br_watch_round_trip(&engine->watch) : 0;
     (void)br_answer_indirect(&engine->answer, &request, engine->packet_from, engine->core.now); /* likewise */
-    br_watch_relaying(&engine->watch, request.node);
     return 0;
 }
 
@@ -318,41 +317,47 @@ static void ask_others_last_time(struct bruit_engine *engine, uint32_t slot)
  * We may have missed the refutation because our lines to others are broken. The suspect then repeats it to us. The
  * successor of an announced restart may know nobody yet, so its refutation has to travel with an ack.
  *
- * A suspect that does not watch answers by gossip, so more slowly. We wait for that only if a cut seems to have ended.
- * It is asked in any case, because a refutation that Serf has passed on does not say that its member watches.
+ * A suspect that does not watch answers by gossip, so perhaps too late. It is asked all the same, because a refutation
+ * that Serf has passed on does not say that its member watches.
  */
 static bool ask_suspect_last_time(struct bruit_engine *engine, uint32_t slot)
 {
     const struct br_core *core = &engine->core;
-    bool is_restarting = br_process_is_restarting(core, slot);
-    bool is_after_cut = !br_watch_takes_part(&engine->watch, slot) && br_watch_doubts_suspicion(&engine->watch, slot) &&
-                        !br_watch_is_outnumbered(&engine->watch);
-    bruit_time delay = is_after_cut ? engine->watch.window / 2 : br_watch_answer_time(&engine->watch);
+    bruit_time delay = br_watch_answer_time(&engine->watch);
     if (!br_watch_is_on(&engine->watch) ||
         !br_suspicion_adjourn(&engine->suspicion, slot, br_time_add(core->now, delay)))
         return false;
-    struct bruit_addr addr = br_core_addr(core, slot);
-    if (is_restarting)
+    if (br_process_is_restarting(core, slot)) {
         br_watch_ping(&engine->watch, slot); /* output.c adds the accusation */
-    else
-        br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
-    if (!is_restarting && !is_after_cut)
-        ask_others_last_time(engine, slot);
+        return true;
+    }
+    struct bruit_addr addr = br_core_addr(core, slot);
+    br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);
+    ask_others_last_time(engine, slot);
     return true;
 }
 
 /*
- * Declares suspects dead that have not refuted in time (section 6.4). In bad local health we may have missed the
- * refutation, so the verdict is quiet. With watching it is also quiet if nobody has confirmed the suspicion: our
- * gossip of it may have been lost in a short cut. The same holds if only a minority may have confirmed it.
+ * In bad local health we may have missed the refutation. With watching, our gossip of a suspicion that nobody has
+ * confirmed may have been lost in a short partition. And Serf and older releases would believe a minority's verdict.
  */
+static bool is_verdict_quiet(const struct bruit_engine *engine, const struct br_suspicion_entry *ended)
+{
+    bool is_watching = br_watch_is_on(&engine->watch);
+    if (is_watching && br_watch_is_minority(&engine->watch))
+        return true;
+    return !ended->has_verdict && (engine->awareness.score > 0 || (is_watching && ended->confirmations == 0));
+}
+
+/* Declares suspects dead that have not refuted in time (section 6.4). */
 static void tick_suspicion(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
     uint32_t slot;
     uint32_t confirmations;
     while ((slot = br_suspicion_first_due(&engine->suspicion, core->now)) != 0) {
-        if (is_suspicion_extended(engine, slot) || ask_suspect_last_time(engine, slot) ||
+        const struct br_suspicion_entry due = engine->suspicion.entries[core->view.suspicion[slot]];
+        if ((!due.has_verdict && is_suspicion_extended(engine, slot)) || ask_suspect_last_time(engine, slot) ||
             !br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations))
             continue;
         if (br_watch_is_absent(&engine->watch, slot)) { /* the absent fail together */
@@ -361,9 +366,8 @@ static void tick_suspicion(struct bruit_engine *engine)
         }
         BR_TRACE(&core->tracer, suspicion_expired, .node = br_core_name(core, slot),
                  .confirmations = confirmations);
-        bool is_quiet = engine->awareness.score > 0 || (confirmations == 0 && br_watch_is_on(&engine->watch)) ||
-                        br_watch_doubts_suspicion(&engine->watch, slot);
-        if (br_claim_verdict(engine, slot, 0, is_quiet ? BR_TELL_SUSPECT : BR_TELL_DEAD) == 0)
+        enum br_telling telling = is_verdict_quiet(engine, &due) ? BR_TELL_SUSPECT : BR_TELL_DEAD;
+        if (br_claim_verdict(engine, slot, due.cause, telling) == 0)
             continue;
         /* No memory to tell others: the suspicion starts again, in the entry that has just become free. */
         br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);

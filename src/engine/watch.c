@@ -22,13 +22,12 @@ static void tell_absence(struct bruit_engine *engine)
     }
 }
 
-static void fail_unreached(struct bruit_engine *engine, bool is_only_restarts)
+static void fail_unreached(struct bruit_engine *engine)
 {
     const struct br_view *view = &engine->core.view;
     for (uint32_t slot = 1; slot < view->used; slot++) {
         if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||
-            !br_watch_is_absent(&engine->watch, slot) || br_watch_has_answered_call(&engine->watch, slot) ||
-            (is_only_restarts && !br_process_is_restarting(&engine->core, slot)))
+            !br_watch_is_absent(&engine->watch, slot) || br_watch_has_answered_call(&engine->watch, slot))
             continue;
         bool is_stalled = br_cause_kind(view->cause[slot]) == BRUIT_CAUSE_STALLED;
         uint8_t cause =
@@ -77,10 +76,9 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
         break;
     case BR_WATCH_ABSENCE: tell_absence(engine); break;
     case BR_WATCH_FAIL_ABSENT:
-        fail_unreached(engine, false);
+        fail_unreached(engine);
         tell_absence(engine); /* those that have just answered are absent no more */
         break;
-    case BR_WATCH_FAIL_RESTARTS: fail_unreached(engine, true); break;
     }
 }
 

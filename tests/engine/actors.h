@@ -295,6 +295,13 @@ static inline void tell_verdict(const struct actor *about, enum bruit_cause caus
     play(0);
 }
 
+/* Returns in the moment in which n0 has taken the verdict. */
+static inline void fail_by_verdict(const struct actor *about, enum bruit_cause cause)
+{
+    tell_verdict(about, cause);
+    assert_true(time_until(about, BRUIT_DEAD, WINDOW) != BRUIT_NEVER);
+}
+
 /* The subject and so many further members fall silent. */
 static inline void cut_off(unsigned more)
 {

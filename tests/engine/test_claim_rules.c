@@ -36,6 +36,13 @@ static void accuse(enum br_message_type type, uint32_t incarnation, const char *
     say();
 }
 
+/* A member that watches checks a verdict of silence against its own suspicion, and asks a last time. */
+static void await_verdict(void)
+{
+    pass(engine->watch.window / 4 + engine->watch.step);
+    assert_int_equal(engine->core.view.state[bruit_member_find(engine, bruit_text("m1"))], BRUIT_DEAD);
+}
+
 static void ping_as(unsigned number, unsigned at, uint32_t life, uint8_t capabilities)
 {
     peer->from = address_of(at);
@@ -331,6 +338,7 @@ static void test_a_stall_is_noted_from_any_accuser_and_forgotten_at_the_refutati
     accuse(BR_SUSPECT, 2, "m3", BRUIT_CAUSE_STALLED, 0);
     assert_int_equal(cause_of(1), BRUIT_CAUSE_STALLED);
     accuse(BR_DEAD, 2, "m3", BRUIT_CAUSE_RESTARTED, 0); /* which is never sent */
+    await_verdict();
     assert_true(cause_of(1) == BRUIT_CAUSE_STALLED &&
                 world_traced(w, 0, "connections open, but no ack comes") == 1);
 }
@@ -342,6 +350,7 @@ static void test_the_cause_of_a_verdict_may_come_after_the_copy_that_serf_has_pa
     begin();
     announce_as(1, 2, LIFE(1), 0);
     accuse(BR_DEAD, 2, "m2", 0, 0);
+    await_verdict();
     accuse(BR_DEAD, 1, "m2", CRASHED, LIFE(1));
     assert_true(cause_of(1) == 0 && !(told().changes & BRUIT_CHANGE_EVIDENCE));
     accuse(BR_DEAD, 2, "m2", CRASHED, LIFE(1));
@@ -496,6 +505,7 @@ static void test_the_announcement_of_a_restart_outweighs_a_verdict_only_from_the
     begin();
     announce(1, LIFE(7) | BR_TRAIT_RESTARTING);
     accuse(BR_DEAD, 1, "p", 0, 0);
+    await_verdict();
     announce_as(1, 2, LIFE(7) | BR_TRAIT_RESTARTING, 0);
     assert_int_equal(state_of(1), BRUIT_DEAD);
     peer->from = address_of(1);

@@ -79,6 +79,7 @@ static void test_a_failed_member_shows_its_cause_and_a_watched_one_its_life(void
     announce(2, LIFE(6));
     peer_dead(peer, "m1", 1, "p");
     say();
+    pass(engine->watch.window / 4 + engine->watch.step);
     assert_int_equal(br_claim_verdict(engine, slot_of(2), BRUIT_CAUSE_STALLED, BR_TELL_NOTHING), 0);
     assert_int_equal(bruit_member_get(engine, slot_of(1), &member), 0);
     assert_true(member.cause == BRUIT_CAUSE_SILENT && member.life == 5);

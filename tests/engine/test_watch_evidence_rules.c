@@ -116,20 +116,6 @@ static void test_a_majority_that_rests_on_refusals_is_counted_again_when_a_witne
 
 /* ---- the roll call ---- */
 
-static void test_we_still_vouch_for_a_member_that_has_not_answered_the_recount_yet(void **state)
-{
-    (void)state;
-    begin(MEMBERS);
-    cut_off(3);
-    while (engine->watch.roll.stage != BR_ROLL_CALL_ALL)
-        play(10 * MS);
-    asker->acks = false;
-    for (int steps = 0; !engine->watch.roll.is_recount; steps++, play(10 * MS))
-        assert_true(steps < 100);
-    assert_true(br_watch_vouches_for(&engine->watch, slot_of(asker)));
-    assert_false(br_watch_vouches_for(&engine->watch, slot_of(subject)));
-}
-
 /* The queue of acts loses its memory before the shortage, so that each act fails. */
 static void test_a_minority_finds_the_absent_and_fails_them_whenever_memory_is_short(void **state)
 {
@@ -188,7 +174,6 @@ int main(void)
         TEST(test_a_verdict_goes_into_the_lists_only_if_its_accuser_can_be_named_there),
         TEST(test_only_flag_1_of_a_report_tells_of_a_firewall),
         TEST(test_a_majority_that_rests_on_refusals_is_counted_again_when_a_witness_sees_a_firewall),
-        TEST(test_we_still_vouch_for_a_member_that_has_not_answered_the_recount_yet),
         TEST(test_a_minority_finds_the_absent_and_fails_them_whenever_memory_is_short),
         TEST(test_an_absent_member_is_stalled_only_as_long_as_the_cut_lasts),
     };

@@ -67,8 +67,10 @@ static void test_a_witness_answers_with_the_announcement_that_the_asker_has_miss
     ask(false);
     assert_int_equal(asker->alives, 1);
     peer_dead(peer, subject->name, 2, "somebody");
+    assert_true(time_until(subject, BRUIT_DEAD, WINDOW) != BRUIT_NEVER);
+    asker->alives = 0;
     ask(false);
-    assert_int_equal(asker->alives, 1);
+    assert_int_equal(asker->alives, 0);
 }
 
 static void test_an_announcement_ends_the_examination_although_its_suspicion_came_first(void **state)

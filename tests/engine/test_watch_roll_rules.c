@@ -228,21 +228,18 @@ static void test_the_absent_that_stay_silent_fail_a_window_after_our_own_stall(v
     assert_int_equal(count_members(BRUIT_DEAD, 0), 4);
 }
 
-static void test_during_a_call_and_a_cut_we_vouch_for_the_present_and_probes_wait_for_the_call(void **state)
+static void test_probes_wait_for_a_call_and_a_known_cut_needs_no_other(void **state)
 {
     (void)state;
 
     w->config.probe_interval = RARELY;
     begin(MEMBERS);
     const struct br_watch *watch = &engine->watch;
-    assert_false(br_watch_vouches_for(watch, slot_of(asker)) ||
-                 br_watch_awaits_roll_call(watch, slot_of(asker)));
+    assert_false(br_watch_awaits_roll_call(watch, slot_of(asker)));
     silence_most(0, HANGS);
     provoke_call(HANGS, BRUIT_ETIMEOUT);
     assert_true(br_watch_awaits_roll_call(watch, slot_of(subject)));
-    for (int turn = 0; turn < 2; turn++, play(WINDOW + STEP))
-        assert_true(br_watch_vouches_for(watch, slot_of(asker)) &&
-                    !br_watch_vouches_for(watch, slot_of(subject)));
+    play(2 * (WINDOW + STEP));
     say(asker, (struct br_note){.kind = BR_NOTE_CALL, .flag = 1});
     play(STEP);
     assert_false(br_watch_awaits_roll_call(watch, slot_of(subject)));
@@ -273,22 +270,6 @@ static void test_refutations_alone_end_a_cut(void **state)
     assert_int_equal(count_members(BRUIT_DEAD, 0), 0);
 }
 
-/* n0 is in one of two halves. A refutation from the other one was on its way when the cut began. */
-static void test_a_late_refutation_makes_no_majority(void **state)
-{
-    (void)state;
-    struct actor *lost = actors;
-    w->config.probe_interval = RARELY;
-    begin(7);
-    silence_most(2, HANGS);
-    provoke_call(HANGS, BRUIT_ETIMEOUT);
-    while (lost->acks || lost == subject)
-        lost++;
-    announce(lost, 5, LIFE);
-    play(WINDOW);
-    assert_int_equal(count_members(BRUIT_ALIVE, BRUIT_EVIDENCE_ABSENT), 4);
-}
-
 /* Of eight members two have failed `age` ago, and two more fall silent. The other four are a majority only of six. */
 static bool is_cut_off_after_failures(bruit_time age)
 {
@@ -300,7 +281,7 @@ static bool is_cut_off_after_failures(bruit_time age)
         if (!is_watched(a) && a != asker)
             failed[count++] = a;
     while (count-- > 0) {
-        tell_verdict(failed[count], BRUIT_CAUSE_UNREACHABLE);
+        fail_by_verdict(failed[count], BRUIT_CAUSE_UNREACHABLE);
         silence(failed[count], HANGS);
     }
     play(age);
@@ -546,9 +527,8 @@ int main(void)
         TEST(test_our_own_stall_does_not_count_as_the_time_of_a_call),
         TEST(test_the_absent_that_answer_after_our_own_stall_do_not_fail),
         TEST(test_the_absent_that_stay_silent_fail_a_window_after_our_own_stall),
-        TEST(test_during_a_call_and_a_cut_we_vouch_for_the_present_and_probes_wait_for_the_call),
+        TEST(test_probes_wait_for_a_call_and_a_known_cut_needs_no_other),
         TEST(test_refutations_alone_end_a_cut),
-        TEST(test_a_late_refutation_makes_no_majority),
         TEST(test_members_that_have_failed_within_three_windows_count_in_a_call),
         TEST(test_members_that_have_failed_three_windows_ago_do_not_count_in_a_call),
         TEST(test_a_member_that_changes_during_a_call_is_told_of_the_minority),

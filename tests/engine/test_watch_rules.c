@@ -110,6 +110,7 @@ static void test_a_witness_speaks_from_its_view_of_members_that_it_does_not_exam
     ask(false);
     EXPECT_REPORT(BR_FOUND_NOTHING_YET);
     peer_dead(peer, subject->name, 2, "somebody");
+    play(WINDOW / 4 + STEP);
     ask(false);
     EXPECT_REPORT(BR_FOUND_SILENT);
     struct actor *victim = actors;
@@ -405,7 +406,7 @@ static void test_a_majority_judges_all_of_the_absent_together(void **state)
     assert_int_equal(count_members(BRUIT_DEAD, 0), 1);
     play(STEP + 10 * MS);
     assert_int_equal(count_members(BRUIT_DEAD, BRUIT_EVIDENCE_WITNESSED), 4);
-    assert_true(asker->pings == 2 && asker->notes[BR_NOTE_CALL].flag == 0);
+    assert_true(asker->pings == 1 && asker->notes[BR_NOTE_CALL].flag == 0);
 }
 
 static void test_a_minority_accuses_nobody_and_tells_the_present(void **state)
@@ -442,27 +443,15 @@ static void test_exactly_half_fail_the_other_half_at_once_and_tell_nobody(void *
 }
 
 /* The asker has announced a restart and is gone, and the line to the subject is down. Returns when the asker fails. */
-static void lose_both_during_a_restart(void)
+static void test_a_name_is_free_at_once_when_its_holder_fails_after_announcing_a_restart(void **state)
 {
+    (void)state;
     begin(2);
     announce(asker, 2, (LIFE ^ BR_TRAIT_WATCH) | BR_TRAIT_RESTARTING);
     play(0);
     silence(asker, HANGS);
     lose_subject(HANGS, BRUIT_ETIMEOUT);
     assert_true(time_until(asker, BRUIT_DEAD, 2 * WINDOW) != BRUIT_NEVER);
-}
-
-static void test_the_absent_fail_a_window_after_one_of_them_that_restarts(void **state)
-{
-    (void)state;
-    lose_both_during_a_restart();
-    assert_int_equal(time_until(subject, BRUIT_DEAD, 2 * WINDOW), WINDOW);
-}
-
-static void test_a_name_is_free_at_once_when_its_holder_fails_after_announcing_a_restart(void **state)
-{
-    (void)state;
-    lose_both_during_a_restart();
     asker->addr.ip[3] = 9;
     announce(asker, 1, LIFE + (1u << 8));
     play(0);
@@ -499,7 +488,7 @@ static void test_the_call_of_a_minority_is_followed_without_accusations(void **s
     silence(subject, HANGS);
     say(asker, (struct br_note){.kind = BR_NOTE_CALL, .flag = 1});
     play(2 * WINDOW);
-    assert_true(asker->pings == 2 && asker->dials == 0 && subject->pings == 5 && subject->dials == 1);
+    assert_true(asker->pings == 1 && asker->dials == 0 && subject->pings == 4 && subject->dials == 1);
     assert_int_equal(notes_of(BR_NOTE_CALL, NULL) + notes_of(BR_NOTE_ASK, NULL), 0);
 }
 
@@ -510,7 +499,7 @@ static void test_a_verdict_is_repeated_until_its_receipt_or_its_end(void **state
     unsigned targets;
     (void)state;
     begin(MEMBERS);
-    tell_verdict(asker, BRUIT_CAUSE_UNREACHABLE);
+    fail_by_verdict(asker, BRUIT_CAUSE_UNREACHABLE);
     asker->acks = false;
     assert_true(subject->counts[BR_NOTE_RECEIPT] == 1 && subject->notes[BR_NOTE_RECEIPT].number == 5);
     assert_true(subject->verdicts == 1 && notes_of(BR_NOTE_VERDICTS, &targets) == 3 && targets == 3);
@@ -544,7 +533,7 @@ static void expect_pings_and_one_sync_for_an_ack(enum bruit_cause cause)
 {
     begin(3);
     asker->acks = false;
-    tell_verdict(asker, cause);
+    fail_by_verdict(asker, cause);
     play(10 * S);
     assert_true(asker->pings > 0 && asker->dials == 0 && subject->pings == 0);
     for (unsigned i = 1; i <= 2; i++) {
@@ -631,7 +620,6 @@ int main(void)
         TEST(test_a_majority_judges_all_of_the_absent_together),
         TEST(test_a_minority_accuses_nobody_and_tells_the_present),
         TEST(test_exactly_half_fail_the_other_half_at_once_and_tell_nobody),
-        TEST(test_the_absent_fail_a_window_after_one_of_them_that_restarts),
         TEST(test_a_name_is_free_at_once_when_its_holder_fails_after_announcing_a_restart),
         TEST(test_whoever_hears_a_call_defers_for_one_and_a_half_windows),
         TEST(test_nobody_defers_to_the_call_of_the_subject),

@@ -54,6 +54,62 @@ static void test_icmp_that_comes_last_gives_the_verdict_at_once(void **state)
     assert_int_equal(member(subject).state, BRUIT_DEAD);
 }
 
+/* ---- another's verdict of silence ---- */
+
+static void tell_suspicion(const struct actor *about, uint32_t incarnation, const char *accuser)
+{
+    uint8_t bytes[64];
+    struct br_writer out;
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_suspect_encode(&out, &(struct br_suspect){incarnation, bruit_text(about->name), bruit_text(accuser), 0});
+    peer_raw(peer, br_writer_bytes(&out));
+    play(0);
+}
+
+/* Neither the copy that Serf has passed on nor further accusers change the time or the cause. */
+static void test_a_verdict_of_silence_fails_a_member_after_a_quarter_window_and_a_last_question(void **state)
+{
+    uint8_t bytes[64];
+    struct br_writer out;
+    (void)state;
+    begin(MEMBERS);
+    tell_verdict(asker, BRUIT_CAUSE_UNREACHABLE);
+    assert_int_equal(member(asker).state, BRUIT_SUSPECT);
+    tell_suspicion(asker, 1, "another");
+    br_writer_init(&out, bytes, sizeof bytes);
+    br_dead_encode(&out, &(struct br_dead){.incarnation = 1, .node = bruit_text(asker->name), .from = bruit_text("x")});
+    peer_raw(peer, br_writer_bytes(&out));
+    assert_int_equal(time_until(asker, BRUIT_DEAD, WINDOW), WINDOW / 4 + STEP);
+    assert_int_equal(member(asker).cause, BRUIT_CAUSE_UNREACHABLE);
+    assert_int_equal(subject->verdicts, 1);
+}
+
+static void test_a_verdict_of_silence_is_taken_at_once_after_a_quarter_window_of_suspicion(void **state)
+{
+    (void)state;
+    begin(MEMBERS);
+    tell_suspicion(asker, 1, "accuser");
+    play(WINDOW / 4 - 10 * MS);
+    tell_verdict(asker, BRUIT_CAUSE_UNREACHABLE);
+    assert_int_equal(member(asker).state, BRUIT_SUSPECT);
+    play(10 * MS);
+    tell_verdict(asker, BRUIT_CAUSE_UNREACHABLE);
+    assert_int_equal(member(asker).state, BRUIT_DEAD);
+}
+
+static void test_a_verdict_of_silence_that_is_refuted_in_time_fails_nobody(void **state)
+{
+    (void)state;
+    w->config.probe_interval = RARELY;
+    begin(MEMBERS);
+    tell_verdict(asker, BRUIT_CAUSE_UNREACHABLE);
+    assert_int_equal(time_until(asker, BRUIT_DEAD, WINDOW / 4 + STEP / 2), BRUIT_NEVER);
+    announce(asker, 2, LIFE);
+    tell_suspicion(asker, 2, "accuser");
+    assert_int_equal(time_until(asker, BRUIT_DEAD, 2 * WINDOW), BRUIT_NEVER);
+    assert_int_equal(notes_of(BR_NOTE_VERDICTS, NULL), 0);
+}
+
 /* ---- verdicts ---- */
 
 static void confirm_verdicts(struct actor *a)
@@ -149,6 +205,9 @@ int main(void)
         TEST(test_three_members_a_step_relay_the_ping_of_an_examination),
         TEST(test_a_closed_link_asks_for_icmp_at_once_and_at_the_next_two_steps),
         TEST(test_icmp_that_comes_last_gives_the_verdict_at_once),
+        TEST(test_a_verdict_of_silence_fails_a_member_after_a_quarter_window_and_a_last_question),
+        TEST(test_a_verdict_of_silence_is_taken_at_once_after_a_quarter_window_of_suspicion),
+        TEST(test_a_verdict_of_silence_that_is_refuted_in_time_fails_nobody),
         TEST(test_a_target_gets_each_new_verdict_at_once_and_none_that_it_has_confirmed),
         TEST(test_the_numbers_of_verdicts_have_32_bits_and_wrap),
         TEST(test_a_random_target_that_does_not_answer_twice_is_replaced),

@@ -153,7 +153,8 @@ static bool add_accuser(struct br_suspicion *s, uint32_t index, struct bruit_byt
 static void shorten_suspicion(struct br_suspicion *s, uint32_t index, bruit_time now)
 {
     const struct br_suspicion_entry *entry = &s->entries[index];
-    if (entry->is_adjourned || entry->k == 0) /* the answers to the last question are on their way, or it is shortest */
+    /* The answers to the last question are on their way, or the suspicion is as short as it gets. */
+    if (entry->is_adjourned || entry->has_verdict || entry->k == 0)
         return;
     int64_t left = br_num_remaining_suspicion(entry->confirmations, entry->k,
                                               br_time_since(entry->start, now), entry->min, entry->max);
@@ -181,6 +182,19 @@ void br_suspicion_hasten(struct br_suspicion *s, uint32_t slot, bruit_time now)
     struct br_suspicion_entry *entry = &s->entries[index];
     entry->max = br_time_min(entry->max, br_time_add(br_time_since(entry->start, now), entry->min));
     shorten_suspicion(s, index, now);
+}
+
+bool br_suspicion_take_verdict(struct br_suspicion *s, uint32_t slot, uint8_t cause, bruit_time least)
+{
+    uint32_t index = s->core->view.suspicion[slot];
+    BR_ASSERT(index != 0);
+    struct br_suspicion_entry *entry = &s->entries[index];
+    entry->has_verdict = true;
+    if (cause != 0) /* Serf drops the cause from the copies that it passes on */
+        entry->cause = cause;
+    if (!entry->is_adjourned)
+        br_heap_set(&s->deadlines, index, br_time_max(s->core->now, br_time_add(entry->start, least)));
+    return br_time_since(entry->start, s->core->now) >= least;
 }
 
 /* Takes an entry, which is no longer among the deadlines, out of use. The slot may be another's by now. */

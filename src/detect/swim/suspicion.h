@@ -23,6 +23,8 @@ struct br_suspicion_entry {
     uint32_t confirmations;
     uint32_t next_free;
     bool is_adjourned;
+    bool has_verdict; /* another member has declared the suspect failed */
+    uint8_t cause;    /* of that verdict, or 0 */
 };
 
 struct br_suspicion {
@@ -59,6 +61,12 @@ bool br_suspicion_confirm(struct br_suspicion *s, uint32_t slot, struct bruit_by
 
 /* Lets the suspicion of `slot`, if there is one, end within the shortest timeout from `now`, confirmed or not. */
 void br_suspicion_hasten(struct br_suspicion *s, uint32_t slot, bruit_time now);
+
+/*
+ * Another member has declared the suspect failed, for `cause`. True if our suspicion has lasted `least`, so that the
+ * caller shall take the verdict. Otherwise the suspicion now ends when it has lasted that long.
+ */
+bool br_suspicion_take_verdict(struct br_suspicion *s, uint32_t slot, uint8_t cause, bruit_time least);
 
 /* Forgets the suspicion of `slot`, if there is one. Call it before the slot is released. */
 void br_suspicion_cancel(struct br_suspicion *s, uint32_t slot);

@@ -134,25 +134,12 @@ static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
     return is_confirmed || is_without_witnesses(w, exam) || have_witnesses_tried(w, exam);
 }
 
-/* Witnesses are drawn among the members that watch, so they do not show a cut that takes mostly others. */
-static bool is_unwatched_member_suspect(const struct br_watch *w)
-{
-    const struct br_view *view = &w->core->view;
-    for (uint32_t place = 0; place < view->count && view->state_count[BRUIT_SUSPECT] > 0; place++) {
-        uint32_t slot = view->order[place];
-        if (view->state[slot] == BRUIT_SUSPECT && !br_watch_takes_part(w, slot) &&
-            !br_process_is_restarting(w->core, slot))
-            return true;
-    }
-    return false;
-}
-
 /* If all of five random members answer, we are hardly in a minority. They must still answer: a cut may have begun. */
 static bool have_all_reported(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
 {
     uint32_t others = br_view_live_count(&w->core->view) - 2;
     unsigned count = count_recent(exam, since, BR_FOUND_NOTHING_YET, 0);
-    return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES) && !is_unwatched_member_suspect(w);
+    return count > 0 && count >= (others < BR_WITNESSES ? others : BR_WITNESSES);
 }
 
 /* The caller will not judge itself. */
@@ -161,21 +148,13 @@ static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *ex
     return br_roll_call_is_deferred(w) && w->roll.caller != exam->slot;
 }
 
-/* The majority of the roll call stands if it was counted at or after `since`, or if our witnesses can speak for it. */
-static bool is_roll_call_recent(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
-{
-    return w->roll.counted_at >= since ||
-           (count_recent(exam, since, BR_FOUND_NOTHING_YET, 0) == exam->witness_count && !br_roll_call_is_shaky(w));
-}
-
 static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
 {
     if (br_roll_call_is_cut_off(w))
         return false;
     /* The majority may come from a partition that heals just now, so the subject gets another step to answer. */
     if (w->roll.stage == BR_ROLL_CALL_MAJORITY)
-        return exam->roll == w->roll.number && br_time_since(exam->asked_at, w->core->now) >= w->step &&
-               is_roll_call_recent(w, exam, since);
+        return exam->roll == w->roll.number && br_time_since(exam->asked_at, w->core->now) >= w->step;
     return w->roll.stage == BR_ROLL_CALL_IDLE && !is_left_to_caller(w, exam) && have_all_reported(w, exam, since);
 }
 
@@ -221,7 +200,7 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
         return;
     bool is_alone = is_without_witnesses(w, exam) ||
                     (is_crash && br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) == 0);
-    bool is_belief = !is_crash && br_minority_lasts(w); /* our witnesses are on our side of the cut */
+    bool is_belief = !is_crash && br_watch_is_minority(w); /* our witnesses are on our side of the cut */
     uint32_t evidence = exam->evidence | (is_alone || is_belief ? 0 : BRUIT_EVIDENCE_WITNESSED);
     if (!is_crash && !do_most_find_refusal(w, exam))
         evidence &= ~(uint32_t)BRUIT_EVIDENCE_REFUSED;
@@ -233,15 +212,7 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
 void br_exam_review_majority(struct br_watch *w, const struct br_exam *exam)
 {
     BR_ASSERT(exam->is_ours);
-    bruit_time now = w->core->now;
-    if (br_time_since(exam->asked_at, now) < w->window / 4 || exam->is_open)
-        return;
-    /* Witnesses from the majority have fallen silent. A call that begins now ends just after the window. */
-    if (w->roll.stage == BR_ROLL_CALL_MAJORITY && br_time_add(now, 3 * w->step) >= br_exam_window_end(w, exam) &&
-        !is_roll_call_recent(w, exam, br_exam_reports_due(w)))
-        br_roll_call_stop(w);
-    if (!have_all_reported(w, exam, br_exam_reports_due(w)))
+    if (br_time_since(exam->asked_at, w->core->now) >= w->window / 4 && !exam->is_open &&
+        !have_all_reported(w, exam, br_exam_reports_due(w)))
         br_roll_call_doubt(w, exam->slot, exam->started);
-    if (2 * count_recent(exam, br_exam_reports_due(w), BR_FOUND_NOTHING_YET, 0) < exam->witness_count)
-        br_minority_stand_in(w);
 }

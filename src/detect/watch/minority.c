@@ -1,13 +1,12 @@
 /*
- * What a member does without a majority: when it fails the absent, when it calls the roll again, and which of its
- * suspicions it doubts. roll_call.c finds out who is absent.
+ * What a member does without a majority: when it fails the absent, and when it calls the roll again.
+ * roll_call.c finds out who is absent.
  *
  * Timer: `roll.fail_at`, from the call that has found no majority until the absent fail.
  */
 #include "base/check.h"
 #include "base/num.h"
 #include "detect/watch/parts.h"
-#include "member/process.h"
 #include "member/reach.h"
 
 /* ---- failing the absent ---- */
@@ -28,47 +27,17 @@ bruit_time br_minority_absence_time(const struct br_watch *w, uint32_t present, 
     return br_time_min(br_time_add(shortest, probing), br_time_mul(shortest, config->suspicion_max_mult));
 }
 
-static bool is_restart_absent(const struct br_watch *w)
-{
-    const struct br_view *view = &w->core->view;
-    for (uint32_t place = 0; place < view->count; place++) {
-        uint32_t slot = view->order[place];
-        if (br_view_is_live(view, slot) && br_watch_is_absent(w, slot) && br_process_is_restarting(w->core, slot))
-            return true;
-    }
-    return false;
-}
-
-/*
- * The successor of a member that restarts may wait for the name at another address, and may reach the others. So that
- * member fails first, and the others a window later.
- */
 void br_minority_fail_absent(struct br_watch *w)
 {
     BR_ASSERT(w->roll.fail_at <= w->core->now);
-    bool is_first = is_restart_absent(w);
     w->roll.fail_at = BRUIT_NEVER;
     w->roll.has_lost = true;
-    if (!br_watch_act(w, (struct br_watch_act){.kind = is_first ? BR_WATCH_FAIL_RESTARTS : BR_WATCH_FAIL_ABSENT}))
+    if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_FAIL_ABSENT}))
         br_watch_set_timer(w, &w->roll.fail_at, w->step);
-    else if (is_first)
-        br_watch_set_timer(w, &w->roll.fail_at, w->window);
     br_watch_recall(w);
 }
 
 /* ---- calling again ---- */
-
-/*
- * The caller that we defer to may end or be slow before it tells us of a minority. Few members of a majority miss most
- * of their witnesses, so their calls cost little.
- */
-void br_minority_stand_in(struct br_watch *w)
-{
-    if (w->roll.stage != BR_ROLL_CALL_IDLE || !br_roll_call_is_deferred(w) || br_roll_call_is_cut_off(w))
-        return;
-    br_roll_call_begin(w, true);
-    w->roll.stands_in = true;
-}
 
 bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot)
 {
@@ -82,7 +51,7 @@ bool br_minority_is_settled(const struct br_watch *w, uint32_t slot)
     return w->keeper != NULL && w->keeper->is_settled(w->keeper_state, slot);
 }
 
-bool br_minority_lasts(const struct br_watch *w)
+bool br_watch_is_minority(const struct br_watch *w)
 {
     return w->keeper != NULL && w->keeper->is_minority(w->keeper_state);
 }
@@ -131,25 +100,4 @@ void br_watch_delay(struct br_watch *w, bruit_time gap)
     bruit_time earliest = br_time_add(w->core->now, br_time_min(gap, w->window));
     w->roll.fail_at = br_time_max(br_time_add(w->roll.fail_at, gap), earliest);
     br_roll_call_begin(w, true);
-}
-
-/* ---- suspicions without a roll call ---- */
-
-bool br_watch_is_outnumbered(const struct br_watch *w)
-{
-    const struct br_view *view = &w->core->view;
-    return !br_is_majority(view->state_count[BRUIT_ALIVE], view->count - view->state_count[BRUIT_LEFT]);
-}
-
-void br_watch_suspected(struct br_watch *w)
-{
-    if (br_watch_is_outnumbered(w))
-        w->outnumbered_at = w->core->now;
-}
-
-bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot)
-{
-    BR_ASSERT(slot != w->core->self);
-    return br_watch_is_on(w) && !br_process_is_restarting(w->core, slot) &&
-           (w->outnumbered_at >= w->core->view.since[slot] || br_minority_lasts(w));
 }

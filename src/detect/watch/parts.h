@@ -135,8 +135,6 @@ bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot);
 bool br_roll_call_has_direct_answer(const struct br_watch *w, uint32_t slot);
 /* Only through a relay, or by stream. Such a member counts, and cannot be a witness. */
 bool br_roll_call_has_indirect_answer(const struct br_watch *w, uint32_t slot);
-/* Does the majority need those, or members that are suspects by now? */
-bool br_roll_call_is_shaky(const struct br_watch *w);
 /* Has a member answered the call only by stream? We may then be deaf to datagrams, which all witnesses use. */
 bool br_roll_call_has_stream_answer(const struct br_watch *w);
 void br_roll_call_stop(struct br_watch *w);
@@ -169,14 +167,10 @@ bool br_closes_show_crash(const struct br_watch *w);
 /* How long after a call without a majority the absent fail. */
 bruit_time br_minority_absence_time(const struct br_watch *w, uint32_t present, uint32_t total);
 void br_minority_fail_absent(struct br_watch *w);
-/* Most of our witnesses are missing: calls as a follower, and tells the present of a minority if nobody does. */
-void br_minority_stand_in(struct br_watch *w);
 /* A force-leave takes a member that does not answer out of the count, as in the status module. */
 bool br_minority_is_dismissed(const struct br_watch *w, uint32_t slot);
 /* Has a majority answered since this member failed? */
 bool br_minority_is_settled(const struct br_watch *w, uint32_t slot);
-/* Are we still a minority, although the absent have failed, and the view alone looks whole? */
-bool br_minority_lasts(const struct br_watch *w);
 
 /* ---- restarts.c ---- */
 

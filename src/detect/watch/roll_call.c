@@ -4,8 +4,8 @@
  *     IDLE -> [SAMPLE ->] ALL -> MAJORITY -> IDLE     we examine the absent, with witnesses among the present
  *                             -> IDLE, cut off        we accuse nobody; after a while the absent fail
  *
- * The answers of a call may come from both sides of a cut that moves meanwhile. So a majority with absent members
- * must answer a second time. If it does not, the call begins anew.
+ * The answers may come from both sides of a partition that moves, so the majority may be false. That does little
+ * harm, because the others check a verdict of silence against their own suspicion (engine/claim.c).
  *
  * Only an answer makes a member present, because a proxy accepts connections across a cut. One that refuses has either
  * ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall closes none.
@@ -24,7 +24,6 @@
 
 enum mark {
     UNCALLED, /* also a member that has joined or refuted since */
-    RECALLED, /* it was present, and has not answered the recount yet */
     CALLED,
     DIALLING,
     HELD,    /* a connection has opened, and brought no answer */
@@ -78,7 +77,7 @@ static uint32_t change_marks(struct br_roll_call *roll, enum mark from, enum mar
 static bool is_silent(const struct br_watch *w, uint32_t slot)
 {
     if (mark_of(w, slot) != REFUSED && mark_of(w, slot) != HELD)
-        return mark_of(w, slot) >= RECALLED && mark_of(w, slot) <= DIALLED;
+        return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= DIALLED;
     return w->roll.stage == BR_ROLL_CALL_SAMPLE || !br_process_is_restarting(w->core, slot);
 }
 
@@ -123,16 +122,9 @@ bool br_roll_call_has_stream_answer(const struct br_watch *w)
     return w->roll.marks != NULL && memchr(w->roll.marks, ANSWERS_BY_STREAM, w->roll.mark_capacity) != NULL;
 }
 
-bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot)
-{
-    if (br_roll_call_is_cut_off(w))
-        return !br_watch_is_absent(w, slot);
-    return br_watch_has_answered_call(w, slot) && br_time_since(w->roll.started, w->core->now) < w->window;
-}
-
 bool br_watch_has_answered_call(const struct br_watch *w, uint32_t slot)
 {
-    return is_calling(w) && (mark_of(w, slot) >= BRIDGED || mark_of(w, slot) == RECALLED);
+    return is_calling(w) && mark_of(w, slot) >= BRIDGED;
 }
 
 bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot)
@@ -154,8 +146,7 @@ static void begin_passes(struct br_watch *w, enum br_roll_call_stage stage)
     BR_ASSERT(w->roll.marks != NULL);
     struct br_roll_call *roll = &w->roll;
     roll->stage = (uint8_t)stage;
-    roll->started = roll->called_at = w->core->now;
-    roll->is_recount = false;
+    roll->started = w->core->now;
     roll->passes = roll->cursor = roll->dial_cursor = 0;
     br_watch_set_timer(w, &roll->step_at, 0);
 }
@@ -178,8 +169,7 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
 {
     struct br_roll_call *roll = &w->roll;
     struct br_core *core = w->core;
-    bool stands_in = !is_follower && br_roll_call_is_deferred(w) && may_all_call(w) && !br_roll_call_is_cut_off(w);
-    is_follower |= stands_in;
+    is_follower |= br_roll_call_is_deferred(w) && may_all_call(w) && !br_roll_call_is_cut_off(w);
     if (roll->stage != BR_ROLL_CALL_IDLE || core->now < roll->rest_until ||
         (!is_follower && (br_roll_call_is_deferred(w) || br_roll_call_is_cut_off(w))))
         return;
@@ -188,7 +178,6 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
         return;
     roll->number += roll->number == UINT32_MAX ? 2 : 1;
     roll->is_follower = is_follower;
-    roll->stands_in = stands_in;
     if (is_follower || br_view_live_count(&core->view) <= SAMPLE_FROM) {
         call_all(w);
         return;
@@ -226,15 +215,13 @@ void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
     if (!br_roll_call_is_deferred(w) || core->view.state[caller] == BRUIT_ALIVE)
         roll->caller = caller;
     roll->deferred_until = br_time_add(core->now, w->window + w->window / 2);
-    roll->stands_in &= !is_minority;
     if (is_minority && !br_roll_call_is_cut_off(w))
         br_roll_call_begin(w, true);
 }
 
 static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
 {
-    bool speaks = !w->roll.is_follower || (w->roll.stands_in && is_minority);
-    if (w->roll.stage == BR_ROLL_CALL_ALL && speaks && br_watch_takes_part(w, slot))
+    if (w->roll.stage == BR_ROLL_CALL_ALL && !w->roll.is_follower && br_watch_takes_part(w, slot))
         br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
                                           .slot = slot,
                                           .token = br_note_token(BR_NOTE_CALL, is_minority)});
@@ -247,12 +234,6 @@ static bool may_be_on_our_side(const struct br_watch *w, uint32_t slot)
            (w->roll.stage == BR_ROLL_CALL_ALL && mark_of(w, slot) == UNCALLED && br_watch_takes_part(w, slot));
 }
 
-/* How many passes come before the first count. */
-static uint32_t passes_due(const struct br_roll_call *roll)
-{
-    return roll->is_recount ? 1 : PASSES_MIN;
-}
-
 /* Returns true at the end of the pass. A call that outlasts PASSES_MIN is in a minority, and tells the present. */
 static bool ping_batch(struct br_watch *w)
 {
@@ -261,9 +242,9 @@ static bool ping_batch(struct br_watch *w)
     for (unsigned sent = 0; roll->cursor < roll->mark_capacity && sent < CALL_BATCH; roll->cursor++) {
         if (is_silent(w, roll->cursor)) {
             br_watch_ping(w, roll->cursor);
-            if (roll->passes >= passes_due(roll))
+            if (roll->passes >= PASSES_MIN)
                 br_roll_relays_call(w, roll->cursor);
-            if (roll->passes < PASSES_MIN && !roll->is_recount)
+            else
                 tell_call(w, roll->cursor, false);
             sent++;
         } else if (roll->passes >= PASSES_MIN && may_be_on_our_side(w, roll->cursor)) {
@@ -373,19 +354,6 @@ static void count_roll(const struct br_watch *w, uint32_t *present, uint32_t *to
     }
 }
 
-bool br_roll_call_is_shaky(const struct br_watch *w)
-{
-    const struct br_view *view = &w->core->view;
-    uint32_t present, total;
-    count_roll(w, &present, &total);
-    for (uint32_t place = 0; place < view->count; place++) {
-        uint32_t slot = view->order[place];
-        bool is_doubtful = br_roll_call_has_indirect_answer(w, slot) || view->state[slot] == BRUIT_SUSPECT;
-        present -= is_doubtful && standing_in_call(w, slot) == BR_REACHED;
-    }
-    return !br_is_majority(present, total);
-}
-
 uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
 {
     struct br_view *view = &w->core->view;
@@ -409,8 +377,7 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
 /* How much longer the examination of some absent member would have waited. */
 static bruit_time longest_extra_wait(const struct br_watch *w)
 {
-    bruit_time rest = br_time_since(w->core->now, br_time_add(w->roll.called_at, w->window));
-    bruit_time longest = br_time_max(br_exams_longest_lead(w), rest);
+    bruit_time longest = br_exams_longest_lead(w);
     for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
         if (is_silent(w, slot) && br_watch_takes_part(w, slot))
             longest = br_time_max(longest, br_exam_window(w, slot) - w->window);
@@ -432,69 +399,15 @@ static void become_cut_off(struct br_watch *w, bruit_time fail_after)
     br_watch_recall(w);
 }
 
-static void begin_recount(struct br_watch *w)
-{
-    struct br_roll_call *roll = &w->roll;
-    BR_ASSERT(roll->stage == BR_ROLL_CALL_ALL && roll->cursor == 0);
-    change_marks(roll, PRESENT, RECALLED);
-    change_marks(roll, BRIDGED, RECALLED);
-    if (change_marks(roll, ANSWERS_BY_STREAM, CALLED) > 0) /* they need the time for another connection */
-        roll->open_until = br_time_max(roll->open_until, br_time_add(w->core->now, w->window));
-    roll->is_recount = true;
-    roll->passes = 0;
-}
-
-/* Those who have missed the recount may only pause. They get a whole window, and a connection, like the others. */
-static void review_recount(struct br_watch *w)
-{
-    struct br_roll_call *roll = &w->roll;
-    BR_ASSERT(roll->is_recount);
-    if (roll->passes < PASSES_MIN || br_time_mul(w->step, roll->passes) < w->window / 4 ||
-        w->core->now < roll->open_until)
-        return;
-    change_marks(roll, RECALLED, CALLED);
-    begin_passes(w, BR_ROLL_CALL_ALL);
-}
-
 static void become_majority(struct br_watch *w)
 {
     BR_ASSERT(is_calling(w));
     if (br_roll_call_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
-    change_marks(&w->roll, RECALLED, PRESENT);
     w->roll.fail_at = BRUIT_NEVER;
     w->roll.stage = BR_ROLL_CALL_MAJORITY;
-    w->roll.counted_at = w->core->now;
     w->roll.has_lost = false;
     w->roll.cursor = w->roll.is_follower ? w->roll.mark_capacity : 0;
-}
-
-static bool is_unheard(const struct br_watch *w, uint32_t slot)
-{
-    return br_view_is_known(&w->core->view, slot) && slot != w->core->self && mark_of(w, slot) == UNCALLED &&
-           !w->core->view.has_answered[slot] && standing_in_call(w, slot) == BR_REACHED;
-}
-
-/*
- * A member that has joined or refuted during the call counts as present. But that word may be from before the
- * cut, and others may have brought it late. So a majority that needs such members calls them. Returns true if so.
- */
-static bool call_unheard(struct br_watch *w, uint32_t present, uint32_t total)
-{
-    uint32_t unheard = 0;
-    if (w->roll.stage != BR_ROLL_CALL_ALL || !br_is_majority(present, total))
-        return false;
-    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
-        unheard += is_unheard(w, slot);
-    if (br_is_majority(present - unheard, total))
-        return false;
-    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
-        if (is_unheard(w, slot))
-            w->roll.marks[slot] = CALLED;
-    w->roll.called_at = w->core->now;
-    bruit_time wait = br_time_min(2 * br_watch_round_trip(w), w->window); /* also for an answer through a relay */
-    w->roll.open_until = br_time_max(w->roll.open_until, br_time_add(w->core->now, wait));
-    return true;
 }
 
 static bool is_call_over(const struct br_watch *w)
@@ -510,19 +423,9 @@ static void end_pass(struct br_watch *w)
     uint32_t present, total;
     explain_refusals(w);
     count_roll(w, &present, &total);
-    if (call_unheard(w, present, total))
-        return;
     bool is_sample = roll->stage == BR_ROLL_CALL_SAMPLE;
     bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : br_is_majority(present, total);
     bool is_over = is_call_over(w);
-    if (is_majority && !is_sample && !roll->is_recount && present < total) {
-        begin_recount(w);
-        return;
-    }
-    if (!is_majority && roll->is_recount) {
-        review_recount(w);
-        return;
-    }
     if (!is_sample && (is_majority || is_over))
         BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
     if (is_majority)
@@ -543,8 +446,7 @@ static void examine_absent(struct br_watch *w)
         if ((!is_silent(w, slot) && mark_of(w, slot) != ENDED) || !br_watch_takes_part(w, slot))
             continue;
         if (w->exam_count >= BR_EXAMS_MAX / 2 ||
-            !br_exam_begin(w, slot, br_time_max(roll->started, roll->called_at), 0,
-                           "it is absent from the roll call"))
+            !br_exam_begin(w, slot, roll->started, 0, "it is absent from the roll call"))
             return;
     }
     bool is_examining = false;
@@ -564,7 +466,7 @@ static void step_call(struct br_watch *w)
     roll->step_at = br_time_add(w->core->now, w->step);
     if (is_calling(w) && lateness > w->step) /* we were stalled, and could hear no answer */
         roll->started = br_time_add(roll->started, lateness);
-    else if (is_calling(w) && roll->cursor == 0 && roll->passes >= passes_due(roll))
+    else if (is_calling(w) && roll->cursor == 0 && roll->passes >= PASSES_MIN)
         end_pass(w);
     if (roll->stage == BR_ROLL_CALL_MAJORITY)
         examine_absent(w);
@@ -574,8 +476,8 @@ static void step_call(struct br_watch *w)
         roll->dial_cursor %= roll->mark_capacity;
         dial_silent(w);
     }
-    if (roll->cursor == 0 && roll->passes >= passes_due(roll))
-        br_roll_relays_begin_pass(w, roll->passes - passes_due(roll));
+    if (roll->cursor == 0 && roll->passes >= PASSES_MIN)
+        br_roll_relays_begin_pass(w, roll->passes - PASSES_MIN);
     if (ping_batch(w)) {
         roll->cursor = 0;
         roll->passes++;

@@ -43,7 +43,7 @@ void br_roll_relays_begin_pass(struct br_watch *w, uint32_t number)
         return;
     roll->relay = roll->first_relay;
     roll->first_relay = next_relay(w);
-    if (number == 0 && !roll->is_recount && roll->first_relay != 0)
+    if (number == 0 && roll->first_relay != 0)
         await_relays(w, 0);
 }
 

@@ -1,14 +1,11 @@
 /*
  * Passes verdicts on, beside gossip, until they are received.
  *
- * No suspicion stands behind a verdict from an examination, so a member that misses it would not learn it for a long
+ * An examination ends long before a suspicion would, so a member that misses its verdict would not learn it for a long
  * time. And gossip fails when half of its targets are unreachable. So each member that takes such a verdict sends it at
  * once to both successors and one random member, and repeats it at each step until they send a receipt. The verdicts of
  * a partition travel as one list. They expire after the window, so that they do not cross a partition that has healed.
  * That of a crash stays true, and waits longer: in a mass crash, all targets may be dead until the roll call has ended.
- *
- * Broken lines may part a member from both its predecessors. So if a successor sends no receipt, we ask others to
- * ping it, and whoever is asked for such a ping passes its verdicts on to that member too.
  */
 #include "base/check.h"
 #include "detect/watch/parts.h"
@@ -17,11 +14,6 @@
 /* A random target that does not answer twice may be on the other side of the partition. */
 #define RANDOM_TRIES_MAX 2
 #define RANDOM_TARGET 2
-#define RELAYED_TARGET 3
-/* From its third try on, each try of a successor asks relays too: some fifty in all, as an examination does. */
-#define DETOUR_TRIES_MIN 2
-#define DETOUR_TRIES_MAX 20
-#define DETOUR_RELAYS 3
 #define VERDICT_LIFETIME_MIN BRUIT_SECOND
 #define CRASH_LIFETIME_FACTOR 3
 
@@ -116,7 +108,6 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
     bool is_crash = br_cause_kind(core->view.cause[slot]) == BRUIT_CAUSE_CRASHED;
     bruit_time lifetime =
         br_time_mul(br_time_max(w->window, VERDICT_LIFETIME_MIN), is_crash ? CRASH_LIFETIME_FACTOR : 1);
-    log->until = br_time_max(log->until, br_time_add(core->now, lifetime));
     struct logged_verdict *verdict = br_ring_push(&log->entries);
     *verdict = (struct logged_verdict){.expires = br_time_add(core->now, lifetime),
                                        .subject = br_roster_name_of(core->roster, core->view.record[slot]),
@@ -128,17 +119,6 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
         log->targets[i].is_owed |= log->targets[i].tries == 0;
     if (log->resend_at > br_time_add(core->now, w->step))
         br_watch_set_timer(w, &log->resend_at, w->step);
-}
-
-void br_watch_relaying(struct br_watch *w, struct bruit_bytes name)
-{
-    if (!br_watch_is_on(w) || w->core->now >= w->log.until)
-        return;
-    uint32_t slot = br_view_find_text(&w->core->view, name);
-    if (!fits_target(w, slot))
-        return;
-    set_target(w, RELAYED_TARGET, slot);
-    w->log.targets[RELAYED_TARGET].is_owed = true;
 }
 
 void br_verdicts_received(struct br_watch *w, uint32_t from, uint32_t number)
@@ -201,30 +181,6 @@ void br_verdicts_write(struct br_watch *w, uint32_t place, struct br_writer *wri
     br_write_u16_at(writer, start + 4, (uint16_t)number);
 }
 
-static bool fits_detour(const void *context, uint32_t slot)
-{
-    return br_watch_takes_part(context, slot);
-}
-
-/*
- * The ping has the number of our own slot, so that its ack proves nothing. On its way back it could be overtaken by the
- * end of the successor's link, and would end the examination that has this evidence of a crash.
- */
-static void ask_for_detour(struct br_watch *w, const struct br_verdict_target *successor)
-{
-    uint32_t relays[DETOUR_RELAYS];
-    if (w->core->now >= w->log.until || !lacks_verdicts(w, successor) ||
-        successor->tries < DETOUR_TRIES_MIN || successor->tries >= DETOUR_TRIES_MAX)
-        return;
-    uint32_t count = br_pick(&w->core->view, &w->rng, DETOUR_RELAYS, fits_detour, w, relays);
-    for (uint32_t i = 0; i < count; i++)
-        if (relays[i] != successor->slot)
-            br_watch_send(w, (struct br_send){.kind = BR_SEND_INDIRECT,
-                                              .slot = relays[i],
-                                              .about = successor->slot,
-                                              .seq = w->seq + w->core->self});
-}
-
 bruit_time br_verdicts_tick(struct br_watch *w)
 {
     struct br_verdict_log *log = &w->log;
@@ -234,10 +190,7 @@ bruit_time br_verdicts_tick(struct br_watch *w)
     br_verdicts_retarget(w);
     const struct logged_verdict *oldest = br_ring_front(&log->entries);
     log->resend_at = oldest == NULL ? BRUIT_NEVER : oldest->expires;
-    ask_for_detour(w, &log->targets[0]);
-    ask_for_detour(w, &log->targets[1]);
-    /* The relayed target needs no timer here: its predecessor repeats the request for a ping. */
-    for (unsigned i = 0; i < RELAYED_TARGET; i++) {
+    for (unsigned i = 0; i < BR_VERDICT_TARGETS; i++) {
         log->targets[i].is_owed = lacks_verdicts(w, &log->targets[i]);
         if (log->targets[i].is_owed)
             log->resend_at = br_time_min(log->resend_at, br_time_add(w->core->now, w->step));

@@ -87,9 +87,7 @@ enum br_roll_call_stage { BR_ROLL_CALL_IDLE, BR_ROLL_CALL_SAMPLE, BR_ROLL_CALL_A
 struct br_roll_call {
     bruit_time started;
     bruit_time step_at;
-    bruit_time counted_at;     /* when it found a majority */
-    bruit_time called_at;      /* when we last called members for the first time; their window counts from then */
-    bruit_time open_until;     /* until then, answers to late calls and through relays are waited for */
+    bruit_time open_until;     /* until then, answers through relays are waited for */
     bruit_time deferred_until; /* another member is calling */
     bruit_time rest_until;     /* no new call before this */
     bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
@@ -107,17 +105,14 @@ struct br_roll_call {
     uint32_t first_relay; /* what that was when this round of turns began */
     uint8_t stage;        /* enum br_roll_call_stage */
     bool has_lost;        /* the absent have failed, and we have counted no majority since */
-    bool is_recount;      /* a majority has answered, and is called once more */
     bool is_follower;     /* we call only to learn whether we are cut off */
-    bool stands_in;       /* and tell the others of a minority, since no caller has told us */
 };
 
-#define BR_VERDICT_TARGETS 4 /* both successors, a random member, and one that we ping for another */
+#define BR_VERDICT_TARGETS 3 /* both successors, and a random member */
 
 struct br_verdict_log {
     struct br_ring entries; /* verdicts.c */
     bruit_time resend_at;
-    bruit_time until; /* when the last of the entries expires */
     uint32_t first; /* the number of the first entry */
     struct br_verdict_target {
         uint32_t slot;
@@ -136,8 +131,7 @@ enum br_watch_act_kind {
     BR_WATCH_MOVED,   /* `slot` is dead at the address that we know, and others reach its name elsewhere */
     BR_WATCH_SYNC,    /* `slot` can be reached again */
     BR_WATCH_ABSENCE, /* BRUIT_EVIDENCE_ABSENT has changed for some members: see br_watch_next_absence() */
-    BR_WATCH_FAIL_ABSENT,   /* the absent are dead, for us alone */
-    BR_WATCH_FAIL_RESTARTS, /* only those of them that have announced a restart */
+    BR_WATCH_FAIL_ABSENT, /* the absent are dead, for us alone */
 };
 
 struct br_watch_act {
@@ -176,7 +170,6 @@ struct br_watch {
     bruit_time recall_until;
     uint32_t recall_turn;
     bruit_time sync_after;
-    bruit_time outnumbered_at; /* when a new suspicion last left us outnumbered */
 
     struct br_exam *exams;
     uint32_t exam_count;
@@ -205,9 +198,10 @@ static inline bool br_watch_is_absent(const struct br_watch *w, uint32_t slot)
     return br_cause_evidence(w->core->view.cause[slot]) & BRUIT_EVIDENCE_ABSENT;
 }
 
+/* Do we know that we are a minority? That lasts after the absent have failed, when the view alone looks whole. */
+bool br_watch_is_minority(const struct br_watch *w);
 /* Calls the roll if we are cut off, but most of those who count are not absent any more. */
 void br_watch_review_cut(struct br_watch *w);
-
 
 /* Is this another live member that takes part in watching? */
 bool br_watch_takes_part(const struct br_watch *w, uint32_t slot);
@@ -219,26 +213,12 @@ bruit_time br_watch_window_for(const struct br_watch *w, unsigned doublings);
 void br_watch_member_changed(struct br_watch *w, uint32_t slot);
 /* A verdict from an examination, ours or another's, has failed this member. */
 void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser);
-/* Somebody who does not reach this member has asked us to ping it. */
-void br_watch_relaying(struct br_watch *w, struct bruit_bytes name);
-/* Has this member answered us so lately that "unreachable" must come from the other side of a partition? */
-bool br_watch_vouches_for(const struct br_watch *w, uint32_t slot);
 
 /* Has it answered the roll call that is under way? An absent member stays marked until that call ends. */
 bool br_watch_has_answered_call(const struct br_watch *w, uint32_t slot);
 
 /* Is a roll call under way, ours or another's, that will decide about this member? */
 bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot);
-
-/* Are at least half of the members in the view suspects, or failed? */
-bool br_watch_is_outnumbered(const struct br_watch *w);
-/* Another member has become a suspect. */
-void br_watch_suspected(struct br_watch *w);
-/*
- * May we have been in a minority while this member was a suspect? Members that hang or do not watch cause no roll call,
- * so for them only the number of suspects shows that.
- */
-bool br_watch_doubts_suspicion(const struct br_watch *w, uint32_t slot);
 
 /* Pings another member, unless the queue is full. Its ack comes to br_watch_ack(). */
 void br_watch_ping(struct br_watch *w, uint32_t slot);

@@ -66,9 +66,15 @@ static inline void say_alive(const char *names, uint32_t incarnation)
 
 static inline void say_failed(const char *names, uint32_t incarnation)
 {
-    for (; *names != 0; names++)
-        peer_dead(peer, (char[]){*names, 0}, incarnation, "accuser");
+    struct bruit_member member;
+    for (const char *name = names; *name != 0; name++)
+        peer_dead(peer, (char[]){*name, 0}, incarnation, "accuser");
     deliver();
+    /* With watching, a verdict of silence takes effect at the end of a short suspicion. */
+    for (; *names != 0 && w->config.watch != BRUIT_WATCH_OFF; names++)
+        while (bruit_member_get(engine, bruit_member_find(engine, bruit_text((char[]){*names, 0})), &member) == 0 &&
+               member.state == BRUIT_SUSPECT)
+            world_run(w, 10 * MS);
 }
 
 static inline void say_crashed(const char *name)
