@@ -130,13 +130,11 @@ static bool take_watch_ack(struct bruit_engine *engine, const struct br_ack *ack
 static void learn_path_from_ack(struct bruit_engine *engine, uint32_t slot)
 {
     struct bruit_addr addr = br_core_addr(&engine->core, slot);
-    bool is_direct = br_addr_equal(&addr, engine->packet_from);
-    if (is_direct)
-        br_path_acked(&engine->path, slot);
-    if (is_direct && !engine->probe.stalled)
+    if (!br_addr_equal(&addr, engine->packet_from))
+        return;
+    br_path_acked(&engine->path, slot);
+    if (!engine->probe.stalled)
         br_watch_probe_answered(&engine->watch, br_time_since(engine->probe.sent, engine->core.now));
-    if (!is_direct && engine->probe.is_stream_refused)
-        br_watch_firewall_bridged(&engine->watch);
 }
 
 static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
@@ -155,7 +153,6 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
     }
     learn_path_from_ack(engine, slot);
     br_watch_reached(&engine->watch, slot);
-    br_watch_sign_of_life(&engine->watch);
     if (cares_for_peers(engine))
         learn_from_sender(engine, slot, ack.capabilities, (struct br_life){ack.life, ack.more});
     br_life_reached(engine, slot);

@@ -146,8 +146,8 @@ void br_engine_watch_link_down(struct bruit_engine *engine, const struct br_link
 {
     uint32_t slot = report->slot;
     switch (report->end) {
-    case BR_LINK_END_ORDERLY: return;
-    case BR_LINK_END_BYE: br_watch_sign_of_life(&engine->watch); return;
+    case BR_LINK_END_ORDERLY:
+    case BR_LINK_END_BYE: return;
     case BR_LINK_END_RESTART:
         br_process_expect_restart(&engine->core, slot);
         br_watch_member_changed(&engine->watch, slot);

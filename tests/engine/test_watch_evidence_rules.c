@@ -71,9 +71,9 @@ static void test_a_verdict_goes_into_the_lists_only_if_its_accuser_can_be_named_
     }
 }
 
-/* ---- firewalls ---- */
+/* ---- reports ---- */
 
-static void test_only_flag_1_of_a_report_tells_of_a_firewall(void **state)
+static void test_the_flags_that_release_0_4_adds_to_a_report_are_skipped(void **state)
 {
     uint8_t bytes[128];
     struct br_writer out;
@@ -88,30 +88,8 @@ static void test_only_flag_1_of_a_report_tells_of_a_firewall(void **state)
                                                .addr = subject->addr});
         br_write_u8(&out, (uint8_t)flags);
         assert_int_equal(br_note_decode(&note, br_bytes(bytes + 1, br_writer_size(&out) - 1)), 0);
-        assert_int_equal(note.sees_firewall, flags & 1);
+        assert_true(br_addr_equal(&note.addr, &subject->addr));
     }
-}
-
-/* Our links were closed, so the refusals of most members passed for crashes, and left us a majority. */
-static void test_a_majority_that_rests_on_refusals_is_counted_again_when_a_witness_sees_a_firewall(void **state)
-{
-    (void)state;
-    w->config.probe_interval = RARELY;
-    begin(MEMBERS);
-    asker->finding = BR_FOUND_NOTHING_YET;
-    silence_all_but_the_asker(BRUIT_EREFUSED);
-    for (struct actor *a = actors; a < actors + actor_count; a++)
-        if (is_watched(a))
-            world_line_close(w, &w->lines[a->link - 1], 0);
-    for (int steps = 0; engine->watch.roll.stage != BR_ROLL_CALL_MAJORITY; steps++, play(10 * MS))
-        assert_true(steps < 500);
-    br_roll_call_firewall_reported(&engine->watch);
-    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_ALL);
-    play(WINDOW + 2 * STEP);
-    assert_int_equal(count_members(BRUIT_DEAD, 0), 2); /* those whose links were closed */
-    for (struct actor *a = actors; a < actors + actor_count; a++)
-        assert_true(a == asker || engine->core.view.state[slot_of(a)] == BRUIT_DEAD ||
-                    br_watch_is_absent(&engine->watch, slot_of(a)));
 }
 
 /* ---- the roll call ---- */
@@ -172,8 +150,7 @@ int main(void)
         TEST(test_a_crash_without_icmp_needs_witnesses_that_have_been_refused_for_50_ms),
         TEST(test_a_connection_from_before_the_close_of_the_link_does_not_delay_the_verdict),
         TEST(test_a_verdict_goes_into_the_lists_only_if_its_accuser_can_be_named_there),
-        TEST(test_only_flag_1_of_a_report_tells_of_a_firewall),
-        TEST(test_a_majority_that_rests_on_refusals_is_counted_again_when_a_witness_sees_a_firewall),
+        TEST(test_the_flags_that_release_0_4_adds_to_a_report_are_skipped),
         TEST(test_a_minority_finds_the_absent_and_fails_them_whenever_memory_is_short),
         TEST(test_an_absent_member_is_stalled_only_as_long_as_the_cut_lasts),
     };

@@ -151,27 +151,14 @@ static void test_the_crashed_do_not_count_for_a_majority(void **state)
     assert_true(count_absent_beside_crashes(2) >= 2);
 }
 
-static void test_refusals_beside_a_link_that_is_still_open_are_a_firewall(void **state)
+static void test_refusals_are_a_firewall_if_a_link_has_broken_since_the_last_close(void **state)
 {
     (void)state;
     w->config.probe_interval = RARELY;
     begin(MEMBERS);
     silence_most(0, BRUIT_EREFUSED);
-    provoke_call(BRUIT_EREFUSED, 0);
-    play(2 * WINDOW);
-    assert_int_equal(count_absent(), MEMBERS - 2);
-    assert_int_equal(count_members(BRUIT_DEAD, 0), 1); /* the subject, whose link was closed */
-}
-
-static void test_refusals_within_three_windows_after_a_broken_link_are_a_firewall(void **state)
-{
-    (void)state;
-    w->config.probe_interval = RARELY;
-    begin(MEMBERS);
-    silence_most(0, BRUIT_EREFUSED);
-    br_watch_link_closed(&engine->watch, slot_of(subject));
+    lose_subject(BRUIT_EREFUSED, 0);
     close_links(BRUIT_ETIMEOUT);
-    provoke_call(BRUIT_EREFUSED, 0);
     play(2 * WINDOW);
     assert_int_equal(count_absent(), MEMBERS - 2);
     assert_int_equal(count_members(BRUIT_DEAD, 0), 1); /* the subject, whose link was closed */
@@ -522,8 +509,7 @@ int main(void)
         TEST(test_refusals_after_closed_links_are_a_mass_crash_and_no_cut),
         TEST(test_the_crashed_do_not_count_against_a_majority),
         TEST(test_the_crashed_do_not_count_for_a_majority),
-        TEST(test_refusals_beside_a_link_that_is_still_open_are_a_firewall),
-        TEST(test_refusals_within_three_windows_after_a_broken_link_are_a_firewall),
+        TEST(test_refusals_are_a_firewall_if_a_link_has_broken_since_the_last_close),
         TEST(test_our_own_stall_does_not_count_as_the_time_of_a_call),
         TEST(test_the_absent_that_answer_after_our_own_stall_do_not_fail),
         TEST(test_the_absent_that_stay_silent_fail_a_window_after_our_own_stall),

@@ -24,7 +24,6 @@ package engine
 // #include "detect/swim/awareness.c"
 // #include "detect/swim/probe.c"
 // #include "detect/swim/suspicion.c"
-// #include "detect/watch/closes.c"
 // #include "detect/watch/exam.c"
 // #include "detect/watch/judge.c"
 // #include "detect/watch/message.c"

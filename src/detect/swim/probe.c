@@ -64,7 +64,7 @@ static void begin_probe(struct br_probe *p, uint32_t slot, bruit_time now)
     p->deadline = br_time_add(now, p->scaled);
     p->relays_failed = p->relays_nack = 0;
     p->relay_count = p->relays_taken = p->nacks = 0;
-    p->direct_failed = p->stream_ping_wanted = p->is_stream_open = p->is_stream_refused = p->stalled = false;
+    p->direct_failed = p->stream_ping_wanted = p->is_stream_open = p->stalled = false;
     p->is_strict = p->strict_left > 0;
     if (p->is_strict)
         p->strict_left--;
@@ -342,11 +342,6 @@ bool br_probe_next_stream(struct br_probe *p, uint32_t *seq, uint32_t *slot, bru
 void br_probe_stream_opened(struct br_probe *p, uint32_t seq)
 {
     p->is_stream_open |= p->seq == seq;
-}
-
-void br_probe_stream_refused(struct br_probe *p, uint32_t seq)
-{
-    p->is_stream_refused |= p->seq == seq;
 }
 
 void br_probe_stream_answers(struct br_probe *p, uint32_t seq)

@@ -76,7 +76,6 @@ struct br_probe {
     bool direct_failed; /* the ping could not be sent to the target */
     bool stream_ping_wanted; /* see br_probe_next_stream */
     bool is_stream_open;
-    bool is_stream_refused;
     bool stalled;            /* we were, since the ping was sent: its round trip means nothing */
 };
 
@@ -111,7 +110,6 @@ void br_probe_sent(struct br_probe *p, uint32_t seq, bruit_time now);
  */
 bool br_probe_next_stream(struct br_probe *p, uint32_t *seq, uint32_t *slot, bruit_time *until);
 void br_probe_stream_opened(struct br_probe *p, uint32_t seq);
-void br_probe_stream_refused(struct br_probe *p, uint32_t seq);
 /* A process answers on that stream, though not yet with the ack. If the probe fails, the cause is no hang. */
 void br_probe_stream_answers(struct br_probe *p, uint32_t seq);
 void br_probe_stream_result(struct br_probe *p, uint32_t seq, bool ok, bruit_time now);

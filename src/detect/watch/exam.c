@@ -85,8 +85,6 @@ static void report_to_askers(struct br_watch *w, const struct br_exam *exam, enu
 static void end_exam(struct br_watch *w, struct br_exam *exam, enum br_testimony finding)
 {
     BR_ASSERT(exam->slot != 0);
-    if (finding == BR_FOUND_ALIVE && exam->evidence & BRUIT_EVIDENCE_CLOSED)
-        br_closes_withdraw(w, exam->slot);
     if (finding >= BR_FOUND_HELD)
         report_to_askers(w, exam, finding);
     if (exam->is_ours && br_view_is_live(&w->core->view, exam->slot))
@@ -245,17 +243,8 @@ void br_exam_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number)
         exam->is_open = true;
 }
 
-void br_exam_link_broken(struct br_watch *w, uint32_t slot)
-{
-    struct br_exam *exam = find_exam(w, slot);
-    if (exam != NULL)
-        exam->has_link_broken = true;
-}
-
 static void take_refusal(struct br_watch *w, struct br_exam *exam)
 {
-    if (exam->has_link_broken)
-        br_closes_firewall_seen(w);
     if (exam->refused_at != 0)
         return;
     exam->refused_at = br_time_max(w->core->now, 1);
@@ -401,8 +390,6 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
             continue;
         exam->is_slow |= !exam->has_report && br_time_since(witness->asked_at, w->core->now) > br_watch_dial_time(w);
         exam->has_report = true;
-        if (note->sees_firewall)
-            br_roll_call_firewall_reported(w);
         struct bruit_addr ours = br_core_addr(w->core, subject);
         if (note->addr.size != 0 && !br_addr_equal(&ours, &note->addr)) {
             take_report_of_move(w, exam, from, note->flag);

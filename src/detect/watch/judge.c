@@ -13,7 +13,6 @@
  */
 #include "base/check.h"
 #include "detect/watch/parts.h"
-#include "member/process.h"
 
 #define WITHOUT_ICMP (200 * BRUIT_MILLISECOND)
 /* No verdict of silence comes earlier, so that relays and the suspicion get their turn. Each window has so many. */
@@ -30,7 +29,7 @@ bruit_time br_exam_window(const struct br_watch *w, uint32_t slot)
 bruit_time br_exam_window_end(const struct br_watch *w, const struct br_exam *exam)
 {
     bruit_time least = exam->witness_count == 0 ? w->window : br_time_max(w->window / 4, STEPS_MIN * w->step);
-    if (br_closes_show_crash(w)) /* the witnesses need the time for a slow refusal; see br_watch_dial() */
+    if (br_watch_has_seen_crash(w)) /* the witnesses need the time for a slow refusal; see br_watch_dial() */
         least = br_time_max(least, w->window / 2 + 3 * w->step);
     return br_time_max(br_time_add(exam->silent_since, br_exam_window(w, exam->slot) + exam->lead),
                        br_time_add(exam->started, least));
@@ -173,22 +172,6 @@ static bool is_unreachable(const struct br_watch *w, const struct br_exam *exam)
            (exam->witness_count == 0 ? !br_roll_call_has_stream_answer(w) : 2 * confirming > exam->witness_count);
 }
 
-/*
- * A member that refuses stops counting at once (member/reach.h), and a firewall may reject only us. Where witnesses are
- * lacking, those who cannot testify fill their places, and have found no refusal.
- */
-static bool do_most_find_refusal(const struct br_watch *w, const struct br_exam *exam)
-{
-    const struct br_view *view = &w->core->view;
-    unsigned places = exam->witness_count;
-    for (uint32_t place = 0; place < view->count && places < BR_WITNESSES; place++) {
-        uint32_t slot = view->order[place];
-        places += slot != w->core->self && br_view_is_live(view, slot) && !br_process_is_restarting(w->core, slot) &&
-                  (!br_watch_takes_part(w, slot) || br_roll_call_has_indirect_answer(w, slot));
-    }
-    return 2 * (1 + br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0)) > 1 + places;
-}
-
 void br_exam_judge(struct br_watch *w, struct br_exam *exam)
 {
     BR_ASSERT(exam->slot != 0);
@@ -202,8 +185,6 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
                     (is_crash && br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) == 0);
     bool is_belief = !is_crash && br_watch_is_minority(w); /* our witnesses are on our side of the cut */
     uint32_t evidence = exam->evidence | (is_alone || is_belief ? 0 : BRUIT_EVIDENCE_WITNESSED);
-    if (!is_crash && !do_most_find_refusal(w, exam))
-        evidence &= ~(uint32_t)BRUIT_EVIDENCE_REFUSED;
     uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
     (void)br_watch_act(w, (struct br_watch_act){
                               .kind = BR_WATCH_DECLARE, .slot = exam->slot, .cause = cause, .is_private = is_belief});

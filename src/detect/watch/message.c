@@ -4,8 +4,6 @@
 #include "base/check.h"
 #include "codec/addr.h"
 
-#define REPORT_SEES_FIREWALL 1u
-
 static struct bruit_bytes read_note_name(struct br_reader *r)
 {
     struct bruit_bytes name = br_read_bytes(r, br_read_u8(r));
@@ -40,7 +38,6 @@ int br_note_decode(struct br_note *out, struct bruit_bytes body)
         uint16_t port = br_read_u16(&r);
         if (br_addr_make(&out->addr, read_note_name(&r), port) != 0)
             br_reader_fail(&r);
-        out->sees_firewall = br_reader_left(&r) > 0 && br_read_u8(&r) & REPORT_SEES_FIREWALL;
     }
     if (out->kind == BR_NOTE_VERDICTS) {
         out->verdicts = br_reader_rest(&r);
@@ -66,8 +63,6 @@ void br_note_encode(struct br_writer *w, const struct br_note *note)
     if (note->kind == BR_NOTE_REPORT && note->addr.size != 0) {
         br_write_u16(w, note->addr.port);
         write_note_name(w, br_addr_ip(&note->addr));
-        if (note->sees_firewall)
-            br_write_u8(w, REPORT_SEES_FIREWALL);
     }
 }
 

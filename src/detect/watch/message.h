@@ -6,7 +6,6 @@
  *     ASK       flag:u8  subject:name                    the flag: the subject has refused our connection
  *     REPORT    finding:u8  subject:name  silence:u32    in milliseconds; `number` is that of the ask
  *               [port:u16  ip:name]                      where the witness knows the subject; since release 0.4
- *               [flags:u8]                               1: the witness sees a firewall; only after an address
  *     CALL      flag:u8                                  the flag: the sender is in a minority so far
  *     VERDICTS  (incarnation:u32  life:u32  cause:u8  subject:name  accuser:name)*
  *     RECEIPT                                            `number` is that of the verdicts
@@ -39,7 +38,6 @@ struct br_note {
     uint32_t silence_ms;
     uint8_t kind;
     uint8_t flag; /* or the finding */
-    bool sees_firewall; /* of a report: a link of the witness has just broken, and its other end refuses */
 };
 
 /* Returns 0, or BRUIT_EFORMAT. `body` follows the type byte. */

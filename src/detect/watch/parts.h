@@ -23,6 +23,12 @@ static inline bruit_time br_watch_dial_time(const struct br_watch *w)
     return br_time_max(3 * w->step, w->window / 4);
 }
 
+/* Was one of our links closed lately, and has none broken since? A crash closes links, and a firewall breaks them. */
+static inline bool br_watch_has_seen_crash(const struct br_watch *w)
+{
+    return w->core->now < w->crash_until;
+}
+
 /* The number of a ping to this member; see BR_SEQ_WATCH_FRESH. */
 static inline uint32_t br_watch_seq(const struct br_watch *w, uint32_t slot, bool is_fresh)
 {
@@ -68,7 +74,6 @@ void br_exam_acked(struct br_watch *w, uint32_t slot, uint32_t seq);
 void br_exam_member_changed(struct br_watch *w, uint32_t slot);
 /* Ends all examinations. While we still watch, those of a crash go on, because that verdict needs no majority. */
 void br_exams_abandon(struct br_watch *w);
-void br_exam_link_broken(struct br_watch *w, uint32_t slot);
 void br_exam_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
 void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
 void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);
@@ -127,14 +132,10 @@ void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
 void br_roll_call_ack(struct br_watch *w, uint32_t slot, bool is_relayed);
 void br_roll_call_dial_opened(struct br_watch *w, uint32_t slot);
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
-/* A witness has seen a firewall. Refusals are then no crashes, and a majority that counted them so is called anew. */
-void br_roll_call_firewall_reported(struct br_watch *w);
 void br_roll_call_forget(struct br_watch *w, uint32_t slot);
 /* May this member be a witness, as far as the roll call knows? */
 bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot);
 bool br_roll_call_has_direct_answer(const struct br_watch *w, uint32_t slot);
-/* Only through a relay, or by stream. Such a member counts, and cannot be a witness. */
-bool br_roll_call_has_indirect_answer(const struct br_watch *w, uint32_t slot);
 /* Has a member answered the call only by stream? We may then be deaf to datagrams, which all witnesses use. */
 bool br_roll_call_has_stream_answer(const struct br_watch *w);
 void br_roll_call_stop(struct br_watch *w);
@@ -148,19 +149,6 @@ void br_roll_relays_begin_pass(struct br_watch *w, uint32_t number);
 void br_roll_relays_call(struct br_watch *w, uint32_t slot);
 /* A relay has reached a silent member. The next round may find more, so the call waits for that. */
 void br_roll_relays_found(struct br_watch *w);
-
-/* ---- closes.c ---- */
-
-/* The member has answered since its link was closed. */
-void br_closes_withdraw(struct br_watch *w, uint32_t slot);
-void br_closes_member_changed(struct br_watch *w, uint32_t slot);
-void br_closes_clear(struct br_watch *w);
-/* For this long, a closed link explains no refusal. */
-void br_closes_expect_firewall(struct br_watch *w, bruit_time duration);
-/* A member whose link with us has broken refuses connections. */
-void br_closes_firewall_seen(struct br_watch *w);
-/* Has a link been closed lately, whose member has not come back? */
-bool br_closes_show_crash(const struct br_watch *w);
 
 /* ---- minority.c ---- */
 

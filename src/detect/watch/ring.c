@@ -29,6 +29,10 @@
 #define WATCH_QUEUES_KEPT 16
 /* So many small datagrams fit into a socket's usual buffer. Further members hear of a restart by gossip alone. */
 #define ANNOUNCEMENTS_MAX 256
+/* A closed link explains refusals for this long. In a large crash, our turn to call may come after several others'. */
+#define CRASH_MEMORY (30 * BRUIT_SECOND)
+/* A process that dies before it has read our hello resets the new link. Keepalive needs a second to break one. */
+#define YOUNG_LINK (500 * BRUIT_MILLISECOND)
 /* A partition asks a witness about 128 members in a quarter of the window. */
 #define ASKS_PER_SECOND 512
 
@@ -208,7 +212,6 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot)
         return;
     br_exam_member_changed(w, slot);
     br_roll_call_forget(w, slot);
-    br_closes_member_changed(w, slot);
     br_restarts_member_changed(w, slot);
     if (is_listed_as_crashed(w, slot))
         w->core->view.has_answered[slot] = false;
@@ -307,6 +310,20 @@ static void examine(struct br_watch *w, uint32_t slot, bruit_time since, uint32_
 void br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why)
 {
     examine(w, slot, w->core->now, evidence, why);
+}
+
+void br_watch_link_closed(struct br_watch *w, uint32_t slot)
+{
+    bruit_time memory = br_time_max(CRASH_MEMORY, br_time_mul(w->window, 2)); /* the call waits for the window too */
+    w->crash_until = br_time_add(w->core->now, memory);
+    br_watch_hint(w, slot, BRUIT_EVIDENCE_CLOSED, "its link was closed");
+}
+
+void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age)
+{
+    if (age >= YOUNG_LINK)
+        w->crash_until = 0;
+    br_watch_hint(w, slot, 0, "its link has failed");
 }
 
 /*
@@ -453,7 +470,7 @@ bool br_watch_dial(struct br_watch *w, uint32_t slot, uint32_t number)
 {
     BR_ASSERT(slot != 0);
     BR_ASSERT(slot != w->core->self);
-    bruit_time patience = br_time_max(br_watch_dial_time(w), br_closes_show_crash(w) ? w->window / 2 : 0);
+    bruit_time patience = br_time_max(br_watch_dial_time(w), br_watch_has_seen_crash(w) ? w->window / 2 : 0);
     struct br_watch_act act = {.kind = BR_WATCH_DIAL,
                                .slot = slot,
                                .number = number,
@@ -546,7 +563,6 @@ void br_watch_write(struct br_watch *w, const struct br_send *send, struct br_wr
     if (send->about != 0) {
         note.subject = br_core_name(core, send->about);
         note.addr = br_core_addr(core, send->about);
-        note.sees_firewall = core->now < w->roll.rejected_until;
     }
     if (note.kind == BR_NOTE_VERDICTS)
         br_verdicts_write(w, send->seq, writer, room);

@@ -9,7 +9,6 @@
  *
  * Only an answer makes a member present, because a proxy accepts connections across a cut. One that refuses has either
  * ended, or a firewall stands between us. Our links tell which: crashes close them, and a firewall closes none.
- * Perhaps none of ours crosses the firewall, so the links of our witnesses count too.
  *
  * One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself, because
  * only its own evidence can show that it is cut off. In a small cluster it does so at once, as the caller may be slow.
@@ -57,19 +56,6 @@ static enum mark mark_of(const struct br_watch *w, uint32_t slot)
     return slot < w->roll.mark_capacity ? (enum mark)w->roll.marks[slot] : UNCALLED;
 }
 
-/* Returns how many have changed. */
-static uint32_t change_marks(struct br_roll_call *roll, enum mark from, enum mark to)
-{
-    uint32_t count = 0;
-    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++) {
-        if (roll->marks[slot] != from)
-            continue;
-        roll->marks[slot] = (uint8_t)to;
-        count++;
-    }
-    return count;
-}
-
 /*
  * A member that has announced a restart is left to restarts.c while its host, or a proxy, responds. Refusals in a
  * sample lead to a call of all, because only that finds the living witnesses.
@@ -110,11 +96,6 @@ bool br_roll_call_admits_witness(const struct br_watch *w, uint32_t slot)
 bool br_roll_call_has_direct_answer(const struct br_watch *w, uint32_t slot)
 {
     return mark_of(w, slot) == PRESENT;
-}
-
-bool br_roll_call_has_indirect_answer(const struct br_watch *w, uint32_t slot)
-{
-    return mark_of(w, slot) == BRIDGED || mark_of(w, slot) == ANSWERS_BY_STREAM;
 }
 
 bool br_roll_call_has_stream_answer(const struct br_watch *w)
@@ -297,33 +278,18 @@ void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool 
         dial_silent(w);
 }
 
-/* ---- refusals ---- */
+/* ---- counting ---- */
 
-void br_roll_call_firewall_reported(struct br_watch *w)
-{
-    br_closes_expect_firewall(w, 3 * w->window);
-    if (change_marks(&w->roll, ENDED, REFUSED) == 0 || w->roll.stage != BR_ROLL_CALL_MAJORITY)
-        return;
-    br_roll_call_stop(w);
-    br_roll_call_begin(w, false);
-}
-
-/* A link that is still open to a member that refuses shows a firewall before keepalive does. */
 static void explain_refusals(struct br_watch *w)
 {
     struct br_roll_call *roll = &w->roll;
     BR_ASSERT(is_calling(w));
-    if (roll->stage != BR_ROLL_CALL_ALL || !br_closes_show_crash(w))
+    if (roll->stage != BR_ROLL_CALL_ALL || !br_watch_has_seen_crash(w))
         return;
-    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++)
-        if (roll->marks[slot] == REFUSED && br_links_find_up(w->links, slot, BR_LINK_WATCH) != NULL)
-            return;
     for (uint32_t slot = 1; slot < roll->mark_capacity; slot++)
         if (roll->marks[slot] == REFUSED && !br_watch_is_absent(w, slot))
             roll->marks[slot] = ENDED;
 }
-
-/* ---- counting ---- */
 
 /*
  * Members that were lost in this incident, or that we have failed as a minority, count until a majority has answered

@@ -10,7 +10,7 @@
  *     judge.c     what the evidence of an examination proves
  *     verdicts.c  passes verdicts on until they are received     message.c    the bytes
  *     verify.c    the whole-structure check                      minority.c   what a member does without a majority
- *     closes.c    which closed links still show a crash          restarts.c   waits for announced restarts
+ *     restarts.c  waits for announced restarts
  *
  * Nothing here changes the state of a member. After each input, the engine carries out br_watch_next_act().
  * At rest there is no timer, except for the ping of BRUIT_WATCH_FAST.
@@ -67,19 +67,7 @@ struct br_exam {
     bool has_dialled;
     bool has_report;
     bool is_slow;         /* the first report took longer than a connection may */
-    bool has_link_broken; /* without a close by the member's kernel */
     bool doubts_old_word; /* we or an asker have a sign of a crash: only the ack of a later ping shows life */
-};
-
-/* A member has four watch links. A close that finds no room replaces the oldest. */
-#define BR_CLOSES_KEPT 4
-
-/* The kernel of this member has closed our link. */
-struct br_close {
-    bruit_time until; /* members that refuse before this have ended too */
-    uint32_t slot;    /* 0: unused */
-    uint32_t answers_owed; /* so many more signs of life show that the majority has outlived it */
-    bool has_failed;  /* the member has not been live at some time since */
 };
 
 enum br_roll_call_stage { BR_ROLL_CALL_IDLE, BR_ROLL_CALL_SAMPLE, BR_ROLL_CALL_ALL, BR_ROLL_CALL_MAJORITY };
@@ -91,9 +79,6 @@ struct br_roll_call {
     bruit_time deferred_until; /* another member is calling */
     bruit_time rest_until;     /* no new call before this */
     bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
-    bruit_time firewall_until; /* a link broke: until then, a closed one explains no refusal */
-    bruit_time rejected_until; /* its member refuses, too: until then, our reports say that we see a firewall */
-    struct br_close closes[BR_CLOSES_KEPT];
     uint8_t *marks; /* by slot: roll_call.c */
     uint32_t mark_capacity;
     uint32_t caller; /* the member that we defer to; of several, the last one that was no suspect */
@@ -170,6 +155,7 @@ struct br_watch {
     bruit_time recall_until;
     uint32_t recall_turn;
     bruit_time sync_after;
+    bruit_time crash_until; /* a link was closed: until then, members that refuse have ended too */
 
     struct br_exam *exams;
     uint32_t exam_count;
@@ -241,8 +227,6 @@ void br_watch_abandon_exam(struct br_watch *w, uint32_t slot);
 /* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */
 void br_watch_link_closed(struct br_watch *w, uint32_t slot);
 void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);
-/* Some other member has just shown that it runs: it has answered a probe, or has ended a link with a bye. */
-void br_watch_sign_of_life(struct br_watch *w);
 /*
  * A datagram from this address says that we are suspect. The sender has a line to us, which the targets of our gossip
  * may all lack, so it gets our refutation directly. That holds for an old suspicion too: it has missed the refutation.
@@ -258,8 +242,6 @@ bruit_time br_watch_round_trip(const struct br_watch *w);
 bruit_time br_watch_answer_time(const struct br_watch *w);
 /* A member has answered a probe in any way, or the hello of a link. If it was absent, the cut may be over. */
 void br_watch_reached(struct br_watch *w, uint32_t slot);
-/* A member refuses our connection, and answers through a relay. So a firewall stands between us. */
-void br_watch_firewall_bridged(struct br_watch *w);
 /* Our ping `seq` has come back with "port unreachable". */
 void br_watch_no_port(struct br_watch *w, uint32_t seq);
 void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
