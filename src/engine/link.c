@@ -13,7 +13,6 @@ static void on_link_up(void *context, const struct br_link *link)
 {
     struct bruit_engine *engine = context;
     uint32_t slot = link->slot;
-    br_watch_reached(&engine->watch, slot);
     if (link->purpose == BR_LINK_DATA)
         br_reuse_review(engine, slot);
     for (unsigned i = 0; i < engine->host_count && link->stage == BR_LINK_UP; i++)

@@ -148,8 +148,6 @@ static void report(struct bruit_engine *engine, const struct br_stream *stream, 
         br_requests_joined(engine, stream->request, stream->index, error, text);
     if (stream->purpose == BR_STREAM_LOOK)
         br_look_ended(engine, stream, error, text);
-    if (stream->purpose == BR_STREAM_PING && error == 0 && stream->seq == engine->probe.seq)
-        br_watch_reached(&engine->watch, engine->probe.slot);
     if (stream->purpose == BR_STREAM_PING)
         br_probe_stream_result(&engine->probe, stream->seq, error == 0, engine->core.now);
     if (stream->purpose == BR_STREAM_EXAM) {

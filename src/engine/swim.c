@@ -152,7 +152,6 @@ static int take_ack(struct bruit_engine *engine, struct bruit_bytes body)
         return 0;
     }
     learn_path_from_ack(engine, slot);
-    br_watch_reached(&engine->watch, slot);
     if (cares_for_peers(engine))
         learn_from_sender(engine, slot, ack.capabilities, (struct br_life){ack.life, ack.more});
     br_life_reached(engine, slot);
@@ -282,13 +281,6 @@ static void tick_probe(struct bruit_engine *engine)
     }
 }
 
-/* A roll call shows that lines are down. We may be the minority, or refutations may have a long way. */
-static bool is_suspicion_extended(struct bruit_engine *engine, uint32_t slot)
-{
-    return br_watch_awaits_roll_call(&engine->watch, slot) &&
-           br_suspicion_extend(&engine->suspicion, slot, br_time_add(engine->core.now, engine->watch.step));
-}
-
 static bool may_hold_refutation(const void *context, uint32_t slot)
 {
     const struct br_watch *w = context;
@@ -354,7 +346,7 @@ static void tick_suspicion(struct bruit_engine *engine)
     uint32_t confirmations;
     while ((slot = br_suspicion_first_due(&engine->suspicion, core->now)) != 0) {
         const struct br_suspicion_entry due = engine->suspicion.entries[core->view.suspicion[slot]];
-        if ((!due.has_verdict && is_suspicion_extended(engine, slot)) || ask_suspect_last_time(engine, slot) ||
+        if (ask_suspect_last_time(engine, slot) ||
             !br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations))
             continue;
         if (br_watch_is_absent(&engine->watch, slot)) { /* the absent fail together */
@@ -400,7 +392,6 @@ static void stall_swim(struct bruit_engine *engine, bruit_time gap)
     br_suspicion_delay(&engine->suspicion, gap);
     br_answer_delay(&engine->answer, gap);
     br_streams_note_stall(engine);
-    br_watch_delay(&engine->watch, gap);
 }
 
 /* ---- ourselves ---- */

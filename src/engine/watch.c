@@ -6,8 +6,6 @@
 
 /* A member that others found unreachable asks for a longer window for this long. */
 #define PATIENCE_TIME (3600 * BRUIT_SECOND)
-/* Two names and the fixed fields, rounded up. */
-#define REPORT_SIZE_MAX (2 * BRUIT_NAME_MAX + 32)
 
 /* ---- acts ---- */
 
@@ -26,8 +24,7 @@ static void fail_unreached(struct bruit_engine *engine)
 {
     const struct br_view *view = &engine->core.view;
     for (uint32_t slot = 1; slot < view->used; slot++) {
-        if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||
-            !br_watch_is_absent(&engine->watch, slot) || br_watch_has_answered_call(&engine->watch, slot))
+        if (!br_view_is_listed(view, slot) || !br_view_is_live(view, slot) || !br_watch_is_absent(&engine->watch, slot))
             continue;
         bool is_stalled = br_cause_kind(view->cause[slot]) == BRUIT_CAUSE_STALLED;
         uint8_t cause =
@@ -75,10 +72,7 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
             (void)br_stream_sync_with(engine, act->slot);
         break;
     case BR_WATCH_ABSENCE: tell_absence(engine); break;
-    case BR_WATCH_FAIL_ABSENT:
-        fail_unreached(engine);
-        tell_absence(engine); /* those that have just answered are absent no more */
-        break;
+    case BR_WATCH_FAIL_ABSENT: fail_unreached(engine); break;
     }
 }
 
@@ -91,35 +85,13 @@ void br_engine_watch_settle(struct bruit_engine *engine)
 
 /* ---- inputs ---- */
 
-/* We forget a failed member after a while, and it is as silent to us then. A queued report needs a slot for it. */
-static void report_unknown_subject(struct bruit_engine *engine, uint32_t asker, const struct br_note *ask)
-{
-    const struct br_core *core = &engine->core;
-    uint8_t buffer[REPORT_SIZE_MAX];
-    struct br_writer w;
-    br_writer_init(&w, buffer, sizeof buffer);
-    br_note_encode(&w, &(struct br_note){.kind = BR_NOTE_REPORT,
-                                         .number = ask->number,
-                                         .from = br_core_name(core, core->self),
-                                         .flag = BR_FOUND_SILENT,
-                                         .subject = ask->subject,
-                                         .silence_ms = (uint32_t)(engine->watch.window / BRUIT_MILLISECOND)});
-    BR_ASSERT(!w.failed);
-    struct bruit_addr to = br_core_addr(core, asker);
-    br_engine_send_raw(engine, &to, 0, br_writer_bytes(&w));
-}
-
-/* The answers that watching cannot give, because it speaks only of listed members, and only in its own messages. */
+/* The asker may have missed the announcement of a restart, which no report can carry. */
 static void answer_ask(struct bruit_engine *engine, const struct br_note *ask)
 {
     uint32_t asker = br_view_find_text(&engine->core.view, ask->from);
     uint32_t subject = br_view_find_text(&engine->core.view, ask->subject);
     BR_ASSERT(ask->kind == BR_NOTE_ASK);
-    if (!br_watch_is_on(&engine->watch) || !br_watch_takes_part(&engine->watch, asker))
-        return;
-    if (subject == 0)
-        report_unknown_subject(engine, asker, ask);
-    else
+    if (subject != 0 && br_watch_is_on(&engine->watch) && br_watch_takes_part(&engine->watch, asker))
         br_hearsay_tell_restart(engine, asker, subject);
 }
 

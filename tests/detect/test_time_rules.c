@@ -27,8 +27,7 @@ static void test_a_suspicion_is_extended_up_to_its_longest_timeout(void **state)
     br_suspicion_start(&suspicion, 2, br_bytes_text("m0"), 0);
     assert_true(br_suspicion_confirm(&suspicion, 2, br_bytes_text("m3"), 0));
     assert_true(br_suspicion_deadline(&suspicion) < 24 * S);
-    assert_false(br_suspicion_extend(&suspicion, 2, 24 * S + 1));
-    assert_true(br_suspicion_extend(&suspicion, 2, 24 * S));
+    assert_true(br_suspicion_adjourn(&suspicion, 2, 24 * S));
     assert_false(br_suspicion_pop_due(&suspicion, 24 * S - 1, &slot, &confirmations));
     assert_true(br_suspicion_pop_due(&suspicion, 24 * S, &slot, &confirmations));
     assert_int_equal(t.core.counters.degraded_timeouts, 1); /* one of two confirmations */

@@ -180,57 +180,18 @@ static void test_our_own_stall_does_not_count_as_the_time_of_a_call(void **state
     assert_int_equal(count_absent(), MEMBERS - 1);
 }
 
-/* n0 is in one of two halves, so the absent would fail at its next step. It stalls just before that. */
-static void stall_with_absent_members(void)
-{
-    w->config.probe_interval = RARELY;
-    begin(7);
-    silence_most(2, HANGS);
-    provoke_call(HANGS, BRUIT_ETIMEOUT);
-    play(WINDOW);
-    assert_int_equal(count_members(BRUIT_ALIVE, BRUIT_EVIDENCE_ABSENT), 4);
-    world_pause(w, 0);
-    world_run(w, 60 * S);
-    world_resume(w, 0);
-}
-
-static void test_the_absent_that_answer_after_our_own_stall_do_not_fail(void **state)
-{
-    (void)state;
-    stall_with_absent_members();
-    for (unsigned i = 0; i < actor_count; i++)
-        actors[i].acks = true;
-    play(5 * STEP);
-    assert_int_equal(count_absent(), 0);
-    assert_int_equal(count_members(BRUIT_DEAD, 0), 0);
-}
-
-static void test_the_absent_that_stay_silent_fail_a_window_after_our_own_stall(void **state)
-{
-    (void)state;
-    stall_with_absent_members();
-    play(WINDOW - 10 * MS);
-    assert_int_equal(count_members(BRUIT_DEAD, 0), 0);
-    play(10 * MS);
-    assert_int_equal(count_members(BRUIT_DEAD, 0), 4);
-}
-
-static void test_probes_wait_for_a_call_and_a_known_cut_needs_no_other(void **state)
+static void test_a_member_that_knows_of_the_partition_follows_no_call(void **state)
 {
     (void)state;
 
     w->config.probe_interval = RARELY;
     begin(MEMBERS);
-    const struct br_watch *watch = &engine->watch;
-    assert_false(br_watch_awaits_roll_call(watch, slot_of(asker)));
     silence_most(0, HANGS);
     provoke_call(HANGS, BRUIT_ETIMEOUT);
-    assert_true(br_watch_awaits_roll_call(watch, slot_of(subject)));
     play(2 * (WINDOW + STEP));
     say(asker, (struct br_note){.kind = BR_NOTE_CALL, .flag = 1});
     play(STEP);
-    assert_false(br_watch_awaits_roll_call(watch, slot_of(subject)));
-    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_IDLE); /* we know that already */
+    assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_IDLE);
 }
 
 static void test_refutations_alone_end_a_cut(void **state)
@@ -290,19 +251,6 @@ static void test_members_that_have_failed_three_windows_ago_do_not_count_in_a_ca
 {
     (void)state;
     assert_false(is_cut_off_after_failures(3 * WINDOW));
-}
-
-static void test_a_member_that_changes_during_a_call_is_told_of_the_minority(void **state)
-{
-    (void)state;
-    w->config.probe_interval = RARELY;
-    begin(MEMBERS);
-    silence_most(0, HANGS);
-    provoke_call(HANGS, BRUIT_ETIMEOUT);
-    play(STEP);
-    announce(asker, 5, LIFE);
-    play(WINDOW / 2);
-    assert_int_equal(asker->notes[BR_NOTE_CALL].flag, 1);
 }
 
 static void test_the_absent_fail_when_probes_alone_would_have_failed_the_last_of_them(void **state)
@@ -474,31 +422,6 @@ static void test_a_member_that_answers_through_a_relay_is_present(void **state)
     assert_false(br_watch_is_absent(&engine->watch, slot_of(behind)));
 }
 
-/* Three connections open just before the call ends. The member of the last one has answered a ping meanwhile. */
-static void test_an_absent_member_is_stalled_if_its_connection_has_opened_and_not_yet_ended(void **state)
-{
-    struct actor *opened[3], *a = actors;
-    (void)state;
-    call_in_minority(12, 0);
-    play(WINDOW - 4 * STEP);
-    for (unsigned count = 0; count < 3; a++)
-        if (!a->acks && !is_watched(a) && a != subject)
-            opened[count++] = a;
-    peer_ack(peer, opened[2]->seq);
-    play(0);
-    for (unsigned i = 0; i < 3; i++) {
-        struct world_line *line = world_line_to(w, &opened[i]->addr);
-        assert_non_null(line);
-        world_line_opened(w, line);
-    }
-    play(STEP);
-    for (a = actors; a < actors + actor_count; a++) {
-        assert_int_equal(br_watch_is_absent(&engine->watch, slot_of(a)), a != asker && a != opened[2]);
-        assert_int_equal(br_cause_kind(cause_of(a)) == BRUIT_CAUSE_STALLED, a == opened[0] || a == opened[1]);
-    }
-    assert_non_null(world_line_to(w, &opened[0]->addr));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -511,13 +434,10 @@ int main(void)
         TEST(test_the_crashed_do_not_count_for_a_majority),
         TEST(test_refusals_are_a_firewall_if_a_link_has_broken_since_the_last_close),
         TEST(test_our_own_stall_does_not_count_as_the_time_of_a_call),
-        TEST(test_the_absent_that_answer_after_our_own_stall_do_not_fail),
-        TEST(test_the_absent_that_stay_silent_fail_a_window_after_our_own_stall),
-        TEST(test_probes_wait_for_a_call_and_a_known_cut_needs_no_other),
+        TEST(test_a_member_that_knows_of_the_partition_follows_no_call),
         TEST(test_refutations_alone_end_a_cut),
         TEST(test_members_that_have_failed_within_three_windows_count_in_a_call),
         TEST(test_members_that_have_failed_three_windows_ago_do_not_count_in_a_call),
-        TEST(test_a_member_that_changes_during_a_call_is_told_of_the_minority),
         TEST(test_the_absent_fail_when_probes_alone_would_have_failed_the_last_of_them),
         TEST(test_of_two_callers_the_smaller_name_goes_on),
         TEST(test_of_two_callers_the_larger_name_gives_way),
@@ -527,7 +447,6 @@ int main(void)
         TEST(test_the_present_relay_in_turn_and_each_pass_begins_one_relay_further),
         TEST(test_above_32_members_the_silent_take_turns_so_that_a_pass_has_32_relayed_calls_at_most),
         TEST(test_a_member_that_answers_through_a_relay_is_present),
-        TEST(test_an_absent_member_is_stalled_if_its_connection_has_opened_and_not_yet_ended),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

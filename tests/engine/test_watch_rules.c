@@ -129,17 +129,6 @@ static void test_a_witness_speaks_from_its_view_of_members_that_it_does_not_exam
     assert_int_equal(victim->dials, 0);
 }
 
-static void test_a_witness_reports_silence_of_a_name_that_it_does_not_list(void **state)
-{
-    (void)state;
-    begin(3);
-    say(asker, (struct br_note){.kind = BR_NOTE_ASK, .number = 7, .subject = bruit_text("x")});
-    play(0);
-    const struct br_note *report = &asker->notes[BR_NOTE_REPORT];
-    assert_int_equal(asker->counts[BR_NOTE_REPORT], 1);
-    assert_true(report->number == 7 && report->flag == BR_FOUND_SILENT && report->silence_ms == 2000);
-}
-
 static void test_notes_of_strangers_are_ignored(void **state)
 {
     (void)state;
@@ -599,7 +588,6 @@ int main(void)
         TEST(test_a_witness_reports_a_refusal_and_never_judges),
         TEST(test_a_witness_takes_neither_an_open_connection_nor_its_own_trouble_for_silence),
         TEST(test_a_witness_speaks_from_its_view_of_members_that_it_does_not_examine),
-        TEST(test_a_witness_reports_silence_of_a_name_that_it_does_not_list),
         TEST(test_notes_of_strangers_are_ignored),
         TEST(test_a_member_that_acks_costs_one_ping),
         TEST(test_a_crash_with_all_signs_needs_one_witness),

@@ -250,19 +250,6 @@ uint32_t br_suspicion_first_due(const struct br_suspicion *s, bruit_time now)
     return br_heap_min_time(&s->deadlines) > now ? 0 : s->entries[br_heap_min(&s->deadlines)].slot;
 }
 
-bool br_suspicion_extend(struct br_suspicion *s, uint32_t slot, bruit_time until)
-{
-    uint32_t index = s->core->view.suspicion[slot];
-    BR_ASSERT(index != 0);
-    const struct br_suspicion_entry *entry = &s->entries[index];
-    /* A window that the user has set makes a roll call longer, but not the longest suspicion. */
-    bruit_time most = br_time_max(entry->max, br_time_add(entry->min, br_time_mul(s->core->config.watch_window, 2)));
-    if (br_time_since(entry->start, until) > most)
-        return false;
-    br_heap_set(&s->deadlines, index, until);
-    return true;
-}
-
 bool br_suspicion_adjourn(struct br_suspicion *s, uint32_t slot, bruit_time until)
 {
     uint32_t index = s->core->view.suspicion[slot];

@@ -83,10 +83,7 @@ bool br_suspicion_pop_due(struct br_suspicion *s, bruit_time now, uint32_t *slot
 /* The member whose suspicion is the first to have ended by `now`, or 0. */
 uint32_t br_suspicion_first_due(const struct br_suspicion *s, bruit_time now);
 
-/* Lets the suspicion of `slot` run until `until`. False, without a change, if no roll call could take that long. */
-bool br_suspicion_extend(struct br_suspicion *s, uint32_t slot, bruit_time until);
-
-/* The same beyond that timeout, but only once for each suspicion. No confirmation shortens that time. */
+/* Lets the suspicion of `slot` run until `until`; false the second time. No confirmation shortens that time. */
 bool br_suspicion_adjourn(struct br_suspicion *s, uint32_t slot, bruit_time until);
 
 /* We were stalled for `gap`: every suspect has that much more time. */

@@ -236,7 +236,7 @@ void br_watch_no_port(struct br_watch *w, uint32_t seq)
     br_exam_judge(w, exam);
 }
 
-void br_exam_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number)
+void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number)
 {
     struct br_exam *exam = find_exam(w, slot);
     if (exam != NULL && exam->number == number)

@@ -100,27 +100,6 @@ static bool do_most_confirm(const struct br_exam *exam, enum br_testimony findin
     return exam->witness_count == 0 || 2 * br_exam_count_witnesses(exam, finding, silence) > exam->witness_count;
 }
 
-/* The witnesses may have crashed as well, or be behind a cut, also after their first report. */
-static bool is_without_witnesses(const struct br_watch *w, const struct br_exam *exam)
-{
-    return exam->witness_count == 0 || (count_recent(exam, br_exam_reports_due(w), BR_FOUND_NOTHING_YET, 0) == 0 &&
-                                        br_time_since(exam->asked_at, w->core->now) >= w->window / 4);
-}
-
-/*
- * A witness whose own line to the member is broken finds silence, and so does one that had lost the member before and
- * answers from its view. That says nothing against a crash: a firewall would not have closed our link. So once all
- * witnesses have tried for as long as a connection may take, the watcher no longer waits for their refusals.
- * A witness may never say so, as when it does not know that the member watches. So twice that time ends the wait too.
- */
-static bool have_witnesses_tried(const struct br_watch *w, const struct br_exam *exam)
-{
-    bruit_time due = br_exam_reports_due(w), waited = br_time_since(exam->asked_at, w->core->now);
-    bool have_all_waited =
-        count_recent(exam, due, BR_FOUND_NOTHING_YET, 0) == count_recent(exam, due, BR_FOUND_SILENT, w->window / 4);
-    return waited >= (have_all_waited ? w->window / 4 : w->window / 2);
-}
-
 static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
 {
     if (!has_signs_of_crash(exam))
@@ -130,7 +109,8 @@ static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
         return false;
     bool is_confirmed = has_icmp ? br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0
                                  : do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
-    return is_confirmed || is_without_witnesses(w, exam) || have_witnesses_tried(w, exam);
+    /* A witness whose own line is broken finds silence. That says nothing against a crash: a firewall closes no link. */
+    return is_confirmed || exam->witness_count == 0 || br_time_since(exam->asked_at, w->core->now) >= w->window / 4;
 }
 
 /* If all of five random members answer, we are hardly in a minority. They must still answer: a cut may have begun. */
@@ -181,8 +161,7 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
     bool is_crash = has_crashed(w, exam);
     if (!is_crash && !is_unreachable(w, exam))
         return;
-    bool is_alone = is_without_witnesses(w, exam) ||
-                    (is_crash && br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) == 0);
+    bool is_alone = br_exam_count_witnesses(exam, is_crash ? BR_FOUND_REFUSED : BR_FOUND_SILENT, 0) == 0;
     bool is_belief = !is_crash && br_watch_is_minority(w); /* our witnesses are on our side of the cut */
     uint32_t evidence = exam->evidence | (is_alone || is_belief ? 0 : BRUIT_EVIDENCE_WITNESSED);
     uint8_t cause = br_cause_make(is_crash ? BRUIT_CAUSE_CRASHED : BRUIT_CAUSE_UNREACHABLE, evidence);
@@ -195,5 +174,5 @@ void br_exam_review_majority(struct br_watch *w, const struct br_exam *exam)
     BR_ASSERT(exam->is_ours);
     if (br_time_since(exam->asked_at, w->core->now) >= w->window / 4 && !exam->is_open &&
         !have_all_reported(w, exam, br_exam_reports_due(w)))
-        br_roll_call_doubt(w, exam->slot, exam->started);
+        br_roll_call_begin(w, false);
 }

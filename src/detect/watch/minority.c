@@ -31,7 +31,6 @@ void br_minority_fail_absent(struct br_watch *w)
 {
     BR_ASSERT(w->roll.fail_at <= w->core->now);
     w->roll.fail_at = BRUIT_NEVER;
-    w->roll.has_lost = true;
     if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_FAIL_ABSENT}))
         br_watch_set_timer(w, &w->roll.fail_at, w->step);
     br_watch_recall(w);
@@ -56,15 +55,12 @@ bool br_watch_is_minority(const struct br_watch *w)
     return w->keeper != NULL && w->keeper->is_minority(w->keeper_state);
 }
 
-/*
- * Refutations can end a cut without any ack, so count again when a member changes. One may also return because the cut
- * has moved, and we have lost others in its place.
- */
+/* Refutations can end a partition without any ack, so count again when a member changes. */
 void br_watch_review_cut(struct br_watch *w)
 {
     const struct br_view *view = &w->core->view;
     uint32_t absent = 0, dismissed = 0;
-    if (!(br_roll_call_is_cut_off(w) || w->roll.has_lost) || w->roll.marks != NULL)
+    if (!br_roll_call_is_cut_off(w) || w->roll.marks != NULL)
         return;
     for (uint32_t place = 0; place < view->count; place++) {
         uint32_t slot = view->order[place];
@@ -75,29 +71,5 @@ void br_watch_review_cut(struct br_watch *w)
     if (!br_is_majority(br_view_live_count(view) - absent, br_view_live_count(view) - dismissed))
         return;
     w->roll.rest_until = 0;
-    br_roll_call_begin(w, true);
-}
-
-/*
- * The pings to the absent are few, and among many members they may miss one until it fails. Probes and new links are
- * too rare to need a rest.
- */
-void br_watch_reached(struct br_watch *w, uint32_t slot)
-{
-    const struct br_view *view = &w->core->view;
-    if (!br_watch_is_on(w) || !br_view_is_listed(view, slot) || !br_view_is_live(view, slot) ||
-        !br_watch_is_absent(w, slot) || w->roll.marks != NULL)
-        return;
-    w->roll.rest_until = 0;
-    br_roll_call_begin(w, true);
-}
-
-/* The absent may have returned unheard, so they are called again, and get the time to answer. */
-void br_watch_delay(struct br_watch *w, bruit_time gap)
-{
-    if (!br_watch_is_on(w) || !br_roll_call_is_cut_off(w))
-        return;
-    bruit_time earliest = br_time_add(w->core->now, br_time_min(gap, w->window));
-    w->roll.fail_at = br_time_max(br_time_add(w->roll.fail_at, gap), earliest);
     br_roll_call_begin(w, true);
 }

@@ -74,7 +74,6 @@ void br_exam_acked(struct br_watch *w, uint32_t slot, uint32_t seq);
 void br_exam_member_changed(struct br_watch *w, uint32_t slot);
 /* Ends all examinations. While we still watch, those of a crash go on, because that verdict needs no majority. */
 void br_exams_abandon(struct br_watch *w);
-void br_exam_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
 void br_exam_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
 void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);
 void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const struct br_note *note);
@@ -123,14 +122,8 @@ static inline bool br_roll_call_is_deferred(const struct br_watch *w)
 }
 /* Calls the roll, unless we or another member are doing so. */
 void br_roll_call_begin(struct br_watch *w, bool is_follower);
-/*
- * The member is silent, and witnesses are missing: calls the roll. A majority that has counted this member as present
- * before its silence proves nothing any more.
- */
-void br_roll_call_doubt(struct br_watch *w, uint32_t slot, bruit_time silent_since);
 void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
 void br_roll_call_ack(struct br_watch *w, uint32_t slot, bool is_relayed);
-void br_roll_call_dial_opened(struct br_watch *w, uint32_t slot);
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
 void br_roll_call_forget(struct br_watch *w, uint32_t slot);
 /* May this member be a witness, as far as the roll call knows? */

@@ -378,15 +378,6 @@ uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)
     return slot;
 }
 
-void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number)
-{
-    BR_ASSERT(w->dials > 0);
-    if (number == BR_ROLL_CALL_DIAL)
-        br_roll_call_dial_opened(w, slot);
-    else
-        br_exam_dial_opened(w, slot, number);
-}
-
 void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open)
 {
     BR_ASSERT(w->dials > 0);

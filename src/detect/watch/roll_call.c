@@ -103,17 +103,6 @@ bool br_roll_call_has_stream_answer(const struct br_watch *w)
     return w->roll.marks != NULL && memchr(w->roll.marks, ANSWERS_BY_STREAM, w->roll.mark_capacity) != NULL;
 }
 
-bool br_watch_has_answered_call(const struct br_watch *w, uint32_t slot)
-{
-    return is_calling(w) && mark_of(w, slot) >= BRIDGED;
-}
-
-bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot)
-{
-    return br_watch_is_on(w) && br_watch_takes_part(w, slot) && !br_roll_call_is_cut_off(w) &&
-           (is_calling(w) || w->core->now < w->roll.deferred_until);
-}
-
 /* ---- calling ---- */
 
 static bool fits_call(const void *context, uint32_t slot)
@@ -170,15 +159,6 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
     begin_passes(w, BR_ROLL_CALL_SAMPLE);
 }
 
-void br_roll_call_doubt(struct br_watch *w, uint32_t slot, bruit_time silent_since)
-{
-    BR_ASSERT(slot != w->core->self);
-    bool was_counted = !is_silent(w, slot) && mark_of(w, slot) != ENDED;
-    if (w->roll.stage == BR_ROLL_CALL_MAJORITY && was_counted && silent_since > w->roll.started)
-        br_roll_call_stop(w);
-    br_roll_call_begin(w, false);
-}
-
 void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
 {
     BR_ASSERT(caller != w->core->self);
@@ -208,13 +188,6 @@ static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
                                           .token = br_note_token(BR_NOTE_CALL, is_minority)});
 }
 
-/* Any change of a member wipes its mark, even the one that its answer brings if Serf had relayed it without a life. */
-static bool may_be_on_our_side(const struct br_watch *w, uint32_t slot)
-{
-    return mark_of(w, slot) >= BRIDGED ||
-           (w->roll.stage == BR_ROLL_CALL_ALL && mark_of(w, slot) == UNCALLED && br_watch_takes_part(w, slot));
-}
-
 /* Returns true at the end of the pass. A call that outlasts PASSES_MIN is in a minority, and tells the present. */
 static bool ping_batch(struct br_watch *w)
 {
@@ -228,7 +201,7 @@ static bool ping_batch(struct br_watch *w)
             else
                 tell_call(w, roll->cursor, false);
             sent++;
-        } else if (roll->passes >= PASSES_MIN && may_be_on_our_side(w, roll->cursor)) {
+        } else if (roll->passes >= PASSES_MIN && roll->marks[roll->cursor] >= BRIDGED) {
             tell_call(w, roll->cursor, true);
             sent++;
         }
@@ -260,16 +233,9 @@ void br_roll_call_ack(struct br_watch *w, uint32_t slot, bool is_relayed)
         br_roll_call_begin(w, true);
 }
 
-/* On a slow link the call can end before the connection does. */
-void br_roll_call_dial_opened(struct br_watch *w, uint32_t slot)
-{
-    if (mark_of(w, slot) == DIALLING)
-        w->roll.marks[slot] = HELD;
-}
-
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open)
 {
-    if (mark_of(w, slot) == DIALLING || (mark_of(w, slot) == HELD && error == 0))
+    if (mark_of(w, slot) == DIALLING)
         w->roll.marks[slot] = error == 0                ? ANSWERS_BY_STREAM
                               : was_open                ? HELD
                               : error == BRUIT_EREFUSED ? REFUSED
@@ -329,10 +295,6 @@ uint32_t br_watch_next_absence(struct br_watch *w, uint32_t previous)
             continue;
         view->cause[slot] ^= ABSENT_MARK;
         view->has_answered[slot] &= !is_silent(w, slot); /* a majority ends its absence too, but not its silence */
-        if (mark_of(w, slot) == HELD && br_watch_is_absent(w, slot))
-            view->cause[slot] |= BRUIT_CAUSE_STALLED;
-        else if (view->state[slot] == BRUIT_ALIVE)
-            view->cause[slot] &= ABSENT_MARK;
         return slot;
     }
     if (w->roll.stage == BR_ROLL_CALL_IDLE)
@@ -372,7 +334,6 @@ static void become_majority(struct br_watch *w)
         return;
     w->roll.fail_at = BRUIT_NEVER;
     w->roll.stage = BR_ROLL_CALL_MAJORITY;
-    w->roll.has_lost = false;
     w->roll.cursor = w->roll.is_follower ? w->roll.mark_capacity : 0;
 }
 

@@ -89,7 +89,6 @@ struct br_roll_call {
     uint32_t relay;       /* the member that has relayed last */
     uint32_t first_relay; /* what that was when this round of turns began */
     uint8_t stage;        /* enum br_roll_call_stage */
-    bool has_lost;        /* the absent have failed, and we have counted no majority since */
     bool is_follower;     /* we call only to learn whether we are cut off */
 };
 
@@ -200,12 +199,6 @@ void br_watch_member_changed(struct br_watch *w, uint32_t slot);
 /* A verdict from an examination, ours or another's, has failed this member. */
 void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_bytes accuser);
 
-/* Has it answered the roll call that is under way? An absent member stays marked until that call ends. */
-bool br_watch_has_answered_call(const struct br_watch *w, uint32_t slot);
-
-/* Is a roll call under way, ours or another's, that will decide about this member? */
-bool br_watch_awaits_roll_call(const struct br_watch *w, uint32_t slot);
-
 /* Pings another member, unless the queue is full. Its ack comes to br_watch_ack(). */
 void br_watch_ping(struct br_watch *w, uint32_t slot);
 /* The same for one that has not answered yet, through some random members that have. */
@@ -240,8 +233,6 @@ void br_watch_probe_answered(struct br_watch *w, bruit_time round_trip);
 bruit_time br_watch_round_trip(const struct br_watch *w);
 /* How long the answer to one datagram is waited for: a step, or more on slow links. */
 bruit_time br_watch_answer_time(const struct br_watch *w);
-/* A member has answered a probe in any way, or the hello of a link. If it was absent, the cut may be over. */
-void br_watch_reached(struct br_watch *w, uint32_t slot);
 /* Our ping `seq` has come back with "port unreachable". */
 void br_watch_no_port(struct br_watch *w, uint32_t seq);
 void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
@@ -249,8 +240,6 @@ void br_watch_dial_opened(struct br_watch *w, uint32_t slot, uint32_t number);
 void br_watch_dial_ended(struct br_watch *w, uint32_t slot, uint32_t number, int error, bool was_open);
 /* Returns true if the caller shall take the note's verdicts. */
 bool br_watch_note(struct br_watch *w, const struct br_note *note);
-/* We were stalled for `gap`, which does not count as absence. Examinations and calls notice a stall themselves. */
-void br_watch_delay(struct br_watch *w, bruit_time gap);
 void br_watch_tick(struct br_watch *w);
 
 /* ---- outputs ---- */
