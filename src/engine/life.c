@@ -222,12 +222,6 @@ void br_host_ask_for_answer(struct bruit_host *host, bruit_node node)
         br_watch_ping(&host->engine->watch, node);
 }
 
-void br_host_ask_through_relay(struct bruit_host *host, bruit_node node)
-{
-    if (br_host_awaits_answer(host, node))
-        br_watch_ping_through_relay(&host->engine->watch, node);
-}
-
 /* Heartbeats have no acks, but each member's identity names its modules reliably. */
 bool br_host_lacks_module(const struct bruit_host *host, bruit_node node)
 {

@@ -121,8 +121,6 @@ void br_host_continue_life(struct bruit_host *host, uint32_t number);
 bool br_host_awaits_answer(const struct bruit_host *host, bruit_node node);
 /* Pings such a member. Its ack tells its life, and calls on_process(). */
 void br_host_ask_for_answer(struct bruit_host *host, bruit_node node);
-/* Has a third member ping it, for a line that may be broken. That ack tells no life, and only calls `on_reached`. */
-void br_host_ask_through_relay(struct bruit_host *host, bruit_node node);
 /* Returns false if only Serf agents have told of this known member's process, and pings it then. */
 bool br_host_meet(struct bruit_host *host, bruit_node node);
 /* Is there such a member among the live ones? Cost: a pass over the view. */

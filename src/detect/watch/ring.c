@@ -3,7 +3,6 @@
 #include "base/num.h"
 #include "codec/addr.h"
 #include "detect/watch/parts.h"
-#include "member/pick.h"
 #include "member/process.h"
 
 #include <string.h>
@@ -21,8 +20,6 @@
  * would all notice a dead host at the same moment, up to a second later than links that take turns.
  */
 #define SECOND_LINK_DELAY (500 * BRUIT_MILLISECOND)
-/* Few members may bridge a broken line, and some of the relays have answered us only through those. */
-#define RELAYS_OF_A_PING 8
 /* Each of 256 examinations sends a ping and five asks in a step. */
 #define WATCH_SENDS_MAX 4096
 #define WATCH_ACTS_MAX 1024
@@ -502,21 +499,6 @@ void br_watch_ping_through(struct br_watch *w, uint32_t slot, uint32_t relay, ui
 void br_watch_ping(struct br_watch *w, uint32_t slot)
 {
     br_watch_ping_as(w, slot, br_watch_seq(w, slot, false));
-}
-
-static bool is_answering_member(const void *context, uint32_t slot)
-{
-    const struct br_watch *w = context;
-    return slot != w->core->self && w->core->view.state[slot] == BRUIT_ALIVE && w->core->view.has_answered[slot];
-}
-
-void br_watch_ping_through_relay(struct br_watch *w, uint32_t slot)
-{
-    uint32_t relays[RELAYS_OF_A_PING];
-    BR_ASSERT(!is_answering_member(w, slot));
-    uint32_t count = br_pick(&w->core->view, &w->rng, RELAYS_OF_A_PING, is_answering_member, w, relays);
-    for (uint32_t i = 0; i < count; i++)
-        br_watch_ping_through(w, slot, relays[i], br_watch_seq(w, slot, false));
 }
 
 void br_watch_ping_as(struct br_watch *w, uint32_t slot, uint32_t seq)

@@ -201,8 +201,6 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
 
 /* Pings another member, unless the queue is full. Its ack comes to br_watch_ack(). */
 void br_watch_ping(struct br_watch *w, uint32_t slot);
-/* The same for one that has not answered yet, through some random members that have. */
-void br_watch_ping_through_relay(struct br_watch *w, uint32_t slot);
 /*
  * An alive of the process that has just been found crashed may have been on its way. Returns true if so, and then
  * pings the member, also through `relay` unless that is 0. Once it has answered, its alives count again.
