@@ -4,6 +4,7 @@
 #include "agent/dropin/feature.h"
 #include "agent/dropin/settings.h"
 #include "agent/features/list.h"
+#include "agent/invitation/unpack.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -93,7 +94,8 @@ static bool read_options(struct br_agent *agent)
         br_log_note(&agent->log, "Error: %s", why);
     else if (result != BR_FLAGS_OK)
         (void)fprintf(stderr, "%s agent: %s\n", is_consul ? "consul" : "bruit", why);
-    else if (br_options_check(&agent->options, print_first_note, agent, &agent->syslog, why) != 0)
+    else if ((!is_consul && br_invitation_take_join_token(&agent->options, why) != 0) ||
+             br_options_check(&agent->options, print_first_note, agent, &agent->syslog, why) != 0)
         br_log_note(&agent->log, "%s", why);
     else
         return true;

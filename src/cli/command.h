@@ -157,6 +157,7 @@ const char *br_command_name_in(const struct br_command *command, const struct br
 /* Appends name and synopsis of each command in the group. */
 void br_command_list(const struct br_command *group, struct br_blob *out);
 
+extern const struct br_command br_command_accept;
 extern const struct br_command br_command_agent;
 extern const struct br_command br_command_agg;
 extern const struct br_command br_command_backup;
@@ -172,6 +173,8 @@ extern const struct br_command br_command_event;
 extern const struct br_command br_command_force_leave;
 extern const struct br_command br_command_heartbeat;
 extern const struct br_command br_command_info;
+extern const struct br_command br_command_init;
+extern const struct br_command br_command_invite;
 extern const struct br_command br_command_join;
 extern const struct br_command br_command_keygen;
 extern const struct br_command br_command_keys;

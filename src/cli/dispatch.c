@@ -6,6 +6,7 @@
 #define EXIT_NO_SUCH_COMMAND 127
 
 const struct br_command *const br_commands[] = {
+    &br_command_accept,
     &br_command_agent,
     &br_command_agg,
     &br_command_backup,
@@ -21,6 +22,8 @@ const struct br_command *const br_commands[] = {
     &br_command_force_leave,
     &br_command_heartbeat,
     &br_command_info,
+    &br_command_init,
+    &br_command_invite,
     &br_command_join,
     &br_command_keygen,
     &br_command_keys,

@@ -75,7 +75,7 @@ const char *br_validate_unread_file(const struct br_options *options)
 {
     const char *paths[] = {br_options_token_file(options), options->https_cert_file, options->https_key_file,
                            options->https_client_ca_file, options->tls_ca_file,     options->tls_cert_file,
-                           options->tls_key_file};
+                           options->tls_key_file,           options->tls_notes_file};
     bool has_https = options->https_addr != NULL && options->https_addr[0] != 0;
     for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++)
         if ((i == 0 || (i <= 3 ? has_https : options->tls_step != BRUIT_TLS_OFF)) && is_unreadable(paths[i]))
@@ -115,15 +115,19 @@ static int check_https_options(struct br_options *options, char *why)
     return error == BRUIT_ENOSYS ? 0 : error; /* and so may the library */
 }
 
-/* Files that name no node may be meant for another host, so its certificate may then be that of any member. */
+/* Files that name no node may be meant for another host, or for -node, so another member's certificate only warns. */
 static int check_trust_files(struct br_options *options, char *why)
 {
     struct br_trust_files files = {.key.root = NULL};
     if (access(options->tls_ca_file, R_OK) != 0 || access(options->tls_cert_file, R_OK) != 0 ||
-        access(options->tls_key_file, R_OK) != 0)
+        access(options->tls_key_file, R_OK) != 0 || is_unreadable(options->tls_notes_file))
         return 0;
     br_trust_settings_copy(&files.settings, options);
     int error = br_trust_files_read(&files, options->node != NULL ? options->node : "", &options->files, why);
+    if (error == 0 && options->node == NULL && br_trust_files_try(&files, options->name, why) != 0) {
+        (void)br_why(why, BRUIT_EINVAL, "Warning: without -node, an agent on this host will not start: %s", why);
+        options->files.warn(options->files.context, why);
+    }
     br_trust_files_release(&files);
     return error == BRUIT_ENOSYS ? 0 : error;
 }

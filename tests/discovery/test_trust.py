@@ -77,7 +77,7 @@ def test_intermediates_other_kinds_of_keys_and_a_directory_of_authorities(lab: A
 
 
 @discovery()
-def test_tls_cert_appends_the_intermediates_and_asks_for_a_missing_root(lab: Any) -> None:
+def test_tls_cert_appends_the_intermediates(lab: Any) -> None:
     root, out = Pair(lab), folder(lab)
     low = Pair(lab, Pair(lab, root))
     for name, listed in (("a", low.chain), ("b", text_of(root.certificate) + low.chain)):
@@ -86,7 +86,7 @@ def test_tls_cert_appends_the_intermediates_and_asks_for_a_missing_root(lab: Any
         own = f"{out}/{name}.pem"
         same(text_of(own).partition("-----END CERTIFICATE-----\n")[2], low.chain)
         openssl("verify", "-CAfile", root.certificate, "-untrusted", own, own)
-        same(("ROOT.pem >authorities.pem" in text, "-tls-ca-file=" + path in text), (name == "a", name == "b"))
+        assert "-tls-ca-file=" + path in text
 
 
 @discovery()

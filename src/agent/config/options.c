@@ -129,6 +129,9 @@ static const struct br_option table[] = {
     FLAG("join", BR_FLAG_LIST, join, "addr", NULL, "start_join",
          "Join the cluster through this seed: host[:port], srv://NAME, file://PATH or exec://COMMAND. May "
          "be repeated. The agent exits if it can reach none of them."),
+    FLAG("join-token", BR_FLAG_TEXT, join_token, "@path", NULL, NULL,
+         "A file with the line of \"bruit invite\". Default: the line in $BRUIT_JOIN_TOKEN. The first start unpacks "
+         "it into the directory tls of -data-dir, which from then on has the name, seeds, certificate and token."),
     FLAG("keyring-file", BR_FLAG_TEXT, keyring_file, "path", NULL, "keyring_file",
          "Read the encryption keys from this file, a JSON list. The first key encrypts, and all of "
          "them decrypt. Changes of keys are written to the file."),
@@ -228,6 +231,8 @@ static const struct br_option table[] = {
          "Ask every client of RPC and HTTP for a token of this file. A line is \"write TOKEN\" or \"read TOKEN\", "
          "and may go on with name=NAME and the scopes key:PREFIX, topic:PREFIX and service:NAME. A reload reads "
          "the file again."),
+    FLAG("tls-notes-file", BR_FLAG_TEXT, tls_notes_file, "path", NULL, "tls_notes_file",
+         "Revocations to know before the first connection, as \"bruit revoke\" collects them in revocations.pem."),
     FLAG("topic-feeds", BR_FLAG_INT, topic_feeds, "count", "4096", "topic_feeds",
          "How many feeds this agent carries. Each publisher of each topic needs one."),
     FLAG("topic-keep", BR_FLAG_DURATION, topic_keep, "2m", "2m", "topic_keep",
@@ -541,6 +546,36 @@ static int merge_directory(struct br_options *options, const char *path, char *w
     return error;
 }
 
+/* Only the data directory says where this file is, so it is read last. But what a person has set counts for more. */
+static int merge_file_as_defaults(struct br_options *options, const char *path, char *why)
+{
+    const struct br_options before = *options;
+    int error = merge_file(options, path, why);
+    for (size_t i = 0; i < TABLE_SIZE; i++) {
+        const char *const *given = (const void *)((const char *)&before + table[i].flag.offset);
+        if (table[i].flag.kind == BR_FLAG_TEXT && *given != NULL)
+            *(const char **)((char *)options + table[i].flag.offset) = *given;
+    }
+    return error;
+}
+
+/* Settings that name a certificate of their own have replaced those of the invitation. */
+static int merge_invitation(struct br_options *options, const struct br_options *flags, char *why)
+{
+    const char *data_dir = flags->data_dir != NULL ? flags->data_dir : options->data_dir;
+    struct br_blob path = BR_BLOB_EMPTY;
+    struct stat status;
+    if (data_dir == NULL || options->tls_cert_file != NULL || flags->tls_cert_file != NULL)
+        return 0;
+    br_blob_printf(&path, "%s/" BR_MEMBER_FOLDER "/" BR_MEMBER_SETTINGS, data_dir);
+    const char *file = br_blob_string(&path);
+    int error = path.failed                ? br_why(why, BRUIT_ENOMEM, "out of memory")
+                : stat(file, &status) == 0 ? merge_file_as_defaults(options, file, why)
+                                           : 0;
+    br_blob_release(&path);
+    return error;
+}
+
 int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
 {
     struct br_options flags = *options;
@@ -561,6 +596,8 @@ int br_options_merge(struct br_options *options, char why[BR_WHY_MAX])
         br_config_note_input(&options->files, path);
         error = is_directory(path) ? merge_directory(options, path, why) : merge_file(options, path, why);
     }
+    if (error == 0)
+        error = merge_invitation(options, &flags, why);
     if (error == 0)
         error = merge_source(options, &flags, why);
     br_options_release(&flags);

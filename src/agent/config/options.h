@@ -20,6 +20,10 @@
 /* The port of gossip when none is given. */
 #define BR_GOSSIP_PORT 7946
 
+/* The settings that an invitation has left. Those in this folder of the data directory count without being named. */
+#define BR_MEMBER_SETTINGS "member.json"
+#define BR_MEMBER_FOLDER "tls"
+
 /* The engine's limit: it tries every key on a packet that it cannot decrypt. */
 #define BR_KEYRING_KEYS_MAX 64
 
@@ -69,7 +73,8 @@ struct br_options {
     bool has_datacenter; /* it was given, and is not the default */
 
     /* TLS between members. */
-    const char *tls_ca_file, *tls_cert_file, *tls_key_file, *tls_name, *tls_mode;
+    const char *tls_ca_file, *tls_cert_file, *tls_key_file, *tls_name, *tls_mode, *tls_notes_file;
+    const char *join_token; /* agent/invitation unpacks it before the options are merged */
     enum bruit_tls_mode tls_step; /* set by br_options_read; a reload keeps that of the agent up to date */
 
     /* Service discovery. */

@@ -39,7 +39,7 @@ int br_options_check_trust(struct br_options *options, char why[BR_WHY_MAX])
                           : options->tls_key_file == NULL  ? "-tls-key-file"
                                                            : NULL;
     bool has_any = options->tls_ca_file != NULL || options->tls_cert_file != NULL || options->tls_key_file != NULL ||
-                   options->tls_name != NULL;
+                   options->tls_name != NULL || options->tls_notes_file != NULL;
     int error = choose_tls_step(options, has_any, why);
     if (error != 0 || options->tls_step == BRUIT_TLS_OFF)
         return error;

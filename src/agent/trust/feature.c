@@ -151,6 +151,8 @@ int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, c
     error = has_changed ? bruit_tls_configure(agent->engine, &options, br_agent_now(agent)) : 0;
     if (error != 0)
         return br_why(why, error, "%s", br_agent_strerror(error));
+    if (has_changed && fresh->mode != BRUIT_TLS_OFF)
+        br_trust_take_notes_of_file(agent, files);
     if ((old_mode + 1 < fresh->mode || fresh->mode + 1 < old_mode) && bruit_member_alive_count(agent->engine) > 1)
         BR_LOG(agent, WARN, "tls_mode has skipped a step: this agent loses the members that are still at %s",
                br_tls_mode_word(old_mode));

@@ -2,6 +2,7 @@
 #include "agent/trust/files.h"
 
 #include "agent/disk/file.h"
+#include "agent/invitation/pem.h"
 #include "base/check.h"
 #include "base/siphash.h"
 #include "codec/tls/control.h"
@@ -23,6 +24,7 @@ void br_trust_settings_copy(struct br_trust_settings *out, const struct br_optio
     (void)snprintf(out->authorities, sizeof out->authorities, "%s", options->tls_ca_file);
     (void)snprintf(out->certificate, sizeof out->certificate, "%s", options->tls_cert_file);
     (void)snprintf(out->key, sizeof out->key, "%s", options->tls_key_file);
+    (void)snprintf(out->notes, sizeof out->notes, "%s", options->tls_notes_file != NULL ? options->tls_notes_file : "");
     (void)snprintf(out->pattern, sizeof out->pattern, "%s", options->tls_name);
 }
 
@@ -65,6 +67,17 @@ static int read_authority_files(struct br_json_file *out, const char *path, stru
     }
     free(entries);
     return out->text.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : error;
+}
+
+static int read_notes_file(struct br_trust_files *files, struct br_config_files *inputs, char *why)
+{
+    struct br_json_file file;
+    const char *path = files->settings.notes;
+    int error = read_trust_file(&file, "-tls-notes-file", path, inputs, why);
+    if (error == 0 && (error = br_pem_read_notes(br_blob_bytes(&file.text), path, &files->notes, why)) != 0)
+        (void)br_why(why, error, "-tls-notes-file: %s", why);
+    br_json_file_release(&file);
+    return error;
 }
 
 struct bruit_tls_pem br_trust_files_pem(const struct br_trust_files *files)
@@ -117,7 +130,7 @@ int br_trust_files_try(const struct br_trust_files *files, const char *name, cha
 static uint64_t digest_of_files(const struct br_trust_files *files)
 {
     const struct bruit_tls_pem pem = br_trust_files_pem(files);
-    const struct bruit_bytes texts[] = {pem.authorities, pem.certificate, pem.key};
+    const struct bruit_bytes texts[] = {pem.authorities, pem.certificate, pem.key, br_blob_bytes(&files->notes)};
     uint8_t key[16] = {0};
     uint64_t digest = 0;
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
@@ -136,7 +149,10 @@ int br_trust_files_load(struct br_trust_files *files, struct br_config_files *in
         error = read_trust_file(&files->certificate, "-tls-cert-file", settings->certificate, inputs, why);
     if (error == 0)
         error = read_trust_file(&files->key, "-tls-key-file", settings->key, inputs, why);
-    files->digest = digest_of_files(files);
+    if (error == 0 && settings->notes[0] != 0)
+        error = read_notes_file(files, inputs, why);
+    /* Files that fail must not pass for those in force, which may have had no note either. */
+    files->digest = digest_of_files(files) + (error != 0);
     return error;
 }
 
@@ -154,4 +170,5 @@ void br_trust_files_release(struct br_trust_files *files)
     br_json_file_release(&files->authorities);
     br_json_file_release(&files->certificate);
     br_json_file_release(&files->key);
+    br_blob_release(&files->notes);
 }

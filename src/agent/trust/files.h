@@ -1,4 +1,4 @@
-/* The files of TLS between members: -tls-ca-file, -tls-cert-file and -tls-key-file. */
+/* The files of TLS between members: -tls-ca-file, -tls-cert-file, -tls-key-file and -tls-notes-file. */
 #ifndef BR_AGENT_TRUST_FILES_H
 #define BR_AGENT_TRUST_FILES_H
 
@@ -12,12 +12,14 @@ struct br_trust_settings {
     enum bruit_tls_mode mode;
     bool is_mode_given;
     char authorities[PATH_MAX], certificate[PATH_MAX], key[PATH_MAX];
+    char notes[PATH_MAX]; /* or empty */
     char pattern[257]; /* one byte too many, so that a pattern which is cut is still refused */
 };
 
 struct br_trust_files {
     struct br_trust_settings settings;
     struct br_json_file authorities, certificate, key; /* only their texts */
+    struct br_blob notes;                              /* a list of agent/invitation/line.h */
     uint64_t digest;                                   /* of those that could be read */
 };
 

@@ -2,14 +2,17 @@
  * The RPC commands for revocations. The client signs a note, so that no agent ever has the key of an authority.
  *
  *     tls-notes              -> {Authorities, Name, Pattern,
- *                                Notes: [{Authority, Digest, ID, Keys, Kind, LiftedBy, Name, Nonce, Pattern, Serials,
- *                                         State}]}
+ *                                Notes: [{Authority, Digest, ID, Issued, Keys, Kind, LiftedBy, Name, Nonce, Pattern,
+ *                                         Serials, Signer, State, ValidFrom}]}
+ *     tls-note-bytes         -> {Notes: [the bytes of each that is in force], Pattern}
  *     tls-note {Note, Restored} -> {ID, State}
  *
  * `tls-note` is where a note enters the cluster, and the only place where its signer must be valid (judge.c).
  */
 #include "agent/trust/state.h"
 
+#include "agent/invitation/line.h"
+#include "base/check.h"
 #include "codec/tls/pattern.h"
 #include "engine/tls/view.h"
 
@@ -66,6 +69,14 @@ static void write_lifters(struct br_blob *out, const struct bruit_engine *engine
     br_rpc_write_bytes(out, "LiftedBy", is_own ? br_bytes(NULL, 0) : br_writer_bytes(&w));
 }
 
+/* 0 for an order, which has no date, and for a CRL that cannot be verified. */
+static uint64_t date_of_crl(const struct bruit_tls_provider *provider, const struct br_tls_note_view *note)
+{
+    struct bruit_tls_crl crl = {0};
+    return note->parts->proof.is_crl && provider->verify(provider->context, &note->parts->proof, &crl) == 0 ? crl.issued
+                                                                                                            : 0;
+}
+
 static const char *execute_tls_notes(struct br_request *request)
 {
     const struct bruit_tls_provider *provider = br_trust_provider(request->agent);
@@ -79,11 +90,12 @@ static const char *execute_tls_notes(struct br_request *request)
     br_pack_string(out, "Name", request->agent->options.name);
     size_t notes = br_rpc_begin(out, "Notes");
     for (size_t i = 0; br_tls_note_at(request->agent->engine, i, &note); i++) {
-        br_pack_map(out, NULL, 12);
+        br_pack_map(out, NULL, 14);
         br_rpc_write_bytes(out, "Authority", br_bytes(note.parts->proof.authority, BRUIT_TLS_MARK_SIZE));
         provider->sha256(provider->context, note.parts->proof.is_crl ? note.parts->crl : note.parts->text, digest);
         br_rpc_write_bytes(out, "Digest", br_bytes(digest, sizeof digest));
         br_rpc_write_bytes(out, "ID", br_bytes(note.id, BRUIT_TLS_MARK_SIZE));
+        br_pack_uint(out, "Issued", date_of_crl(provider, &note));
         br_rpc_write_bytes(out, "Keys", note.parts->order.marks);
         bool is_undo = note.parts->order.lift == BR_LIFT_ALL;
         br_pack_string(out, "Kind", note.parts->proof.is_crl ? "crl" : is_undo ? "lift" : "ban");
@@ -92,11 +104,29 @@ static const char *execute_tls_notes(struct br_request *request)
         br_rpc_write_bytes(out, "Nonce", note.is_given ? note.parts->order.nonce : br_bytes(NULL, 0));
         br_pack_text(out, "Pattern", note.parts->order.pattern);
         br_pack_uint(out, "Serials", note.serial_count);
+        br_rpc_write_bytes(out, "Signer", note.parts->proof.chain);
         br_pack_string(out, "State", state_of_note(request->agent, &note));
         br_pack_uint(out, "ValidFrom", note.parts->order.valid_from);
     }
     br_rpc_end_array(out, notes);
     br_pack_string(out, "Pattern", br_trust_settings_of(request->agent)->pattern);
+    return NULL;
+}
+
+static const char *execute_tls_note_bytes(struct br_request *request)
+{
+    struct br_tls_note_view note;
+    if (br_trust_provider(request->agent) == NULL)
+        return TLS_IS_OFF;
+    br_pack_map(request->out, NULL, 2);
+    size_t notes = br_rpc_begin(request->out, "Notes");
+    for (size_t i = 0; br_tls_note_at(request->agent->engine, i, &note); i++) {
+        struct bruit_bytes text = note.parts->text, chain = note.parts->proof.chain; /* its first and its last part */
+        if (note.is_in_force)
+            br_rpc_write_bytes(request->out, NULL, br_bytes(text.data, (size_t)(chain.data - text.data) + chain.size));
+    }
+    br_rpc_end_array(request->out, notes);
+    br_pack_string(request->out, "Pattern", br_trust_settings_of(request->agent)->pattern);
     return NULL;
 }
 
@@ -141,8 +171,33 @@ static const char *execute_tls_note(struct br_request *request)
     return NULL;
 }
 
+/* The notes were in force when they came into the file, so their signers are not judged again. */
+void br_trust_take_notes_of_file(struct br_agent *agent, const struct br_trust_files *files)
+{
+    const struct bruit_tls_provider *provider = &br_trust_of(agent)->provider;
+    uint8_t id[BRUIT_TLS_MARK_SIZE];
+    struct br_tls_note parts;
+    size_t untrusted_count = 0;
+    for (struct bruit_bytes rest = br_blob_bytes(&files->notes), note; br_items_take(&rest, &note);) {
+        int error = br_tls_note_decode(&parts, note);
+        BR_ASSERT(error == 0);
+        provider->sha256(provider->context, parts.text, id);
+        error = br_tls_has_note(agent->engine, id) ? 0 : bruit_tls_add_note(agent->engine, note, br_agent_now(agent));
+        untrusted_count += error == BRUIT_EKEY;
+        if (error != 0 && error != BRUIT_EKEY) {
+            BR_LOG(agent, ERROR, "Not all revocations of %s are in force: %s", files->settings.notes,
+                   br_agent_strerror(error));
+            break;
+        }
+    }
+    if (untrusted_count > 0)
+        BR_LOG(agent, WARN, "Revocations in %s that no trusted CA has signed, and that are not in force: %zu",
+               files->settings.notes, untrusted_count);
+}
+
 const struct br_rpc_command br_trust_commands[] = {
     {"tls-note", execute_tls_note, BR_RPC_BODY(note_fields)},
+    {"tls-note-bytes", execute_tls_note_bytes, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
     {"tls-notes", execute_tls_notes, BR_RPC_NO_BODY, .rule = {.right = BR_READ_ALL}},
     {0},
 };

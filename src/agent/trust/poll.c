@@ -96,7 +96,7 @@ bool br_trust_await_repair(struct br_agent *agent, const struct br_trust_setting
     const struct br_trust_settings *old = br_trust_settings_of(agent);
     if (old == NULL || old->mode != settings->mode || strcmp(old->pattern, settings->pattern) != 0 ||
         strcmp(old->authorities, settings->authorities) != 0 || strcmp(old->certificate, settings->certificate) != 0 ||
-        strcmp(old->key, settings->key) != 0)
+        strcmp(old->key, settings->key) != 0 || strcmp(old->notes, settings->notes) != 0)
         return false;
     trust->revision++; /* a look that is under way may have read the files before they changed */
     (void)br_why(trust->failure, BRUIT_EKEY, "%s", why);

@@ -30,5 +30,7 @@ const char *br_trust_judge_note(const struct br_agent *agent, const struct br_tl
 
 /* notes.c */
 extern const struct br_rpc_command br_trust_commands[];
+/* Puts the notes of -tls-notes-file in force. TLS must be on. */
+void br_trust_take_notes_of_file(struct br_agent *agent, const struct br_trust_files *files);
 
 #endif

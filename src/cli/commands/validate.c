@@ -4,6 +4,15 @@
 #include "agent/config/json.h"
 #include "cli/validation.h"
 
+struct options {
+    const char *node;
+};
+
+static const struct br_flag flags[] = {
+    {"node", BR_FLAG_TEXT, offsetof(struct options, node), "name", NULL,
+     "The name that the agent will have, as with its own -node. A certificate for another member is then a mistake."},
+};
+
 static void keep_warning(void *context, const char *sentence)
 {
     struct br_cli *cli = context;
@@ -14,7 +23,7 @@ static void keep_warning(void *context, const char *sentence)
 
 static int validate_files(struct br_cli *cli)
 {
-    struct br_options options = {.is_strict = true};
+    struct br_options options = {.is_strict = true, .node = ((const struct options *)cli->options)->node};
     char why[BR_WHY_MAX] = "out of memory";
     bool is_valid = true;
     BR_ASSERT(cli->word_count > 0);
@@ -46,6 +55,7 @@ const struct br_command br_command_validate = {
              "  with a mistake. It opens no port and runs no check. It reads the keyring and\n"
              "  the certificates and tokens if they exist here. Exits with 1 for a mistake.\n",
     .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA,
+    BR_COMMAND_FLAGS(flags),
     .arity = {.min = 1, .too_few = "At least one file or directory must be specified."},
     .completes = "path",
     .run = validate_files,

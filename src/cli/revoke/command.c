@@ -2,9 +2,12 @@
 #include "cli/revoke/job.h"
 
 #include "base/time.h"
+#include "cli/authority.h"
+#include "cli/tls/issue.h"
 #include "codec/tls/pattern.h"
 
 #include <sys/stat.h>
+#include <time.h>
 
 /* A healthy member answers at once. The one that is to be revoked must not delay it for long by its silence. */
 #define FIRST_SURVEY_TIME (400 * BRUIT_MILLISECOND)
@@ -26,7 +29,8 @@ static const struct br_flag flags[] = {
     {"shared", BR_FLAG_SWITCH, offsetof(struct options, shared), NULL, NULL,
      "Also ban a key that other members have. They are all out then. With -readmit, accept such a key."},
     {"signer", BR_FLAG_TEXT, offsetof(struct options, signer_file), "path", "ca.pem",
-     "The certificate of the authority or of an administrator. With -crl, that of the CRL's issuer."},
+     "The certificate of the authority or of an administrator. With -crl, that of the CRL's issuer. Default: here, or "
+     "in ./bruit-ca."},
     {"signer-key", BR_FLAG_TEXT, offsetof(struct options, signer_key_file), "path", NULL,
      "Its private key, which never leaves this command. Default: FILE-key.pem for the signer FILE.pem."},
     {"timeout", BR_FLAG_DURATION, offsetof(struct options, timeout), "10s", "10s",
@@ -43,6 +47,15 @@ const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1])
     return out;
 }
 
+const char *br_revoke_date(uint64_t seconds, char out[BR_DATE_SIZE])
+{
+    struct tm parts;
+    if (gmtime_r(&(time_t){(time_t)seconds}, &parts) == NULL ||
+        strftime(out, BR_DATE_SIZE, "%Y-%m-%dT%H:%M:%SZ", &parts) == 0)
+        (void)snprintf(out, BR_DATE_SIZE, "?");
+    return out;
+}
+
 /* Later replies would overwrite this one, so it is copied. */
 bool br_revoke_fetch_notes(struct br_cli *cli, struct br_blob *bytes, struct br_reply *out)
 {
@@ -55,6 +68,21 @@ bool br_revoke_fetch_notes(struct br_cli *cli, struct br_blob *bytes, struct br_
         out->decoder->is_invalid |= br_reply_text(notes.items[i], "ID").size != BRUIT_TLS_MARK_SIZE ||
                                     br_reply_text(notes.items[i], "Keys").size % BRUIT_TLS_MARK_SIZE != 0;
     return (!bytes->failed && !out->decoder->is_invalid) || !br_cli_error(cli, "out of memory");
+}
+
+/* An order has no date. A CRL has that of its issue, and a readmission that of the new certificate. */
+static void write_origin(struct br_cli *cli, struct br_reply note)
+{
+    char signer[BR_WHY_MAX], date[BR_DATE_SIZE];
+    uint64_t issued = br_reply_uint(note, "Issued"), valid_from = br_reply_uint(note, "ValidFrom");
+    bool is_named = br_issue_name_subject(br_reply_text(note, "Signer"), signer);
+    (void)br_revoke_date(issued != 0 ? issued : valid_from, date);
+    if (is_named)
+        br_json_string(&cli->json, "signer", signer);
+    if (issued != 0 || valid_from != 0)
+        br_json_string(&cli->json, issued != 0 ? "issued" : "valid_from", date);
+    br_blob_printf(&cli->table.rows, "|%s|", issued != 0 || valid_from != 0 ? date : "-");
+    br_columns_add(&cli->table, br_bytes_string(is_named ? signer : "-"), "\n");
 }
 
 static void write_note_row(const struct br_revoke *job, struct br_reply note)
@@ -82,8 +110,9 @@ static void write_note_row(const struct br_revoke *job, struct br_reply note)
         br_json_string(&cli->json, NULL, BR_MARK_TEXT(keys.data + at));
         br_blob_printf(&cli->table.rows, "%s%s", at == 0 ? "" : ", ", BR_MARK_TEXT(keys.data + at));
     }
-    br_blob_text(&cli->table.rows, is_crl || keys.size > 0 ? "\n" : "-\n");
+    br_blob_text(&cli->table.rows, is_crl || keys.size > 0 ? "" : "-");
     br_json_close(&cli->json);
+    write_origin(cli, note);
     br_json_close(&cli->json);
 }
 
@@ -96,7 +125,7 @@ static int list_notes(struct br_revoke *job)
         if (br_reply_is(notes.items[i], "Kind", "lift")) /* it shows in the state of others */
             continue;
         if (cli->table.rows.size == 0)
-            br_blob_text(&cli->table.rows, "Name|State|ID|Keys\n");
+            br_blob_text(&cli->table.rows, "Name|State|ID|Keys|Date|Signer\n");
         write_note_row(job, notes.items[i]);
     }
     if (cli->table.rows.size == 0)
@@ -191,7 +220,9 @@ static const char *judge_words(const struct br_cli *cli, const struct options *o
 
 static int run_revoke(struct br_cli *cli)
 {
-    struct br_revoke job = {.cli = cli, .options = cli->options, .name = cli->word_count > 0 ? cli->words[0] : ""};
+    struct options options = *(const struct options *)cli->options;
+    options.signer_file = br_authority_find(options.signer_file);
+    struct br_revoke job = {.cli = cli, .options = &options, .name = cli->word_count > 0 ? cli->words[0] : ""};
     const char *wrong = judge_words(cli, job.options);
     if (wrong != NULL)
         return br_cli_usage_error(cli, wrong);
@@ -219,7 +250,8 @@ const struct br_command br_command_revoke = {
              "  Bans the name and the public key of a member on all others. The authority or\n"
              "  an administrator signs that. It lists the members that have not confirmed,\n"
              "  and may be repeated. Exit code 0: all live members have confirmed; 2: this\n"
-             "  agent has taken it, but something is left to do; 1: an error.\n",
+             "  agent has taken it, but something is left to do; 1: an error.\n"
+             "  The note is also added to revocations.pem beside the signer's key.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .completes = "member",

@@ -26,7 +26,7 @@
 /* The hexadecimal digits of an ID or a key that are shown. */
 #define BR_MARK_SHOWN 16
 
-#define BR_ADMIN_STAYS "it can still sign notes, and only a new authority ends that"
+#define BR_ADMIN_STAYS "it may sign notes until it expires, and only a new authority or a CRL ends that sooner"
 
 struct options {
     const char *signer_file, *signer_key_file, *cert_file, *crl_file, *out_file;
@@ -76,6 +76,10 @@ bool br_revoke_is_lapsed_readmission(const struct br_revoke *job, struct br_repl
 /* The first BR_MARK_SHOWN digits of a mark. The text lives until the end of the enclosing block. */
 const char *br_mark_shown(const uint8_t *mark, char out[BR_MARK_SHOWN + 1]);
 #define BR_MARK_TEXT(mark) br_mark_shown(mark, (char[BR_MARK_SHOWN + 1]){0})
+
+/* Writes seconds since 1970 as 2027-01-01T18:00:00Z, and returns `out`. */
+#define BR_DATE_SIZE 32
+const char *br_revoke_date(uint64_t seconds, char out[BR_DATE_SIZE]);
 
 /* command.c: asks the agent for its notes. `out` points into `bytes`. */
 bool br_revoke_fetch_notes(struct br_cli *cli, struct br_blob *bytes, struct br_reply *out);

@@ -4,11 +4,13 @@
 #include "agent/config/json.h"
 #include "agent/disk/file.h"
 #include "cipher/crl.h"
+#include "cli/authority.h"
 
 #include <bruit/cipher.h>
 
 #include <errno.h>
 #include <fcntl.h>
+#include <time.h>
 #include <unistd.h>
 
 #define AUTHORITIES_SIZE_MAX ((size_t)BRUIT_TLS_AUTHORITIES_MAX * BRUIT_TLS_MARK_SIZE)
@@ -110,9 +112,26 @@ static bool take_receipt(struct br_revoke *job, struct br_reply reply)
     return true;
 }
 
+/* The ban is in force either way, so a folder that cannot be written is no error. */
+static void keep_note_for_invitations(const struct br_revoke *job, struct bruit_bytes note)
+{
+    const struct options *options = job->options;
+    char path[PATH_MAX], why[BR_WHY_MAX], date[BR_DATE_SIZE];
+    struct br_blob comment = BR_BLOB_EMPTY;
+    bool has_key_path = options->signer_key_file != NULL && job->crl.size == 0;
+    (void)br_authority_beside(has_key_path ? options->signer_key_file : options->signer_file, BR_AUTHORITY_NOTES, path);
+    br_blob_printf(&comment, "%s revoke %s", br_revoke_date((uint64_t)time(NULL), date),
+                   job->crl.size > 0 ? "-crl" : options->undo ? "-undo " : options->readmit ? "-readmit " : "");
+    br_quote_plain(&comment, br_bytes_string(job->name));
+    if (br_authority_keep_note(path, note, br_blob_string(&comment), why) != 0)
+        br_cli_warn(job->cli, "the note is in force, but is not kept for \"bruit invite\": %s", why);
+    br_blob_release(&comment);
+}
+
 static bool save_note(const struct br_revoke *job, struct bruit_bytes note)
 {
     const char *path = job->options->out_file;
+    keep_note_for_invitations(job, note);
     if (path == NULL)
         return true;
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);

@@ -1,6 +1,7 @@
 /* bruit tls ca and bruit tls cert: an authority and certificates, for those who have none. */
 #include "cli/command.h"
 #include "agent/disk/file.h"
+#include "cli/authority.h"
 #include "cli/tls/issue.h"
 
 #include <bruit/tls.h>
@@ -10,6 +11,7 @@
 
 struct options {
     const char *out, *ca_file, *ca_key_file, *domain;
+    struct br_values dns_names, ips;
     int64_t days;
     bool is_admin;
 };
@@ -26,12 +28,15 @@ static const struct br_flag authority_flags[] = {
 static const struct br_flag certificate_flags[] = {
     FLAG("admin", SWITCH, is_admin, NULL, NULL,
          "Make an administrator's certificate: it signs for \"bruit revoke\", and admits no member."),
-    FLAG("ca-file", TEXT, ca_file, "path", "ca.pem", "The certificate of the authority."),
+    FLAG("ca-file", TEXT, ca_file, "path", "ca.pem",
+         "The certificate of the authority. Default: here, or in ./bruit-ca."),
     FLAG("ca-key-file", TEXT, ca_key_file, "path", "ca-key.pem", "Its key."),
     FLAG("days", INT, days, "days", BR_ISSUE_DAYS, "How long the certificate is valid."),
+    FLAG("dns", LIST, dns_names, "name", NULL, BR_ISSUE_DNS_HELP),
     FLAG("domain", TEXT, domain, "domain", "bruit.internal",
          "The certificate has the DNS name NAME.DOMAIN. Give each cluster of one authority its own, and none below "
          "another."),
+    FLAG("ip", LIST, ips, "address", NULL, BR_ISSUE_IP_HELP),
     OUT_FLAG,
 };
 
@@ -66,7 +71,7 @@ static int write_files(struct br_cli *cli, struct br_issue *issue)
 
 static int make_authority(struct br_cli *cli)
 {
-    struct br_issue issue = {.subject = "bruit authority"};
+    struct br_issue issue = {.subject = BR_ISSUE_AUTHORITY};
     if (place_files(cli, &issue, "ca") != 0 || write_files(cli, &issue) != 0)
         return 1;
     br_cli_line(cli, "Whoever has the key can admit and revoke members: keep it off their hosts.\n\n"
@@ -83,14 +88,17 @@ static int prepare_certificate(struct br_cli *cli, struct br_issue *issue, const
 {
     const struct options *options = cli->options;
     char full[BR_WHY_MAX];
-    *issue = (struct br_issue){.authority_file = options->ca_file,
-                               .authority_key_file = options->ca_key_file,
+    *issue = (struct br_issue){.authority_file = br_authority_find(options->ca_file),
+                               .authority_key_file = br_authority_find(options->ca_key_file),
                                .subject = name,
                                .is_client_only = options->is_admin};
     (void)snprintf(full, sizeof full, "%s.%s", name, options->domain); /* a cut one is too long */
     if (name[0] == '*')
         return br_cli_error(cli, "Error: a certificate is for one member: give each name instead of *");
-    if (!br_issue_add_name(issue, "DNS", full))
+    if (options->is_admin && options->dns_names.count + options->ips.count > 0)
+        return br_cli_error(cli, "Error: an administrator's certificate serves nothing: leave -dns and -ip out");
+    if (!br_issue_add_name(issue, "DNS", full) ||
+        !br_issue_add_further_names(issue, options->domain, options->dns_names, options->ips))
         return br_cli_error(cli, "Error: %s", issue->why);
     if (options->is_admin) {
         br_blob_release(&issue->names);
@@ -108,15 +116,11 @@ static void tell_next_command(struct br_cli *cli, const struct br_issue *last)
                          "\"bruit revoke -help\" says how to use it.");
         return;
     }
-    const char *trusted = last->lacks_root ? "authorities.pem" : options->ca_file;
-    if (last->lacks_root)
-        br_cli_line(cli, "\nThat is an intermediate. Members also need its chain, up to the root:\n"
-                         "  cat %s ROOT.pem >%s", options->ca_file, trusted);
     br_cli_line(cli, "\nNext, copy %s and its own two files to each member, and start it like this,\n"
                      "with -join=ADDRESS on all but the first:\n"
                      "  bruit agent -node=%s -data-dir=data -tls-name='{name}.%s' \\\n"
                      "    -tls-ca-file=%s -tls-cert-file=%s -tls-key-file=%s",
-                trusted, last->subject, options->domain, trusted, last->file, last->key_file);
+                last->authority_file, last->subject, options->domain, last->authority_file, last->file, last->key_file);
 }
 
 /* Is a file of `name` also one of `other`? */

@@ -2,6 +2,7 @@
 #include "cli/tls/issue.h"
 
 #include "driver/disk/library.h"
+#include "text/libc.h"
 
 #include <bruit/cipher.h>
 
@@ -10,6 +11,8 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <netinet/in.h>
+#include <stdlib.h>
+#include <strings.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -24,6 +27,8 @@
     X(int, PEM_write_PrivateKey, (FILE *, void *, void *, void *, int, void *, void *))          \
     X(int, ASN1_INTEGER_set_uint64, (void *, uint64_t))                                          \
     X(int, ASN1_TIME_diff, (int *, int *, const void *, const void *))                           \
+    X(void *, d2i_X509, (void **, const uint8_t **, long))                                       \
+    X(char *, X509_NAME_oneline, (const void *, char *, int))                                    \
     X(void *, X509_new, (void))                                                                  \
     X(void, X509_free, (void *))                                                                 \
     X(int, X509_check_ca, (void *))                                                              \
@@ -129,6 +134,47 @@ bool br_issue_add_name(struct br_issue *issue, const char *kind, const char *nam
     return true;
 }
 
+bool br_issue_is_in_domain(const char *name, const char *domain)
+{
+    size_t size = strlen(name), tail = strlen(domain);
+    return size > tail && name[size - tail - 1] == '.' && strcasecmp(name + size - tail, domain) == 0;
+}
+
+bool br_issue_add_further_names(struct br_issue *issue, const char *domain, struct br_values dns_names,
+                                struct br_values ips)
+{
+    for (size_t i = 0; i < dns_names.count; i++) {
+        const char *name = dns_names.items[i];
+        bool is_in_domain = br_issue_is_in_domain(name, domain);
+        size_t size = strlen(issue->subject);
+        if (is_in_domain && strlen(name) == size + 1 + strlen(domain) && strncasecmp(name, issue->subject, size) == 0)
+            continue; /* it has that one anyway */
+        if (is_in_domain)
+            return refuse(issue, "-dns=%.300s would admit a second member, whom a revocation of %.128s would miss: "
+                                 "choose a name outside %.300s", name, issue->subject, domain);
+        if (!br_issue_add_name(issue, "DNS", name))
+            return false;
+    }
+    for (size_t i = 0; i < ips.count; i++)
+        if (!br_issue_add_name(issue, "IP", ips.items[i]))
+            return false;
+    return true;
+}
+
+bool br_issue_name_subject(struct bruit_bytes certificate, char out[BR_WHY_MAX])
+{
+    struct br_issue issue;
+    const uint8_t *rest = certificate.data;
+    void *parsed = load_libcrypto(&issue) ? crypto.d2i_X509(NULL, &rest, (long)certificate.size) : NULL;
+    if (parsed == NULL)
+        return false;
+    bool is_named = crypto.X509_NAME_oneline(crypto.X509_get_subject_name(parsed), out, BR_WHY_MAX) != NULL;
+    crypto.X509_free(parsed);
+    if (is_named && strncmp(out, "/CN=", 4) == 0 && strchr(out + 1, '/') == NULL)
+        memmove(out, out + 4, strlen(out + 4) + 1);
+    return is_named && out[0] != 0;
+}
+
 /* ---- the authority ---- */
 
 static FILE *open_input(struct br_issue *issue, const char *path)
@@ -177,7 +223,6 @@ static void find_intermediates(struct br_issue *issue, FILE *file, void *key, st
     void *last = NULL;
     for (size_t count = 0; fseek(file, 0, SEEK_SET) == 0; own->above[count++] = last) {
         last = find_authority(file, last, key);
-        issue->lacks_root = last == NULL;
         if (last != NULL)
             end_with_authority(issue, last);
         if (last == NULL || count == INTERMEDIATES_MAX || crypto.X509_check_issued(last, last) == 0) {
@@ -257,17 +302,21 @@ static bool make_pair(struct br_issue *issue, struct key_pair *own, const struct
 
 /* ---- the files ---- */
 
+static bool print_pem(FILE *file, const struct key_pair *pair, bool is_key)
+{
+    bool is_written = (is_key ? crypto.PEM_write_PrivateKey(file, pair->key, NULL, NULL, 0, NULL, NULL)
+                              : crypto.PEM_write_X509(file, pair->certificate)) == 1;
+    for (size_t i = 0; !is_key && i < INTERMEDIATES_MAX && pair->above[i] != NULL; i++)
+        is_written = is_written && crypto.PEM_write_X509(file, pair->above[i]) == 1;
+    return is_written && fflush(file) == 0;
+}
+
 static bool write_pem(struct br_issue *issue, const struct key_pair *pair, bool is_key)
 {
     const char *path = is_key ? issue->key_file : issue->file;
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, is_key ? 0600 : 0644);
     FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
-    bool is_written = file != NULL &&
-                      (is_key ? crypto.PEM_write_PrivateKey(file, pair->key, NULL, NULL, 0, NULL, NULL)
-                              : crypto.PEM_write_X509(file, pair->certificate)) == 1;
-    for (size_t i = 0; !is_key && i < INTERMEDIATES_MAX && pair->above[i] != NULL; i++)
-        is_written = is_written && crypto.PEM_write_X509(file, pair->above[i]) == 1;
-    is_written = is_written && fflush(file) == 0 && fsync(fd) == 0;
+    bool is_written = file != NULL && print_pem(file, pair, is_key) && fsync(fd) == 0;
     if (!is_written)
         (void)refuse(issue, "write %s: %s", path, strerror(errno));
     if (fd >= 0)
@@ -277,11 +326,30 @@ static bool write_pem(struct br_issue *issue, const struct key_pair *pair, bool 
     return is_written;
 }
 
-static bool write_pair(struct br_issue *issue, struct key_pair *own, struct key_pair *authority)
+static bool append_pem(struct br_issue *issue, const struct key_pair *pair, struct br_blob *pem)
+{
+    char *text = NULL;
+    size_t size = 0;
+    FILE *file = open_memstream(&text, &size);
+    bool is_written = file != NULL && print_pem(file, pair, false) && print_pem(file, pair, true);
+    if (file != NULL && fclose(file) == 0) {
+        br_blob_add(pem, br_bytes(text, size));
+        explicit_bzero(text, size);
+    }
+    free(text);
+    return (is_written && !pem->failed) || refuse(issue, "out of memory");
+}
+
+/* Into the files, if `pem` is NULL. */
+static bool write_pair(struct br_issue *issue, struct key_pair *own, struct key_pair *authority, struct br_blob *pem)
 {
     bool is_authority = issue->authority_file == NULL;
     if ((!is_authority && !read_authority(issue, authority, own)) ||
-        !make_pair(issue, own, is_authority ? own : authority) || !write_pem(issue, own, true))
+        !make_pair(issue, own, is_authority ? own : authority))
+        return false;
+    if (pem != NULL)
+        return append_pem(issue, own, pem);
+    if (!write_pem(issue, own, true))
         return false;
     if (write_pem(issue, own, false))
         return true;
@@ -291,12 +359,17 @@ static bool write_pair(struct br_issue *issue, struct key_pair *own, struct key_
 
 bool br_issue_write(struct br_issue *issue)
 {
+    return br_issue_make(issue, NULL);
+}
+
+bool br_issue_make(struct br_issue *issue, struct br_blob *pem)
+{
     struct key_pair own = {.key = NULL}, authority = {.key = NULL};
     bool is_written = false;
     if (issue->days < 1 || issue->days > DAYS_MAX) {
         (void)refuse(issue, "-days must be 1 to %d", DAYS_MAX);
     } else if (load_libcrypto(issue)) {
-        is_written = write_pair(issue, &own, &authority);
+        is_written = write_pair(issue, &own, &authority, pem);
         crypto.X509_free(own.certificate);
         crypto.X509_free(authority.certificate);
         for (size_t i = 0; i < INTERMEDIATES_MAX; i++)

@@ -1,0 +1,267 @@
+/* bruit invite: the files of one new member, as a line or in a folder. */
+#include "cli/invite/job.h"
+
+#include "agent/config/json.h"
+#include "agent/disk/file.h"
+#include "cli/tls/issue.h"
+#include "codec/tls/note.h"
+#include "codec/tls/pattern.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The agent is only a second source, and the person at a laptop has none. */
+#define AGENT_TIMEOUT (3 * BRUIT_SECOND)
+#define LIBRARY_NOTES "revocations"
+
+struct options {
+    const char *ca_file, *ca_key_file, *domain, *out;
+    struct br_values seeds, ips, dns_names;
+    int64_t days;
+};
+
+#define FLAG(name, kind, member, argument, initial, help) \
+    {name, BR_FLAG_##kind, offsetof(struct options, member), argument, initial, help}
+
+static const struct br_flag flags[] = {
+    FLAG("ca-file", TEXT, ca_file, "path", "ca.pem", "The certificate of the CA. Default: here, or in ./bruit-ca."),
+    FLAG("ca-key-file", TEXT, ca_key_file, "path", "ca-key.pem",
+         "Its key. The seeds and the revocations are read from the same directory."),
+    FLAG("days", INT, days, "days", BR_INVITE_DAYS, "How long the certificate is valid, at most as long as the CA."),
+    FLAG("dns", LIST, dns_names, "name", NULL, BR_ISSUE_DNS_HELP),
+    FLAG("domain", TEXT, domain, "domain", NULL,
+         "The certificate has the DNS name NAME.DOMAIN. Default: that of \"bruit init\", or " BR_INVITE_DOMAIN "."),
+    FLAG("ip", LIST, ips, "address", NULL, BR_ISSUE_IP_HELP),
+    FLAG("out", TEXT, out, "path", NULL,
+         "Write the files into this directory, for a member in a program, and print no invitation."),
+    FLAG("seed", LIST, seeds, "addr", NULL,
+         "Join through this host, and not through the seeds of \"bruit init\"; may be repeated."),
+};
+
+/* ---- the cluster ---- */
+
+/* `file` owns the domain afterwards. */
+static int read_cluster(struct br_draft *draft, const struct options *options, struct br_json_file *file, char *why)
+{
+    char path[PATH_MAX];
+    int error = 0;
+    if (br_file_is_absent(draft->ca_key_file))
+        return br_why(why, BRUIT_ENOENT,
+                      "there is no %.300s. Run this where \"bruit init\" has left the directory " BR_AUTHORITY_FOLDER
+                      ", or give -ca-file and -ca-key-file",
+                      draft->ca_key_file);
+    if (!br_file_is_absent(br_authority_beside(draft->ca_key_file, BR_AUTHORITY_CLUSTER, path)) &&
+        (error = br_json_file_read(file, path, why)) == 0 && (error = br_json_file_parse(file, why)) != 0)
+        return br_why(why, error, "%.300s: %s", path, why);
+    const json_t *seeds = json_object_get(file->root, "seeds");
+    const char *domain = json_string_value(json_object_get(file->root, "domain"));
+    draft->domain = options->domain != NULL ? options->domain : domain != NULL ? domain : BR_INVITE_DOMAIN;
+    for (size_t i = 0; i < options->seeds.count && error == 0; i++)
+        error = br_draft_add_seed(draft, options->seeds.items[i], why);
+    for (size_t i = 0; i < json_array_size(seeds) && options->seeds.count == 0 && error == 0; i++) {
+        const char *seed = json_string_value(json_array_get(seeds, i));
+        if ((error = br_draft_add_seed(draft, seed != NULL ? seed : "", why)) != 0)
+            (void)br_why(why, error, "%.300s: %s", path, why);
+    }
+    if (error == 0 && draft->seeds.size == 0)
+        return br_why(why, BRUIT_EINVAL, "%.300s names no seeds: give the addresses of members with -seed", path);
+    return error;
+}
+
+/* ---- the revocations ---- */
+
+/* An administrator elsewhere, or a job with a CRL, signs notes that never reach this folder. The agent has them all. */
+static void ask_agent_for_notes(struct br_cli *cli, struct br_draft *draft, const char *path)
+{
+    struct br_reply reply;
+    bruit_time deadline = br_clock_now() + AGENT_TIMEOUT;
+    if (br_login_open(&cli->login, &cli->session, cli->rpc_addr, deadline) != 0 ||
+        br_session_request(&cli->session, "tls-note-bytes", NULL, &reply) != 0) {
+        br_cli_warn(cli, "no agent was asked for revocations, so this has only those of %s: %s", path,
+                    cli->session.why);
+    } else if (br_tls_patterns_meet(br_reply_text(reply, "Pattern"), draft->invitation.pattern)) {
+        struct br_replies notes = br_reply_list(reply, "Notes");
+        for (size_t i = 0; i < notes.count; i++)
+            br_items_add(&draft->notes, br_reply_text(notes.items[i], NULL));
+    }
+    br_session_close(&cli->session);
+}
+
+static bool has_note_or_repeat(struct bruit_bytes list, const struct br_tls_note *note, bool counts_same)
+{
+    struct br_tls_note other;
+    for (struct bruit_bytes item; br_items_take(&list, &item);)
+        if (br_tls_note_decode(&other, item) == 0 &&
+            (br_tls_note_repeats(&other, note) || (counts_same && br_bytes_equal(other.text, note->text))))
+            return true;
+    return false;
+}
+
+/* Each once, and only those that the new member can verify. */
+static void sift_notes(struct br_draft *draft, const struct bruit_tls_provider *provider)
+{
+    struct br_blob kept = BR_BLOB_EMPTY;
+    struct br_tls_note note;
+    for (struct bruit_bytes rest = br_blob_bytes(&draft->notes), item; br_items_take(&rest, &item);)
+        if (br_tls_note_decode(&note, item) == 0 &&
+            br_marks_have(provider->authorities(provider->context), note.proof.authority) &&
+            !has_note_or_repeat(br_blob_bytes(&kept), &note, true) && !has_note_or_repeat(rest, &note, false))
+            br_items_add(&kept, item);
+    kept.failed |= draft->notes.failed;
+    br_blob_release(&draft->notes);
+    draft->notes = kept;
+    draft->invitation.notes = br_blob_bytes(&draft->notes);
+}
+
+static bool is_lifted(struct bruit_bytes notes, const uint8_t *id)
+{
+    struct br_tls_note note;
+    for (struct bruit_bytes item; br_items_take(&notes, &item);)
+        if (br_tls_note_decode(&note, item) == 0 && br_marks_have(note.order.lifted, id))
+            return true;
+    return false;
+}
+
+static bool is_name_banned(const struct br_invitation *invitation, const struct bruit_tls_provider *provider)
+{
+    uint8_t id[BRUIT_TLS_MARK_SIZE];
+    struct br_tls_note note;
+    for (struct bruit_bytes rest = invitation->notes, item; br_items_take(&rest, &item);) {
+        if (br_tls_note_decode(&note, item) != 0 || note.order.lift != 0 ||
+            !br_tls_names_equal(note.order.name, invitation->name) ||
+            !br_tls_patterns_meet(note.order.pattern, invitation->pattern))
+            continue;
+        provider->sha256(provider->context, note.text, id);
+        if (!is_lifted(invitation->notes, id))
+            return true;
+    }
+    return false;
+}
+
+static int gather_notes(struct br_cli *cli, struct br_draft *draft, bool *is_banned, char *why)
+{
+    char path[PATH_MAX];
+    struct bruit_tls_provider provider;
+    (void)br_authority_beside(draft->ca_key_file, BR_AUTHORITY_NOTES, path);
+    int error = br_authority_read_notes(path, &draft->notes, why);
+    if (error != 0 || (error = br_invitation_try(&draft->invitation, &provider, why)) != 0)
+        return error;
+    ask_agent_for_notes(cli, draft, path);
+    sift_notes(draft, &provider);
+    *is_banned = is_name_banned(&draft->invitation, &provider);
+    bruit_tls_openssl_close(&provider);
+    return draft->notes.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;
+}
+
+/* ---- the result ---- */
+
+/* A program takes one note at a time, so each gets a file too. */
+static int write_library_notes(const char *folder, struct bruit_bytes notes, char *why)
+{
+    char path[PATH_MAX];
+    size_t number = 0;
+    (void)snprintf(path, sizeof path, "%s/" LIBRARY_NOTES, folder);
+    (void)mkdir(path, 0755); /* a write tells what is wrong */
+    for (struct bruit_bytes note; br_items_take(&notes, &note);) {
+        (void)snprintf(path, sizeof path, "%s/" LIBRARY_NOTES "/%04zu.note", folder, ++number);
+        if (!br_invitation_create_file(path, note, 0644, (uid_t)-1, (gid_t)-1))
+            return br_why_errno(why, "write", path);
+    }
+    return 0;
+}
+
+static int write_folder(struct br_cli *cli, const struct br_invitation *invitation, const char *folder, char *why)
+{
+    int result = br_invitation_unpack(invitation, &(struct br_unpacking){.folder = folder}, why);
+    if (result > 0)
+        return br_why(why, BRUIT_EINVAL,
+                      "%.300s has the files of this member already, and no file is ever replaced: choose another "
+                      "directory with -out",
+                      folder);
+    if (result < 0 || (result = write_library_notes(folder, invitation->notes, why)) != 0)
+        return result;
+    br_cli_line(cli,
+                "Wrote the files of the member %.*s into %s: ca.pem, member.pem and member-key.pem.\n"
+                BR_MEMBER_SETTINGS " has its seeds and tls_name. Before it joins, let it add each note of "
+                LIBRARY_NOTES "/.",
+                BR_PRINT_BYTES(invitation->name), folder);
+    br_json_string(&cli->json, "out", folder);
+    return 0;
+}
+
+static int print_line(struct br_cli *cli, const struct br_invitation *invitation, char *why)
+{
+    struct br_blob line = BR_BLOB_EMPTY;
+    br_invitation_format(invitation, &line);
+    br_cli_line(cli, "%s", br_blob_string(&line));
+    br_json_string(&cli->json, "invitation", br_blob_string(&line));
+    int error = line.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;
+    br_secret_release(&line);
+    if (isatty(STDOUT_FILENO) && !cli->is_json)
+        br_cli_warn(cli, "run \"sudo bruit accept\" on %.*s, and paste this line. It is as secret as a private key.",
+                    BR_PRINT_BYTES(invitation->name));
+    return error;
+}
+
+static int invite(struct br_cli *cli, struct br_draft *draft, char *why)
+{
+    const struct options *options = cli->options;
+    bool is_banned = false;
+    int error = br_draft_issue(draft, why);
+    if (error != 0 || (error = gather_notes(cli, draft, &is_banned, why)) != 0)
+        return error;
+    if (br_draft_record(draft, why) != 0) /* a CA on a read-only mount can still invite */
+        br_cli_warn(cli, "no copy of the certificate is kept for \"bruit revoke -cert\": %s", why);
+    error = options->out != NULL ? write_folder(cli, &draft->invitation, options->out, why)
+                                 : print_line(cli, &draft->invitation, why);
+    if (error != 0) {
+        (void)unlink(draft->record); /* nobody has its key */
+        return error;
+    }
+    if (is_banned)
+        br_cli_warn(cli, "the name %s is revoked. Before its new host starts, run: bruit revoke -readmit -cert=%s %s",
+                    draft->name, draft->record[0] != 0 ? draft->record : "member.pem", draft->name);
+    else if (strchr(draft->record, '~') != NULL && strrchr(draft->record, '~') > strrchr(draft->record, '/'))
+        br_cli_warn(cli, "%s was invited before. An earlier invitation holds until it is revoked.", draft->name);
+    br_json_string(&cli->json, "name", draft->name);
+    br_json_string(&cli->json, "cert_file", draft->record);
+    br_json_uint(&cli->json, "revocations", br_items_count(draft->invitation.notes));
+    return 0;
+}
+
+static int run_invite(struct br_cli *cli)
+{
+    char why[BR_WHY_MAX];
+    const struct options *options = cli->options;
+    struct br_json_file cluster = {.root = NULL};
+    struct br_draft draft = {.name = cli->words[0],
+                             .ca_file = br_authority_find(options->ca_file),
+                             .ca_key_file = br_authority_find(options->ca_key_file),
+                             .ips = options->ips,
+                             .dns_names = options->dns_names,
+                             .days = options->days};
+    int error = read_cluster(&draft, options, &cluster, why);
+    if (error == 0)
+        error = invite(cli, &draft, why);
+    br_draft_release(&draft);
+    br_json_file_release(&cluster);
+    return error == 0 ? 0 : br_cli_error(cli, "Error: %s", why);
+}
+
+const struct br_command br_command_invite = {
+    .name = "invite",
+    .synopsis = "Prints the invitation for one new host",
+    .usage = "Usage: bruit invite [options] name\n\n"
+             "  Prints one line for \"bruit accept\" on the host of that name. It has the\n"
+             "  member's private key, so keep it secret. It also has the seeds, and the\n"
+             "  revocations that the CA's directory and the agent know. Run it where\n"
+             "  \"bruit init\" has left the CA; it works without an agent too.\n",
+    .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
+    BR_COMMAND_FLAGS(flags),
+    .arity = {.min = 1,
+              .max = 1,
+              .too_few = "The name of the new host must be specified, as in \"bruit invite web2\".",
+              .too_many = "Too many command line arguments. An invitation is for one host."},
+    .failure = "Error asking the agent",
+    .run = run_invite,
+};

@@ -1,0 +1,60 @@
+/*
+ * What `bruit init`, `bruit invite` and `bruit accept` share. `init` makes a CA, and invites its own host.
+ *
+ *     draft.c   makes an invitation, where the CA's key is
+ *     host.c    gives this host the files of one
+ *
+ * Functions return 0, or an error with a sentence in `why`.
+ */
+#ifndef BR_CLI_INVITE_JOB_H
+#define BR_CLI_INVITE_JOB_H
+
+#include "agent/invitation/unpack.h"
+#include "cli/authority.h"
+#include "cli/command.h"
+
+/* A thief renews as easily as the owner, so a short life would add only an outage (decision 0107). */
+#define BR_INVITE_DAYS "3653"
+#define BR_INVITE_DOMAIN "bruit.internal"
+#define BR_HOST_FOLDER "/etc/bruit"
+#define BR_HOST_FOLDER_HELP "The agent's directory of settings, which gets the files of this member."
+
+struct br_draft {
+    /* The caller sets these, and adds to the lists `seeds` and `notes`. */
+    const char *name, *domain, *ca_file, *ca_key_file;
+    struct br_values ips, dns_names;
+    int64_t days;
+    struct br_blob seeds, notes;
+
+    struct br_invitation invitation; /* points into the draft */
+    struct br_blob pattern, authorities, certificates, key;
+    char record[PATH_MAX]; /* the copy of the certificate in the CA's folder, or empty */
+};
+
+int br_draft_add_seed(struct br_draft *draft, const char *seed, char why[BR_WHY_MAX]);
+/* Makes the key and the certificate, and fills `invitation` but for its notes. */
+int br_draft_issue(struct br_draft *draft, char why[BR_WHY_MAX]);
+/* Writes `record`. A second certificate for one name becomes NAME~2.pem, because the first still admits its holder. */
+int br_draft_record(struct br_draft *draft, char why[BR_WHY_MAX]);
+void br_draft_release(struct br_draft *draft);
+
+struct br_host {
+    const char *folder;
+    struct br_options options; /* what the folder has so far */
+    char name[BRUIT_NAME_MAX + 1];
+    bool is_named;  /* by -node or by the settings; otherwise `name` is the host name */
+    bool is_member; /* the folder has the files of an invitation */
+    char data_dir[PATH_MAX];
+};
+
+/* Reads the settings in `folder`, and refuses those that do not go with an invitation. Close `host` in any case. */
+int br_host_open(struct br_host *host, const char *folder, const char *node, char why[BR_WHY_MAX]);
+/* The address at which the others will reach this host, as a seed. */
+int br_host_find_address(const struct br_host *host, char out[BRUIT_ADDR_TEXT_MAX], char why[BR_WHY_MAX]);
+/* Returns enum br_unpacked, or an error. */
+int br_host_settle(const struct br_host *host, const struct br_invitation *invitation, char why[BR_WHY_MAX]);
+/* Says what the host has now, and how to start its agent. */
+void br_host_tell(const struct br_host *host, const struct br_invitation *invitation, struct br_cli *cli);
+void br_host_close(struct br_host *host);
+
+#endif
