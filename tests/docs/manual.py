@@ -17,6 +17,8 @@ TRIAL_SECTIONS = {
     "systemd": sections_of("upgrade.md", "Upgrade", "Roll back", "From 0.3 to 0.2") |
                sections_of("processes.md", "Under systemd", "PID files") |
                sections_of("security.md", "After a host is stolen or broken into"),
+    "production": sections_of("production.md", "Start the cluster", "Give a team a token", "Back up", "Alerts",
+                              "Change the tokens", "After a host is stolen"),
     "tarball": sections_of("install.md", "The static program"),
     "compose": sections_of("install.md", "Container", "Compose", "In the place of Consul's image") |
                sections_of("processes.md", "In a container"),

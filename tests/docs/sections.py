@@ -86,6 +86,15 @@ def start_with_certificate(network: Network, script: str) -> None:
     host.run("bruit info      # prints mode = require")
 
 
+@follows("certificates.md", "Invitations")
+def start_with_invitation(network: Network, script: str) -> None:
+    host = network.new_host()
+    host.run(f"mkdir {host.folder}/own; cd {host.folder}/own; bruit init -node=first -config-dir=first")
+    host.start(f"cd {host.folder}/own\n{script}")
+    token = inline_code("operating/certificates.md", "-token-file=")
+    host.run(f"cd {host.folder}/own\nbruit info {token}      # prints name = web4")
+
+
 @follows("sizing.md", "From 1,000 members on")
 def simulate(network: Network, command: str) -> None:
     network.hosts[0].run(command)

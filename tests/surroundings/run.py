@@ -15,6 +15,7 @@ import chart_values  # noqa: E402
 import trial_certificates  # noqa: E402
 import trial_compose  # noqa: E402
 import trial_kubernetes  # noqa: E402
+import trial_production  # noqa: E402
 import trial_systemd  # noqa: E402
 from client import serve_healthy  # noqa: E402
 from lab import Lab, output_of, say  # noqa: E402
@@ -24,7 +25,8 @@ from supplies import ROOT, Release, fetch_programs, fetch_root, need, share_rele
 from support import RELEASES, program_of  # noqa: E402
 
 TRIALS = {"systemd": trial_systemd.run, "tarball": trial_systemd.run_tarball, "compose": trial_compose.run,
-          "kubernetes": trial_kubernetes.run, "certificates": trial_certificates.run}
+          "kubernetes": trial_kubernetes.run, "certificates": trial_certificates.run,
+          "production": trial_production.run}
 FOLDER = ROOT / "build/surroundings"
 CANNOT_RUN = 77
 
