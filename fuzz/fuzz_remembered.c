@@ -7,7 +7,7 @@
 #include "fuzz.h"
 
 #include "base/check.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "support/memory.h"
 
 #include <bruit/bruit.h>

@@ -3,7 +3,7 @@
 #define BR_TEST_ENGINE_SYNC_KEYS_H
 
 #include "codec/serf.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "support/peer.h"
 
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* Who counts for a majority, when a failure is settled, and what of that is stored and told to newcomers. */
 #include "member/cause.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "support/peer.h"
 
 #include <setjmp.h>

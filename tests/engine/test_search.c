@@ -1,7 +1,7 @@
 /* Whom a member asks for its cluster, how often, and whom it refuses: seeds, remembered members and datacenters. */
 #include "engine/counters.h"
 #include "engine/engine.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "support/peer.h"
 
 #include <bruit/seeds.h>

@@ -5,7 +5,7 @@
 #include "codec/serf.h"
 #include "engine/engine.h"
 #include "module/host.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "support/peer.h"
 
 #include <setjmp.h>

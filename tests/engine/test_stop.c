@@ -1,7 +1,7 @@
 /* The graceful shutdown (docs/spec/shutdown.md): what a member holds reaches one that stays, or its log says so. */
 #include "module/direct/state.h"
 #include "module/kv/core.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "module/serf/heir.h"
 #include "support/planted.h"
 #include "support/world.h"

@@ -7,7 +7,7 @@
  * In some stories the others have crashed or announced a restart before the cut, and have started again behind it.
  * In some the side itself restarts during the cut, and in some the members have no status module.
  */
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "support/world.h"
 
 #include <bruit/bruit.h>

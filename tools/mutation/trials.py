@@ -56,6 +56,7 @@ ROOMS = {
     "module/service": ALL_MODULES + r"engine/service|sim/world/service|scenario/(?!topic)|fuzz/service"
                       r"|campaign/(stories|longer-stories|swarm)",
     "module/serf/status": MEMBERSHIP,
+    "module/partition": MEMBERSHIP,
 }
 
 

@@ -3,7 +3,7 @@
 #define BR_AGENT_DISK_KNOWN_H
 
 #include "base/table.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 
 /* As many members as an engine may have; a file with more was not written by one. */
 #define BR_SNAPSHOT_NODES_MAX 65536

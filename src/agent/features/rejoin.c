@@ -1,13 +1,13 @@
 /*
- * Hands the members of the snapshot to the engine, which joins them again (module/remembered.h). snapshot.c keeps the
- * file up to date.
+ * Hands the members of the snapshot to the engine, which joins them again (module/partition/remembered.h). snapshot.c
+ * keeps the file up to date.
  */
 #include "agent/features/list.h"
 
 #include "agent/catalog/feature.h"
 #include "agent/disk/snapshot.h"
 #include "codec/addr.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 
 #include <stdio.h>
 

@@ -8,7 +8,7 @@
 #include "agent/disk/snapshot.h"
 #include "agent/dropin/takeover.h"
 #include "agent/metrics/feature.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 
 #include <errno.h>
 #include <unistd.h>

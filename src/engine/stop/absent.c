@@ -2,7 +2,7 @@
  * The failed members that a stop must dial (dials.c), in an engine without the status module.
  *
  * The view forgets a failed member after gossip_to_the_dead. The status module remembers it for longer, and tells the
- * stop (module/serf/status/stop.c). Without that module this file does, until the member returns or leaves.
+ * stop (module/partition/shutdown.c). Without that module this file does, until the member returns or leaves.
  */
 #include "base/array.h"
 #include "base/check.h"

@@ -21,8 +21,8 @@
  * Nothing is stored for an owner. A walk over the store judges all values again after each change of the member list.
  */
 #include "base/check.h"
-#include "module/hearsay.h"
 #include "module/kv/core.h"
+#include "module/partition/lookup.h"
 
 /* Limits of one tick: values that change, and slots searched. */
 #define CHANGE_BUDGET 256

@@ -1,6 +1,5 @@
 /* When a partition begins and ends for the readers of services, and which members it hides. */
-#include "module/hearsay.h"
-#include "module/remembered.h"
+#include "module/partition/lookup.h"
 #include "module/service/core.h"
 
 /*

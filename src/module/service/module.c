@@ -11,7 +11,7 @@
  * A wrong deletion heals, because a live member restores its records (own.c). But all deny its services until then, so
  * what only a minority or a sleeper believes deletes nothing. In a settled cluster the module has no timer.
  */
-#include "module/hearsay.h"
+#include "module/partition/lookup.h"
 #include "module/service/core.h"
 
 /* A sweep waits this long, and up to SWEEP_SPREAD more for each member. So the first one usually does all the work. */

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "sim/world/process.h"
 
 const struct br_scenario_module br_scenario_modules[] = {

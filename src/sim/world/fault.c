@@ -1,7 +1,7 @@
 /* Faults of nodes: crash and restart, pause, slow CPU, clock, memory. */
 #include "base/time.h"
 #include "engine/engine.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "sim/world/clock.h"
 
 #include <bruit/event.h>

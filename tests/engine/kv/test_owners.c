@@ -1,5 +1,5 @@
 /* A verdict only hides the values of an owner. A write ends them for good, or its goodbye, or its being forgotten. */
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "support/kv.h"
 
 #include <bruit/status.h>

@@ -1,5 +1,5 @@
 /* A member that has just started must not take its empty store for the state of the cluster. */
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 #include "support/kv.h"
 
 #include <bruit/owner.h>

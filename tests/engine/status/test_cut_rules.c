@@ -1,6 +1,6 @@
 /* When a cut ends and a failure stops counting, and what outlasts the end of a member or our own restart. */
 #include "engine/status/others.h"
-#include "module/hearsay.h"
+#include "module/partition/lookup.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-/* Whom a restarted member presumes out of reach until its listing (src/module/serf/status/rejoin.c). */
+/* Whom a restarted member presumes out of reach until its listing (src/module/partition/rejoin.c). */
 #include "engine/status/others.h"
 
 static const struct br_remembered alive = {0};

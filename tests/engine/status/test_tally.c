@@ -1,6 +1,6 @@
 /* A failure stops counting once a sample of the members has answered, or after cut_off_timeout. No probes run here. */
 #include "engine/status/others.h"
-#include "module/remembered.h"
+#include "module/partition/remembered.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #include "detect/watch/parts.h"
 #include "engine/engine.h"
 #include "member/reach.h"
-#include "module/hearsay.h"
+#include "module/partition/lookup.h"
 #include "module/kv/core.h"
 #include "module/service/core.h"
 #include "sim/scenario/swarm/swarm.h"

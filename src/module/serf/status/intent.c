@@ -15,7 +15,6 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/serf.h"
-#include "module/hearsay.h"
 #include "module/serf/status/core.h"
 
 enum route { BY_MESSAGE, BY_SYNC };
@@ -154,22 +153,6 @@ void br_status_dismiss_revoked(void *self)
         if (s->roll.entries[i].used && s->roll.entries[i].status == BRUIT_STATUS_FAILED &&
             br_host_is_revoked(s->host, br_roll_name(&s->roll, i)))
             br_status_apply_leave(s, i, false);
-}
-
-bool br_status_has_said_goodbye(const struct bruit_engine *engine, struct bruit_bytes name, uint32_t life)
-{
-    const struct br_status *s = br_status_of(engine);
-    uint32_t entry = s == NULL || life == 0 ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
-    const struct br_roll_copy *copy = entry == BR_ROLL_NONE ? NULL : s->roll.entries[entry].copy;
-    return copy != NULL && copy->is_life_over && copy->life == life;
-}
-
-bool br_status_is_leave_outdated(const struct bruit_engine *engine, struct bruit_bytes name)
-{
-    const struct br_status *s = br_status_of(engine);
-    uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
-    return entry != BR_ROLL_NONE && s->roll.entries[entry].status == BRUIT_STATUS_LEFT &&
-           s->roll.entries[entry].is_superseded;
 }
 
 static bool is_new_leave(const struct br_roll_entry *e, uint64_t time, bool prune_too, enum route route)

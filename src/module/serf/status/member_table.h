@@ -31,17 +31,17 @@ struct br_roll_copy {
 struct br_roll_entry {
     uint64_t status_time;      /* Lamport */
     bruit_time leave_time;     /* when it began to leave, left or failed; 0: it is alive */
-    bruit_time counts_until;   /* cut_off_timeout after we lost it; 0: it is not lost (reach.c) */
+    bruit_time counts_until;   /* cut_off_timeout after we lost it; 0: it is not lost (partition/minority.c) */
     bruit_time prune_at;       /* when a leaving member is to be erased; BRUIT_NEVER: not at all */
     struct br_roll_copy *copy; /* once the engine has forgotten the member; else NULL */
     bruit_node node;           /* 0 when the engine has forgotten it */
     uint8_t status;            /* enum bruit_status */
     bool is_time_synced : 1;   /* a sync set status_time, and the intent with this time may still arrive */
     bool is_unconfirmed : 1;   /* no answer and no join intent since its leave; syncs do not count */
-    bool is_settled : 1;       /* its failure no longer counts towards a cut (tally.c) */
+    bool is_settled : 1;       /* its failure no longer counts towards a cut (partition/majority_sample.c) */
     bool has_announced : 1;    /* a restart, from which it is not back */
-    bool has_answered : 1;     /* it has acked a ping in the present tally (tally.c) */
-    bool is_unsaved : 1;       /* these two are for stored.c */
+    bool has_answered : 1;     /* it has acked a ping in the present tally (partition/majority_sample.c) */
+    bool is_unsaved : 1;       /* these two are for partition/member_records.c */
     bool is_saved_discounted : 1;
     uint8_t untold;            /* enum bruit_status_change bits that found no room in the queue of events */
     uint8_t last_cause : 3;    /* enum bruit_cause of its last failure, which may be told after its return */

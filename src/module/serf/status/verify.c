@@ -3,7 +3,6 @@
  * say of a cut, and each duty has a timer. It holds between any two calls of the engine.
  */
 #include "base/check.h"
-#include "member/reach.h"
 #include "module/serf/status/core.h"
 
 #include <string.h>
@@ -37,18 +36,6 @@ static void verify_status_timers(const struct br_status *s)
     BR_ASSERT(s->goodbye == 0 || s->goodbye_deadline != BRUIT_NEVER);
 }
 
-/* A cut does not outlast its reason, and has a timer for its end. */
-static void verify_reach(const struct br_status *s)
-{
-    const struct br_reach *reach = &s->reach;
-    if (s->leaving || reach->review_at <= bruit_host_now(s->host))
-        return;
-    struct br_count count = br_reach_count(s);
-    BR_ASSERT(!reach->is_minority || !br_is_majority(count.reached, count.total));
-    BR_ASSERT(reach->is_minority || !reach->is_cut_off);
-    BR_ASSERT(!reach->is_cut_off || reach->review_at != BRUIT_NEVER || s->options.cut_off_timeout == BRUIT_NEVER);
-}
-
 size_t br_status_verify(const struct br_status *s)
 {
     uint32_t counts[BRUIT_STATUS_FAILED + 1] = {0};
@@ -76,6 +63,6 @@ size_t br_status_verify(const struct br_status *s)
     BR_ASSERT(prunes == s->prune_count);
     BR_ASSERT(s->intents.count == br_table_count(&s->intents.by_name));
     verify_status_timers(s);
-    verify_reach(s);
+    br_reach_verify(s);
     return s->roll.used;
 }

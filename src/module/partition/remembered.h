@@ -1,12 +1,12 @@
 /*
- * Remembered members: what a member knew of the others before its restart. module/serf/status/ has the functions.
+ * Remembered members: what a member knew of the others before its restart.
  *
- * The status module decides what is worth remembering, joins these members again, and lists those that stay away as
+ * This folder decides what is worth remembering, joins these members again, and lists those that stay away as
  * failed. Only the place of storage differs: the libraries use the engine's store (bruit_status_keep()), the agent its
  * file in Serf's format, and the simulator the memory of a node. The last two use this header.
  */
-#ifndef BR_MODULE_REMEMBERED_H
-#define BR_MODULE_REMEMBERED_H
+#ifndef BR_MODULE_PARTITION_REMEMBERED_H
+#define BR_MODULE_PARTITION_REMEMBERED_H
 
 #include "base/bytes.h"
 
@@ -19,7 +19,7 @@ struct br_fate {
     bool is_discounted; /* it did not count as out of reach */
 };
 
-/* Such a member is remembered however long ago it failed, because a cut may outlast reconnect_timeout. */
+/* Such a member is remembered however long ago it failed, because a partition may outlast reconnect_timeout. */
 static inline bool br_fate_counts(struct br_fate fate)
 {
     return fate.cause != 0 && !fate.is_discounted;
@@ -55,14 +55,6 @@ int br_remembered_begin(struct bruit_engine *engine, uint32_t join_flags, bruit_
  * too many to keep.
  */
 int br_remembered_add(struct bruit_engine *engine, const struct br_remembered *member);
-/*
- * While the listing is told to modules, as BRUIT_CHANGE_EVIDENCE of our own member: has it failed a member that was
- * alive when we stopped?
- */
-bool br_remembered_has_just_missed(const struct bruit_engine *engine);
-
-/* Has this member been out of reach for cut_off_timeout, in all our processes? Answers then take it for gone. */
-bool br_status_is_written_off(const struct bruit_engine *engine, struct bruit_bytes name);
 
 /* ---- records; `wall_ms` is the present time since 1970 ---- */
 

@@ -1,6 +1,9 @@
-/* How well an end is known, for modules that delete because of it. module/serf/status/ has the functions. */
-#ifndef BR_MODULE_HEARSAY_H
-#define BR_MODULE_HEARSAY_H
+/*
+ * What other modules may ask about a partition and about former members, beside <bruit/status.h>. They include no
+ * other header of this folder, and none of the status module: see DOORS in tools/tidy.
+ */
+#ifndef BR_MODULE_PARTITION_LOOKUP_H
+#define BR_MODULE_PARTITION_LOOKUP_H
 
 #include <bruit/module.h>
 #include <bruit/status.h>
@@ -16,5 +19,14 @@ bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes n
 
 /* Is cut_off_timeout 0? A minority then answers as a majority would. */
 bool br_status_is_never_cut_off(const struct bruit_engine *engine);
+
+/* Has this member been out of reach for cut_off_timeout, in all our processes? Answers then take it for gone. */
+bool br_status_is_written_off(const struct bruit_engine *engine, struct bruit_bytes name);
+
+/*
+ * After a restart, modules hear of the listing of the remembered members as BRUIT_CHANGE_EVIDENCE of our own member.
+ * During that call: has the listing failed a member that was alive when we stopped?
+ */
+bool br_remembered_has_just_missed(const struct bruit_engine *engine);
 
 #endif

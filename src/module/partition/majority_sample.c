@@ -8,8 +8,8 @@
  * Timer: the next sample. The pause doubles each time, so a tally that cannot succeed costs few pings.
  */
 #include "base/check.h"
+#include "module/partition/core.h"
 #include "module/search.h"
-#include "module/serf/status/core.h"
 
 /* In a smaller cluster, the sample is everybody. */
 #define SAMPLE_SIZE 32

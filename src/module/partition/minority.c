@@ -1,9 +1,9 @@
 /*
- * Whether we are cut off: member/reach.h says who counts, and this file applies it to the roll.
+ * Whether we are in the minority of a partition: member/reach.h says who counts, and this file counts the roll.
  *
- * A failure counts until a tally settles it (tally.c). A minority can settle nothing, so a member that is out of reach
- * for cut_off_timeout is *written off*: we answer as if it had ended, and the survivors are a cluster of their own.
- * It may still run, so for whatever could destroy its data we stay a minority
+ * A failure counts until a tally settles it (majority_sample.c). A minority can settle nothing, so a member that is out
+ * of reach for cut_off_timeout is *written off*: we answer as if it had ended, and the survivors are a cluster of their
+ * own. It may still run, so for whatever could destroy its data we stay a minority
  * (docs/internals/decisions/0096-writing-off.md).
  *
  * Timer: the next review. A change of members asks for one at once, so a list of verdicts costs one pass over the roll.
@@ -12,10 +12,9 @@
 
 #include "base/check.h"
 #include "base/time.h"
-#include "module/hearsay.h"
-#include "module/serf/status/core.h"
+#include "module/partition/core.h"
 
-/* At the end of a cut, about this many members call each one that is still away, and give it this time to answer. */
+/* When a partition ends, about this many members call each one that is still away, and give it this time. */
 #define STRAGGLER_CALLS 8
 #define STRAGGLER_TIME (2 * BRUIT_SECOND)
 
@@ -124,7 +123,7 @@ void br_reach_member_answered(void *self, bruit_node node)
     br_tally_member_answered(s, entry);
 }
 
-/* ---- the cut ---- */
+/* ---- the partition ---- */
 
 void br_reach_review_soon(struct br_status *s)
 {
@@ -151,8 +150,8 @@ static void set_cut_off(struct br_status *s, bool is_cut_off, const struct br_co
 }
 
 /*
- * Members return from a cut one by one, and those that were alone wait for a reconnect. Answers from before they had
- * their chance say nothing of them. Only those whose cut ends with ours share the calls, and none makes many.
+ * Members return from a partition one by one, and those that were alone wait for a reconnect. Answers from before they
+ * had their chance say nothing of them. Only the members of our former side share the calls, and none makes many.
  */
 static void call_stragglers(struct br_status *s, uint32_t stragglers)
 {
@@ -163,12 +162,6 @@ static void call_stragglers(struct br_status *s, uint32_t stragglers)
             bruit_host_random_below(s->host, shares) < STRAGGLER_CALLS)
             br_status_reconnect(s, entry);
     br_tally_begin(s, STRAGGLER_TIME);
-}
-
-bool br_status_is_never_cut_off(const struct bruit_engine *engine)
-{
-    const struct br_status *s = br_status_of(engine);
-    return s != NULL && s->options.cut_off_timeout == 0;
 }
 
 static void follow_count(struct br_status *s, const struct br_count *count, bool is_minority, bool is_cut_off)
@@ -208,39 +201,6 @@ void br_reach_review(struct br_status *s)
     follow_count(s, &count, is_minority, is_cut_off);
 }
 
-void bruit_reach_get(const struct bruit_engine *engine, struct bruit_reach *out)
-{
-    const struct br_status *s = br_status_of(engine);
-    *out = (struct bruit_reach){0};
-    if (s == NULL)
-        return;
-    struct br_count count = br_reach_count(s);
-    out->reached = count.reached;
-    out->total = count.total - count.written_off;
-    out->is_cut_off = s->reach.is_cut_off;
-    out->since = out->is_cut_off ? s->reach.since : 0;
-}
-
-bool bruit_is_cut_off(const struct bruit_engine *engine)
-{
-    const struct br_status *s = br_status_of(engine);
-    return s != NULL && s->reach.is_cut_off;
-}
-
-bool bruit_status_is_out_of_reach(const struct bruit_engine *engine, struct bruit_bytes name)
-{
-    const struct br_status *s = br_status_of(engine);
-    uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
-    return entry != BR_ROLL_NONE && br_reach_standing(s, entry) == BR_OUT_OF_REACH;
-}
-
-bool br_status_is_written_off(const struct bruit_engine *engine, struct bruit_bytes name)
-{
-    const struct br_status *s = br_status_of(engine);
-    uint32_t entry = s == NULL ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
-    return entry != BR_ROLL_NONE && br_reach_is_written_off(s, entry);
-}
-
 /*
  * A failure is kept for as long as it counts. A minority that forgot the others, even before it knew that it is one,
  * would take itself for the cluster and delete what they own. An engine that carries only Serf's modules has nothing to
@@ -251,87 +211,14 @@ bool br_reach_must_remember(const struct br_status *s, uint32_t entry)
     return br_host_has_capabilities(s->host) && br_reach_standing(s, entry) == BR_OUT_OF_REACH;
 }
 
-/* Without room the member is forgotten altogether, as in Serf. */
-void br_reach_note_pruned(struct br_status *s, uint32_t entry)
+/* A partition does not outlast its reason, and has a timer for its end. */
+void br_reach_verify(const struct br_status *s)
 {
-    const struct br_roll_entry *e = &s->roll.entries[entry];
-    struct bruit_member member = {.incarnation = e->copy == NULL ? 0 : e->copy->incarnation};
-    BR_ASSERT(e->used);
-    if (e->copy != NULL || bruit_member_get(s->roll.engine, e->node, &member) == 0)
-        (void)br_intents_put(&s->pruned, br_roll_name(&s->roll, entry), true, member.incarnation,
-                             bruit_host_now(s->host));
-    br_status_arm_timers(s);
-}
-
-bool br_reach_recall(const void *self, struct bruit_bytes name, struct br_former *out)
-{
-    const struct br_status *s = self;
-    const struct br_intent *pruned = s->pruned.count == 0 ? NULL : br_intents_find(&s->pruned, name);
-    if (pruned != NULL && br_roll_find(&s->roll, name) == BR_ROLL_NONE) {
-        *out = (struct br_former){.incarnation = (uint32_t)pruned->time};
-        return true;
-    }
-    uint32_t entry = br_roll_kept(&s->roll) == 0 ? BR_ROLL_NONE : br_roll_find(&s->roll, name);
-    if (entry == BR_ROLL_NONE || !br_roll_is_kept(&s->roll, entry))
-        return false;
-    const struct br_roll_copy *copy = s->roll.entries[entry].copy;
-    struct bruit_status_member member;
-    br_roll_describe(&s->roll, entry, &member);
-    /* In a large cluster a failure still counts when the view forgets it. But witnesses speak for a majority. */
-    bool may_run = br_reach_standing(s, entry) != BR_UNCOUNTED && !(member.evidence & BRUIT_EVIDENCE_WITNESSED);
-    *out = (struct br_former){copy->incarnation, copy->life, may_run};
-    return true;
-}
-
-/* Such a member is not listed, but we know that it has left. */
-static bool is_pruned(const struct br_status *s, struct bruit_bytes name)
-{
-    return name.size > 0 && s->pruned.count > 0 && br_intents_find(&s->pruned, name) != NULL;
-}
-
-bool br_status_is_pruned(const struct bruit_engine *engine, struct bruit_bytes name)
-{
-    const struct br_status *s = br_status_of(engine);
-    return s != NULL && is_pruned(s, name);
-}
-
-static bool keeper_is_dismissed(const void *self, bruit_node node)
-{
-    const struct br_status *s = self;
-    uint32_t entry = br_roll_of_node(&s->roll, node);
-    if (entry == BR_ROLL_NONE)
-        return is_pruned(s, bruit_member_name(s->roll.engine, node));
-    return s->roll.entries[entry].status == BRUIT_STATUS_LEAVING || s->roll.entries[entry].status == BRUIT_STATUS_LEFT;
-}
-
-static bool keeper_is_settled(const void *self, bruit_node node)
-{
-    const struct br_status *s = self;
-    uint32_t entry = br_roll_of_node(&s->roll, node);
-    return entry == BR_ROLL_NONE || br_reach_standing(s, entry) == BR_UNCOUNTED || br_reach_is_written_off(s, entry);
-}
-
-static bool keeper_is_minority(const void *self)
-{
-    const struct br_status *s = self;
-    return s->reach.is_cut_off;
-}
-
-const struct br_count_keeper br_reach_keeper = {keeper_is_dismissed, keeper_is_settled, keeper_is_minority};
-
-/* With probes alone, an isolated member fails the others one by one, and is not yet a minority at the first of them. */
-bool bruit_status_is_in_doubt(const struct bruit_engine *engine, struct bruit_bytes name)
-{
-    const struct br_status *s = br_status_of(engine);
-    struct bruit_status_member member;
-    if (s == NULL)
-        return false;
-    if (bruit_status_find(engine, name, &member) != 0)
-        return !is_pruned(s, name) && s->reach.is_minority;
-    if (member.status != BRUIT_STATUS_FAILED || member.cause == BRUIT_CAUSE_CRASHED)
-        return false;
-    bool has_acks = bruit_host_config(s->host)->detector == BRUIT_DETECTOR_SWIM;
-    if (s->reach.is_minority || !has_acks || member.evidence & BRUIT_EVIDENCE_WITNESSED)
-        return s->reach.is_minority;
-    return bruit_status_is_out_of_reach(engine, name);
+    const struct br_reach *reach = &s->reach;
+    if (s->leaving || reach->review_at <= bruit_host_now(s->host))
+        return;
+    struct br_count count = br_reach_count(s);
+    BR_ASSERT(!reach->is_minority || !br_is_majority(count.reached, count.total));
+    BR_ASSERT(reach->is_minority || !reach->is_cut_off);
+    BR_ASSERT(!reach->is_cut_off || reach->review_at != BRUIT_NEVER || s->options.cut_off_timeout == BRUIT_NEVER);
 }

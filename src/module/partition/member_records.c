@@ -1,5 +1,5 @@
 /*
- * Keeps the remembered members (module/remembered.h) in the engine's store, for programs that have asked for it with
+ * Keeps the remembered members (remembered.h) in the engine's store, for programs that have asked for it with
  * bruit_status_keep(). Each member that is alive or has failed has one record, with big-endian numbers:
  *
  *     key     'm', name
@@ -15,7 +15,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
-#include "module/serf/status/core.h"
+#include "module/partition/core.h"
 
 #define MEMBER_KEY 'm'
 #define MEMBER_VERSION 1

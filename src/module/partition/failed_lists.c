@@ -14,7 +14,7 @@
  */
 #include "base/check.h"
 #include "codec/serf.h"
-#include "module/serf/status/core.h"
+#include "module/partition/core.h"
 
 /* Release 0.4 reads no more. */
 #define MISSING_MAX 64

@@ -1,5 +1,5 @@
 /*
- * Finds the cluster again after a restart, through the remembered members (module/remembered.h, and
+ * Finds the cluster again after a restart, through the remembered members (remembered.h, and
  * docs/internals/wire/serf.md section 12.5).
  *
  * A *round* tries each member that we do not know as alive or left. It goes on after a success, because members that
@@ -22,8 +22,8 @@
 #include "codec/addr.h"
 #include "member/cause.h"
 #include "member/reach.h"
+#include "module/partition/core.h"
 #include "module/search.h"
-#include "module/serf/status/core.h"
 
 #include <bruit/event.h>
 
@@ -205,12 +205,6 @@ static void order_previous(struct br_status *s, struct br_rejoin *rejoin)
 }
 
 /* ------------------------------------------------------------------ the listing */
-
-bool br_remembered_has_just_missed(const struct bruit_engine *engine)
-{
-    const struct br_status *s = br_status_of(engine);
-    return s != NULL && s->reach.has_just_missed;
-}
 
 static void announce_listing(struct br_status *s, bool has_missed)
 {

@@ -1,5 +1,5 @@
 /*
- * Moves members between the roll and what is remembered across a restart (module/remembered.h). The engine never hears
+ * Moves members between the roll and what is remembered across a restart (remembered.h). The engine never hears
  * of members that died before it started, so they come onto the roll as failed.
  *
  * The disk must hold each member that counts for a majority, also one that only a peer has named. Such members have no
@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/time.h"
-#include "module/serf/status/core.h"
+#include "module/partition/core.h"
 
 /* A leave from before the member's last join is that of an earlier life, which a sleeper may still tell. */
 static bool has_left_since(const struct br_intent *intent, const struct br_remembered *remembered)
@@ -99,7 +99,7 @@ bool br_status_describe_remembered(const struct br_status *s, uint32_t entry, st
                                  .is_discounted = !bruit_status_is_out_of_reach(s->roll.engine, member.name)};
     if (out->fate.is_discounted || out->loss_age <= out->age)
         out->loss_age = 0;
-    /* A later process does not know when the cut began, and would take a minority's witnesses for the majority's. */
+    /* A later process cannot date the partition, and would take a minority's witnesses for the majority's. */
     if (s->reach.is_minority && member.leave_time >= s->reach.since && !out->fate.is_discounted)
         out->fate.evidence &= (uint8_t)~BRUIT_EVIDENCE_WITNESSED;
     return true;

@@ -1,6 +1,6 @@
-/* Tells an orderly stop which members may run although we do not reach them. */
+/* Tells a graceful shutdown which members may run although we do not reach them. */
 #include "base/check.h"
-#include "module/serf/status/core.h"
+#include "module/partition/core.h"
 
 void br_status_on_process(void *self, bruit_node node)
 {
@@ -17,7 +17,7 @@ void br_status_on_process(void *self, bruit_node node)
     br_reach_review_soon(s); /* a restart changes who counts */
 }
 
-/* A failed member may run behind a cut or a firewall, even if its failure no longer counts towards a cut. */
+/* A failed member may run behind a partition or a firewall, even if its failure no longer counts. */
 void br_status_tell_stop(struct br_status *s, uint32_t entry)
 {
     const struct br_roll_entry *e = &s->roll.entries[entry];
@@ -28,7 +28,7 @@ void br_status_tell_stop(struct br_status *s, uint32_t entry)
     if (!has_failed && !bruit_status_is_out_of_reach(s->roll.engine, member.name)) /* or it has missed a roll call */
         return;
     bruit_time since = has_failed ? member.leave_time : bruit_host_now(s->host);
-    if (s->reach.is_minority) /* it fails the others long after it knows of the cut */
+    if (s->reach.is_minority) /* it fails the others long after it knows of the partition */
         since = br_time_min(since, s->reach.since);
     bool has_ended = e->has_announced || (has_failed && member.cause == BRUIT_CAUSE_CRASHED);
     br_host_note_failed(s->host, member.name, &member.addr, has_ended ? BRUIT_NEVER : since);
