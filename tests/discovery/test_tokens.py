@@ -11,7 +11,7 @@ import threading
 from typing import Any
 
 from harness import SECONDS, Answer, Node, becomes, discovery, folder, same, write_file
-from processes import Wrapped, command, refused, run, write
+from processes import Wrapped, command, refused, restart, run, write
 from programs import python_with
 from rig.rpc import Rpc, RpcError
 from support import Failure, Skip, until
@@ -213,6 +213,18 @@ def test_a_wrapped_service_stays_in_while_its_token_changes(lab: Any, overlaps: 
     same((health.is_answered(0.1), node.instances("web?passing")), (False, ["web"]))
     web.stop()
     same(node.instances("web"), [])
+
+
+@discovery(long=True)
+def test_a_wrapper_follows_a_token_that_changes_with_a_restart(lab: Any) -> None:
+    node, token = Guarded(lab, flags=("-data-dir=" + folder(lab),)), write_file(lab, "token", "te4m")
+    web = Wrapped(lab, node, "-drain=0s", "-token-file=" + token)
+    web.await_log("is registered")
+    write(token, "n3w")
+    write(node.file, ADMIN + TEAM.replace("te4m", "n3w"))
+    restart(node)
+    until(lambda: web.read("log").count("is registered") == 2, SECONDS, "the wrapper is back")
+    same(node.instances("web?passing"), ["web"])
 
 
 @discovery(long=True)
