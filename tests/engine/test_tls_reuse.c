@@ -45,7 +45,7 @@ static uint32_t count_data_links(void)
     return count;
 }
 
-/* On streams, these 30 s took 20 connections for each event, 150 for probes and 60 for greetings. */
+/* On streams, each member would dial for each probe, and several times for each event. */
 static void test_messages_probes_and_greetings_open_no_connection(void **state)
 {
     (void)state;
