@@ -28,6 +28,8 @@
 #define SUSPECT_SIZE_MAX (2 * BRUIT_NAME_MAX + 64)
 /* A goodbye is as long as that. An alive has one name, the meta data, and less than 256 bytes of keys and numbers. */
 #define CORRECTION_SIZE_MAX (SUSPECT_SIZE_MAX + BRUIT_META_MAX + 256)
+/* So many answers to suspicions of ourselves may wait, so that one forged datagram cannot cause dozens. */
+#define OWN_ANSWERS_MAX 8
 
 void br_host_set_recall(struct bruit_host *host, br_recall_fn recall)
 {
@@ -120,15 +122,16 @@ void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const 
 
 /*
  * Gossip may miss a member, above all behind broken lines, and one that does not watch asks no suspect before its
- * verdict. A suspicion of our predecessor needs no refutation, but shows that its sender lacks our alive. After a
- * partition, one packet can hold dozens of old suspicions, so no such answer queues behind another.
+ * verdict. After a partition, one packet can hold dozens of old suspicions, so no such answer queues behind another.
+ * But whoever suspects us, or our predecessor, has a line to us that the targets of our gossip may all lack.
  */
 static bool owes_refutation(const struct bruit_engine *engine, uint32_t slot, uint32_t incarnation)
 {
     const struct br_core *core = &engine->core;
+    uint32_t queued = br_ring_count(&engine->raw_sends);
     return br_watch_is_on(&engine->watch) && core->view.state[slot] == BRUIT_ALIVE &&
-           core->view.incarnation[slot] > incarnation && !br_process_is_restarting(core, slot) &&
-           br_ring_count(&engine->raw_sends) == 0;
+           core->view.incarnation[slot] > incarnation &&
+           (slot == core->self ? queued < OWN_ANSWERS_MAX : queued == 0 && !br_process_is_restarting(core, slot));
 }
 
 /* Goodbyes and refutations have no receipts. But a member that misses one gossips a suspicion first. */

@@ -47,18 +47,11 @@ void br_life_on_link_lost(struct bruit_engine *engine, uint32_t slot)
  * Only an alive proves a restart, so a member that names another life than we know is asked for a new one. Either
  * datagram may be lost, so we ask each time. A late word of an earlier process costs its successor only a refutation.
  * The same goes for the successor of an announced restart, which would not count until its alive came.
- *
- * A successor that has not heard of the announcement gets that instead. A suspicion would make it refute before it can
- * say that it follows an announced restart.
  */
 static void ask_for_proof_of_life(struct bruit_engine *engine, uint32_t slot, struct br_life life)
 {
     const struct br_core *core = &engine->core;
-    if (!br_view_is_live(&core->view, slot))
-        return;
-    if (br_process_has_missed_announcement(core, slot, life))
-        br_hearsay_tell_restart(engine, slot, slot);
-    if (!br_process_is_unproven(core, slot, life))
+    if (!br_view_is_live(&core->view, slot) || !br_process_is_unproven(core, slot, life))
         return;
     struct bruit_addr addr = br_core_addr(core, slot);
     br_hearsay_ask_to_refute(engine, br_core_name(core, slot), &addr, core->view.incarnation[slot]);

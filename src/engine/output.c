@@ -113,7 +113,7 @@ static void write_send(struct bruit_engine *engine, const struct br_send *send, 
     case BR_SEND_WATCH_NOTE:
         br_watch_write(&engine->watch, send, w, br_packet_budget(&engine->wire, engine->path.size));
         break;
-    case BR_SEND_REFUTATION: write_own_alive(&engine->core, w); break;
+    case BR_SEND_OWN_ALIVE: write_own_alive(&engine->core, w); break;
     case BR_SEND_INVITATION: br_links_write_invitation(&engine->links, send, w); break;
     case BR_SEND_INDIRECT: write_indirect(engine, send, w); break;
     case BR_SEND_RELAYED: write_relayed(engine, send, w); break;
@@ -213,7 +213,7 @@ static bool wants_checksum(const struct bruit_engine *engine, uint32_t slot)
 static bool needs_addressee(const struct br_packet_builder *builder, const struct br_send *send)
 {
     return builder->count > 1 || send->kind == BR_SEND_GOSSIP || send->kind == BR_SEND_HEARTBEAT ||
-           send->kind == BR_SEND_INDIRECT || send->kind == BR_SEND_REFUTATION;
+           send->kind == BR_SEND_INDIRECT || send->kind == BR_SEND_OWN_ALIVE;
 }
 
 /* Empty if we do not know. A relay pings for others, so it may list the target elsewhere, or not at all. */
@@ -256,7 +256,7 @@ static bool carries_news(const struct br_send *send)
     case BR_SEND_WATCH_PING:
     case BR_SEND_WATCH_NOTE:
     case BR_SEND_INVITATION:
-    case BR_SEND_REFUTATION: return false;
+    case BR_SEND_OWN_ALIVE: return false;
     default: return true;
     }
 }

@@ -205,8 +205,6 @@ static int take_suspect(struct bruit_engine *engine, struct bruit_bytes body)
     struct br_suspect suspect;
     if (br_suspect_decode(&suspect, body) != 0)
         return malformed(engine);
-    if (br_bytes_equal(suspect.node, engine->core.config.name))
-        br_watch_accused(&engine->watch, engine->packet_from);
     br_hearsay_pass_suspicion_on(engine, &suspect);
     int status = br_claim_suspect(engine, &suspect);
     br_hearsay_answer_suspicion(engine, &suspect);

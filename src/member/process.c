@@ -209,26 +209,9 @@ bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br
     return heard.word & BR_TRAIT_CONTINUED || (heard.word & BR_TRAIT_LINKS && br_life_number(heard.word) == 0);
 }
 
-bool br_process_has_missed_announcement(const struct br_core *core, uint32_t slot, struct br_life heard)
-{
-    return core->view.life[slot] & BR_TRAIT_RESTARTING && !(heard.word & (BR_TRAIT_RESTARTING | BR_TRAIT_CONTINUED)) &&
-           br_process_differs(core, slot, heard);
-}
-
 bool br_process_is_another(uint32_t number, struct br_life heard)
 {
     return number != 0 && br_life_number(heard.word) != 0 && br_life_number(heard.word) != number;
-}
-
-bool br_process_is_same(uint32_t number, struct br_life heard)
-{
-    return number != 0 && br_life_number(heard.word) == number;
-}
-
-bool br_process_differs(const struct br_core *core, uint32_t slot, struct br_life heard)
-{
-    BR_ASSERT_SLOW(br_view_is_known(&core->view, slot));
-    return br_process_is_another(br_life_number(core->view.life[slot]), heard);
 }
 
 void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard)

@@ -64,8 +64,6 @@ void br_process_expect_restart(struct br_core *core, uint32_t slot);
 bool br_process_is_restarting(const struct br_core *core, uint32_t slot);
 /* Does `heard` announce a restart of the life `number`? */
 bool br_process_is_last_word(uint32_t number, struct br_life heard);
-/* Does `heard` have another number than the one that the view has for this member, even if that is in doubt? */
-bool br_process_differs(const struct br_core *core, uint32_t slot, struct br_life heard);
 /* Does `heard` only tell of the restart that we know the member to have announced? */
 bool br_process_repeats_restart(const struct br_core *core, uint32_t slot, struct br_life heard);
 /* Heartbeats carry no life, so the member's protocol version tells its traits. Returns true if they have changed. */
@@ -81,12 +79,8 @@ bool br_process_runs_0_4(const struct br_core *core, uint32_t slot);
 bool br_process_is_unmet(const struct br_core *core, uint32_t slot);
 /* The member itself tells `heard`. Is that a later process than the one whose alive we have? */
 bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br_life heard);
-/* The same, but we have the announcement of a restart, and that process does not know of it. */
-bool br_process_has_missed_announcement(const struct br_core *core, uint32_t slot, struct br_life heard);
 /* Do both have a number, and is that of `heard` not `number`? */
 bool br_process_is_another(uint32_t number, struct br_life heard);
-/* Do both have a number, and are they equal? */
-bool br_process_is_same(uint32_t number, struct br_life heard);
 /* The member has left, and a goodbye names the life `heard`, or 0. A bare number does not prove it over. */
 void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard);
 /* The member has failed or left. */

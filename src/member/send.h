@@ -25,7 +25,7 @@ enum br_send_kind {
     BR_SEND_CENSUS,     /* a ping that asks `slot` for its capabilities (engine/search.h) */
     BR_SEND_WATCH_PING, /* a ping to `slot` for watching (detect/watch/watch.h) */
     BR_SEND_WATCH_NOTE, /* a message of watching to `slot` */
-    BR_SEND_REFUTATION, /* our alive, to `slot` alone (detect/watch/watch.h) */
+    BR_SEND_OWN_ALIVE,  /* the alive that announces our restart, to `slot` alone */
     BR_SEND_INVITATION, /* asks `slot` to dial a data link (link/link.h) */
 };
 

@@ -22,9 +22,7 @@ typedef void (*br_search_fn)(void *self, enum br_search_news news);
 void br_host_follow_search(struct bruit_host *host, br_search_fn listener);
 void br_host_tell_search(struct bruit_host *host, enum br_search_news news);
 
-/* Is a join under way, or the look that precedes one? */
-bool br_host_is_asking(const struct bruit_host *host);
-/* The same, or is a kept seed being asked, or about to be? */
+/* Is a join under way, or the look that precedes one? Or is a kept seed being asked, or about to be? */
 bool br_host_is_asking_anybody(const struct bruit_host *host);
 
 /* ---- attempts ---- */

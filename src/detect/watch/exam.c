@@ -438,7 +438,8 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
      * A member that anybody reaches hears of the suspicion, and its refutation ends the examination in time. Each
      * watcher accuses, because one wave of gossip misses some members in a partition, which would delay the verdict.
      */
-    if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open && br_exam_count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)
+    if (exam->steps >= STEPS_BEFORE_SUSPICION && !exam->is_open &&
+        br_exam_count_witnesses(exam, BR_FOUND_SILENT, 0) > 0)
         (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SUSPECT, .slot = exam->slot});
     if (lateness <= w->step)
         br_exam_review_majority(w, exam);

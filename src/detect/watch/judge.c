@@ -109,7 +109,7 @@ static bool has_crashed(const struct br_watch *w, const struct br_exam *exam)
         return false;
     bool is_confirmed = has_icmp ? br_exam_count_witnesses(exam, BR_FOUND_REFUSED, 0) > 0
                                  : do_most_confirm(exam, BR_FOUND_REFUSED, WITHOUT_ICMP / 4);
-    /* A witness whose own line is broken finds silence. That says nothing against a crash: a firewall closes no link. */
+    /* A witness whose own line is broken finds silence. That disproves no crash: a firewall closes no link. */
     return is_confirmed || exam->witness_count == 0 || br_time_since(exam->asked_at, w->core->now) >= w->window / 4;
 }
 

@@ -87,7 +87,7 @@ static void announce_to_all(struct br_watch *w)
     for (uint32_t place = 0; place < view->count && place < ANNOUNCEMENTS_MAX; place++) {
         uint32_t slot = view->order[place];
         if (slot != w->core->self && br_view_is_live(view, slot))
-            br_watch_send(w, (struct br_send){.kind = BR_SEND_REFUTATION, .slot = slot});
+            br_watch_send(w, (struct br_send){.kind = BR_SEND_OWN_ALIVE, .slot = slot});
     }
 }
 
@@ -342,17 +342,6 @@ void br_watch_probe_failed(struct br_watch *w, uint32_t slot)
 void br_watch_name_claimed(struct br_watch *w, uint32_t slot)
 {
     examine_after(w, slot, 0, "another address claims its name");
-}
-
-void br_watch_accused(struct br_watch *w, const struct bruit_addr *from)
-{
-    for (uint32_t slot = 1; br_watch_is_on(w) && slot < w->core->view.used; slot++) {
-        if (!br_watch_takes_part(w, slot))
-            continue;
-        struct bruit_addr addr = br_core_addr(w->core, slot);
-        if (br_addr_equal(&addr, from))
-            br_watch_send(w, (struct br_send){.kind = BR_SEND_REFUTATION, .slot = slot});
-    }
 }
 
 uint32_t br_watch_ack(struct br_watch *w, uint32_t seq)

@@ -218,11 +218,6 @@ void br_watch_abandon_exam(struct br_watch *w, uint32_t slot);
 /* Hints: a watch link has ended without a bye. The member's kernel has closed it, or it broke after `age`. */
 void br_watch_link_closed(struct br_watch *w, uint32_t slot);
 void br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);
-/*
- * A datagram from this address says that we are suspect. The sender has a line to us, which the targets of our gossip
- * may all lack, so it gets our refutation directly. That holds for an old suspicion too: it has missed the refutation.
- */
-void br_watch_accused(struct br_watch *w, const struct bruit_addr *from);
 /* Returns the member that has answered, or 0 if the ack is for no ping of ours. */
 uint32_t br_watch_ack(struct br_watch *w, uint32_t seq);
 /* A member has answered a probe itself, after this time. On slow links, that makes the window longer. */

@@ -51,11 +51,6 @@ bool br_search_is_asking(const struct bruit_engine *engine)
     return engine->search.attempt_looks > 0;
 }
 
-bool br_host_is_asking(const struct bruit_host *host)
-{
-    return br_search_is_asking(host->engine);
-}
-
 static int begin_attempt(struct bruit_engine *engine, const struct bruit_join_target *target, uint32_t flags,
                          uint32_t number)
 {
