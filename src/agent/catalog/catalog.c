@@ -171,6 +171,8 @@ static void remove_instance(struct br_catalog *catalog, struct br_catalog_node *
     br_sorted_remove(node->instances, &node->instance_count, index);
     catalog->index++;
     touch_results(catalog, node, service, CHANGED_ALL);
+    if (service->instance_count == 0 && catalog->vanished != NULL)
+        br_vanished_add(catalog->vanished, instance->service.name);
     free(instance->memo);
     free(instance);
     if (service->instance_count > 0)
@@ -448,6 +450,7 @@ void br_catalog_init(struct br_catalog *catalog, const char *datacenter, uint64_
 
 void br_catalog_fini(struct br_catalog *catalog)
 {
+    catalog->vanished = NULL;
     while (catalog->node_count > 0)
         remove_node(catalog, catalog->node_count - 1);
     BR_ASSERT(catalog->service_count == 0);

@@ -11,6 +11,7 @@
 #ifndef BR_AGENT_CATALOG_CATALOG_H
 #define BR_AGENT_CATALOG_CATALOG_H
 
+#include "agent/catalog/vanished.h"
 #include "codec/kv.h"
 
 #include <bruit/service.h>
@@ -89,6 +90,7 @@ struct br_catalog {
     uint64_t services_index; /* catalog/services; checks do not move it */
     uint64_t checks_index;   /* health/state/STATE */
     uint64_t absent_index;   /* any result about a service or node that does not exist */
+    struct br_vanished *vanished; /* borrowed; hears of each service that loses its last instance. May be NULL */
 };
 
 /* These ignore case, and return NULL for an unknown name. Cost: a binary search. */

@@ -8,6 +8,7 @@
 struct catalog {
     struct br_catalog model; /* its index is 0 until the first use */
     struct br_catalog_watch *watches;
+    struct br_vanished vanished;
     uv_timer_t timer;
     uint64_t reported_index;
     bool is_outdated; /* memory ran out */
@@ -19,6 +20,7 @@ static void update_catalog(struct br_agent *agent, struct catalog *catalog, stru
                            struct bruit_bytes ids)
 {
     BR_ASSERT(catalog->model.index != 0);
+    catalog->vanished.now = br_agent_now(agent);
     catalog->is_outdated |= !br_catalog_update_services(&catalog->model, agent->engine, member, ids);
     if (catalog->is_outdated || catalog->model.index != catalog->reported_index)
         br_agent_ensure_timer(agent, &catalog->timer, report_catalog_changes,
@@ -47,6 +49,7 @@ const struct br_catalog *br_agent_catalog(struct br_agent *agent)
         br_catalog_init(
             &catalog->model, agent->options.datacenter,
             br_index_of_time((bruit_time)(now.tv_sec * 1000000 + now.tv_usec) * BRUIT_MICROSECOND));
+        catalog->model.vanished = &catalog->vanished;
     }
     for (struct bruit_bytes member;
          agent->engine != NULL && bruit_service_next_change(agent->engine, &member);)
@@ -55,6 +58,14 @@ const struct br_catalog *br_agent_catalog(struct br_agent *agent)
     catalog->model.is_name_lost = agent->engine != NULL && br_reception_of(agent->engine) == BR_RECEPTION_NAME_LOST;
     catalog->model.is_too_small = agent->engine != NULL && br_kv_is_too_small(agent->engine);
     return &catalog->model;
+}
+
+const struct br_vanished *br_agent_vanished_services(struct br_agent *agent)
+{
+    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
+    catalog->vanished.now = br_agent_now(agent);
+    br_vanished_expire(&catalog->vanished);
+    return &catalog->vanished;
 }
 
 void br_agent_refresh_catalog(struct br_agent *agent)
@@ -96,7 +107,9 @@ static int open_catalog(struct br_agent *agent)
 
 static void free_catalog(struct br_agent *agent)
 {
-    br_catalog_fini(&((struct catalog *)br_feature_state(agent, &br_feature_catalog))->model);
+    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
+    br_catalog_fini(&catalog->model);
+    br_vanished_fini(&catalog->vanished);
 }
 
 const struct br_feature br_feature_catalog = {

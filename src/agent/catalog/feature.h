@@ -10,6 +10,9 @@ extern const struct br_feature br_feature_catalog;
 /* The catalogue with all changes up to now; never NULL. The first call builds it, and later ones cost a few loads. */
 const struct br_catalog *br_agent_catalog(struct br_agent *agent);
 
+/* As of the last br_agent_catalog(). Some of them may be back. */
+const struct br_vanished *br_agent_vanished_services(struct br_agent *agent);
+
 /* Reads all members again, after a change that caused no event. */
 void br_agent_refresh_catalog(struct br_agent *agent);
 

@@ -47,19 +47,26 @@ static void on_kv_change(struct br_agent *agent, const struct bruit_event *event
         measure_kv_latency(agent, br_feature_state(agent, &br_feature_prometheus));
 }
 
+static void write_service(struct br_prom *prom, const struct br_catalog_service *service)
+{
+    uint64_t counts[BRUIT_HEALTH_CRITICAL + 1] = {0};
+    for (size_t i = 0; i < service->instance_count; i++)
+        counts[service->instances[i]->health]++;
+    for (enum bruit_health health = BRUIT_HEALTH_PASSING; health <= BRUIT_HEALTH_CRITICAL; health++) {
+        br_prom_label(prom, "service", br_bytes_string(service->name));
+        br_prom_sample(prom, "health", bruit_health_text(health), counts[health]);
+    }
+}
+
 static void write_service_instances(struct br_prom *prom, const struct br_readings *r)
 {
     const struct br_catalog *catalog = br_agent_catalog(r->agent);
-    for (size_t i = 0; i < catalog->service_count; i++) {
-        const struct br_catalog_service *service = catalog->services[i];
-        uint64_t counts[BRUIT_HEALTH_CRITICAL + 1] = {0};
-        for (size_t j = 0; j < service->instance_count; j++)
-            counts[service->instances[j]->health]++;
-        for (enum bruit_health health = BRUIT_HEALTH_PASSING; health <= BRUIT_HEALTH_CRITICAL; health++) {
-            br_prom_label(prom, "service", br_bytes_string(service->name));
-            br_prom_sample(prom, "health", bruit_health_text(health), counts[health]);
-        }
-    }
+    const struct br_vanished *vanished = br_agent_vanished_services(r->agent);
+    for (size_t i = 0; i < catalog->service_count; i++)
+        write_service(prom, catalog->services[i]);
+    for (size_t i = 0; i < vanished->count; i++)
+        if (br_catalog_find_service(catalog, vanished->services[i].name) == NULL)
+            write_service(prom, &(struct br_catalog_service){.name = vanished->services[i].name});
 }
 
 static void write_agent_info(struct br_prom *prom, const struct br_readings *r)
