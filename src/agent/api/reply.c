@@ -43,7 +43,9 @@ static void write_answer(struct http_caller *http, const char *error, const stru
     } else if (command->write_answer != NULL) {
         command->write_answer(request, error, br_blob_bytes(body));
     } else if (error != NULL) {
-        br_http_fail(request, strcmp(error, BR_GATE_MAY_LACK_KEYS) == 0 ? 500 : command->error_status, "%s", error);
+        bool is_doubt = strcmp(error, BR_GATE_MAY_LACK_KEYS) == 0 || strstr(error, BR_GATE_SHUT_OUT) != NULL ||
+                        strcmp(error, bruit_strerror(BRUIT_EREVOKED)) == 0;
+        br_http_fail(request, is_doubt ? 500 : command->error_status, "%s", error);
     } else if (command->records == BR_API_NO_RECORDS && body->size == 0) {
         br_json_object(&request->json, NULL);
     } else if (command->records == BR_API_NO_RECORDS) {

@@ -57,6 +57,7 @@ const struct br_catalog *br_agent_catalog(struct br_agent *agent)
     catalog->model.is_unsynced = agent->engine != NULL && !br_agent_is_synced(agent);
     catalog->model.is_name_lost = agent->engine != NULL && br_reception_of(agent->engine) == BR_RECEPTION_NAME_LOST;
     catalog->model.is_too_small = agent->engine != NULL && br_kv_is_too_small(agent->engine);
+    catalog->model.why_shut_out = agent->engine != NULL ? br_gate_why_shut_out(agent) : NULL;
     return &catalog->model;
 }
 

@@ -149,12 +149,13 @@ static void write_memoized_row(struct br_json *json, const struct br_field *sche
     memcpy(memo->bytes, json->out.data + start, memo->size);
 }
 
-/* An answer without any service or check says that there is none, which a store without room for all cannot know. */
+/* An answer without any service or check says that there is none, which a store that lacks room or news cannot know. */
 static void refuse_denial(struct view *view)
 {
     unsigned variant = view->request->route->variant;
-    if (view->catalog->is_too_small && variant != BR_VIEW_NODES && variant != BR_VIEW_EMPTY)
-        br_http_fail(view->request, 500, "No instance is known, but " BR_GATE_TOO_SMALL);
+    const char *doubt = view->catalog->is_too_small ? BR_GATE_TOO_SMALL : view->catalog->why_shut_out;
+    if (doubt != NULL && variant != BR_VIEW_NODES && variant != BR_VIEW_EMPTY)
+        br_http_fail(view->request, 500, "No instance is known, but %s", doubt);
 }
 
 static void write_rows(struct view *view)

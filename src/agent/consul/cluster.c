@@ -174,6 +174,11 @@ void br_consul_get_members(struct br_http_request *request)
         write_member(&request->json, NULL, &member);
 }
 
+static bool is_in_service(const struct br_agent *agent)
+{
+    return br_agent_is_synced(agent) && br_gate_why_shut_out(agent) == NULL;
+}
+
 /* Each agent answers for itself, once it is synced. Scripts wait until the leader is not "". */
 void br_consul_get_leader(struct br_http_request *request)
 {
@@ -181,13 +186,13 @@ void br_consul_get_leader(struct br_http_request *request)
     struct bruit_member self = br_agent_self(request->agent);
     br_addr_format(&self.addr, address);
     if (br_consul_check_scope(request))
-        br_json_string(&request->json, NULL, br_agent_is_synced(request->agent) ? address : "");
+        br_json_string(&request->json, NULL, is_in_service(request->agent) ? address : "");
 }
 
 void br_consul_get_peers(struct br_http_request *request)
 {
     br_json_array(&request->json, NULL);
-    if (br_agent_is_synced(request->agent))
+    if (is_in_service(request->agent))
         br_consul_get_leader(request);
 }
 

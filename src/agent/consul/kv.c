@@ -206,6 +206,8 @@ static void render_kv(struct br_http_request *request, struct br_source_mark *ma
         br_json_array(&request->json, NULL);
         write_kv_entry(request, &entry);
     }
+    if (request->status == 404 && br_gate_why_shut_out(request->agent) != NULL)
+        br_http_fail(request, 500, "No such key is known, but %s", br_gate_why_shut_out(request->agent));
     /* A list denies each key that it lacks. As in a Consul without a leader, ?stale accepts an outdated one. */
     if (!br_kv_is_too_small(request->agent->engine) || request->status == 400)
         return;
@@ -238,8 +240,10 @@ static bool is_known_absent(const struct br_http_request *request)
     struct bruit_engine *engine = request->agent->engine;
     struct bruit_bytes key = br_bytes_string(request->rest);
     struct bruit_kv_entry entry;
-    return !br_kv_is_too_small(engine) && (is_listing(request) ? !bruit_kv_list(engine, key, br_bytes(NULL, 0), &entry)
-                                                               : bruit_kv_get(engine, key, 0, &entry) != 0);
+    if (br_kv_is_too_small(engine) || br_gate_why_shut_out(request->agent) != NULL)
+        return false;
+    return is_listing(request) ? !bruit_kv_list(engine, key, br_bytes(NULL, 0), &entry)
+                               : bruit_kv_get(engine, key, 0, &entry) != 0;
 }
 
 void br_consul_get_kv(struct br_http_request *request)
@@ -423,6 +427,17 @@ static void log_recursive_delete(struct br_http_request *request)
            BR_ESCAPED(br_bytes_string(request->rest)), br_http_token(request)->label, peer);
 }
 
+/* A delete that finds nothing would be confirmed without a write, although the key may well exist. */
+static bool is_shut_out_of_write(const struct br_http_request *request, bool is_recursive)
+{
+    const struct bruit_engine *engine = request->agent->engine;
+    struct bruit_bytes key = br_bytes_string(request->rest);
+    if (request->method != BR_HTTP_DELETE || bruit_tls_standing(engine) != BRUIT_EEXPIRED)
+        return bruit_tls_is_revoked(engine);
+    return is_recursive ? br_kv_next_deletable(engine, key, br_bytes(NULL, 0)).size == 0
+                        : !br_kv_is_deletable(engine, key);
+}
+
 void br_consul_write_kv(struct br_http_request *request)
 {
     struct br_consul *consul = request->state;
@@ -432,6 +447,10 @@ void br_consul_write_kv(struct br_http_request *request)
         (request->method == BR_HTTP_DELETE && !br_consul_read_flag(request, "recurse", &is_recursive)) ||
         !check_key(request, is_recursive, BRUIT_KV_KEY_MAX - (flags == 0 ? 0 : BR_KV_FLAGS_PREFIX_SIZE)))
         return;
+    if (is_shut_out_of_write(request, is_recursive)) {
+        br_http_fail(request, 503, "Nothing was written: %s", br_gate_why_shut_out(request->agent));
+        return;
+    }
     /* A delete removes only what we hold. */
     if (request->method == BR_HTTP_DELETE && !has_answer_here(request) && !br_gate_http(request))
         return;

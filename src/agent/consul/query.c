@@ -42,6 +42,7 @@ struct result {
     uint64_t index;                /* 0 before the first answer and for an error */
     bruit_time rendered_at;
     bool knew_leader; /* what the headers of `answer` say */
+    bool was_shut_out; /* so `answer` does not deny a key or service */
     uint64_t body_hash;
     size_t body_size;
     struct br_blob key;
@@ -165,7 +166,7 @@ uint64_t br_consul_next_index(uint64_t previous)
 static bool knows_leader(const struct br_agent *agent)
 {
     return br_agent_is_synced(agent) && bruit_service_cut_since(agent->engine) == BRUIT_NEVER &&
-           !br_kv_is_too_small(agent->engine);
+           !br_kv_is_too_small(agent->engine) && br_gate_why_shut_out(agent) == NULL;
 }
 
 static void add_contact_headers(struct br_http_request *request)
@@ -205,6 +206,7 @@ static void render_result(const struct br_results *results, struct result *resul
     if (result->index != 0 || !knows_leader(request->agent))
         add_contact_headers(request);
     result->knew_leader = knows_leader(request->agent);
+    result->was_shut_out = br_gate_why_shut_out(request->agent) != NULL;
     result->rendered_at = uv_hrtime();
     result->body_hash = hash;
     result->body_size = request->json.out.size;
@@ -242,6 +244,7 @@ static bool has_drifted(const struct result *result, const struct br_http_reques
 {
     bool drifts = !result->knew_leader || br_http_param(request, "near") != NULL;
     return result->knew_leader != knows_leader(request->agent) ||
+           result->was_shut_out != (br_gate_why_shut_out(request->agent) != NULL) ||
            (drifts && uv_hrtime() - result->rendered_at > DRIFT_LIFETIME);
 }
 

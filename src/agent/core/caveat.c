@@ -3,12 +3,15 @@
 
 #include "module/kv_hidden.h"
 
+#include <bruit/tls.h>
+
 static const struct {
     const char *word, *clause;
 } caveats[] = {
     [BR_CAVEAT_NONE] = {"", "has the cluster's keys"},
     [BR_CAVEAT_CATCHING_UP] = {"catching-up", "is catching up with other members"},
     [BR_CAVEAT_CUT_OFF] = {"cut-off", "is cut off from most members"},
+    [BR_CAVEAT_SHUT_OUT] = {"shut-out", "is shut out of its cluster, because it is expired or revoked"},
     [BR_CAVEAT_SEEDS_SILENT] = {"seeds-silent", "has not been synced by a member with the whole state (a seed was "
                                                 "never heard, or a member has failed first)"},
     [BR_CAVEAT_FULL] = {"full", "has an incomplete store, because it has refused keys of other members"},
@@ -24,6 +27,8 @@ enum br_caveat br_caveat_of(struct bruit_engine *engine, bruit_time now)
         return BR_CAVEAT_FULL;
     if (stat.has_given_up)
         return BR_CAVEAT_SEEDS_SILENT;
+    if (bruit_tls_standing(engine) != 0)
+        return BR_CAVEAT_SHUT_OUT;
     if (br_kv_is_cut_off(engine))
         return BR_CAVEAT_CUT_OFF;
     return br_kv_is_catching_up(engine) ? BR_CAVEAT_CATCHING_UP : BR_CAVEAT_NONE;

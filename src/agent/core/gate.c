@@ -13,10 +13,21 @@ bool br_agent_is_synced(const struct br_agent *agent)
     return bruit_service_is_synced(agent->engine);
 }
 
+const char *br_gate_why_shut_out(const struct br_agent *agent)
+{
+    switch (bruit_tls_standing(agent->engine)) {
+    case BRUIT_EEXPIRED: return BR_GATE_SHUT_OUT "its certificate has expired: renew it, or ask another agent";
+    case BRUIT_EREVOKED: return BR_GATE_SHUT_OUT "it has been revoked: ask another agent";
+    default: return NULL;
+    }
+}
+
 const char *br_gate_why_unsynced(const struct br_agent *agent, char why[BR_WHY_MAX])
 {
     char obstacle[BRUIT_KV_WHY_MAX];
     struct bruit_reach reach;
+    if (br_gate_why_shut_out(agent) != NULL)
+        return br_gate_why_shut_out(agent);
     if (br_reception_of(agent->engine) == BR_RECEPTION_NAME_LOST)
         return "another agent has got this agent's name, so this one stops: ask another";
     if (!bruit_kv_is_held_back(agent->engine, obstacle, sizeof obstacle)) {

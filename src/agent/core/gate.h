@@ -9,6 +9,8 @@
 
 #include "agent/core/agent.h"
 
+#include <bruit/tls.h>
+
 /* Enough for a slow seed, and below the 5 s after which many clients give up. */
 #define BR_GATE_PATIENCE (3 * BRUIT_SECOND)
 
@@ -30,6 +32,12 @@
 #define BR_GATE_NO_ROOM                                                                                               \
     "this agent has no room for the state of the cluster: ask another agent, or raise the limit that "                \
     "\"bruit kv stat\" names"
+
+/* Why a read that finds nothing fails at an agent that is shut out. Commands and routes recognise the start. */
+#define BR_GATE_SHUT_OUT "this agent is shut out of its cluster, because "
+
+/* That sentence, or NULL if the agent is not shut out. */
+const char *br_gate_why_shut_out(const struct br_agent *agent);
 
 bool br_agent_is_synced(const struct br_agent *agent);
 

@@ -300,7 +300,8 @@ static enum br_dns_rcode select_instances(struct br_dns_reply *reply, const stru
     const struct br_dns_request *request = reply->request;
     const struct br_catalog_service *service = br_catalog_find_service(request->catalog, subject->name);
     enum bruit_health worst = request->zone->only_passing ? BRUIT_HEALTH_PASSING : BRUIT_HEALTH_WARNING;
-    enum br_dns_rcode absent = request->catalog->is_too_small ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
+    bool may_lack_services = request->catalog->is_too_small || request->catalog->why_shut_out != NULL;
+    enum br_dns_rcode absent = may_lack_services ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
     if (request->catalog->is_unsynced)
         return BR_DNS_SERVFAIL;
     if (service == NULL)
@@ -416,8 +417,9 @@ static struct lookup add_service(struct br_dns_reply *reply, const struct br_dns
 static enum br_dns_rcode add_node(struct br_dns_reply *reply, const char *name, size_t owner, uint16_t type)
 {
     const struct br_catalog_node *node = find_node_in_any_case(reply, name);
-    if (node == NULL || reply->request->catalog->is_name_lost)
-        return reply->request->catalog->is_unsynced ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
+    const struct br_catalog *catalog = reply->request->catalog;
+    if (node == NULL || catalog->is_name_lost)
+        return catalog->is_unsynced || catalog->why_shut_out != NULL ? BR_DNS_SERVFAIL : BR_DNS_NXDOMAIN;
     add_address(reply, owner, type, &node->addr);
     if (owner == QUESTION_NAME && (type == BR_DNS_TXT || type == BR_DNS_ANY))
         for (size_t i = 0; i < node->meta_count && !reply->is_truncated; i++)

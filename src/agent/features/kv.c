@@ -147,9 +147,15 @@ static uint32_t write_key_entries(struct br_blob *out, const struct bruit_engine
     return count;
 }
 
-static const char *explain_missing_key(const struct bruit_engine *engine)
+/* Why a key that this agent lacks may exist; NULL if it does not. */
+static const char *doubt_of_absence(const struct br_agent *agent)
 {
-    return br_kv_is_too_small(engine) ? BR_GATE_MAY_LACK_KEYS : "there is no such key";
+    return br_kv_is_too_small(agent->engine) ? BR_GATE_MAY_LACK_KEYS : br_gate_why_shut_out(agent);
+}
+
+static const char *explain_missing_key(const struct br_agent *agent)
+{
+    return doubt_of_absence(agent) != NULL ? doubt_of_absence(agent) : "there is no such key";
 }
 
 /* `kv-get`: answers with the winning value of a key, or with all its concurrent values. */
@@ -161,7 +167,7 @@ static const char *execute_kv_get(struct br_request *request)
         write_key_entries(request->out, request->agent->engine, args->key, args->all ? UINT32_MAX : 1) > 0)
         return NULL;
     const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
-    return unsynced != NULL ? unsynced : explain_missing_key(request->agent->engine);
+    return unsynced != NULL ? unsynced : explain_missing_key(request->agent);
 }
 
 /*
@@ -193,7 +199,7 @@ static const char *execute_kv_list(struct br_request *request)
     br_pack_bool(out, "Last", is_last && !may_lack_keys);
     if (args->counts_returning)
         br_pack_uint(out, "Returning", br_kv_count_returning(request->agent->engine, args->prefix));
-    return count == 0 && may_lack_keys ? BR_GATE_MAY_LACK_KEYS : NULL;
+    return count == 0 && (may_lack_keys || args->after.size == 0) ? doubt_of_absence(request->agent) : NULL;
 }
 
 /* ------------------------------------------------------------------ writing */
@@ -209,7 +215,7 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
     if (error == BRUIT_ECHANGED)
         return br_request_error(request, "the key has version %016" PRIx64 " by now: read it again", version);
     if (error == BRUIT_ENOENT && is_delete)
-        return explain_missing_key(request->agent->engine);
+        return explain_missing_key(request->agent);
     if (error == BRUIT_ENOENT && bruit_member_find(request->agent->engine, args->how.owner) != 0)
         return "the owner has not answered this agent, and only Serf agents have told of it: try again, or write at "
                "the owner";
@@ -217,6 +223,8 @@ static const char *explain_refused_write(struct br_request *request, bool is_del
         return "the owner is not a member that this agent knows: \"bruit members\" must list it as alive";
     if (error == BRUIT_ENOMEM)
         return "this agent is out of memory: allow it more (ulimit -v, its container), or set a lower -kv-memory";
+    if (error == BRUIT_EREVOKED)
+        return br_gate_why_shut_out(request->agent);
     if (error == BRUIT_ECLOSED)
         return "this agent is stopping and takes no more writes: ask another agent, or wait for its restart";
     char limit[BR_WHY_MAX];
@@ -362,8 +370,9 @@ static const char *execute_kv_write(struct br_request *request)
     if (needs_state && br_gate_command(request, args->how.ack_timeout != 0 ? args->how.ack_timeout
                                                                            : BR_GATE_PATIENCE) != NULL)
         return "nothing was written, because " BR_GATE_UNSYNCED;
-    if (mode == BRUIT_KV_COMPARE && br_kv_is_too_small(engine) && br_kv_shown_version(engine, args->key) == 0)
-        return "nothing was written, because " BR_GATE_MAY_LACK_KEYS;
+    if (mode == BRUIT_KV_COMPARE && br_kv_shown_version(engine, args->key) == 0 &&
+        doubt_of_absence(request->agent) != NULL)
+        return br_request_error(request, "nothing was written, because %s", doubt_of_absence(request->agent));
     /* A value that this one has not replaced would show again at its end. An agent that stays cut off still writes. */
     if (lifetime != BRUIT_KV_PERMANENT && mode == BRUIT_KV_REPLACE &&
         br_gate_command(request, BR_GATE_PATIENCE) != NULL && request->is_postponed)
@@ -551,6 +560,9 @@ static const char *execute_kv_stat(struct br_request *request)
         br_pack_uint(out, "hidden", hidden);
     br_pack_uint(out, "tombstones", stat.tombstones);
     br_pack_uint(out, "bytes", stat.bytes);
+    br_pack_uint(out, "bytes_max", stat.bytes_max);
+    br_pack_uint(out, "keys_max", stat.keys_max);
+    br_pack_uint(out, "percent_used", stat.percent);
     br_pack_uint(out, "actors", stat.actors);
     br_rpc_write_hex(out, "actor", stat.actor);
     br_pack_uint(out, "counter", stat.counter);

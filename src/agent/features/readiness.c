@@ -1,9 +1,11 @@
 /*
  * Whether the agent is synced (<bruit/kv.h>), and the requests that wait for that (agent/core/gate.h).
  *
- *     readiness               -> {Caveat: text, CutOff: bool, Synced: bool}; Why: text if a seed holds the sync back
+ *     readiness               -> {Caveat: text, CutOff: bool, Synced: bool}; Why: text if a seed holds the sync back;
+ *                                ShutOut: text while the agent is expired or revoked
  *     GET /v1/bruit/ready     the same without Caveat; status 503 until the agent is synced, and while it is shut out
- *                             or has never had room for the cluster's keys, or its address is gone; each 503 has Why
+ *                             or has never had room for the cluster's keys, or its address is gone, or it is
+ *                             expired or revoked; each 503 has Why
  */
 #include "agent/features/list.h"
 
@@ -74,7 +76,8 @@ static bool is_too_small_to_begin(struct br_agent *agent)
 static bool is_ready(struct br_agent *agent)
 {
     struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
-    if (!br_agent_is_synced(agent) || br_reception_of(agent->engine) == BR_RECEPTION_ADDRESS_GONE)
+    if (!br_agent_is_synced(agent) || br_reception_of(agent->engine) == BR_RECEPTION_ADDRESS_GONE ||
+        br_gate_why_shut_out(agent) != NULL)
         return false;
     readiness->was_ready = !br_readiness_is_shut_out(agent) && !is_too_small_to_begin(agent);
     return readiness->was_ready;
@@ -169,11 +172,14 @@ static const char *execute_readiness(struct br_request *request)
     bool is_held_back = bruit_kv_is_held_back(request->agent->engine, why, sizeof why);
     bool awaits_name =
         !br_agent_is_synced(request->agent) && br_reception_of(request->agent->engine) == BR_RECEPTION_NAME_HELD;
-    br_pack_map(request->out, NULL, 5u + (is_held_back || awaits_name));
+    const char *shut_out = br_gate_why_shut_out(request->agent);
+    br_pack_map(request->out, NULL, 5u + (is_held_back || awaits_name) + (shut_out != NULL));
     br_pack_bool(request->out, "CaughtUp", br_kv_has_caught_up(request->agent->engine));
     br_pack_string(request->out, "Caveat", br_caveat_word(caveat));
     br_pack_bool(request->out, "CutOff", bruit_is_cut_off(request->agent->engine));
     br_pack_bool(request->out, "Fetching", br_kv_may_lack_all(request->agent->engine));
+    if (shut_out != NULL)
+        br_pack_string(request->out, "ShutOut", shut_out);
     br_pack_bool(request->out, "Synced", br_agent_is_synced(request->agent));
     if (is_held_back || awaits_name)
         br_pack_string(request->out, "Why", is_held_back ? why : NAME_HELD);
@@ -184,6 +190,8 @@ static struct bruit_bytes why_unready(struct br_agent *agent, char why[BR_WHY_MA
 {
     enum br_reception reception = br_reception_of(agent->engine);
     struct br_obstacle obstacle = br_search_obstacle(agent->engine);
+    if (br_gate_why_shut_out(agent) != NULL)
+        return br_bytes_string(br_gate_why_shut_out(agent));
     if (reception == BR_RECEPTION_ADDRESS_GONE)
         return br_bytes_text(ADDRESS_GONE);
     if (bruit_kv_is_held_back(agent->engine, why, BRUIT_KV_WHY_MAX))

@@ -1,6 +1,7 @@
 /* The flight recorder (agent/log/recorder.h) for RPC clients: docs/reference/rpc.md has the command `why`. */
 #include "agent/features/list.h"
 
+#include "engine/tls/view.h"
 #include "member/cause.h"
 
 /* A link that fails less often may only have met a restart. */
@@ -86,6 +87,24 @@ static void write_unwatched(struct br_blob *out, const struct bruit_engine *engi
     end_optional_list(out, start, list);
 }
 
+/* We may remember an older certificate of a member that is alive, which has one that is not banned. */
+static bool is_revoked(const struct br_agent *agent, struct bruit_bytes name)
+{
+    struct bruit_status_member member;
+    if (br_bytes_equal(name, br_agent_self(agent).name))
+        return bruit_tls_is_revoked(agent->engine);
+    bool is_alive = bruit_status_find(agent->engine, name, &member) == 0 && member.status == BRUIT_STATUS_ALIVE;
+    return name.size > 0 && !is_alive && br_tls_has_revoked(agent->engine, name);
+}
+
+static void note_revocation(struct br_agent *agent, const struct bruit_event *event)
+{
+    struct bruit_status_member member;
+    if (bruit_status_event(event, &member) == 0 && event->changes == BRUIT_MEMBER_LEAVE &&
+        br_tls_has_revoked(agent->engine, member.name))
+        br_recorder_note_revocation(&agent->log.recorder, BR_ESCAPED(member.name));
+}
+
 /* `why`: answers with the recorded lines about one member, or about all. The recorder keeps names escaped. */
 static const char *execute_why(struct br_request *request)
 {
@@ -112,6 +131,8 @@ static const char *execute_why(struct br_request *request)
     br_rpc_end_array(out, list);
     br_pack_uint(out, "Now", br_recorder_now());
     write_reach(out, request->agent->engine);
+    if (is_revoked(request->agent, args->name))
+        br_pack_bool(out, "Revoked", true);
     br_pack_string(out, "Status", member_status_text(request->agent->engine, args->name));
     write_unwatched(out, request->agent->engine);
     br_rpc_end_map(out, 0);
@@ -121,4 +142,4 @@ static const char *execute_why(struct br_request *request)
 static const struct br_rpc_command commands[] = {
     {"why", execute_why, BR_RPC_BODY(fields), .rule = {.right = BR_READ_ALL}}, {0}};
 
-const struct br_feature br_feature_why = {.commands = commands};
+const struct br_feature br_feature_why = {.commands = commands, .engine_event = note_revocation};

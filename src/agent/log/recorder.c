@@ -3,6 +3,7 @@
 
 #include "base/trace.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -104,6 +105,20 @@ static void keep(struct br_recorder *recorder, struct br_recorder_line *line)
     recorder->lines[(recorder->first + recorder->count++) % BR_RECORDER_LINES] = line;
 }
 
+/* Returns NULL without memory. */
+static struct br_recorder_line *new_line(const char *kind, struct bruit_bytes text, const char *about)
+{
+    size_t name = strlen(about);
+    struct br_recorder_line *line = malloc(sizeof *line + text.size + name);
+    if (line == NULL)
+        return NULL;
+    *line = (struct br_recorder_line){
+        .wall_ms = br_recorder_now(), .kind = kind, .size = (uint32_t)text.size, .about = (uint16_t)name};
+    memcpy(line->text, text.data, text.size);
+    memcpy(line->text + text.size, about, name);
+    return line;
+}
+
 static void add(struct br_recorder *recorder, const struct bruit_trace_record *record, const char *field,
                 struct bruit_bytes text)
 {
@@ -111,17 +126,40 @@ static void add(struct br_recorder *recorder, const struct bruit_trace_record *r
     if (field != NULL)
         (void)bruit_trace_field_text(record, field, about,
                                      sizeof about); /* a name that is cut is not found */
-    size_t name = strlen(about);
-    struct br_recorder_line *line = malloc(sizeof *line + text.size + name);
-    if (line == NULL)
-        return;
-    *line = (struct br_recorder_line){.wall_ms = br_recorder_now(),
-                                      .kind = bruit_trace_name(record),
-                                      .size = (uint32_t)text.size,
-                                      .about = (uint16_t)name};
-    memcpy(line->text, text.data, text.size);
-    memcpy(line->text + text.size, about, name);
-    keep(recorder, line);
+    struct br_recorder_line *line = new_line(bruit_trace_name(record), text, about);
+    if (line != NULL)
+        keep(recorder, line);
+}
+
+/* The place of the latest verdict about this member, if that is a leave; otherwise NULL. */
+static struct br_recorder_line **find_leave(struct br_recorder *recorder, const char *name)
+{
+    static const char gone[] = " is gone";
+    for (size_t i = recorder->count; i-- > 0;) {
+        struct br_recorder_line **place = &recorder->lines[(recorder->first + i) % BR_RECORDER_LINES], *line = *place;
+        if (strcmp(line->kind, "declared") != 0 ||
+            !br_bytes_equal(br_bytes(line->text + line->size, line->about), br_bytes_string(name)))
+            continue;
+        bool is_leave =
+            line->size > line->about + strlen(gone) && memcmp(line->text + line->about, gone, strlen(gone)) == 0;
+        return is_leave ? place : NULL;
+    }
+    return NULL;
+}
+
+void br_recorder_note_revocation(struct br_recorder *recorder, const char *name)
+{
+    char text[ABOUT_MAX + 64];
+    (void)snprintf(text, sizeof text, "%s has been revoked, so this agent lists it as left", name); /* fits */
+    struct br_recorder_line *line = new_line("revoked", br_bytes_string(text), name);
+    struct br_recorder_line **leave = find_leave(recorder, name);
+    if (line != NULL && leave != NULL) {
+        line->wall_ms = (*leave)->wall_ms;
+        free(*leave);
+        *leave = line;
+    } else if (line != NULL) {
+        keep(recorder, line);
+    }
 }
 
 /* Whether a packet or stream was dropped for one of the refusals, for the first time in a minute. */

@@ -42,6 +42,12 @@ void br_recorder_fini(struct br_recorder *recorder);
 void br_recorder_hear(struct br_recorder *recorder, const struct bruit_trace_record *record,
                       struct bruit_bytes text);
 
+/*
+ * The member with this escaped name has been revoked. The engine spreads that as the member's own leave, so this line
+ * takes the place of the one that says so.
+ */
+void br_recorder_note_revocation(struct br_recorder *recorder, const char *name);
+
 /* The kept lines, oldest first: index 0, 1, ... until NULL. */
 const struct br_recorder_line *br_recorder_kept(const struct br_recorder *recorder, size_t index);
 

@@ -31,6 +31,8 @@ static const char *execute_service_list(struct br_request *request)
     bool is_cut_off = bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER;
     if (unsynced != NULL)
         return unsynced;
+    if (catalog->service_count == 0 && catalog->why_shut_out != NULL)
+        return catalog->why_shut_out;
     br_pack_map(request->out, NULL, 1u + is_cut_off + catalog->is_too_small);
     if (is_cut_off)
         br_pack_bool(request->out, "CutOff", true);
@@ -121,6 +123,8 @@ static const char *execute_service_show(struct br_request *request)
     const struct br_catalog_service *service = br_catalog_find_service(catalog, name);
     if (service == NULL && catalog->is_too_small)
         return BR_GATE_TOO_SMALL;
+    if (service == NULL && catalog->why_shut_out != NULL)
+        return catalog->why_shut_out;
     if (service == NULL) {
         const char *nearest = NULL;
         unsigned best = br_word_reach(name);

@@ -1,6 +1,7 @@
 /* Registrations in the local registry, its start and its reloads; see local.h and state.h. */
 #include "agent/service/state.h"
 
+#include "agent/core/gate.h"
 #include "text/json.h"
 
 #include <stdlib.h>
@@ -454,6 +455,8 @@ static int validate_room(const struct br_local *local, const struct change *chan
     size_t size = new_records_size(local, change);
     if (size == 0)
         return 0;
+    if (bruit_tls_is_revoked(local->agent->engine))
+        return br_why(why, BRUIT_EREVOKED, "%s", br_gate_why_shut_out(local->agent));
     size = size < BRUIT_KV_VALUE_MAX ? size : BRUIT_KV_VALUE_MAX;
     void *value = calloc(1, size);
     if (value == NULL)

@@ -43,10 +43,11 @@ static int ask_agent(struct br_backup_source *source, struct br_session *session
     return adopt_error(source, session, br_session_request(session, command, body, reply));
 }
 
-/* Has a full agent said that it holds nothing more, and is that enough for us? */
+/* Has an agent that is full or shut out said that it holds nothing more, and is that enough for us? */
 static bool is_allowed_miss(const struct br_backup_source *source, int error)
 {
-    return source->allows_full && error == BRUIT_EREMOTE && strstr(source->why, BR_GATE_MAY_LACK_KEYS) != NULL;
+    return error == BRUIT_EREMOTE && (strstr(source->why, BR_GATE_SHUT_OUT) != NULL ||
+                                      (source->allows_full && strstr(source->why, BR_GATE_MAY_LACK_KEYS) != NULL));
 }
 
 static int ask_for_page(struct br_backup_source *source, struct bruit_bytes prefix, struct bruit_bytes after,

@@ -216,6 +216,10 @@ static bool check_synced(struct waiter *w)
     struct br_reply reply;
     int error = br_session_request(session, "readiness", NULL, &reply);
     bool is_synced = error == 0 && br_reply_bool(reply, "Synced");
+    if (error == 0 && br_reply_text(reply, "ShutOut").size > 0) {
+        br_blob_printf(&w->seen, "; %.*s", BR_PRINT_BYTES(br_reply_text(reply, "ShutOut")));
+        return false;
+    }
     if (is_synced && !br_reply_bool(reply, "Fetching"))
         return check_first_fetch(w, br_reply_bool(reply, "CaughtUp"));
     if (is_synced) {

@@ -35,6 +35,11 @@ static void write_status(struct br_cli *cli, const char *name, struct br_reply r
                 status.size == 0 ? "not a member any more" : "");
     br_json_string(&cli->json, "name", name);
     br_json_text(&cli->json, "status", status);
+    if (br_reply_bool(reply, "Revoked")) {
+        br_cli_line(cli, "Cause: it has been revoked. `bruit revoke -list` shows the revocations.");
+        br_json_bool(&cli->json, "revoked", true);
+        return;
+    }
     if (failures.count == 0 || br_reply_is(failures.items[0], "Cause", ""))
         return;
     struct bruit_bytes cause = br_reply_text(failures.items[0], "Cause");
@@ -58,7 +63,7 @@ static int show_member_history(struct br_cli *cli)
     struct bruit_bytes status = br_reply_text(reply, "Status");
     uint64_t forgotten = br_reply_uint(reply, "Forgotten");
     if (name[0] != 0) {
-        if (status.size == 0 && lines.count == 0)
+        if (status.size == 0 && lines.count == 0 && !br_reply_bool(reply, "Revoked"))
             return br_cli_error(cli, "The agent knows of no member \"%s\": `bruit members` lists them", name);
         write_status(cli, name, reply);
     }
