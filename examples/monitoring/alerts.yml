@@ -9,12 +9,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A member has failed. Run `bruit doctor`.
+      - record: job_service:bruit_service_instances:serving
+        expr: quantile by (job, service) (0.5, sum without (health) (bruit_service_instances{health!="critical"}))
+      - record: job_service:bruit_service_instances:max
+        expr: max by (job, service) (bruit_service_instances)
+      # An agent reports zero for a day after the last instance has gone, but not across its own restart: that is the second
+      # part. For a service that you retire, silence the alert for that day.
       - alert: BruitServiceDown
-        expr: quantile by (job, service) (0.5, sum without (health) (bruit_service_instances{health!="critical"})) == 0
+        expr: >-
+          job_service:bruit_service_instances:serving == 0
+          or (max_over_time(job_service:bruit_service_instances:max[1d]) > 0
+              unless job_service:bruit_service_instances:serving
+              unless on (job) max by (job) (up) == 0)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: All instances of {{ $labels.service }} are critical.
+          summary: All instances of {{ $labels.service }} are critical or gone.
       - alert: BruitAgentCutOff
         expr: sum without (state) (bruit_members{state="failed"}) > sum without (state) (bruit_members{state="alive"})
         for: 1m
@@ -50,8 +60,31 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The store is full or its disk has failed. Run `bruit doctor`.
-      - alert: BruitCertificateExpires
-        expr: bruit_tls_certificate_seconds_left < 30 * 86400
+      - alert: BruitStoreFillsUp
+        expr: bruit_kv_used_percent >= 80
+        for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The certificate of this member expires within 30 days. Replace its files.
+          summary: The store is {{ $value }} % full. Delete keys, or raise -kv-memory on all agents.
+      # A certificate is due in the last quarter of its lifetime, and at most 30 days before its end.
+      - alert: BruitCertificateExpires
+        expr: bruit_tls_certificate_due == 1
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of this member, or one above it, expires soon. Replace its files.
+      - alert: BruitHTTPSCertificateExpires
+        expr: bruit_https_certificate_due == 1
+        labels: {severity: warning}
+        annotations:
+          summary: A certificate of this agent's HTTPS expires soon. Replace its files.
+      - alert: BruitAgentShutOut
+        expr: bruit_tls_shut_out == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: This agent is {{ $labels.reason }}, and no longer part of its cluster. Run `bruit doctor`.
+      - alert: BruitRevocationsFillUp
+        expr: max by (job) (bruit_tls_notes_used_percent) >= 75
+        labels: {severity: warning}
+        annotations:
+          summary: The table of revocations is {{ $value }} % full. Move the cluster to a new authority.

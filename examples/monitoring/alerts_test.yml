@@ -45,7 +45,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: bruit, service: web, severity: critical}
             exp_annotations:
-              summary: All instances of web are critical.
+              summary: All instances of web are critical or gone.
   - name: short trouble is ignored, and lasting trouble is not
     interval: 1m
     input_series:
@@ -98,11 +98,50 @@ tests:
             exp_annotations:
               summary: The store is full or its disk has failed. Run `bruit doctor`.
 
-  - name: an expiry is announced a month ahead
+  - name: a service that is gone stays down until it is back, also if the agent restarts and forgets it
     interval: 1m
     input_series:
-      - series: bruit_tls_certificate_seconds_left{job="bruit", instance="a"}
-        values: 2592090-60x5
+      - series: up{job="bruit", instance="a"}
+        values: 1x12
+      - series: bruit_service_instances{job="bruit", instance="a", service="pay", health="passing"}
+        values: 1 1 0x4 stale
+      - series: bruit_service_instances{job="bruit", instance="a", service="web", health="passing"}
+        values: 1 1 0x4 stale _x2 1x2
+    alert_rule_test:
+      - {alertname: BruitServiceDown, eval_time: 2m}
+      - alertname: BruitServiceDown
+        eval_time: 9m
+        exp_alerts:
+          - &pay
+            exp_labels: {job: bruit, service: pay, severity: critical}
+            exp_annotations:
+              summary: All instances of pay are critical or gone.
+          - exp_labels: {job: bruit, service: web, severity: critical}
+            exp_annotations:
+              summary: All instances of web are critical or gone.
+      - {alertname: BruitServiceDown, eval_time: 10m, exp_alerts: [*pay]}
+  - name: services are not down just because no agent can be read
+    interval: 1m
+    input_series:
+      - series: up{job="bruit", instance="a"}
+        values: 1 1 0x8
+      - series: bruit_service_instances{job="bruit", instance="a", service="web", health="passing"}
+        values: 1 1 stale
+    alert_rule_test:
+      - {alertname: BruitServiceDown, eval_time: 9m}
+  - name: what ends is announced
+    interval: 1m
+    input_series:
+      - series: bruit_tls_certificate_due{job="bruit", instance="a"}
+        values: 0 0 1x8
+      - series: bruit_https_certificate_due{job="bruit", instance="a"}
+        values: 0 0 1x8
+      - series: bruit_tls_shut_out{job="bruit", instance="a", reason="revoked"}
+        values: 0 0 1x8
+      - series: bruit_tls_notes_used_percent{job="bruit", instance="a"}
+        values: 74 74 75x8
+      - series: bruit_kv_used_percent{job="bruit", instance="a"}
+        values: 79 79 80x8
     alert_rule_test:
       - {alertname: BruitCertificateExpires, eval_time: 1m}
       - alertname: BruitCertificateExpires
@@ -110,4 +149,32 @@ tests:
         exp_alerts:
           - exp_labels: {job: bruit, instance: a, severity: warning}
             exp_annotations:
-              summary: The certificate of this member expires within 30 days. Replace its files.
+              summary: The certificate of this member, or one above it, expires soon. Replace its files.
+      - {alertname: BruitHTTPSCertificateExpires, eval_time: 1m}
+      - alertname: BruitHTTPSCertificateExpires
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: bruit, instance: a, severity: warning}
+            exp_annotations:
+              summary: A certificate of this agent's HTTPS expires soon. Replace its files.
+      - {alertname: BruitAgentShutOut, eval_time: 2m}
+      - alertname: BruitAgentShutOut
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {job: bruit, instance: a, reason: revoked, severity: critical}
+            exp_annotations:
+              summary: This agent is revoked, and no longer part of its cluster. Run `bruit doctor`.
+      - {alertname: BruitRevocationsFillUp, eval_time: 1m}
+      - alertname: BruitRevocationsFillUp
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: bruit, severity: warning}
+            exp_annotations:
+              summary: The table of revocations is 75 % full. Move the cluster to a new authority.
+      - {alertname: BruitStoreFillsUp, eval_time: 6m}
+      - alertname: BruitStoreFillsUp
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: bruit, instance: a, severity: warning}
+            exp_annotations:
+              summary: The store is 80 % full. Delete keys, or raise -kv-memory on all agents.

@@ -71,7 +71,7 @@ def test_renewed_files_and_a_second_authority_need_no_restart(caplog):
             os.replace("new/" + name, name)
         os.remove("b-key.pem")
         wait_until(lambda: a.tls.status.expires_in < 10 * DAY and b.tls.status.files_error)
-        wait_until(lambda: "a: tls: our certificate, or one above it, expires within" in caplog.text)
+        assert "expires within" not in caplog.text  # it lasts for only nine days, but has all of them left
         wait_until(lambda: "b: tls: the old files stay in force: cannot read key_file" in caplog.text)
         c.join(a.addr, timeout=PATIENCE)
         b.kv.put("key", "value", ack=3, timeout=PATIENCE)

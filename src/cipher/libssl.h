@@ -5,6 +5,8 @@
 #ifndef BR_CIPHER_LIBSSL_H
 #define BR_CIPHER_LIBSSL_H
 
+#include "cipher/expiry.h"
+
 #include <bruit/tls.h>
 
 typedef void br_ssl_free_fn(void *);
@@ -202,8 +204,8 @@ struct br_ssl_identity {
     size_t names_size;
     uint8_t marks[2 * BR_SSL_CHAIN_MAX * BRUIT_TLS_MARK_SIZE];
     size_t marks_size;
-    int64_t expires; /* in seconds since 1970, like the next */
-    uint64_t valid_from;
+    struct br_expiry expiry; /* of all certificates of the chain */
+    uint64_t valid_from;     /* of the first, in seconds since 1970 */
 };
 
 /* What three files give. */

@@ -139,14 +139,14 @@ static int64_t last_expiry(const struct br_ssl *ssl, const void *certificate, co
 bool br_ssl_identify(const struct br_ssl *ssl, const void *chain, const void *roots, struct br_ssl_identity *out)
 {
     int count = ssl->OPENSSL_sk_num(chain);
-    *out = (struct br_ssl_identity){.expires = INT64_MAX};
+    *out = (struct br_ssl_identity){.expiry = BR_EXPIRY_NONE};
     if (count < 1 || count > BR_SSL_CHAIN_MAX)
         return false;
     for (int i = 0; i < count; i++, out->marks_size += 2 * (size_t)BRUIT_TLS_MARK_SIZE) {
         const void *certificate = ssl->OPENSSL_sk_value(chain, i);
         uint8_t issuer[BRUIT_TLS_MARK_SIZE], *mark = out->marks + out->marks_size;
-        int64_t expires = last_expiry(ssl, certificate, i == 0 ? NULL : roots);
-        out->expires = expires < out->expires ? expires : out->expires;
+        br_expiry_add(&out->expiry, seconds_of(ssl, ssl->X509_get0_notBefore(certificate)),
+                      last_expiry(ssl, certificate, i == 0 ? NULL : roots));
         if (!br_ssl_mark_key(ssl, certificate, mark) ||
             !br_ssl_mark_key(ssl, ssl->OPENSSL_sk_value(chain, i + (i + 1 < count)), issuer) ||
             !mark_serial(ssl, issuer, ssl->X509_get0_serialNumber(certificate), mark + BRUIT_TLS_MARK_SIZE))
@@ -173,8 +173,13 @@ struct bruit_tls_identity br_ssl_describe(const struct br_ssl *ssl, const struct
 {
     return (struct bruit_tls_identity){.names = br_bytes(identity->names, identity->names_size),
                                        .marks = br_bytes(identity->marks, identity->marks_size),
-                                       .lasts = time_until_expiry(ssl, identity->expires),
+                                       .lasts = time_until_expiry(ssl, identity->expiry.expires),
                                        .valid_from = identity->valid_from};
+}
+
+struct br_expiry br_ssl_own_expiry(const struct bruit_tls_provider *provider)
+{
+    return ((const struct br_ssl *)provider->context)->files.self.expiry;
 }
 
 bruit_time br_ssl_authority_lasts(void *context, const uint8_t mark[BRUIT_TLS_MARK_SIZE])
@@ -725,7 +730,7 @@ bool br_ssl_inspect_note(const struct bruit_tls_provider *provider, const struct
                    br_ssl_identify(ssl, chain, NULL, &found);
     _Static_assert(sizeof out->marks == sizeof found.marks, "BR_NOTE_FACTS_MARKS_MAX is twice BR_SSL_CHAIN_MAX");
     *out = (struct br_note_facts){
-        .marks_size = found.marks_size, .valid_from = (int64_t)found.valid_from, .expires = found.expires};
+        .marks_size = found.marks_size, .valid_from = (int64_t)found.valid_from, .expires = found.expiry.expires};
     memcpy(out->marks, found.marks, sizeof out->marks);
     is_good = is_good && (!proof->is_crl || inspect_scope(ssl, proof, out));
     ssl->CRYPTO_free(found.names, "", 0);

@@ -33,6 +33,12 @@ def reaches(node, *names):
     becomes(lambda: set(names) - {name for name, value in scrape(node).items() if value > 0}, set())
 
 
+def with_all_certificates(lab):
+    settings = settings_for(Pair(lab))
+    return {**settings, "https_addr": lab.block.address(0), "https_cert_file": settings["tls_cert_file"],
+            "https_key_file": settings["tls_key_file"]}
+
+
 def dashboard_queries():
     dashboard = json.loads((EXAMPLES / "grafana.json").read_text())
     return [target["expr"].replace("$__rate_interval", "1m")
@@ -88,7 +94,7 @@ def test_the_manual_has_each_metric_and_all_that_statsd_gets(lab):
     statsd = lab.cleanup.enter_context(socket.socket(type=socket.SOCK_DGRAM))
     statsd.bind((lab.block.address(9), 0))
     statsd.settimeout(2 * SECONDS)
-    node = Node(lab, dns=True, config={"statsd_addr": "%s:%d" % statsd.getsockname(), **settings_for(Pair(lab))},
+    node = Node(lab, dns=True, config={"statsd_addr": "%s:%d" % statsd.getsockname(), **with_all_certificates(lab)},
                 flags=["-event-handler=echo secret", "-snapshot=%s/snapshot" % folder(lab)])
     node.put("bruit/event/deploy")
     node.put("bruit/query/up?timeout=25s")
@@ -105,10 +111,10 @@ def test_the_manual_has_each_metric_and_all_that_statsd_gets(lab):
 
 @discovery()
 def test_dashboard_and_alerts_use_real_metrics_and_labels(lab):
-    node = Node(lab, config=settings_for(Pair(lab)))
+    node = Node(lab, config=with_all_certificates(lab))
     node.register("web")
     series = scrape(node)
-    for query in dashboard_queries() + re.findall(r"expr: (?!up\b)(.*)", (EXAMPLES / "alerts.yml").read_text()):
+    for query in dashboard_queries() + re.findall(r"expr: (?!up\b|>-)(.*)", (EXAMPLES / "alerts.yml").read_text()):
         selectors = re.findall(r"\b((?:bruit|process)_\w+)(\{.*?\})?", query)
         grouping = " ".join(re.findall(r"(?:by|without) \((.*?)\)", query))
         assert selectors, query
@@ -141,7 +147,7 @@ def test_promtool_accepts_metrics_rules_and_dashboard(lab):
     node.put("bruit/event/" + AWKWARD_NAME)
     promtool("check", "metrics", text=node.get("/metrics").body)
     promtool("check", "config", "prometheus.yml")
-    promtool("test", "rules", "alerts_test.yml")
+    promtool("test", "rules", "alerts_test.yml", "alerts_day_test.yml")
     rules = [{"record": "panel%d" % i, "expr": query} for i, query in enumerate(dashboard_queries())]
     promtool("check", "rules", write_file(lab, "panels.yml", {"groups": [{"name": "panels", "rules": rules}]}))
 

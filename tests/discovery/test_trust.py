@@ -12,6 +12,7 @@ from certificates import openssl
 from harness import SECONDS, becomes, discovery, folder, same, write_file
 from stories import Site, real_consul
 from support import random_key, until
+from test_endings import dated
 from trust import (PATTERN, Pair, Peer, Traffic, await_cluster, replace, s_client, settings_for, text_of,
                    trusting_cluster)
 
@@ -140,7 +141,7 @@ def test_doctor_lets_an_unused_gossip_key_go(lab: Any) -> None:
 def test_an_expiry_is_announced_refused_and_mended_without_a_signal(lab: Any) -> None:
     root = Pair(lab)
     [alpha] = trusting_cluster(lab, root, 1)
-    beta = Peer(lab, "beta", [root], root.issue("beta", days=29), alpha)
+    beta = Peer(lab, "beta", [root], dated(root, root.issue("beta"), -336 * 86400, 29 * 86400), alpha)
     await_cluster([alpha, beta])
     assert re.search(r"Warning: beta \(in 2[89] days\): its certificate", alpha.says(0, "", "doctor"))
     same((list(alpha.findings()), list(beta.findings())), ([], ["tls-expiring"]))

@@ -68,7 +68,7 @@ class Pair:
         number = f"crlnumber={self.folder}/number\n" if os.path.exists(self.folder + "/number") else ""
         replace(self.folder + "/conf", f"[ca]\ndefault_ca=c\n[c]\ndatabase={self.folder}/index\ndefault_md=sha256\n"
                 f"default_crl_days=1\nnew_certs_dir={self.folder}\ncopy_extensions=copy\nrand_serial=yes\npolicy=p\n"
-                f"{number}[p]\ncommonName=supplied\n[e]\n{extensions}\n")
+                f"unique_subject=no\n{number}[p]\ncommonName=supplied\n[e]\n{extensions}\n")
         return openssl("ca", "-batch", "-config", self.folder + "/conf", "-cert", self.certificate,
                        "-keyfile", self.key, *words, text=text)
 

@@ -6,4 +6,5 @@ package core
 // #include "cipher/tls.c"
 // #include "cipher/x509.c"
 // #include "driver/thread/trust.c"
+// #include "driver/uv/tls_warnings.c"
 import "C"

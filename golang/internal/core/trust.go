@@ -4,16 +4,16 @@ package core
 #include "driver/thread/trust.h"
 #include <stdlib.h>
 
-// One call logs at most a line about the files and one about the expiry.
+// One call logs at most a line about the files, one about the expiry and one about the revocations.
 struct logged_trust {
 	struct br_member_trust trust;
-	int count, levels[2];
-	char lines[2][BRUIT_THREAD_TLS_WHY_MAX + 32];
+	int count, levels[3];
+	char lines[3][BRUIT_THREAD_TLS_WHY_MAX + 32];
 };
 
 static void keep_line(void *context, int level, const char *line) {
 	struct logged_trust *t = context;
-	if (t->count == 2)
+	if (t->count == 3)
 		return;
 	t->levels[t->count] = level;
 	snprintf(t->lines[t->count++], sizeof t->lines[0], "%s", line);

@@ -14,6 +14,7 @@ package engine
 // #include "base/bytes.c"
 // #include "base/check.c"
 // #include "base/error.c"
+// #include "base/expiry.c"
 // #include "base/heap.c"
 // #include "base/num.c"
 // #include "base/pattern.c"

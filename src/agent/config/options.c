@@ -117,7 +117,7 @@ static const struct br_option table[] = {
          "Like -http-addr, but with TLS; both may be given. Needs -https-cert-file and -https-key-file. "
          "May be repeated. Default: off."),
     FLAG("https-cert-file", BR_FLAG_TEXT, https_cert_file, "path", NULL, "https_cert_file",
-         "The certificate of -https-addr in PEM, followed by its chain. A reload reads it again."),
+         "The certificate of -https-addr in PEM, followed by its chain. The agent takes a renewed one by itself."),
     FLAG("https-client-ca-file", BR_FLAG_TEXT, https_client_ca_file, "path", NULL, "https_client_ca_file",
          "Admit over HTTPS only clients with a certificate of the authorities in this PEM file. Without "
          "a token file they need no token."),

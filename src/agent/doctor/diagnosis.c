@@ -188,13 +188,16 @@ static void diagnose_exclusion(struct br_diagnosis *diagnosis)
         findings[BR_FAULT_NO_LINK].count = 0;
     /* Members that were revoked together still answer each other. */
     bool is_revoked = refusal->count > 0 && strstr(br_blob_string(&refusal->subjects), "this member has been revoked");
+    if (diagnosis->is_revoked && refusal->count == 0) /* the latest refusal is too old to be shown */
+        br_diagnosis_add(diagnosis, BR_FAULT_TLS_REFUSAL, "a peer (it says that this member has been revoked)");
+    is_revoked |= diagnosis->is_revoked;
     if (!(diagnosis->is_isolated || is_revoked) || (!diagnosis->has_unreadable_input && refusal->count == 0))
         return;
     for (size_t i = 0; i < sizeof symptoms / sizeof symptoms[0]; i++) {
         count += findings[symptoms[i]].count;
         findings[symptoms[i]].count = 0;
     }
-    if (count == 0)
+    if (count == 0 && !diagnosis->is_revoked)
         return;
     findings[BR_FAULT_STRANGERS].count = 0;
     if (refusal->count > 0)

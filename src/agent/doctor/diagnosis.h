@@ -8,6 +8,7 @@
 #define BR_AGENT_DOCTOR_DIAGNOSIS_H
 
 #include "base/check.h"
+#include "base/expiry.h"
 #include "text/json.h"
 #include "text/reply.h"
 
@@ -33,6 +34,7 @@ enum br_fault {
     BR_FAULT_DISK,
     BR_FAULT_RELOAD,
     BR_FAULT_TLS_FILES,
+    BR_FAULT_HTTPS_EXPIRED,
     BR_FAULT_STORE_FULL,
     BR_FAULT_UNPUBLISHED,
     BR_FAULT_STORE_BEHIND,
@@ -50,6 +52,8 @@ enum br_fault {
     BR_FAULT_FAILED,
     BR_FAULT_FLAPPING,
     BR_FAULT_TLS_EXPIRING,
+    BR_FAULT_HTTPS_EXPIRING,
+    BR_FAULT_STORE_FILLING,
     BR_FAULT_TLS_OUTDATED,
     BR_FAULT_TLS_TRIAL,
     BR_FAULT_TLS_REFUSAL,
@@ -111,6 +115,7 @@ struct br_diagnosis {
     bool has_unreadable_input;   /* the agent recently got messages that none of its keys opens */
     bool has_tls;                /* between members, at any step */
     bool requires_tls;           /* so the gossip key is not used */
+    bool is_revoked;             /* the agent says so of itself */
     char tls_caller[160];        /* the latest recorded line about TLS at a port without it; or empty */
     struct br_doctor_finding {
         struct br_blob subjects; /* the first few affected members, keys or messages */
@@ -147,15 +152,13 @@ void br_diagnose_history(struct br_diagnosis *diagnosis, struct br_reply why);
 void br_diagnose_store(struct br_diagnosis *diagnosis, struct br_reply stat);
 /* The part of br_diagnose_tls() about the latest refusal. It replaces the result of an earlier call. */
 void br_diagnose_refusal(struct br_diagnosis *diagnosis, struct br_reply stats);
-/* Judges the time until the certificate of a member expires. */
-void br_diagnose_expiry(struct br_diagnosis *diagnosis, struct bruit_bytes name, uint64_t seconds_left);
+/* Judges the time until the certificate of another member expires. `notice_seconds` is 0 if it has not told that. */
+void br_diagnose_expiry(struct br_diagnosis *diagnosis, struct bruit_bytes name, uint64_t seconds_left,
+                        uint64_t notice_seconds);
 /* Does this answer to `kv-stat` show a store that is fetching keys? A full store is behind too, but for good. */
 bool br_store_is_fetching(struct br_reply stat);
 
 /* Replaces symptoms by their cause, completes the subjects, and writes "healthy" and "findings". Call it once. */
 void br_diagnosis_conclude(struct br_diagnosis *diagnosis, struct br_json *json);
-
-/* How long before a certificate expires the warnings begin. */
-#define BR_EXPIRY_WARNING_SECONDS (30 * 86400u)
 
 #endif

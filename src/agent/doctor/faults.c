@@ -29,9 +29,21 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "The agent goes on with the old ones until they expire. With these it would not start, or be refused.",
          "Mend the files. The agent takes them within seconds."},
     [BR_FAULT_TLS_EXPIRING] =
-        {"tls-expiring", "its certificate, or one of its chain, expires within 30 days",
+        {"tls-expiring", "its certificate, or one of its chain, is near the end of its lifetime",
          "The member then drops out of the cluster.",
-         "Replace its files; that needs no restart. If a tool renews them in time, nothing is to do."},
+         "Replace its files; that needs no restart. If a tool should have renewed them, check that tool."},
+    [BR_FAULT_HTTPS_EXPIRED] =
+        {"https-expired", "a certificate of its HTTPS server, or the authority of its clients, has expired",
+         "HTTPS clients refuse this agent, or it refuses them.",
+         "Replace the files: it takes them within seconds. If they are valid, check its clock."},
+    [BR_FAULT_HTTPS_EXPIRING] =
+        {"https-expiring", "a certificate of its HTTPS server, or the authority of its clients, expires soon",
+         "HTTPS clients then refuse this agent, or it refuses them.",
+         "Replace the files; that needs no restart. If a tool should have renewed them, check that tool."},
+    [BR_FAULT_STORE_FILLING] =
+        {"store-filling", "its key-value store is nearly full",
+         "At the limit it refuses writes, and no new service can be registered.",
+         "Delete keys, or raise -kv-memory on all agents, which needs a restart. `bruit kv stat` has the limits."},
     [BR_FAULT_TLS_OUTDATED] =
         {"tls-outdated", "its certificate of that authority has expired or does within 30 days, unlike other members'",
          "It then refuses the members below that authority, unless that is an intermediate which they show.",

@@ -3,6 +3,8 @@
 
 #define HOUR_SECONDS UINT64_C(3600)
 #define DAY_SECONDS (24 * HOUR_SECONDS)
+/* As in the log of the store, and in the shipped alert. */
+#define FILLING_PERCENT 80
 
 /* Adds findings for stores that refuse writes: the agent's own, and that of another member. */
 static void find_full_stores(struct br_diagnosis *diagnosis, struct br_reply stat)
@@ -14,6 +16,9 @@ static void find_full_stores(struct br_diagnosis *diagnosis, struct br_reply sta
                          BR_PRINT_BYTES(own_limit));
     else if (br_reply_is(stat, "complete", "no")) /* older agents do not name the limit */
         br_diagnosis_add_peer(diagnosis, BR_FAULT_STORE_FULL, diagnosis->self);
+    else if (br_reply_uint(stat, "percent_used") >= FILLING_PERCENT)
+        br_diagnosis_add(diagnosis, BR_FAULT_STORE_FILLING, "%.*s (%u %%)", BR_PRINT_BYTES(diagnosis->self->name),
+                         (unsigned)br_reply_uint(stat, "percent_used"));
     if (member.size > 0)
         br_diagnosis_add(diagnosis, BR_FAULT_STORE_FULL, "%.*s (%.*s)", BR_PRINT_BYTES(member),
                          BR_PRINT_BYTES(limit));

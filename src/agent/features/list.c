@@ -14,6 +14,7 @@
 #include "agent/dropin/feature.h"
 #include "agent/events/feature.h"
 #include "agent/http/feature.h"
+#include "agent/http/renewal.h"
 #include "agent/metrics/feature.h"
 #include "agent/service/feature.h"
 #include "agent/topic/feature.h"
@@ -23,6 +24,7 @@
 const struct br_feature *const br_features[] = {
     &br_feature_signals,
     &br_feature_http,
+    &br_feature_https_renewal,
     &br_feature_metrics,
     &br_feature_members,
     &br_feature_events,

@@ -9,6 +9,7 @@
 #include "agent/features/list.h"
 #include "agent/features/reload.h"
 #include "agent/http/feature.h"
+#include "agent/http/renewal.h"
 #include "agent/topic/feature.h"
 #include "agent/trust/feature.h"
 
@@ -187,6 +188,7 @@ static const char *execute_stats(struct br_request *request)
     write_drop_stats(out, &stats);
     write_handler_stats(out, br_feature_state(agent, &br_feature_handlers));
     write_http_stats(out, agent);
+    br_https_write_stats(agent, out);
     br_join_write_stats(agent, out);
     write_network_stats(out, agent, &stats);
     write_ineffective_settings(out, &agent->options);

@@ -257,6 +257,11 @@ void br_http_set_tls(struct br_http *http, struct br_tls *tls)
     }
 }
 
+struct br_tls *br_http_tls(const struct br_http *http)
+{
+    return http->options.tls;
+}
+
 bool br_http_verifies_clients(const struct br_http *http)
 {
     return http->options.tls != NULL && br_tls_verifies_clients(http->options.tls);

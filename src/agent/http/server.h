@@ -57,6 +57,8 @@ void br_http_review_requests(struct br_http *http);
 
 /* Takes over credentials for new connections. If they have other authorities, the old HTTPS connections end. */
 void br_http_set_tls(struct br_http *http, struct br_tls *tls);
+/* The credentials for new connections, or NULL. */
+struct br_tls *br_http_tls(const struct br_http *http);
 
 /* Takes over a plain connection that another listener has accepted; -1 counts as a refused one. */
 void br_http_adopt(struct br_http *http, int fd);

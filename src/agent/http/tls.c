@@ -6,6 +6,7 @@
 #include "agent/http/crls.h"
 #include "agent/http/gnutls.h"
 #include "base/check.h"
+#include "base/siphash.h"
 
 #include <dirent.h>
 #include <stdlib.h>
@@ -26,6 +27,11 @@ struct br_tls {
     struct br_blob authorities; /* the text of their files, with the CRLs */
     bool verifies_clients, has_damaged_crl;
     time_t valid_from, valid_until;
+    struct br_expiry expiry;
+
+    char *certificate_path, *key_path, *authorities_path; /* owned; the last may be NULL */
+    int depth_max;                                        /* of folders within `authorities_path` */
+    uint64_t digest;
 };
 
 /* Reads a file of PEM blocks. The reader of JSON files is bounded, and wipes the text afterwards. */
@@ -53,7 +59,7 @@ static struct br_gnutls_datum datum_of(const struct br_json_file *file)
     return (struct br_gnutls_datum){file->text.data, (unsigned)file->text.size};
 }
 
-/* Reads the dates of the first certificate. Returns 0 or an error of GnuTLS. */
+/* Reads the dates of the first certificate, and adds those of all to the expiry. Returns 0 or an error of GnuTLS. */
 static int read_dates(struct br_tls *tls, const struct br_gnutls_datum *chain)
 {
     void **certificates = NULL;
@@ -64,22 +70,46 @@ static int read_dates(struct br_tls *tls, const struct br_gnutls_datum *chain)
     for (unsigned i = count; i-- > 0;) {
         tls->valid_from = br_gnutls.x509_crt_get_activation_time(certificates[i]);
         tls->valid_until = br_gnutls.x509_crt_get_expiration_time(certificates[i]);
+        if (tls->valid_until != (time_t)-1)
+            br_expiry_add(&tls->expiry, tls->valid_from, tls->valid_until);
         br_gnutls.x509_crt_deinit(certificates[i]);
     }
     (*br_gnutls.free)((void *)certificates);
     return 0;
 }
 
-static int load_certificate(struct br_tls *tls, const struct br_options *options, char why[BR_WHY_MAX])
+/* A file of authorities may keep old ones beside their successors, so only the last to expire locks all clients out. */
+static void add_dates_of_authorities(struct br_tls *tls)
+{
+    const struct br_gnutls_datum text = {tls->authorities.data, (unsigned)tls->authorities.size};
+    void **certificates = NULL;
+    unsigned count = 0;
+    time_t last_from = 0, last_until = 0;
+    if (br_gnutls.x509_crt_list_import2(&certificates, &count, &text, BR_GNUTLS_X509_FMT_PEM, 0) < 0)
+        return; /* GnuTLS trusts those that it can read, and we know no dates */
+    for (unsigned i = 0; i < count; i++) {
+        time_t until = br_gnutls.x509_crt_get_expiration_time(certificates[i]);
+        if (until > last_until) {
+            last_from = br_gnutls.x509_crt_get_activation_time(certificates[i]);
+            last_until = until;
+        }
+        br_gnutls.x509_crt_deinit(certificates[i]);
+    }
+    (*br_gnutls.free)((void *)certificates);
+    if (last_until > 0)
+        br_expiry_add(&tls->expiry, last_from, last_until);
+}
+
+static int load_certificate(struct br_tls *tls, char why[BR_WHY_MAX])
 {
     struct br_json_file chain = {.root = NULL}, key = {.root = NULL};
-    int error = read_pem(&chain, "-https-cert-file", options->https_cert_file, "BEGIN CERTIFICATE-----", why);
+    int error = read_pem(&chain, "-https-cert-file", tls->certificate_path, "BEGIN CERTIFICATE-----", why);
     if (error == 0)
-        error = read_pem(&key, "-https-key-file", options->https_key_file, "PRIVATE KEY-----", why);
+        error = read_pem(&key, "-https-key-file", tls->key_path, "PRIVATE KEY-----", why);
     struct br_gnutls_datum chain_text = datum_of(&chain), key_text = datum_of(&key);
     int result = error != 0 ? 0 : read_dates(tls, &chain_text);
     if (result < 0)
-        error = br_why(why, BRUIT_EINVAL, "-https-cert-file %.300s is damaged: %s", options->https_cert_file,
+        error = br_why(why, BRUIT_EINVAL, "-https-cert-file %.300s is damaged: %s", tls->certificate_path,
                        br_gnutls.strerror(result));
     if (error == 0)
         result = br_gnutls.certificate_set_x509_key_mem(tls->credentials, &chain_text, &key_text,
@@ -87,7 +117,7 @@ static int load_certificate(struct br_tls *tls, const struct br_options *options
     if (error == 0 && result < 0)
         error = br_why(why, BRUIT_EINVAL,
                        "-https-key-file %.300s is not the key of the first certificate in %.300s: %s",
-                       options->https_key_file, options->https_cert_file, br_gnutls.strerror(result));
+                       tls->key_path, tls->certificate_path, br_gnutls.strerror(result));
     br_json_file_release(&chain);
     br_json_file_release(&key);
     return error;
@@ -153,21 +183,101 @@ static int load_folder(struct br_tls *tls, struct br_config_files *files, const 
     return error;
 }
 
-/* Consul's ca_path includes its subfolders. That of -https-client-ca-file does not: they may hold retired ones. */
-static int load_all_authorities(struct br_tls *tls, const struct br_options *options,
-                                struct br_config_files *files, char why[BR_WHY_MAX])
+static int load_all_authorities(struct br_tls *tls, struct br_config_files *files, char why[BR_WHY_MAX])
 {
-    const char *path = options->https_client_ca_file;
-    int error = load_folder(tls, files, path, 0, options->consul != NULL ? FOLDER_DEPTH_MAX : 0, why);
+    const char *path = tls->authorities_path;
+    int error = load_folder(tls, files, path, 0, tls->depth_max, why);
     if (error != 0)
         return error;
     if (!tls->verifies_clients)
         return br_why(why, BRUIT_EINVAL, "-https-client-ca-file %.300s %s", path,
                       tls->authorities.size > 0 ? "has only CRLs: add the certificate of their authority"
                                                 : "is a directory without a file");
+    add_dates_of_authorities(tls);
     error = br_crls_apply(tls->credentials, br_blob_bytes(&tls->authorities));
     tls->has_damaged_crl = error == BRUIT_EFORMAT;
     return error == BRUIT_ENOMEM ? br_why(why, error, "out of memory") : 0;
+}
+
+/* Adds the text of a file, or of all files that load_folder() reads in a folder. What cannot be read adds nothing. */
+static void digest_path(uint64_t *digest, const char *path, int depth_left)
+{
+    struct dirent **entries;
+    struct br_json_file file = {.root = NULL};
+    struct stat status;
+    uint8_t key[16] = {0};
+    int count = depth_left < 0 ? -1 : scandir(path, &entries, NULL, alphasort);
+    for (int i = 0; i < count; i++) {
+        struct br_blob joined = BR_BLOB_EMPTY;
+        br_blob_printf(&joined, "%s/%s", path, entries[i]->d_name);
+        const char *child = br_blob_string(&joined);
+        if (!br_word_is_one_of(entries[i]->d_name, ".|..") && lstat(child, &status) == 0)
+            digest_path(digest, child, S_ISDIR(status.st_mode) ? depth_left - 1 : -1);
+        br_blob_release(&joined);
+        free(entries[i]);
+    }
+    if (count >= 0)
+        free(entries);
+    memcpy(key, digest, sizeof *digest);
+    /* A pipe would block, and could not be read again. */
+    if (stat(path, &status) == 0 && S_ISREG(status.st_mode) &&
+        br_json_file_read(&file, path, (char[BR_WHY_MAX]){0}) == 0)
+        *digest = br_siphash13(key, br_blob_bytes(&file.text));
+    br_json_file_release(&file);
+}
+
+uint64_t br_tls_digest_now(const struct br_tls *tls)
+{
+    uint64_t digest = 0;
+    digest_path(&digest, tls->certificate_path, -1);
+    digest_path(&digest, tls->key_path, -1);
+    if (tls->authorities_path != NULL)
+        digest_path(&digest, tls->authorities_path, tls->depth_max);
+    return digest;
+}
+
+uint64_t br_tls_digest(const struct br_tls *tls)
+{
+    return tls->digest;
+}
+
+/* Returns NULL without memory. */
+static struct br_tls *new_tls(const char *certificate, const char *key, const char *authorities, int depth_max)
+{
+    struct br_tls *tls = calloc(1, sizeof *tls);
+    if (tls == NULL || br_gnutls.certificate_allocate_credentials(&tls->credentials) < 0) {
+        free(tls);
+        return NULL;
+    }
+    tls->references = 1;
+    tls->expiry = BR_EXPIRY_NONE;
+    tls->depth_max = depth_max;
+    tls->certificate_path = strdup(certificate != NULL ? certificate : "");
+    tls->key_path = strdup(key != NULL ? key : "");
+    tls->authorities_path = authorities != NULL ? strdup(authorities) : NULL;
+    if (tls->certificate_path != NULL && tls->key_path != NULL &&
+        (authorities == NULL || tls->authorities_path != NULL))
+        return tls;
+    br_tls_release(tls);
+    return NULL;
+}
+
+/* Takes over `tls`. The digest comes first, so a file that changes meanwhile is read again at the next look. */
+static int load_files(struct br_tls **out, struct br_tls *tls, struct br_config_files *files, char why[BR_WHY_MAX])
+{
+    if (tls == NULL)
+        return br_why(why, BRUIT_ENOMEM, "out of memory");
+    tls->digest = br_tls_digest_now(tls);
+    int error = load_certificate(tls, why);
+    /* An empty path is an error too: an unset variable in a script must not open the server. */
+    if (error == 0 && tls->authorities_path != NULL)
+        error = load_all_authorities(tls, files, why);
+    if (error != 0) {
+        br_tls_release(tls);
+        return error;
+    }
+    *out = tls;
+    return 0;
 }
 
 int br_tls_load(struct br_tls **out, const struct br_options *options, struct br_config_files *files,
@@ -180,22 +290,25 @@ int br_tls_load(struct br_tls **out, const struct br_options *options, struct br
     int error = br_gnutls_load(why);
     if (error != 0)
         return error;
-    struct br_tls *tls = calloc(1, sizeof *tls);
-    if (tls == NULL || br_gnutls.certificate_allocate_credentials(&tls->credentials) < 0) {
-        free(tls);
-        return br_why(why, BRUIT_ENOMEM, "out of memory");
-    }
-    tls->references = 1;
-    error = load_certificate(tls, options, why);
-    /* An empty path is an error too: an unset variable in a script must not open the server. */
-    if (error == 0 && options->https_client_ca_file != NULL)
-        error = load_all_authorities(tls, options, files, why);
-    if (error != 0) {
-        br_tls_release(tls);
-        return error;
-    }
-    *out = tls;
-    return 0;
+    /* Consul's ca_path includes its subfolders. That of -https-client-ca-file does not: they may hold retired ones. */
+    int depth_max = options->consul != NULL ? FOLDER_DEPTH_MAX : 0;
+    return load_files(
+        out, new_tls(options->https_cert_file, options->https_key_file, options->https_client_ca_file, depth_max),
+        files, why);
+}
+
+int br_tls_load_again(struct br_tls **out, const struct br_tls *old, char why[BR_WHY_MAX])
+{
+    struct br_config_files unused = {0};
+    struct br_tls *tls = new_tls(old->certificate_path, old->key_path, old->authorities_path, old->depth_max);
+    int error = load_files(out, tls, &unused, why);
+    br_config_release(&unused);
+    return error;
+}
+
+const struct br_expiry *br_tls_expiry(const struct br_tls *tls)
+{
+    return &tls->expiry;
 }
 
 time_t br_tls_valid_from(const struct br_tls *tls)
@@ -215,7 +328,7 @@ int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX])
         (void)strftime(date, sizeof date, "%Y-%m-%d %H:%M:%S UTC", &parts);
     return br_why(why, BRUIT_EINVAL, "the certificate of -https-cert-file %s %s: %s",
                   is_early ? "is not valid before" : "expired at", date,
-                  is_early ? "check this host's clock" : "renew it, and reload");
+                  is_early ? "check this host's clock" : "renew it");
 }
 
 int br_tls_check_crls(const struct br_tls *tls, char why[BR_WHY_MAX])
@@ -292,6 +405,11 @@ struct br_tls *br_tls_attach(struct br_tls *tls, void *session)
         br_gnutls.certificate_server_set_request(session, BR_GNUTLS_CERT_REQUIRE);
         br_gnutls.session_set_verify_cert2(session, &purpose, 1, 0);
     }
+    return br_tls_hold(tls);
+}
+
+struct br_tls *br_tls_hold(struct br_tls *tls)
+{
     tls->references++;
     return tls;
 }
@@ -302,6 +420,9 @@ void br_tls_release(struct br_tls *tls)
         return;
     br_gnutls.certificate_free_credentials(tls->credentials);
     br_blob_release(&tls->authorities);
+    free(tls->certificate_path);
+    free(tls->key_path);
+    free(tls->authorities_path);
     free(tls);
 }
 

@@ -8,6 +8,7 @@
 #define BR_AGENT_HTTP_TLS_H
 
 #include "agent/config/options.h"
+#include "base/expiry.h"
 
 #include <time.h>
 
@@ -27,6 +28,16 @@ struct br_tls;
 int br_tls_load(struct br_tls **out, const struct br_options *options,
                 struct br_config_files *files /* notes the paths */, char why[BR_WHY_MAX]);
 
+/* Reads the files of `old` again, as br_tls_load() does. */
+int br_tls_load_again(struct br_tls **out, const struct br_tls *old, char why[BR_WHY_MAX]);
+
+/* A digest of the files as they were loaded, and of the same files as they are now. Both may run on any thread. */
+uint64_t br_tls_digest(const struct br_tls *tls);
+uint64_t br_tls_digest_now(const struct br_tls *tls);
+
+/* The dates of the certificate's chain, and of that authority of clients which lasts longest. */
+const struct br_expiry *br_tls_expiry(const struct br_tls *tls);
+
 /* Returns 0, or BRUIT_EINVAL with a sentence if the certificate has expired or is not valid yet. */
 int br_tls_check_dates(const struct br_tls *tls, char why[BR_WHY_MAX]);
 
@@ -41,6 +52,9 @@ int br_tls_try_handshake(const struct br_tls *tls, char why[BR_WHY_MAX]);
 
 /* Gives the credentials to a session before its handshake. Returns a new reference, or NULL without memory. */
 struct br_tls *br_tls_attach(struct br_tls *tls, void *session);
+
+/* Returns a new reference. */
+struct br_tls *br_tls_hold(struct br_tls *tls);
 
 /* Drops a reference, which may be NULL. */
 void br_tls_release(struct br_tls *tls);

@@ -18,8 +18,11 @@ struct br_readings {
     struct bruit_topic_stats topics;
     struct br_dns_stats dns;
     struct bruit_tls_status tls;
-    uint64_t tls_seconds_left;
-    bool has_coord, has_kv, has_dns; /* a part that is absent is zero */
+    uint64_t tls_seconds_left, https_seconds_left;
+    uint32_t notes_percent;
+    int standing; /* of bruit_tls_standing() */
+    bool is_tls_due, is_https_due;
+    bool has_coord, has_kv, has_dns, has_https; /* a part that is absent is zero */
 };
 
 /* The agent must be running. */

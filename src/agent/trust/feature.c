@@ -1,13 +1,16 @@
 /* The provider of the agent's TLS, and its settings; see feature.h. */
 #include "agent/trust/state.h"
 
+#include "agent/core/expiry.h"
 #include "agent/disk/file.h"
+#include "cipher/expiry.h"
 #include "codec/addr.h"
 #include "engine/tls/view.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
+#include <time.h>
 #include <unistd.h>
 
 /* A member that is refused tries again at each -retry-interval, by default 30 s. */
@@ -34,6 +37,30 @@ uint64_t br_trust_seconds_left(const struct br_agent *agent)
     BR_ASSERT(provider != NULL);
     provider->self(provider->context, &self);
     return self.lasts / BRUIT_SECOND;
+}
+
+bool br_trust_is_due(const struct br_agent *agent)
+{
+    const struct br_expiry expiry = br_ssl_own_expiry(&br_trust_of(agent)->provider);
+    return br_expiry_is_due(&expiry, time(NULL));
+}
+
+static void log_warning(void *agent, int level, const char *line)
+{
+    br_log(&((struct br_agent *)agent)->log, level, "agent", "TLS between members: %s", line);
+}
+
+void br_trust_warn(struct br_agent *agent)
+{
+    if (br_trust_provider(agent) != NULL)
+        br_tls_warnings_log(&br_trust_of(agent)->warnings, br_trust_provider(agent),
+                            br_tls_notes_percent(agent->engine), log_warning, agent);
+}
+
+static bruit_time expiry_notice_of(const struct br_trust *trust)
+{
+    const struct br_expiry expiry = br_ssl_own_expiry(&trust->provider);
+    return br_expiry_notice(&expiry);
 }
 
 /* A file that has gone missing must not open the cluster, and one that has appeared must not split it. */
@@ -146,8 +173,11 @@ int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, c
     if (error != 0)
         return error;
     bool has_changed = is_renewed || old_mode != fresh->mode || strcmp(trust->settings->pattern, fresh->pattern) != 0;
-    const struct bruit_tls_options options = {
-        .mode = fresh->mode, .provider = &trust->provider, .pattern = fresh->pattern, .is_renewed = is_renewed};
+    const struct bruit_tls_options options = {.mode = fresh->mode,
+                                              .provider = &trust->provider,
+                                              .pattern = fresh->pattern,
+                                              .is_renewed = is_renewed,
+                                              .expiry_notice = expiry_notice_of(trust)};
     error = has_changed ? bruit_tls_configure(agent->engine, &options, br_agent_now(agent)) : 0;
     if (error != 0)
         return br_why(why, error, "%s", br_agent_strerror(error));
@@ -164,6 +194,7 @@ int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, c
     br_trust_poll(agent);
     if (has_changed)
         log_trust(agent, old_mode == BRUIT_TLS_OFF);
+    br_trust_warn(agent);
     return 0;
 }
 
@@ -177,7 +208,7 @@ void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out)
         return;
     bruit_tls_status_get(agent->engine, &status);
     size_t map = br_rpc_begin(out, "tls");
-    br_rpc_write_decimal(out, "expires_in_seconds", br_trust_seconds_left(agent));
+    br_rpc_write_expiry(out, br_ssl_own_expiry(&br_trust_of(agent)->provider));
     if (br_trust_of(agent)->failure[0] != 0)
         br_pack_string(out, "files_error", br_trust_of(agent)->failure);
     br_pack_string(out, "gossip_key", agent->options.key_size != 0 ? "true" : "false");
@@ -194,6 +225,9 @@ void br_trust_write_stats(const struct br_agent *agent, struct br_blob *out)
         br_pack_string(out, "refusal", status.refusal);
         br_pack_string(out, "refusal_addr", addr);
     }
+    int standing = bruit_tls_standing(agent->engine);
+    if (standing != 0)
+        br_pack_string(out, "shut_out", standing == BRUIT_EREVOKED ? "revoked" : "expired");
     br_rpc_end_map(out, map);
 }
 

@@ -16,6 +16,9 @@ const struct bruit_tls_provider *br_trust_provider(const struct br_agent *agent)
 /* The seconds until the first certificate of our chain expires, or 0. TLS must be on. */
 uint64_t br_trust_seconds_left(const struct br_agent *agent);
 
+/* Should a certificate of our chain have been renewed by now? TLS must be on. */
+bool br_trust_is_due(const struct br_agent *agent);
+
 /* Puts files in force that br_trust_files_read() has accepted. Returns 0, or an error with a sentence in `why`. */
 int br_trust_apply(struct br_agent *agent, const struct br_trust_files *files, char why[BR_WHY_MAX]);
 

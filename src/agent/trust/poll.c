@@ -61,6 +61,8 @@ static void on_looked(void *context)
     br_trust_poll(look->agent);
     if (look->agent->state < BR_AGENT_LEAVING && look->revision == trust->revision) /* else a reload came between */
         take_look(trust, look);
+    if (look->agent->state < BR_AGENT_LEAVING)
+        br_trust_warn(look->agent);
     br_trust_files_release(&look->files);
     free(look);
 }

@@ -3,12 +3,14 @@
 #define BR_AGENT_TRUST_STATE_H
 
 #include "agent/trust/feature.h"
+#include "driver/uv/tls_warnings.h"
 
 struct br_trust {
     struct bruit_tls_provider provider; /* without a context until TLS is first switched on */
     struct br_trust_settings *settings; /* likewise NULL */
     uint64_t digest;                    /* of the files that the provider has */
     uint64_t revision;                  /* counts the verdicts on files */
+    struct br_tls_warnings warnings;
 
     uv_timer_t look_timer;
     bool is_looking;
@@ -20,6 +22,9 @@ static inline struct br_trust *br_trust_of(const struct br_agent *agent)
 {
     return br_feature_state(agent, &br_feature_trust);
 }
+
+/* Logs the warnings that are due, if TLS is on. */
+void br_trust_warn(struct br_agent *agent);
 
 /* poll.c: looks at the files in some seconds, and again and again while TLS is on. */
 void br_trust_poll(struct br_agent *agent);

@@ -371,7 +371,7 @@ static bool diagnose_certificates(struct br_doctor *doctor, const struct br_repo
             continue;
         holders[count++] = (struct key_holder){report->key, name};
         if (!br_bytes_equal(name, doctor->diagnosis->self->name)) /* `stats` has told of that */
-            br_diagnose_expiry(doctor->diagnosis, name, report->seconds_left);
+            br_diagnose_expiry(doctor->diagnosis, name, report->seconds_left, report->notice_seconds);
     }
     qsort(holders, count, sizeof *holders, compare_holders);
     for (size_t i = 0; i < count; i++)
@@ -404,7 +404,7 @@ static void diagnose_outdated_copies(struct br_doctor *doctor, const struct br_r
         for (size_t i = 0; i < reports->members.count; i++) {
             const struct br_tls_report *report = report_with_tls(reports, i);
             uint32_t left = report != NULL ? br_tls_report_expiry_of(report, authority) : UINT32_MAX;
-            if (left < BR_EXPIRY_WARNING_SECONDS && left + CLOCKS_APART_SECONDS < need)
+            if (left < BR_EXPIRY_NOTICE_SECONDS_MAX && left + CLOCKS_APART_SECONDS < need)
                 br_diagnosis_add(doctor->diagnosis, BR_FAULT_TLS_OUTDATED, "%.*s (authority no. %zu)",
                                  BR_PRINT_BYTES(reports->members.items[i].name), place + 1);
         }

@@ -23,6 +23,9 @@
 /* The size of an order's note. Whoever passes one on can pad its chain, but not until the others find no room. */
 #define BR_ORDER_NOTE_SIZE_MAX 8192
 
+/* From here on the table of notes is told of as filling up. The remedy, a change of authority, takes time. */
+#define BR_NOTES_WARNING_PERCENT 75
+
 /* What the agent answers if no authority that it trusts stands behind a note. */
 #define BR_NOTE_UNTRUSTED "Neither an authority of this agent has signed this, nor an administrator of one"
 

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/siphash.h"
+#include "cipher/expiry.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,8 +16,6 @@
 #define PEM_SIZE_MAX (1 << 20)
 /* Files change one after the other, so renewed ones count only if they are the same after this pause. */
 #define SETTLING_NS 300000000
-#define ONE_DAY (86400 * BRUIT_SECOND)
-#define WARNING_DAYS 30
 
 enum { AUTHORITIES, CERTIFICATE, PRIVATE_KEY, PEM_COUNT };
 static const char *const pem_names[PEM_COUNT] = {"ca_file", "cert_file", "key_file"};
@@ -200,7 +199,7 @@ static int apply_look(struct br_member_trust *trust, struct br_member_look *look
     if (look->error != 0 || try_look(look, engine) != 0)
         return look->error;
     /* New files replace all links, which another step should not. */
-    const struct bruit_tls_options options = {
+    struct bruit_tls_options options = {
         .mode = look->mode,
         .provider = &trust->provider,
         .pattern = br_blob_string(&look->pattern),
@@ -210,6 +209,8 @@ static int apply_look(struct br_member_trust *trust, struct br_member_look *look
                                                   : bruit_tls_openssl_renew(&trust->provider, &pem, &wrong);
     if (error != 0)
         return fail_look(look, error, "%s", wrong);
+    const struct br_expiry expiry = br_ssl_own_expiry(&trust->provider);
+    options.expiry_notice = br_expiry_notice(&expiry);
     if ((error = bruit_tls_configure(engine, &options, now)) != 0)
         return fail_look(look, error, "%s",
                          error == BRUIT_EINVAL ? "TLS does not work with label_skip_inbound" : bruit_strerror(error));
@@ -217,7 +218,6 @@ static int apply_look(struct br_member_trust *trust, struct br_member_look *look
     br_member_look_free(trust->in_force);
     trust->in_force = look;
     trust->failure[0] = 0;
-    trust->warn_at = 0;
     return 0;
 }
 
@@ -229,18 +229,14 @@ static bruit_time certificate_lasts(const struct br_member_trust *trust)
     return self.lasts;
 }
 
-static void warn_of_expiry(struct br_member_trust *trust, bruit_time now)
+static void warn_of_ends(struct br_member_trust *trust, const struct bruit_engine *engine)
 {
-    char line[160];
-    if (trust->in_force == NULL || now < trust->warn_at)
+    struct bruit_tls_status status;
+    if (trust->in_force == NULL)
         return;
-    bruit_time lasts = certificate_lasts(trust);
-    trust->warn_at = now + ONE_DAY;
-    if (lasts >= WARNING_DAYS * ONE_DAY)
-        return;
-    (void)snprintf(line, sizeof line, "our certificate, or one above it, expires within %u hours: renew the files",
-                   (unsigned)(lasts / (ONE_DAY / 24)) + 1);
-    trust->log(trust->context, BRUIT_TRACE_WARN, line);
+    bruit_tls_status_get(engine, &status);
+    br_tls_warnings_log(&trust->warnings, &trust->provider, 100 * status.notes / BRUIT_TLS_NOTES_MAX, trust->log,
+                        trust->context);
 }
 
 /* A member that has a gossip key or peers belongs to a running cluster, and `require` would cut it off from that. */
@@ -276,7 +272,7 @@ int br_member_trust_change(struct br_member_trust *trust, struct br_member_look 
         }
     }
     trust->revision++;
-    warn_of_expiry(trust, now);
+    warn_of_ends(trust, engine);
     return 0;
 }
 
@@ -299,7 +295,7 @@ void br_member_trust_follow(struct br_member_trust *trust, struct br_member_look
         trust->log(trust->context, BRUIT_TRACE_ERROR, line);
     }
     br_member_look_free(look);
-    warn_of_expiry(trust, now);
+    warn_of_ends(trust, engine);
 }
 
 /* ---- for the program ---- */

@@ -7,6 +7,7 @@
 #ifndef BR_DRIVER_THREAD_TRUST_H
 #define BR_DRIVER_THREAD_TRUST_H
 
+#include "driver/uv/tls_warnings.h"
 #include "text/blob.h"
 
 #include <bruit/thread.h>
@@ -24,7 +25,7 @@ struct br_member_trust {
     struct bruit_tls_provider provider;
     struct br_member_look *in_force; /* NULL while TLS is off */
     uint64_t revision;               /* counts the program's changes of the settings */
-    bruit_time warn_at;              /* of the expiry */
+    struct br_tls_warnings warnings;
     char failure[BRUIT_THREAD_TLS_WHY_MAX];
 };
 

@@ -32,6 +32,10 @@ static const char setup_script[] =
     "leaf() { new $1 -CA $2.pem -CAkey $2.key -addext subjectAltName=DNS:$3.test -days $4; }\n"
     "for n in ca ca2; do new $n -addext basicConstraints=critical,CA:TRUE -days 900; done\n"
     "for n in a b c; do leaf $n ca $n 100; done; leaf r ca r 9; leaf r2 ca2 r 200; leaf stranger ca2 stranger 100\n"
+    ": >index; printf '[ca]\\ndefault_ca=c\\n[c]\\ndatabase=index\\nnew_certs_dir=.\\nrand_serial=yes\\npolicy=p\\n"
+    "default_md=sha256\\ncopy_extensions=copy\\n[p]\\ncommonName=supplied\\n' >conf\n"
+    "openssl req -config /dev/null -new -key r.key -subj /CN=r -addext subjectAltName=DNS:r.test | openssl ca -batch "
+    "-notext -config conf -cert ca.pem -keyfile ca.key -startdate 200101000000Z -days 9 -in /dev/stdin -out r.pem\n"
     "openssl x509 -in ca.pem -outform der -out ca.der; cat ca.pem ca2.pem >both.pem\n";
 
 static void shell(const char *command)
@@ -50,7 +54,7 @@ static void count_warning(void *context, const struct bruit_trace_record *record
     char line[1024];
     (void)context;
     (void)bruit_trace_text(record, line, sizeof line);
-    expiry_warnings += strstr(line, "expires within 216 hours") != NULL || strstr(line, "within 217 hours") != NULL;
+    expiry_warnings += strstr(line, "expires within 9 days") != NULL;
 }
 
 static int try_start(struct bruit_thread **out, struct bruit_thread_options options, const struct bruit_cipher *cipher)
