@@ -21,6 +21,7 @@ static void read_and_write(uint8_t *data, size_t size)
     if (in.file == NULL || out.file == NULL)
         abort();
     int error = br_backup_read_head(&in, why);
+    out.notes = in.notes;
     bool is_written = br_backup_write_head(&out, in.taken_ms);
     while (error == 0 && (error = br_backup_read_record(&in, &record, why)) == 0)
         is_written &= br_backup_write_record(&out, &record);
@@ -30,6 +31,7 @@ static void read_and_write(uint8_t *data, size_t size)
     (void)fclose(in.file);
     (void)fclose(out.file);
     br_blob_release(&in.part);
+    br_blob_release(&in.notes);
     br_blob_release(&out.part);
     free(copy);
 }

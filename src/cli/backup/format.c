@@ -4,6 +4,7 @@
 #include "agent/config/why.h"
 #include "agent/consul/flags.h"
 #include "codec/crc32.h"
+#include "codec/tls/note.h"
 
 #include <errno.h>
 
@@ -16,7 +17,24 @@
 #define BODY_OFFSET 8
 #define SIBLINGS_MAX 64
 
-enum part_kind { PART_HEAD = 1, PART_RECORD, PART_END };
+enum part_kind { PART_HEAD = 1, PART_RECORD, PART_END, PART_NOTE };
+
+/* ------------------------------------------------------------------ the list of revocations */
+
+void br_backup_add_note(struct br_blob *notes, struct br_backup_note note)
+{
+    uint8_t head[5] = {note.bans_name};
+    br_store_u32(head + 1, (uint32_t)note.bytes.size);
+    br_blob_add(notes, br_bytes(head, sizeof head));
+    br_blob_add(notes, note.bytes);
+}
+
+bool br_backup_next_note(struct br_reader *notes, struct br_backup_note *out)
+{
+    out->bans_name = br_read_u8(notes) != 0;
+    out->bytes = br_read_bytes(notes, br_read_u32(notes));
+    return !notes->failed;
+}
 
 /* ------------------------------------------------------------------ writing */
 
@@ -41,15 +59,33 @@ static bool end_part(struct br_backup_file *backup, struct br_writer *w)
     return fwrite(bytes.data + 4, bytes.size - 4, 1, backup->file) == 1;
 }
 
+static bool write_note(struct br_backup_file *backup, struct br_backup_note note)
+{
+    struct br_writer w = begin_part(backup, PART_NOTE, 2 + note.bytes.size);
+    br_write_u8(&w, note.bans_name);
+    br_write_bytes(&w, note.bytes);
+    return end_part(backup, &w);
+}
+
 bool br_backup_write_head(struct br_backup_file *backup, uint64_t taken_ms)
 {
-    uint8_t version = BR_BACKUP_VERSION;
+    struct br_backup_note note;
+    struct br_reader notes;
+    uint32_t note_count = 0;
+    for (br_reader_init(&notes, br_blob_bytes(&backup->notes)); br_backup_next_note(&notes, &note);)
+        note_count++;
+    uint8_t version = note_count > 0 ? 2 : 1;
     if (fwrite(MAGIC, MAGIC_SIZE, 1, backup->file) != 1 || fwrite(&version, 1, 1, backup->file) != 1)
         return false;
-    struct br_writer w = begin_part(backup, PART_HEAD, 9);
+    struct br_writer w = begin_part(backup, PART_HEAD, note_count > 0 ? 13 : 9);
     backup->taken_ms = taken_ms;
     br_write_u64(&w, taken_ms);
-    return end_part(backup, &w);
+    if (note_count > 0)
+        br_write_u32(&w, note_count);
+    bool is_written = end_part(backup, &w);
+    for (br_reader_init(&notes, br_blob_bytes(&backup->notes)); is_written && br_backup_next_note(&notes, &note);)
+        is_written = write_note(backup, note);
+    return is_written;
 }
 
 bool br_backup_write_record(struct br_backup_file *backup, const struct br_backup_record *record)
@@ -130,17 +166,34 @@ bool br_backup_is_at(const char *path)
     return is_empty || (size == sizeof start && memcmp(start, MAGIC, size) == 0);
 }
 
+static int read_note(struct br_backup_file *backup, char *why)
+{
+    struct br_tls_note parts;
+    struct br_reader r;
+    int error = read_part(backup, &r, why);
+    if (error != 0)
+        return error;
+    uint8_t kind = br_read_u8(&r), bans_name = br_read_u8(&r);
+    struct bruit_bytes bytes = br_reader_rest(&r);
+    if (kind != PART_NOTE || r.failed || bans_name > 1 || bytes.size > BRUIT_TLS_NOTE_SIZE_MAX ||
+        br_tls_note_decode(&parts, bytes) != 0)
+        return refuse_damage(backup, why);
+    br_backup_add_note(&backup->notes, (struct br_backup_note){bytes, bans_name});
+    return backup->notes.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;
+}
+
 int br_backup_read_head(struct br_backup_file *backup, char why[BR_WHY_MAX])
 {
     uint8_t start[MAGIC_SIZE + 1] = {0};
     struct br_reader r;
-    *backup = (struct br_backup_file){.file = backup->file, .part = backup->part};
+    *backup = (struct br_backup_file){.file = backup->file, .part = backup->part, .notes = backup->notes};
+    backup->notes.size = 0;
     int error = read_exactly(backup, start, sizeof start, why);
     if (error != BRUIT_EIO && memcmp(start, MAGIC, MAGIC_SIZE) != 0)
         return br_why(why, BRUIT_EFORMAT, "it is no file of \"bruit backup\"%s",
                       start[0] == '[' ? " (\"bruit consul kv import\" reads an export)" : "");
-    if (error == 0 && start[MAGIC_SIZE] != BR_BACKUP_VERSION)
-        return br_why(why, BRUIT_EFORMAT, "it has format %d, and this bruit reads %d: use the bruit that wrote it",
+    if (error == 0 && (start[MAGIC_SIZE] == 0 || start[MAGIC_SIZE] > BR_BACKUP_VERSION))
+        return br_why(why, BRUIT_EFORMAT, "it has format %d, and this bruit reads 1 to %d: use the bruit that wrote it",
                       start[MAGIC_SIZE], BR_BACKUP_VERSION);
     if (error == 0)
         error = read_part(backup, &r, why);
@@ -148,7 +201,14 @@ int br_backup_read_head(struct br_backup_file *backup, char why[BR_WHY_MAX])
         return error;
     uint8_t kind = br_read_u8(&r);
     backup->taken_ms = br_read_u64(&r);
-    return kind == PART_HEAD && !r.failed && br_reader_left(&r) == 0 ? 0 : refuse_damage(backup, why);
+    bool has_notes = start[MAGIC_SIZE] == 2;
+    uint32_t note_count = has_notes ? br_read_u32(&r) : 0;
+    if (kind != PART_HEAD || r.failed || br_reader_left(&r) > 0 || has_notes != (note_count > 0) ||
+        note_count > 2 * BRUIT_TLS_NOTES_MAX)
+        return refuse_damage(backup, why);
+    for (uint32_t i = 0; i < note_count && error == 0; i++)
+        error = read_note(backup, why);
+    return error;
 }
 
 static bool decode_record(struct br_reader *r, struct br_backup_record *out)

@@ -1,6 +1,7 @@
 /*
- * The file of `bruit backup` (docs/internals/wire/backup.md): a head, one record for each value in the order of the
- * keys, and an end. Each part has a checksum that also covers all parts before it. Both directions hold one record.
+ * The file of `bruit backup` (docs/internals/wire/backup.md): a head, the revocations, one record for each value in the
+ * order of the keys, and an end. Each part has a checksum that also covers all parts before it. Both directions hold
+ * one record, and all revocations.
  */
 #ifndef BR_CLI_BACKUP_FORMAT_H
 #define BR_CLI_BACKUP_FORMAT_H
@@ -10,7 +11,18 @@
 
 #include <bruit/kv.h>
 
-#define BR_BACKUP_VERSION 1
+/* Format 2 adds revocations. A backup without any has format 1, which every release with backups reads. */
+#define BR_BACKUP_VERSION 2
+
+/* The signed bytes of a revocation, or of its undo. */
+struct br_backup_note {
+    struct bruit_bytes bytes;
+    bool bans_name; /* when the backup was taken */
+};
+
+/* `notes` is a list of them, which these two write and read. br_backup_next_note() returns false after the last. */
+void br_backup_add_note(struct br_blob *notes, struct br_backup_note note);
+bool br_backup_next_note(struct br_reader *notes, struct br_backup_note *out);
 
 /* One value. The concurrent values of a key follow each other, the winner last. */
 struct br_backup_record {
@@ -20,13 +32,14 @@ struct br_backup_record {
     uint64_t expires_ms; /* with BRUIT_KV_EXPIRES: the wall time, in milliseconds after 1970 */
 };
 
-/* Begin with only `file` set. The caller closes the file, and releases `part`. */
+/* Begin with only `file` set, and `notes` to write some. The caller closes the file, and releases both blobs. */
 struct br_backup_file {
     FILE *file;
     uint64_t taken_ms; /* the wall time at which the backup began */
     uint64_t values;   /* records so far */
     uint32_t checksum; /* of the last part */
     struct br_blob part;
+    struct br_blob notes; /* they are written and read with the head */
     uint8_t last_key[BRUIT_KV_KEY_MAX]; /* reading: the key of the last record, */
     size_t last_size;
     uint32_t last_count; /* and how many records had it */

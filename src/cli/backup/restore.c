@@ -12,6 +12,7 @@
 
 #include "agent/config/why.h"
 #include "agent/consul/flags.h"
+#include "cli/backup/revocations.h"
 #include "cli/member.h"
 
 #include <errno.h>
@@ -33,7 +34,7 @@
 struct options {
     const char *prefix;
     int64_t ack;
-    bool prune, dry_run, stale;
+    bool prune, dry_run, stale, keys_only;
 };
 
 static const struct br_flag flags[] = {
@@ -42,6 +43,8 @@ static const struct br_flag flags[] = {
      "again too. Default: 1."},
     {"dry-run", BR_FLAG_SWITCH, offsetof(struct options, dry_run), NULL, NULL,
      "Check the file and list every key that would change, but change nothing."},
+    {"keys-only", BR_FLAG_SWITCH, offsetof(struct options, keys_only), NULL, NULL,
+     "Leave out the revocations. A -prefix that is not empty does so too."},
     {"prefix", BR_FLAG_TEXT, offsetof(struct options, prefix), "text", NULL,
      "Restore only the keys that begin with this text."},
     {"prune", BR_FLAG_SWITCH, offsetof(struct options, prune), NULL, NULL,
@@ -64,6 +67,7 @@ struct restoring {
     struct br_members members;
 
     struct br_backup_file backup;
+    struct br_backup_revocations revocations;
     struct br_backup_record ahead; /* the first record that is not in `values`; without a key at the end */
     /* The values of the file's current key that are still alive. Their bytes are copies in `copies`. */
     struct br_backup_record values[SIBLINGS_MAX];
@@ -392,6 +396,33 @@ static int make_plan(struct restoring *r)
     return error != 0 ? error : check_before_writing(r, r->is_blind ? 0 : BR_CAVEAT_PATIENCE);
 }
 
+static int plan_revocations(struct restoring *r)
+{
+    struct bruit_bytes notes = br_blob_bytes(&r->backup.notes);
+    if (!r->options->keys_only && r->prefix.size == 0)
+        return br_backup_plan_revocations(&r->source, notes, &r->revocations);
+    if (notes.size > 0)
+        br_cli_line(r->cli, "The backup's revocations are left out, because of %s.",
+                    r->options->keys_only ? "-keys-only" : "-prefix");
+    return 0;
+}
+
+static void tell_revocations(struct restoring *r)
+{
+    const struct br_backup_revocations *revocations = &r->revocations;
+    if (revocations->count == 0)
+        return;
+    br_cli_line(r->cli, "Revocation records %s: %" PRIu64 " of %" PRIu64 ".",
+                r->options->dry_run ? "to restore" : "restored", revocations->count - revocations->missed,
+                revocations->count);
+    br_json_uint(&r->cli->json, "revocations", revocations->count - revocations->missed);
+    if (revocations->missed == 0)
+        return;
+    br_cli_warn(r->cli, "%" PRIu64 " of the backup's revocations %s left out: %s", revocations->missed,
+                revocations->missed == 1 ? "is" : "are", revocations->why_missed);
+    br_json_uint(&r->cli->json, "revocations_left_out", revocations->missed);
+}
+
 static void tell_plan(struct restoring *r)
 {
     struct br_cli *cli = r->cli;
@@ -460,15 +491,21 @@ static void tell_caveat(struct restoring *r)
 /* Returns the exit code. */
 static int plan_and_restore(struct restoring *r)
 {
-    if (make_plan(r) != 0)
+    if (make_plan(r) != 0 || plan_revocations(r) != 0)
         return br_cli_error(r->cli, "Nothing was changed: %s", r->source.why);
     tell_plan(r);
     if (r->options->dry_run) {
+        tell_revocations(r);
         br_cli_line(r->cli, "Nothing was changed, because of -dry-run.");
         tell_caveat(r);
         return 0;
     }
-    int error = r->can_make_room ? walk_keys(r, WALK_MAKE_ROOM) : 0;
+    /* The revocations come first, or a stolen host that has joined would get the keys. */
+    int error = br_backup_restore_revocations(&r->source, br_blob_bytes(&r->backup.notes), &r->revocations);
+    if (error == 0)
+        tell_revocations(r);
+    if (error == 0 && r->can_make_room)
+        error = walk_keys(r, WALK_MAKE_ROOM);
     if (needs_write(r, CHANGE_NONE)) /* the last walk writes those keys again */
         r->written = 0;
     if (error == 0 && count_writes(r) > 0)
@@ -516,6 +553,7 @@ static int restore_backup(struct br_cli *cli)
         br_blob_release(&r->copies[i]);
     br_blob_release(&r->orphan_key);
     br_blob_release(&r->backup.part);
+    br_blob_release(&r->backup.notes);
     br_blob_release(&r->writer.requests);
     br_members_release(&r->members);
     br_session_close(&r->writer.session);
@@ -531,7 +569,8 @@ const struct br_command br_command_restore = {
              "  Checks a file of \"bruit backup\", says what will change, and then writes each\n"
              "  key that is missing or different; - is the standard input. Other keys stay,\n"
              "  unless -prune is given. Values that have expired since, or whose owner is not\n"
-             "  alive, are left out. A damaged file changes nothing.\n",
+             "  alive, are left out. A damaged file changes nothing. The revocations of\n"
+             "  the backup are put in force before any key is written.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .arity = {1, 1, "A file must be specified.", "Too many command line arguments. Only a file may be specified."},

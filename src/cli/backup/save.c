@@ -1,5 +1,5 @@
 /* bruit backup: writes all keys of a running agent to a file. A file that exists is replaced only by a whole one. */
-#include "cli/backup/source.h"
+#include "cli/backup/revocations.h"
 
 #include "agent/config/why.h"
 #include "driver/disk/folder.h"
@@ -13,10 +13,12 @@
 #include <unistd.h>
 
 struct options {
-    bool stale;
+    bool stale, keys_only;
 };
 
 static const struct br_flag flags[] = {
+    {"keys-only", BR_FLAG_SWITCH, offsetof(struct options, keys_only), NULL, NULL,
+     "Leave out the revocations. Older releases cannot read a backup that has some."},
     {"stale", BR_FLAG_SWITCH, offsetof(struct options, stale), NULL, NULL,
      "Accept an agent that has waited in vain for the state of its cluster, such as the last one."},
 };
@@ -25,6 +27,7 @@ struct saving {
     struct br_cli *cli;
     struct br_backup_source source;
     struct br_backup_file backup;
+    struct br_backup_revocations revocations;
     char path[PATH_MAX]; /* where the unfinished file goes at the end */
     uint64_t keys, bytes;
 };
@@ -146,6 +149,8 @@ static int save_keys(struct saving *saving)
         error = br_backup_source_open(source, saving->cli);
     if (error == 0)
         error = check_agent(saving, BR_CAVEAT_PATIENCE);
+    if (error == 0 && !((const struct options *)saving->cli->options)->keys_only)
+        error = br_backup_fetch_revocations(source, saving->cli, &saving->backup.notes, &saving->revocations);
     if (error != 0)
         return error;
     saving->backup.file = open_output(saving, saving->cli->words[0]);
@@ -188,6 +193,7 @@ static int save_backup(struct br_cli *cli)
     if (unfinished[0] != 0)
         (void)unlink(unfinished);
     br_blob_release(&saving.backup.part);
+    br_blob_release(&saving.backup.notes);
     br_backup_source_close(&saving.source);
     if (error != 0)
         return br_cli_error(cli, "No backup was made: %s", saving.source.why);
@@ -198,12 +204,19 @@ static int save_backup(struct br_cli *cli)
                     "the backup lacks values that are hidden while their owner is away: %" PRIu64
                     ". Take another when the owner is back, or \"restore -prune\" deletes them",
                     saving.source.hidden_count);
+    if (saving.revocations.missed > 0)
+        br_cli_warn(cli, "the backup lacks the revocations, because %s", saving.revocations.why_missed);
     if (takes_stdout)
         return 0;
     br_cli_line(cli, "Saved %" PRIu64 " key%s with %" PRIu64 " bytes in %s", saving.keys,
                 saving.keys == 1 ? "" : "s", saving.bytes, cli->words[0]);
     br_json_uint(&cli->json, "keys", saving.keys);
     br_json_uint(&cli->json, "bytes", saving.bytes);
+    if (saving.revocations.count > 0) {
+        br_cli_line(cli, "It also has %" PRIu64 " revocation record%s.", saving.revocations.count,
+                    saving.revocations.count == 1 ? "" : "s");
+        br_json_uint(&cli->json, "revocations", saving.revocations.count);
+    }
     if (saving.source.caveat != BR_CAVEAT_NONE)
         br_json_string(&cli->json, "caveat", br_caveat_word(saving.source.caveat));
     if (saving.source.hidden_count > 0)
@@ -218,7 +231,8 @@ const struct br_command br_command_backup = {
              "  Saves all keys of a running agent, with their values, flags, lifetimes and\n"
              "  owners, in a file that \"bruit restore\" reads; - is the standard output. It\n"
              "  refuses an agent that is not synced, that has given up on its seeds, or whose\n"
-             "  store is incomplete. After an error, a file that existed is as it was.\n",
+             "  store is incomplete. After an error, a file that existed is as it was.\n"
+             "  With TLS between members, the file also has the revocations.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .arity = {1, 1, "A file must be specified.",
