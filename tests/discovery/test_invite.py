@@ -15,6 +15,7 @@ from certificates import openssl
 from harness import SECONDS, discovery, folder, same
 from programs import start
 from support import PATIENCE, until
+from trust import Pair
 
 from rig.http_client import HttpClient
 
@@ -316,3 +317,22 @@ def test_a_join_token_of_another_cluster_or_name_replaces_nothing(lab: Any) -> N
         same((b.folder / "tls/member.pem").read_text(), (site.top / "bruit-ca/members/b.pem").read_text())
     site.refuses("has the files of b", *agent, "-join-token=@neighbour")
     site.refuses("from another cluster", *agent, "-join-token=@foreign")
+
+
+@discovery(long=True)
+def test_the_newest_crl_is_kept_and_listed_with_its_date(lab: Any) -> None:
+    site, root = Site(lab), Pair(lab)
+    authority = ["-ca-file=" + root.certificate, "-ca-key-file=" + root.key, "-seed=" + site.a.address]
+    site.a.accept(site.invite(*authority, "a"))
+    site.b.accept(site.invite(*authority, "b"))
+    for host in (site.a, site.b):
+        host.start()
+    site.a.await_members(2)
+    for date in ("20200101000000Z", "20210203040506Z"):
+        (site.top / "crl").write_bytes(root.run_ca("-gencrl", "-crl_lastupdate", date))
+        site.a.ask("revoke", "-signer=" + root.certificate, "-crl=crl")
+    same(Path(root.folder, "revocations.pem").read_text().count("BEGIN BRUIT NOTE"), 1)
+    site.c.accept(site.invite(*authority[:2], f"-seed={lab.block.address(8)}", "c"))
+    site.c.start()
+    same([(row["issued"], row["signer"]) for row in site.c.revocations()],
+         [("2021-02-03T04:05:06Z", Path(root.folder).name)])

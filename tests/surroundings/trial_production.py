@@ -193,7 +193,7 @@ def steal(lab: Lab, hosts: list[Host], thief: Host) -> None:
     thief.run("systemctl kill -s KILL bruit; systemctl stop bruit; rm -r /var/lib/bruit/*; systemctl start bruit")
     expect_alone(thief, hosts)
     thief.run(f"""systemctl kill -s KILL bruit; systemctl stop bruit; rm -r /var/lib/bruit/*
-                  sed -i -e 's/"{thief.name}"/"web9"/' -e 's/{{name}}.bruit/{thief.name}.bruit/' /etc/bruit/member.json
+                  sed -i 's/"{thief.name}"/"web9"/; s/{{name}}/{thief.name}.bruit.internal,&/' /etc/bruit/member.json
                   systemctl start bruit""")
     expect_alone(thief, hosts)
     hosts[0].run("bruit doctor")
