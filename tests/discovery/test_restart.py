@@ -1,6 +1,8 @@
 """A restart with -data-dir is no outage: checks keep their states, and the agent finds its cluster again."""
+import json
 import os
 import signal
+import socket
 from typing import Any
 
 from harness import SECONDS, Node, becomes, discovery, folder, same, write_file
@@ -103,6 +105,26 @@ def test_one_success_after_a_restart_does_not_end_a_failure(lab: Any) -> None:
         server.requests.clear()
         until(lambda: server.requests, 30, "the check runs")
     same(checks(node)["service:web"][0], "critical")
+
+
+@discovery()
+def test_a_service_does_not_pass_on_its_old_record_after_a_reboot(lab: Any) -> None:
+    data, server = folder(lab), web_server(lab)
+    check = {"http": server.url + "/health", "interval": "1h", "timeout": "1m"}
+    other = Node(lab, "other")
+    node = Node(lab, flags=["-data-dir=" + data], join=other, config={"service": {"name": "web", "check": check}})
+    becomes(lambda: other.instances("web?passing"), ["web"])
+    await_saved(data, "passing")
+    stop(node)
+    server.shutdown()
+    server.server_close()
+    lab.cleanup.enter_context(socket.create_server(server.server_address))  # a service that is still starting
+    states = {**json.loads(saved(data)), "wall_ms": 1}
+    os.replace(write_file(lab, "checks.state", json.dumps(states)), data + "/checks.state")
+    node.start(join=other)
+    node.register("marker")
+    becomes(lambda: other.instances("marker"), ["marker"])
+    same(other.instances("web?passing"), [])
 
 
 # Release 0.2 saved no states.

@@ -382,11 +382,16 @@ static bool is_running(const char *identity)
     return strcmp(pid.identity, identity) == 0;
 }
 
+static bool has_host_rebooted(const json_t *saved)
+{
+    bruit_time uptime = uv_hrtime();
+    return saved != NULL && time_since_save(saved) >= uptime;
+}
+
 /* A hold would put the service of an ended command back into rotation at members that have missed its end. */
 static void await_wrappers(struct br_local *local, const json_t *saved)
 {
-    bruit_time uptime = uv_hrtime();
-    bool has_rebooted = saved != NULL && time_since_save(saved) >= uptime;
+    bool has_rebooted = has_host_rebooted(saved);
     for (size_t i = 0; i < local->check_count; i++) {
         struct br_local_check *check = local->checks[i];
         const char *command = br_schema_text(json_object_get(saved, "commands"), check->id);
@@ -502,7 +507,8 @@ int br_local_resume(struct br_local *local, char why[BR_WHY_MAX])
     compare_with_processes(local, saved);
     await_wrappers(local, saved);
     br_local_recall_predecessors(local, json_object_get(saved, "replaced"));
-    bruit_time hold = HOLD_TIME;
+    /* After a reboot the services start too, and a held record would send clients to one that is not up yet. */
+    bruit_time hold = has_host_rebooted(saved) ? 0 : HOLD_TIME;
     if (br_schema_has(saved, "hold_ms"))
         hold = br_time_min(hold, br_time_since(time_since_save(saved), read_duration(saved, "hold_ms")));
     json_decref(saved);
