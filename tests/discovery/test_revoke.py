@@ -24,7 +24,7 @@ def write_secret(writer: Peer, holders: int, key: str) -> None:
 
 def expect_shut_out(thief: Peer, members: list[Peer], key: str) -> None:
     """A join is a whole sync, so the thief would have the key after it."""
-    thief.says(0, "", "kv put", "-ack=1", "forged", "1")
+    thief.run("kv put", "-ack=1", "forged", "1")  # it takes the write only until it has heard of its revocation
     for member in members:
         thief.says(1, "this member has been revoked", "join", member.gossip_address)
         assert thief.tls()["key_id"] != member.tls()["key_id"]
