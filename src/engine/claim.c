@@ -487,7 +487,7 @@ static int become_suspect(struct bruit_engine *engine, uint32_t slot, const stru
     BR_ASSERT(br_view_is_live(&engine->core.view, slot));
     BR_ASSERT_SLOW(suspect->incarnation >= engine->core.view.incarnation[slot]);
     struct br_core *core = &engine->core;
-    int status = br_suspicion_reserve(&engine->suspicion, 1);
+    int status = br_suspicion_reserve(&engine->suspicion);
     if (status == 0)
         status = br_gossip_suspect(&engine->gossip, name_number(engine, slot), suspect->incarnation,
                                    suspect->from, core->now);

@@ -466,7 +466,6 @@ bool br_life_is_kept_by_link(struct bruit_engine *engine, uint32_t slot, struct 
 void br_life_on_link_lost(struct bruit_engine *engine, uint32_t slot);
 /* Pings the member if it is unmet (member/process.h), or its life rests on a link. Its ack tells life and modules. */
 void br_life_meet(struct bruit_engine *engine, uint32_t slot);
-bool br_life_is_anybody_unmet(const struct bruit_engine *engine);
 /* The member has acked a probe, so it has told us its life if it has one. */
 void br_life_answered(struct bruit_engine *engine, uint32_t slot, uint32_t life);
 /* The member has answered a ping, however late and by whichever way: see br_host_set_on_reached(). */

@@ -75,7 +75,7 @@ void br_host_broadcast_join(struct bruit_host *host, struct bruit_bytes message)
         return;
     }
     if (br_broadcast_count(&engine->broadcast, 0) >= STORM_QUEUE_MAX ||
-        br_broadcast_add_once(&engine->broadcast, message, 0) != 0)
+        br_broadcast_add_once(&engine->broadcast, message) != 0)
         return;
     br_hosts_wake(engine, false);
     engine->gossip.has_news = true;

@@ -90,14 +90,6 @@ void br_life_meet(struct bruit_engine *engine, uint32_t slot)
         br_links_check_member(&engine->links, slot); /* a link at rest would never find out that it is dead */
 }
 
-bool br_life_is_anybody_unmet(const struct bruit_engine *engine)
-{
-    for (bruit_node node = 0; (node = bruit_member_next(engine, node)) != 0;)
-        if (br_process_is_unmet(&engine->core, node))
-            return true;
-    return false;
-}
-
 bool br_host_runs_0_4(const struct bruit_host *host, bruit_node node)
 {
     return br_process_runs_0_4(&host->engine->core, node);
@@ -105,7 +97,10 @@ bool br_host_runs_0_4(const struct bruit_host *host, bruit_node node)
 
 bool br_host_is_anybody_unmet(const struct bruit_host *host)
 {
-    return br_life_is_anybody_unmet(host->engine);
+    for (bruit_node node = 0; (node = bruit_member_next(host->engine, node)) != 0;)
+        if (br_process_is_unmet(&host->engine->core, node))
+            return true;
+    return false;
 }
 
 bool br_host_meet(struct bruit_host *host, bruit_node node)

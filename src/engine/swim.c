@@ -341,18 +341,19 @@ static void tick_suspicion(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
     uint32_t slot;
-    uint32_t confirmations;
     while ((slot = br_suspicion_first_due(&engine->suspicion, core->now)) != 0) {
         const struct br_suspicion_entry due = engine->suspicion.entries[core->view.suspicion[slot]];
-        if (ask_suspect_last_time(engine, slot) ||
-            !br_suspicion_pop_due(&engine->suspicion, core->now, &slot, &confirmations))
+        BR_ASSERT(due.slot == slot);
+        if (ask_suspect_last_time(engine, slot))
             continue;
+        br_suspicion_cancel(&engine->suspicion, slot);
+        core->counters.degraded_timeouts += due.confirmations < due.k;
         if (br_watch_is_absent(&engine->watch, slot)) { /* the absent fail together */
             br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);
             return;
         }
         BR_TRACE(&core->tracer, suspicion_expired, .node = br_core_name(core, slot),
-                 .confirmations = confirmations);
+                 .confirmations = due.confirmations);
         enum br_telling telling = is_verdict_quiet(engine, &due) ? BR_TELL_SUSPECT : BR_TELL_DEAD;
         if (br_claim_verdict(engine, slot, due.cause, telling) == 0)
             continue;

@@ -14,7 +14,7 @@ static void tell_absence(struct bruit_engine *engine)
 {
     struct br_core *core = &engine->core;
     for (uint32_t slot = 0; (slot = br_watch_next_absence(&engine->watch, slot)) != 0;) {
-        if (core->view.state[slot] == BRUIT_SUSPECT && br_suspicion_reserve(&engine->suspicion, 1) == 0)
+        if (core->view.state[slot] == BRUIT_SUSPECT && br_suspicion_reserve(&engine->suspicion) == 0)
             br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);
         br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
     }

@@ -247,11 +247,11 @@ int br_broadcast_add(struct br_broadcast *b, struct bruit_bytes message, uint32_
     return add_broadcast(b, message, order, 0, handle);
 }
 
-int br_broadcast_add_once(struct br_broadcast *b, struct bruit_bytes message, uint32_t order)
+int br_broadcast_add_once(struct br_broadcast *b, struct bruit_bytes message)
 {
     uint64_t handle;
-    uint16_t sent = br_queue_all_but_a_round(limit_of(b, order), b->core->config.gossip_nodes);
-    return add_broadcast(b, message, order, sent, &handle);
+    uint16_t sent = br_queue_all_but_a_round(limit_of(b, 0), b->core->config.gossip_nodes);
+    return add_broadcast(b, message, 0, sent, &handle);
 }
 
 /* ---- out ---- */

@@ -70,8 +70,8 @@ uint32_t br_broadcast_order_of(uint8_t capability);
  * when 65,535 wait or are done and were not asked for), or BRUIT_ETOOBIG (beyond 65,535 bytes). */
 int br_broadcast_add(struct br_broadcast *b, struct bruit_bytes message, uint32_t order, uint64_t *handle);
 
-/* The same for a message that goes to the targets of one round only, and waits for the grid. */
-int br_broadcast_add_once(struct br_broadcast *b, struct bruit_bytes message, uint32_t order);
+/* The same in queue 0, for a message that goes to the targets of one round only, and waits for the grid. */
+int br_broadcast_add_once(struct br_broadcast *b, struct bruit_bytes message);
 
 /* A handle for a broadcast that travels in another way. */
 uint64_t br_broadcast_new_handle(struct br_broadcast *b);

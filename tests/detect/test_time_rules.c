@@ -15,12 +15,11 @@ static void test_a_suspicion_is_extended_up_to_its_longest_timeout(void **state)
     (void)state;
     static struct test_core t;
     struct br_suspicion suspicion;
-    uint32_t slot, confirmations;
     test_core_init(&t, 10, 1);
     br_suspicion_init(&suspicion, &t.core);
-    assert_int_equal(br_suspicion_reserve(&suspicion, 100), 0);
+    assert_int_equal(br_suspicion_reserve(&suspicion), 0);
     uint64_t allocations = t.memory.count;
-    assert_int_equal(br_suspicion_reserve(&suspicion, 100), 0);
+    assert_int_equal(br_suspicion_reserve(&suspicion), 0);
     assert_int_equal(t.memory.count, allocations);
 
     test_core_believe(&t, 2, BRUIT_SUSPECT, 1);
@@ -28,9 +27,8 @@ static void test_a_suspicion_is_extended_up_to_its_longest_timeout(void **state)
     assert_true(br_suspicion_confirm(&suspicion, 2, br_bytes_text("m3"), 0));
     assert_true(br_suspicion_deadline(&suspicion) < 24 * S);
     assert_true(br_suspicion_adjourn(&suspicion, 2, 24 * S));
-    assert_false(br_suspicion_pop_due(&suspicion, 24 * S - 1, &slot, &confirmations));
-    assert_true(br_suspicion_pop_due(&suspicion, 24 * S, &slot, &confirmations));
-    assert_int_equal(t.core.counters.degraded_timeouts, 1); /* one of two confirmations */
+    assert_int_equal(br_suspicion_first_due(&suspicion, 24 * S - 1), 0);
+    assert_int_equal(br_suspicion_first_due(&suspicion, 24 * S), 2);
     br_suspicion_fini(&suspicion);
     test_core_fini(&t);
 }

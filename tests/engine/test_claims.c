@@ -2,6 +2,7 @@
  * What is said of members, by gossip: docs/internals/wire/memberlist.md sections 6.2 to 6.6. One member of ours, n0,
  * and a peer that says things to it.
  */
+#include "engine/engine.h"
 #include "support/scene.h"
 
 #include <setjmp.h>
@@ -531,6 +532,30 @@ static void test_only_the_living_are_suspected(void **state)
     end(&s);
 }
 
+/* Ten members expect two confirmations, and none comes. */
+static void test_a_timeout_with_too_few_confirmations_is_counted(void **state)
+{
+    struct scene s = scene(52);
+    (void)state;
+    for (uint8_t i = 2; i < 10; i++) {
+        char name[4] = {'m', (char)('0' + i), 0};
+        struct br_alive alive = peer_other(s.p, name, i, 1);
+        peer_add_alive(s.p, &alive);
+    }
+    say(&s);
+    say_x(&s, 1);
+    peer_suspect(s.p, "x", 1, "a");
+    say(&s);
+    bruit_time accused = s.w->now;
+    const struct br_counters *counters = &s.w->nodes[0].engine->core.counters;
+    world_run_until(s.w, accused + 4000 * MS);
+    assert_int_equal(counters->degraded_timeouts, 0);
+    world_run_until(s.w, accused + 24000 * MS);
+    assert_x(&s, BRUIT_DEAD, 1);
+    assert_int_equal(counters->degraded_timeouts, 1);
+    end(&s);
+}
+
 /* conformance: memberlist 56 */
 /* Ten members, k is 2: the first accuser does not confirm itself, each other name counts once and is passed on, the
  * third is beyond k. With two confirmations the suspect has the shortest time, 4 s, and not 24. */
@@ -857,6 +882,7 @@ int main(void)
         cmocka_unit_test(test_one_accusation_one_refutation),
         cmocka_unit_test(test_dead_by_its_own_word_is_left),
         cmocka_unit_test(test_only_the_living_are_suspected),
+        cmocka_unit_test(test_a_timeout_with_too_few_confirmations_is_counted),
         cmocka_unit_test(test_confirmations_count_once_a_name),
         cmocka_unit_test(test_a_confirmation_is_passed_on),
         cmocka_unit_test(test_bad_versions_never_enter),

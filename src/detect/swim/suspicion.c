@@ -70,14 +70,11 @@ static int grow_suspicions(struct br_suspicion *s, uint32_t capacity)
     return 0;
 }
 
-int br_suspicion_reserve(struct br_suspicion *s, uint32_t extra)
+int br_suspicion_reserve(struct br_suspicion *s)
 {
-    uint64_t want = (uint64_t)s->count + extra + 1;
-    if (want <= s->capacity)
+    if (s->count + 1 < s->capacity) /* entry 0 is not used */
         return br_heap_reserve(&s->deadlines, s->capacity, s->capacity);
     uint64_t capacity = s->capacity < SUSPICIONS_MIN ? SUSPICIONS_MIN : (uint64_t)s->capacity * 2;
-    if (capacity < want)
-        capacity = want;
     if (capacity > UINT32_MAX || br_heap_reserve(&s->deadlines, (uint32_t)capacity, (uint32_t)capacity) != 0)
         return BRUIT_ENOMEM;
     return grow_suspicions(s, (uint32_t)capacity);
@@ -197,26 +194,17 @@ bool br_suspicion_take_verdict(struct br_suspicion *s, uint32_t slot, uint8_t ca
     return br_time_since(entry->start, s->core->now) >= least;
 }
 
-/* Takes an entry, which is no longer among the deadlines, out of use. The slot may be another's by now. */
-static void free_suspicion(struct br_suspicion *s, uint32_t index)
-{
-    BR_ASSERT(s->count > 0);
-    BR_ASSERT_SLOW(!br_heap_has(&s->deadlines, index));
-    uint32_t *number = &s->core->view.suspicion[s->entries[index].slot];
-    if (*number == index)
-        *number = 0;
-    s->entries[index] = (struct br_suspicion_entry){.next_free = s->free};
-    s->free = index;
-    s->count--;
-}
-
 void br_suspicion_cancel(struct br_suspicion *s, uint32_t slot)
 {
     uint32_t index = s->core->view.suspicion[slot];
     if (index == 0)
         return;
+    BR_ASSERT(s->count > 0);
     br_heap_remove(&s->deadlines, index);
-    free_suspicion(s, index);
+    s->core->view.suspicion[slot] = 0;
+    s->entries[index] = (struct br_suspicion_entry){.next_free = s->free};
+    s->free = index;
+    s->count--;
 }
 
 /* ---- time ---- */
@@ -224,25 +212,6 @@ void br_suspicion_cancel(struct br_suspicion *s, uint32_t slot)
 bruit_time br_suspicion_deadline(const struct br_suspicion *s)
 {
     return br_heap_min_time(&s->deadlines);
-}
-
-bool br_suspicion_pop_due(struct br_suspicion *s, bruit_time now, uint32_t *slot, uint32_t *confirmations)
-{
-    const struct br_view *view = &s->core->view;
-    uint32_t index;
-    while (br_heap_pop_due(&s->deadlines, now, &index)) {
-        struct br_suspicion_entry entry = s->entries[index];
-        bool is_current = view->suspicion[entry.slot] == index;
-        free_suspicion(s, index);
-        if (!is_current || !br_view_is_known(view, entry.slot) || view->state[entry.slot] != BRUIT_SUSPECT)
-            continue;
-        s->core->counters.degraded_timeouts += entry.confirmations < entry.k;
-        *slot = entry.slot;
-        if (confirmations != NULL)
-            *confirmations = entry.confirmations;
-        return true;
-    }
-    return false;
 }
 
 uint32_t br_suspicion_first_due(const struct br_suspicion *s, bruit_time now)

@@ -44,8 +44,8 @@ struct br_suspicion {
 void br_suspicion_init(struct br_suspicion *s, struct br_core *core);
 void br_suspicion_fini(struct br_suspicion *s);
 
-/* The next `extra` starts will not fail: 0, or BRUIT_ENOMEM. */
-int br_suspicion_reserve(struct br_suspicion *s, uint32_t extra);
+/* The next start will not fail: 0, or BRUIT_ENOMEM. */
+int br_suspicion_reserve(struct br_suspicion *s);
 
 /*
  * Starts the suspicion of `slot`, whose first accuser is called `accuser`. One that runs already is replaced. Room must
@@ -73,12 +73,6 @@ void br_suspicion_cancel(struct br_suspicion *s, uint32_t slot);
 
 /* The earliest deadline, or BRUIT_NEVER. */
 bruit_time br_suspicion_deadline(const struct br_suspicion *s);
-
-/*
- * Takes out the next suspicion that has ended by `now` and whose member is still suspect: false when there is none.
- * `confirmations` may be NULL.
- */
-bool br_suspicion_pop_due(struct br_suspicion *s, bruit_time now, uint32_t *slot, uint32_t *confirmations);
 
 /* The member whose suspicion is the first to have ended by `now`, or 0. */
 uint32_t br_suspicion_first_due(const struct br_suspicion *s, bruit_time now);

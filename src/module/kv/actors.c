@@ -97,7 +97,7 @@ static bool renew_actor(struct br_kv *kv)
     uint64_t state = br_kv_context_digest(c) ^ c->archive.sum, actor = 0;
     while (actor == 0 || br_kv_context_knows(c, actor))
         actor = br_kv_actor_draw(kv) ^ state;
-    br_kv_store_set_actor(&kv->store, actor, 0);
+    br_kv_store_set_actor(&kv->store, actor);
     kv->handover.asked_counter = 0; /* it counted for the former actor */
     kv->actors.is_drawn = true;
     kv->actors.is_outdated = false;

@@ -179,7 +179,7 @@ int bruit_kv_load(struct bruit_engine *engine, struct bruit_bytes key, struct br
     kv->store.context.actors_max = UINT32_MAX;
     int status = load_record(kv, key, value);
     while (br_kv_context_knows(&kv->store.context, kv->store.actor)) /* the same seed as in an earlier life */
-        br_kv_store_set_actor(&kv->store, br_kv_actor_draw(kv), 0);
+        br_kv_store_set_actor(&kv->store, br_kv_actor_draw(kv));
     kv->store.context.actors_max = kv->options.actors_max;
     return status != 0 ? status : br_kv_upgrade_reserve(kv);
 }

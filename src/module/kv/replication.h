@@ -70,8 +70,6 @@ struct bruit_bytes br_kv_own_name(const struct br_kv *kv);
 bruit_node br_kv_peer(const struct br_kv *kv, struct bruit_bytes name);
 bruit_node br_kv_next_peer(const struct br_kv *kv, bruit_node previous);
 bruit_node br_kv_random_peer(struct br_kv *kv);
-/* Do we reach at most half of the members that count? Unlike a cut, that has no time limit. */
-bool br_kv_is_in_minority(const struct br_kv *kv);
 /* Is any member listed as failed that failed at `since` or later? */
 bool br_kv_has_failed_member(const struct br_kv *kv, bruit_time since);
 /* How long we reckon with the return of a member or seed that is away. */

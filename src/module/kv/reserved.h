@@ -51,5 +51,7 @@ void br_kv_reserved_owe_removal(struct br_kv *kv);
 bruit_time br_kv_reserved_fresh_since(const struct br_kv *kv);
 /* Would another member hear of a write now? */
 bool br_kv_has_peer(const struct br_kv *kv);
+/* Do we reach at most half of the members that count? Unlike a cut, that has no time limit. */
+bool br_kv_is_in_minority(const struct br_kv *kv);
 
 #endif

@@ -151,7 +151,6 @@ enum bruit_presence br_service_presence(const struct br_services *services,
                                         const struct bruit_status_member *member);
 
 /* cut.c */
-bool br_service_is_minority(const struct br_services *services); /* also after cut_off_timeout */
 bool br_service_is_hidden_by_cut(const struct br_services *services, const struct bruit_status_member *member);
 void br_service_follow_cut(struct br_services *services);
 /* Ends the healing time of a partition early when all members are in reach, and none has failed. */

@@ -19,12 +19,6 @@ static void begin_cut(struct br_services *services, bruit_time until)
     br_service_note_all_changed(services);
 }
 
-/* The empty name is in doubt in any minority, also after cut_off_timeout. */
-bool br_service_is_minority(const struct br_services *services)
-{
-    return bruit_status_is_in_doubt(bruit_host_engine(services->host), br_bytes(NULL, 0));
-}
-
 /*
  * A restart that finds some of the remembered members missing is like the end of a partition: they may be on their way.
  * Above all those that have announced a restart, although they do not count as out of reach.
@@ -35,7 +29,7 @@ void br_service_follow_cut(struct br_services *services)
     struct bruit_reach reach;
     bruit_reach_get(engine, &reach);
     bool has_just_missed = br_remembered_has_just_missed(engine);
-    bool has_timed_out = !reach.is_cut_off && !has_just_missed && br_service_is_minority(services);
+    bool has_timed_out = !reach.is_cut_off && !has_just_missed && br_kv_is_in_minority(services->kv);
     if (services->cut_until == BRUIT_NEVER && has_timed_out) /* no healing time: the lost members are written off */
         services->cut_until = services->review_at = bruit_host_now(services->host);
     else if (services->cut_until == BRUIT_NEVER || reach.reached < reach.total || has_just_missed)

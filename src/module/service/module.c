@@ -43,11 +43,8 @@ static void schedule_service_sweep(struct br_services *services)
 /* Heartbeats have no acks, but each member's identity names its modules reliably. */
 static bool beats_without_module(const struct br_services *services, struct bruit_bytes name)
 {
-    const struct bruit_engine *engine = bruit_host_engine(services->host);
-    if (bruit_host_config(services->host)->detector != BRUIT_DETECTOR_HEARTBEAT)
-        return false;
-    bruit_node node = bruit_member_find(engine, name);
-    return node != 0 && node != bruit_member_self(engine) && !bruit_host_is_peer(services->host, node);
+    return bruit_host_config(services->host)->detector == BRUIT_DETECTOR_HEARTBEAT &&
+           br_host_lacks_module(services->host, bruit_member_find(bruit_host_engine(services->host), name));
 }
 
 /* Members may have come back unheard. The delay begins anew, so that a sync can tell us. */
@@ -62,7 +59,7 @@ static void postpone_service_sweep(struct br_services *services)
 /* Even a leave may have been refuted beyond a cut. */
 static bool may_be_in_a_minority(const struct br_services *services)
 {
-    return services->cut_since != BRUIT_NEVER || br_service_is_minority(services);
+    return services->cut_since != BRUIT_NEVER || br_kv_is_in_minority(services->kv);
 }
 
 /*

@@ -29,7 +29,7 @@ void br_state_roll_back(struct br_state *state, uint32_t node)
     br_state_log(state, "n%u goes on as the writer that it was at the backup", (unsigned)node);
     br_state_count(state, BR_STATE_ROLLBACKS, 1);
     br_kv_start(kv);
-    br_kv_store_set_actor(&kv->store, actor, 0);
+    br_kv_store_set_actor(&kv->store, actor);
     kv->waits.durable = kv->store.counter;
     kv->actors.is_drawn = true;
     kv->actors.is_outdated = false;

@@ -40,7 +40,7 @@ static void finish(struct fixture *f)
 
 static void suspect(struct fixture *f, uint32_t slot, const char *accuser, bruit_time now)
 {
-    assert_int_equal(br_suspicion_reserve(&f->s, 1), 0);
+    assert_int_equal(br_suspicion_reserve(&f->s), 0);
     f->t.core.now = now;
     test_core_believe(&f->t, slot, BRUIT_SUSPECT, 1);
     br_suspicion_start(&f->s, slot, br_bytes_string(accuser), now);
@@ -54,12 +54,11 @@ static bool confirm(struct fixture *f, const char *accuser, bruit_time now)
 /* Is exactly this suspicion over at `time`, and not a nanosecond before? */
 static void assert_over_at(struct fixture *f, uint32_t slot, bruit_time time, uint32_t confirmations)
 {
-    uint32_t got, count;
     assert_true(br_suspicion_deadline(&f->s) == time);
-    assert_false(br_suspicion_pop_due(&f->s, time - 1, &got, &count));
-    assert_true(br_suspicion_pop_due(&f->s, time, &got, &count));
-    assert_int_equal(got, slot);
-    assert_int_equal(count, confirmations);
+    assert_int_equal(br_suspicion_first_due(&f->s, time - 1), 0);
+    assert_int_equal(br_suspicion_first_due(&f->s, time), slot);
+    assert_int_equal(f->s.entries[f->t.core.view.suspicion[slot]].confirmations, confirmations);
+    br_suspicion_cancel(&f->s, slot);
     assert_int_equal(f->t.core.view.suspicion[slot], 0);
 }
 
@@ -152,7 +151,7 @@ static void test_grows_with_the_cluster(void **state)
     finish(&f);
 }
 
-/* m1 defended itself and is alive again; the owner did not even tell the timer. It fires into nothing. */
+/* m1 defended itself and is alive again, so the engine cancels the timer, which never fires. */
 /* conformance: memberlist 57 */
 static void test_does_nothing_to_the_revived(void **state)
 {
@@ -161,8 +160,8 @@ static void test_does_nothing_to_the_revived(void **state)
     start(&f, 10);
     suspect(&f, f.suspect, "m2", START);
     test_core_believe(&f.t, f.suspect, BRUIT_ALIVE, 2);
-    uint32_t slot;
-    assert_false(br_suspicion_pop_due(&f.s, START + 100 * BRUIT_SECOND, &slot, NULL));
+    br_suspicion_cancel(&f.s, f.suspect);
+    assert_int_equal(br_suspicion_first_due(&f.s, START + 100 * BRUIT_SECOND), 0);
     assert_int_equal(f.t.core.view.suspicion[f.suspect], 0);
     finish(&f);
 }
@@ -175,14 +174,12 @@ static void test_a_reused_slot_has_its_own_time(void **state)
     struct fixture f;
     start(&f, 10);
     suspect(&f, f.suspect, "m2", START);
+    br_suspicion_cancel(&f.s, f.suspect);
     test_core_forget(&f.t, f.suspect);
     assert_int_equal(test_core_add(&f.t, "heir", 5), f.suspect);
     suspect(&f, f.suspect, "m2", START + BRUIT_SECOND);
     assert_true(br_suspicion_deadline(&f.s) >= START + 24 * BRUIT_SECOND);
-    uint32_t slot;
-    assert_false(br_suspicion_pop_due(&f.s, START + 25 * BRUIT_SECOND - 1, &slot, NULL));
-    assert_true(br_suspicion_pop_due(&f.s, START + 25 * BRUIT_SECOND, &slot, NULL));
-    assert_int_equal(slot, f.suspect);
+    assert_over_at(&f, f.suspect, START + 25 * BRUIT_SECOND, 0);
     finish(&f);
 }
 
@@ -248,9 +245,9 @@ static void test_many_at_once(void **state)
     assert_int_equal(f.s.count, 75);
     uint64_t allocations = f.t.core.alloc.count;
     for (uint32_t i = 1; i <= 150; i += 2) {
-        uint32_t slot;
-        assert_true(br_suspicion_pop_due(&f.s, START + 3600 * BRUIT_SECOND, &slot, NULL));
+        uint32_t slot = br_suspicion_first_due(&f.s, START + 3600 * BRUIT_SECOND);
         assert_int_equal(slot, test_core_member(&f.t, i));
+        br_suspicion_cancel(&f.s, slot);
     }
     for (uint32_t i = 1; i <= 150; i++)
         suspect(&f, test_core_member(&f.t, i), "m0", START + i);
@@ -287,7 +284,7 @@ static void test_survives_failing_memory(void **state)
         f.t.memory.fail_at = f.t.memory.count + nth;
         int failures = 0;
         for (uint32_t i = 2; i < 30; i++) {
-            while (br_suspicion_reserve(&f.s, 1) != 0)
+            while (br_suspicion_reserve(&f.s) != 0)
                 failures++;
             suspect(&f, test_core_member(&f.t, i), "m0", START);
         }

@@ -108,7 +108,7 @@ static struct world *forked_cluster(uint64_t seed)
     kv_put(w, 1, "first", "1");
     world_run(w, 15 * S);
     struct br_kv *copy = br_kv_of(w->nodes[2].engine);
-    br_kv_store_set_actor(&copy->store, kv_stat(w, 1).actor, 0);
+    br_kv_store_set_actor(&copy->store, kv_stat(w, 1).actor);
     copy->waits.durable = copy->store.counter;
     copy->actors.is_drawn = true;
     world_partition(w, 2, true);

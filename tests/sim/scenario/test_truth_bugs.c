@@ -113,12 +113,12 @@ PLANT(int, br_claim_suspect, struct bruit_engine *engine, const struct br_suspec
     return __real_br_claim_suspect(engine, &told);
 }
 
-PLANT(bool, br_suspicion_pop_due, struct br_suspicion *s, bruit_time now, uint32_t *slot, uint32_t *confirmations)
+PLANT(uint32_t, br_suspicion_first_due, struct br_suspicion *s, bruit_time now)
 {
-    while (__real_br_suspicion_pop_due(s, now, slot, confirmations))
-        if (planted_bug != WAITS_FOR_THE_STALLED)
-            return true;
-    return false;
+    uint32_t slot;
+    while ((slot = __real_br_suspicion_first_due(s, now)) != 0 && planted_bug == WAITS_FOR_THE_STALLED)
+        br_suspicion_cancel(s, slot);
+    return slot;
 }
 
 PLANT(int, br_native_status_event, const struct bruit_event *event, struct bruit_status_member *out)

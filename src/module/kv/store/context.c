@@ -173,24 +173,6 @@ uint64_t br_kv_context_base(const struct br_kv_context *c, uint64_t id)
     return archived > base ? archived : base;
 }
 
-static uint64_t count_missing(const struct br_kv_actor *actor)
-{
-    uint64_t held = actor->base;
-    for (uint32_t i = 0; i < actor->runs.count; i++)
-        held += br_kv_runs_at(&actor->runs, i)->to - br_kv_runs_at(&actor->runs, i)->from + 1;
-    return br_kv_actor_last(actor) - held;
-}
-
-uint64_t br_kv_context_gaps(const struct br_kv_context *c)
-{
-    uint64_t gaps = 0;
-    for (uint32_t i = 0; i < c->actor_count; i++) {
-        uint64_t more = count_missing(&c->actors[c->order[i]]);
-        gaps = more > UINT64_MAX - gaps ? UINT64_MAX : gaps + more;
-    }
-    return gaps;
-}
-
 static uint64_t fold(uint64_t so_far, uint64_t a, uint64_t b)
 {
     uint8_t bytes[24];

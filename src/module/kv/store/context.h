@@ -102,9 +102,6 @@ enum br_kv_refusal br_kv_context_join(struct br_kv_context *c, const struct br_k
 uint64_t br_kv_context_digest(const struct br_kv_context *c);
 uint64_t br_kv_context_actors_digest(const struct br_kv_context *c);
 
-/* Dots below the greatest seen that are missing, over all actors (saturating); 0: no gaps. */
-uint64_t br_kv_context_gaps(const struct br_kv_context *c);
-
 /* Bytes br_kv_context_encode() may need at most. */
 size_t br_kv_context_size_max(const struct br_kv_context *c);
 

@@ -82,13 +82,12 @@ void br_kv_store_fini(struct br_kv_store *s)
     br_ring_fini(&s->changes);
 }
 
-void br_kv_store_set_actor(struct br_kv_store *s, uint64_t actor, uint64_t counter)
+void br_kv_store_set_actor(struct br_kv_store *s, uint64_t actor)
 {
     BR_ASSERT(actor != 0);
-    uint64_t seen = br_kv_context_last(&s->context, actor);
+    s->counter = br_kv_context_last(&s->context, actor);
     s->actor = actor;
     s->context.own = actor;
-    s->counter = counter > seen ? counter : seen;
     s->is_impersonated = false;
 }
 
@@ -513,7 +512,6 @@ bool br_kv_store_collect_oldest(struct br_kv_store *s, bruit_time now)
     uint32_t key = sibling->key;
     br_kv_sibling_remove(s, at);
     (void)br_kv_key_release(s, key); /* unless there is more of it */
-    s->stats.collected++;
     return true;
 }
 

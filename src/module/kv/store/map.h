@@ -56,8 +56,6 @@ struct br_kv_stats {
     uint64_t merged;    /* remote writes that went in */
     uint64_t dead;      /* remote writes that had been replaced before they came */
     uint64_t known;     /* remote writes that were covered */
-    uint64_t clashes;   /* two writes of one dot: a cloned disk */
-    uint64_t collected; /* tombstones */
 };
 
 /* A change, for cursors. Ours and others' alike. */
@@ -133,8 +131,8 @@ void br_kv_store_fini(struct br_kv_store *s);
 /* Checks all counts, links and hashes against each other. O(keys log keys). */
 bool br_kv_store_is_consistent(const struct br_kv_store *s);
 
-/* Goes on as another actor; what the old one wrote stays. `counter`: its last write (from the disk; 0: a new one). */
-void br_kv_store_set_actor(struct br_kv_store *s, uint64_t actor, uint64_t counter);
+/* Goes on as another actor, from the last dot that we have of it. What the old one wrote stays. */
+void br_kv_store_set_actor(struct br_kv_store *s, uint64_t actor);
 
 /* ---- reading ------------------------------------------------------------------------------------------- */
 
@@ -238,7 +236,6 @@ struct br_kv_merged {
     bool is_more;     /* the key lost a sibling or gained pending dots: save it */
     bool is_news;     /* the merge brought a new dot or a removal: save and forward it */
     bool has_gap;     /* a dot came before others of its actor: compare with somebody soon */
-    bool is_conflict; /* the key now has several live siblings */
     uint32_t key;     /* its slot, or BR_KV_NONE when it is not (or no longer) here */
     enum br_kv_refusal refusal;
 };

@@ -315,7 +315,6 @@ static void commit_merge(struct br_kv_merge *m, struct br_kv_merged *merged)
         commit_write(m, i, merged);
     note_change(m, merged);
     br_kv_key_at(&s->keys, m->key)->change_count--;
-    merged->is_conflict = br_kv_store_live_count(s, m->key) > 1;
     merged->key = br_kv_key_release(s, m->key) ? BR_KV_NONE : m->key;
 }
 

@@ -84,7 +84,6 @@ static enum br_kv_fate fate_of_held(struct br_kv_merge *m, const struct br_kv_wr
     if (!write->is_delete) {
         if (held->hlc == write->hlc)
             return BR_KV_SKIP;
-        m->s->stats.clashes++;
         m->s->is_impersonated = m->s->is_impersonated || write->dot.actor == m->s->actor;
         if (write->hlc < held->hlc)
             return BR_KV_SKIP;

@@ -610,7 +610,8 @@ static void restart(struct world *w, uint32_t index)
     struct br_kv_store *old = &w->stores[index];
     struct br_kv_store fresh;
     br_kv_store_init(&fresh, &w->alloc, &w->limits, old->actor, secret);
-    br_kv_store_set_actor(&fresh, old->actor, old->counter);
+    br_kv_store_set_actor(&fresh, old->actor);
+    fresh.counter = old->counter;
     static uint8_t bytes[1 << 16];
     struct br_writer writer;
     for (uint32_t k = 0; k < w->key_count; k++) {
@@ -703,7 +704,8 @@ static void check_outcome(struct world *w)
         struct br_kv_store *s = &w->stores[i];
         assert_int_equal(br_kv_store_root(s), br_kv_store_root(&w->stores[0]));
         assert_int_equal(br_kv_context_digest(&s->context), br_kv_context_digest(&w->stores[0].context));
-        assert_int_equal(br_kv_context_gaps(&s->context), 0);
+        for (uint32_t k = 0; k < s->context.actor_count; k++)
+            assert_int_equal(s->context.actors[s->context.order[k]].runs.count, 0);
         struct set held = held_by(w, s);
         for (uint32_t e = 0; e < w->event_count; e++)
             assert_int_equal(set_has(&held, e), !set_has(&seen, e) && !w->events[e].is_delete);
@@ -874,12 +876,12 @@ static void test_a_prefix_stands_in_for_what_was_lost(void **state)
     assert_int_equal(merged.added, 1);
     assert_int_equal(merged.removed, 1);
     assert_int_equal(live_count(w, 1, "a"), 1);
-    assert_int_equal(br_kv_context_gaps(&w->stores[1].context), 1);
+    assert_int_equal(br_kv_context_base(&w->stores[1].context, first.dot.actor), first.dot.counter);
     merged = merge(w, 1, &second, 0);
     assert_int_equal(merged.added, 0);
     assert_true(merged.is_news);
     assert_int_equal(w->stores[1].stats.dead, 1);
-    assert_int_equal(br_kv_context_gaps(&w->stores[1].context), 0);
+    assert_int_equal(br_kv_context_base(&w->stores[1].context, first.dot.actor), third.dot.counter);
     assert_int_equal(br_kv_store_root(&w->stores[1]), br_kv_store_root(&w->stores[0]));
     finish(w);
 }
@@ -1221,8 +1223,10 @@ static void test_two_writers_make_siblings_and_a_third_resolves_them(void **stat
     start(w, 1, 2, 1);
     struct br_kv_write ours = put(w, 0, "a", "ours", false, p0);
     struct br_kv_write theirs = put(w, 1, "a", "theirs", false, p1);
-    assert_true(merge(w, 0, &theirs, 0).is_conflict);
-    assert_true(merge(w, 1, &ours, 0).is_conflict);
+    (void)merge(w, 0, &theirs, 0);
+    assert_int_equal(live_count(w, 0, "a"), 2);
+    (void)merge(w, 1, &ours, 0);
+    assert_int_equal(live_count(w, 1, "a"), 2);
     uint32_t key0 = br_kv_store_find(&w->stores[0], br_bytes_text("a"));
     uint32_t key1 = br_kv_store_find(&w->stores[1], br_bytes_text("a"));
     assert_int_equal(br_kv_store_version(&w->stores[0], key0), br_kv_store_version(&w->stores[1], key1));
@@ -1230,7 +1234,7 @@ static void test_two_writers_make_siblings_and_a_third_resolves_them(void **stat
     assert_true(br_bytes_equal(br_kv_store_value(&w->stores[0], winner), br_bytes_text("theirs")));
     struct br_kv_write both = put(w, 0, "a", "both", false, p2);
     assert_int_equal(both.past_count, 2);
-    assert_false(merge(w, 1, &both, 0).is_conflict);
+    (void)merge(w, 1, &both, 0);
     assert_int_equal(live_count(w, 1, "a"), 1);
     finish(w);
 }
@@ -1320,7 +1324,7 @@ static void test_a_write_of_ours_that_we_never_made(void **state)
     struct br_kv_write write = {.key = br_bytes_text("a"), .dot = {s->actor, UINT64_C(1) << 62}};
     assert_int_equal(merge(w, 0, &write, BRUIT_EINVAL).refusal, BR_KV_NOT_MINE);
     assert_true(s->is_impersonated);
-    br_kv_store_set_actor(s, 77, 0);
+    br_kv_store_set_actor(s, 77);
     assert_false(s->is_impersonated);
     assert_int_equal(put(w, 0, "a", "x", false, past).dot.actor, 77);
     struct br_kv_context forged;
@@ -1377,7 +1381,6 @@ static void test_two_writes_of_one_dot(void **state)
     (void)merge(w, 0, &late, 0);
     (void)merge(w, 1, &early, 0);
     assert_int_equal(br_kv_store_root(&w->stores[0]), br_kv_store_root(&w->stores[1]));
-    assert_int_equal(w->stores[0].stats.clashes, 1);
     assert_int_equal(live_count(w, 0, "a"), 1);
     finish(w);
 }
@@ -1423,12 +1426,12 @@ static void test_another_name_has_counters_of_its_own(void **state)
     struct br_kv_past past[BR_KV_PAST_MAX];
     start(w, 1, 2, 1);
     struct br_kv_store *s = &w->stores[0];
-    br_kv_store_set_actor(s, 4711, 0);
+    br_kv_store_set_actor(s, 4711);
     struct br_kv_write fresh = put(w, 0, "a", "2", false, past);
     assert_true(br_kv_dot_equal(fresh.dot, (struct br_kv_dot){4711, 1}));
-    br_kv_store_set_actor(s, 4712, 9);
-    assert_int_equal(put(w, 0, "a", "3", false, past).dot.counter, 10);
-    br_kv_store_set_actor(s, 4711, 0);
+    br_kv_store_set_actor(s, 4712);
+    assert_int_equal(put(w, 0, "a", "3", false, past).dot.counter, 1);
+    br_kv_store_set_actor(s, 4711);
     assert_int_equal(put(w, 0, "a", "4", false, past).dot.counter, 2);
     finish(w);
 }

@@ -349,7 +349,6 @@ static void test_alarms_and_tombstones_go_with_their_siblings_and_not_before_the
     assert_int_equal(br_kv_store_next_alarm(&store), BRUIT_NEVER);
     assert_int_equal(br_kv_store_collect(&store, 30 * BRUIT_SECOND - 1, 9), 0);
     assert_int_equal(br_kv_store_collect(&store, 30 * BRUIT_SECOND, 9), 1);
-    assert_int_equal(store.stats.collected, 1);
 }
 
 /* ---- contexts and archives ---- */
@@ -400,7 +399,7 @@ static void test_an_archived_actor_is_listed_again_only_for_new_dots(void **stat
     assert_int_equal(store.context.actor_count, 0);
     add_dot(&other, 1, 6);
     assert_int_equal(br_kv_store_join(&store, &other), 0);
-    assert_true(br_kv_context_base(&store.context, 1) == 6 && br_kv_context_gaps(&store.context) == 0);
+    assert_true(br_kv_context_base(&store.context, 1) == 6 && br_kv_context_last(&store.context, 1) == 6);
 }
 
 static void test_a_joined_archive_closes_the_gaps_of_listed_actors(void **state)
