@@ -72,7 +72,6 @@ struct br_datacenter {
 struct br_name_wait {
     bruit_time since;    /* BRUIT_NEVER: our name is not held elsewhere */
     bruit_time retry_at; /* likewise */
-    bruit_time yields_until;  /* see br_host_yield_name() */
     struct bruit_addr former; /* from which we have moved; empty once an answer shows another holder */
     uint8_t free_answers; /* in a row */
     bool has_live_holder; /* in the latest answer */

@@ -286,16 +286,6 @@ void br_host_note_vote_lost(struct bruit_host *host, const struct bruit_addr *ri
     wait->is_outvoted = wait->is_looking; /* without memory, the next claim begins another vote */
 }
 
-void br_host_yield_name(struct bruit_host *host, bruit_time until)
-{
-    host->engine->name_wait.yields_until = until;
-}
-
-bool br_host_is_name_yielded(const struct bruit_host *host)
-{
-    return host->engine->core.now < host->engine->name_wait.yields_until;
-}
-
 /* A sync shows each of the two the other's claim. Heartbeats repeat a claim by themselves. */
 void br_host_recheck_rival(struct bruit_host *host, const struct bruit_addr *rival)
 {

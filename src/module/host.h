@@ -69,9 +69,6 @@ bool br_host_is_address_gone(const struct bruit_host *host);
  * then says no goodbye, which would remove the rival.
  */
 void br_host_note_vote_lost(struct bruit_host *host, const struct bruit_addr *rival);
-/* We would lose an undecided vote, so the service module writes no record under our name until this time. */
-void br_host_yield_name(struct bruit_host *host, bruit_time until);
-bool br_host_is_name_yielded(const struct bruit_host *host);
 /* If the member at `rival` still has our name, it hears of the conflict, and on_conflict() is called again here. */
 void br_host_recheck_rival(struct bruit_host *host, const struct bruit_addr *rival);
 

@@ -1164,13 +1164,9 @@ static void test_a_tied_vote_ends_only_the_higher_address(void **state)
         uint32_t twin;
         struct world *w = tied_world(seed, &twin);
         bruit_time end = w->now + 300 * S;
-        bool has_yielded = false;
-        while (world_events(w, twin, BRUIT_EVENT_NAME_LOST, NULL, 0) == 0 && w->now < end) {
-            has_yielded |= br_host_is_name_yielded(&w->nodes[twin].engine->hosts[0]);
-            assert_false(br_host_is_name_yielded(&w->nodes[2].engine->hosts[0]));
+        while (world_events(w, twin, BRUIT_EVENT_NAME_LOST, NULL, 0) == 0 && w->now < end)
             world_run(w, 100 * MS);
-        }
-        assert_true(has_yielded && world_expect_trace(w, twin, "quitting [2 / 4]"));
+        assert_true(world_expect_trace(w, twin, "quitting [2 / 4]"));
         world_kill(w, twin);
         world_run(w, 120 * S);
         assert_int_equal(world_events(w, 2, BRUIT_EVENT_NAME_LOST, NULL, 0), 0);

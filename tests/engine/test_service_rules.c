@@ -490,18 +490,6 @@ static void test_a_member_that_has_lost_the_vote_on_its_name_writes_nothing(void
     assert_false(lists(1, "n0", "a"));
 }
 
-static void test_a_member_writes_nothing_while_it_yields_its_name(void **state)
-{
-    (void)state;
-    begin(2, BRUIT_WATCH_ON);
-    br_host_yield_name(services->host, w->now + 5 * S);
-    put(0, "a");
-    world_run(w, 4 * S);
-    assert_false(lists(1, "n0", "a"));
-    world_run(w, 3 * S);
-    assert_true(lists(1, "n0", "a"));
-}
-
 /* All news goes to the winner, so "none" would be a guess. */
 static void test_a_member_that_has_lost_the_vote_on_its_name_answers_no_read(void **state)
 {
@@ -575,7 +563,6 @@ int main(void)
         TEST(test_an_engine_without_the_module_says_so_in_each_call),
         TEST(test_a_service_that_was_put_alone_is_not_written_again_for_later_peers),
         TEST(test_a_member_that_has_lost_the_vote_on_its_name_writes_nothing),
-        TEST(test_a_member_writes_nothing_while_it_yields_its_name),
         TEST(test_a_member_that_has_lost_the_vote_on_its_name_answers_no_read),
         TEST(test_a_member_that_crashes_on_our_side_of_a_cut_is_absent),
         TEST(test_a_put_that_fails_changes_nothing_whichever_allocation_it_was),

@@ -19,8 +19,6 @@
 /* A rival that is a Serf agent or of release 0.3 quits after its first tie. It gets this long for its vote. */
 #define UNDECIDED_PATIENCE (20 * BRUIT_SECOND)
 #define UNDECIDED_PAUSE (3 * BRUIT_SECOND)
-/* Until the next vote has ended. If the rival ends first, there is none. */
-#define YIELD_TIME (10 * BRUIT_SECOND)
 /* An undecided vote that is this old belongs to another conflict. */
 #define UNDECIDED_MEMORY (120 * BRUIT_SECOND)
 
@@ -121,7 +119,6 @@ static void count_votes(struct conflict *c)
     bool is_patient = !is_decided && br_time_since(c->undecided_since, now) < UNDECIDED_PATIENCE;
     c->voted_at = now;
     c->recheck_at = is_patient ? br_time_min(c->recheck_at, br_time_add(now, UNDECIDED_PAUSE)) : BRUIT_NEVER;
-    br_host_yield_name(c->host, is_patient && does_rival_go_first(c) ? br_time_add(now, YIELD_TIME) : 0);
     if (c->matching >= majority) {
         BR_TRACE(c->tracer, name_kept, .matching = c->matching, .responses = c->responses);
         return;

@@ -53,7 +53,7 @@ static bool find_own_service(const struct br_services *services, struct bruit_by
  */
 bool br_service_may_write(const struct br_services *services)
 {
-    if (br_host_has_lost_name(services->host) || br_host_is_name_yielded(services->host))
+    if (br_host_has_lost_name(services->host))
         return false;
     if (!br_kv_has_peer(services->kv))
         return !bruit_host_config(services->host)->has_store || bruit_kv_is_synced(bruit_host_engine(services->host));

@@ -87,26 +87,6 @@ static void test_a_service_without_memory_is_skipped_and_only_the_members_checks
     }
 }
 
-/* A member that tried in vain meanwhile would be in the pause after a failed repair. */
-static void test_a_service_that_had_to_wait_for_the_name_is_written_as_soon_as_the_wait_ends(void **state)
-{
-    for (bruit_time wait = 300 * MS; wait < 4 * S; wait += 700 * MS) {
-        begin();
-        struct bruit_engine *engine = w->nodes[1].engine;
-        const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
-        br_host_yield_name(services->host, w->now + wait);
-        put("a", 1);
-        world_run(w, wait - MS);
-        assert_null(bruit_service_find(engine, bruit_text("n1"), "a"));
-        assert_int_equal(bruit_service_module.deadline(services), BRUIT_NEVER);
-        world_run(w, MS);
-        assert_int_equal(bruit_tick(engine, w->now), 0);
-        assert_non_null(bruit_service_find(engine, bruit_text("n1"), "a"));
-        (void)tear_down(state);
-        (void)set_up(state);
-    }
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -114,7 +94,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_new_member_is_not_cut_off_and_has_nothing_to_do_before_its_first_tick),
         TEST(test_a_service_without_memory_is_skipped_and_only_the_members_checks_affect_others),
-        TEST(test_a_service_that_had_to_wait_for_the_name_is_written_as_soon_as_the_wait_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
