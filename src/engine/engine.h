@@ -404,8 +404,6 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner);
 /* The same for a member's word about itself. True if it would move a name with an incarnation that has not risen. */
 bool br_hearsay_is_late_move(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive);
-/* Another member tells of one that is in the view. True if that has failed since the restart that it announces. */
-bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
 /* A newer alive of a listed member at its address. True if that may be a late one of a process that has crashed. */
 bool br_hearsay_may_precede_crash(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive);
 /* A verdict that the view ignores. If a late alive may have outdated it, we examine the member ourselves. */
@@ -415,13 +413,6 @@ void br_hearsay_follow_move(struct bruit_engine *engine, uint32_t slot, struct b
 /* Sends a member a suspicion of itself. */
 void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes name,
                               const struct bruit_addr *to, uint32_t incarnation);
-/*
- * Repeats the announcement of a restart, if `subject` has made one, to a member that has missed it: one that examines
- * `subject`, or its successor. Either goes on showing that until it has heard.
- */
-void br_hearsay_tell_restart(struct bruit_engine *engine, uint32_t listener, uint32_t subject);
-/* A ping names `slot`, which may be 0, as its source. If we list that name at another address, the sender is told. */
-void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const struct br_ping *ping);
 /* If the subject of this suspicion has left or refuted it, tells the sender of the present packet. */
 void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_suspect *suspect);
 /* The same: tells the suspect of one that is news, if it comes from its accuser. */

@@ -225,8 +225,7 @@ static bool is_old_news(struct bruit_engine *engine, uint32_t slot, struct br_al
                         const struct bruit_addr *partner)
 {
     if (slot == 0 || !br_view_is_live(&engine->core.view, slot))
-        return br_hearsay_is_stale(engine, alive, partner) ||
-               (slot != 0 && br_hearsay_is_last_word(engine, slot, alive));
+        return br_hearsay_is_stale(engine, alive, partner);
     br_hearsay_follow_move(engine, slot, alive);
     return false;
 }

@@ -74,52 +74,6 @@ static void write_held_alive(const struct br_core *core, uint32_t slot, struct b
                             core->view.capabilities[slot], br_core_life(core, slot));
 }
 
-void br_hearsay_tell_restart(struct bruit_engine *engine, uint32_t listener, uint32_t subject)
-{
-    const struct br_core *core = &engine->core;
-    uint8_t buffer[CORRECTION_SIZE_MAX];
-    struct br_writer w;
-    BR_ASSERT(br_view_is_live(&core->view, listener));
-    if (!br_view_is_live(&core->view, subject) || !br_process_is_restarting(core, subject))
-        return;
-    br_writer_init(&w, buffer, sizeof buffer);
-    write_held_alive(core, subject, &w);
-    BR_ASSERT(!w.failed);
-    struct bruit_addr to = br_core_addr(core, listener);
-    br_engine_send_raw(engine, &to, 0, br_writer_bytes(&w));
-}
-
-static bool is_same_place(const struct bruit_addr *a, const struct bruit_addr *b)
-{
-    return a->port == b->port && br_addr_same_host(a, b);
-}
-
-/*
- * Acks go to any sender, so a process that was replaced while it slept notices nothing by its probes. It would serve
- * its old state until its next sync. The alive of the holder makes it look there, and call a vote if that one answers.
- * A Serf agent, which names no life, would call the vote without a look, and could lose it to a dead holder.
- */
-void br_hearsay_tell_namesake(struct bruit_engine *engine, uint32_t slot, const struct br_ping *ping)
-{
-    const struct br_core *core = &engine->core;
-    uint8_t buffer[CORRECTION_SIZE_MAX];
-    struct br_writer w;
-    struct bruit_addr source;
-    BR_ASSERT(engine->packet_from != NULL);
-    if (slot == 0 || slot == core->self ||
-        !br_life_has_trait((struct br_life){ping->life, ping->more}, BRUIT_TRAIT_LINKS) ||
-        br_addr_make(&source, ping->source_addr, ping->source_port) != 0)
-        return;
-    struct bruit_addr holder = br_core_addr(core, slot);
-    if (is_same_place(&source, &holder) || is_same_place(engine->packet_from, &holder) ||
-        br_claim_may_have_ended(engine, slot) || br_ring_count(&engine->raw_sends) > 0)
-        return;
-    br_writer_init(&w, buffer, sizeof buffer);
-    write_held_alive(core, slot, &w);
-    BR_ASSERT(!w.failed);
-    br_engine_send_raw(engine, engine->packet_from, br_heartbeat_id(ping->source_node), br_writer_bytes(&w));
-}
-
 /*
  * Gossip may miss a member, above all behind broken lines, and one that does not watch asks no suspect before its
  * verdict. After a partition, one packet can hold dozens of old suspicions, so no such answer queues behind another.
@@ -178,14 +132,6 @@ void br_hearsay_pass_suspicion_on(struct bruit_engine *engine, const struct br_s
     struct bruit_addr from = br_core_addr(core, accuser == 0 ? core->self : accuser), to = br_core_addr(core, slot);
     if (accuser != 0 && br_addr_equal(&from, engine->packet_from))
         br_hearsay_ask_to_refute(engine, suspect->node, &to, suspect->incarnation);
-}
-
-bool br_hearsay_is_last_word(const struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)
-{
-    const struct br_core *core = &engine->core;
-    BR_ASSERT(slot != 0);
-    return core->view.state[slot] == BRUIT_DEAD && slot != core->self &&
-           br_process_repeats_restart(core, slot, br_alive_life(alive));
 }
 
 bool br_hearsay_may_precede_crash(struct bruit_engine *engine, uint32_t slot, const struct br_alive *alive)

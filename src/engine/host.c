@@ -16,10 +16,8 @@
 
 void br_engine_member_changed(struct bruit_engine *engine, uint32_t slot)
 {
-    if (!br_view_is_live(&engine->core.view, slot)) {
+    if (!br_view_is_live(&engine->core.view, slot))
         br_links_forget(&engine->links, slot);
-        br_process_note_end(&engine->core, slot);
-    }
     br_watch_member_changed(&engine->watch, slot);
 }
 

@@ -191,12 +191,6 @@ bool br_host_is_restarting(const struct bruit_host *host, bruit_node node)
     return br_process_is_restarting(&host->engine->core, node);
 }
 
-bool br_host_is_outlived(const struct bruit_host *host, bruit_node node, uint32_t life)
-{
-    const struct br_core *core = &host->engine->core;
-    return br_view_is_known(&core->view, node) && br_process_is_outlived(core, node, life);
-}
-
 bool br_host_awaits_answer(const struct bruit_host *host, bruit_node node)
 {
     const struct br_core *core = &host->engine->core;

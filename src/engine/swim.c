@@ -55,7 +55,6 @@ static int take_ping(struct bruit_engine *engine, struct bruit_bytes body)
         return 0;
     uint32_t slot = br_view_find_text(&engine->core.view, ping.source_node);
     learn_from_sender(engine, slot, ping.capabilities, (struct br_life){ping.life, ping.more});
-    br_hearsay_tell_namesake(engine, slot, &ping);
     return 0;
 }
 
@@ -189,8 +188,6 @@ static int take_alive(struct bruit_engine *engine, struct bruit_bytes body)
         return malformed(engine);
     uint32_t slot = br_view_find_text(&engine->core.view, alive.node);
     bool is_hearsay = !is_about_sender(engine, &alive);
-    if (slot != 0 && is_hearsay && br_hearsay_is_last_word(engine, slot, &alive))
-        return 0;
     bool is_live = slot != 0 && br_view_is_live(&engine->core.view, slot);
     if (is_hearsay ? !is_live && br_hearsay_is_stale(engine, &alive, NULL)
                    : br_hearsay_is_late_move(engine, slot, &alive))

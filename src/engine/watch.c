@@ -63,10 +63,6 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
         if (is_listed && br_view_is_live(&core->view, act->slot))
             (void)br_claim_verdict(engine, act->slot, act->cause, act->is_private ? BR_TELL_NOTHING : BR_TELL_DEAD);
         break;
-    case BR_WATCH_MOVED:
-        if (is_listed && br_view_is_live(&core->view, act->slot))
-            br_life_end(engine, act->slot);
-        break;
     case BR_WATCH_SYNC:
         if (is_listed)
             (void)br_stream_sync_with(engine, act->slot);
@@ -85,16 +81,6 @@ void br_engine_watch_settle(struct bruit_engine *engine)
 
 /* ---- inputs ---- */
 
-/* The asker may have missed the announcement of a restart, which no report can carry. */
-static void answer_ask(struct bruit_engine *engine, const struct br_note *ask)
-{
-    uint32_t asker = br_view_find_text(&engine->core.view, ask->from);
-    uint32_t subject = br_view_find_text(&engine->core.view, ask->subject);
-    BR_ASSERT(ask->kind == BR_NOTE_ASK);
-    if (subject != 0 && br_watch_is_on(&engine->watch) && br_watch_takes_part(&engine->watch, asker))
-        br_hearsay_tell_restart(engine, asker, subject);
-}
-
 int br_engine_watch_take(struct bruit_engine *engine, struct bruit_bytes body)
 {
     struct br_note note;
@@ -105,8 +91,6 @@ int br_engine_watch_take(struct bruit_engine *engine, struct bruit_bytes body)
         br_core_drop(&engine->core, BRUIT_DROP_MALFORMED);
         return 0;
     }
-    if (note.kind == BR_NOTE_ASK)
-        answer_ask(engine, &note);
     br_reader_init(&r, br_watch_note(&engine->watch, &note) ? note.verdicts : br_bytes(NULL, 0));
     while (status == 0 && br_verdict_read(&r, &verdict))
         status = br_claim_dead(engine, &verdict);

@@ -20,9 +20,6 @@
 #include <bruit/config.h>
 #include <bruit/stats.h>
 
-/* Old news of a life is rare, and needs its member to have returned. So a few of the latest ends are enough. */
-#define BR_ENDED_LIVES_KEPT 32
-
 struct br_core {
     struct bruit_config config; /* a copy; what it points to lives as long as the engine */
     const struct bruit_env *env; /* NULL without an engine */
@@ -38,8 +35,6 @@ struct br_core {
     uint32_t incarnation; /* the highest number we ever used for ourselves */
     uint32_t life;        /* our own (codec/life.h); 0: we neither keep nor pass on those of others */
     uint32_t more;        /* our further traits, which we tell only beside a life */
-    uint32_t ended_lives[BR_ENDED_LIVES_KEPT]; /* the numbers of others, whose end we have seen last; process.c */
-    uint32_t ended_count;                      /* may wrap */
     uint8_t capabilities; /* of our own modules; 0: it does not matter who else runs bruit */
     bool leaving;         /* we said goodbye: news that we are alive is not ours any more */
     bool is_address_gone; /* the host lacks ours at present, whether or not the program has given it up */

@@ -158,13 +158,6 @@ bool br_process_is_last_word(uint32_t number, struct br_life heard)
     return heard.word & BR_TRAIT_RESTARTING && !br_process_is_another(number, heard);
 }
 
-bool br_process_repeats_restart(const struct br_core *core, uint32_t slot, struct br_life heard)
-{
-    BR_ASSERT(slot != core->self);
-    return br_process_is_restarting(core, slot) &&
-           br_process_is_last_word(br_life_number(core->view.life[slot]), heard);
-}
-
 bool br_process_follow_version(struct br_core *core, uint32_t slot)
 {
     uint8_t version = br_core_version(core, slot, BR_VSN_PMAX);
@@ -220,28 +213,6 @@ void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard
     uint32_t held = br_life_number(slot == core->self ? core->life : core->view.life[slot]);
     bool is_proof = heard & BR_TRAIT_LINKS;
     core->view.is_life_over[slot] |= br_core_watches(core) && is_proof && held != 0 && held == br_life_number(heard);
-}
-
-static bool has_seen_life_end(const struct br_core *core, uint32_t number)
-{
-    for (unsigned place = 0; place < BR_ENDED_LIVES_KEPT; place++)
-        if (core->ended_lives[place] == number)
-            return true;
-    return false;
-}
-
-void br_process_note_end(struct br_core *core, uint32_t slot)
-{
-    BR_ASSERT_SLOW(!br_view_is_live(&core->view, slot));
-    uint32_t number = core->life == 0 || slot == core->self ? 0 : br_life_number(core->view.life[slot]);
-    if (number != 0 && !has_seen_life_end(core, number))
-        core->ended_lives[core->ended_count++ % BR_ENDED_LIVES_KEPT] = number;
-}
-
-bool br_process_is_outlived(const struct br_core *core, uint32_t slot, uint32_t number)
-{
-    return slot != core->self && br_process_succession(core, slot, number) == BRUIT_PROCESS_REPLACED &&
-           has_seen_life_end(core, number);
 }
 
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number)

@@ -64,8 +64,6 @@ void br_process_expect_restart(struct br_core *core, uint32_t slot);
 bool br_process_is_restarting(const struct br_core *core, uint32_t slot);
 /* Does `heard` announce a restart of the life `number`? */
 bool br_process_is_last_word(uint32_t number, struct br_life heard);
-/* Does `heard` only tell of the restart that we know the member to have announced? */
-bool br_process_repeats_restart(const struct br_core *core, uint32_t slot, struct br_life heard);
 /* Heartbeats carry no life, so the member's protocol version tells its traits. Returns true if they have changed. */
 bool br_process_follow_version(struct br_core *core, uint32_t slot);
 /* The number of the life; 0 if there is none, or if an alive without a life has put it in doubt. */
@@ -83,10 +81,6 @@ bool br_process_is_unproven(const struct br_core *core, uint32_t slot, struct br
 bool br_process_is_another(uint32_t number, struct br_life heard);
 /* The member has left, and a goodbye names the life `heard`, or 0. A bare number does not prove it over. */
 void br_process_note_goodbye(struct br_core *core, uint32_t slot, uint32_t heard);
-/* The member has failed or left. */
-void br_process_note_end(struct br_core *core, uint32_t slot);
-/* Have we seen the life `number` end, and does the view hold another one for this member? Lives have no order. */
-bool br_process_is_outlived(const struct br_core *core, uint32_t slot, uint32_t number);
 /* bruit_member_succession() for a known member. */
 enum bruit_succession br_process_succession(const struct br_core *core, uint32_t slot, uint32_t number);
 

@@ -498,21 +498,6 @@ static void test_without_dead_reclaim_the_name_of_a_failed_member_never_moves(vo
     assert_int_equal(state_of(1), BRUIT_DEAD);
 }
 
-static void test_the_announcement_of_a_restart_outweighs_a_verdict_only_from_the_member_itself(void **state)
-{
-    (void)state;
-    w->config.watch = BRUIT_WATCH_ON;
-    begin();
-    announce(1, LIFE(7) | BR_TRAIT_RESTARTING);
-    accuse(BR_DEAD, 1, "p", 0, 0);
-    await_verdict();
-    announce_as(1, 2, LIFE(7) | BR_TRAIT_RESTARTING, 0);
-    assert_int_equal(state_of(1), BRUIT_DEAD);
-    peer->from = address_of(1);
-    announce_as(1, 2, LIFE(7) | BR_TRAIT_RESTARTING, 0);
-    assert_int_equal(state_of(1), BRUIT_ALIVE);
-}
-
 static void test_a_suspicion_without_an_accuser_is_no_error(void **state)
 {
     (void)state;
@@ -551,7 +536,6 @@ int main(void)
         TEST(test_broadcasts_are_not_wasted_on_the_dead_and_fill_a_datagram_to_the_byte),
         TEST(test_the_courier_takes_three_quarters_of_the_streams_of_modules_and_the_rest_waits),
         TEST(test_without_dead_reclaim_the_name_of_a_failed_member_never_moves),
-        TEST(test_the_announcement_of_a_restart_outweighs_a_verdict_only_from_the_member_itself),
         TEST(test_a_suspicion_without_an_accuser_is_no_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

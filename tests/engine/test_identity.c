@@ -1,4 +1,5 @@
 /* What a member remembers across a restart, and what it does when a name or an address has changed hands. */
+#include "engine/engine.h"
 #include "module/search.h"
 #include "support/world.h"
 
@@ -167,10 +168,12 @@ static void test_the_loser_of_a_name_announces_no_restart(void **state)
     assert_int_equal(bruit_announce_restart(w->nodes[twin].engine, w->now), 0);
     world_settle(w, twin);
     world_run(w, S / 2);
+    const struct bruit_engine *observer = w->nodes[4].engine;
+    assert_false(br_process_is_restarting(&observer->core, bruit_member_find(observer, world_bytes("n0"))));
     world_kill(w, twin);
-    world_run(w, 5 * S);
+    world_run(w, 60 * S);
     struct bruit_status_member member;
-    assert_int_equal(bruit_status_find(w->nodes[4].engine, world_bytes("n0"), &member), 0);
+    assert_int_equal(bruit_status_find(observer, world_bytes("n0"), &member), 0);
     assert_int_equal(member.status, BRUIT_STATUS_ALIVE);
     assert_memory_equal(member.addr.ip, w->nodes[0].addr.ip, 4);
     world_free(w);

@@ -54,25 +54,6 @@ static void test_no_news_is_spent_on_members_that_restart_unless_all_do(void **s
     assert_true(actors[1].alives > 0);
 }
 
-static void test_a_witness_answers_with_the_announcement_that_the_asker_has_missed(void **state)
-{
-    (void)state;
-    begin(4);
-    asker->alives = 0;
-    ask(false);
-    assert_int_equal(asker->alives, 0);
-    announce(subject, 2, RESTARTING);
-    play(0);
-    asker->alives = 0;
-    ask(false);
-    assert_int_equal(asker->alives, 1);
-    peer_dead(peer, subject->name, 2, "somebody");
-    assert_true(time_until(subject, BRUIT_DEAD, WINDOW) != BRUIT_NEVER);
-    asker->alives = 0;
-    ask(false);
-    assert_int_equal(asker->alives, 0);
-}
-
 static void test_an_announcement_ends_the_examination_although_its_suspicion_came_first(void **state)
 {
     (void)state;
@@ -128,7 +109,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_each_member_is_told_of_our_restart),
         TEST(test_no_news_is_spent_on_members_that_restart_unless_all_do),
-        TEST(test_a_witness_answers_with_the_announcement_that_the_asker_has_missed),
         TEST(test_an_announcement_ends_the_examination_although_its_suspicion_came_first),
         TEST(test_another_life_in_a_sync_counts_only_with_a_higher_incarnation),
     };

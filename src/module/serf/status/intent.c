@@ -214,12 +214,6 @@ static bool has_no_intent(const struct br_status *s, struct bruit_bytes name)
                                  : s->roll.entries[entry].status_time == 0;
 }
 
-/* A sleeper may still tell of the leave of an earlier process, and a successor that has ended refutes nothing. */
-static bool is_leave_outlived(const struct br_status *s, const struct br_serf_leave *leave)
-{
-    return br_host_is_outlived(s->host, bruit_member_find(s->roll.engine, leave->node), leave->life);
-}
-
 /* Its sender has missed the join that we have announced since. Syncs bring the time of that, but prove nothing. */
 static void answer_old_leave(struct br_status *s, const struct br_serf_leave *leave, const struct bruit_addr *from)
 {
@@ -247,7 +241,7 @@ void br_status_on_message(void *self, struct bruit_bytes message, struct bruit_b
     } else if (message.data[0] == BR_SERF_LEAVE && br_serf_leave_decode(&leave, body) == 0) {
         BR_TRACE(s->tracer, leave_intent, .name = leave.node, .ltime = leave.ltime);
         answer_old_leave(s, &leave, from);
-        is_news = !is_leave_outlived(s, &leave) && handle_leave(s, leave.ltime, leave.node, leave.prune, BY_MESSAGE);
+        is_news = handle_leave(s, leave.ltime, leave.node, leave.prune, BY_MESSAGE);
     } else {
         BR_TRACE(s->tracer, bad_intent, .from = *from);
     }
