@@ -301,6 +301,14 @@ def test_rpc_asks_for_no_token_beside_an_http_token_file(lab: Any) -> None:
 
 
 @discovery()
+def test_an_http_token_without_scopes_does_not_open_the_rpc(lab: Any) -> None:
+    tokens = write_file(lab, "tokens", ADMIN + TEAM + "read re4der\n")
+    node = Node(lab, flags=["-rpc-auth=rpc", "-http-token-file=" + tokens])
+    for token, code in (("rpc", 0), ("te4m", 0), ("adm1n", 1), ("re4der", 1)):
+        expect(bruit(node, "members", "-rpc-auth=" + token), code)
+
+
+@discovery()
 def test_the_log_names_who_did_what_and_no_token(lab: Any) -> None:
     key = "MDEyMzQ1Njc4OWFiY2RlZg=="
     node = Guarded(lab, flags=("-encrypt=" + key, "-log-level=info"))

@@ -108,7 +108,7 @@ static const struct br_option table[] = {
          "Without a token file, let every host read and write over HTTP, as Consul does. Scripts and the "
          "keyring stay with loopback, and browsers need an address or -http-allow-host."),
     FLAG("http-token-file", BR_FLAG_TEXT, http_token_file, "path", NULL, "http_token_file",
-         "Like -token-file, but only HTTP asks for a token. RPC takes these tokens too, and asks for one only with "
+         "Like -token-file, but only HTTP asks for a token. RPC takes those with scopes, and asks for one only with "
          "-rpc-auth."),
     FLAG("http-writer", BR_FLAG_LIST, http_writers, "network", NULL, "http_writers",
          "Refuse writes over HTTP from outside this network, such as 10.0.0.0/8, even with a token or on "

@@ -137,6 +137,7 @@ static int start_rpc_server(struct br_agent *agent)
     rpc.auth = agent->options.rpc_auth;
     rpc.access = &agent->access;
     rpc.needs_token = br_options_guards_rpc(&agent->options);
+    rpc.are_tokens_for_http = agent->options.token_file == NULL;
     for (size_t i = 0; i < agent->feature_count; i++) {
         struct br_rpc_group group = {agent->features[i]->commands, agent->feature_states[i]};
         BR_ASSERT(rpc.table.count < BR_RPC_GROUPS_MAX);

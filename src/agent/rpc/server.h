@@ -21,6 +21,7 @@ struct br_rpc_options {
     struct br_access *access; /* borrowed */
     const char *auth;         /* one more token, for everything; or NULL or "". The server copies it. */
     bool needs_token;
+    bool are_tokens_for_http; /* they come from http_token_file */
     struct br_log *log;
     struct br_rpc_table table;
     struct br_agent *agent;

@@ -27,12 +27,17 @@ static const char *execute_handshake(struct br_request *request)
 static const struct br_token token_of_rpc_auth = {
     .reads_all = true, .writes_all = true, .label = "the token of rpc_auth"};
 
-/* An agent that needs no token takes any, so that its clients can get theirs before it begins to ask. */
+/*
+ * An agent that needs no token takes any, so that its clients can get theirs before it begins to ask. A token without
+ * scopes from http_token_file would get around http_writers and client certificates here, and read the gossip keys.
+ */
 static const struct br_token *find_token(const struct br_rpc *rpc, struct bruit_bytes secret)
 {
     const struct br_token *token = br_tokens_find(&rpc->options.access->tokens, secret);
     if (rpc->auth.size > 0 && br_secret_matches(br_blob_bytes(&rpc->auth), secret))
         return &token_of_rpc_auth;
+    if (token != NULL && token->reads_all && rpc->options.are_tokens_for_http)
+        token = NULL;
     return token != NULL || rpc->options.needs_token ? token : &br_token_unasked;
 }
 
