@@ -125,7 +125,12 @@ def test_all_failed_members_go_at_once_but_a_minority_must_confirm(lab: Any) -> 
         same((code, "\n  beta\n  gamma\n" in text, "will be deleted" in text, "-yes" in text), (1, True, True, True))
         same([node.members()[name].status for name in ("beta", "gamma")], ["failed"] * 2)
         becomes(lambda: node.read("bruit/ready")["CutOff"], False)
+    for name in ("beta", "gamma"):
+        put = ("kv", "put", "-rpc-addr=" + node.rpc_text, "-ack=1", "-owner=" + name, name, "1")
+        same(lab.command("ours", *put, namespace=node.namespace)[0], 0)
+    until(lambda: node.rpc().call("kv-stat", has_answer=True).get("hidden", 0) == 2, 120, "both keys are hidden")
     same(force_leave(lab, node, "-failed", "-yes")[:2], (0, "beta has left.\ngamma has left.\n"))
+    same(node.rpc().call("kv-stat", has_answer=True).get("hidden", 0), 0)
     same([node.members()[name].status for name in ("beta", "gamma")], ["left"] * 2)
     becomes(lambda: beta.members()["alpha"].status, "failed")
     same(force_leave(lab, beta, "-failed")[:2], (0, "alpha has left.\n"))

@@ -17,13 +17,18 @@ static const struct br_flag flags[] = {
      "are gone, and not behind a partition."},
 };
 
-static bool force_out(struct br_cli *cli, struct bruit_bytes name)
+static bool request_force_leave(struct br_cli *cli, struct bruit_bytes name)
 {
     const struct options *options = cli->options;
     br_pack_map(&cli->request, NULL, 2);
     br_pack_text(&cli->request, "Node", name);
     br_pack_bool(&cli->request, "Prune", options->prune);
-    if (!br_cli_call(cli, "force-leave", NULL))
+    return br_cli_call(cli, "force-leave", NULL);
+}
+
+static bool force_out(struct br_cli *cli, struct bruit_bytes name)
+{
+    if (!request_force_leave(cli, name))
         return false;
     br_json_text(&cli->json, NULL, name);
     return true;
@@ -95,9 +100,10 @@ static int ask_for_confirmation(struct br_cli *cli, const struct br_members *mem
 static int force_out_failed(struct br_cli *cli, const struct br_members *members)
 {
     const struct options *options = cli->options;
+    bool is_minority = br_members_count(members, "failed") > 0 && !has_majority(cli, members);
     if (br_members_count(members, "failed") == 0)
         br_cli_line(cli, "No member has failed.");
-    else if (!options->yes && !has_majority(cli, members))
+    else if (is_minority && !options->yes)
         return ask_for_confirmation(cli, members);
     br_json_array(&cli->json, "nodes");
     for (size_t i = 0; i < members->count; i++) {
@@ -109,6 +115,10 @@ static int force_out_failed(struct br_cli *cli, const struct br_members *members
         br_cli_line(cli, " has left.");
         br_cli_print_progress(cli);
     }
+    /* A minority deletes no ephemeral keys, so the agent has kept those of the first members. */
+    for (size_t i = 0; is_minority && i < members->count; i++)
+        if (br_member_is(&members->items[i], "failed") && !request_force_leave(cli, members->items[i].name))
+            return 1;
     return 0;
 }
 
