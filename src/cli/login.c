@@ -10,6 +10,8 @@
 #include <stdlib.h>
 
 #define FILE_FLAG "-token-file"
+#define DEFAULT_RPC_PORT 7373
+#define NO_TOKEN "Authentication required"
 #define WRONG_TOKEN "Invalid authentication token"
 
 static const char *unless_empty(const char *text)
@@ -78,24 +80,28 @@ static int offer_file(struct br_session *session, const struct br_login *login)
     return error;
 }
 
-static bool is_on_loopback(const struct br_session *session)
+static bool is_local_agent(const struct br_session *session)
 {
     union br_sockaddr name;
     struct bruit_addr peer;
     return getpeername(session->fd, &name.any, &(socklen_t){sizeof name}) == 0 && br_sockaddr_read(&peer, &name) &&
-           br_network_is_loopback(&peer);
+           br_network_is_loopback(&peer) && peer.port == DEFAULT_RPC_PORT;
 }
 
-/* Without a usable file the command goes on, and the agent says whether it misses a token. */
+/* Without a readable file the command goes on, and the agent says whether it misses a token. */
 static int offer_local_file(struct br_session *session)
 {
+    char why[BR_WHY_MAX];
     struct br_tokens tokens = {.count = 0};
-    if (!is_on_loopback(session) ||
-        br_tokens_read(&tokens, BR_LOCAL_TOKEN_FILE, false, FILE_FLAG, (char[BR_WHY_MAX]){0}) != 0)
+    if (!is_local_agent(session))
+        return 0;
+    int fault = br_tokens_read(&tokens, BR_LOCAL_TOKEN_FILE, false, "cannot use", why);
+    if (fault != 0 && fault != BRUIT_EINVAL)
         return 0;
     int error = offer_secret(session, br_bytes_text("")); /* only an agent that wants no token takes this one */
     if (error == BRUIT_EREMOTE)
-        error = offer_tokens(session, &tokens, BR_LOCAL_TOKEN_FILE);
+        error = fault != 0 ? br_why(session->why, error, NO_TOKEN ", but this command %s", why)
+                           : offer_tokens(session, &tokens, BR_LOCAL_TOKEN_FILE);
     br_tokens_release(&tokens);
     return error;
 }
@@ -116,7 +122,7 @@ int br_login_open(const struct br_login *login, struct br_session *session, cons
 
 bool br_login_is_refused(const struct br_session *session, int error)
 {
-    return error == BRUIT_EREMOTE && (strcmp(session->why, "Authentication required") == 0 ||
+    return error == BRUIT_EREMOTE && (strncmp(session->why, NO_TOKEN, strlen(NO_TOKEN)) == 0 ||
                                       strncmp(session->why, WRONG_TOKEN, strlen(WRONG_TOKEN)) == 0);
 }
 

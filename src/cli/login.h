@@ -4,7 +4,8 @@
  *     -token-file, -rpc-auth, $BRUIT_TOKEN_FILE, $SERF_RPC_AUTH, BR_LOCAL_TOKEN_FILE
  *
  * A file is read for each connection, and again after a refusal, so a command that runs for long follows a change of
- * tokens. Nobody has asked for the local file to be sent, so it goes only to an agent on loopback that wants a token.
+ * tokens. Nobody has asked for the local file to be sent, so it goes only to an agent that wants a token, on loopback
+ * and at the default port. Another port may be a tunnel to another host.
  */
 #ifndef BR_CLI_LOGIN_H
 #define BR_CLI_LOGIN_H

@@ -325,26 +325,60 @@ def test_the_log_names_who_did_what_and_no_token(lab: Any) -> None:
     same(node.log_since(0, "adm1n|te4m|Accepted client"), [])
 
 
-@discovery()
-def test_commands_find_the_local_token(lab: Any) -> None:
-    """Each command gets an /etc of its own."""
+def with_own_etc(lab: Any) -> tuple[tuple[str, ...], str]:
+    """The words that give a command an /etc of its own, and the path of its /etc/bruit/tokens."""
     etc = folder(lab)
     os.mkdir(etc + "/bruit")
     prefix = ("unshare", "-rm", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', etc)
     if shutil.which("unshare") is None or run(*prefix, "true")[0] != 0:
         raise Skip("no mount namespaces")
+    return prefix, etc + "/bruit/tokens"
+
+
+@discovery()
+def test_commands_find_the_local_token(lab: Any) -> None:
+    prefix, local = with_own_etc(lab)
     node, unguarded = Guarded(lab), Node(lab, "beta", flags=["-http-token-file=" + write_file(lab, "t", "read r")])
+    consul_put = (*prefix, node.program, "consul", "kv", "put", "-http-addr=" + node.url, "a", "2")
 
     def put(agent: Node) -> tuple[int, str]:
         return run(*prefix, agent.program, "kv", "put", "-rpc-addr=" + agent.rpc_text, "a", "1")
 
     expect(put(node), 1, "Authentication required")
-    write(etc + "/bruit/tokens", TEAM + "write not-loaded-yet\n" + ADMIN)
+    write(local, TEAM + "write not-loaded-yet\n" + ADMIN)
     expect(put(node), 0)
-    expect(run(*prefix, node.program, "consul", "kv", "put", "-http-addr=" + node.url, "a", "2"), 0)
-    write(etc + "/bruit/tokens", "read r")
+    expect(run(*consul_put), 0)
+    write(local, "read r")
     expect(put(unguarded), 0)    # it wants no token, so it gets none that would limit the command
     expect(put(node), 1, "none of those in /etc/bruit/tokens")
+    write(local, ADMIN + "write te4m keys:app/")
+    expect(put(unguarded), 0)
+    for result in put(node), run(*consul_put):
+        expect(result, 1, "cannot use /etc/bruit/tokens: line 2 must be")
+
+
+@discovery()
+def test_the_local_token_goes_to_no_other_port(lab: Any) -> None:
+    """There may be a tunnel to another host. This agent knows the token, so a command that sent it would succeed."""
+    prefix, local = with_own_etc(lab)
+    write(local, ADMIN)
+    address = lab.block.address(0)
+    agent = lab.agent("ours", rpc_address=(address, 17373),
+                      flags=["-token-file=" + local, f"-http-addr={address}:18500"])
+    put = (*prefix, agent.program, "kv", "put", "-rpc-addr=" + agent.rpc_text)
+    expect(run(*put, "a", "1"), 1, "Authentication required")
+    expect(run(*put, "-token-file=/etc/bruit/tokens", "a", "1"), 0)
+    expect(run(*prefix, agent.program, "consul", "kv", "put", f"-http-addr={address}:18500", "a", "1"), 1, "403")
+
+
+@discovery()
+def test_a_stray_word_is_no_token(lab: Any) -> None:
+    node = Guarded(lab, "write adm1n\n")
+    write(node.file, "write adm1n\nnew\n")
+    expect(bruit(node, "reload", "-rpc-auth=adm1n"), 1, "line 2 has a single word")
+    node.ask("new", "GET", "agent/self").expect(403)
+    older = Node(lab, "beta", flags=["-http-token-file=" + node.file])
+    older.get("agent/self?token=new").expect(200)
 
 
 @discovery()

@@ -3,6 +3,7 @@
 
 #include "agent/config/json.h"
 #include "agent/config/why.h"
+#include "agent/invitation/line.h"
 #include "base/check.h"
 
 #include <ctype.h>
@@ -27,13 +28,6 @@ static struct bruit_bytes without_start(struct bruit_bytes text, const char *sta
 static bool is_one_of(uint8_t c, const char *set)
 {
     return c != 0 && strchr(set, c) != NULL;
-}
-
-static void wipe_and_release(struct br_blob *blob)
-{
-    if (blob->data != NULL)
-        explicit_bzero(blob->data, blob->capacity);
-    br_blob_release(blob);
 }
 
 /* ------------------------------------------------------------------ encodings */
@@ -203,7 +197,8 @@ static const char *parse_line(struct br_blob *grants, struct bruit_bytes text, u
         return NULL;
     bool is_read = br_bytes_equal(first, br_bytes_text("read"));
     bool is_bare = !is_read && !br_bytes_equal(first, br_bytes_text("write"));
-    struct br_grant grant = {.secret = is_bare ? first : read_word(&line), .line = number, .may_write = !is_read};
+    struct br_grant grant = {
+        .secret = is_bare ? first : read_word(&line), .line = number, .may_write = !is_read, .is_bare = is_bare};
     /* A mistyped read token must not become a write token. */
     bool is_mistyped = is_bare && ((first.size > 5 && (starts_with(first, "read=") || starts_with(first, "read:"))) ||
                                    read_word(&line).size > 0);
@@ -258,12 +253,18 @@ static int gather_tokens(struct br_tokens *tokens, bool is_strict, char *why)
         tokens->has_scopes |= grants[i].kind != BR_SCOPE_NONE;
         is_strict |= tokens->has_scopes || grants[i].name.size > 0;
     }
-    for (size_t i = 0; is_strict && i < count; i++)
+    for (size_t i = 0; is_strict && i < count; i++) {
         if (scope_kind_of(grants[i].secret) != BR_SCOPE_NONE || starts_with(grants[i].secret, NAME_WORD))
             return br_why(why, BRUIT_EINVAL,
                           "line %u has a scope or a name in the place of its token: begin it with 'read TOKEN' or "
                           "'write TOKEN'",
                           grants[i].line);
+        if (grants[i].is_bare)
+            return br_why(why, BRUIT_EINVAL,
+                          "line %u has a single word, which would be a token for everything: write 'read TOKEN' or "
+                          "'write TOKEN', or begin a comment with #",
+                          grants[i].line);
+    }
     if (count == 0)
         return br_why(why, BRUIT_EINVAL, "it has no token: add a line 'write TOKEN'; `bruit keygen` makes a good one");
     tokens->items = calloc(count, sizeof *tokens->items);
@@ -321,7 +322,7 @@ int br_tokens_read(struct br_tokens *tokens, const char *path, bool is_strict, c
 
 void br_tokens_release(struct br_tokens *tokens)
 {
-    wipe_and_release(&tokens->text);
+    br_secret_release(&tokens->text);
     br_blob_release(&tokens->grants);
     free(tokens->items);
     *tokens = (struct br_tokens){.count = 0};

@@ -4,7 +4,7 @@
  *     write TOKEN name=admin                            everything
  *     read  TOKEN                                       reads everything
  *     write TOKEN service:web key:app/web/ topic:web.   only within these scopes
- *     TOKEN                                             short for "write TOKEN"
+ *     TOKEN                                             short for "write TOKEN", in a file without scopes and names
  *
  * The lines of one token add up. A word that begins with '#' ends its line.
  */
@@ -32,6 +32,7 @@ struct br_grant {
     enum br_scope_kind kind;
     uint32_t line;
     bool may_write;
+    bool is_bare; /* its line has neither "read" nor "write" */
 };
 
 struct br_token {
@@ -53,8 +54,9 @@ struct br_tokens {
 /*
  * Parses a token file in UTF-8, or in UTF-16 with a byte order mark, into the zeroed `tokens`.
  *
- * A token that looks like a scope is the sign of a forgotten token or a broken line, and would grant everything. It is
- * refused if `is_strict`, or if the file has a scope or a name. Other files may be older than scopes.
+ * A token that looks like a scope, or is alone on its line, is the sign of a forgotten token, a broken line or a stray
+ * word, and would grant everything. It is refused if `is_strict`, or if the file has a scope or a name. Other files
+ * may be a client's, or older than scopes.
  *
  * Returns 0 with at least one token, or an error with a sentence that never quotes the file. `tokens` is then zero.
  */

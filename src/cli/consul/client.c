@@ -243,6 +243,7 @@ static long perform_request(struct br_invocation *call, const char *method)
     return status;
 }
 
+/* Another port than the default of HTTP or HTTPS may be a tunnel to another host. */
 static bool is_agent_on_this_host(const struct br_invocation *call)
 {
     struct bruit_addr addr;
@@ -252,9 +253,10 @@ static bool is_agent_on_this_host(const struct br_invocation *call)
     const char *host = strstr(address, "://") != NULL ? strstr(address, "://") + 3 : address;
     char text[BRUIT_ADDR_TEXT_MAX];
     (void)snprintf(text, sizeof text, "%.*s", (int)strcspn(host, "/"), host);
-    if (strncmp(text, "localhost", 9) == 0)
-        return strchr(text, '@') == NULL && (text[9] == 0 || text[9] == ':');
-    return br_addr_parse(&addr, text, 0) == 0 && br_network_is_loopback(&addr);
+    if (br_word_is_one_of(text, "localhost:8500|localhost:8501"))
+        return true;
+    return br_addr_parse(&addr, text, 0) == 0 && br_network_is_loopback(&addr) &&
+           (addr.port == 8500 || addr.port == 8501);
 }
 
 /* The agent may be a real Consul, so bruit's own files are read only once it has asked for a token in bruit's words. */
@@ -272,9 +274,11 @@ static long perform_with_our_tokens(struct br_invocation *call, const char *meth
     long status = perform_request(call, method);
     if (!wants_our_token(call, status) || (path == NULL && !is_agent_on_this_host(call)))
         return status;
-    if (br_tokens_read(&tokens, path != NULL ? path : BR_LOCAL_TOKEN_FILE, false, "$" BR_TOKEN_FILE_VARIABLE,
-                       call->why) != 0)
-        return path != NULL ? 0 : status;
+    int error = path != NULL ? br_tokens_read(&tokens, path, false, "$" BR_TOKEN_FILE_VARIABLE, call->why)
+                             : br_tokens_read(&tokens, BR_LOCAL_TOKEN_FILE, false,
+                                              "the agent asks for a token, but this command cannot use", call->why);
+    if (error != 0)
+        return path != NULL || error == BRUIT_EINVAL ? 0 : status;
     for (const struct br_token *token = NULL;
          wants_our_token(call, status) && (token = br_login_next_token(&tokens, token)) != NULL;) {
         (void)snprintf(call->found_token, sizeof call->found_token, "%.*s", BR_PRINT_BYTES(token->secret));

@@ -144,6 +144,8 @@ static void test_a_mistyped_file_grants_nothing_and_is_not_quoted(void **state)
         {"write secret name=a\r\nread secret name=b", "line 2 gives the token of line 1"},
         {"write service:web key:a/", "in the place of its token"},
         {"write secret service:web\n  key:a/", "line 2 has a scope"},
+        {"write secret name=admin\nnew", "line 2 has a single word"},
+        {"writesecret\nread other service:web", "line 1 has a single word"},
     };
     (void)state;
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
@@ -167,6 +169,16 @@ static void test_a_file_from_before_scopes_keeps_its_meaning(void **state)
     assert_int_equal(parse(file, true), BRUIT_EINVAL);
 }
 
+static void test_a_token_alone_on_its_line_is_for_clients_and_older_files(void **state)
+{
+    struct bruit_bytes file = br_bytes_text("read other\nsecret # of the shop\n");
+    (void)state;
+    assert_int_equal(parse(file, false), 0);
+    assert_true(allows("secret", BR_WRITE_ALL, ""));
+    assert_int_equal(parse(file, true), BRUIT_EINVAL);
+    assert_non_null(strstr(why, "line 2 has a single word"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -177,6 +189,7 @@ int main(void)
         cmocka_unit_test(test_powershell_writes_utf16),
         cmocka_unit_test(test_a_mistyped_file_grants_nothing_and_is_not_quoted),
         cmocka_unit_test(test_a_file_from_before_scopes_keeps_its_meaning),
+        cmocka_unit_test(test_a_token_alone_on_its_line_is_for_clients_and_older_files),
     };
     return cmocka_run_group_tests(tests, NULL, release_tokens);
 }
