@@ -129,4 +129,6 @@ def test_the_stored_backup_of_format_2_restores_and_says_what_it_leaves_out(lab:
     same(restore(node)["revocations"], 1)
     assert "stolen" in lab.command("ours", "revoke", "-list", "-rpc-addr=" + node.rpc_text)[1]
     for node in Node(lab, "plain"), Peer(lab, "alpha", [other], other.issue("alpha")):
+        plan = lab.command("ours", "restore", "-dry-run", "-rpc-addr=" + node.rpc_text, str(SAMPLE / "backup"))[1]
+        assert "to restore: 0 of 1" in plan, plan
         same(restore(node)["revocations_left_out"], 1)

@@ -73,6 +73,20 @@ def restore_into_empty_cluster(network: Network, restore: str) -> None:
                    "bruit kv list | grep -c later || true      # prints 0")
 
 
+@follows("backup.md", "Rebuild a cluster from its CA")
+def rebuild_from_ca(network: Network, rebuild: str) -> None:
+    """The commands know only the real /etc/bruit, so they are told where this host has it."""
+    host = network.new_host()
+    start = f"cd {host.folder}; mkdir -p /var/lib/bruit; export BRUIT_TOKEN_FILE=/etc/bruit/tokens\n"
+    host.run(start + """bruit init -config-dir=/etc/bruit; systemctl start bruit; bruit wait -synced
+                        bruit kv put colour green; bruit backup bruit.backup; systemctl kill -s KILL bruit
+                        rm -r /var/lib/bruit/* /etc/bruit/*.pem /etc/bruit/member.json /etc/bruit/tokens""")
+    rebuild = rebuild.replace("10.0.0.1 web1", f"{host.address} {host.name}")
+    rebuild = rebuild.replace("sudo bruit invite", "env -u BRUIT_TOKEN_FILE bruit invite")    # that file is lost
+    host.run(start + rebuild.replace("accept", "accept -config-dir=/etc/bruit") + HAS_KEY)
+    host.kill_agent()
+
+
 @follows("backup.md", "Restore a data directory")
 @on_new_cluster
 def restore_lone_host(network: Network, restore: str) -> None:

@@ -97,6 +97,11 @@ int br_backup_plan_revocations(struct br_backup_source *source, struct bruit_byt
     }
     if ((error = ask(source, &source->flags, "tls-notes", NULL, &reply)) != 0)
         return error;
+    for (br_reader_init(&r, notes); br_backup_next_note(&r, &note);)
+        out->missed += br_tls_note_decode(&parts, note.bytes) == 0 &&
+                       !br_marks_have(br_reply_text(reply, "Authorities"), parts.proof.authority);
+    if (out->missed > 0)
+        (void)br_why(out->why_missed, BRUIT_EKEY, "this agent does not trust the authority of the signer");
     /* A name that the agent's own list has, and that is still admitted, has been undone or readmitted since. */
     struct bruit_bytes self = br_reply_text(reply, "Name");
     if (lists_name(br_reply_list(reply, "Notes"), self, NULL))
@@ -119,6 +124,7 @@ int br_backup_restore_revocations(struct br_backup_source *source, struct bruit_
     struct br_reply reply;
     if (plan->missed == plan->count)
         return 0;
+    plan->missed = 0; /* from here on, the agent's answers count */
     for (br_reader_init(&r, notes); br_backup_next_note(&r, &note);) {
         struct br_blob body = BR_BLOB_EMPTY;
         br_pack_map(&body, NULL, 2);
