@@ -1,12 +1,13 @@
 /* The files beside a CA's key; see authority.h. */
 #include "cli/authority.h"
 
-#include "agent/config/json.h"
 #include "agent/disk/file.h"
 #include "agent/invitation/pem.h"
+#include "agent/invitation/unpack.h"
 #include "base/check.h"
 #include "codec/tls/note.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -36,6 +37,43 @@ void br_authority_give_to_owner(const char *path)
     if (geteuid() == 0 && stat(br_authority_beside(path, ".", folder), &about) == 0 &&
         lchown(path, about.st_uid, about.st_gid) != 0)
         return; /* it stays root's, who can use it */
+}
+
+int br_authority_read_cluster(const char *key_file, struct br_json_file *file, char why[BR_WHY_MAX])
+{
+    char path[PATH_MAX];
+    if (br_file_is_absent(br_authority_beside(key_file, BR_AUTHORITY_CLUSTER, path)))
+        return 0;
+    int error = br_json_file_read(file, path, why);
+    if (error == 0 && (error = br_json_file_parse(file, why)) != 0)
+        return br_why(why, error, "%.300s: %s", path, why);
+    return error;
+}
+
+const char *br_authority_domain(const struct br_json_file *cluster, const char *given)
+{
+    const char *domain = json_string_value(json_object_get(cluster->root, "domain"));
+    return given != NULL ? given : domain != NULL ? domain : BR_INVITE_DOMAIN;
+}
+
+int br_authority_record(const char *key_file, const char *name, struct bruit_bytes pem, char record[PATH_MAX],
+                        char why[BR_WHY_MAX])
+{
+    char path[PATH_MAX];
+    if (mkdir(br_authority_beside(key_file, BR_AUTHORITY_MEMBERS, path), 0700) == 0)
+        br_authority_give_to_owner(path);
+    errno = EEXIST;
+    for (unsigned number = 1; errno == EEXIST; number++) {
+        (void)snprintf(path, sizeof path, number == 1 ? "%s/%s.pem" : "%s/%s~%u.pem", BR_AUTHORITY_MEMBERS, name,
+                       number);
+        if (br_invitation_create_file(br_authority_beside(key_file, path, record), pem, 0644, (uid_t)-1, (gid_t)-1)) {
+            br_authority_give_to_owner(record);
+            return 0;
+        }
+    }
+    int error = br_why_errno(why, "write", record);
+    record[0] = 0;
+    return error;
 }
 
 static int read_notes_file(const char *path, struct br_json_file *file, struct br_blob *list, char *why)

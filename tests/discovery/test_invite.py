@@ -3,6 +3,7 @@ import json
 import os
 import pty
 import quopri
+import re
 import socket
 import subprocess
 import termios
@@ -173,11 +174,11 @@ def test_no_file_is_replaced_and_no_foreign_invitation_taken(lab: Any) -> None:
     (site.b.folder / "key.json").rename(site.b.folder / "member-key.pem")
     site.refuses("member-key.pem exists already", *accept, text=line)
     (site.b.folder / "member-key.pem").unlink()
-    site.b.accept(line)
+    assert f"has the seeds {site.a.address}." in site.run(0, *accept, text=line)[0]
     before = site.files()
     site.b.accept(line)
     same(site.files(), before)
-    site.refuses("from another cluster", *accept, text=foreign)
+    assert "remove member.json, ca.pem" in site.refuses("from another cluster", *accept, text=foreign)
     site.refuses("has another certificate of this member", *accept, text=site.invite("b"))
     site.refuses("has the files of b", "accept", "-config-dir=b", text=site.invite("c"))
 
@@ -235,7 +236,8 @@ def test_certificates_get_further_names_and_validate_knows_their_host(lab: Any) 
     site.init()
     site.run(0, "tls", "cert", "-ip=10.0.0.1", "-ip=fd00::1", "-dns=api.example", "not-this-host")
     names = openssl("x509", "-noout", "-ext", "subjectAltName", "-in", str(site.top / "not-this-host.pem")).decode()
-    assert "DNS:not-this-host.bruit.internal, DNS:api.example, IP Address:10.0.0.1, IP Address:FD00:" in names, names
+    assert "DNS:not-this-host.bruit.internal, DNS:not-this-host, DNS:api.example, " in names, names
+    assert "IP Address:10.0.0.1, IP Address:FD00:" in names, names
     site.refuses("would admit a second member", "tls", "cert", "-dns=c.bruit.internal", "b")
     site.refuses("is no IP address", "invite", "-ip=b", "b")
     (site.top / "tls.json").write_text(json.dumps({
@@ -247,6 +249,52 @@ def test_certificates_get_further_names_and_validate_knows_their_host(lab: Any) 
     same(site.run(0, "validate", "a")[1], "")
     (site.a.folder / "revocations.pem").write_text("-----BEGIN BRUIT NOTE-----\nYnJ1aXQ=\n")
     site.refuses("is damaged at its revocation no. 1", "validate", "a")
+
+
+def names_and_years(path: Path) -> tuple[list[str], int]:
+    text = openssl("x509", "-noout", "-text", "-in", str(path)).decode()
+    begin, end = re.findall(r"Not \w+ ?: .* (\d+) GMT", text)
+    return re.findall(r"DNS:([\w.-]+)", text), int(end) - int(begin)
+
+
+@discovery()
+def test_a_renewal_is_like_the_invitation_only_with_the_ca_of_init(lab: Any) -> None:
+    site = Site(lab)
+    site.init("-domain=shop.example")
+    site.invite("b")
+    members = site.top / "bruit-ca/members"
+    site.run(0, "tls", "cert", "-out=renewed", "b")
+    same(names_and_years(site.top / "renewed/b.pem"), names_and_years(members / "b.pem"))
+    same((members / "b~2.pem").read_text(), (site.top / "renewed/b.pem").read_text())
+    site.run(0, "tls", "cert", "-out=flags", "-days=1461", "-domain=other.example", "b")
+    same(names_and_years(members / "b~3.pem"), (["b.other.example", "b"], 4))
+    site.refuses("-days must be", "tls", "cert", "-days=0", "b")
+    site.run(0, "tls", "cert", "-admin", "alice")
+    same(sorted(path.name for path in members.iterdir()), ["a.pem", "b.pem", "b~2.pem", "b~3.pem"])
+    site.run(0, "tls", "ca")
+    assert "valid for 365 days" in site.run(0, "tls", "cert", "c")[0]
+    same(names_and_years(site.top / "c.pem")[0], ["c.bruit.internal"])
+    assert not (site.top / "members").exists() and not (members / "c.pem").exists()
+
+
+@discovery()
+def test_the_manual_bans_each_key_of_a_renewed_host(lab: Any) -> None:
+    site = two_members(lab)
+    site.run(0, "tls", "cert", "-out=renewed", "b")
+    for old, new in ("member.pem", "b.pem"), ("member-key.pem", "b-key.pem"):
+        (site.top / "renewed" / new).replace(site.b.folder / old)
+    site.b.ask("reload")
+    site.c.accept(site.invite("c"))
+    site.c.start()
+    site.a.await_members(3)
+    page = (Path(__file__).resolve().parents[2] / "docs/operating/production.md").read_text()
+    [step] = re.findall(r"^.*bruit revoke .*", page, re.MULTILINE)
+    script = step.replace("web5", "b").replace("sudo bruit revoke", '"$0" revoke "$@"')
+    subprocess.run(["sh", "-c", script, site.program, *site.a.login], cwd=site.top, env=site.environment,
+                   capture_output=True, timeout=SECONDS * PATIENCE, check=True)
+    same(len({key for row in site.a.revocations() for key in row["keys"]}), 2)
+    (site.top / "bruit-ca").rename(site.top / "safe")
+    assert "the directory bruit-ca" in site.a.ask("revoke", "b", code=1)
 
 
 @discovery(long=True)

@@ -174,7 +174,9 @@ static int judge_earlier_member(const struct br_invitation *invitation, const ch
         error = br_json_file_read(&authorities, br_blob_string(&files->paths[AUTHORITIES]), why);
     if (error == 0 && !has_an_authority_of(invitation, br_blob_bytes(&authorities.text)))
         error = br_why(why, BRUIT_EINVAL,
-                       "the invitation is from another cluster than the files in %.300s, which stay: its CA differs",
+                       "the invitation is from another cluster than the files in %.300s, which stay: its CA differs. "
+                       "To join that cluster, first remove " BR_MEMBER_SETTINGS ", ca.pem, member.pem, member-key.pem "
+                       "and revocations.pem there",
                        folder);
     br_json_file_release(&settings);
     br_json_file_release(&authorities);

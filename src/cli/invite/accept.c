@@ -98,6 +98,9 @@ static int run_accept(struct br_cli *cli)
                         host.folder);
     if (result >= 0) {
         br_host_tell(&host, &invitation, cli);
+        br_blob_text(&cli->text, "\nThe invitation has the seeds ");
+        br_host_list_seeds(&invitation, cli, &cli->text);
+        br_cli_line(cli, ".");
         br_json_bool(&cli->json, "changed", result == BR_UNPACKED_NOW);
     }
     br_invitation_release(&invitation);

@@ -44,18 +44,17 @@ static const struct br_flag flags[] = {
 static int read_cluster(struct br_draft *draft, const struct options *options, struct br_json_file *file, char *why)
 {
     char path[PATH_MAX];
-    int error = 0;
     if (br_file_is_absent(draft->ca_key_file))
         return br_why(why, BRUIT_ENOENT,
                       "there is no %.300s. Run this where \"bruit init\" has left the directory " BR_AUTHORITY_FOLDER
                       ", or give -ca-file and -ca-key-file",
                       draft->ca_key_file);
-    if (!br_file_is_absent(br_authority_beside(draft->ca_key_file, BR_AUTHORITY_CLUSTER, path)) &&
-        (error = br_json_file_read(file, path, why)) == 0 && (error = br_json_file_parse(file, why)) != 0)
-        return br_why(why, error, "%.300s: %s", path, why);
+    int error = br_authority_read_cluster(draft->ca_key_file, file, why);
+    if (error != 0)
+        return error;
     const json_t *seeds = json_object_get(file->root, "seeds");
-    const char *domain = json_string_value(json_object_get(file->root, "domain"));
-    draft->domain = options->domain != NULL ? options->domain : domain != NULL ? domain : BR_INVITE_DOMAIN;
+    (void)br_authority_beside(draft->ca_key_file, BR_AUTHORITY_CLUSTER, path);
+    draft->domain = br_authority_domain(file, options->domain);
     for (size_t i = 0; i < options->seeds.count && error == 0; i++)
         error = br_draft_add_seed(draft, options->seeds.items[i], why);
     for (size_t i = 0; i < json_array_size(seeds) && options->seeds.count == 0 && error == 0; i++) {

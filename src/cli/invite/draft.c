@@ -5,9 +5,6 @@
 #include "agent/invitation/pem.h"
 #include "cli/tls/issue.h"
 
-#include <errno.h>
-#include <sys/stat.h>
-
 int br_draft_add_seed(struct br_draft *draft, const char *seed, char why[BR_WHY_MAX])
 {
     char host[256] = "";
@@ -19,13 +16,11 @@ int br_draft_add_seed(struct br_draft *draft, const char *seed, char why[BR_WHY_
     return 0;
 }
 
-/* The plain name lets the certificate serve https://NAME:8501 too. Within the domain it would admit another member. */
 static bool add_names(const struct br_draft *draft, struct br_issue *issue)
 {
     char full[BR_WHY_MAX];
     (void)snprintf(full, sizeof full, "%s.%s", draft->name, draft->domain); /* a cut one is too long */
-    return br_issue_add_name(issue, "DNS", full) &&
-           (br_issue_is_in_domain(draft->name, draft->domain) || br_issue_add_name(issue, "DNS", draft->name)) &&
+    return br_issue_add_name(issue, "DNS", full) && br_issue_add_plain_name(issue, draft->domain) &&
            br_issue_add_further_names(issue, draft->domain, draft->dns_names, draft->ips);
 }
 
@@ -71,25 +66,11 @@ int br_draft_issue(struct br_draft *draft, char why[BR_WHY_MAX])
 
 int br_draft_record(struct br_draft *draft, char why[BR_WHY_MAX])
 {
-    char folder[PATH_MAX];
     struct br_blob pem = BR_BLOB_EMPTY;
-    bool is_written = false;
-    if (mkdir(br_authority_beside(draft->ca_key_file, BR_AUTHORITY_MEMBERS, folder), 0700) == 0)
-        br_authority_give_to_owner(folder);
     br_pem_write_list(&pem, BR_PEM_CERTIFICATE, draft->invitation.certificates);
-    errno = pem.failed ? ENOMEM : EEXIST;
-    for (unsigned number = 1; !is_written && errno == EEXIST; number++) {
-        char name[BRUIT_NAME_MAX + 32];
-        (void)snprintf(name, sizeof name, number == 1 ? "%s/%s.pem" : "%s/%s~%u.pem", BR_AUTHORITY_MEMBERS, draft->name,
-                       number);
-        is_written = br_invitation_create_file(br_authority_beside(draft->ca_key_file, name, draft->record),
-                                               br_blob_bytes(&pem), 0644, (uid_t)-1, (gid_t)-1);
-    }
-    int error = is_written ? 0 : br_why_errno(why, "write", draft->record);
-    if (is_written)
-        br_authority_give_to_owner(draft->record);
-    else
-        draft->record[0] = 0;
+    int error = pem.failed
+                    ? br_why(why, BRUIT_ENOMEM, "out of memory")
+                    : br_authority_record(draft->ca_key_file, draft->name, br_blob_bytes(&pem), draft->record, why);
     br_blob_release(&pem);
     return error;
 }

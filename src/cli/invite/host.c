@@ -155,6 +155,17 @@ void br_host_tell(const struct br_host *host, const struct br_invitation *invita
     br_json_string(&cli->json, "config_dir", host->folder);
 }
 
+void br_host_list_seeds(const struct br_invitation *invitation, struct br_cli *cli, struct br_blob *text)
+{
+    const char *comma = "";
+    br_json_array(&cli->json, "seeds");
+    for (struct bruit_bytes rest = invitation->seeds, seed; br_items_take(&rest, &seed); comma = ", ") {
+        br_blob_printf(text, "%s%.*s", comma, BR_PRINT_BYTES(seed));
+        br_json_text(&cli->json, NULL, seed);
+    }
+    br_json_close(&cli->json);
+}
+
 void br_host_close(struct br_host *host)
 {
     br_options_release(&host->options);

@@ -153,11 +153,7 @@ static void tell_next_steps(const struct founding *job, struct br_cli *cli)
     struct br_blob seeds = BR_BLOB_EMPTY;
     br_host_tell(&job->host, &job->draft.invitation, cli);
     br_json_string(&cli->json, "ca_dir", folder);
-    br_json_array(&cli->json, "seeds");
-    for (struct bruit_bytes rest = job->draft.invitation.seeds, seed; br_items_take(&rest, &seed);) {
-        br_blob_printf(&seeds, "%s%.*s", seeds.size > 0 ? ", " : "", BR_PRINT_BYTES(seed));
-        br_json_text(&cli->json, NULL, seed);
-    }
+    br_host_list_seeds(&job->draft.invitation, cli, &seeds);
     br_cli_line(cli, "\nThen invite each further host. It will join through %s.\n", br_blob_string(&seeds));
     if (strcmp(folder, BR_AUTHORITY_FOLDER) == 0)
         br_cli_line(cli, "  bruit invite NAME");

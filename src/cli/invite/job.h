@@ -13,9 +13,6 @@
 #include "cli/authority.h"
 #include "cli/command.h"
 
-/* A thief renews as easily as the owner, so a short life would add only an outage (decision 0107). */
-#define BR_INVITE_DAYS "3653"
-#define BR_INVITE_DOMAIN "bruit.internal"
 #define BR_HOST_FOLDER "/etc/bruit"
 #define BR_HOST_FOLDER_HELP "The agent's directory of settings, which gets the files of this member."
 
@@ -34,7 +31,7 @@ struct br_draft {
 int br_draft_add_seed(struct br_draft *draft, const char *seed, char why[BR_WHY_MAX]);
 /* Makes the key and the certificate, and fills `invitation` but for its notes. */
 int br_draft_issue(struct br_draft *draft, char why[BR_WHY_MAX]);
-/* Writes `record`. A second certificate for one name becomes NAME~2.pem, because the first still admits its holder. */
+/* Writes `record`, as br_authority_record() does. */
 int br_draft_record(struct br_draft *draft, char why[BR_WHY_MAX]);
 void br_draft_release(struct br_draft *draft);
 
@@ -55,6 +52,8 @@ int br_host_find_address(const struct br_host *host, char out[BRUIT_ADDR_TEXT_MA
 int br_host_settle(const struct br_host *host, const struct br_invitation *invitation, char why[BR_WHY_MAX]);
 /* Says what the host has now, and how to start its agent. */
 void br_host_tell(const struct br_host *host, const struct br_invitation *invitation, struct br_cli *cli);
+/* Appends the seeds to `text`, with commas between them, and adds them to the JSON. */
+void br_host_list_seeds(const struct br_invitation *invitation, struct br_cli *cli, struct br_blob *text);
 void br_host_close(struct br_host *host);
 
 #endif

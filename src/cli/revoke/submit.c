@@ -49,6 +49,11 @@ bool br_revoke_open_signer(struct br_revoke *job)
                               : options->signer_key_file != NULL ? options->signer_key_file
                                                                  : key_path,
                               why);
+    if (wrong != NULL && options->crl_file == NULL && strcmp(path, "ca.pem") == 0 && br_file_is_absent(key_path))
+        return !br_cli_error(job->cli,
+                             "Error: %s. Run this where \"bruit init\" has left the directory " BR_AUTHORITY_FOLDER
+                             ". Elsewhere, " SIGNER_ADVICE,
+                             wrong);
     return wrong == NULL || !br_cli_error(job->cli, "Error: %s. %s", wrong,
                                           options->crl_file != NULL ? "-signer names the certificate of its issuer"
                                                                     : SIGNER_ADVICE);

@@ -6,6 +6,7 @@
 
 #include <bruit/tls.h>
 
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,7 +15,11 @@ struct options {
     struct br_values dns_names, ips;
     int64_t days;
     bool is_admin;
+    bool is_like_invitation; /* no flag: the certificate is a member's, and `bruit init` has made the CA */
 };
+
+/* The default of -days depends on the CA. This stands for it, because 0 is a mistake that gets its own error. */
+#define DAYS_OF_AUTHORITY "-2147483648"
 
 #define FLAG(name, kind, member, argument, initial, help) \
     {name, BR_FLAG_##kind, offsetof(struct options, member), argument, initial, help}
@@ -31,9 +36,9 @@ static const struct br_flag certificate_flags[] = {
     FLAG("ca-file", TEXT, ca_file, "path", "ca.pem",
          "The certificate of the authority. Default: here, or in ./bruit-ca."),
     FLAG("ca-key-file", TEXT, ca_key_file, "path", "ca-key.pem", "Its key."),
-    FLAG("days", INT, days, "days", BR_ISSUE_DAYS, "How long the certificate is valid."),
+    FLAG("days", INT, days, "days", DAYS_OF_AUTHORITY, "How long the certificate is valid."),
     FLAG("dns", LIST, dns_names, "name", NULL, BR_ISSUE_DNS_HELP),
-    FLAG("domain", TEXT, domain, "domain", "bruit.internal",
+    FLAG("domain", TEXT, domain, "domain", NULL,
          "The certificate has the DNS name NAME.DOMAIN. Give each cluster of one authority its own, and none below "
          "another."),
     FLAG("ip", LIST, ips, "address", NULL, BR_ISSUE_IP_HELP),
@@ -98,6 +103,7 @@ static int prepare_certificate(struct br_cli *cli, struct br_issue *issue, const
     if (options->is_admin && options->dns_names.count + options->ips.count > 0)
         return br_cli_error(cli, "Error: an administrator's certificate serves nothing: leave -dns and -ip out");
     if (!br_issue_add_name(issue, "DNS", full) ||
+        (options->is_like_invitation && !br_issue_add_plain_name(issue, options->domain)) ||
         !br_issue_add_further_names(issue, options->domain, options->dns_names, options->ips))
         return br_cli_error(cli, "Error: %s", issue->why);
     if (options->is_admin) {
@@ -116,6 +122,11 @@ static void tell_next_command(struct br_cli *cli, const struct br_issue *last)
                          "\"bruit revoke -help\" says how to use it.");
         return;
     }
+    if (options->is_like_invitation) {
+        br_cli_line(cli, "\nNext, install each member's two files on its host as member.pem and member-key.pem.\n"
+                         "A new host is easier with \"bruit invite NAME\".");
+        return;
+    }
     br_cli_line(cli, "\nNext, copy %s and its own two files to each member, and start it like this,\n"
                      "with -join=ADDRESS on all but the first:\n"
                      "  bruit agent -node=%s -data-dir=data -tls-name='{name}.%s' \\\n"
@@ -130,8 +141,22 @@ static bool shares_file(const char *name, const char *other)
     return strncmp(name, other, size) == 0 && (other[size] == 0 || strcmp(other + size, "-key") == 0);
 }
 
+/* Without the copy, `bruit revoke -cert` could ban only the member's earlier keys. */
+static void record_certificate(struct br_cli *cli, const struct br_issue *issue)
+{
+    char why[BR_WHY_MAX], record[PATH_MAX];
+    struct br_json_file file;
+    if (br_json_file_read(&file, issue->file, why) == 0 &&
+        br_authority_record(issue->authority_key_file, issue->subject, br_blob_bytes(&file.text), record, why) == 0)
+        br_cli_line(cli, "Kept a copy for \"bruit revoke -cert\" in %s.", record);
+    else /* a CA on a read-only mount can still renew */
+        br_cli_warn(cli, "no copy of the certificate is kept for \"bruit revoke -cert\": %s", why);
+    br_json_file_release(&file);
+}
+
 static int make_certificates(struct br_cli *cli)
 {
+    const struct options *options = cli->options;
     struct br_issue issue;
     int code = 0;
     BR_ASSERT(cli->word_count > 0);
@@ -148,11 +173,32 @@ static int make_certificates(struct br_cli *cli)
         br_json_string(&cli->json, "name", cli->words[i]);
         code = prepare_certificate(cli, &issue, cli->words[i]) != 0 || write_files(cli, &issue) != 0;
         br_blob_release(&issue.names);
+        if (code == 0 && options->is_like_invitation)
+            record_certificate(cli, &issue);
         if (code == 0) /* an error has replaced the result */
             br_json_close(&cli->json);
     }
     if (code == 0)
         tell_next_command(cli, &issue);
+    return code;
+}
+
+/* A renewal must keep what the member's invitation had, so a CA of `bruit init` brings the defaults of `invite`. */
+static int run_cert(struct br_cli *cli)
+{
+    char why[BR_WHY_MAX];
+    const struct options *given = cli->options;
+    struct options options = *given;
+    struct br_json_file cluster = {.root = NULL};
+    int error = options.is_admin ? 0 : br_authority_read_cluster(br_authority_find(options.ca_key_file), &cluster, why);
+    options.is_like_invitation = cluster.root != NULL;
+    options.domain = br_authority_domain(&cluster, options.domain);
+    if (options.days == strtoll(DAYS_OF_AUTHORITY, NULL, 10))
+        options.days = strtoll(options.is_like_invitation ? BR_INVITE_DAYS : BR_ISSUE_DAYS, NULL, 10);
+    cli->options = &options;
+    int code = error != 0 ? br_cli_error(cli, "Error: %s", why) : make_certificates(cli);
+    cli->options = given;
+    br_json_file_release(&cluster);
     return code;
 }
 
@@ -182,9 +228,11 @@ const struct br_command br_command_tls_cert = {
     .usage = "Usage: bruit tls cert [options] name...\n\n"
              "  Writes NAME.pem and its P-256 key NAME-key.pem for each member's name.\n"
              "  It never replaces a file. To renew, write into another directory with -out,\n"
-             "  and move the new files over the old: the member takes them as it runs.\n",
+             "  and move the new files over the old: the member takes them as it runs.\n"
+             "  With the CA of \"bruit init\", a member's certificate has the names and the\n"
+             "  days of an invitation, and a copy is kept in the CA's directory.\n",
     .traits = BR_COMMAND_FORMAT | BR_COMMAND_DATA | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(certificate_flags),
     .arity = {.min = 1, .too_few = "The name of a member must be specified, as in \"bruit tls cert web-1\"."},
-    .run = make_certificates,
+    .run = run_cert,
 };

@@ -140,6 +140,11 @@ bool br_issue_is_in_domain(const char *name, const char *domain)
     return size > tail && name[size - tail - 1] == '.' && strcasecmp(name + size - tail, domain) == 0;
 }
 
+bool br_issue_add_plain_name(struct br_issue *issue, const char *domain)
+{
+    return br_issue_is_in_domain(issue->subject, domain) || br_issue_add_name(issue, "DNS", issue->subject);
+}
+
 bool br_issue_add_further_names(struct br_issue *issue, const char *domain, struct br_values dns_names,
                                 struct br_values ips)
 {

@@ -33,6 +33,9 @@ bool br_issue_add_name(struct br_issue *issue, const char *kind, const char *nam
 /* Would a certificate with this DNS name admit a member where the pattern is {name}.DOMAIN? */
 bool br_issue_is_in_domain(const char *name, const char *domain);
 
+/* Adds the subject, so that it serves https://NAME:8501 too; but not within `domain`, where it would admit another. */
+bool br_issue_add_plain_name(struct br_issue *issue, const char *domain);
+
 /* Adds the names of -dns and -ip. Returns false if one is none, or would admit another member of `domain`. */
 bool br_issue_add_further_names(struct br_issue *issue, const char *domain, struct br_values dns_names,
                                 struct br_values ips);
