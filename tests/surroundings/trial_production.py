@@ -160,7 +160,8 @@ def change_tokens(hosts: list[Host]) -> None:
     old = tokens_of(hosts)
     assert len(old) == len(hosts) + 2, "each host has its own token, and those of the team and of Prometheus"
     with load("production, change of all tokens", hosts):
-        follow(hosts, section_blocks(PAGE, "Change the tokens"))
+        make, *steps = section_blocks(PAGE, "Change the tokens")
+        follow(hosts, [make, *(step for step in steps for _ in range(2))])      # a repeat does no harm
     assert not old & tokens_of(hosts)
     expect_refused(old, hosts[:1], hosts[1])
     for host in hosts:
