@@ -63,6 +63,10 @@ static void carry_out(struct bruit_engine *engine, const struct br_watch_act *ac
         if (is_listed && br_view_is_live(&core->view, act->slot))
             (void)br_claim_verdict(engine, act->slot, act->cause, act->is_private ? BR_TELL_NOTHING : BR_TELL_DEAD);
         break;
+    case BR_WATCH_MOVED:
+        if (is_listed && br_view_is_live(&core->view, act->slot))
+            br_life_end(engine, act->slot);
+        break;
     case BR_WATCH_SYNC:
         if (is_listed)
             (void)br_stream_sync_with(engine, act->slot);

@@ -313,9 +313,28 @@ static void test_only_a_witness_with_the_number_of_the_ask_is_heard(void **state
     note.number++;
     say(asker, note);
     note.number--;
-    note.addr = asker->addr; /* it speaks of another process */
+    note.addr = asker->addr; /* it speaks of another process, and ours has not been silent for long */
     say(asker, note);
     assert_int_equal(time_until(subject, BRUIT_DEAD, 2 * WINDOW), WINDOW - STEP);
+}
+
+static void test_a_name_that_lives_elsewhere_has_moved(void **state)
+{
+    (void)state;
+    begin(4);
+    let_witnesses_find(BR_FOUND_NOTHING_YET);
+    lose_subject(HANGS, BRUIT_ETIMEOUT);
+    play(WINDOW);
+    for (unsigned finding = BR_FOUND_HELD; finding <= BR_FOUND_ALIVE; finding++) {
+        assert_true(member(subject).state == BRUIT_ALIVE && asker->dials == 0);
+        say(asker, (struct br_note){.kind = BR_NOTE_REPORT,
+                                    .number = asker->notes[BR_NOTE_ASK].number,
+                                    .subject = bruit_text(subject->name),
+                                    .addr = asker->addr,
+                                    .flag = (uint8_t)finding});
+        play(0);
+    }
+    assert_true(br_cause_kind(cause_of(subject)) == BRUIT_CAUSE_RESTARTED && asker->dials == 1);
 }
 
 static void test_a_dying_listener_is_dialled_again_four_times(void **state)
@@ -581,6 +600,7 @@ int main(void)
         TEST(test_one_witness_that_reaches_the_member_ends_the_examination),
         TEST(test_a_witness_that_reaches_a_suspect_is_told_and_asked_once_more),
         TEST(test_only_a_witness_with_the_number_of_the_ask_is_heard),
+        TEST(test_a_name_that_lives_elsewhere_has_moved),
         TEST(test_a_dying_listener_is_dialled_again_four_times),
         TEST(test_members_that_are_no_witnesses_relay_pings_from_the_second_step),
         TEST(test_witnesses_that_may_speak_from_their_views_relay_pings_too),

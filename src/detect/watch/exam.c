@@ -350,6 +350,22 @@ void br_exam_ask(struct br_watch *w, uint32_t from, uint32_t subject, const stru
     send_report(w, asker, subject, finding_of(exam), br_time_since(exam->silent_since, core->now));
 }
 
+/*
+ * A witness speaks of a name at an address. If it reaches the name elsewhere while our address stays silent for the
+ * window, we have missed a move. The process that we knew has ended, and a sync with the witness brings its successor.
+ */
+static void take_report_of_move(struct br_watch *w, const struct br_exam *exam, uint32_t from,
+                                unsigned finding)
+{
+    BR_ASSERT(exam->slot != 0);
+    bool were_we_stalled = br_time_since(exam->step_at, w->core->now) > w->step;
+    if (finding != BR_FOUND_ALIVE || !exam->is_ours || exam->is_open || were_we_stalled ||
+        br_time_since(exam->silent_since, w->core->now) < br_exam_window(w, exam->slot))
+        return;
+    if (br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_MOVED, .slot = exam->slot}))
+        (void)br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_SYNC, .slot = from});
+}
+
 /* A witness that speaks from its view calls a crash silence after a window. That does not undo its refusal. */
 static void take_finding(const struct br_watch *w, struct br_witness *witness, const struct br_note *note)
 {
@@ -375,8 +391,10 @@ void br_exam_report(struct br_watch *w, uint32_t from, uint32_t subject, const s
         exam->is_slow |= !exam->has_report && br_time_since(witness->asked_at, w->core->now) > br_watch_dial_time(w);
         exam->has_report = true;
         struct bruit_addr ours = br_core_addr(w->core, subject);
-        if (note->addr.size != 0 && !br_addr_equal(&ours, &note->addr))
-            return; /* the witness speaks of another process */
+        if (note->addr.size != 0 && !br_addr_equal(&ours, &note->addr)) {
+            take_report_of_move(w, exam, from, note->flag);
+            return;
+        }
         take_finding(w, witness, note);
         witness->reported_at = w->core->now;
         witness->silence = note->silence_ms * BRUIT_MILLISECOND;

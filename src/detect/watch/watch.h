@@ -112,6 +112,7 @@ enum br_watch_act_kind {
     BR_WATCH_OVERDUE, /* the same, for the shortest suspicion at most: it is not back from its restart */
     BR_WATCH_TELL,    /* tell `witness` that `slot` is suspected */
     BR_WATCH_DECLARE, /* `slot` is dead, for `cause` */
+    BR_WATCH_MOVED,   /* `slot` is dead at the address that we know, and others reach its name elsewhere */
     BR_WATCH_SYNC,    /* `slot` can be reached again */
     BR_WATCH_ABSENCE, /* BRUIT_EVIDENCE_ABSENT has changed for some members: see br_watch_next_absence() */
     BR_WATCH_FAIL_ABSENT, /* the absent are dead, for us alone */
