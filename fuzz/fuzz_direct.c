@@ -89,12 +89,13 @@ static void start(struct target *t)
     env.on_misuse = BRUIT_MISUSE_CONTINUE;
     int status = bruit_engine_new(&t->engine, &config, &env, t->now);
     BR_ASSERT(status == 0);
-    (void)br_claim_alive(t->engine, &(struct br_alive){.incarnation = 1,
-                                                       .port = 7946,
-                                                       .node = br_bytes_text("a"),
-                                                       .addr = br_bytes(peer_addr.ip, 4),
-                                                       .vsn = br_bytes(versions, sizeof versions),
-                                                       .life = BR_TRAIT_LINKS});
+    struct br_alive alive = {.incarnation = 1,
+                             .port = 7946,
+                             .node = br_bytes_text("a"),
+                             .addr = br_bytes(peer_addr.ip, 4),
+                             .vsn = br_bytes(versions, sizeof versions),
+                             .life = BR_TRAIT_LINKS};
+    (void)br_claim_alive_of(t->engine, 0, &alive);
     (void)bruit_direct_listen(t->engine, true, t->now);
     accept_link(t);
     struct bruit_link link;

@@ -84,7 +84,7 @@ static void add_peers(struct fuzzed *f)
                                  .addr = br_bytes(ip, 4),
                                  .port = 7946,
                                  .vsn = br_bytes(vsn, 6)};
-        BR_ASSERT(br_claim_alive(f->engine, &alive) == 0);
+        BR_ASSERT(br_claim_alive_of(f->engine, 0, &alive) == 0);
         bruit_node node = bruit_member_find(f->engine, alive.node);
         br_claim_own_capabilities(f->engine, node, 1);
     }

@@ -116,12 +116,13 @@ static void start(struct target *t)
     BR_ASSERT(bruit_topic_configure(t->engine, &options) == 0);
     for (unsigned peer = 0; peer < 2; peer++) {
         struct bruit_addr addr = addr_of(peer);
-        (void)br_claim_alive(t->engine, &(struct br_alive){.incarnation = 1,
-                                                           .port = addr.port,
-                                                           .node = br_bytes_string(names[peer]),
-                                                           .addr = br_bytes(addr.ip, 4),
-                                                           .vsn = br_bytes(versions, sizeof versions),
-                                                           .life = BR_TRAIT_LINKS});
+        struct br_alive alive = {.incarnation = 1,
+                                 .port = addr.port,
+                                 .node = br_bytes_string(names[peer]),
+                                 .addr = br_bytes(addr.ip, 4),
+                                 .vsn = br_bytes(versions, sizeof versions),
+                                 .life = BR_TRAIT_LINKS};
+        (void)br_claim_alive_of(t->engine, 0, &alive);
         accept_link(t, peer);
     }
     BR_ASSERT(bruit_topic_stats_get(t->engine, &stats) == 0 && stats.neighbours == 2);

@@ -51,12 +51,13 @@ static void start(struct target *t)
     BR_ASSERT(status == 0);
     for (uint8_t i = 0; i < PEERS; i++) {
         uint8_t name = (uint8_t)('a' + 5 * i);
-        (void)br_claim_alive(t->engine, &(struct br_alive){.incarnation = 1,
-                                                           .port = (uint16_t)(7946 + i),
-                                                           .node = br_bytes(&name, 1),
-                                                           .addr = br_bytes(peer_addr.ip, 4),
-                                                           .vsn = br_bytes(versions, sizeof versions),
-                                                           .life = 256 | BR_TRAIT_LINKS | BR_TRAIT_WATCH});
+        struct br_alive alive = {.incarnation = 1,
+                                 .port = (uint16_t)(7946 + i),
+                                 .node = br_bytes(&name, 1),
+                                 .addr = br_bytes(peer_addr.ip, 4),
+                                 .vsn = br_bytes(versions, sizeof versions),
+                                 .life = 256 | BR_TRAIT_LINKS | BR_TRAIT_WATCH};
+        (void)br_claim_alive_of(t->engine, 0, &alive);
     }
 }
 

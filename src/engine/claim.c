@@ -393,11 +393,6 @@ static int alive_about_unknown(struct bruit_engine *engine, const struct br_aliv
     return become_alive(engine, 0, alive);
 }
 
-int br_claim_alive(struct bruit_engine *engine, struct br_alive *alive)
-{
-    return br_claim_alive_of(engine, br_view_find_text(&engine->core.view, alive->node), alive);
-}
-
 /* Fills in a missing port and cuts the versions to six bytes; false when the alive must not be used. */
 static bool normalize_alive(struct br_core *core, struct br_alive *alive)
 {

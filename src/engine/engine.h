@@ -340,10 +340,8 @@ void br_carry_open_streams(struct bruit_engine *engine);
 /*
  * Claims about members: 0, or BRUIT_ENOMEM, when nothing has changed. A claim that has no effect is no error. The port
  * and the versions of `alive` may be corrected in place: copying a struct that was written a moment ago makes the
- * processor wait, and took as long as all the rest.
+ * processor wait, and took as long as all the rest. `slot` is that of the member, or 0 when the name is new.
  */
-int br_claim_alive(struct bruit_engine *engine, struct br_alive *alive);
-/* The same, for a caller that has looked the name up: `slot` is the member's, or 0 when the name is new. */
 int br_claim_alive_of(struct bruit_engine *engine, uint32_t slot, struct br_alive *alive);
 /* A sync lists us as a suspect. That may be our predecessor, whose announced restart we continue as from an alive. */
 void br_claim_suspected_predecessor(struct bruit_engine *engine, const struct br_alive *alive);
@@ -398,7 +396,7 @@ uint32_t br_claim_add(struct bruit_engine *engine, uint32_t record);
 
 /*
  * Another member tells of one that is not live in the view. Returns true if we know of its end, so the alive must be
- * ignored. It may correct the alive as br_claim_alive() does. `partner` is the teller's address if we have begun a
+ * ignored. It may correct the alive as br_claim_alive_of() does. `partner` is the teller's address if we have begun a
  * sync with it, and otherwise NULL.
  */
 bool br_hearsay_is_stale(struct bruit_engine *engine, struct br_alive *alive, const struct bruit_addr *partner);

@@ -136,11 +136,6 @@ static uint32_t find_from(const struct br_queue *q, uint16_t tier, size_t room)
 
 /* ---- in and out ---- */
 
-void br_queue_insert(struct br_queue *q, uint32_t item, uint16_t length)
-{
-    br_queue_insert_sent(q, item, length, 0);
-}
-
 void br_queue_insert_sent(struct br_queue *q, uint32_t item, uint16_t length, uint16_t transmits)
 {
     BR_ASSERT(item != 0 && item < q->capacity && q->nodes[item].id == 0);

@@ -48,10 +48,7 @@ void br_queue_fini(struct br_queue *q);
 /* Room for items up to and including `item`: 0, or BRUIT_ENOMEM. */
 int br_queue_reserve(struct br_queue *q, uint32_t item);
 
-/* Adds an item of `length` bytes that was never sent. It must not be in the queue; room must have been reserved. */
-void br_queue_insert(struct br_queue *q, uint32_t item, uint16_t length);
-
-/* The same for an item that counts as sent `transmits` times already. */
+/* Adds an item of `length` bytes that counts as sent `transmits` times. It must be new, and have its room reserved. */
 void br_queue_insert_sent(struct br_queue *q, uint32_t item, uint16_t length, uint16_t transmits);
 
 /* False: it was not in the queue. */

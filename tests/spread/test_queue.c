@@ -71,7 +71,7 @@ static void replay_insert(struct br_queue *q, const json_t *step)
 {
     uint32_t item = (uint32_t)(json_string_value(json_array_get(step, 1))[0] - 'a' + 1);
     br_queue_remove(q, item);
-    br_queue_insert(q, item, (uint16_t)json_integer_value(json_array_get(step, 2)));
+    br_queue_insert_sent(q, item, (uint16_t)json_integer_value(json_array_get(step, 2)), 0);
 }
 
 static void replay_take(struct br_queue *q, const json_t *step)
@@ -136,7 +136,7 @@ static void test_sends_as_often_as_the_formula_says(void **state)
         assert_int_equal(limit, json_integer_value(json_array_get(row, 2)));
         struct fixture f;
         start(&f, 1);
-        br_queue_insert(&f.queue, 1, 10);
+        br_queue_insert_sent(&f.queue, 1, 10, 0);
         for (uint32_t sent = 1; sent < limit; sent++) {
             assert_int_equal(take(&f.queue, 2, 100, limit).count, 1);
             assert_int_equal(br_queue_next_done(&f.queue), 0);
@@ -158,7 +158,7 @@ static void test_takes_nothing_that_does_not_fit(void **state)
     (void)state;
     struct fixture f;
     start(&f, 1);
-    br_queue_insert(&f.queue, 1, 20);
+    br_queue_insert_sent(&f.queue, 1, 20, 0);
     assert_int_equal(take(&f.queue, 2, 21, 4).count, 0);
     assert_int_equal(take(&f.queue, 2, 0, 4).count, 0);
     assert_int_equal(f.queue.nodes[1].transmits, 0);
@@ -172,8 +172,8 @@ static void test_takes_nothing_twice_in_one_take(void **state)
     (void)state;
     struct fixture f;
     start(&f, 2);
-    br_queue_insert(&f.queue, 1, 5);
-    br_queue_insert(&f.queue, 2, 5);
+    br_queue_insert_sent(&f.queue, 1, 5, 0);
+    br_queue_insert_sent(&f.queue, 2, 5, 0);
     struct taken taken = take(&f.queue, 2, 60000, 10);
     assert_int_equal(taken.count, 2);
     assert_int_equal(taken.items[0], 2); /* of two equals, the newer */
@@ -188,7 +188,7 @@ static void test_keeps_to_the_count(void **state)
     struct fixture f;
     start(&f, 300);
     for (uint32_t i = 1; i <= 300; i++)
-        br_queue_insert(&f.queue, i, 3);
+        br_queue_insert_sent(&f.queue, i, 3, 0);
     assert_int_equal(take(&f.queue, 2, 60000, 2).count, 255);
     struct taken rest = take(&f.queue, 2, 60000, 2);
     assert_int_equal(rest.count, 255); /* the 45 not sent yet, then some a second time */
@@ -205,7 +205,7 @@ static void test_reports_all_that_are_done(void **state)
     struct fixture f;
     start(&f, 4);
     for (uint32_t i = 1; i <= 4; i++)
-        br_queue_insert(&f.queue, i, (uint16_t)(10 * i));
+        br_queue_insert_sent(&f.queue, i, (uint16_t)(10 * i), 0);
     assert_int_equal(take(&f.queue, 2, 1000, 1).count, 4);
     for (uint32_t i = 4; i >= 1; i--)
         assert_int_equal(br_queue_next_done(&f.queue), i);
@@ -220,11 +220,11 @@ static void test_drops_the_worst_first(void **state)
     (void)state;
     struct fixture f;
     start(&f, 4);
-    br_queue_insert(&f.queue, 1, 50);
+    br_queue_insert_sent(&f.queue, 1, 50, 0);
     assert_int_equal(take(&f.queue, 2, 100, 10).count, 1); /* 1 was sent once */
-    br_queue_insert(&f.queue, 2, 30);
-    br_queue_insert(&f.queue, 3, 10);
-    br_queue_insert(&f.queue, 4, 10);
+    br_queue_insert_sent(&f.queue, 2, 30, 0);
+    br_queue_insert_sent(&f.queue, 3, 10, 0);
+    br_queue_insert_sent(&f.queue, 4, 10, 0);
     assert_int_equal(br_queue_drop_worst(&f.queue), 1);
     assert_int_equal(br_queue_drop_worst(&f.queue), 3);
     assert_int_equal(br_queue_drop_worst(&f.queue), 4);
@@ -239,7 +239,7 @@ static void test_survives_failing_memory(void **state)
     (void)state;
     struct fixture f;
     start(&f, 15);
-    br_queue_insert(&f.queue, 15, 10);
+    br_queue_insert_sent(&f.queue, 15, 10, 0);
     f.memory.fail_at = f.memory.count + 1;
     assert_int_equal(br_queue_reserve(&f.queue, 16), BRUIT_ENOMEM);
     assert_true(br_queue_has(&f.queue, 15));
@@ -330,7 +330,7 @@ static void compare_insert(struct br_queue *q, struct model *m, uint32_t item, u
     assert_true(br_queue_remove(q, item) == (m->ids[item] != 0));
     if (m->ids[item] == 0)
         m->count++;
-    br_queue_insert(q, item, (uint16_t)length);
+    br_queue_insert_sent(q, item, (uint16_t)length, 0);
     m->ids[item] = ++m->id;
     m->transmits[item] = 0;
     m->lengths[item] = length;
@@ -370,8 +370,8 @@ static void test_passes_over_what_never_fits(void **state)
     (void)state;
     struct fixture f;
     start(&f, 2);
-    br_queue_insert(&f.queue, 1, 5000);
-    br_queue_insert(&f.queue, 2, 100);
+    br_queue_insert_sent(&f.queue, 1, 5000, 0);
+    br_queue_insert_sent(&f.queue, 2, 100, 0);
     for (int i = 0; i < 3; i++) {
         struct taken taken = take(&f.queue, 2, 1398, 10);
         assert_int_equal(taken.count, 1);
@@ -388,12 +388,12 @@ static void test_allocates_nothing_in_steady_state(void **state)
     start(&f, 1000);
     uint64_t before = f.alloc.count;
     for (uint32_t i = 1; i <= 1000; i++)
-        br_queue_insert(&f.queue, i, (uint16_t)(30 + i % 50));
+        br_queue_insert_sent(&f.queue, i, (uint16_t)(30 + i % 50), 0);
     for (unsigned round = 0; round < 500; round++) {
         take(&f.queue, 2, 1398, 8);
         uint32_t item;
         while ((item = br_queue_next_done(&f.queue)) != 0)
-            br_queue_insert(&f.queue, item, 40);
+            br_queue_insert_sent(&f.queue, item, 40, 0);
     }
     assert_int_equal(f.alloc.count, before);
     finish(&f);
@@ -406,7 +406,7 @@ static void test_the_check_finds_each_item_that_is_out_of_order_or_not_in_the_qu
     (void)state;
     start(&f, 8);
     for (uint32_t item = 1; item <= 8; item++)
-        br_queue_insert(&f.queue, item, (uint16_t)(10 * item));
+        br_queue_insert_sent(&f.queue, item, (uint16_t)(10 * item), 0);
     for (uint32_t item = 1; item <= 8; item++) {
         struct br_queue_node *node = &f.queue.nodes[item], sound = *node;
         node->length = item == 8 ? 1 : 100;
