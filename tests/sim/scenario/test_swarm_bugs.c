@@ -61,17 +61,14 @@ static uint64_t other_checks; /* than the one that is to find it */
 
 /* ------------------------------------------------------------------ the mistakes */
 
-bool __real_br_suspicion_pop_due(struct br_suspicion *s, bruit_time now, uint32_t *slot,
-                                 uint32_t *confirmations);
-bool __wrap_br_suspicion_pop_due(struct br_suspicion *s, bruit_time now, uint32_t *slot,
-                                 uint32_t *confirmations);
-bool __wrap_br_suspicion_pop_due(struct br_suspicion *s, bruit_time now, uint32_t *slot,
-                                 uint32_t *confirmations)
+uint32_t __real_br_suspicion_first_due(const struct br_suspicion *s, bruit_time now);
+uint32_t __wrap_br_suspicion_first_due(struct br_suspicion *s, bruit_time now);
+uint32_t __wrap_br_suspicion_first_due(struct br_suspicion *s, bruit_time now)
 {
-    while (__real_br_suspicion_pop_due(s, now, slot, confirmations))
-        if (bug != NEVER_DECLARES)
-            return true;
-    return false;
+    uint32_t slot;
+    while ((slot = __real_br_suspicion_first_due(s, now)) != 0 && bug == NEVER_DECLARES)
+        br_suspicion_cancel(s, slot);
+    return slot;
 }
 
 enum br_verdict __real_br_transition(enum bruit_state claim, enum br_relation relation,
@@ -207,11 +204,14 @@ int __wrap_br_host_reconnect(struct bruit_host *host, struct bruit_bytes name, c
                                    : __real_br_host_reconnect(host, name, addr);
 }
 
-void __real_br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
-void __wrap_br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why);
-void __wrap_br_watch_hint(struct br_watch *w, uint32_t slot, uint32_t evidence, const char *why)
+void __real_br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);
+void __wrap_br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age);
+void __wrap_br_watch_link_broken(struct br_watch *w, uint32_t slot, bruit_time age)
 {
-    __real_br_watch_hint(w, slot, bug == TAKES_RESET_FOR_FIN ? BRUIT_EVIDENCE_CLOSED : evidence, why);
+    if (bug == TAKES_RESET_FOR_FIN)
+        br_watch_link_closed(w, slot);
+    else
+        __real_br_watch_link_broken(w, slot, age);
 }
 
 bool __real_br_compound_is_misaddressed(struct br_compound walk, struct bruit_bytes name);
