@@ -149,9 +149,10 @@ const struct br_command br_command_force_leave = {
     .usage = "Usage: bruit force-leave [options] name...\n"
              "       bruit force-leave [options] -failed\n\n"
              "  Marks failed members as left, in the whole cluster, so that no member tries\n"
-             "  to reach them again. Their services and ephemeral keys (owned values) are\n"
-             "  deleted. A member that is still alive comes back by itself. A name that is\n"
-             "  unknown or alive gets a warning on stderr, and the exit code stays 0.\n",
+             "  to reach them again. Their services are deleted, and so are their ephemeral\n"
+             "  keys (owned values) if the failure is 30 s old. A member that is still\n"
+             "  alive comes back by itself. A name that is unknown or alive gets a warning\n"
+             "  on stderr, and the exit code stays 0.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_CLUSTER | BR_COMMAND_LATE_FLAGS,
     BR_COMMAND_FLAGS(flags),
     .completes = "member",

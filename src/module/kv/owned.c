@@ -265,10 +265,7 @@ void br_kv_owned_on_alarm(struct br_kv *kv, uint32_t sibling)
         delete_value(kv, sibling);
 }
 
-/*
- * The operator's word counts as a goodbye, so that the alarm repeats a delete for which the disk has no room now. A
- * value that still shows is left to the alarm: scripts force out whoever fails, and that owner may only have paused.
- */
+/* The operator's word counts as a goodbye, so that the alarm repeats a delete for which the disk has no room now. */
 void br_kv_owned_on_force_leave(void *self, struct bruit_bytes name)
 {
     struct br_kv *kv = self;
@@ -279,8 +276,6 @@ void br_kv_owned_on_force_leave(void *self, struct bruit_bytes name)
         if (absence_of(kv, at) & BR_KV_HIDDEN) {
             br_kv_store_note_absence(&kv->store, at, BR_KV_LEFT | BR_KV_UNSAVED);
             delete_value(kv, at);
-        } else {
-            br_kv_store_note_absence(&kv->store, at, absence_of(kv, at) | BR_KV_LEFT);
         }
 }
 
