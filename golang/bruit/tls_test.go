@@ -141,7 +141,6 @@ func TestARevokedMemberLearnsNothingAlsoAfterARestart(t *testing.T) {
 }
 
 func TestAnExpiredMemberFailsReadsThatFindNothingUntilItIsRenewed(t *testing.T) {
-	t.Parallel()
 	ctx, authority := begin(t), issue(nil, "ca", 900*day)
 	files := filesOf(t, "a", authority)
 	issue(authority, "a", 3*time.Second).write(t, files, authority)
