@@ -91,7 +91,7 @@ void br_host_set_on_reached(struct bruit_host *host, void (*on_reached)(void *se
 /* The program calls bruit_force_leave() for this name, and `on_force_leave` tells the other modules. */
 void br_host_tell_force_leave(struct bruit_host *host, struct bruit_bytes name);
 void br_host_set_on_force_leave(struct bruit_host *host, void (*on_force_leave)(void *self, struct bruit_bytes name));
-/* A failed member is listed as left from now on, on anybody's word. That is no change of the view. */
+/* A failed member is listed as left from now on, or no longer counts. That is no change of the view. */
 void br_host_tell_dismissal(struct bruit_host *host, struct bruit_bytes name);
 void br_host_set_on_dismissal(struct bruit_host *host, void (*on_dismissal)(void *self, struct bruit_bytes name));
 /* For a module with a capability: the next peer on the ring of gossip (spread/successors.h), or 0. */

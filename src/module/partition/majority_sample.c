@@ -71,6 +71,7 @@ static bool settle_failures(struct br_status *s, bruit_time until)
         else
             e->is_settled = true;
         br_stored_note(s, entry);
+        br_host_tell_dismissal(s->host, br_roll_name(&s->roll, entry));
     }
     return has_later;
 }

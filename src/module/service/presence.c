@@ -235,14 +235,15 @@ void br_service_follow_process(struct br_services *services, struct bruit_bytes 
         review_absence(services, absence);
 }
 
-/* Its services are hidden from now on, so its old records must not pass when it returns. */
+/* Its old records must not pass when it returns. And a partition no longer hides its services. */
 void br_service_follow_dismissal(void *self, struct bruit_bytes name)
 {
-    struct br_absence *absence = br_service_find_absence(self, name);
-    if (absence == NULL)
-        return;
-    absence->grace_until = 0;
-    br_service_note_change(self, name);
+    struct br_services *services = self;
+    struct br_absence *absence = br_service_find_absence(services, name);
+    if (absence != NULL)
+        absence->grace_until = 0;
+    if (absence != NULL || services->cut_since != BRUIT_NEVER)
+        br_service_note_change(services, name);
 }
 
 /* ------------------------------------------------------------------ reading */
