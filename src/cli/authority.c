@@ -25,7 +25,6 @@ const char *br_authority_find(const char *path)
 const char *br_authority_beside(const char *file, const char *name, char out[PATH_MAX])
 {
     const char *slash = strrchr(file, '/');
-    /* A path that is cut here is too long for open() as well. */
     if (snprintf(out, PATH_MAX, "%.*s%s", slash == NULL ? 0 : (int)(slash - file) + 1, file, name) >= PATH_MAX)
         out[0] = 0; /* a path that is cut short could name another file */
     return out;

@@ -190,7 +190,9 @@ static int run_cert(struct br_cli *cli)
     const struct options *given = cli->options;
     struct options options = *given;
     struct br_json_file cluster = {.root = NULL};
-    int error = options.is_admin ? 0 : br_authority_read_cluster(br_authority_find(options.ca_key_file), &cluster, why);
+    const char *key_file = br_authority_find(options.ca_key_file);
+    bool has_key = access(key_file, R_OK) == 0; /* otherwise the error must be about the key */
+    int error = options.is_admin || !has_key ? 0 : br_authority_read_cluster(key_file, &cluster, why);
     options.is_like_invitation = cluster.root != NULL;
     options.domain = br_authority_domain(&cluster, options.domain);
     if (options.days == strtoll(DAYS_OF_AUTHORITY, NULL, 10))
