@@ -3,7 +3,6 @@
 
 #include "agent/config/json.h"
 #include "agent/config/why.h"
-#include "agent/invitation/line.h"
 #include "base/check.h"
 
 #include <ctype.h>
@@ -322,7 +321,9 @@ int br_tokens_read(struct br_tokens *tokens, const char *path, bool is_strict, c
 
 void br_tokens_release(struct br_tokens *tokens)
 {
-    br_secret_release(&tokens->text);
+    if (tokens->text.data != NULL)
+        explicit_bzero(tokens->text.data, tokens->text.capacity);
+    br_blob_release(&tokens->text);
     br_blob_release(&tokens->grants);
     free(tokens->items);
     *tokens = (struct br_tokens){.count = 0};
