@@ -689,7 +689,7 @@ static void *find_latest_listed(const struct br_ssl *ssl, const uint8_t *key)
     return latest;
 }
 
-/* Of an authority only our copy counts: whoever has its key can make up a certificate with any date. */
+/* We trust only our copy of a CA: the holder of the CA's key can issue another copy with any date. */
 static bool list_signer_chain(const struct br_ssl *ssl, void *signer, const uint8_t *authority, void *chain)
 {
     if (!has_key(ssl, signer, authority) && ssl->OPENSSL_sk_push(chain, signer) <= 0)

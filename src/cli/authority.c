@@ -109,7 +109,7 @@ static void copy_lasting_notes(struct bruit_bytes text, const struct br_tls_note
     struct br_blob content = BR_BLOB_EMPTY;
     struct br_tls_note old;
     int error;
-    if (br_tls_note_decode(&old, text) == 0) { /* somebody has put the file of -out here */
+    if (br_tls_note_decode(&old, text) == 0) { /* the operator has saved the output of -out here */
         br_pem_write(out, BR_PEM_NOTE, text);
         return;
     }

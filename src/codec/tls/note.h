@@ -23,7 +23,7 @@
 /* The size of an order's note. Whoever passes one on can pad its chain, but not until the others find no room. */
 #define BR_ORDER_NOTE_SIZE_MAX 8192
 
-/* From here on the table of notes is told of as filling up. The remedy, a change of authority, takes time. */
+/* From this many notes on, the agent warns that the table fills up. The remedy, a change of CA, takes time. */
 #define BR_NOTES_WARNING_PERCENT 75
 
 /* What the agent answers if no authority that it trusts stands behind a note. */
