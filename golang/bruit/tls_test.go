@@ -121,6 +121,7 @@ func TestARevokedMemberLearnsNothingAlsoAfterARestart(t *testing.T) {
 	c := start(t, bruit.Config{Name: "c", TLS: filesOf(t, "c", authority)})
 	expect(t, b.Join(ctx, a.Addr().String()), nil)
 	expect(t, c.Join(ctx, a.Addr().String()), nil)
+	expect(t, c.WaitSynced(ctx), nil) // a member that is revoked before its initial sync can list nothing
 	share(ctx, t, a, "before")
 	eventually(ctx, t, "c has the key", func() bool { return errorOf(c.Get(ctx, "before")) == nil })
 	expectError(t, a.AddNote(ctx, issue(nil, "thief", day).ban("b")), bruit.ErrKey, "no authority that this member trusts")

@@ -84,6 +84,7 @@ def test_members_confirm_a_revocation_and_the_revoked_one_learns_nothing():
     with subprocess.Popen(words) as agent, contextlib.closing(blocking_member("c", tls=files("c")).start()) as thief:
         try:
             thief.join(seed, timeout=PATIENCE)
+            thief.kv.wait_synced(PATIENCE)  # a member that is revoked before its initial sync can list nothing
             thief.services.register("own", port=80)
             with blocking_member("a", tls=files("a"), data_dir="data", join=seed) as a:
                 a.wait(3, PATIENCE)
