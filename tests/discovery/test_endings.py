@@ -51,7 +51,7 @@ def start_https(lab: Any, own: Pair, *flags: str) -> Node:
 def test_a_daily_certificate_warns_only_in_its_last_quarter(lab: Any) -> None:
     root = Pair(lab, days=900)
     alpha = Peer(lab, "alpha", [root], dated(root, root.issue("alpha"), -16 * HOUR, 8 * HOUR))
-    beta = Peer(lab, "beta", [root], dated(root, root.issue("beta"), -19 * HOUR, 5 * HOUR), alpha)
+    beta = Peer(lab, "beta", [root], dated(root, root.issue("beta"), -19 * HOUR, 4 * HOUR + HOUR // 2), alpha)
     await_cluster([alpha, beta])
     beta.logs(r"\[WARN\].* expires within 5 hours: renew")
     same(alpha.log_since(0, "expires within"), [])
