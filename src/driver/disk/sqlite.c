@@ -221,7 +221,9 @@ static int check_owner(struct br_sqlite *store, int64_t *format, bool has_wal, c
     " sum INTEGER NOT NULL, PRIMARY KEY (space, key)) WITHOUT ROWID;"
 #define CREATE_LOG "CREATE TABLE log (number INTEGER PRIMARY KEY, batch BLOB NOT NULL, sum INTEGER NOT NULL);"
 /* A record above a quarter of a page takes a further page of its own. With SQLite's 4 KiB, values of 1 kB did. */
-#define SET_PAGE_SIZE "PRAGMA page_size=8192"
+#define SET_PAGE_SIZE "PRAGMA page_size=8192;"
+/* Android's SQLite would give freed pages back to the volume, where other programs could take the store's room. */
+#define KEEP_FREE_PAGES "PRAGMA auto_vacuum=NONE;"
 #define SET_APPLICATION "PRAGMA application_id=" TEXT(APPLICATION) ";"
 
 /* Writes the whole database, with what its write-ahead log holds, to a new file. */
@@ -292,14 +294,27 @@ static int note_file(struct br_sqlite *store)
     return SQLITE_OK;
 }
 
-/*
- * The order matters: exclusive locking before the first look, so that no other process comes between. A cache of 1 MiB,
- * since we read once. If a write-ahead log is there, SQLite must not copy it to the file before we trust both.
- */
+/* Each system builds SQLite with defaults of its own, so the store sets all that it relies on. None changes the file. */
+static int configure_connection(struct br_sqlite *store)
+{
+    static const char pragmas[] =
+        "PRAGMA locking_mode=EXCLUSIVE;" /* before the first read, so that no other process comes between */
+        "PRAGMA busy_timeout=0;"         /* a second process on this folder fails at once */
+        "PRAGMA mmap_size=0;"            /* in a mapped file, a failed read is a SIGBUS instead of an error */
+        "PRAGMA journal_size_limit=-1;"  /* wal.c takes a log that has shrunk for damage */
+        "PRAGMA wal_autocheckpoint=0;"   /* wal.c decides when */
+        "PRAGMA fullfsync=ON;"           /* on macOS, fsync() leaves the data in the drive's cache */
+        "PRAGMA cache_size=-1024;";      /* 1 MiB, since the store reads its file once */
+    int keeps_wal = 0;                   /* the next start takes a log that is left over for a crash */
+    int code = store->file_control(store->database, "main", SQLITE_FCNTL_PERSIST_WAL, &keeps_wal);
+    return code == SQLITE_OK || code == SQLITE_NOTFOUND ? br_database_execute(store, pragmas) : code;
+}
+
+/* If a write-ahead log is there, SQLite must not copy it to the file before we trust both. */
 static int connect_to_file(struct br_sqlite *store, bool has_wal)
 {
-    int code = store->open_v2(store->path, &store->database,
-                              SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL);
+    int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE;
+    int code = store->open_v2(store->path, &store->database, flags, NULL);
     if (code == SQLITE_OK && access(store->path, R_OK | W_OK) != 0)
         code = SQLITE_PERM; /* SQLite would read it, and find an "I/O error" later */
     if (code == SQLITE_OK)
@@ -307,7 +322,7 @@ static int connect_to_file(struct br_sqlite *store, bool has_wal)
     if (code == SQLITE_OK) /* see seal.h */
         code = store->db_config(store->database, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
     if (code == SQLITE_OK)
-        code = br_database_execute(store, "PRAGMA locking_mode=EXCLUSIVE; PRAGMA cache_size=-1024");
+        code = configure_connection(store);
     return code;
 }
 
@@ -317,7 +332,7 @@ static int check_file(struct br_sqlite *store, int64_t format, uint64_t serial_m
     /* What is kept may be secret; and before the log is made, which gets the file's mode. */
     if (format == 0 && chmod(store->path, 0600) != 0)
         return SQLITE_PERM;
-    int code = format == 0 ? br_database_execute(store, SET_PAGE_SIZE) : SQLITE_OK;
+    int code = format == 0 ? br_database_execute(store, SET_PAGE_SIZE KEEP_FREE_PAGES) : SQLITE_OK;
     if (code == SQLITE_OK) /* answers with the mode that it is in: another one when the file system cannot do it */
         code = expect_word(store, "PRAGMA journal_mode=WAL", "wal", SQLITE_READONLY);
     if (code == SQLITE_OK)

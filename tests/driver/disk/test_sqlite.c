@@ -15,6 +15,7 @@
 #include <sqlite3.h>
 #include "driver/disk/api.h"
 
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -666,6 +667,45 @@ static void test_a_file_that_is_emptied_in_use_ends_all_writes(void **state)
     br_sqlite_close(store);
 }
 
+static struct br_sqlite functions;
+
+static int set_other_defaults(sqlite3 *database, char **error, const void *api)
+{
+    int keeps_wal = 1;
+    (void)api;
+    assert_int_equal(functions.file_control(database, "main", SQLITE_FCNTL_PERSIST_WAL, &keeps_wal), SQLITE_OK);
+    return functions.exec(database, "PRAGMA journal_size_limit=32768; PRAGMA mmap_size=268435456", NULL, NULL, error);
+}
+
+/* The SQLite of macOS shortens its log after each checkpoint, and keeps it at the close. Others map the file. */
+static void test_other_defaults_of_sqlite_change_nothing(void **state)
+{
+    static char value[60000];
+    char path[128];
+    int (*extend)(void (*)(void)), (*cancel)(void (*)(void));
+    int64_t mapped;
+    (void)state;
+    struct br_sqlite *first = open_store(), *store; /* the first one keeps the library loaded */
+    functions = *first;
+    *(void **)&extend = dlsym(first->handle, "sqlite3_auto_extension");
+    *(void **)&cancel = dlsym(first->handle, "sqlite3_cancel_auto_extension");
+    assert_int_equal(extend((void (*)(void))set_other_defaults), SQLITE_OK);
+    (void)snprintf(path, sizeof path, "%s/second", folder);
+    assert_int_equal(br_sqlite_open(&store, path, words, why), 0);
+    assert_int_equal(cancel((void (*)(void))set_other_defaults), 1);
+    for (int i = 0; i < 150; i++) {
+        memset(value, 'a' + i % 26, sizeof value - 1);
+        struct bruit_store_op op = put("kv", "key", value);
+        assert_int_equal(br_sqlite_write(store, &op, 1, why), 0);
+    }
+    assert_int_equal(br_database_query(store, "PRAGMA mmap_size", &mapped, 1), SQLITE_OK);
+    assert_int_equal(mapped, 0);
+    br_sqlite_close(store);
+    br_sqlite_close(first);
+    (void)snprintf(path, sizeof path, "%s/second/state.db-wal", folder);
+    assert_int_equal(access(path, F_OK), -1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -674,6 +714,7 @@ int main(void)
         TEST(test_the_last_operation_of_a_batch_wins),
         TEST(test_the_log_wins_over_the_table),
         cmocka_unit_test_setup_teardown(test_only_scattered_keys_get_a_longer_log, setup_in_memory, teardown),
+        cmocka_unit_test_setup_teardown(test_other_defaults_of_sqlite_change_nothing, setup_in_memory, teardown),
         TEST(test_keeps_any_bytes),
         TEST(test_a_reader_may_refuse),
         TEST(test_a_kill_loses_nothing_and_tears_nothing),
