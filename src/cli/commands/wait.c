@@ -24,6 +24,9 @@
 #define CHECK_INTERVAL BRUIT_SECOND
 #define CONNECT_INTERVAL (200 * BRUIT_MILLISECOND)
 
+/* No stream tells of other members' services, so -service asks more often. */
+#define SERVICE_INTERVAL (200 * BRUIT_MILLISECOND)
+
 /* Changes come in bursts. After this pause, one check covers the whole burst. */
 #define BURST_TIME (30 * BRUIT_MILLISECOND)
 
@@ -44,8 +47,8 @@
 
 struct options {
     bool converged, synced;
-    const char *node, *status;
-    int64_t members; /* -1: not given */
+    const char *node, *service, *status;
+    int64_t members, passing; /* -1: not given */
     bruit_time timeout;
 };
 
@@ -57,6 +60,10 @@ static const struct br_flag flags[] = {
      "Wait until exactly this many members have the status."},
     {"node", BR_FLAG_TEXT, offsetof(struct options, node), "member", NULL,
      "Wait until this member has the status."},
+    {"passing", BR_FLAG_INT, offsetof(struct options, passing), "count", "-1",
+     "For -service: at least this many instances pass all their checks; with 0, none does. Default: 1."},
+    {"service", BR_FLAG_TEXT, offsetof(struct options, service), "name", NULL,
+     "Wait until this service has passing instances."},
     {"status", BR_FLAG_TEXT, offsetof(struct options, status), "alive|leaving|left|failed|absent", "alive",
      "The status that -members and -node wait for; absent means not in the list. Default: alive."},
     {"synced", BR_FLAG_SWITCH, offsetof(struct options, synced), NULL, NULL,
@@ -136,8 +143,8 @@ static void await_change(struct waiter *w)
     bool is_connected = w->cli->session.state != BR_SESSION_CLOSED;
     struct pollfd ready[] = {{.fd = is_connected ? w->streams[0].fd : -1, .events = POLLIN},
                              {.fd = is_connected ? w->streams[1].fd : -1, .events = POLLIN}};
-    bruit_time due =
-        br_time_min(w->deadline, br_clock_now() + (is_connected ? CHECK_INTERVAL : CONNECT_INTERVAL));
+    bruit_time interval = w->options->service != NULL ? SERVICE_INTERVAL : CHECK_INTERVAL;
+    bruit_time due = br_time_min(w->deadline, br_clock_now() + (is_connected ? interval : CONNECT_INTERVAL));
     if (poll(ready, STREAM_COUNT, br_clock_poll_timeout(due)) <= 0)
         return;
     br_clock_sleep(BURST_TIME);
@@ -184,6 +191,42 @@ static bool check_node_status(struct waiter *w)
         return true;
     br_blob_printf(&w->seen, ", not %s", w->options->status);
     return false;
+}
+
+/* The condition of -service. Names of services match in any case, as they do in DNS. */
+static bool check_service(struct waiter *w)
+{
+    const char *name = w->options->service;
+    uint64_t wanted = w->options->passing == -1 ? 1 : (uint64_t)w->options->passing, passing = 0, failing = 0;
+    struct br_reply reply;
+    int error = br_session_request(&w->cli->session, "service-list", NULL, &reply);
+    if (br_login_lacks_scope(&w->cli->session, error)) /* that does not heal with time */
+        w->deadline = 0;
+    if (error != 0) {
+        br_blob_printf(&w->seen, "; the agent does not list its services: %s", w->cli->session.why);
+        return false;
+    }
+    struct br_replies services = br_reply_list(reply, "Services");
+    for (size_t i = 0; i < services.count; i++) {
+        struct bruit_bytes listed = br_reply_text(services.items[i], "Name");
+        if (listed.size != strlen(name) || strncasecmp((const char *)listed.data, name, listed.size) != 0)
+            continue;
+        passing += br_reply_uint(services.items[i], "Passing");
+        failing += br_reply_uint(services.items[i], "Warning") + br_reply_uint(services.items[i], "Critical");
+    }
+    if (passing + failing == 0)
+        br_blob_printf(&w->seen, "; there is no service '%s'", name);
+    else
+        br_blob_printf(&w->seen, "; %s has %" PRIu64 " of %" PRIu64 " instances passing", name, passing,
+                       passing + failing);
+    if (wanted > 0 && passing >= wanted)
+        return true;
+    if (passing != wanted && passing + failing > 0)
+        br_blob_printf(&w->seen, ", not %" PRIu64, wanted);
+    bool may_lack_some = br_reply_bool(reply, "CutOff") || br_reply_text(reply, "Warning").size > 0;
+    if (may_lack_some)
+        br_blob_text(&w->seen, "; this agent may not see all instances: \"bruit doctor\" says why");
+    return passing == wanted && !may_lack_some;
 }
 
 /*
@@ -314,7 +357,7 @@ static bool check_conditions(struct waiter *w)
 {
     return (w->options->members == -1 || check_member_count(w)) &&
            (w->options->node == NULL || check_node_status(w)) && (!w->options->synced || check_synced(w)) &&
-           (!w->options->converged || check_converged(w));
+           (w->options->service == NULL || check_service(w)) && (!w->options->converged || check_converged(w));
 }
 
 /* ------------------------------------------------------------------ the command */
@@ -365,9 +408,14 @@ static int check_until_deadline(struct waiter *w)
 static int wait_for_cluster(struct br_cli *cli)
 {
     const struct options *options = cli->options;
-    if (options->members == -1 && options->node == NULL && !options->converged && !options->synced)
+    if (options->service == NULL ? options->passing != -1 : options->service[0] == 0)
+        return br_cli_error(cli, "The name of the service is missing: write -service=NAME");
+    if (options->passing < -1)
+        return br_cli_error(cli, "Invalid number of instances: write -passing=0 or more");
+    if (options->members == -1 && options->node == NULL && options->service == NULL && !options->converged &&
+        !options->synced)
         return br_cli_usage_error(
-            cli, "What to wait for must be specified: -members, -node, -synced or -converged.");
+            cli, "What to wait for must be specified: -members, -node, -service, -synced or -converged.");
     if (options->members < -1)
         return br_cli_error(cli, "Invalid number of members: write -members=0 or more");
     if (!br_word_is_one_of(options->status, "alive|leaving|left|failed|absent"))
@@ -389,10 +437,10 @@ const struct br_command br_command_wait = {
     .name = "wait",
     .synopsis = "Waits until the cluster is in the given state",
     .usage = "Usage: bruit wait [options]\n\n"
-             "  Waits until a running agent sees the cluster as -members, -node, -synced or\n"
-             "  -converged describes it; if several are given, all must be true at once. It\n"
-             "  also waits for an agent that does not answer yet. Exit code 0: it is so; 1:\n"
-             "  the time is up, and a sentence says what was seen instead.\n",
+             "  Waits until a running agent sees the cluster as -members, -node, -service,\n"
+             "  -synced or -converged describes it; if several are given, all must be true at\n"
+             "  once. It also waits for an agent that does not answer yet. Exit code 0: it is\n"
+             "  so; 1: the time is up, and a sentence says what was seen instead.\n",
     .traits = BR_COMMAND_RPC,
     BR_COMMAND_FLAGS(flags),
     .arity = {.too_many = "Too many command line arguments: wait takes flags only."},

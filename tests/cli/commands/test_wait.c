@@ -254,7 +254,7 @@ static void test_invalid_arguments_are_explained(void **state)
         const char *said;
     } rows[] = {
         {{NULL},
-         "What to wait for must be specified: -members, -node, -synced or -converged.\n\nUsage: bruit wait"},
+         "What to wait for must be specified: -members, -node, -service, -synced or -converged.\n\nUsage: bruit wait"},
         {{"-members=1", "x"}, "Too many command line arguments: wait takes flags only.\n\nUsage: bruit wait"},
         {{"-members=-2"}, "Invalid number of members: write -members=0 or more\n"},
         {{"-node=a", "-status=dead"},
@@ -288,7 +288,7 @@ static void test_json_has_the_same_outcome(void **state)
                         "Not within 0s: 1 member is alive, not 2: a.");
     json_decref(said);
     expect(1, WORDS("-format=json"),
-           "{\"error\":\"What to wait for must be specified: -members, -node, -synced or -converged.\"}\n");
+           "{\"error\":\"What to wait for must be specified: -members, -node, -service, -synced or -converged.\"}\n");
 }
 
 int main(void)
