@@ -1,8 +1,9 @@
 """Commands of a working day: a deploy waits for its instances, and a clean-up deletes a folder of keys."""
+import json
 import subprocess
 from typing import Any
 
-from harness import SECONDS, Node, cluster, discovery, same
+from harness import SECONDS, Node, becomes, cluster, discovery, same
 
 
 def begin(node: Node, command: str, *words: str) -> subprocess.Popen[str]:
@@ -37,3 +38,31 @@ def test_wait_counts_the_passing_instances_of_all_members(lab: Any) -> None:
          (0, "2 members are alive; web has 2 of 2 instances passing."))
     for words in ["-passing=3"], ["-service="]:
         same(bruit(alpha, "wait", *words), (1, "The name of the service is missing: write -service=NAME"))
+
+
+@discovery()
+def test_a_recursive_delete_takes_one_folder_and_counts_its_keys(lab: Any) -> None:
+    alpha, beta = cluster(lab, 2)
+    for number in range(300):
+        alpha.put(f"kv/app/{number}?flags={number % 2}", "v")
+    alpha.put("kv/apple?flags=7", "v")
+    for words, advice in ([""], "would delete all keys"), (["-version=0", "app/"], "Only one of"):
+        code, text = bruit(alpha, "kv delete", "-recurse", *words)
+        same((code, advice in text), (1, True))
+    code, text = bruit(alpha, "kv delete", "-recurse", "-ack=3", "-timeout=50ms", "app/29")
+    same((code, "after 11 of them: only" in text), (1, True))
+    code, text = bruit(alpha, "kv delete", "-recurse", "-ack=2", "-timeout=30s", "app/")
+    same((code, text.splitlines()[-1]), (0, "Deleted 289 keys with the prefix app/"))
+    flags_key, = set(bruit(alpha, "kv list")[1].split()) - {"apple"}
+    same(json.loads(bruit(alpha, "kv delete", "-recurse", "-format=json", flags_key[0])[1])["deleted"], 0)
+    becomes(lambda: set(bruit(beta, "kv list")[1].split()), {flags_key, "apple"})
+
+
+@discovery(long=True)
+def test_a_recursive_delete_takes_the_hidden_keys_of_an_absent_owner(lab: Any) -> None:
+    alpha, beta, _ = cluster(lab, 3)
+    same(bruit(beta, "kv put", "-owner=beta", "-ack=3", "jobs/1", "v")[0], 0)
+    beta.kill()
+    becomes(lambda: bruit(alpha, "kv list"), (0, ""), 30 + 2 * SECONDS)
+    same(bruit(alpha, "kv delete", "-recurse", "jobs/"), (0, "Deleted 1 key with the prefix jobs/"))
+    same("hidden" in bruit(alpha, "kv stat")[1], False)

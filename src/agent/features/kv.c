@@ -46,7 +46,7 @@ struct read_args {
     struct bruit_bytes key, after, prefix;
     uint64_t cursor;
     uint32_t limit;
-    bool all, values, warns, counts_returning;
+    bool all, values, warns, counts_returning, lists_hidden;
 };
 
 static const struct br_mp_field get_fields[] = {
@@ -59,6 +59,7 @@ static const struct br_mp_field list_fields[] = {
     BR_RPC_FIELD(read_args, prefix, "Prefix", BYTES, 2),
     BR_RPC_FIELD(read_args, values, "Values", FLAG, 3),
     BR_RPC_FIELD(read_args, counts_returning, "Returning", FLAG, BR_MP_NO_PLACE),
+    BR_RPC_FIELD(read_args, lists_hidden, "Hidden", FLAG, BR_MP_NO_PLACE),
 };
 static const struct br_mp_field watch_fields[] = {
     BR_RPC_FIELD(read_args, cursor, "Cursor", U64, 0),
@@ -170,6 +171,27 @@ static const char *execute_kv_get(struct br_request *request)
     return unsynced != NULL ? unsynced : explain_missing_key(request->agent);
 }
 
+/* Writes the entry that follows `*key` in a list, and moves `*key` on. Returns false at the end. */
+static bool write_next_entry(struct br_request *request, struct bruit_bytes *key)
+{
+    const struct read_args *args = request->args;
+    const struct bruit_engine *engine = request->agent->engine;
+    struct bruit_kv_entry entry;
+    if (args->lists_hidden) {
+        *key = br_kv_next_deletable(engine, args->prefix, *key);
+        if (key->size == 0)
+            return false;
+        br_pack_map(request->out, NULL, 1);
+        br_rpc_write_bytes(request->out, "Key", *key);
+        return true;
+    }
+    if (!bruit_kv_list(engine, args->prefix, *key, &entry))
+        return false;
+    write_entry(request->out, engine, &entry, args->values);
+    *key = entry.key;
+    return true;
+}
+
 /*
  * `kv-list`: answers with one page of the keys that have a prefix. In a store that is too small, no page is the last,
  * and the one after its keys fails. So a client of any release gets all that we hold, and takes no list for whole.
@@ -177,7 +199,7 @@ static const char *execute_kv_get(struct br_request *request)
 static const char *execute_kv_list(struct br_request *request)
 {
     const struct read_args *args = request->args;
-    struct bruit_kv_entry entry;
+    struct bruit_bytes key = args->after;
     struct br_blob *out = request->out;
     size_t limit = args->limit == 0 || args->limit > PAGE_ENTRIES ? PAGE_ENTRIES : args->limit;
     bool is_last = false, may_lack_keys = br_kv_is_too_small(request->agent->engine);
@@ -185,15 +207,13 @@ static const char *execute_kv_list(struct br_request *request)
     const char *unsynced = can_answer ? NULL : br_gate_command(request, BR_GATE_PATIENCE);
     if (unsynced != NULL)
         return unsynced;
-    entry.key = args->after;
     br_pack_map(out, NULL, 2 + (size_t)args->counts_returning);
     size_t list = br_rpc_begin(out, "Entries");
     size_t count = 0;
     for (; count < limit && out->size - list < PAGE_BYTES; count++) {
-        is_last = !bruit_kv_list(request->agent->engine, args->prefix, entry.key, &entry);
+        is_last = !write_next_entry(request, &key);
         if (is_last)
             break;
-        write_entry(out, request->agent->engine, &entry, args->values);
     }
     br_rpc_end_array(out, list);
     br_pack_bool(out, "Last", is_last && !may_lack_keys);
@@ -333,7 +353,7 @@ static void answer_or_await_write(struct br_request *request, const uint32_t *aw
 }
 
 /*
- * RPC has no recursive delete: "bruit restore -prune" and scripts send one for each key. The server logs their number
+ * RPC has no recursive delete: commands and scripts send one for each key. The server logs their number
  * when the connection ends. One that stays open is logged at 100 keys, at 1,000 and so on.
  */
 static void count_delete(struct br_request *request)

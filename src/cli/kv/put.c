@@ -4,6 +4,7 @@
  */
 #include "agent/core/gate.h"
 #include "cli/kv/entry.h"
+#include "cli/kv/recurse.h"
 
 #include <bruit/kv.h>
 
@@ -14,6 +15,7 @@ struct options {
     const char *owner, *version;
     int64_t ack;
     bruit_time ttl, timeout;
+    bool recurse;
 };
 
 /* The longest duration stands for "no -ttl". 0 cannot, because a script may have computed it. */
@@ -60,6 +62,8 @@ static const struct br_flag cas_flags[] = {
 };
 static const struct br_flag delete_flags[] = {
     ACK_FLAG,
+    {"recurse", BR_FLAG_SWITCH, offsetof(struct options, recurse), NULL, NULL,
+     "Delete all keys that begin with the given text, and say how many. End a folder with /: app also takes apple."},
     TIMEOUT_FLAG,
     VERSION_FLAG("Delete only if the key has this version, as \"kv get -all\" and \"kv put\" show it."),
 };
@@ -104,6 +108,8 @@ static int check_write_options(struct br_cli *cli, const struct options *options
 {
     if (cli->command == &br_command_kv_cas && options->version == NULL)
         return br_cli_usage_error(cli, "A -version must be specified.");
+    if (options->recurse && options->version != NULL)
+        return br_cli_error(cli, "Only one of -recurse and -version is allowed: each key has a version of its own");
     if (options->owner != NULL && options->ttl != NO_TTL)
         return br_cli_error(cli, "Only one of -ttl and -owner is allowed: a value has one lifetime");
     if (options->owner != NULL && options->owner[0] == 0)
@@ -159,6 +165,8 @@ static int change_key(struct br_cli *cli)
     BR_ASSERT(cli->word_count == (is_delete ? 1 : 2));
     if (check_write_options(cli, options) != 0)
         return 1;
+    if (options->recurse)
+        return br_cli_delete_prefix(cli, key, (uint32_t)options->ack, options->timeout);
     br_pack_map(&cli->request, NULL, 9);
     br_pack_uint(&cli->request, "Ack", (uint64_t)options->ack);
     br_pack_bin(&cli->request, "Key", key);
