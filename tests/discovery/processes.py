@@ -1,5 +1,6 @@
 """A server under `bruit service run`, and what the tests of services and their processes share."""
 import os
+import select
 import shutil
 import signal
 import subprocess
@@ -71,6 +72,31 @@ class Wrapped:
 
     def await_log(self, words: str) -> None:
         until(lambda: words in self.read("log"), SECONDS, lambda: f"the log has {words!r}: {self.read('log')}")
+
+
+def wrap(lab: Any, node: Node, *words: str, prefix: tuple[str, ...] = ()) -> Any:
+    """Starts the wrapper of web with three pipes. `words` are its other flags and its command."""
+    wrapper = start(lab, *prefix, *command(node, "run"), "-name=web", *words,
+                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    lab.cleanup.callback(wrapper.stdin.close)
+    return wrapper
+
+
+def next_line(pipe: Any) -> str:
+    """Returns "" once all writers have gone."""
+    line = b""
+    while select.select([pipe], [], [], SECONDS)[0]:
+        if (byte := os.read(pipe.fileno(), 1)) in (b"", b"\n"):
+            return line.decode()
+        line += byte
+    raise Failure("neither a line nor the end of the pipe has come")
+
+
+def await_note(wrapper: Any, words: str) -> None:
+    while words not in (line := next_line(wrapper.stderr)):
+        print(line)
+        if not line and wrapper.poll() is not None:
+            raise Failure(f"the wrapper has ended without saying {words!r}")
 
 
 def write(path: str, text: object) -> None:

@@ -71,26 +71,13 @@ def test_run_takes_the_instance_out_before_it_passes_a_stop_on(lab: Any) -> None
 
 
 @discovery()
-def test_ctrl_z_does_not_suspend_the_wrapper(lab: Any) -> None:
-    """The kernel would drop the signal for a wrapper that no shell could resume, so the test reads that it waits."""
-    node = Node(lab)
-    web = Wrapped(lab, node)
-    await_passing(node)
-    web.wrapper.send_signal(signal.SIGTSTP)
-    web.wrapper.send_signal(signal.SIGTTIN)
-    with open(f"/proc/{web.wrapper.pid}/status", encoding="ascii") as status:
-        pending = next(int(line.split()[1], 16) for line in status if line.startswith("ShdPnd"))
-    same(pending, 1 << signal.SIGTSTP - 1 | 1 << signal.SIGTTIN - 1)
-
-
-@discovery()
 def test_a_killed_wrapper_is_noticed_and_leaves_no_command(lab: Any) -> None:
     node = Node(lab)
     web = Wrapped(lab, node)
     await_passing(node)
     end(web.wrapper)
     becomes(lambda: tie(node), ("critical", '"bruit service run" has ended, or has lost its connection'))
-    same(int(web.await_note("signal")), signal.SIGTERM)
+    until(lambda: not os.path.exists(f"/proc/{web.pid}/fd/0"), SECONDS, "the command has ended")
 
 
 @discovery()

@@ -376,7 +376,7 @@ def test_a_broken_connection_voids_no_report(lab: Any) -> None:
     same(states(node), {"process": "passing", "ttl": "passing"})
 
 
-@discovery({how: {"how": how} for how in ("from_pid", "to_pid", "kill", "drain", "restart")})
+@discovery({how: {"how": how} for how in ("from_pid", "to_pid", "drain", "restart")})
 def test_the_end_of_a_predecessor_voids_its_answers(lab: Any, how: str) -> None:
     """The test answers in the place of the predecessor, which ignores SIGTERM."""
     node, address = Node(lab, flags=["-data-dir=" + folder(lab)]), (lab.block.address(9), PORT)
@@ -396,8 +396,8 @@ def test_the_end_of_a_predecessor_voids_its_answers(lab: Any, how: str) -> None:
     with socket.create_server(address):
         first, pid = register() if how == "from_pid" else wrap("1h")
         await_passing(node)
-        if how in ("kill", "drain", "restart"):
-            first.send_signal(signal.SIGKILL if how == "kill" else signal.SIGTERM)
+        if how in ("drain", "restart"):
+            first.send_signal(signal.SIGTERM)
             becomes(lambda: node.instances("web?passing"), [])
         if how == "restart":
             becomes(lambda: ports(node), [])

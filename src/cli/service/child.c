@@ -3,13 +3,14 @@
 
 #include "base/check.h"
 #include "cli/clock.h"
+#include "cli/service/notes.h"
+#include "cli/service/signals.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,26 +20,23 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#if defined(__FreeBSD__)
+#if defined(__linux__)
+#include <sys/prctl.h>
+#elif defined(__FreeBSD__)
 #include <sys/procctl.h>
 #endif
-
-/* The first three are the wrapper's business. The others are passed on. */
-static const int caught_signals[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGWINCH};
-#define OWN_SIGNAL_COUNT 3
-#define CAUGHT_COUNT (sizeof caught_signals / sizeof caught_signals[0])
 
 /* `timeout` and others signal a process and then its group. The same stop within this time is no second one. */
 #define ECHO_TIME (100 * BRUIT_MILLISECOND)
 
 /* The handler wakes br_child_wait() through this pipe. */
 static int signal_pipe[2];
-static atomic_int command_pid; /* 0 unless the command runs */
+static int lifeline[2];      /* see end_with_parent() */
+static atomic_int recipient; /* for kill(): 0, then the command, and after its end what it has left */
 static atomic_int stop_count, stop_signal;
 static atomic_bool has_seen_ctrl_c;
 static bruit_time first_stop_at; /* written once, before stop_count tells of it */
-static sigset_t caught_set, original_mask;
-static bool has_signal_thread;
+static sigset_t stop_set, caught_set, ignored_set, original_mask;
 
 /* Returns whether this stop is to be passed on at once. Only one thread takes signals, and one at a time. */
 static bool count_stop(int number)
@@ -58,10 +56,11 @@ static bool count_stop(int number)
  * Ctrl-C goes to the whole group, as it would without us: a shell acts on it only once its program has ended. So does
  * any later SIGINT, which may be the same one, repeated by `timeout`.
  */
-static void pass_stop(pid_t command)
+static void pass_stop(int number)
 {
-    int number = atomic_load(&stop_signal);
-    pid_t target = number == SIGINT && atomic_load(&has_seen_ctrl_c) ? -command : command;
+    pid_t target = atomic_load(&recipient);
+    if (number == SIGINT && atomic_load(&has_seen_ctrl_c))
+        target = -abs(target);
     (void)kill(target, number);
     (void)kill(target, SIGCONT); /* a suspended process runs no handler */
 }
@@ -69,9 +68,9 @@ static void pass_stop(pid_t command)
 static bool is_typed(const siginfo_t *info)
 {
 #if defined(SI_KERNEL)
-    return info->si_signo == SIGINT && info->si_code == SI_KERNEL;
+    return info->si_code == SI_KERNEL;
 #else
-    return info->si_signo == SIGINT && info->si_pid == 0;
+    return info->si_pid == 0;
 #endif
 }
 
@@ -79,15 +78,16 @@ static bool is_typed(const siginfo_t *info)
 static void on_signal(int number, siginfo_t *info, void *unused)
 {
     int saved = errno;
-    pid_t command = atomic_load(&command_pid);
     (void)unused;
-    if (number == SIGTERM || number == SIGINT) {
-        if (is_typed(info))
-            atomic_store(&has_seen_ctrl_c, true);
-        if (count_stop(number) && command != 0)
-            pass_stop(command);
-    } else if (number != SIGCHLD && command != 0) {
-        (void)kill(command, number);
+    if (atomic_load(&recipient) == 0) /* abort() unblocks its signal, and kill() would take 0 for our own group */
+        return;
+    if (number == SIGINT && is_typed(info))
+        atomic_store(&has_seen_ctrl_c, true);
+    if (sigismember(&stop_set, number) == 1) {
+        if (count_stop(number))
+            pass_stop(number);
+    } else if (number != SIGCHLD && !(number == SIGTSTP && is_typed(info))) { /* after Ctrl-Z no `fg` could follow */
+        (void)kill(atomic_load(&recipient), number);
     }
     ssize_t size = write(signal_pipe[1], "", 1);
     (void)size; /* a full pipe wakes the reader anyway */
@@ -105,49 +105,46 @@ static bool open_pipe(int ends[2], int flags)
     return true;
 }
 
-/* A signal that is only passed on stays ignored if it is, as under nohup. */
-void br_child_catch_signals(void)
+void br_child_catch_signals(const sigset_t *stops)
 {
-    (void)sigemptyset(&caught_set);
-    for (size_t i = 0; i < CAUGHT_COUNT; i++) {
-        struct sigaction old;
-        if (i < OWN_SIGNAL_COUNT ||
-            (sigaction(caught_signals[i], NULL, &old) == 0 && old.sa_handler != SIG_IGN))
-            (void)sigaddset(&caught_set, caught_signals[i]);
-    }
-    sigset_t blocked = caught_set;
-    (void)sigaddset(&blocked, SIGPIPE); /* a closed stderr must not end the wrapper */
-    /* A wrapper that its terminal has suspended could not report the end of the command, which runs on. */
-    (void)sigaddset(&blocked, SIGTSTP);
-    (void)sigaddset(&blocked, SIGTTIN);
-    (void)sigaddset(&blocked, SIGTTOU);
-    (void)sigprocmask(SIG_BLOCK, &blocked, &original_mask);
-    const struct sigaction action = {.sa_sigaction = on_signal, .sa_mask = caught_set, .sa_flags = SA_SIGINFO};
-    for (size_t i = 0; i < CAUGHT_COUNT; i++)
-        if (sigismember(&caught_set, caught_signals[i]) == 1)
-            (void)sigaction(caught_signals[i], &action, NULL);
+    stop_set = *stops;
+    br_signals_passed_on(&caught_set);
+    (void)sigaddset(&caught_set, SIGCHLD);
+    (void)sigemptyset(&ignored_set);
+    struct sigaction old, action = {.sa_sigaction = on_signal, .sa_mask = caught_set, .sa_flags = SA_SIGINFO};
+    (void)sigaddset(&action.sa_mask, SIGPIPE); /* a closed stderr must not end the wrapper */
+    (void)sigprocmask(SIG_BLOCK, &action.sa_mask, &original_mask);
+    for (int number = 1; number < NSIG; number++)
+        if (sigismember(&caught_set, number) == 1 && sigaction(number, &action, &old) == 0 &&
+            old.sa_handler == SIG_IGN && number != SIGCHLD && sigismember(stops, number) == 0)
+            (void)sigaddset(&ignored_set, number);
+    if (sigismember(&ignored_set, SIGHUP) == 1) /* Node.js, for one, undoes nohup, and would end at a logout */
+        (void)signal(SIGHUP, SIG_IGN);
 }
 
 int br_child_early_stop(void)
 {
     sigset_t pending;
     (void)sigpending(&pending);
-    return sigismember(&pending, SIGTERM) == 1 ? SIGTERM : sigismember(&pending, SIGINT) == 1 ? SIGINT : 0;
+    for (int number = NSIG - 1; number > 0; number--)
+        if (sigismember(&stop_set, number) == 1 && sigismember(&pending, number) == 1)
+            return number;
+    return 0;
 }
 
 /*
- * After `kill -9` of the wrapper nobody could stop the command, and it would keep its port. macOS has no remedy.
+ * A SIGKILL of the wrapper is meant for the server, which would keep its port. PR_SET_PDEATHSIG reaches no workers, and
+ * Linux forgets it when a process changes its user. So the wrapper holds both ends of an unused pipe, the `lifeline`.
+ * Whichever end its death closes first, the kernel kills the owner of the other end: the command's process group.
  *
- * Linux forgets PR_SET_PDEATHSIG when a process gains rights or changes its user. So the wrapper holds both ends of an
- * unused pipe, the `lifeline`. Whichever end its death closes first, the kernel signals the owner of the other one.
+ * FreeBSD can signal only the command, which needs SIGTERM to end its workers. macOS has no remedy.
  */
-static void end_with_parent(pid_t parent, const int lifeline[2])
+static void end_with_parent(pid_t parent)
 {
-    (void)lifeline;
 #if defined(__linux__)
     for (int i = 0; i < 2; i++) {
-        (void)fcntl(lifeline[i], F_SETOWN, getpid());
-        (void)fcntl(lifeline[i], F_SETSIG, SIGTERM);
+        (void)fcntl(lifeline[i], F_SETOWN, -getpid());
+        (void)fcntl(lifeline[i], F_SETSIG, SIGKILL);
         (void)fcntl(lifeline[i], F_SETFL, O_ASYNC);
     }
 #elif defined(__FreeBSD__)
@@ -158,13 +155,13 @@ static void end_with_parent(pid_t parent, const int lifeline[2])
 }
 
 /* Runs in the new process. If the command cannot start, `report` gets the errno. */
-_Noreturn static void become_command(char *const *argv, pid_t parent, const int lifeline[2], int report)
+_Noreturn static void become_command(char *const *argv, pid_t parent, int report)
 {
-    for (size_t i = 0; i < CAUGHT_COUNT; i++)
-        if (sigismember(&caught_set, caught_signals[i]) == 1)
-            (void)signal(caught_signals[i], SIG_DFL);
+    for (int number = 1; number < NSIG; number++)
+        if (sigismember(&caught_set, number) == 1)
+            (void)signal(number, sigismember(&ignored_set, number) == 1 ? SIG_IGN : SIG_DFL);
     (void)setsid();
-    end_with_parent(parent, lifeline);
+    end_with_parent(parent);
     (void)sigprocmask(SIG_SETMASK, &original_mask, NULL);
     (void)execvp(argv[0], argv);
     ssize_t size = write(report, &(int){errno}, sizeof(int));
@@ -217,44 +214,52 @@ static void *take_signals(void *unused)
 
 int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MAX])
 {
-    int report[2], lifeline[2], error = 0;
+    int report[2], error = 0;
     pid_t parent = getpid();
     BR_ASSERT(argv[0] != NULL);
     BR_ASSERT(sigismember(&caught_set, SIGCHLD) == 1);
     if (!open_pipe(signal_pipe, O_NONBLOCK) || !open_pipe(report, 0) || !open_pipe(lifeline, 0))
         return refuse_start(argv[0], errno, why);
+#if defined(__linux__)
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* or we could not wait for a server whose launcher has ended */
+#endif
     *child = (struct br_child){.pid = fork()};
     if (child->pid == 0)
-        become_command(argv, parent, lifeline, report[1]);
+        become_command(argv, parent, report[1]);
     if (child->pid < 0)
         error = errno;
     (void)close(report[1]);
     bool has_failed = child->pid < 0 || read(report[0], &error, sizeof error) > 0;
     (void)close(report[0]);
-    atomic_store(&command_pid, has_failed ? 0 : child->pid);
-    pthread_t thread;
-    has_signal_thread = !has_failed && pthread_create(&thread, NULL, take_signals, NULL) == 0;
-    if (has_signal_thread) /* else br_child_wait() takes them */
-        (void)pthread_detach(thread);
     if (has_failed && error == ENOENT && br_child_find(argv[0], why) == 0) {
         (void)snprintf(why, BR_WHY_MAX, "Cannot start '%.300s': its interpreter is missing; see its first line",
                        argv[0]);
         return 127;
     }
-    return has_failed ? refuse_start(argv[0], error, why) : 0;
+    if (has_failed)
+        return refuse_start(argv[0], error, why);
+    atomic_store(&recipient, child->pid);
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, take_signals, NULL) != 0) /* a call that a signal breaks is repeated */
+        (void)pthread_sigmask(SIG_UNBLOCK, &caught_set, NULL);
+    return 0;
 }
 
-/* As PID 1 we inherit all orphans of the container, and must collect them too. */
+/*
+ * Also collects orphans. What the command leaves would keep the port. A launcher that a -stop-signal has killed has not
+ * passed it on, so we do. SIGINT is no use for that, because a shell starts background jobs with SIGINT ignored.
+ */
 static void collect_children(struct br_child *child)
 {
     int status;
     for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
         if (pid != child->pid)
             continue;
-        atomic_store(&command_pid, 0);
         child->has_ended = true;
         child->status = status;
-        (void)kill(-pid, SIGTERM); /* what a shell has left behind would keep the port */
+        atomic_store(&recipient, getpid() == 1 ? -1 : -pid); /* the end of PID 1 kills the whole container */
+        int stop = atomic_load(&stop_signal);
+        pass_stop(WIFSIGNALED(status) && WTERMSIG(status) == stop && stop != SIGINT ? stop : SIGTERM);
     }
 }
 
@@ -262,14 +267,24 @@ bool br_child_wait(struct br_child *child, int fd, bruit_time deadline)
 {
     struct pollfd ready[] = {{.fd = fd, .events = POLLIN}, {.fd = signal_pipe[0], .events = POLLIN}};
     BR_ASSERT(!child->has_ended);
-    if (!has_signal_thread)
-        (void)pthread_sigmask(SIG_UNBLOCK, &caught_set, NULL);
     int count = poll(ready, 2, br_clock_poll_timeout(deadline));
-    (void)pthread_sigmask(SIG_BLOCK, &caught_set, NULL);
     for (char bytes[64]; read(signal_pipe[0], bytes, sizeof bytes) > 0;)
         continue;
     collect_children(child);
     return count > 0 && ready[0].revents != 0;
+}
+
+void br_child_finish(const struct br_child *child)
+{
+    BR_ASSERT(child->has_ended);
+    pid_t rest = atomic_load(&recipient);
+    if (atomic_load(&stop_count) > 0 && waitpid(rest, NULL, WNOHANG) >= 0) {
+        br_note("the command has ended; waiting for the processes that it has started");
+        while (waitpid(rest, NULL, 0) > 0 || errno == EINTR)
+            continue;
+    }
+    for (int i = 0; i < 2; i++) /* the workers of a crashed server may finish their requests */
+        (void)fcntl(lifeline[i], F_SETFL, 0);
 }
 
 int br_child_stop_count(void)
@@ -286,7 +301,7 @@ void br_child_pass_first_stop(const struct br_child *child)
 {
     BR_ASSERT(!child->has_ended);
     if (atomic_load(&stop_count) == 1)
-        pass_stop(child->pid);
+        pass_stop(atomic_load(&stop_signal));
 }
 
 bool br_child_runs(const struct br_child *child)

@@ -9,7 +9,7 @@
 
 #include "text/value.h"
 
-#include <sys/types.h>
+#include <signal.h>
 
 struct br_child {
     pid_t pid;
@@ -18,9 +18,9 @@ struct br_child {
 };
 
 /* Call it before anything that may take long: the kernel drops each signal for PID 1 that has no handler. */
-void br_child_catch_signals(void);
+void br_child_catch_signals(const sigset_t *stops);
 
-/* Before the start: SIGTERM or SIGINT if one has come, or 0. */
+/* Before the start: a stop signal that has come, or 0. */
 int br_child_early_stop(void);
 
 /* Whether there is such a program to start. Returns as br_child_start(), which may fail all the same. */
@@ -32,7 +32,10 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
 /* Waits for a signal, for `deadline`, or for `fd` (-1: none), and updates `child`. Returns whether `fd` is readable. */
 bool br_child_wait(struct br_child *child, int fd, bruit_time deadline);
 
-/* How often SIGTERM or SIGINT has come up to this moment. Only the first is held back, and no other signal. */
+/* After a stop, waits for what the command has left, such as the server behind `npm start`. Else lets it go. */
+void br_child_finish(const struct br_child *child);
+
+/* How often a stop signal has come up to this moment. Only the first is held back, and no other signal. */
 int br_child_stop_count(void);
 
 /* When the first of them came, or BRUIT_NEVER. */

@@ -3,7 +3,7 @@
  *
  *     from        to          when
  *     STARTING    SERVING     the port accepts; at once if the service has a check, which the agent then awaits
- *     STARTING    STOPPING    SIGTERM or SIGINT
+ *     STARTING    STOPPING    a stop signal: SIGTERM, SIGINT, or one of -stop-signal
  *     SERVING     DRAINING    the same: the instance is removed, and from then on -drain counts
  *     DRAINING    STOPPING    -drain is over, or a second signal comes: the command gets the signal
  *
@@ -14,6 +14,7 @@
 #include "cli/service/child.h"
 #include "cli/service/definition.h"
 #include "cli/service/notes.h"
+#include "cli/service/signals.h"
 
 #include "agent/check/pid.h"
 #include "cli/dial.h"
@@ -22,11 +23,10 @@
 #include <bruit/cipher.h>
 
 #include <poll.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-/* How long the agent may take for an answer. The first SIGTERM or SIGINT waits meanwhile. */
+/* How long the agent may take for an answer. The first stop signal waits meanwhile. */
 #define AGENT_PATIENCE (2 * BRUIT_SECOND)
 
 /* The same, once a stop has used up its time. */
@@ -52,6 +52,7 @@ struct options {
     bruit_time drain;
     const char *file;
     bool skips_port;
+    struct br_values stop_signals;
 };
 
 static const struct br_flag flags[] = {
@@ -62,6 +63,8 @@ static const struct br_flag flags[] = {
      "Read the service from this definition file instead of from flags."},
     {"no-wait", BR_FLAG_SWITCH, offsetof(struct options, skips_port), NULL, NULL,
      "Do not wait until the port accepts: for UDP, or a port that is mapped."},
+    {"stop-signal", BR_FLAG_LIST, offsetof(struct options, stop_signals), "name", NULL,
+     "A further signal that drains first, such as QUIT for nginx; may be repeated."},
 };
 
 enum phase { STARTING, SERVING, DRAINING, STOPPING };
@@ -407,11 +410,11 @@ static int claim_id(struct wrapper *w)
  * A mistake in the command ends the run before a registration is replaced, and one that the agent finds before the
  * command has started. An absent or stopping agent does not.
  */
-static int run_command(struct wrapper *w)
+static int run_command(struct wrapper *w, const sigset_t *stops)
 {
     struct br_cli *cli = w->cli;
     char why[BR_WHY_MAX];
-    br_child_catch_signals();
+    br_child_catch_signals(stops);
     int code = br_child_find(cli->words[0], why);
     if (code != 0) {
         (void)br_cli_error(cli, "%s", why);
@@ -441,6 +444,8 @@ static int run_command(struct wrapper *w)
     w->complain_at = w->started_at + START_PATIENCE;
     supervise(w);
     report_end(w);
+    br_session_close(&cli->session);
+    br_child_finish(&w->child);
     br_notes_close();
     return br_child_imitate_end(&w->child);
 }
@@ -498,6 +503,9 @@ static int run_service(struct br_cli *cli)
     if (options->file == NULL ? options->service.name == NULL : br_cli_has_service_flags(&options->service))
         return br_cli_usage_error(
             cli, "Before the command, give either -file, or flags such as -name=web -port=8080.");
+    sigset_t stops;
+    if (br_signals_read_stops(&stops, &options->stop_signals, why) != 0)
+        return br_cli_usage_error(cli, why);
     uint64_t random;
     if (bruit_entropy_os(NULL, (uint8_t *)&random, sizeof random) != 0)
         return br_cli_error(cli, "Error reading random data: the operating system gave none");
@@ -506,7 +514,7 @@ static int run_service(struct br_cli *cli)
     (void)snprintf(w.token, sizeof w.token, "%016llx%016llx",
                    (unsigned long long)now.tv_sec * BRUIT_SECOND + (unsigned long long)now.tv_nsec,
                    (unsigned long long)random);
-    int code = read_service(&w, &set, why) != 0 ? br_cli_error(cli, "%s", why) : run_command(&w);
+    int code = read_service(&w, &set, why) != 0 ? br_cli_error(cli, "%s", why) : run_command(&w, &stops);
     br_blob_release(&w.definitions);
     json_decref(set);
     return code;
@@ -519,8 +527,9 @@ const struct br_command br_command_service_run = {
              "  Starts the command, and registers the service once no check fails or, without\n"
              "  checks, once its port accepts. The service is critical as soon as the command\n"
              "  ends. At SIGTERM or SIGINT it is removed, and the command gets the signal\n"
-             "  after -drain. Exits as the command did. A token from a file is not passed to\n"
-             "  the command, and is read again when the agent drops it.\n",
+             "  after -drain. Other signals are passed on at once. Exits as the command did.\n"
+             "  A token from a file is not passed to the command, and is read again when the\n"
+             "  agent drops it.\n",
     .traits = BR_COMMAND_RPC | BR_COMMAND_NO_FORMAT | BR_COMMAND_DATA,
     BR_COMMAND_FLAGS(flags),
     .arity = {.min = 1, .too_few = "The command is missing: write it behind --."},
