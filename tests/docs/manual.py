@@ -19,6 +19,7 @@ TRIAL_SECTIONS = {
                sections_of("security.md", "After a host is stolen or broken into"),
     "production": sections_of("production.md", "Start the cluster", "Give a team a token", "Back up", "Alerts",
                               "Change the tokens", "After a host is stolen"),
+    "wrapper": sections_of("processes.md", "Under systemd"),
     "tarball": sections_of("install.md", "The static program"),
     "compose": sections_of("install.md", "Container", "Compose", "In the place of Consul's image") |
                sections_of("processes.md", "In a container"),

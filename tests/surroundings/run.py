@@ -17,6 +17,7 @@ import trial_compose  # noqa: E402
 import trial_kubernetes  # noqa: E402
 import trial_production  # noqa: E402
 import trial_systemd  # noqa: E402
+import trial_wrapper  # noqa: E402
 from client import serve_healthy  # noqa: E402
 from lab import Lab, output_of, say  # noqa: E402
 from manual import TRIAL_SECTIONS, sections_read  # noqa: E402
@@ -26,7 +27,7 @@ from support import RELEASES, program_of  # noqa: E402
 
 TRIALS = {"systemd": trial_systemd.run, "tarball": trial_systemd.run_tarball, "compose": trial_compose.run,
           "kubernetes": trial_kubernetes.run, "certificates": trial_certificates.run,
-          "production": trial_production.run}
+          "production": trial_production.run, "wrapper": trial_wrapper.run}
 FOLDER = ROOT / "build/surroundings"
 CANNOT_RUN = 77
 

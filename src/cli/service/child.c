@@ -5,6 +5,7 @@
 #include "cli/clock.h"
 #include "cli/service/notes.h"
 #include "cli/service/signals.h"
+#include "cli/service/systemd.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -162,6 +163,7 @@ _Noreturn static void become_command(char *const *argv, pid_t parent, int report
             (void)signal(number, sigismember(&ignored_set, number) == 1 ? SIG_IGN : SIG_DFL);
     (void)setsid();
     end_with_parent(parent);
+    br_unit_inherit(parent);
     (void)sigprocmask(SIG_SETMASK, &original_mask, NULL);
     (void)execvp(argv[0], argv);
     ssize_t size = write(report, &(int){errno}, sizeof(int));

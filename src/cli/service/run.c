@@ -15,6 +15,7 @@
 #include "cli/service/definition.h"
 #include "cli/service/notes.h"
 #include "cli/service/signals.h"
+#include "cli/service/systemd.h"
 
 #include "agent/check/pid.h"
 #include "cli/dial.h"
@@ -430,6 +431,7 @@ static int run_command(struct wrapper *w, const sigset_t *stops)
     if (error == BRUIT_EINVAL || (error == BRUIT_EREMOTE && !is_refused_with(w, error, BR_DEFINITION_AGENT_STOPS)))
         return br_cli_session_error(cli);
     (void)unsetenv(BR_TOKEN_FILE_VARIABLE); /* the token is ours, and not the command's; the name is valid */
+    br_unit_open_relay();
     w->started_at = br_clock_now();
     code = br_child_start(&w->child, cli->words, why); /* the words are the end of argv */
     if (code != 0) {
@@ -439,6 +441,8 @@ static int run_command(struct wrapper *w, const sigset_t *stops)
         return code;
     }
     br_notes_open();
+    br_unit_close_sockets();
+    br_unit_start_relay(w->child.pid);
     if (error != 0)
         lose_agent(w);
     w->complain_at = w->started_at + START_PATIENCE;
@@ -446,6 +450,7 @@ static int run_command(struct wrapper *w, const sigset_t *stops)
     report_end(w);
     br_session_close(&cli->session);
     br_child_finish(&w->child);
+    br_unit_close_relay();
     br_notes_close();
     return br_child_imitate_end(&w->child);
 }
