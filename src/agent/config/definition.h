@@ -24,6 +24,9 @@
 #define BR_DEFINITION_RESERVED "This agent has restarted, and still waits for the last owner of this ID"
 #define BR_DEFINITION_DISMISSED "The service was deregistered or replaced meanwhile"
 
+/* An output of a wrapper's process check, by which the agent knows what to tell `doctor`. */
+#define BR_DEFINITION_ON_LOOPBACK "The command runs, but listens only on loopback"
+
 /* Whether `key` is service, services, check or checks. */
 bool br_definitions_have_key(const char *key);
 

@@ -258,6 +258,11 @@ const struct br_fault_text br_faults[BR_FAULT_COUNT] = {
          "They got the status 501. A program that needs a lock or a transaction fails, and may retry in silence. "
          "(If key-path-cleaning is listed, those were served, but a key with // or a dot segment is one of its own.)",
          "Give these programs another store: see docs/operating/from-consul.md. A restart clears this list."},
+    [BR_FAULT_LOOPBACK_ONLY] =
+        {"loopback-only", "the service is registered at this address, but listens only on loopback",
+         "Its clients are refused, even while its checks pass. Many servers listen on 127.0.0.1 by default.",
+         "Let the server listen on that address, or on 0.0.0.0. If it serves only this host, give "
+         "`bruit service run` -address=127.0.0.1."},
     [BR_FAULT_NO_EFFECT] =
         {"no-effect", "these settings have no effect",
          "The agent runs as if they were not there, so it may be slower or less protected than its files suggest.",

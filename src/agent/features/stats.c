@@ -10,6 +10,7 @@
 #include "agent/features/reload.h"
 #include "agent/http/feature.h"
 #include "agent/http/renewal.h"
+#include "agent/service/feature.h"
 #include "agent/topic/feature.h"
 #include "agent/trust/feature.h"
 
@@ -190,6 +191,7 @@ static const char *execute_stats(struct br_request *request)
     write_http_stats(out, agent);
     br_https_write_stats(agent, out);
     br_join_write_stats(agent, out);
+    br_local_write_stats(br_agent_local(request->agent), out);
     write_network_stats(out, agent, &stats);
     write_ineffective_settings(out, &agent->options);
     write_open_rpc(out, &agent->options);

@@ -13,6 +13,8 @@
 #include "agent/service/state.h"
 
 #include "agent/rpc/caller.h"
+#include "agent/service/feature.h"
+#include "codec/addr.h"
 #include "codec/service.h"
 
 /* A crashed instance stays listed this long, so that people and alerts see it. Then nobody else would remove it. */
@@ -48,12 +50,42 @@ static bool carries_token(const struct br_local_check *check, const char *token)
            strcmp(br_schema_text(check->definition, "wrapper_token"), token) == 0;
 }
 
-static void tell_wrapper(struct br_call *wrapper, const char *state)
+/* Where clients are sent. The result may be `buffer`. */
+static const char *registered_address(const struct br_local_check *check, char buffer[BRUIT_ADDR_TEXT_MAX])
+{
+    const char *own = br_schema_text(check->service->definition, "address");
+    struct bruit_addr node = br_agent_self(check->local->agent).addr;
+    (void)br_addr_format_ip(&node, buffer);
+    return own[0] != 0 ? own : buffer;
+}
+
+static bool is_on_loopback(const struct br_local_check *check)
+{
+    return check->wrapper != NULL && strcmp(br_local_check_view(check)->output, BR_DEFINITION_ON_LOOPBACK) == 0;
+}
+
+void br_local_write_stats(const struct br_local *local, struct br_blob *out)
+{
+    char address[BRUIT_ADDR_TEXT_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < local->check_count; i++)
+        count += is_on_loopback(local->checks[i]);
+    if (count > 0)
+        br_pack_map(out, "loopback_only", count);
+    for (size_t i = 0; i < local->check_count; i++)
+        if (is_on_loopback(local->checks[i]))
+            br_pack_string(out, local->checks[i]->service->view.id, registered_address(local->checks[i], address));
+}
+
+static void tell_wrapper(const struct br_local_check *check, const char *state)
 {
     struct br_blob record = BR_BLOB_EMPTY;
-    br_pack_map(&record, NULL, 1);
+    bool has_address = strcmp(state, "settled") == 0;
+    br_pack_map(&record, NULL, 1 + (size_t)has_address);
+    if (has_address)
+        br_pack_string(&record, "Address", registered_address(check, (char[BRUIT_ADDR_TEXT_MAX]){0}));
     br_pack_string(&record, "State", state);
-    br_call_send(wrapper, &record);
+    br_call_send(check->wrapper, &record);
     br_blob_release(&record);
 }
 
@@ -232,7 +264,7 @@ void br_local_settle_wrappers(struct br_local *local)
             (local->store != NULL && local->store->saved_version < check->settles_at))
             continue;
         check->is_settled = true;
-        tell_wrapper(check->wrapper, "settled");
+        tell_wrapper(check, "settled");
     }
 }
 
@@ -267,7 +299,7 @@ void br_local_confirm_to_wrapper(struct br_local *local, const struct br_local_s
             BRUIT_HEALTH_CRITICAL)
         return;
     check->is_confirmed = !is_missing;
-    tell_wrapper(check->wrapper, is_missing ? "queued" : "registered");
+    tell_wrapper(check, is_missing ? "queued" : "registered");
 }
 
 /* ------------------------------------------------------------------ ending */
@@ -404,7 +436,7 @@ void br_local_release_wrapper(struct br_local_check *check)
 {
     if (check->wrapper == NULL)
         return;
-    tell_wrapper(check->wrapper, "removed");
+    tell_wrapper(check, "removed");
     br_call_close(check->wrapper);
     check->wrapper = NULL;
     check->is_confirmed = false;

@@ -13,6 +13,7 @@
  */
 #include "cli/service/child.h"
 #include "cli/service/definition.h"
+#include "cli/service/loopback.h"
 #include "cli/service/notes.h"
 #include "cli/service/signals.h"
 #include "cli/service/systemd.h"
@@ -73,6 +74,7 @@ enum phase { STARTING, SERVING, DRAINING, STOPPING };
 struct wrapper {
     struct br_cli *cli;
     struct br_child child;
+    struct br_loopback loopback;
     struct br_blob definitions;
     const char *id;
     char token[33]; /* the time of our start, so that a successor's sorts behind it, and 64 random bits */
@@ -142,6 +144,7 @@ static void on_agent_record(void *context, struct br_reply record)
         w->may_be_listed = true;
     } else if (br_reply_is(record, "State", "settled")) {
         w->is_settled = true;
+        br_loopback_set_address(&w->loopback, br_reply_text(record, "Address"));
     } else if (br_reply_is(record, "State", "removed")) {
         accept_removal(w);
     }
@@ -264,7 +267,7 @@ static void update_agent(struct wrapper *w)
     } else if (error == 0 && w->phase == SERVING && (!w->agent_knows || !is_connected) &&
                br_child_runs(&w->child)) {
         w->was_known = true;
-        error = report_process(w, true, "The command runs");
+        error = report_process(w, true, w->loopback.is_found ? BR_DEFINITION_ON_LOOPBACK : "The command runs");
         w->agent_knows = error == 0;
     }
     if (error != 0) {
@@ -365,12 +368,16 @@ static void supervise(struct wrapper *w)
         if (w->phase == STARTING && (w->port[0] == 0 || does_port_accept(w)))
             w->phase = SERVING;
         follow_stop_signals(w);
+        if (w->phase >= DRAINING || w->is_removed)
+            w->loopback.look_at = BRUIT_NEVER;
+        if (br_loopback_look(&w->loopback, w->id, w->started_at))
+            w->agent_knows = false;
         update_agent(w);
         while (has_unread_record(session))
             read_agent_record(w);
         if (w->complain_at <= br_clock_now())
             complain_of_slow_start(w);
-        bruit_time deadline = br_time_min(w->drained_at, w->complain_at);
+        bruit_time deadline = br_time_min(br_time_min(w->drained_at, w->complain_at), w->loopback.look_at);
         if (!w->is_removed) /* after that we need no agent */
             deadline = br_time_min(deadline, w->redial_at);
         if (w->phase == STARTING)
@@ -488,6 +495,8 @@ static int read_service(struct wrapper *w, json_t **set, char *why)
     const char *host = br_schema_has(service, "address") ? br_schema_text(service, "address") : "localhost";
     uint16_t port = br_schema_number(service, "port");
     w->id = br_schema_text(service, "id");
+    w->loopback.port = port;
+    br_loopback_set_address(&w->loopback, br_bytes_string(br_schema_text(service, "address")));
     if (port != 0 && !options->skips_port && json_object_size(json_object_get(*set, "checks")) == 0)
         (void)snprintf(w->port, sizeof w->port, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host, port);
     br_cli_warn_of_definitions(w->cli, *set);
