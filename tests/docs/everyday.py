@@ -99,7 +99,7 @@ def tie_in_each_way(network: Network) -> None:
              inline_code(PROCESSES, "bruit service list -local") + "      # prints silent\nkill $!")
 
 
-@follows("processes.md", "What the agent believes")
+@follows("processes.md", "Checks after a restart of the service")
 def reload_haproxy(network: Network) -> None:
     """The service follows the new process, and passes once the old one has ended."""
     need("haproxy")
