@@ -115,6 +115,16 @@ def test_the_first_process_waits_for_the_server_behind_a_launcher(lab: Any, numb
 
 
 @discovery()
+def test_a_stop_does_not_wait_for_what_a_command_leaves_on_purpose(lab: Any) -> None:
+    script = 'trap "exit 7" TERM; exec 3<&0; "$@" <&3 & wait'
+    wrapper = wrap_listener(lab, Node(lab), "-drain=0s", "--", "sh", "-c", script, "sh")
+    wrapper.terminate()
+    same((wrapper.wait(SECONDS), int(next_line(wrapper.stdout))), (7, signal.SIGTERM))
+    wrapper.stdin.close()
+    same(next_line(wrapper.stdout), "finished")
+
+
+@discovery()
 def test_a_crash_neither_waits_for_the_workers_nor_kills_them(lab: Any) -> None:
     node = Node(lab)
     wrapper = wrap_listener(lab, node, "--", *LAUNCHER)

@@ -247,6 +247,11 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     return 0;
 }
 
+static bool has_died_of_stop(const struct br_child *child)
+{
+    return WIFSIGNALED(child->status) && WTERMSIG(child->status) == atomic_load(&stop_signal);
+}
+
 /*
  * Also collects orphans. What the command leaves would keep the port. A launcher that a -stop-signal has killed has not
  * passed it on, so we do. SIGINT is no use for that, because a shell starts background jobs with SIGINT ignored.
@@ -261,7 +266,7 @@ static void collect_children(struct br_child *child)
         child->status = status;
         atomic_store(&recipient, getpid() == 1 ? -1 : -pid); /* the end of PID 1 kills the whole container */
         int stop = atomic_load(&stop_signal);
-        pass_stop(WIFSIGNALED(status) && WTERMSIG(status) == stop && stop != SIGINT ? stop : SIGTERM);
+        pass_stop(has_died_of_stop(child) && stop != SIGINT ? stop : SIGTERM);
     }
 }
 
@@ -280,7 +285,9 @@ void br_child_finish(const struct br_child *child)
 {
     BR_ASSERT(child->has_ended);
     pid_t rest = atomic_load(&recipient);
-    if (atomic_load(&stop_count) > 0 && waitpid(rest, NULL, WNOHANG) >= 0) {
+    /* A command that has handled its stop leaves processes on purpose, and only the end of PID 1 would kill these. */
+    bool may_hide_server = has_died_of_stop(child) || (getpid() == 1 && atomic_load(&stop_count) > 0);
+    if (may_hide_server && waitpid(rest, NULL, WNOHANG) >= 0) {
         br_note("the command has ended; waiting for the processes that it has started");
         while (waitpid(rest, NULL, 0) > 0 || errno == EINTR)
             continue;
