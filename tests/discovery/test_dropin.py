@@ -139,11 +139,31 @@ box$ mkfifo go && echo 'echo begin >> runs; read line < go; echo end >> runs' > 
 box& consul agent -dev -hcl='watches = [{type = "key", key = "k", args = ["sh", "slow.sh"]}]'
 box$ cat runs
 begin
-box$ consul reload > /dev/null && sleep 0.3 && echo > go
+box$ consul reload > /dev/null && consul kv put k v > /dev/null && sleep 0.3 && echo > go
 box$ cat runs
 begin
 end
 begin
+""")
+
+
+@discovery()
+def test_a_reload_runs_only_the_watches_that_are_new_or_changed(lab: Any) -> None:
+    """Handlers start in the order of their watches, and the last watch changes with each reload."""
+    kinds = [{"type": "event"}, {"type": "key", "key": "k"}, {"type": "keyprefix", "prefix": "p"}, {"type": "nodes"},
+             {"type": "services"}, {"type": "service", "service": "web"}, {"type": "checks"}, {"type": "checks"}]
+    config = json.dumps({"watches": [{**kind, "handler": "cat >> runs"} for kind in kinds],
+                         "service": {"name": "web", "check": {"ttl": "1h"}}})
+    last = """echo '{"watches": [{"type": "nodes", "handler": "touch %s"}]}' > d/z.json && consul reload > /dev/null"""
+    Site(lab, lab.binaries["ours"]).play(f"""
+box$ mkdir d && echo '{config}' > d/a.json
+box& consul agent -dev -config-dir=d
+box$ test $(wc -l < runs) -ge 8 && consul event -name=deploy > /dev/null
+box$ grep -q deploy runs && cp runs before && {last % "first"}
+box$ test -e first && mv d/a.json d/b.json && {last % "second"}
+box$ test -e second && consul event -name=next > /dev/null
+box$ grep -q next runs && grep -v next runs | diff before - && grep -c deploy runs
+1
 """)
 
 

@@ -2,7 +2,8 @@
  * Consul's watches. After a change, each watch reads its route of the HTTP API within the process, and gives a new
  * result to its handler. A watch runs one handler at a time; the changes of that time become one more run.
  *
- * As in Consul, every watch runs once at the start and after each reload. It waits until the agent is synced.
+ * Every watch runs once at the start, when the agent is synced. A reload runs only those that are new or changed.
+ * Consul runs all, and so gives an old event to its handler again.
  */
 #include "agent/dropin/feature.h"
 
@@ -265,6 +266,35 @@ static void drop_watches(struct watching *watching)
     watching->watches = NULL;
 }
 
+/* A watch stays the same when it moves to another line or file. */
+static bool is_same_watch(const json_t *a, const json_t *b)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)a, key, value)
+    {
+        if (strcmp(key, "place") != 0 && !json_equal(value, json_object_get(b, key)))
+            return false;
+    }
+    return json_object_size(a) == json_object_size(b);
+}
+
+/* Lets `watch` go on where an equal one from before the reload is. Each of those is taken only once. */
+static void continue_watch(struct watching *watching, struct consul_watch *watch)
+{
+    for (size_t i = 0; i < json_array_size(watching->definitions); i++) {
+        struct consul_watch *old = &watching->watches[i];
+        if (old->definition == NULL || !is_same_watch(old->definition, watch->definition))
+            continue;
+        old->definition = watch->definition;
+        *watch = *old;
+        *old = (struct consul_watch){.definition = NULL};
+        if (watch->run != NULL)
+            watch->run->watch = watch;
+        return;
+    }
+}
+
 /* A handler that still runs must end before it gets the next result, or its old one could be the last. */
 static void adopt_run(struct watching *watching, struct consul_watch *watch)
 {
@@ -299,11 +329,13 @@ static int load_watches(struct br_agent *agent, const struct br_options *options
         *place == NULL ? NULL : calloc(json_array_size(definitions) + 1, sizeof *watches);
     if (watches == NULL)
         return br_why(why, BRUIT_ENOMEM, "out of memory");
-    drop_watches(*place);
     for (size_t i = 0; i < json_array_size(definitions); i++) {
         watches[i].definition = json_array_get(definitions, i);
-        adopt_run(*place, &watches[i]);
+        continue_watch(*place, &watches[i]);
     }
+    drop_watches(*place);
+    for (size_t i = 0; i < json_array_size(definitions); i++)
+        adopt_run(*place, &watches[i]);
     (*place)->watches = watches;
     (*place)->definitions = json_incref(definitions);
     br_runners_reload((*place)->runners);
