@@ -25,6 +25,8 @@ bool br_kv_is_catching_up(const struct bruit_engine *engine);
 bool br_kv_may_lack_all(const struct bruit_engine *engine);
 /* Is the store unsynced, and the join that the program has announced still to succeed? Also for the owner module. */
 bool br_kv_awaits_join(const struct bruit_engine *engine);
+/* Restarts the 30 s of an unsynced store that has never had its cluster's state. Returns false for any other store. */
+bool br_kv_prolong_wait(struct bruit_engine *engine, bruit_time now);
 /* Has the store caught up with its cluster in this life? Beside busy peers, no comparison need have been complete. */
 bool br_kv_has_caught_up(const struct bruit_engine *engine);
 /* Of many members that came at once, the store has compared with a sample. It is catching up until this has run. */

@@ -167,6 +167,38 @@ box$ grep -q next runs && grep -v next runs | diff before - && grep -c deploy ru
 """)
 
 
+@discovery(long=True)
+def test_a_lone_client_names_no_leader_until_it_has_reached_a_seed(lab: Any) -> None:
+    """The agents that answer alone start last, so the 30 s of the others are over by then."""
+    agent, leader = "consul agent -data-dir=data -retry-interval=1s", "curl -s localhost:8500/v1/status/leader"
+    site = Site(lab, lab.binaries["ours"])
+    site.play(f"""
+seed$ true
+client& {agent} -retry-join=seed > log
+silent& {agent} -retry-join=10.82.0.99
+client$ consul members > /dev/null
+silent$ consul members > /dev/null
+server& {agent} -retry-join=10.82.0.99 -server
+founder& {agent} -retry-join=10.82.0.99 -hcl='start_empty = true'
+server$ bruit wait -synced -timeout=20s > /dev/null 2>&1; true
+server$ {leader} | grep -q 8301
+founder$ {leader} | grep -q 8301
+""")
+    for host in ("client", "silent"):
+        site.play(f"""
+{host}$ {leader}; echo; consul kv get a 2>&1 | grep -o 'No cluster leader'
+""
+No cluster leader
+{host}$ dig @127.0.0.1 -p 8600 web.service.consul | grep -o SERVFAIL
+SERVFAIL
+""")
+    site.play(f"""
+client$ grep -q 'has reached no other agent' log
+seed& {agent} -server
+client$ {leader} | grep -q 8301
+""")
+
+
 @discovery()
 def test_a_refused_command_says_where_the_token_goes(lab: Any) -> None:
     Site(lab, lab.binaries["ours"]).play("""

@@ -24,6 +24,9 @@
 /* Postponed requests are executed again this often, so that they can give up. */
 #define RETRY_INTERVAL (100 * BRUIT_MILLISECOND)
 
+/* A lone client says why it waits at the time when another agent would begin to answer. */
+#define LONE_RETRIES_TO_WARNING (30 * BRUIT_SECOND / RETRY_INTERVAL)
+
 /* Agents that -discover can find answer within a second. */
 #define DISCOVERY_TIME (3 * BRUIT_SECOND)
 
@@ -34,6 +37,7 @@
 struct readiness {
     uv_timer_t retry_timer, discovery_timer;
     unsigned leads; /* enum br_lead: those that may still find a member */
+    uint64_t lone_retries;
     bool was_ready;
 };
 
@@ -83,6 +87,33 @@ static bool is_ready(struct br_agent *agent)
     return readiness->was_ready;
 }
 
+static bool lists_other_member(const struct br_agent *agent)
+{
+    struct bruit_status_member member;
+    for (size_t at = 0; bruit_status_next(agent->engine, &at, &member);)
+        if (!member.is_self)
+            return true;
+    return false;
+}
+
+/*
+ * A client of `consul agent` founds no cluster. If it named a leader without having met anybody, start scripts would go
+ * on, and their programs would read that no key and no service exists.
+ */
+static void hold_lone_client(struct br_agent *agent)
+{
+    struct readiness *readiness = br_feature_state(agent, &br_feature_readiness);
+    const struct br_options *options = &agent->options;
+    if (options->consul == NULL || options->is_server || options->start_empty || readiness->leads == 0 ||
+        lists_other_member(agent) || !br_kv_prolong_wait(agent->engine, br_agent_now(agent)))
+        return;
+    if (++readiness->lone_retries == LONE_RETRIES_TO_WARNING)
+        BR_LOG(agent, WARN,
+               "This client has reached no other agent, so it names no leader and its reads fail: check the seeds. To "
+               "found a cluster, set server or start_empty");
+    br_agent_kick(agent);
+}
+
 static void on_retry_timer(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
@@ -90,8 +121,10 @@ static void on_retry_timer(uv_timer_t *timer)
     if (br_agent_http(agent) != NULL && br_agent_is_synced(agent))
         br_http_resume_postponed(br_agent_http(agent));
     br_agent_resume_dns(agent);
-    if (!br_agent_is_synced(agent))
-        br_agent_start_timer(agent, timer, on_retry_timer, RETRY_INTERVAL);
+    if (br_agent_is_synced(agent))
+        return;
+    br_agent_start_timer(agent, timer, on_retry_timer, RETRY_INTERVAL);
+    hold_lone_client(agent);
 }
 
 static void on_readiness_event(struct br_agent *agent, const struct bruit_event *event)

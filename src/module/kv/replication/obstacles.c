@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "module/kv/core.h"
+#include "module/kv_hidden.h"
 #include "module/search.h"
 
 /* A peer that is held back says so in each round. It may be restarting if it does not. */
@@ -28,6 +29,16 @@ static bool has_no_state(const struct br_kv *kv)
 {
     const struct br_kv_catchup *c = &kv->catchup;
     return c->is_ignorant || (c->was_incomplete && kv->disk.marked_limit == 0 && br_kv_is_newcomer(kv));
+}
+
+bool br_kv_prolong_wait(struct bruit_engine *engine, bruit_time now)
+{
+    struct br_kv *kv = br_kv_of(engine);
+    if (kv == NULL || !kv->catchup.is_awaited || !has_no_state(kv))
+        return false;
+    bruit_host_input(kv->host, now);
+    br_kv_catchup_on_progress(kv);
+    return true;
 }
 
 static bool heeds_obstacles(const struct br_kv *kv)
