@@ -53,6 +53,8 @@ def expect_caveat(lab, node, clause, backup=None):
         assert code == 0 and clause in err, err
     assert clause in consul(lab, node, "export", "-stale")[2]
     assert clause in command(lab, node, "restore", "-prune", "-prefix=app/", "-", code=1, data=backup)
+    assert clause in command(lab, node, "restore", "-missing", "-prefix=app/", "-", code=1, data=backup)
+    command(lab, node, "restore", "-missing", "-stale", "-prefix=app/", "-", data=backup)
     for flags in ([], ["-prune", "-stale"]):
         code, out, err = run(lab, "restore", "-rpc-addr=" + node.rpc_text, "-prefix=app/", *flags, "-", data=backup)
         assert code == 0 and clause in err and b" equal." not in out and b"can know: 1 key wr" in out, (out, err)
@@ -67,6 +69,42 @@ def write_at_random(node, chance, count):
         else:
             put(node, key, value, **{1: {"Lifetime": "expires", "TTL": 3600 * 10**9}, 2: {"Lifetime": "owned"},
                                      3: {"Mode": "seen"}}.get(kind, {}))
+
+
+@discovery()
+def test_a_restore_of_missing_keys_changes_no_other(lab):
+    node = Node(lab)
+    for key in ("a/gone", "a/grown", "a/emptied", "a/equal", "b/gone"):
+        node.put(f"kv/{key}?flags=7", "saved")
+    put(node, b"a/gone", b"sibling", Mode="seen")
+    saved, backup = contents(node), command(lab, node, "backup", "-")
+    for key in ("a/gone", "b/gone"):
+        node.request("DELETE", "kv/" + key).expect(200)
+    for key, value in (("a/grown", "much longer"), ("a/emptied", ""), ("a/new", "new")):
+        node.put("kv/" + key, value)
+    wanted = contents(node)
+    assert "only one" in command(lab, node, "restore", "-missing", "-prune", "-prefix=", "-", code=1, data=backup)
+    plan = json.loads(command(lab, node, "restore", "-missing", "-dry-run", "-format=json", "-", data=backup))
+    same([plan[count] for count in ("add", "replace", "equal", "kept")], [2, 0, 1, 2])
+    for flags, key in ((["-prefix=a/"], b"a/gone"), ([], b"b/gone")):
+        assert b"1 key written" in command(lab, node, "restore", "-missing", *flags, "-", data=backup)
+        wanted[key] = saved[key]
+        same(contents(node), wanted)
+
+
+@discovery()
+def test_a_restore_of_missing_keys_leaves_a_key_that_is_written_meanwhile(lab):
+    node, path = Node(lab), os.path.join(folder(lab), "keys")
+    for i in range(20):
+        put(node, b"%02d" % i, bytes(300_000))
+    command(lab, node, "backup", path)
+    node.request("DELETE", "kv/?recurse").expect(200)
+    with subprocess.Popen([lab.binaries["ours"], "restore", "-missing", "-rpc-addr=" + node.rpc_text, path],
+                          stdout=subprocess.DEVNULL) as restore:
+        while restore.poll() is None and not call(node, "kv-list", Limit=1)["Entries"]:
+            pass
+        put(node, b"19", b"new")
+    same((restore.returncode, [value[0] for value in contents(node)[b"19"]]), (0, [b"new"]))
 
 
 @discovery()

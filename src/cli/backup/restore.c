@@ -6,7 +6,7 @@
  * rest. If writes of other members have arrived meanwhile, a last one compares again.
  *
  * A comparison is only as good as the agent's store (agent/core/caveat.h). An agent that cannot vouch for it gets all
- * keys written, also those that look equal, and prunes only with -stale.
+ * keys written, also those that look equal, and takes -prune or -missing only with -stale.
  */
 #include "cli/backup/writer.h"
 
@@ -34,24 +34,27 @@
 struct options {
     const char *prefix;
     int64_t ack;
-    bool prune, dry_run, stale, keys_only;
+    bool prune, dry_run, stale, keys_only, missing;
 };
 
 static const struct br_flag flags[] = {
     {"ack", BR_FLAG_INT, offsetof(struct options, ack), "count", "1",
      "Wait until this many members have each key, 1 to 64, the asked agent included. Above 1, equal keys are written "
-     "again too. Default: 1."},
+     "again too, except with -missing. Default: 1."},
     {"dry-run", BR_FLAG_SWITCH, offsetof(struct options, dry_run), NULL, NULL,
      "Check the file and list every key that would change, but change nothing."},
     {"keys-only", BR_FLAG_SWITCH, offsetof(struct options, keys_only), NULL, NULL,
      "Leave out the revocations. A -prefix that is not empty does so too."},
+    {"missing", BR_FLAG_SWITCH, offsetof(struct options, missing), NULL, NULL,
+     "Restore only the keys that are gone. A key that exists keeps its value."},
     {"prefix", BR_FLAG_TEXT, offsetof(struct options, prefix), "text", NULL,
      "Restore only the keys that begin with this text."},
     {"prune", BR_FLAG_SWITCH, offsetof(struct options, prune), NULL, NULL,
      "Make the prefix equal to the backup: also delete the keys below it that the backup lacks. It needs -prefix; "
      "write -prefix= for all keys."},
     {"stale", BR_FLAG_SWITCH, offsetof(struct options, stale), NULL, NULL,
-     "Let -prune delete the keys that the agent knows, even if it cannot know all, as after the loss of all disks."},
+     "Let -prune or -missing go by the keys that the agent knows, even if it cannot know all, as after the loss of all "
+     "disks."},
 };
 
 enum walk { WALK_PLAN, WALK_MAKE_ROOM, WALK_WRITE, WALK_VERIFY };
@@ -77,6 +80,7 @@ struct restoring {
     uint8_t names[SIBLINGS_MAX * BR_BACKUP_NAME_SIZE];
 
     uint64_t planned[CHANGE_COUNT], expired, orphaned;
+    uint64_t kept; /* keys that differ from the backup, and stay because of -missing */
     bool can_make_room;
     bool has_met_prefix; /* in a record of the file */
     bool is_blind; /* the agent had a caveat when the plan was made */
@@ -109,7 +113,8 @@ static FILE *open_input(const char *name)
 static int blame_file(struct restoring *r, int error)
 {
     char *why = r->source.why;
-    return error == 0 ? 0 : br_why(why, error, "%.300s cannot be restored, because %s", r->cli->words[0], why);
+    const char *name = strcmp(r->cli->words[0], "-") == 0 ? "the input" : r->cli->words[0];
+    return error == 0 ? 0 : br_why(why, error, "%.300s cannot be restored, because %s", name, why);
 }
 
 static int read_ahead(struct restoring *r)
@@ -250,6 +255,8 @@ static void plan_change(struct restoring *r, enum change change, struct bruit_by
 /* Only a write tells how many members hold a key. An equal one may be left from a restore that too few confirmed. */
 static bool needs_write(const struct restoring *r, enum change change)
 {
+    if (r->options->missing)
+        return change == CHANGE_ADD;
     return change != CHANGE_NONE || r->options->ack > 1 || r->is_blind;
 }
 
@@ -264,7 +271,13 @@ static int make_change(struct restoring *r, enum change change, struct bruit_byt
                        const struct stored_key *stored)
 {
     struct bruit_bytes nothing = br_bytes_text("");
-    const struct bruit_bytes *seen = stored->is_orphaned || stored->may_hide ? &stored->replaceable : NULL;
+    /*
+     * With -missing, somebody may write the key after our read. The writer then leaves it alone. That takes one value
+     * and an agent that can tell, so otherwise both values stay.
+     */
+    bool spares_values =
+        stored->is_orphaned || stored->may_hide || (r->options->missing && (r->is_blind || r->count > 1));
+    const struct bruit_bytes *seen = spares_values ? &stored->replaceable : NULL;
     bool drops_flags = stored->has_loose_flags && seen == NULL;
     int error = drops_flags ? br_backup_delete(&r->writer, BR_KV_FLAGS_KEY(key), NULL) : 0;
     if (change == CHANGE_DELETE && error == 0)
@@ -294,6 +307,9 @@ static int visit_key(struct restoring *r, enum walk walk)
     enum change change = order < 0 ? CHANGE_ADD : order > 0 ? CHANGE_DELETE : in_both;
     /* The backup may have such a key, which we have left out. */
     is_wanted &= !(change == CHANGE_DELETE && stored.is_orphaned);
+    bool is_kept = r->options->missing && change == CHANGE_REPLACE;
+    r->kept += is_kept && walk == WALK_PLAN;
+    is_wanted &= !is_kept;
     bool makes_room = change == CHANGE_DELETE || (change == CHANGE_REPLACE && stored.shrinks);
     r->can_make_room |= is_wanted && makes_room;
     if (is_wanted && walk == WALK_PLAN)
@@ -332,8 +348,13 @@ static int check_before_writing(struct restoring *r, bruit_time patience)
 {
     int error = br_backup_source_check(&r->source, r->cli, patience);
     r->is_blind = r->source.caveat != BR_CAVEAT_NONE;
-    if (error != 0 || !r->is_blind || !r->options->prune || r->options->stale)
+    if (error != 0 || !r->is_blind || !(r->options->prune || r->options->missing) || r->options->stale)
         return error;
+    if (r->options->missing)
+        return br_why(r->source.why, BRUIT_EBUSY,
+                      "the agent %s, so it cannot know which keys are gone: ask another agent, or write those that it "
+                      "lacks with -stale",
+                      br_caveat_clause(r->source.caveat));
     return br_why(r->source.why, BRUIT_EBUSY,
                   "the agent %s, so it cannot know what -prune must delete: ask another agent, or delete what it "
                   "knows with -stale",
@@ -341,13 +362,13 @@ static int check_before_writing(struct restoring *r, bruit_time patience)
 }
 
 /*
- * Lists the members, and waits for the hidden values of those that are alive if the prefix must become equal. The count
+ * Lists the members, and waits for the hidden values of those that are alive with -prune or -missing. The count
  * comes second, so that it covers every owner that the list has as alive.
  */
 static int await_owners(struct restoring *r)
 {
     struct br_session *session = &r->writer.session;
-    bool must_see_all = r->options->prune && !r->options->stale;
+    bool must_see_all = (r->options->prune || r->options->missing) && !r->options->stale;
     bruit_time until = br_clock_now() + RETURN_PATIENCE;
     for (bool is_first = true;; is_first = false) {
         session->deadline = br_clock_now() + BR_BACKUP_PATIENCE;
@@ -359,7 +380,8 @@ static int await_owners(struct restoring *r)
             return error;
         if (br_clock_now() >= until)
             return br_why(r->source.why, BRUIT_EBUSY,
-                          RETURNING ": ask that owner's agent, or delete what shows with -stale", r->returning);
+                          RETURNING ": ask that owner's agent, or %s what shows with -stale", r->returning,
+                          r->options->prune ? "delete" : "go by");
         if (is_first)
             br_cli_warn(r->cli, RETURNING ": waiting until they show or end", r->returning);
         br_clock_sleep(RETURN_PAUSE);
@@ -432,14 +454,20 @@ static void tell_plan(struct restoring *r)
             br_cli_line(cli, "... and %" PRIu64 " more to %s; -dry-run lists all.", r->planned[i] - NAMES_MAX,
                         change_names[i]);
     (void)br_kv_format_stamp(br_time_mul(BRUIT_MILLISECOND, r->backup.taken_ms), taken);
-    const char *equal = r->is_blind ? "look equal here, and are written too" : "are equal";
+    bool rewrites = r->is_blind && !r->options->missing;
+    const char *equal = rewrites ? "look equal here, and are written too" : "are equal";
     if (r->planned[CHANGE_NONE] == 1)
-        equal = r->is_blind ? "looks equal here, and is written too" : "is equal";
+        equal = rewrites ? "looks equal here, and is written too" : "is equal";
     br_cli_line(cli,
                 "The backup of %s has %" PRIu64 " key%s to add, %" PRIu64 " to replace and %" PRIu64
                 " to delete; %" PRIu64 " %s.",
                 taken, r->planned[CHANGE_ADD], r->planned[CHANGE_ADD] == 1 ? "" : "s", r->planned[CHANGE_REPLACE],
                 r->planned[CHANGE_DELETE], r->planned[CHANGE_NONE], equal);
+    if (r->kept > 0)
+        br_cli_line(cli, "Kept because of -missing: %" PRIu64 " key%s with another value.", r->kept,
+                    r->kept == 1 ? "" : "s");
+    if (r->options->missing)
+        br_json_uint(&cli->json, "kept", r->kept);
     if (r->expired + r->orphaned > 0)
         br_cli_line(cli, "Left out: %" PRIu64 " %s expired, and %" PRIu64 " whose owner is not alive.", r->expired,
                     r->expired == 1 ? "value that has" : "values that have", r->orphaned);
@@ -463,7 +491,7 @@ static int check_after_writing(struct restoring *r)
 {
     uint64_t merged_count = r->source.merged_count;
     bool must_be_equal = r->options->prune && !r->options->stale;
-    bool has_skipped_keys = r->planned[CHANGE_NONE] > 0 && !needs_write(r, CHANGE_NONE);
+    bool has_skipped_keys = r->planned[CHANGE_NONE] + r->kept > 0 && !r->is_blind && !needs_write(r, CHANGE_NONE);
     int error = br_backup_source_check(&r->source, r->cli, r->is_blind ? 0 : BR_CAVEAT_PATIENCE);
     if (error == 0 && r->source.caveat != BR_CAVEAT_NONE && (must_be_equal || has_skipped_keys))
         return br_why(r->source.why, BRUIT_EBUSY, "the agent now %s, so it cannot know whether the keys are equal",
@@ -514,6 +542,7 @@ static int plan_and_restore(struct restoring *r)
         error = check_after_writing(r);
     if (error != 0)
         return br_cli_error(r->cli, "The restore is unfinished: %s. Mend that, and run it again", r->source.why);
+    r->written -= r->writer.overtaken;
     br_cli_line(r->cli, "%s: %" PRIu64 " key%s written, %" PRIu64 " deleted.",
                 r->source.caveat == BR_CAVEAT_NONE ? "Restored" : "Restored as far as this agent can know",
                 r->written, r->written == 1 ? "" : "s", r->deleted);
@@ -534,6 +563,8 @@ static int plan_and_restore(struct restoring *r)
 static int restore_backup(struct br_cli *cli)
 {
     const struct options *options = cli->options;
+    if (options->prune && options->missing)
+        return br_cli_error(cli, "-missing changes no key that exists, and -prune deletes some: give only one of them");
     if (options->prune && options->prefix == NULL)
         return br_cli_error(cli, "-prune deletes keys, so it needs -prefix: write -prefix= if you mean all keys");
     if (options->ack < 1 || options->ack > BRUIT_KV_ACK_MAX)
@@ -545,6 +576,7 @@ static int restore_backup(struct br_cli *cli)
     r->options = options;
     r->prefix = br_bytes_string(options->prefix == NULL ? "" : options->prefix);
     r->writer.ack = (uint32_t)options->ack;
+    r->writer.only_adds = options->missing;
     r->source.allows_full = true;
     int code = plan_and_restore(r);
     if (r->backup.file != NULL)

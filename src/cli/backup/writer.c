@@ -12,6 +12,9 @@
 /* Below BR_BACKUP_PATIENCE, so that the agent says what it waited for. */
 #define WRITE_TIMEOUT (30 * BRUIT_SECOND)
 
+/* How an agent begins its refusal of a write with "compare". */
+#define KEY_EXISTS "the key has version "
+
 /* Adds the header of a request, and begins its body with the key. */
 static void begin_request(struct br_backup_writer *writer, const char *command, struct bruit_bytes key,
                           size_t more_fields)
@@ -27,10 +30,13 @@ static void begin_request(struct br_backup_writer *writer, const char *command, 
 static void begin_write(struct br_backup_writer *writer, const char *command, struct bruit_bytes key,
                         const struct bruit_bytes *seen, size_t more_fields)
 {
-    begin_request(writer, command, key, (seen != NULL ? 4 : 2) + more_fields);
+    begin_request(writer, command, key, (seen != NULL || writer->only_adds ? 4 : 2) + more_fields);
     if (seen != NULL) {
         br_pack_string(&writer->requests, "Mode", "seen");
         br_pack_bin(&writer->requests, "Seen", *seen);
+    } else if (writer->only_adds) {
+        br_pack_string(&writer->requests, "Mode", "compare");
+        br_pack_uint(&writer->requests, "Version", 0);
     }
     br_pack_uint(&writer->requests, "Ack", writer->ack);
     br_pack_uint(&writer->requests, "Timeout", WRITE_TIMEOUT);
@@ -80,6 +86,10 @@ static int read_answer(struct br_backup_writer *writer)
     if (error != 0 || br_bytes_equal(refusal, br_bytes_text("there is no such key")) ||
         br_bytes_equal(refusal, br_bytes_text(BR_GATE_MAY_LACK_KEYS)))
         return error;
+    if (refusal.size >= strlen(KEY_EXISTS) && memcmp(refusal.data, KEY_EXISTS, strlen(KEY_EXISTS)) == 0) {
+        writer->overtaken++;
+        return 0;
+    }
     if (refusal.size == 0 && (error = br_session_read_reply(session, &reply)) == 0) {
         refusal = br_reply_text(reply, "Error");
         struct bruit_bytes warning = br_reply_text(reply, "Warning");

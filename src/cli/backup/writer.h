@@ -14,6 +14,8 @@
 struct br_backup_writer {
     struct br_session session;
     uint32_t ack;            /* members that must hold each write */
+    bool only_adds;          /* a put without `seen` has no effect if its key exists by then */
+    uint64_t overtaken;      /* such puts */
     struct br_blob requests; /* not sent yet */
     size_t count;            /* of these */
     /* Flags name the write of their value, so for an agent before 0.4 they follow when that is known. */
