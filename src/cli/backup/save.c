@@ -2,14 +2,9 @@
 #include "cli/backup/revocations.h"
 
 #include "agent/config/why.h"
-#include "driver/disk/folder.h"
+#include "cli/backup/output.h"
 
 #include <errno.h>
-#include <libgen.h>
-#include <limits.h>
-#include <signal.h>
-#include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 struct options {
@@ -28,62 +23,13 @@ struct saving {
     struct br_backup_source source;
     struct br_backup_file backup;
     struct br_backup_revocations revocations;
-    char path[PATH_MAX]; /* where the unfinished file goes at the end */
     uint64_t keys, bytes;
 };
-
-/* The unfinished file, or "". It is static because a signal removes it. */
-static char unfinished[PATH_MAX + 16];
-
-static void remove_unfinished(int signal_number)
-{
-    (void)unlink(unfinished);
-    (void)signal(signal_number, SIG_DFL);
-    (void)raise(signal_number);
-}
 
 static int explain_file_error(struct saving *saving)
 {
     return br_why(saving->source.why, BRUIT_EIO, "%.300s cannot be written: %s", saving->cli->words[0],
                   strerror(errno));
-}
-
-/* Pipes and devices are written directly. Only the owner may read a new file, because values may be secret. */
-static FILE *open_output(struct saving *saving, const char *name)
-{
-    static const int signals[] = {SIGINT, SIGTERM, SIGHUP, SIGXFSZ};
-    struct stat about;
-    if (strcmp(name, "-") == 0)
-        return stdout;
-    if (stat(name, &about) == 0 && !S_ISREG(about.st_mode))
-        return fopen(name, "we");
-    if (realpath(name, saving->path) == NULL) {
-        /* A link stays a link, also one to a volume that is not mounted. `errno` still says why it leads nowhere. */
-        if (lstat(name, &about) == 0)
-            return NULL;
-        (void)snprintf(saving->path, sizeof saving->path, "%s", name);
-    }
-    (void)snprintf(unfinished, sizeof unfinished, "%s.XXXXXX", saving->path);
-    int fd = mkstemp(unfinished);
-    if (fd < 0) {
-        unfinished[0] = 0;
-        return NULL;
-    }
-    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
-        if (signal(signals[i], remove_unfinished) == SIG_IGN)
-            (void)signal(signals[i], SIG_IGN);
-    return fdopen(fd, "w");
-}
-
-static bool put_in_place(struct saving *saving)
-{
-    if (unfinished[0] == 0)
-        return true;
-    if (fsync(fileno(saving->backup.file)) != 0 || rename(unfinished, saving->path) != 0)
-        return false;
-    unfinished[0] = 0;
-    (void)br_folder_sync(dirname(saving->path)); /* a folder that we may not read has the file all the same */
-    return true;
 }
 
 static int save_key(struct saving *saving)
@@ -101,15 +47,9 @@ static int save_key(struct saving *saving)
     return br_backup_source_next(&saving->source);
 }
 
-/*
- * An agent without seeds, or of an older release, cannot tell that it has lost its keys. Its empty store must not take
- * the place of the backup from which it is to be restored.
- */
 static int spare_former_backup(struct saving *saving)
 {
-    struct stat former;
-    if (saving->keys > 0 || unfinished[0] == 0 || stat(saving->path, &former) != 0 ||
-        former.st_size <= ftell(saving->backup.file))
+    if (!br_backup_output_would_empty(&saving->backup))
         return 0;
     return br_why(saving->source.why, BRUIT_ECHANGED,
                   "the agent has no keys, and %.300s has some: if that is right, remove the file first",
@@ -127,12 +67,10 @@ static int check_agent(struct saving *saving, bruit_time patience)
                   remedy);
 }
 
-/* A slip of the hand must not cost a database or a keyring. An empty file passes, because mktemp(1) makes one. */
 static int spare_other_file(struct saving *saving)
 {
     const char *name = saving->cli->words[0];
-    struct stat about;
-    if (strcmp(name, "-") == 0 || stat(name, &about) != 0 || !S_ISREG(about.st_mode) || br_backup_is_at(name))
+    if (!br_backup_output_is_other_file(name))
         return 0;
     return br_why(
         saving->source.why, BRUIT_EFORMAT,
@@ -153,7 +91,7 @@ static int save_keys(struct saving *saving)
         error = br_backup_fetch_revocations(source, saving->cli, &saving->backup.notes, &saving->revocations);
     if (error != 0)
         return error;
-    saving->backup.file = open_output(saving, saving->cli->words[0]);
+    saving->backup.file = br_backup_output_open(saving->cli->words[0]);
     if (saving->backup.file == NULL || !br_backup_write_head(&saving->backup, br_backup_wall_ms()))
         return explain_file_error(saving);
     bruit_time told_at = br_clock_now();
@@ -170,28 +108,18 @@ static int save_keys(struct saving *saving)
     if (!br_backup_write_end(&saving->backup))
         return explain_file_error(saving);
     error = spare_former_backup(saving);
-    return error != 0 || put_in_place(saving) ? error : explain_file_error(saving);
-}
-
-static bool is_stdout(const char *name)
-{
-    struct stat file, out;
-    return strcmp(name, "-") == 0 || (stat(name, &file) == 0 && fstat(STDOUT_FILENO, &out) == 0 &&
-                                      file.st_dev == out.st_dev && file.st_ino == out.st_ino);
+    return error != 0 || br_backup_output_finish(saving->backup.file) ? error : explain_file_error(saving);
 }
 
 static int save_backup(struct br_cli *cli)
 {
     struct saving saving = {.cli = cli};
-    bool takes_stdout = is_stdout(cli->words[0]);
+    bool takes_stdout = br_backup_output_is_stdout(cli->words[0]);
     if (takes_stdout && isatty(STDOUT_FILENO))
         return br_cli_error(cli, "A backup is binary: name a file, or redirect the output");
     cli->is_json &= !takes_stdout;
     int error = save_keys(&saving);
-    if (saving.backup.file != NULL && saving.backup.file != stdout)
-        (void)fclose(saving.backup.file); /* a whole backup was flushed */
-    if (unfinished[0] != 0)
-        (void)unlink(unfinished);
+    br_backup_output_close(saving.backup.file);
     br_blob_release(&saving.backup.part);
     br_blob_release(&saving.backup.notes);
     br_backup_source_close(&saving.source);
