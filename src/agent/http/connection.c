@@ -7,7 +7,7 @@
  *     RECEIVING            HANDLING    the body is complete
  *     HANDLING             WAITING     the handler suspends the request
  *     WAITING              RECEIVING   the request was postponed, and its handler is called again
- *     HANDLING             STREAMING   the handler begins a stream
+ *     HANDLING, WAITING    STREAMING   the feature begins a stream
  *     HANDLING, REFUSING   ANSWERING   the handler returns; the refused body has ended
  *     WAITING, STREAMING   ANSWERING   the feature or the timeout finishes the request
  *     any                  ABORTED     the client has gone, or reads a stream too slowly
@@ -50,7 +50,7 @@ static const unsigned transitions[BR_HTTP_ABORTED + 1] = {
     [BR_HTTP_RECEIVING] = TO(REFUSING) | TO(HANDLING),
     [BR_HTTP_REFUSING] = TO(ANSWERING),
     [BR_HTTP_HANDLING] = TO(WAITING) | TO(STREAMING) | TO(ANSWERING),
-    [BR_HTTP_WAITING] = TO(RECEIVING) | TO(ANSWERING),
+    [BR_HTTP_WAITING] = TO(RECEIVING) | TO(STREAMING) | TO(ANSWERING),
     [BR_HTTP_STREAMING] = TO(ANSWERING),
 };
 
@@ -377,22 +377,30 @@ static int receive_headers(struct br_http_connection *connection, const char *me
     return br_http_queue_answer(connection);
 }
 
+/* If it returns false, the answer is written. */
+static bool keep_body(struct br_http_connection *connection, struct bruit_bytes piece)
+{
+    if (!br_http_admit_body(connection, piece.size))
+        return false;
+    if (connection->request.route->take_body != NULL)
+        return connection->request.route->take_body(&connection->request, piece);
+    br_blob_add(&connection->body, piece);
+    connection->held += piece.size;
+    connection->http->held += piece.size;
+    return true;
+}
+
 static int receive_body(struct br_http_connection *connection, struct bruit_bytes piece)
 {
-    if (connection->state == BR_HTTP_RECEIVING && !br_http_admit_body(connection, piece.size))
+    if (connection->state == BR_HTTP_RECEIVING && !keep_body(connection, piece))
         refuse_body(connection);
     /* A body without a length may never end. */
     if (connection->state == BR_HTTP_REFUSING && !connection->is_answered &&
         connection->body.size + connection->discarded + piece.size > BR_HTTP_BODY_MAX &&
         br_http_header(&connection->request, "Content-Length") == NULL)
         answer_before_body(connection);
-    if (connection->state == BR_HTTP_RECEIVING) {
-        br_blob_add(&connection->body, piece);
-        connection->held += piece.size;
-        connection->http->held += piece.size;
-    } else {
+    if (connection->state != BR_HTTP_RECEIVING)
         connection->discarded += piece.size;
-    }
     size_t discarded_max = connection->has_rights ? OVERSIZED_MAX : DISCARDED_MAX;
     return connection->body.failed || connection->discarded > discarded_max ? BR_MHD_NO : BR_MHD_YES;
 }
@@ -585,6 +593,13 @@ void br_http_send_text(struct br_http_request *request, struct bruit_bytes text)
         return;
     br_blob_add(&connection->backlog, text);
     end_sending(connection);
+}
+
+void br_http_break_stream(struct br_http_request *request)
+{
+    struct br_http_connection *connection = BR_HTTP_CONNECTION_OF(request);
+    if (connection->is_stream && connection->state != BR_HTTP_IDLE)
+        abort_connection(connection);
 }
 
 bool br_http_is_writable(const struct br_http_request *request)

@@ -52,6 +52,8 @@ struct br_http_route {
     /* Optional: does request->rest name something that exists? Then a path with "//", "." or ".." is not cleaned. */
     bool (*names_stored)(const struct br_http_request *request);
     struct br_rule rule; /* without one, GET and HEAD need BR_READ_ALL, and the other methods BR_WRITE_ALL */
+    /* Optional: gets a large body piece by piece, in the place of request->body. Returns false after br_http_fail(). */
+    bool (*take_body)(struct br_http_request *request, struct bruit_bytes piece);
 };
 
 struct br_http_request {
@@ -157,12 +159,15 @@ void br_http_stream(struct br_http_request *request, struct br_list *list);
  */
 void br_http_send_event(struct br_http_request *request, const char *name, struct bruit_bytes data);
 
-/* The same two for a stream of plain text. */
+/* The same two for a stream of plain text, which a suspended request may also become. */
 void br_http_stream_text(struct br_http_request *request, struct br_list *list);
 void br_http_send_text(struct br_http_request *request, struct bruit_bytes text);
 
 /* Whether a stream has so little unsent that a sender that can wait for `on_drained` should go on. */
 bool br_http_is_writable(const struct br_http_request *request);
+
+/* Closes the connection of a stream without its end, so that the client does not take it for complete. */
+void br_http_break_stream(struct br_http_request *request);
 
 /* Sends the answer of a suspended request, or ends a stream after its last event. The request leaves its list. */
 void br_http_finish(struct br_http_request *request);
