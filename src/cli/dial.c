@@ -3,6 +3,7 @@
 
 #include "agent/check/lookup.h"
 #include "agent/config/why.h"
+#include "agent/rpc/child.h"
 #include "base/check.h"
 #include "cli/clock.h"
 #include "codec/addr.h"
@@ -177,11 +178,19 @@ static int dial_name(const char *host, const char *port, bruit_time deadline, ch
     return fd;
 }
 
+static int dial_parent(char *why)
+{
+    int fd = br_rpc_dial_parent();
+    return fd >= 0 ? fd : br_why(why, BRUIT_EREFUSED, "dial the agent that started this command: %s", strerror(errno));
+}
+
 int br_dial(const char *address, bruit_time deadline, char why[BR_WHY_MAX])
 {
     char host[NI_MAXHOST], *end;
     const char *port;
     BR_ASSERT(address != NULL);
+    if (strcmp(address, BR_RPC_PARENT_ADDRESS) == 0)
+        return dial_parent(why);
     if (address[0] == 0)
         return br_why(why, BRUIT_EINVAL, "dial tcp: missing address");
     const char *mistake = split_address(address, host, &port);

@@ -55,6 +55,7 @@ def expect_caveat(lab, node, clause, backup=None):
     assert clause in command(lab, node, "restore", "-prune", "-prefix=app/", "-", code=1, data=backup)
     assert clause in command(lab, node, "restore", "-missing", "-prefix=app/", "-", code=1, data=backup)
     command(lab, node, "restore", "-missing", "-stale", "-prefix=app/", "-", data=backup)
+    assert clause in run(lab, "consul", "snapshot", "save", f"-http-addr={node.agent.rpc_address[0]}:8500", "-")[2]
     for flags in ([], ["-prune", "-stale"]):
         code, out, err = run(lab, "restore", "-rpc-addr=" + node.rpc_text, "-prefix=app/", *flags, "-", data=backup)
         assert code == 0 and clause in err and b" equal." not in out and b"can know: 1 key wr" in out, (out, err)

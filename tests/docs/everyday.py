@@ -146,3 +146,15 @@ grep complete .bashrc
 {inline_code(FROM_CONSUL, "consul tls ca create")}
 {inline_code(FROM_CONSUL, "consul tls cert create")} -client -node=web
 openssl verify -CAfile consul-agent-ca.pem -verify_hostname web.client.dc1.consul dc1-client-consul-0.pem""")
+
+
+@follows("from-consul.md", "Snapshots")
+def restore_snapshot(network: Network, block: str) -> None:
+    host = network.new_host()
+    start_as_consul(host, "server = true")
+    host.run(f"""{AS_CONSUL}cd {host.folder}
+consul kv put colour green
+{block}
+consul kv delete colour
+{inline_code(FROM_CONSUL, "bruit restore -missing")}
+consul kv get colour      # prints green""")

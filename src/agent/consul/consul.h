@@ -38,6 +38,7 @@ struct br_consul {
     struct br_list kv_writes;                                  /* kv.c: likewise */
     struct br_consul_events *events;           /* events.c: the latest ones; NULL before the first */
     struct br_list event_queries, event_fires; /* events.c */
+    struct br_list snapshots, snapshot_requests; /* snapshot.c */
     uint64_t kv_cursor, kv_index; /* kv.c: the newest change that a query has seen, and its index */
     struct br_consul_refusals *refusals; /* refusal.c: one for each lack; NULL before the first; free() it */
 };
@@ -82,6 +83,9 @@ struct br_source {
 
 /* An index above `previous` that no earlier life of the agent has given. */
 uint64_t br_consul_next_index(uint64_t previous);
+
+/* Adds the headers without which Consul's clients refuse the answer to a read. */
+void br_consul_add_read_headers(struct br_http_request *request, uint64_t index);
 
 /* Answers a read with its index, at once or when its result changes. */
 void br_consul_query(struct br_http_request *request, const struct br_source *source);
@@ -145,6 +149,11 @@ br_http_fn br_consul_fire_event, br_consul_list_events;
 void br_consul_on_user_event(struct br_consul *consul, struct br_agent *agent,
                              const struct bruit_user_event *user);
 void br_consul_free_events(struct br_consul *consul);
+
+/* snapshot.c */
+br_http_fn br_consul_serve_snapshot;
+bool br_consul_receive_snapshot(struct br_http_request *request, struct bruit_bytes piece);
+void br_consul_stop_snapshots(struct br_consul *consul);
 
 /* operator.c and metrics.c */
 enum br_consul_key_operation { BR_LIST_KEYS, BR_INSTALL_KEY, BR_USE_KEY, BR_REMOVE_KEY };

@@ -92,6 +92,8 @@ static int open_consul(struct br_agent *agent)
     br_list_init(&feature->consul.kv_writes);
     br_list_init(&feature->consul.event_queries);
     br_list_init(&feature->consul.event_fires);
+    br_list_init(&feature->consul.snapshots);
+    br_list_init(&feature->consul.snapshot_requests);
     feature->watch.changed = on_catalog_changed;
     br_agent_watch_catalog(agent, &feature->watch);
     return 0;
@@ -99,7 +101,10 @@ static int open_consul(struct br_agent *agent)
 
 static void stop_consul(struct br_agent *agent)
 {
-    br_consul_free_results(br_feature_state(agent, &br_feature_consul));
+    struct consul_feature *feature = br_feature_state(agent, &br_feature_consul);
+    br_consul_free_results(&feature->consul);
+    if (feature->watch.changed != NULL) /* it was opened */
+        br_consul_stop_snapshots(&feature->consul);
 }
 
 static void fini_consul(struct br_agent *agent)
@@ -183,6 +188,10 @@ static const struct br_http_route routes[] = {
     GET_FOR(BR_READ_KEY, "kv/*", br_consul_get_kv),
     RULED(BR_WRITE_KEY, BR_HTTP_PUT | BR_HTTP_DELETE, "kv/*", br_consul_write_kv, 0, NULL),
 
+    GET("snapshot", br_consul_serve_snapshot),
+    {"/v1/snapshot", br_consul_serve_snapshot, BR_HTTP_PUT, .body_max = UINT32_MAX,
+     .take_body = br_consul_receive_snapshot},
+
     GET_FOR(BR_ANY_TOKEN, "status/leader", br_consul_get_leader),
     GET_FOR(BR_ANY_TOKEN, "status/peers", br_consul_get_peers),
     GET("coordinate/nodes", br_consul_get_coordinates),
@@ -207,7 +216,6 @@ static const struct br_http_route routes[] = {
     REFUSE("acl/*", BR_LACKS_ACLS),
     REFUSE("agent/token/*", BR_LACKS_ACLS),
     REFUSE("operator/*", BR_LACKS_SERVERS),
-    REFUSE("snapshot", BR_LACKS_SERVERS),
     {0},
 };
 /* clang-format on */

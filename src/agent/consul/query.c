@@ -190,6 +190,12 @@ static void add_index_headers(struct br_http_request *request, uint64_t index)
     }
 }
 
+void br_consul_add_read_headers(struct br_http_request *request, uint64_t index)
+{
+    add_index_headers(request, index);
+    add_contact_headers(request);
+}
+
 /* Renders the result anew, with the parameters of any of its requests. */
 static void render_result(const struct br_results *results, struct result *result,
                           struct br_http_request *request)

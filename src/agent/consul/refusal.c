@@ -38,7 +38,7 @@ static const struct {
                        "service mesh. Use /v1/health/service/NAME, and connect to the instances directly"},
     [BR_LACKS_ACLS] = {"acls", "ACLs. Use -token-file for tokens with scopes"},
     [BR_LACKS_SERVERS] = {"servers",
-                          "servers to operate or back up. Use `bruit doctor`, `bruit keys` and -data-dir"},
+                          "servers to operate. Use `bruit doctor`, `bruit keys` and `bruit backup`"},
     [BR_LACKS_FEDERATION] = {"federation",
                              "WAN pool. Use one cluster with -profile=wan, or one for each datacenter"},
     [BR_LACKS_CLEAN_KEYS] = {"key-path-cleaning",

@@ -1,6 +1,8 @@
 /* Handshake, authentication and dispatch, checked in Serf's order (docs/internals/wire/serf-rpc.md section 2). */
 #include "agent/rpc/client.h"
 
+#include "agent/rpc/child.h"
+
 /* Far below the limits of open writes and of queued events. */
 #define BATCHED_MAX 64
 
@@ -100,7 +102,7 @@ void br_rpc_review_clients(struct br_rpc *rpc, struct br_blob *auth)
     BR_LIST_EACH(link, &rpc->clients)
     {
         struct br_client *client = BR_LIST_OF(link, struct br_client, link);
-        if (client->caller.token != NULL)
+        if (client->caller.token != NULL && client->caller.token != &br_token_of_child)
             review_client(client, br_blob_bytes(&old_auth));
     }
     if (auth != NULL)

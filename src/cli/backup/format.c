@@ -182,6 +182,16 @@ static int read_note(struct br_backup_file *backup, char *why)
     return backup->notes.failed ? br_why(why, BRUIT_ENOMEM, "out of memory") : 0;
 }
 
+/* A snapshot of Consul is a tar archive in gzip, whose first file is meta.json. */
+static const char *advice_for_other_file(const uint8_t start[MAGIC_SIZE])
+{
+    if (memcmp(start, "\x1f\x8b", 2) == 0 || memcmp(start, "meta.json", 9) == 0)
+        return ". It looks like a snapshot of Consul, which only Consul reads. To move its keys, restore it in a "
+               "Consul, run \"consul kv export > keys.json\" there, and \"bruit consul kv import @keys.json\" here. If "
+               "it is a compressed backup of bruit, run gunzip first";
+    return start[0] == '[' ? " (\"bruit consul kv import\" reads an export)" : "";
+}
+
 int br_backup_read_head(struct br_backup_file *backup, char why[BR_WHY_MAX])
 {
     uint8_t start[MAGIC_SIZE + 1] = {0};
@@ -190,8 +200,7 @@ int br_backup_read_head(struct br_backup_file *backup, char why[BR_WHY_MAX])
     backup->notes.size = 0;
     int error = read_exactly(backup, start, sizeof start, why);
     if (error != BRUIT_EIO && memcmp(start, MAGIC, MAGIC_SIZE) != 0)
-        return br_why(why, BRUIT_EFORMAT, "it is no file of \"bruit backup\"%s",
-                      start[0] == '[' ? " (\"bruit consul kv import\" reads an export)" : "");
+        return br_why(why, BRUIT_EFORMAT, "it is no file of \"bruit backup\"%s", advice_for_other_file(start));
     if (error == 0 && (start[MAGIC_SIZE] == 0 || start[MAGIC_SIZE] > BR_BACKUP_VERSION))
         return br_why(why, BRUIT_EFORMAT, "it has format %d, and this bruit reads 1 to %d: use the bruit that wrote it",
                       start[MAGIC_SIZE], BR_BACKUP_VERSION);

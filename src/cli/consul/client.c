@@ -102,9 +102,10 @@ static size_t print_reply_bytes(char *data, size_t size, size_t count, void *rep
     const struct br_invocation *call = BR_LIST_OF(reply, struct br_invocation, text);
     long status = 0;
     (void)br_curl.easy_getinfo(call->curl, CURLINFO_RESPONSE_CODE, &status);
-    if (status == 403) /* we may find a token, and ask again */
+    if (status == 403 || (status != 200 && call->reply_file != NULL)) /* after 403 we may find a token, and ask again */
         return take_reply_bytes(data, size, count, reply);
-    return fwrite(data, 1, size * count, stdout) == size * count && fflush(stdout) == 0 ? size * count : 0;
+    FILE *file = call->reply_file != NULL ? call->reply_file : stdout;
+    return fwrite(data, 1, size * count, file) == size * count && fflush(file) == 0 ? size * count : 0;
 }
 
 static size_t take_reply_header(char *line, size_t size, size_t count, void *context)

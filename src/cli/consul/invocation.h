@@ -21,7 +21,7 @@ struct br_invocation {
         *tls_server_name, *datacenter;
     const char *status, *segment, *near, *filter, *service, *node, *separator, *flags, *prefix, *session,
         *modify_index, *name, *id, *address, *kind, *reason, *config_format, *install, *use, *remove,
-        *log_level, *type, *key, *state, *ca, *dc, *domain;
+        *log_level, *type, *key, *state, *ca, *dc, *domain, *format;
     struct br_values node_meta, tag, meta, tagged_address, constraints, dns_names, addresses;
     int64_t port, days;
     bool stale, detailed, wan, tags, base64, keys, recurse, cas, acquire, release, enable, disable, prune,
@@ -32,6 +32,7 @@ struct br_invocation {
     bool allows_404;   /* it then has no reply */
     bool waits_at_429; /* it is one of many, which may exceed the agent's rate */
     bool prints_reply; /* as it arrives */
+    FILE *reply_file;  /* gets that reply in the place of stdout, unless it is an error; or NULL */
     long silence_seconds_max; /* it fails if no byte comes for this long; 0: never */
 
     char found_token[256]; /* from a file of bruit's own, if the agent wanted one and none was given */
@@ -115,6 +116,9 @@ br_invocation_fn br_invoke_preflight;
 
 /* services.c */
 br_invocation_fn br_invoke_register, br_invoke_deregister, br_invoke_maint;
+
+/* snapshot.c */
+br_invocation_fn br_invoke_snapshot_save, br_invoke_snapshot_restore, br_invoke_snapshot_inspect;
 
 /* tls.c */
 br_invocation_fn br_invoke_tls_ca, br_invoke_tls_cert;
