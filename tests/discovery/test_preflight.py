@@ -174,3 +174,33 @@ def test_validate_gives_the_warnings_of_the_start(lab: Any) -> None:
         (data / "a.hcl").write_text(f'data_dir = "{data}"\n{text}\n')
         code, _, error = lab.command("ours", "consul", "validate", str(data / "a.hcl"))
         same((text, code, words in error), (text, 0, is_wanted))
+
+
+@discovery()
+def test_preflight_names_the_commands_of_checks_and_watches_that_bruit_lacks(lab: Any) -> None:
+    answers: Any = {"catalog/services": {}, "catalog/datacenters": ["dc1"], "agent/self": {
+        "Config": {"NodeName": "a", "Datacenter": "dc1"}, "DebugConfig": {"DevMode": True, "ACLsEnabled": False}}}
+    inner = write_file(lab, "inner", "# not; consul exec\nx=$(${CONSUL} \\\n  acl token list)\n")
+    script = pathlib.Path(write_file(lab, "outer", ""))
+    script.write_text(f"#!/bin/sh\n. {inner}\nconsul rtt a || consul rtt b || {script}\n")
+    script.chmod(0o755)
+
+    def named(config: Any) -> Any:
+        path = write_file(lab, "a.json", {"enable_local_script_checks": True, **config})
+        code, out, _ = lab.command("ours", "consul", "preflight", f"-http-addr={lab.block.address(1)}:8500", path)
+        return code, re.findall(r'runs "consul ([^"]*)"', out)
+
+    with mock_consul(lab, answers) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        for args, wanted in (
+                (["/usr/bin/consul", "operator", "raft", "list-peers"], ["operator"]),
+                (["sh", "-c", "sudo -u consul consul lock a b;consul snapshot agent"], ["lock", "snapshot agent"]),
+                (["consul", "kv", "put", "-token", "t", "-cas", "a"], ["kv put -cas"]),
+                ([str(script)], ["rtt", "acl"]),
+                (["sh", "-c", "consul snapshot save -stale a || echo consul lock; consul kv put a -1"], [])):
+            check = {"name": "c", "args": args, "interval": "1m"}
+            for config in ({"check": check}, {"service": {"name": "web", "check": check}},
+                           {"watches": [{"type": "nodes", "args": args}]}):
+                same(named(config), (2 if wanted else 0, wanted))
+        same(named({"watches": [{"type": "nodes", "handler": "consul exec a"}] * 12}), (2, ["exec"] * 12))
+        server.shutdown()

@@ -5,6 +5,7 @@
 #include "agent/config/consul_keys.h"
 #include "cli/command.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -338,6 +339,50 @@ static int count_name_words(const struct consul_command *command, int argc, char
         rest += size + 1;
     }
     return 0;
+}
+
+/* Like the parser, this stops at the first word that is neither a flag nor its value. */
+static bool lacks_consul_flag(const struct consul_command *command, int argc, char **argv, char *why)
+{
+    char name[BR_CONSUL_NAME_MAX];
+    for (int at = 0; at < argc && argv[at][0] == '-'; at++) {
+        const char *word = argv[at] + strspn(argv[at], "-");
+        (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(word, "="), word);
+        if (name[0] == 0 || br_word_is_one_of(name, "h|help"))
+            return false;
+        bool is_refused = br_word_is_one_of(name, "acquire|cas|kind|release");
+        if (is_refused || !br_word_is_one_of(name, command->flags)) {
+            (void)br_why(why, BRUIT_ENOSYS, "\"consul %s -%s\": bruit %s that flag", command->name, name,
+                         is_refused ? "refuses" : "lacks");
+            return true;
+        }
+        for (size_t i = 0; i < CONSUL_FLAG_COUNT && strchr(word, '=') == NULL; i++)
+            at += strcmp(consul_flags[i].name, name) == 0 && consul_flags[i].kind != BR_FLAG_SWITCH;
+    }
+    return false;
+}
+
+bool br_invocation_is_lacking(int argc, char **argv, char why[BR_WHY_MAX])
+{
+    bool is_group = false;
+    BR_ASSERT(argc > 0);
+    for (size_t i = 0; i < sizeof absent_commands / sizeof absent_commands[0]; i++) {
+        if (br_word_is_one_of(argv[0], absent_commands[i][0])) {
+            (void)br_why(why, BRUIT_ENOSYS, "\"consul %s\": %s", argv[0], absent_commands[i][1]);
+            return true;
+        }
+    }
+    for (size_t i = 0; i < CONSUL_COMMAND_COUNT; i++) {
+        const struct consul_command *command = &consul_commands[i];
+        int used = count_name_words(command, argc, argv);
+        if (used > 0)
+            return command->run != NULL && lacks_consul_flag(command, argc - used, argv + used, why);
+        is_group |= is_in_group(command, argv[0]);
+    }
+    if (!is_group || argc == 1 || !islower((unsigned char)argv[1][0])) /* it may be a variable of the shell */
+        return false;
+    (void)br_why(why, BRUIT_ENOSYS, "\"consul %s %.60s\": bruit lacks that command", argv[0], argv[1]);
+    return true;
 }
 
 static int run_consul(int argc, char **argv)

@@ -81,6 +81,9 @@ bool br_invocation_read_data(const char *word, struct br_blob *out);
 /* The keys of an object or the texts of a list, sorted. The caller frees `items`. */
 struct br_values br_invocation_sorted(json_t *value);
 
+/* Whether bruit lacks the command of Consul that `argv` begins with, or one of its flags. `why` then names it. */
+bool br_invocation_is_lacking(int argc, char **argv, char why[BR_WHY_MAX]);
+
 typedef int br_invocation_fn(struct br_invocation *call);
 
 /* agent.c */

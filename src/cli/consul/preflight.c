@@ -34,7 +34,7 @@ static const struct {
 
 static void add_line(struct br_preflight *preflight, struct br_blob *text)
 {
-    if (preflight->line_count++ < LINES_MAX) {
+    if (preflight->line_count++ < LINES_MAX || preflight->shows_all_lines) {
         br_blob_printf(&preflight->lines, "%*s", preflight->line_count == 1 ? 0 : INDENT, "");
         br_quote_plain(&preflight->lines, br_blob_bytes(text));
         br_blob_text(&preflight->lines, "\n");
@@ -92,7 +92,7 @@ void br_preflight_report(struct br_preflight *preflight, const char *name, const
     if (preflight->line_count == 0)
         br_blob_printf(&out, "%s%s\n", content,
                        preflight->may_see_part ? ", as far as the token may read" : "");
-    if (preflight->line_count > LINES_MAX)
+    if (preflight->line_count > LINES_MAX && !preflight->shows_all_lines)
         br_blob_printf(&out, "%*sand %zu more\n", INDENT, "", preflight->line_count - LINES_MAX);
     if (preflight->is_blocked) {
         br_blob_printf(&out, "%*s", INDENT, "do  ");
@@ -104,7 +104,7 @@ void br_preflight_report(struct br_preflight *preflight, const char *name, const
     preflight->unknown_count += preflight->is_unknown;
     br_blob_release(&preflight->lines);
     preflight->line_count = 0;
-    preflight->is_blocked = preflight->is_unknown = false;
+    preflight->is_blocked = preflight->is_unknown = preflight->shows_all_lines = false;
 }
 
 /* ------------------------------------------------------------------ the agent */
@@ -242,6 +242,7 @@ int br_invoke_preflight(struct br_invocation *call)
     preflight.may_see_part = false;
     check_federation(&preflight, self);
     br_preflight_check_start(&preflight, self);
+    br_preflight_check_scripts(&preflight);
     json_decref(self);
     return print_verdict(&preflight);
 }

@@ -4,6 +4,7 @@
  *     preflight.c        the order of the checks, their lines and the verdict; ACLs and federation
  *     preflight_agent.c  the checks of this agent, which rehearse bruit's start with the code that makes it
  *     preflight_data.c   the checks of sessions, keys, nodes and services, and the programs that they point to
+ *     preflight_scripts.c  the check of the `consul` commands in script checks and watches
  *
  * It sends only GET requests. It says "move" only if every check got its answer.
  */
@@ -27,13 +28,14 @@ struct br_preflight {
     bool uses[BR_USES_COUNT];
     bool may_see_part; /* ACLs may hide entries from the checks */
     size_t definition_counts[3]; /* the services, checks and watches in the files that were tried */
+    json_t *checks, *watches; /* owned: the definitions with which bruit would start; or NULL */
     uint64_t kv_memory; /* with the agent's files */
     uint64_t stored_count, stored_size; /* of the keys and records that count against it */
 
     /* The check that is running. */
     struct br_blob lines;
     size_t line_count;
-    bool is_blocked, is_unknown;
+    bool is_blocked, is_unknown, shows_all_lines;
 };
 
 /*
@@ -62,5 +64,8 @@ void br_preflight_read_limits(struct br_preflight *preflight, const json_t *self
 
 /* preflight_agent.c: runs and reports the checks of bruit's start. `self` is the answer to agent/self, or NULL. */
 void br_preflight_check_start(struct br_preflight *preflight, const json_t *self);
+
+/* preflight_scripts.c: runs and reports the check of `checks` and `watches`, and frees them. */
+void br_preflight_check_scripts(struct br_preflight *preflight);
 
 #endif

@@ -178,6 +178,13 @@ static void ignore_start_note(void *context, const char *sentence)
     (void)context, (void)sentence;
 }
 
+static void keep_checks(struct br_preflight *preflight, const json_t *definitions)
+{
+    if (preflight->checks == NULL)
+        preflight->checks = json_object();
+    (void)json_object_update(preflight->checks, json_object_get(definitions, "checks")); /* there may be none */
+}
+
 /* The counts are for has_unread_definitions(). */
 static void inspect_start(void *context, const struct br_options *options)
 {
@@ -191,6 +198,9 @@ static void inspect_start(void *context, const struct br_options *options)
                              json_object_size(json_object_get(set, "checks")),
                              json_array_size(br_setting(options->consul, "watches"))};
     memcpy(preflight->definition_counts, counts, sizeof counts);
+    keep_checks(preflight, set);
+    if (preflight->watches == NULL) /* the files are tried first */
+        preflight->watches = json_incref(br_setting(options->consul, "watches"));
 }
 
 /* Without paths, it judges all that the agent runs with. */
@@ -383,6 +393,7 @@ static void check_data_dir(struct br_preflight *preflight, const json_t *self, s
             find_unexplained(preflight, "agent/services", rehearsal.known);
             find_unexplained(preflight, "agent/checks", rehearsal.known);
         }
+        keep_checks(preflight, rehearsal.known);
         json_decref(rehearsal.known);
     } else {
         br_preflight_note(preflight, "cannot use the agent's folder '%s': %s", rehearsal.data_dir, why);
