@@ -7,6 +7,7 @@
  */
 #include "engine/stream.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/time.h"
 #include "codec/addr.h"
@@ -28,16 +29,11 @@ struct br_stream *br_streams_find(const struct br_streams *streams, uint32_t num
 static int reserve_stream(struct bruit_engine *engine)
 {
     struct br_streams *streams = &engine->streams;
-    if (streams->count < streams->capacity)
-        return 0;
-    uint32_t grown = streams->capacity == 0 ? 8 : streams->capacity * 2;
     struct br_stream **items =
-        br_alloc_resize(&engine->core.alloc, streams->items, streams->capacity * sizeof(struct br_stream *),
-                        grown * sizeof(struct br_stream *));
+        br_array_reserve(&engine->core.alloc, streams->items, &streams->capacity, streams->count + 1, sizeof *items);
     if (items == NULL)
         return BRUIT_ENOMEM;
     streams->items = items;
-    streams->capacity = grown;
     return 0;
 }
 

@@ -3,6 +3,7 @@
  */
 #include "member/items.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/time.h"
 
@@ -52,15 +53,11 @@ struct br_items_owner *br_items_find(const struct br_items *items, uint32_t slot
 
 static int grow_items(struct br_items *items)
 {
-    if (items->count < items->capacity)
-        return 0;
-    uint32_t wanted = items->capacity == 0 ? 4 : items->capacity * 2;
-    struct br_items_owner *owners = br_alloc_resize(
-        items->alloc, items->owners, items->capacity * sizeof *owners, wanted * sizeof *owners);
+    struct br_items_owner *owners =
+        br_array_reserve(items->alloc, items->owners, &items->capacity, items->count + 1, sizeof *owners);
     if (owners == NULL)
         return BRUIT_ENOMEM;
     items->owners = owners;
-    items->capacity = wanted;
     return 0;
 }
 

@@ -15,6 +15,7 @@
  *     ASKING      enough members hold it, or the timeout      REPORTING
  *     REPORTING   the queue of events takes the result        (the slot is free)
  */
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/check.h"
 #include "module/kv/core.h"
@@ -72,14 +73,11 @@ static struct br_kv_request *find_request(const struct br_kv *kv, uint64_t numbe
 /* As many slots as were ever in use at once: most members have few. */
 static bool grow_slots(struct br_kv *kv)
 {
-    uint32_t capacity = kv->requests.capacity == 0 ? 8 : 2 * kv->requests.capacity;
-    struct br_kv_request *more = br_alloc_resize(
-        kv->alloc, kv->requests.slots, kv->requests.capacity * sizeof *more, capacity * sizeof *more);
+    uint32_t *capacity = &kv->requests.capacity;
+    struct br_kv_request *more = br_array_reserve(kv->alloc, kv->requests.slots, capacity, *capacity + 1, sizeof *more);
     if (more == NULL)
         return false;
-    memset(more + kv->requests.capacity, 0, (capacity - kv->requests.capacity) * sizeof *more);
     kv->requests.slots = more;
-    kv->requests.capacity = capacity;
     return true;
 }
 

@@ -20,6 +20,7 @@
  *
  * module/kv/load.c reads the records, and outage.c handles disk errors.
  */
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/check.h"
 #include "module/kv/disk.h"
@@ -318,15 +319,11 @@ static void write_siblings(const struct br_kv_disk *disk, struct br_writer *w, u
 
 int br_kv_disk_mark_dirty(struct br_kv_disk *disk, struct bruit_bytes key, struct br_kv_dot dot)
 {
-    if (disk->dirty_count == disk->dirty_capacity) {
-        uint32_t capacity = disk->dirty_capacity == 0 ? 64 : 2 * disk->dirty_capacity;
-        void *more = br_alloc_resize(disk->alloc, disk->dirty, disk->dirty_capacity * sizeof *disk->dirty,
-                                     capacity * sizeof *disk->dirty);
-        if (more == NULL)
-            return BRUIT_ENOMEM;
-        disk->dirty = more;
-        disk->dirty_capacity = capacity;
-    }
+    void *more =
+        br_array_reserve(disk->alloc, disk->dirty, &disk->dirty_capacity, disk->dirty_count + 1, sizeof *disk->dirty);
+    if (more == NULL)
+        return BRUIT_ENOMEM;
+    disk->dirty = more;
     struct br_buf *copy = br_buf_new(disk->alloc, key);
     if (copy == NULL)
         return BRUIT_ENOMEM;

@@ -17,6 +17,7 @@
  * Our own feed stays IDLE and only offers. The writes of a batch are merged exactly like gossiped ones, and whatever a
  * feed misses is repaired by a comparison. So no guarantee depends on this file.
  */
+#include "base/array.h"
 #include "base/check.h"
 #include "module/kv/core.h"
 
@@ -98,15 +99,10 @@ static struct br_kv_feed *open_feed(struct br_kv *kv, uint64_t actor)
     struct br_kv_feed *feed = find_feed(kv, actor);
     if (feed != NULL || feeds->count == FEEDS_MAX)
         return feed;
-    if (feeds->count == feeds->capacity) {
-        uint32_t capacity = feeds->capacity == 0 ? 2 : 2 * feeds->capacity;
-        void *items =
-            br_alloc_resize(kv->alloc, feeds->items, feeds->capacity * sizeof *feed, capacity * sizeof *feed);
-        if (items == NULL)
-            return NULL;
-        feeds->items = items;
-        feeds->capacity = capacity;
-    }
+    void *items = br_array_reserve(kv->alloc, feeds->items, &feeds->capacity, feeds->count + 1, sizeof *feed);
+    if (items == NULL)
+        return NULL;
+    feeds->items = items;
     feed = &feeds->items[feeds->count++];
     *feed = (struct br_kv_feed){.actor = actor, .batch_size = BATCH_SIZE_MIN, .offer_at = BRUIT_NEVER};
     enter_state(kv, feed, IDLE, IDLE_TIME);
