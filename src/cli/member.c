@@ -34,7 +34,7 @@ struct br_replies br_member_tags(struct br_reply item)
     return br_replies_sort(br_reply_pairs(item, "Tags"), NULL, NULL);
 }
 
-void br_member_write_json(struct br_json *json, struct br_reply item)
+void br_member_write_json(struct br_json *json, struct br_reply item, struct bruit_bytes release)
 {
     struct br_member member = br_member_decode(item);
     struct br_replies tags = br_member_tags(item);
@@ -54,6 +54,8 @@ void br_member_write_json(struct br_json *json, struct br_reply item)
     br_json_uint(json, "min", member.protocol_min);
     br_json_uint(json, "version", member.protocol);
     br_json_close(json);
+    if (release.size > 0)
+        br_json_text(json, "release", release);
     br_json_close(json);
 }
 

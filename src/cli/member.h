@@ -26,8 +26,8 @@ struct br_member br_member_decode(struct br_reply item);
 /* The member's tags, sorted by key. */
 struct br_replies br_member_tags(struct br_reply item);
 
-/* Writes the member as an item of an array, in Serf's form. */
-void br_member_write_json(struct br_json *json, struct br_reply item);
+/* Writes the member as an item of an array, in Serf's form. A `release` that is not empty is added. */
+void br_member_write_json(struct br_json *json, struct br_reply item, struct bruit_bytes release);
 
 bool br_member_is(const struct br_member *member, const char *status);
 

@@ -220,8 +220,12 @@ REACHABILITY = ["reachability", "-verbose"], 0, no_times, "Total members: 8, liv
 def test_questions_are_answered_alike_by_all_four_pairs(lab):
     key, pairs = start_cluster(lab)
     for case, flags in MEMBERS.items():
-        compare(pairs, "members " + case, ["members", *flags], 0, any_rows)
+        compare(pairs, "members " + case, ["members", *flags], 0, no_releases if "-detailed" in flags else any_rows)
     step("%d forms of members" % len(MEMBERS))
+    ours = next(agent for agent in lab.agents if agent.name == "ours-1")
+    for name, release in (("ours-2", "0.5+"), ("real-2", "unknown")):
+        words = ["members", "-detailed", "-rpc-addr=" + ours.rpc_text, "-name=" + name]
+        until(lambda: run(lab, "ours", words)[1].endswith("Release: %s\n" % release), 30, "the release of " + name)
     for case, (words, says) in REFUSED.items():
         compare(pairs, case, words, 1, no_usage, says)
     step("%d refusals" % len(REFUSED))
@@ -264,6 +268,11 @@ def compare_with_one_missing(lab, pairs):
         finally:
             silent.resume()
         lab.agree(what="odd is back")
+
+
+def no_releases(text):
+    """Our command adds the release that our agent tells, behind all that Serf prints of a member."""
+    return any_rows(re.sub(r'(?m)  Release: \S+$|,\n +"release": "\S+"$', "", text))
 
 
 def no_names(text):

@@ -36,6 +36,10 @@ class MixedCluster(Cluster):
             del values[other + "/1"]
             agents[other].wait_for_values(values)
             self.assertIn("answer of " + other, agents[name].command("query", "-timeout=5s", "who"))
+        shown = "unknown" if self.release.version in ("0.1", "0.2") else self.release.version + "+"
+        listing = [today, "members", "-detailed", "-name=old", "-rpc-addr=" + new.rpc_text]
+        wait_until(lambda: output_of(*listing).endswith(f"Release: {shown}\n"))
+        self.assertNotIn("Release", old.command("members", "-detailed"))
 
         # The upgrade: the old member leaves, misses a delete, and returns as today's program with its files.
         old.command("leave")

@@ -1,6 +1,7 @@
 /* Serf's member status, and the commands that list members (docs/internals/wire/serf-rpc.md section 4). */
 #include "agent/features/list.h"
 
+#include "agent/core/release.h"
 #include "base/pattern.h"
 
 /* Maximum number of tag patterns in one filter. */
@@ -15,12 +16,14 @@
 struct filter_args {
     struct bruit_bytes name, status;
     struct br_mp_list tags;
+    bool wants_releases;
 };
 
 static const struct br_mp_field filter_fields[] = {
     BR_RPC_FIELD(filter_args, name, "Name", TEXT, 2),
     BR_RPC_FIELD(filter_args, status, "Status", TEXT, 1),
     BR_RPC_FIELD(filter_args, tags, "Tags", PAIRS, 0),
+    BR_RPC_FIELD(filter_args, wants_releases, "Releases", FLAG, BR_MP_NO_PLACE),
 };
 
 /* A NULL pattern matches everything. */
@@ -80,15 +83,27 @@ static bool member_matches(struct filter *filter, const struct bruit_status_memb
 }
 
 /* Answers with the matching members, or disconnects a client whose patterns would block the loop. */
-static void list_members(struct br_request *request, struct filter *filter)
+static void list_members(struct br_request *request, struct filter *filter, bool wants_releases)
 {
     struct bruit_status_member member;
-    br_pack_map(request->out, NULL, 1);
+    struct br_blob releases = BR_BLOB_EMPTY;
+    br_pack_map(request->out, NULL, 1 + (size_t)wants_releases);
     size_t list = br_rpc_begin(request->out, "Members");
-    for (size_t at = 0; filter->cost <= COST_MAX && bruit_status_next(request->agent->engine, &at, &member);)
-        if (member_matches(filter, &member))
-            br_rpc_write_member(request->out, &member);
+    for (size_t at = 0; filter->cost <= COST_MAX && bruit_status_next(request->agent->engine, &at, &member);) {
+        if (!member_matches(filter, &member))
+            continue;
+        br_rpc_write_member(request->out, &member);
+        if (wants_releases)
+            br_pack_string(&releases, NULL, br_release_of(request->agent->engine, member.name));
+    }
     br_rpc_end_array(request->out, list);
+    if (wants_releases) {
+        list = br_rpc_begin(request->out, "Releases");
+        request->out->failed |= releases.failed;
+        br_blob_add(request->out, br_blob_bytes(&releases));
+        br_rpc_end_array(request->out, list);
+    }
+    br_blob_release(&releases);
     if (filter->cost > COST_MAX)
         br_caller_reject(request->client, BR_REJECT_TOO_BIG, "a filter whose patterns take too long");
 }
@@ -96,17 +111,18 @@ static void list_members(struct br_request *request, struct filter *filter)
 /* `members`: lists all members. */
 static const char *execute_members(struct br_request *request)
 {
-    list_members(request, &(struct filter){.cost = 0});
+    list_members(request, &(struct filter){.cost = 0}, false);
     return NULL;
 }
 
 /* `members-filtered`: lists the members that match. As in Serf, an invalid pattern closes the connection. */
 static const char *execute_members_filtered(struct br_request *request)
 {
+    struct filter_args *args = request->args;
     struct filter filter = {.cost = 0};
     br_alloc_init(&filter.alloc, NULL, 0);
-    if (compile_filter(&filter, request->args)) {
-        list_members(request, &filter);
+    if (compile_filter(&filter, args)) {
+        list_members(request, &filter, args->wants_releases);
     } else {
         br_caller_reject(request->client, BR_REJECT_INVALID,
                          "Failed to compile regex: a pattern is invalid or too large, "

@@ -14,7 +14,7 @@ struct options {
 
 static const struct br_flag flags[] = {
     {"detailed", BR_FLAG_SWITCH, offsetof(struct options, is_detailed), NULL, NULL,
-     "Also show protocol versions."},
+     "Also show protocol versions and releases."},
     {"name", BR_FLAG_TEXT, offsetof(struct options, name), "regexp", "",
      "Only members whose whole name matches the expression."},
     {"role", BR_FLAG_TEXT, offsetof(struct options, role), "regexp", "",
@@ -25,7 +25,8 @@ static const struct br_flag flags[] = {
      "Only members whose tag matches; may be repeated, and then all must match."},
 };
 
-static void write_member_row(struct br_columns *table, struct br_reply item, bool is_detailed)
+static void write_member_row(struct br_columns *table, struct br_reply item, bool is_detailed,
+                             struct bruit_bytes release)
 {
     struct br_member member = br_member_decode(item);
     struct br_replies tags = br_member_tags(item);
@@ -38,12 +39,17 @@ static void write_member_row(struct br_columns *table, struct br_reply item, boo
     if (is_detailed)
         br_blob_printf(&table->rows, "|Protocol Version: %u|Available Protocol Range: [%u, %u]",
                        member.protocol, member.protocol_min, member.protocol_max);
+    if (release.size > 0) {
+        br_blob_text(&table->rows, "|Release: ");
+        br_columns_add(table, release, "%s", "");
+    }
     br_blob_text(&table->rows, "\n");
 }
 
 /* Writes the table or the JSON array. For an empty list Serf prints an empty line or null. */
-static void write_members(struct br_cli *cli, struct br_replies members, bool is_detailed)
+static void write_members(struct br_cli *cli, struct br_reply reply, bool is_detailed)
 {
+    struct br_replies members = br_reply_list(reply, "Members"), releases = br_reply_optional_list(reply, "Releases");
     if (members.count == 0) {
         br_blob_text(&cli->text, "\n");
         br_json_printf(&cli->json, "members", "null");
@@ -52,10 +58,11 @@ static void write_members(struct br_cli *cli, struct br_replies members, bool is
     br_json_array(&cli->json, "members");
     cli->table.splits_at_bars = true;
     for (size_t i = 0; i < members.count; i++) {
+        struct bruit_bytes release = i < releases.count ? br_reply_text(releases.items[i], NULL) : br_bytes(NULL, 0);
         if (cli->is_json)
-            br_member_write_json(&cli->json, members.items[i]);
+            br_member_write_json(&cli->json, members.items[i], release);
         else
-            write_member_row(&cli->table, members.items[i], is_detailed);
+            write_member_row(&cli->table, members.items[i], is_detailed, release);
     }
 }
 
@@ -72,7 +79,9 @@ static int list_members(struct br_cli *cli)
         if (br_tag_set_put(&tags, br_bytes_text("role"), br_bytes_string(options->role)) != 0)
             return br_cli_error(cli, "Error: more than %d tags", BR_TAGS_MAX);
     }
-    br_pack_map(&cli->request, NULL, 3);
+    br_pack_map(&cli->request, NULL, 3 + (size_t)options->is_detailed);
+    if (options->is_detailed)
+        br_pack_bool(&cli->request, "Releases", true);
     br_pack_string(&cli->request, "Name", options->name);
     br_pack_string(&cli->request, "Status", options->status);
     br_cli_pack_tags(cli, &tags);
@@ -80,7 +89,7 @@ static int list_members(struct br_cli *cli)
         return 1;
     if (!br_word_is_one_of(cli->format, "text|json"))
         return br_cli_error(cli, "Encoding error: Invalid output format \"%s\"", cli->format);
-    write_members(cli, br_reply_list(reply, "Members"), options->is_detailed);
+    write_members(cli, reply, options->is_detailed);
     return br_members_check_reply(&cli->session) == 0 ? 0 : br_cli_session_error(cli);
 }
 

@@ -100,7 +100,7 @@ static void write_event_json(struct br_json *json, struct br_reply event)
         struct br_replies members = br_reply_list(event, "Members");
         br_json_array(json, "members");
         for (size_t i = 0; i < members.count; i++)
-            br_member_write_json(json, members.items[i]);
+            br_member_write_json(json, members.items[i], br_bytes(NULL, 0));
         return;
     }
     br_json_text(json, "name", br_reply_text(event, "Name"));
