@@ -4,6 +4,7 @@ import os
 import signal
 import time
 from pathlib import Path
+from urllib.parse import quote
 
 from harness import SECONDS, Node, becomes, cluster, discovery, same, write_file
 
@@ -114,6 +115,63 @@ def test_owners_aggregates_and_keys(lab):
     same([row["Value_base64"] for row in node.read("bruit/keys?prefix=a/&after=a/1&values")["Entries"]], ["/w=="])
 
 
+@discovery({"swim": {"flags": []}, "unwatched": {"flags": ["-watch=off"]},
+            "heartbeat": {"flags": ["-detector=heartbeat"], "release": "0.4+"}})
+def test_members_show_their_release(lab, flags, release="0.5+"):
+    alpha, _ = cluster(lab, 2, flags=flags)
+    becomes(lambda: alpha.read("bruit/releases"), {"alpha": release, "beta": release})
+
+    def members(*words):
+        return lab.command("ours", "members", "-rpc-addr=" + alpha.rpc_text, "-name=beta", *words)[1]
+    assert members("-detailed").endswith("[2, 5]  Release: %s\n" % release)
+    same(json.loads(members("-detailed", "-format=json"))["members"][0]["release"], release)
+    assert "elease" not in members() + members("-format=json")
+
+
+@discovery()
+def test_the_pages_of_a_folder_have_each_name_once(lab):
+    node = Node(lab)
+    folders, keys = ["a/%03d/" % i for i in range(99)], ["a/k\0%03d" % i for i in range(200)]
+    for key in ["a", "a/", "a0", *keys, *(name + "x/y" for name in folders)]:
+        put_key(node, key.encode(), ("x" + "é" * 100).encode())
+    put_key(node, b"a/098/".ljust(512, b"\xff"), b"")   # in the folder that ends the first page
+    node.put("kv/flagged?flags=1", "")
+    same([(row["Key"], row["Folder"]) for row in node.read("bruit/folder")["Entries"]],
+         [("a", False), ("a/", True), ("a0", False), ("flagged", False)])
+    pages = [node.read("bruit/folder?prefix=a/")]
+    while "Next" in pages[-1]:
+        pages.append(node.read("bruit/folder?prefix=a/&page=" + quote(pages[-1]["Next"])))
+    same((len(pages), [row["Key"] for page in pages for row in page["Entries"]]), (3, ["a/", *folders, *keys]))
+    same(pages[0]["Entries"][0]["Preview"], "x" + "é" * 60)
+
+
+@discovery()
+def test_an_edit_changes_only_the_bytes_of_the_version_that_it_names(lab):
+    tokens = write_file(lab, "tokens", "write all\nwrite team key:a/\n")
+    node = Node(lab, flags=["-data-dir=" + os.path.dirname(tokens) + "/data", "-http-token-file=" + tokens])
+
+    def entry():
+        return node.read("bruit/key/a/k?token=all")["Entries"][0]
+    for fields in ({"Flags": 2**64 - 1}, {"Lifetime": "expires", "TTL": 3600 * 10**9}, {"Lifetime": "owned"}):
+        node.rpc().call("kv-put", {"Key": b"a/k", "Value": b"old", **fields}, has_answer=True)
+        written, old = time.monotonic_ns(), entry()
+        path = "bruit/key/a/k?version=%d&token=" % old["Version"]
+        if old["Owner"]:
+            node.put(path + "team", "new", status=403)
+        time.sleep(0.05)    # an idle engine does not see this time pass
+        idle = time.monotonic_ns() - written
+        node.put(path + "all", "new")
+        for method in ("PUT", "DELETE"):
+            node.request(method, path + "all").expect(409, "Nothing was written")
+        new = entry()
+        same([new[name] for name in ("Value", "Flags", "Lifetime", "Owner")],
+             ["new", old["Flags"], old["Lifetime"], old["Owner"]])
+        assert old["TTL"] == 0 or old["TTL"] / 2 < new["TTL"] < fields["TTL"] - idle / 2
+    node.put("bruit/key/b?key=a/b&version=0&token=team", status=403)
+    node.request("DELETE", "bruit/key/a/k?token=team&version=%d" % new["Version"]).expect(200)
+    same(node.read("bruit/keys?token=all")["Entries"], [])
+
+
 @discovery()
 def test_mistakes_get_a_sentence(lab):
     node = Node(lab)
@@ -132,6 +190,13 @@ def test_mistakes_get_a_sentence(lab):
         ("GET", "aggregate/load?what=avg", 400, "mean"),
         ("GET", "aggregate/load?what=quantile&quantile=nan", 400, "0 to 1"),
         ("GET", "key/nothing", 404, "no such key"),
+        ("DELETE", "key/nothing?version=0", 404, "no such key"),
+        ("PUT", "key/x", 400, "'version' must be"),
+        ("PUT", "key/x?version=-1", 400, "'version' must be"),
+        ("PUT", "key/x?version=%d" % 2**64, 400, "'version' must be"),
+        ("PUT", "key/?version=0", 400, "1 to 512 bytes"),
+        ("PUT", "key/.consul-flags/x?version=0", 400, "reserved"),
+        ("GET", "folder?page=" + "A" * 700, 400, "'page' must be"),
     ]:
         node.request(method, "bruit/" + path).expect(status, words)
     node.request("PUT", "bruit/event/x", "x" * 60000).expect(400, "limit")

@@ -1,6 +1,7 @@
 /* Members, distances and the diagnosis as JSON; see cluster.h. */
 #include "agent/api/cluster.h"
 
+#include "agent/core/release.h"
 #include "agent/doctor/diagnosis.h"
 #include "codec/addr.h"
 #include "member/cause.h"
@@ -87,6 +88,16 @@ void br_api_serve_distances(struct br_http_request *request)
             continue;
         br_json_key(&request->json, member.name);
         br_json_printf(&request->json, NULL, "%.3f", (double)bruit_coord_distance(&own, &other) / 1e6);
+    }
+}
+
+void br_api_serve_releases(struct br_http_request *request)
+{
+    struct bruit_status_member member;
+    br_json_object(&request->json, NULL);
+    for (size_t at = 0; bruit_status_next(request->agent->engine, &at, &member);) {
+        br_json_key(&request->json, member.name);
+        br_json_string(&request->json, NULL, br_release_of(request->agent->engine, member.name));
     }
 }
 

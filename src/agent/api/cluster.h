@@ -12,6 +12,9 @@ void br_api_write_member(struct br_json *json, const struct br_agent *agent, con
 /* Answers with the estimated round-trip time to each member whose coordinate is known. */
 void br_api_serve_distances(struct br_http_request *request);
 
+/* Answers with the release of each member. The agent may learn it later than the member, and without an event. */
+void br_api_serve_releases(struct br_http_request *request);
+
 /* Answers with the findings that need no packet, in the format of `bruit doctor`. */
 void br_api_serve_doctor(struct br_http_request *request);
 

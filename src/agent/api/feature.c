@@ -3,9 +3,11 @@
 
 #include "agent/api/cluster.h"
 #include "agent/api/files.h"
+#include "agent/api/keys.h"
 #include "agent/catalog/feature.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
+#include "text/reply.h"
 
 #define DATAGRAM_SIZE_MAX 65536
 
@@ -22,8 +24,30 @@ enum variant {
     TOP,
     KEYS,
     KEY,
+    STORE,
+    CERTIFICATES,
     VARIANTS
 };
+
+/* Takes only the dates from `stats`. The rest has the command lines of handlers, which may hold secrets. */
+static void write_certificates(struct br_http_request *request, const char *error, struct bruit_bytes body)
+{
+    static const char *const maps[][2] = {{"tls", "TLS"}, {"https", "HTTPS"}};
+    struct br_decoder decoder = {.lists = NULL};
+    struct br_reply stats = {.decoder = &decoder, .encoded = body};
+    BR_ASSERT(error == NULL);
+    br_json_object(&request->json, NULL);
+    for (size_t i = 0; i < sizeof maps / sizeof maps[0]; i++) {
+        if (br_reply_type(stats, maps[i][0]) != BR_MP_MAP)
+            continue;
+        struct br_reply dates = br_reply_field(stats, maps[i][0]);
+        struct bruit_bytes seconds = br_reply_text(dates, "expires_in_seconds");
+        br_json_object(&request->json, maps[i][1]);
+        br_json_printf(&request->json, "SecondsLeft", "%.*s", BR_PRINT_BYTES(seconds));
+        br_json_bool(&request->json, "Due", br_reply_is(dates, "renewal", "due"));
+        br_json_close(&request->json);
+    }
+}
 
 /* clang-format off */
 #define FIELDS(...) .fields = (const struct br_api_field[]){__VA_ARGS__, {0}}
@@ -64,6 +88,8 @@ static const struct br_api_command commands[VARIANTS] = {
     [KEY] = {"kv-get", 404, FIELDS(
         {"key", "Key", BR_API_NAME, NULL},
         {"all", "All", BR_API_FLAG, "true"})},
+    [STORE] = {"kv-stat", 503, FIELDS({0})},
+    [CERTIFICATES] = {"stats", 503, FIELDS({0}), .write_answer = write_certificates},
 };
 /* clang-format on */
 
@@ -109,6 +135,29 @@ static void serve_members(struct br_http_request *request)
         br_api_write_member(json, agent, catalog, member.name);
 }
 
+/* Tells a client what its own token may do, so that the page offers and asks for nothing else. */
+static void serve_token(struct br_http_request *request)
+{
+    static const char *const kinds[] = {
+        [BR_SCOPE_KEY] = "key", [BR_SCOPE_TOPIC] = "topic", [BR_SCOPE_SERVICE] = "service"};
+    const struct br_token *token = br_http_token(request);
+    struct br_json *json = &request->json;
+    br_json_object(json, NULL);
+    br_json_bool(json, "ReadsAll", token->reads_all);
+    br_json_bool(json, "WritesAll", token->writes_all);
+    br_json_array(json, "Scopes");
+    for (size_t i = 0; i < token->grant_count; i++) {
+        const struct br_grant *grant = &token->grants[i];
+        if (grant->kind == BR_SCOPE_NONE)
+            continue;
+        br_json_object(json, NULL);
+        br_json_string(json, "Kind", kinds[grant->kind]);
+        br_json_text(json, "Name", grant->scope);
+        br_json_bool(json, "Writes", grant->may_write);
+        br_json_close(json);
+    }
+}
+
 #define COMMAND(allowed, name, which)                                                                \
     {                                                                                                \
         .path = "/v1/bruit/" name, .handle = serve_command, .methods = (allowed), .variant = (which) \
@@ -123,6 +172,8 @@ static const struct br_http_route routes[] = {
      .methods = BR_HTTP_GET | BR_HTTP_HEAD,
      .is_public = true},
     {.path = "/v1/bruit/members", .handle = serve_members, .methods = BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
+    {"/v1/bruit/releases", br_api_serve_releases, BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
+    {"/v1/bruit/token", serve_token, BR_HTTP_GET, .rule.right = BR_ANY_TOKEN},
     {.path = "/v1/bruit/distances", .handle = br_api_serve_distances, .methods = BR_HTTP_GET},
     {.path = "/v1/bruit/doctor", .handle = br_api_serve_doctor, .methods = BR_HTTP_GET},
     COMMAND(BR_HTTP_GET, "why", WHY),
@@ -136,8 +187,12 @@ static const struct br_http_route routes[] = {
     COMMAND(BR_HTTP_PUT, "aggregate/*", PUBLISH),
     COMMAND(BR_HTTP_DELETE, "aggregate/*", WITHDRAW),
     COMMAND(BR_HTTP_GET, "top/*", TOP),
+    COMMAND(BR_HTTP_GET, "store", STORE),
+    COMMAND(BR_HTTP_GET, "certificates", CERTIFICATES),
     {"/v1/bruit/keys", serve_command, BR_HTTP_GET, .variant = KEYS, .rule = {BR_READ_KEY, "prefix"}},
     {"/v1/bruit/key/*", serve_command, BR_HTTP_GET, .variant = KEY, .rule = {BR_READ_KEY, "key"}},
+    {"/v1/bruit/key/*", br_api_serve_edit, BR_HTTP_PUT | BR_HTTP_DELETE, .rule = {BR_WRITE_KEY, "key"}},
+    {"/v1/bruit/folder", br_api_serve_folder, BR_HTTP_GET, .rule = {BR_READ_KEY, "prefix"}},
     {0},
 };
 

@@ -28,7 +28,8 @@
 
 #define ROUTES_OF_ANYBODY                                                                              \
     "|GET /v1/agent/members|GET /v1/agent/self|GET /v1/agent/version|GET /v1/bruit/members"           \
-    "|GET /v1/catalog/datacenters|GET /v1/status/leader|GET /v1/status/peers|"
+    "|GET /v1/catalog/datacenters|GET /v1/status/leader|GET /v1/status/peers|GET /v1/bruit/releases"  \
+    "|GET /v1/bruit/token|"
 #define ROUTES_OF_CATALOGUE                                                                                   \
     "|GET /v1/catalog/services|GET /v1/catalog/service/*|GET /v1/catalog/nodes|GET /v1/catalog/node/*"        \
     "|GET /v1/catalog/node-services/*|GET /v1/catalog/connect/*|GET /v1/health/service/*"                     \
@@ -41,6 +42,7 @@
     "|PUT /v1/agent/check/warn/*|PUT /v1/agent/check/fail/*|PUT /v1/agent/check/update/*|"
 #define ROUTES_OF_DATA                                                                                   \
     "|GET /v1/kv/*|PUT /v1/kv/*|DELETE /v1/kv/*|GET /v1/bruit/keys|GET /v1/bruit/key/*|GET /v1/bruit/topics" \
+    "|GET /v1/bruit/folder|PUT /v1/bruit/key/*|DELETE /v1/bruit/key/*"                                       \
     "|GET /v1/bruit/topic/*|PUT /v1/bruit/topic/*|POST /v1/bruit/topic/*|"
 
 static int setup_agent(void **state)
