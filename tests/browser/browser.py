@@ -22,7 +22,7 @@ PATIENCE_MS = 90_000  # only ends a test that hangs
 FLAGS = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--no-proxy-server",
          "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost"]
-LOCAL_URL = re.compile(r"(file|data|blob|about):|http://(127[.0-9]+|localhost)[:/]")
+LOCAL_URL = re.compile(r"(file|data|blob|about):|http://(127[.0-9]+|localhost|\w+\.test)[:/]")
 
 
 def find_chromium():
@@ -53,6 +53,13 @@ def chromium():
     with playwright.sync_playwright() as driver:
         with contextlib.closing(driver.chromium.launch(executable_path=CHROMIUM, args=FLAGS)) as browser:
             yield browser
+
+
+def resolving(browser, addresses):
+    """Another browser, for which the names in `addresses` exist. They must end in .test."""
+    rules = "".join(f"MAP {name} {address}, " for name, address in addresses.items())
+    flags = [flag.replace("MAP *", rules + "MAP *") for flag in FLAGS]
+    return contextlib.closing(browser.browser_type.launch(executable_path=CHROMIUM, args=flags))
 
 
 @contextlib.contextmanager

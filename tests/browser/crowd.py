@@ -9,8 +9,9 @@ sys.path[:0] = [str(Path(__file__).resolve().parents[1] / name) for name in ("in
 
 from harness import Node, becomes, write_file  # noqa: E402
 from support import Lab, msgpack  # noqa: E402
+from trust import Pair, settings_for  # noqa: E402
 
-__all__ = ["ZONES", "Crowd", "Node", "open_lab", "write_file"]
+__all__ = ["ZONES", "Crowd", "Node", "Pair", "open_lab", "settings_for", "write_file"]
 
 PING, ACK, SUSPECT, ALIVE, DEAD, COMPOUND, CHECKSUM = 0, 2, 3, 4, 5, 7, 12
 ZONES = ["frankfurt", "dublin", "virginia", "singapore"]

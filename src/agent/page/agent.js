@@ -1,7 +1,10 @@
 /* Talks to the agent: follows its stream, and caches the answers that the current view needs. */
+import { mayGet, token } from "./rights.js";
 
 const RETRY_MS = 1000;
-const REFRESH_MS = 5000; /* distances and findings change without an event */
+const REFRESH_MS = 5000;
+const WITHOUT_EVENT = ["distances", "doctor", "releases", "store", "certificates", "key/"]; /* the last for its TTL */
+const POLL_MS = 2000; /* the stream tells of everything, so a token with scopes does not get it */
 const PATIENCE_MS = 15000;
 
 export const agent = {
@@ -11,17 +14,20 @@ export const agent = {
   onChange() {},
 };
 
-/** @type {Map<string, {data?: any, error?: string, isStale: boolean, isBusy?: boolean, isUsed?: boolean}>} */
+/** @typedef {{data?: any, error?: string, status?: number, receivedAt?: number}} Answer */
+/** @type {Map<string, Answer & {isStale: boolean, isBusy?: boolean, isUsed?: boolean}>} */
 const cache = new Map();
 let connection = new AbortController();
 
-/** The token travels in a header, so that no URL, history or log has it. @param {string} path */
-async function request(path) {
-  const token = sessionStorage.getItem("token");
+/** The token travels in a header, so that no URL, history or log has it.
+ * @param {string} path @param {RequestInit} [options] */
+async function request(path, options) {
+  const secret = sessionStorage.getItem("token");
   const current = connection;
   const timer = setTimeout(() => current.abort(), PATIENCE_MS);
   const response = await fetch(new URL(`../v1/${path}`, import.meta.url), {
-    headers: token ? { Authorization: `Bearer ${token}` } : {},
+    ...options,
+    headers: secret ? { Authorization: `Bearer ${secret}` } : {},
     cache: "no-store",
     signal: current.signal,
   }).finally(() => clearTimeout(timer));
@@ -29,20 +35,32 @@ async function request(path) {
   return response;
 }
 
-/** @param {string} path */
-export const fetchJson = async (path) => (await request(path)).json();
+/** Versions and flags have 64 bits, which a number would round, so they become strings. The pattern cannot match within
+ * a string, whose quotes are escaped. @param {string} path */
+export async function fetchJson(path) {
+  const json = await (await request(path)).text();
+  return JSON.parse(path.startsWith("bruit/key") ? json.replace(/("(?:Version|Flags)": ?)(\d+)/g, '$1"$2"') : json);
+}
+
+/** Throws a sentence for the user. @param {"PUT" | "DELETE"} method @param {string} path @param {BodyInit} [body] */
+export async function write(method, path, body) {
+  await request(path, { method, body }).catch((error) => {
+    throw error.cause ? error : new Error("The agent did not answer. The change may or may not have been made.");
+  }).finally(() => outdate(""));
+}
 
 /** Returns the latest answer at once, and fetches a newer one if that is due.
- * @param {string} path @param {number} spacingMs the least time between two requests */
+ * @param {string} path @param {number} spacingMs the least time between two requests @returns {Answer} */
 export function cached(path, spacingMs = 500) {
+  if (!mayGet(path)) return { error: "The scopes of this token do not cover this." };
   const entry = cache.get(path) ?? { isStale: true };
   cache.set(path, entry);
   entry.isUsed = true;
   if (!entry.isStale || entry.isBusy || agent.state !== "live") return entry;
   Object.assign(entry, { isStale: false, isBusy: true });
   fetchJson(path).then(
-    (data) => Object.assign(entry, { data, error: undefined }),
-    (error) => error.cause && Object.assign(entry, { data: undefined, error: error.message }),
+    (data) => Object.assign(entry, { data, error: undefined, status: 200, receivedAt: Date.now() }),
+    (error) => error.cause && Object.assign(entry, { data: undefined, error: error.message, status: error.cause }),
   ).then(async () => {
     agent.onChange();
     await pause(spacingMs);
@@ -86,18 +104,25 @@ async function readEvents(stream, onEvent) {
 }
 
 /**
- * Follows the agent until it asks for a token. The stream opens before `onOpen` reads the state, so no change is lost.
+ * Lasts as long as the connection. The stream opens before `onOpen` reads the state, so no change is lost.
  * @param {() => Promise<void>} onOpen @param {Listener} onEvent
  */
+async function stayCurrent(onOpen, onEvent) {
+  for (; ; await pause(POLL_MS)) {
+    Object.assign(token, await fetchJson("bruit/token"));
+    const stream = token.ReadsAll && await request("bruit/stream");
+    await onOpen();
+    Object.assign(agent, { state: "live", problem: "" });
+    outdate("");
+    if (stream) return readEvents(stream, onEvent);
+  }
+}
+
+/** Follows the agent until it asks for a token. @param {() => Promise<void>} onOpen @param {Listener} onEvent */
 export async function follow(onOpen, onEvent) {
   for (agent.state = "connecting"; ; await pause(RETRY_MS)) {
     connection = new AbortController();
-    const error = await request("bruit/stream").then(async (stream) => {
-      await onOpen();
-      Object.assign(agent, { state: "live", problem: "" });
-      outdate("");
-      await readEvents(stream, onEvent);
-    }).catch((reason) => reason);
+    const error = await stayCurrent(onOpen, onEvent).catch((reason) => reason);
     connection.abort();
     agent.state = [401, 403].includes(error?.cause) ? "locked" : "offline";
     agent.problem = error?.cause ? error.message : "The agent does not answer. This is its last state. Retrying…";
@@ -108,8 +133,7 @@ export async function follow(onOpen, onEvent) {
 
 setInterval(() => {
   for (const entry of cache.values()) entry.isStale ||= !entry.data;
-  outdate("bruit/distances");
-  outdate("bruit/doctor");
+  for (const route of WITHOUT_EVENT) outdate(`bruit/${route}`);
 }, REFRESH_MS);
 
 /* Rates have no event. */

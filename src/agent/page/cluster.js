@@ -1,5 +1,6 @@
 /* The page's copy of the cluster: members with their services, and the latest events. */
 import { cached, fetchJson, follow, outdate } from "./agent.js";
+import { token } from "./rights.js";
 
 /** @typedef {{ID: string, Name: string, Health: string}} Instance */
 /** @typedef {{Name: string, Status: string, Addr: string, Since: number, Incarnation: number,
@@ -7,6 +8,8 @@ import { cached, fetchJson, follow, outdate } from "./agent.js";
 /** @typedef {{About: string, Kind: string, Text: string, Time: number}} Line */
 /** @typedef {{time: number, state: string, member?: string, title: string, detail?: string, line?: Line}} Entry */
 /** @typedef {{name: string, states: string[], health: string}} Service */
+/** @typedef {{CheckID: string, Name: string, Status: string, Output: string, Notes: string,
+ *             ServiceID: string}} Check */
 
 const EVENTS_MAX = 1000;
 const ESCAPES = new Map([["x", "%"], ["n", "\n"], ["r", "\r"], ["t", "\t"]]);
@@ -45,6 +48,14 @@ const KINDS = {
   stalled: ["warning", "was stalled"],
 };
 
+/** The steps by which members come to declare one failed. An operator needs only the result. */
+const PROTOCOL_KINDS = new Set(["probe_failed", "suspected", "confirmed", "cleared", "refuting", "suspicion_expired",
+  "heart_silent", "declared", "examining", "evidence", "witness", "examined", "cause", "roll_call", "patience",
+  "link_stalled", "link_replaced", "link_inviting"]);
+
+/** @param {Entry} entry */
+export const isProtocolStep = (entry) => PROTOCOL_KINDS.has(entry.line?.Kind ?? "");
+
 export const cluster = {
   Self: "",
   Datacenter: "",
@@ -68,6 +79,15 @@ export function distances() {
   const known = cached("bruit/distances").data ?? {};
   return ({ Name }) => (Object.hasOwn(known, Name) ? known[Name] : undefined);
 }
+
+/** @returns {(member: Member) => string} */
+export function releases() {
+  const known = cached("bruit/releases").data ?? {};
+  return ({ Name }) => (Object.hasOwn(known, Name) ? known[Name] : "–");
+}
+
+/** @param {string} name of a member @returns {Check[]} */
+export const checksOf = (name) => cached(`health/node/${encodeURIComponent(name)}`).data ?? [];
 
 /** The members by their tag "zone". */
 export function zones() {
@@ -147,7 +167,7 @@ function updateMember(member) {
   const before = cluster.members.get(member.Name);
   if (member.Status === "none") cluster.members.delete(member.Name);
   else cluster.members.set(member.Name, member);
-  if (before?.Status !== member.Status) outdate("bruit/doctor");
+  if (before?.Status !== member.Status) ["bruit/doctor", "bruit/releases"].forEach(outdate);
   else if (member.Status === "alive") addChangeEvents(before, member);
   for (const instance of before?.Services ?? []) countInstance(instance, -1);
   for (const instance of member.Services ?? []) countInstance(instance, 1);
@@ -157,7 +177,7 @@ function updateMember(member) {
 /** @param {string} type @param {any} data */
 function applyEvent(type, data) {
   if (type === "member") updateMember(data);
-  if (type === "kv") outdate("bruit/key");
+  if (type === "kv") ["bruit/key", "bruit/folder"].forEach(outdate);
   if (type === "user" || type === "query") {
     const title = `${type === "user" ? "Event" : "Query"} ${data.Name}`;
     addEvent({ time: data.Time, state: "note", title, detail: bytesOf(data, "Payload") });
@@ -170,7 +190,8 @@ function applyEvent(type, data) {
 
 async function loadCluster() {
   /** @type {[{Members: Member[]}, {Lines: Line[]}]} */
-  const [{ Members, ...about }, { Lines }] = await Promise.all([fetchJson("bruit/members"), fetchJson("bruit/why")]);
+  const [{ Members, ...about }, { Lines }] =
+    await Promise.all([fetchJson("bruit/members"), token.ReadsAll ? fetchJson("bruit/why") : { Lines: [] }]);
   const events = [...cluster.events.filter((entry) => !entry.line), ...Lines.map(entryOf).reverse()];
   Object.assign(cluster, about);
   cluster.members = new Map(Members.map((member) => [member.Name, member]));

@@ -1,12 +1,15 @@
 /* Describes elements as data, and changes the document only where it differs. A string always becomes a text node. */
 
-/** @typedef {Record<string, string | number | undefined>} Attributes */
+/** @typedef {Record<string, string | number | undefined | (() => unknown)>} Attributes */
 /** @typedef {{tag: string, attributes: Attributes, children: (Tag | string)[]}} Tag */
 /** @typedef {Tag | string | number | false | undefined} Item */
 /** @typedef {Item | (Item | Item[])[]} Content */
 
 /** @type {WeakMap<Node, Tag>} */
 const shown = new WeakMap();
+
+/** @param {string} selector */
+export const element = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
 
 /** @param {Content[]} content */
 const flatten = (content) =>
@@ -56,7 +59,8 @@ function patchElement(element, wanted) {
   for (const name in { ...before, ...wanted.attributes }) {
     const value = wanted.attributes[name];
     if (value === before[name]) continue;
-    if (value === undefined) element.removeAttribute(name);
+    if (name === "onclick") Object.assign(element, { onclick: value });
+    else if (value === undefined) element.removeAttribute(name);
     else element.setAttribute(name, `${value}`);
   }
   shown.set(element, wanted);

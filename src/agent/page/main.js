@@ -1,9 +1,10 @@
 /* Starts the page, and draws it again after each change of the cluster or of the address. */
 import { agent, sweepCache } from "./agent.js";
 import { cluster, followCluster } from "./cluster.js";
-import { h, show } from "./dom.js";
+import { drawDialog } from "./dialog.js";
+import { element, h, show } from "./dom.js";
 import { verdict } from "./overview.js";
-import { address, badge } from "./parts.js";
+import { address, badge, button } from "./parts.js";
 import { viewOf } from "./views.js";
 
 const SECTIONS = {
@@ -12,8 +13,6 @@ const SECTIONS = {
 const MARKS = new Map([["failed", "✕ "], ["suspect", "▲ "], ["warning", "▲ "]]); /* for the title */
 const FRAME_MS = 40; /* a flood of changes is drawn this often */
 
-/** @param {string} selector */
-const element = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
 const main = element("main"), login = element("#login");
 const [search, token] = document.querySelectorAll("input");
 let isScheduled = false, drawnAt = 0;
@@ -23,11 +22,17 @@ function route() {
   return { section, name: new URLSearchParams(`name=${name.join("/")}`).get("name") ?? "" };
 }
 
+function signOut() {
+  sessionStorage.removeItem("token");
+  location.reload();
+}
+
 function drawFrame() {
-  const isLocked = agent.state === "locked";
+  const isLocked = agent.state === "locked", current = route().section.replace("folder", "keys");
   show(element("nav"), Object.entries(SECTIONS).map(([section, title]) =>
-    h("a", { href: address(section), "aria-current": section === route().section ? "page" : undefined }, title)));
+    h("a", { href: address(section), "aria-current": section === current ? "page" : undefined }, title)));
   show(element("#connection"), badge(agent.state === "live" ? "alive" : "warning", agent.state));
+  show(element("#account"), !isLocked && !!sessionStorage.getItem("token") && button("Sign out", signOut));
   show(element("#problem"), (!isLocked || !!sessionStorage.getItem("token")) && agent.problem);
   show(element("footer"), cluster.Self && `bruit ${cluster.Version} on ${cluster.Self} in ${cluster.Datacenter}`);
   main.classList.toggle("stale", agent.state !== "live");
@@ -41,6 +46,7 @@ function drawPage() {
   const focused = document.activeElement?.getAttribute("href");
   isScheduled = false;
   drawnAt = performance.now();
+  drawDialog();
   drawFrame();
   show(main, hasData && viewOf(section, name));
   const mark = MARKS.get(agent.state === "live" ? verdict()[0] : "warning");
@@ -64,13 +70,13 @@ function showAddress() {
 
 addEventListener("hashchange", () => {
   showAddress();
-  if (location.hash.includes("?")) return;
+  if (location.hash.includes("?rows")) return;
   main.focus({ preventScroll: true });
   scrollTo(0, 0);
 });
 
 addEventListener("keydown", (event) => {
-  if (event.key !== "/" || event.ctrlKey || event.metaKey || event.target instanceof HTMLInputElement) return;
+  if (event.key !== "/" || event.ctrlKey || event.metaKey || element("input:focus, dialog[open]")) return;
   event.preventDefault();
   search.focus();
   search.select();

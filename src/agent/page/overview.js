@@ -2,9 +2,12 @@
 import { cached } from "./agent.js";
 import { cluster, distances, services, zones } from "./cluster.js";
 import { h } from "./dom.js";
+import { failureReport } from "./failure.js";
+import { agentCard } from "./local.js";
 import { drawMap } from "./map.js";
-import { badge, card, heading, legend, link, note, number, plural, roundTrip, serviceTable, table, timeline }
-  from "./parts.js";
+import { badge, card, fold, heading, legend, link, note, number, plural, prose, roundTrip, serviceTable, table,
+  timeline } from "./parts.js";
+import { token } from "./rights.js";
 
 /** @import {Member} from "./cluster.js" */
 /**
@@ -13,6 +16,7 @@ import { badge, card, heading, legend, link, note, number, plural, roundTrip, se
  */
 
 const SHOWN = 6;
+const FAILURES_SHOWN = 3;
 
 /** A large cluster changes often, so its agent is asked less often. @returns {Finding[] | undefined} */
 const findings = () => cached("bruit/doctor", Math.max(500, 4 * cluster.members.size)).data?.findings;
@@ -40,19 +44,29 @@ export function verdict() {
   return alive.length > 1 ? ["alive", `All ${number(alive.length)} members are well`] : ["note", "This agent is alone"];
 }
 
-/** Marks the `commands` in one of our own sentences. @param {string} text */
-export const prose = (text) => text.split("`").map((part, i) => (i % 2 ? h("code", "", part) : part));
-
 export const NO_SERVICES = note(prose("No service is registered. `bruit service register` adds one."));
+
+function failureCard() {
+  const failed = [...cluster.members.values()].filter(({ Status }) => Status === "failed");
+  return failed.length > 0 && card("What happened",
+    failed.length > FAILURES_SHOWN && link("members", "", `All ${number(failed.length)} failures`),
+    failed.sort((a, b) => b.Since - a.Since).slice(0, FAILURES_SHOWN).map(failureReport));
+}
+
+/** failureCard() tells of failed members, so the evidence against them is folded away. @param {Finding} finding */
+function findingReport(finding) {
+  const report = h("div", "finding",
+    h("p", "", h("strong", "", finding.who), `: ${finding.what}.`),
+    ...(finding.details?.trimEnd().split("\n") ?? []).map((line) => note(line)),
+    note(finding.means),
+    h("p", "", prose(finding.do)));
+  return finding.id === "failed" ? fold("Failed members: the evidence, and how to remove one", report) : report;
+}
 
 function doctorCard() {
   const found = findings();
   return card("Doctor", found?.length === 0 && badge("passing", "no faults found"),
-    found?.map((finding) => h("div", "finding",
-      h("p", "", h("strong", "", finding.who), `: ${finding.what}.`),
-      ...(finding.details?.trimEnd().split("\n") ?? []).map((line) => note(line)),
-      note(finding.means),
-      h("p", "", prose(finding.do)))),
+    found?.map(findingReport),
     !found?.length && note(prose("These checks read what this agent knows. `bruit doctor` also tests the network.")));
 }
 
@@ -77,12 +91,15 @@ export function overview() {
   return [
     heading(badge(state, sentence), `${size}, as `, link("members", cluster.Self), " sees them"),
     h("div", "columns",
-      card("Members", legend([...cluster.members.values()].map((member) => member.Status)),
-        drawMap(groups), zoneTable(groups)),
       h("div", "stack",
-        doctorCard(),
+        card("Members", legend([...cluster.members.values()].map((member) => member.Status)),
+          drawMap(groups), zoneTable(groups)),
+        agentCard()),
+      h("div", "stack",
+        failureCard(),
+        token.ReadsAll && doctorCard(),
         card("Services", link("services", "", "All services"), serviceTable(services().slice(0, SHOWN)) || NO_SERVICES),
-        card("Events", link("events", "", "All events"),
+        token.ReadsAll && card("Events", link("events", "", "All events"),
           timeline(cluster.events.filter((entry) => !(entry.line && entry.detail)).slice(0, SHOWN))))),
   ];
 }

@@ -1,5 +1,7 @@
 /* Formats, and the pieces that several views share. */
-import { STATES, bytesOf, cluster, compareNames, compareStates, distances } from "./cluster.js";
+import { cached } from "./agent.js";
+import { STATES, bytesOf, cluster, compareNames, compareStates, distances, isProtocolStep, releases }
+  from "./cluster.js";
 import { h } from "./dom.js";
 
 /** @import {Content} from "./dom.js" */
@@ -19,6 +21,16 @@ export const roundTrip = (ms) => (ms === undefined ? "–" : `${number(+ms.toPre
 /** @param {number} ms */
 export const time = (ms) => h("time", "", Date.now() - ms > 864e5 && `${calendar.format(ms)} `, clock.format(ms));
 
+/** @param {number} seconds */
+export function duration(seconds) {
+  const [unit, size] = Object.entries({ day: 86400, hour: 3600, minute: 60 }).find((pair) => seconds >= 2 * pair[1]) ??
+    ["second", 1];
+  return plural(Math.floor(seconds / size), unit);
+}
+
+/** @param {string} key */
+export const folderOf = (key) => key.slice(0, key.lastIndexOf("/") + 1);
+
 /** @param {string} view */
 export const address = (view, name = "") => `#/${view}${name && `/${encodeURIComponent(name)}`}`;
 
@@ -37,6 +49,31 @@ export const card = (title, aside, ...content) =>
 
 /** @param {Content} title @param {Content[]} summary */
 export const heading = (title, ...summary) => h("div", "heading", h("h1", "", title), note(...summary));
+
+/** @param {Content[]} content */
+export const sheet = (...content) => h("div", "card", ...content);
+
+/** @param {Content[]} content */
+export const toolbar = (...content) => h("div", "title", ...content);
+
+/** @param {string} label @param {() => unknown} onclick */
+export const button = (label, onclick) => h("button", { type: "button", onclick }, label);
+
+/** @param {string} summary @param {Content[]} content */
+export const fold = (summary, ...content) => h("details", "", h("summary", "muted", summary), ...content);
+
+/** Leaves out the facts that are missing. @param {Record<string, Content>} facts */
+export const factList = (facts) => h("dl", "",
+  Object.entries(facts).filter((pair) => pair[1]).map(([key, fact]) => [h("dt", "", key), h("dd", "", fact)]));
+
+/** Marks the `commands` in one of our own sentences. @param {string} text */
+export const prose = (text) => text.split("`").map((part, i) => (i % 2 ? h("code", "", part) : part));
+
+/** Draws the agent's answer, or says why there is none. @param {string} path @param {(data: any) => Content} draw */
+export function answer(path, draw) {
+  const { data, error } = cached(path);
+  return data ? draw(data) : note(error ?? "Loading…");
+}
 
 /** @param {Record<string, string>} pairs */
 export const pairTexts = (pairs) => Object.entries(pairs).map((pair) => pair.join("="));
@@ -70,26 +107,27 @@ export function bar(states) {
 export const rowLimit = () => Number(location.hash.match(/\?rows=(\d+)/)?.[1] ?? ROWS);
 
 /** @param {number} count */
-const moreLink = (count) => count > rowLimit() &&
+const moreLink = (count, limit = rowLimit()) => count > limit &&
   h("a", { class: "more", href: `${location.hash.split("?")[0]}?rows=${rowLimit() * 4}` }, "Show more");
 
 /** @template T @param {string[]} columns @param {T[]} items @param {(item: T) => Content[]} cellsOf */
-export const table = (columns, items, cellsOf) => items.length > 0 && [
+export const table = (columns, items, cellsOf, limit = rowLimit()) => items.length > 0 && [
   h("table", "",
     h("thead", "", h("tr", "", columns.map((name) => h("th", { scope: "col" }, name)))),
-    h("tbody", "", items.slice(0, rowLimit()).map((item) =>
+    h("tbody", "", items.slice(0, limit).map((item) =>
       h("tr", "", cellsOf(item).map((cell) => h("td", "", cell)))))),
-  moreLink(items.length),
+  moreLink(items.length, limit),
 ];
 
 /** @param {Member[]} members */
 export function memberTable(members) {
-  const distanceOf = distances();
+  const distanceOf = distances(), releaseOf = releases();
   members.sort((a, b) => compareStates(a.Status, b.Status) || compareNames(a.Name, b.Name));
-  return table(["Member", "State", "Address", "Round trip", "Services", "Tags"], members, (member) => [
+  return table(["Member", "State", "Address", "Release", "Round trip", "Services", "Tags"], members, (member) => [
     link("members", member.Name),
     badge(member.Status, member.Cause ? `failed: ${member.Cause}` : member.Status),
     h("code", "", member.Addr),
+    releaseOf(member),
     member.Name === cluster.Self ? "this agent" : roundTrip(distanceOf(member)),
     legend(member.Services.map((instance) => instance.Health)),
     chips(pairTexts(member.Tags)),
@@ -100,14 +138,25 @@ export function memberTable(members) {
 export const serviceTable = (services) => table(["Service", "Health", "Instances"], services,
   ({ name, states }) => [link("services", name), bar(states), legend(states)]);
 
-/** @param {any[]} entries */
-export const keyTable = (entries) => table(["Key", "Value", "Size", "Written"], entries, (entry) => [
-  entry.Key === undefined ? bytesOf(entry, "Key") : link("keys", entry.Key),
-  [h("code", "", bytesOf(entry, "Value").replace(/^(.{80}).+/su, "$1…")), " ",
-    entry.Count > 1 && badge("warning", `${entry.Count} concurrent values`)],
-  plural(entry.Size, "byte"),
-  time(entry.Stamp / 1e6),
-]);
+/** No request can name a key that is no text, or has a zero byte. @param {any} entry @param {string} folder */
+const keyLink = (entry, folder) => entry.Key === undefined || entry.Key.includes("\0") ? bytesOf(entry, "Key")
+  : link(entry.Folder ? "folder" : "keys", entry.Key, entry.Key.slice(folder.length) || entry.Key);
+
+/** @param {string | undefined} text */
+const preview = (text) => text === undefined || /[^\P{Cc}\s]/u.test(text) ? h("span", "muted", "binary")
+  : h("code", "", text.replace(/^(.{80}).+/su, "$1…"));
+
+/** @param {any[]} entries of a list of keys, or of a `folder` */
+export const keyTable = (entries, folder = "", limit = rowLimit()) =>
+  table(["Key", "Value", "Size", "Written"], entries, (entry) => entry.Folder ? [
+    keyLink(entry, folder), h("span", "muted", "folder"), "", "",
+  ] : [
+    keyLink(entry, folder),
+    [preview(entry.Preview ?? entry.Value), " ",
+      entry.Count > 1 && badge("warning", `${entry.Count} concurrent values`)],
+    plural(entry.Size, "byte"),
+    time(entry.Stamp / 1e6),
+  ], limit);
 
 /** @param {Entry[]} entries */
 export const timeline = (entries) => entries.length > 0 && [
@@ -116,3 +165,12 @@ export const timeline = (entries) => entries.length > 0 && [
       entry.member && [link("members", entry.member), " "], entry.title, entry.detail && note(entry.detail))))),
   moreLink(entries.length),
 ];
+
+/** A timeline with the protocol's steps folded away. @param {Entry[]} entries @param {Content} [evidence] */
+export function story(entries, evidence) {
+  const steps = entries.filter(isProtocolStep);
+  return [
+    h("div", "", timeline(entries.filter((entry) => !isProtocolStep(entry))) || note("Nothing has happened lately.")),
+    (steps.length > 0 || !!evidence) && fold("Protocol details", evidence, timeline(steps)),
+  ];
+}

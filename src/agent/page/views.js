@@ -1,23 +1,20 @@
-/* The lists of members, services, events, topics and keys, their details, and the search. */
+/* The lists of members, services, events and topics, their details, and the search. */
 import { cached } from "./agent.js";
-import { bytesOf, cluster, compareStates, distances, entryOf, serviceKey, services } from "./cluster.js";
+import { bytesOf, checksOf, cluster, compareStates, distances, entryOf, releases, serviceKey, services }
+  from "./cluster.js";
 import { h } from "./dom.js";
-import { NO_SERVICES, overview, prose } from "./overview.js";
-import { badge, card, chips, heading, keyTable, legend, link, memberTable, note, number, pairTexts, plural, roundTrip,
-  rowLimit, serviceTable, table, time, timeline } from "./parts.js";
+import { failureReport } from "./failure.js";
+import { folderView, keyView } from "./keys.js";
+import { agentCard, maintenanceButton } from "./local.js";
+import { NO_SERVICES, overview } from "./overview.js";
+import { answer, badge, card, chips, factList, heading, keyTable, legend, link, memberTable, note, number, pairTexts,
+  plural, prose, roundTrip, rowLimit, serviceTable, sheet, story, table, time, timeline } from "./parts.js";
+import { readablePrefixes, token } from "./rights.js";
 
 /** @import {Content} from "./dom.js" */
-/** @typedef {{CheckID: string, Name: string, Status: string, Output: string, Notes: string,
- *             ServiceID: string}} Check */
+/** @import {Check} from "./cluster.js" */
 
-/** Draws the agent's answer, or says why there is none. @param {string} path @param {(data: any) => Content} draw */
-function answer(path, draw) {
-  const { data, error } = cached(path);
-  return data ? draw(data) : note(error ?? "Loading…");
-}
-
-/** @param {Content} content */
-const sheet = (content) => h("div", "card", content);
+const ELSEWHERE = note(prose("For maintenance, open this member's own page, or run `bruit maintenance` there."));
 
 /** @param {Check[]} checks */
 const checkList = (checks) => checks.filter((check) => check.CheckID !== "serfHealth" || check.Status !== "passing")
@@ -31,28 +28,27 @@ function membersView() {
 
 /** @param {string} name */
 function memberView(name) {
-  const member = cluster.members.get(name);
-  const story = card("Story", note("what this agent heard, the newest first"),
-    answer(`bruit/why?name=${encodeURIComponent(name)}`, ({ Lines }) =>
-      timeline(Lines.map(entryOf).reverse()) || note("The agent's recent records say nothing about this member.")));
-  if (!member) return [heading(name, "This agent lists no member of this name."), story];
-  /** @type {Check[]} */
-  const checks = cached(`health/node/${encodeURIComponent(name)}`).data ?? [];
-  const checksOf = (id = "") => checkList(checks.filter((check) => check.ServiceID === id));
-  const facts = {
-    ...(member.Cause && { Cause: member.Cause, Evidence: member.Evidence }),
-    Address: h("code", "", member.Addr),
-    "Round trip": name === cluster.Self ? "this agent" : roundTrip(distances()(member)),
-    Incarnation: member.Incarnation || "–",
-    Tags: chips(pairTexts(member.Tags)),
-  };
+  const member = cluster.members.get(name), isSelf = name === cluster.Self;
+  const evidence = member &&
+    factList({ Cause: member.Cause, Evidence: member.Evidence, Incarnation: member.Incarnation || "–" });
+  const past = card("Story", note("what this agent heard, the newest first"),
+    h("div", "", member?.Status === "failed" && failureReport(member)),
+    answer(`bruit/why?name=${encodeURIComponent(name)}`, ({ Lines }) => story(Lines.map(entryOf).reverse(), evidence)));
+  if (!member) return [heading(name, "This agent lists no member of this name."), past];
+  const checks = (id = "") => checkList(checksOf(name).filter((check) => check.ServiceID === id));
+  const instances = table(["Service", "Health", "Checks"], member.Services, ({ ID, Name, Health }) =>
+    [link("services", Name, ID), badge(Health), [checks(ID), isSelf && maintenanceButton({ ID, Name })]]);
   return [
     heading(name, badge(member.Status), " since ", time(member.Since)),
-    h("div", "columns", story, h("div", "stack",
-      card("Member", "",
-        h("dl", "", Object.entries(facts).map(([key, fact]) => [h("dt", "", key), h("dd", "", fact)]))),
-      card("Services", "", checksOf(), table(["Service", "Health", "Checks"], member.Services,
-        ({ ID, Name, Health }) => [link("services", Name, ID), badge(Health), checksOf(ID)]) || note("None.")))),
+    h("div", "columns", past, h("div", "stack",
+      card("Member", "", factList({
+        Address: h("code", "", member.Addr),
+        Release: releases()(member),
+        "Round trip": isSelf ? "this agent" : roundTrip(distances()(member)),
+        Tags: chips(pairTexts(member.Tags)),
+      })),
+      isSelf && agentCard(),
+      card("Services", "", checks(), instances || note("None."), !isSelf && member.Status === "alive" && ELSEWHERE))),
   ];
 }
 
@@ -71,7 +67,7 @@ function instanceTable(instances) {
     Service.ID,
     h("code", "", `${(Service.Address || Node.Address).replace(/.*:.*/, "[$&]")}:${Service.Port ?? 0}`),
     chips([...(Service.Tags ?? []), ...pairTexts(Service.Meta ?? {})]),
-    checkList(Checks),
+    [checkList(Checks), Node.Node === cluster.Self && maintenanceButton({ ID: Service.ID, Name: Service.Service })],
   ]) || note("No member offers this service.");
 }
 
@@ -83,7 +79,7 @@ const serviceView = (name) => [
 
 const eventsView = () => [
   heading("Events", "Changes of members; and since this page was opened, user events, queries and services."),
-  sheet(timeline(cluster.events)),
+  sheet(token.ReadsAll ? story(cluster.events) : note("Events need a token without scopes.")),
 ];
 
 /** @param {number} rate @param {string} unit */
@@ -109,7 +105,9 @@ function topicTable(topics) {
 
 const topicsView = () => [
   heading("Topics", "As this agent has counted them. Rates are means over five seconds."),
-  sheet(answer("bruit/topics", ({ Topics }) => topicTable(Topics))),
+  h("div", "stack", readablePrefixes("topic").map((prefix) =>
+    sheet(answer(`bruit/topics?prefix=${encodeURIComponent(prefix)}`, ({ Topics }) => topicTable(Topics))))),
+  readablePrefixes("topic").length === 0 && sheet(note("This token has no scope for topics.")),
 ];
 
 /** @param {any[]} feeds */
@@ -132,26 +130,6 @@ const topicView = (name) => [
 /** @param {number} limit */
 const keysPath = (limit, prefix = "") => `bruit/keys?values&limit=${limit}&prefix=${encodeURIComponent(prefix)}`;
 
-const keysView = () => [
-  heading("Keys", "The replicated state, as this agent holds it."),
-  sheet(answer(keysPath(rowLimit() + 1), ({ Entries, Last }) => [
-    keyTable(Entries) || note(prose("There are no keys. `bruit kv put KEY VALUE` writes one.")),
-    !Last && note("There are more keys. Search for the start of a key to find it."),
-  ])),
-];
-
-/** @param {any} entry @param {number} rank */
-const valueCard = (entry, rank) => card(rank ? "Concurrent value" : "Value",
-  note(`${plural(entry.Size, "byte")}, written at `, time(entry.Stamp / 1e6),
-    entry.Lifetime === "expires" && ", expires", entry.Owner && [", owned by ", link("members", entry.Owner)]),
-  h("pre", "", bytesOf(entry, "Value")));
-
-/** @param {string} key */
-const keyView = (key) => [
-  heading(key, link("keys", "", "All keys")),
-  h("div", "stack", answer(`bruit/key/?key=${encodeURIComponent(key)}`, ({ Entries }) => Entries.map(valueCard))),
-];
-
 /** Finds what has all words. A word with "=" must be a whole tag. @param {string} query */
 function searchView(query) {
   const words = query.toLowerCase().split(/\s+/);
@@ -160,11 +138,13 @@ function searchView(query) {
     return words.every((word) => text.includes(/=./.test(word) ? ` ${word} ` : word));
   };
   /* The agent finds any key by its start. Other matches are looked for among the first keys only. */
-  /** @type {any[]} */
-  const loaded = [keysPath(rowLimit() + 1, query), keysPath(1000)].flatMap((path) => cached(path).data?.Entries ?? []);
+  const paths = [keysPath(rowLimit() + 1, query), ...readablePrefixes("key").map((prefix) => keysPath(1000, prefix))];
+  const loaded = paths.flatMap((path) => cached(path).data?.Entries ?? [])
+    .filter(({ Key }) => !Key?.startsWith(".consul-flags/"));
   const keys = [...new Map(loaded.map((entry) => [bytesOf(entry, "Key"), entry])).values()];
   /** @type {<T>(title: string, found: T[], draw: (found: T[]) => Content) => import("./dom.js").Item} */
-  const section = (title, found, draw) => found.length > 0 && card(title, note(found.length), draw(found));
+  const section = (title, found, draw) => found.length > 0 &&
+    card(title, note(found.length, title === "Keys" && found.length > rowLimit() && " or more"), draw(found));
   const sections = [
     section("Services", services().filter(({ name, states }) => matches(name, ...new Set(states))), serviceTable),
     section("Members", [...cluster.members.values()].filter(({ Name, Status, Addr, Tags, Services }) =>
@@ -183,7 +163,8 @@ export function viewOf(section, name) {
     case "services": return name ? serviceView(name) : servicesView();
     case "events": return eventsView();
     case "topics": return name ? topicView(name) : topicsView();
-    case "keys": return name ? keyView(name) : keysView();
+    case "keys": return name ? keyView(name) : folderView("");
+    case "folder": return folderView(name);
     default: return name ? searchView(name) : overview();
   }
 }

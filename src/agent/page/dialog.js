@@ -1,0 +1,77 @@
+/*
+ * The form through which every write goes. Only a button opens it: another site can choose the page's address.
+ * Its fields stand in index.html, so drawing never touches what the user has typed.
+ */
+import { agent } from "./agent.js";
+import { element, show } from "./dom.js";
+
+/**
+ * @typedef {object} Task
+ * @property {string} title
+ * @property {string} verb for the button that writes
+ * @property {{label: string, value: string}} [line] a field of one line
+ * @property {{label: string, value: string}} [text] a field of many lines
+ * @property {() => {content: import("./dom.js").Content, isBlocked?: boolean}} draw
+ * @property {() => Promise<unknown>} submit if it throws, the form stays open with the error
+ */
+
+const dialog = /** @type {HTMLDialogElement} */ (element("dialog"));
+export const line = /** @type {HTMLInputElement} */ (element("#line"));
+export const text = /** @type {HTMLTextAreaElement} */ (element("#text"));
+
+/** @type {Task | undefined} */
+let task;
+let isBusy = false, failure = "";
+
+/** @param {Task} next */
+export function openDialog(next) {
+  task = next;
+  failure = "";
+  for (const { field, wanted } of [{ field: line, wanted: next.line }, { field: text, wanted: next.text }]) {
+    field.hidden = !wanted;
+    field.value = wanted?.value ?? "";
+    show(element(`[for=${field.id}]`), wanted?.label);
+  }
+  text.setSelectionRange(0, 0);
+  drawDialog();
+}
+
+/** The form steps aside while the agent asks for another token, and returns with its text. */
+export function drawDialog() {
+  if (!task || agent.state === "locked") {
+    show(element("#about"));
+    return dialog.close();
+  }
+  const { content, isBlocked } = task.draw(), isLive = agent.state === "live";
+  show(element("#task"), task.title);
+  if (!isBusy) show(element("#about"), content); /* or our own write would show as somebody else's */
+  show(element("#failure"), failure || (!isLive && "The agent does not answer. Retrying…"));
+  show(element("#submit"), task.verb, isBusy && "…");
+  element("#submit").toggleAttribute("disabled", isBusy || isBlocked || !isLive);
+  element("#cancel").toggleAttribute("disabled", isBusy);
+  if (!dialog.open) dialog.showModal();
+}
+
+const hasUnsavedText = () => task?.text !== undefined && text.value !== task.text.value;
+
+/** @param {Event} event */
+function cancel(event) {
+  event.preventDefault();
+  if (!isBusy && (!hasUnsavedText() || confirm("Discard your changes?"))) task = undefined;
+  agent.onChange();
+}
+
+dialog.addEventListener("cancel", cancel);
+element("#cancel").addEventListener("click", cancel);
+dialog.addEventListener("input", () => agent.onChange());
+addEventListener("beforeunload", (event) => hasUnsavedText() && event.preventDefault());
+
+dialog.addEventListener("submit", async (event) => {
+  event.preventDefault();
+  isBusy = true;
+  failure = "";
+  drawDialog();
+  await task?.submit().then(() => (task = undefined), (error) => (failure = error.message));
+  isBusy = false;
+  drawDialog();
+});
