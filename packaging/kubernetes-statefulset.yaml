@@ -11,7 +11,9 @@ kind: PodDisruptionBudget
 metadata:
   name: "bruit"
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 spec:
   maxUnavailable: 1
   selector:
@@ -23,7 +25,9 @@ kind: ConfigMap
 metadata:
   name: "bruit"
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 data:
   settings.json: |
     {
@@ -37,7 +41,9 @@ kind: Service
 metadata:
   name: "bruit"
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 spec:
   # The name resolves to the addresses of all pods, which are the seeds.
   clusterIP: None
@@ -54,7 +60,9 @@ kind: Service
 metadata:
   name: bruit-http
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 spec:
   # A service belongs to the agent that registered it: register at one agent, such as bruit-0.bruit:8500.
   selector:
@@ -68,7 +76,9 @@ kind: Service
 metadata:
   name: bruit-dns
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 spec:
   selector:
     app.kubernetes.io/name: "bruit"
@@ -81,7 +91,9 @@ kind: StatefulSet
 metadata:
   name: "bruit"
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 spec:
   serviceName: "bruit"
   replicas: 3
@@ -95,10 +107,10 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: "bruit"
+        app.kubernetes.io/instance: bruit
+        app.kubernetes.io/name: bruit
       annotations:
-        # Most settings need a restart.
-        checksum/settings: "a11e6866b6d0a501f31a6b4bcaf59d7ff3bf7dcc0dd0d8404ddb445360288923"
+        checksum/settings: a11e6866b6d0a501f31a6b4bcaf59d7ff3bf7dcc0dd0d8404ddb445360288923
         kubectl.kubernetes.io/default-container: bruit
     spec:
       automountServiceAccountToken: false
@@ -106,11 +118,12 @@ spec:
       # After preStop, the hand-over takes up to -stop-timeout (30 s), and a leave 11 s more.
       terminationGracePeriodSeconds: 50
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -137,8 +150,10 @@ spec:
               memory: 32Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
       containers:
@@ -198,8 +213,10 @@ spec:
               memory: 32Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: settings, mountPath: /etc/bruit-settings, readOnly: true}
             - {name: config, mountPath: /etc/bruit, readOnly: true}

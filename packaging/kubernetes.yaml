@@ -11,7 +11,9 @@ kind: ConfigMap
 metadata:
   name: "bruit"
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 data:
   settings.json: |
     {
@@ -25,7 +27,9 @@ kind: Service
 metadata:
   name: "bruit"
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 spec:
   # The name resolves to the addresses of all pods, which are the seeds.
   clusterIP: None
@@ -42,7 +46,9 @@ kind: Service
 metadata:
   name: bruit-http
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 spec:
   # A service belongs to the agent that registered it, so a pod must always reach the same one.
   internalTrafficPolicy: Local
@@ -57,7 +63,9 @@ kind: Service
 metadata:
   name: bruit-any
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 spec:
   selector:
     app.kubernetes.io/name: "bruit"
@@ -70,7 +78,9 @@ kind: Service
 metadata:
   name: bruit-dns
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 spec:
   selector:
     app.kubernetes.io/name: "bruit"
@@ -83,7 +93,9 @@ kind: DaemonSet
 metadata:
   name: "bruit"
   labels:
-    app.kubernetes.io/name: "bruit"
+    app.kubernetes.io/instance: bruit
+    app.kubernetes.io/name: bruit
+    app.kubernetes.io/version: 0.4.0
 spec:
   # A ready pod has the replicated state. Clients get this time to find it before the next pod stops.
   minReadySeconds: 10
@@ -93,10 +105,10 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: "bruit"
+        app.kubernetes.io/instance: bruit
+        app.kubernetes.io/name: bruit
       annotations:
-        # Most settings need a restart.
-        checksum/settings: "a11e6866b6d0a501f31a6b4bcaf59d7ff3bf7dcc0dd0d8404ddb445360288923"
+        checksum/settings: a11e6866b6d0a501f31a6b4bcaf59d7ff3bf7dcc0dd0d8404ddb445360288923
         kubectl.kubernetes.io/default-container: bruit
     spec:
       automountServiceAccountToken: false
@@ -104,11 +116,12 @@ spec:
       # After preStop, the hand-over takes up to -stop-timeout (30 s), and a leave 11 s more.
       terminationGracePeriodSeconds: 50
       securityContext:
+        fsGroup: 65532
+        runAsGroup: 65532
         runAsNonRoot: true
         runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        seccompProfile:
+          type: RuntimeDefault
       tolerations:
         - operator: Exists
       initContainers:
@@ -122,8 +135,8 @@ spec:
               # The first pods wait until Kubernetes has published their addresses. Otherwise the cluster's DNS would
               # say that there are no seeds, and cache that for 30 s.
               [ -e /data/state.db ] || sleep 3
-              # The kubelet creates a hostPath for root, and ignores fsGroup.
-              chown 65532:65532 /data
+              # The kubelet creates a hostPath for root, and ignores fsGroup. The last pod may have had another user.
+              chown -Rh 65532:65532 /data
               chmod 700 /data
           resources:
             limits:
@@ -199,8 +212,10 @@ spec:
               memory: 32Mi
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: settings, mountPath: /etc/bruit-settings, readOnly: true}
             - {name: config, mountPath: /etc/bruit, readOnly: true}

@@ -1,4 +1,11 @@
-# docs/operating/kubernetes.md explains the chart. All objects are named after the release.
+# docs/operating/kubernetes.md explains the chart.
+
+# All objects are named after NAME. That is RELEASE if the chart is installed by itself, and RELEASE-bruit, or
+# RELEASE-ALIAS, if it is a dependency. Choose it before the installation: the data and the secrets belong to the name.
+# With this, NAME is RELEASE-nameOverride.
+nameOverride: ""
+# This is the whole NAME.
+fullnameOverride: ""
 
 # DaemonSet: one agent on each node. StatefulSet: `replicas` agents, each with a volume.
 kind: DaemonSet
@@ -8,6 +15,8 @@ image:
   repository: localhost/bruit
   # Default: the chart's appVersion. Quote a number, or use --set-string: YAML reads 1.10 as 1.1, and 010 as 8.
   tag: ""
+  # sha256:..., which takes the place of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of secrets
 
@@ -15,9 +24,9 @@ secrets:
   # Make the two secrets if they do not exist. Set false for tools that render without the cluster, such as Argo CD:
   # they would make new ones each time.
   create: true
-  # The secret with key.json. Default: the release's name.
+  # The secret with key.json. Default: NAME.
   key: ""
-  # The secret with the file `tokens`. Default: the release's name and "-tokens".
+  # The secret with the file `tokens`. Default: NAME-tokens.
   tokens: ""
   # A secret of the type kubernetes.io/tls. With it, the agents also serve HTTPS on port 8501.
   certificate: ""
@@ -30,7 +39,7 @@ tls:
   domain: bruit.internal
   # Set one of the next three. This is a secret with ca.pem, and with MEMBER.pem and MEMBER-key.pem for each member.
   secret: ""
-  # DaemonSet: a folder on each node with ca.pem, NODE.pem and NODE-key.pem, which the user 65532 can read.
+  # DaemonSet: a folder on each node with ca.pem, NODE.pem and NODE-key.pem, which the agent's user can read.
   hostPath: ""
   # The issuer that cert-manager's CSI driver asks for the certificate of each pod.
   issuer:
@@ -41,7 +50,7 @@ tls:
   authorities: ""
 
 storage:
-  # DaemonSet: a folder on each node. The agent's data is in NAMESPACE/RELEASE below it. With "", the agent has an
+  # DaemonSet: a folder on each node. The agent's data is in NAMESPACE/NAME below it. With "", the agent has an
   # emptyDir, and each pod loses the services that clients have registered. Namespaces that forbid a hostPath need that.
   hostPath: /var/lib/bruit-pods
   # StatefulSet: the claim of each agent.
@@ -65,8 +74,55 @@ resources:
 # Default: a DaemonSet tolerates every taint, because a pod reaches only the agent of its node. A StatefulSet none.
 tolerations: null
 nodeSelector: {}
+affinity: {}
 priorityClassName: ""
+
+# For all objects and pods. The two secrets get them only when the chart makes them.
+commonLabels: {}
+commonAnnotations: {}
+podLabels: {}
 podAnnotations: {}
+
+# Lists as in a pod, for the agent's container.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+serviceAccount:
+  create: false
+  # Default: NAME with `create`, and otherwise the namespace's default account.
+  name: ""
+  annotations: {}
+  # The agent does not use the API of Kubernetes, but your handlers may.
+  automount: false
+
+# Where the platform chooses the user, as OpenShift does, set the three IDs to "", which removes a field. null does too,
+# but Helm 4.2 ignores a null in the values.yaml of a parent chart. A DaemonSet then also needs storage.hostPath: "",
+# because root prepares that folder for a known user.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  seccompProfile: {type: RuntimeDefault}
+# For each container.
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
+# Who may connect to the agents. Each list is the `from` of a NetworkPolicy, but an empty list admits nobody.
+networkPolicy:
+  enabled: false
+  # Members besides these agents, such as programs with the library.
+  gossipFrom: []
+  # HTTP and HTTPS: the pods of this namespace. Add the namespace of Prometheus.
+  httpFrom:
+    - podSelector: {}
+  # DNS: also CoreDNS.
+  dnsFrom:
+    - podSelector: {}
+    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}
 
 prometheus:
   # A PodMonitor for the Prometheus operator.
@@ -75,3 +131,6 @@ prometheus:
   interval: 30s
   # The key of the secret with the tokens that holds a read token alone.
   tokenKey: read
+
+# Do not set this. Its absence tells the chart that --reuse-values has hidden the defaults of this file.
+valuesVersion: 2

@@ -1,9 +1,16 @@
-"""What the chart makes of unusual values. It needs Helm, but no cluster."""
+"""What the chart makes of its values, by itself and as a dependency. It needs Helm, but no cluster."""
+import json
 import re
+import shutil
 import subprocess
+import tempfile
+from pathlib import Path
+from typing import Any
 
+from lab import output_of
 from supplies import ROOT
 
+CHART = ROOT / "packaging/chart"
 # Each has the words that the refusal must name.
 REFUSED = {
     "image: {tag: 20261229}": "tag",
@@ -23,6 +30,12 @@ REFUSED = {
     "tls: {mode: require, secret: bruit-tokens}": "different secrets",
     "prometheus: {tokenKey: tokens}": "tokenKey",
     "prometheus: {tokenKey: ''}": "tokenKey",
+    "image: {digest: abc}": "digest",
+    "fullnameOverride: My_Agents": "fullnameOverride",
+    "podLabels: {app.kubernetes.io/name: a}": "podLabels must not",
+    "commonLabels: {helm.sh/chart: a}": "commonLabels must not",
+    "extraEnv: [{name: A, value: 1}]": "extraEnv",
+    "networkPolicy: {enable: true}": "enable",
 }
 NUMBERS = """
 image: {pullSecrets: ["010"]}
@@ -30,12 +43,121 @@ secrets: {key: "011", tokens: "012", certificate: "013"}
 storage: {className: "014", size: "015"}
 priorityClassName: "016"
 prometheus: {podMonitor: true, tokenKey: "017"}
+serviceAccount: {create: true, name: "018"}
+commonLabels: {a: "019"}
+"""
+USUAL = """
+commonLabels: {team: a}
+commonAnnotations: {owner: b}
+podLabels: {tier: c}
+podAnnotations: {owner: d}
+affinity:
+  nodeAffinity:
+    requiredDuringSchedulingIgnoredDuringExecution:
+      nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/os, operator: Exists}]}]
+serviceAccount: {create: true, annotations: {role: e}}
+extraEnv: [{name: COLOUR, value: green}]
+extraVolumes: [{name: scratch, emptyDir: {}}]
+extraVolumeMounts: [{name: scratch, mountPath: /scratch}]
+podSecurityContext: {runAsUser: "", runAsGroup: "", fsGroup: ""}
+securityContext: {privileged: false}
+networkPolicy: {enabled: true}
+"""
+ALL_OBJECTS = """
+tls: {mode: require, secret: members}
+prometheus: {podMonitor: true}
 """
 
 
-def render(values: str, release: str = "bruit") -> subprocess.CompletedProcess[str]:
-    return subprocess.run(["helm", "template", release, str(ROOT / "packaging/chart"), "-f", "-"], input=values,
+def render(values: str, release: str = "bruit", chart: Path = CHART) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(["helm", "template", release, str(chart), "-f", "-"], input=values,
                           capture_output=True, text=True, check=False)
+
+
+def objects_of(values: str, release: str = "bruit", chart: Path = CHART) -> dict[str, Any]:
+    """By KIND/NAME. kubectl turns the YAML into JSON, without a cluster."""
+    done = render(values, release, chart)
+    assert done.returncode == 0, done.stderr
+    lines = subprocess.run(["kubectl", "patch", "--local", "--type=merge", "-p={}", "-f-", '-o=jsonpath={@}{"\\n"}'],
+                           input=done.stdout, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()
+    objects = {f"{each['kind']}/{each['metadata']['name']}": each for each in map(json.loads, lines)}
+    assert len(objects) == len(lines), "two objects have one name"
+    return objects
+
+
+def check_usual_values() -> None:
+    digest = "sha256:" + "a" * 64
+    objects = objects_of(f"{USUAL}{ALL_OBJECTS}kind: StatefulSet\nimage: {{digest: '{digest}'}}")
+    for name, each in objects.items():
+        assert (each["metadata"]["labels"]["team"], each["metadata"]["annotations"]["owner"]) == ("a", "b"), name
+    assert objects["ServiceAccount/bruit"]["metadata"]["annotations"]["role"] == "e"
+    template = objects["StatefulSet/bruit"]["spec"]["template"]
+    metadata, pod = template["metadata"], template["spec"]
+    assert {"team", "tier"} < set(metadata["labels"]) and metadata["annotations"]["owner"] == "d"
+    assert pod["serviceAccountName"] == "bruit" and "nodeAffinity" in pod["affinity"]
+    assert set(pod["securityContext"]) == {"runAsNonRoot", "seccompProfile"} and "65532" not in json.dumps(pod)
+    for container in pod["initContainers"] + pod["containers"]:
+        assert container["image"] == "localhost/bruit@" + digest
+        assert {"privileged", "capabilities"} < set(container["securityContext"])
+    text = render("podSecurityContext: {runAsUser: 1000660000, runAsGroup: 0, fsGroup: 1000660001}\n"
+                  "tls: {mode: require, issuer: {name: a}}").stdout
+    assert " 1000660000:0 /data" in text and 'fs-group: "1000660001"' in text and "65532" not in text
+
+
+def check_policy() -> None:
+    objects = objects_of("networkPolicy: {enabled: true}\nsecrets: {certificate: a}")
+    agents, policy = objects["DaemonSet/bruit"]["spec"], objects["NetworkPolicy/bruit"]["spec"]
+    assert policy["podSelector"] == agents["selector"]
+    [container] = agents["template"]["spec"]["containers"]
+    assert ({(port["port"], port["protocol"]) for rule in policy["ingress"] for port in rule["ports"]} ==
+            {(port["containerPort"], port["protocol"]) for port in container["ports"]})
+    closed = objects_of("networkPolicy: {enabled: true, httpFrom: [], dnsFrom: []}")["NetworkPolicy/bruit"]
+    assert [rule["from"] for rule in closed["spec"]["ingress"]] == [[{"podSelector": agents["selector"]}]]
+
+
+def check_names(folder: Path) -> None:
+    """Helm's own example is the application, and has the chart twice."""
+    assert "DaemonSet/shop-a" in objects_of("nameOverride: a", "shop")
+    text = render(f"{USUAL}{ALL_OBJECTS}fullnameOverride: a", "shop").stdout
+    assert set(re.findall(r"\S.*shop.*", text)) == {"app.kubernetes.io/instance: shop"}
+    shop = folder / "shop"
+    output_of(["helm", "create", str(shop)])
+    shutil.copytree(CHART, shop / "charts/bruit")
+    with open(shop / "Chart.yaml", "a") as file:
+        file.write("dependencies:\n- {name: bruit, version: '*', condition: bruit.enabled}\n"
+                   "- {name: bruit, version: '*', alias: my_Store}\n")
+    for release in "shop", "bruit", "shop" + "s" * 49:
+        objects = objects_of("{global: {a: b}, bruit: {enabled: true}, my_Store: {kind: StatefulSet}}", release, shop)
+        pods = {name: each["spec"]["template"]["metadata"]["labels"] for name, each in objects.items()
+                if "template" in each.get("spec", {})}
+        assert len(pods) == 3
+        for name in (name for name in objects if name.startswith("Service/")):
+            [selected] = [pod for pod in pods if objects[name]["spec"]["selector"].items() <= pods[pod].items()]
+            assert re.fullmatch(r"Service/[a-z0-9-]{1,63}", name) and selected.split("/")[1] in name, name
+    # Helm 4.2 passes on a null from the user, but none from the parent's values.yaml.
+    values = "\nbruit:" + USUAL.replace("\n", "\n  ")
+    by_user = objects_of(values.replace('""', "null"), "shop", shop)
+    with open(shop / "values.yaml", "a") as file:
+        file.write(values)
+    for objects in by_user, objects_of("", "shop", shop):
+        context = objects["DaemonSet/shop-bruit"]["spec"]["template"]["spec"]["securityContext"]
+        assert set(context) == {"runAsNonRoot", "seccompProfile"}, context
+
+
+def check_release_0_4(folder: Path) -> None:
+    def fixed_parts(objects: dict[str, Any]) -> dict[str, Any]:
+        return {name: [each.get("spec", {}).get(field) for field in ("selector", "serviceName", "volumeClaimTemplates")]
+                for name, each in objects.items()}
+    output_of(["sh", "-ec", 'git archive 566faf6 packaging/chart | tar -xC "$0"', str(folder)], folder=ROOT)
+    old = folder / "packaging/chart"
+    for kind in "DaemonSet", "StatefulSet":
+        values = f"{ALL_OBJECTS}kind: {kind}"
+        assert fixed_parts(objects_of(values, "shop", old)) == fixed_parts(objects_of(values, "shop"))
+    # Today's chart with the old values.yaml is what --reuse-values renders.
+    shutil.copytree(CHART, old, dirs_exist_ok=True, ignore=shutil.ignore_patterns("values.yaml"))
+    for values in "", "networkPolicy: {enabled: true}\npodSecurityContext: {fsGroup: 1}":
+        values += "\nsecrets: {create: false}"
+        assert objects_of(values, chart=old) == objects_of(values), "bruit.laterDefaults differs from values.yaml"
 
 
 def run() -> None:
@@ -47,3 +169,8 @@ def run() -> None:
         bare = re.findall(r"^.*(?: 01\d[:}]?|: no}?)$|^ *01\d:", done.stdout, re.MULTILINE)
         assert done.returncode == 0 and not bare, f"YAML takes these for no texts: {bare} {done.stderr}"
         assert "- -require-encryption" in done.stdout, "a secret without a key would open the cluster"
+    check_usual_values()
+    check_policy()
+    with tempfile.TemporaryDirectory() as folder:
+        check_names(Path(folder))
+        check_release_0_4(Path(folder))

@@ -13,6 +13,7 @@ sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".
 
 import chart_values  # noqa: E402
 import trial_certificates  # noqa: E402
+import trial_chart  # noqa: E402
 import trial_compose  # noqa: E402
 import trial_kubernetes  # noqa: E402
 import trial_production  # noqa: E402
@@ -27,7 +28,8 @@ from support import RELEASES, program_of  # noqa: E402
 
 TRIALS = {"systemd": trial_systemd.run, "tarball": trial_systemd.run_tarball, "compose": trial_compose.run,
           "kubernetes": trial_kubernetes.run, "certificates": trial_certificates.run,
-          "production": trial_production.run, "wrapper": trial_wrapper.run}
+          "production": trial_production.run, "chart": trial_chart.run,
+          "wrapper": trial_wrapper.run}
 FOLDER = ROOT / "build/surroundings"
 CANNOT_RUN = 77
 
@@ -43,7 +45,8 @@ def parse_options() -> argparse.Namespace:
 
 def releases_of(options: argparse.Namespace) -> list[Release]:
     """The working tree may still have the version of the last release, so its package gets a higher one."""
-    earlier = {"systemd": {"older": RELEASES[1], "old": RELEASES[-1]}, "kubernetes": {"old": RELEASES[2]}}
+    earlier = {"systemd": {"older": RELEASES[1], "old": RELEASES[-1]}, "kubernetes": {"old": RELEASES[2]},
+               "chart": {"old": RELEASES[3]}}
     return [Release("new", f"{RELEASES[-1].version}.0+next", options.build.resolve(), None),
             *(Release(name, f"{each.version}.0", program_of(each, ROOT / "build/released").parent, each.commit)
               for name, each in earlier.get(options.trial, {}).items())]

@@ -93,7 +93,7 @@ part_packages() {
 part_surroundings() {
     step "kubernetes manifests" python3 tests/surroundings/run.py manifests
     sh tools/needs surroundings
-    for trial in systemd wrapper production tarball compose kubernetes certificates; do
+    for trial in systemd wrapper production tarball compose chart kubernetes certificates; do
         step "real surroundings: $trial" python3 tests/surroundings/run.py $trial
     done
 }

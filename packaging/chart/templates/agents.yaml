@@ -1,34 +1,40 @@
+{{- range $value := list "commonLabels" "podLabels" }}
+{{- range pick (get $.Values $value | default dict) "app.kubernetes.io/name" "helm.sh/chart" | keys }}
+{{- fail (printf "%s must not have %s: the chart finds its agents by that label" $value .) }}
+{{- end }}
+{{- end }}
+{{- $name := include "bruit.fullname" . }}
+{{- $podSecurity := include "bruit.value" (list . "podSecurityContext") | fromYaml }}
+{{- $security := include "bruit.value" (list . "securityContext") | fromYaml }}
 {{- $isDaemonSet := eq .Values.kind "DaemonSet" }}
 {{- $hasHostPath := and $isDaemonSet .Values.storage.hostPath }}
 {{- $hasLastingDisk := or $hasHostPath (not $isDaemonSet) }}
 {{- $dataMount := "{name: data, mountPath: /data}" }}
 {{- if $hasHostPath }}
 {{- /* The pod finds out its namespace, because the plain manifest may be applied to several. */}}
-{{- $dataMount = printf "{name: data, mountPath: /data, subPathExpr: $(POD_NAMESPACE)/%s}" .Release.Name }}
+{{- $dataMount = printf "{name: data, mountPath: /data, subPathExpr: $(POD_NAMESPACE)/%s}" $name }}
 {{- end }}
 {{- if not $isDaemonSet }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name | quote }}
-  labels:
-    {{ include "bruit.label" . }}
+  name: {{ $name | quote }}
+  {{- include "bruit.metadata" (dict "top" .) | nindent 2 }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      {{ include "bruit.label" . }}
+      {{ include "bruit.selector" . }}
 ---
 {{- end }}
 apiVersion: apps/v1
 kind: {{ .Values.kind }}
 metadata:
-  name: {{ .Release.Name | quote }}
-  labels:
-    {{ include "bruit.label" . }}
+  name: {{ $name | quote }}
+  {{- include "bruit.metadata" (dict "top" .) | nindent 2 }}
 spec:
   {{- if not $isDaemonSet }}
-  serviceName: {{ .Release.Name | quote }}
+  serviceName: {{ $name | quote }}
   replicas: {{ int .Values.replicas }}
   # No agent is the first: each joins whichever others run.
   podManagementPolicy: Parallel
@@ -37,29 +43,23 @@ spec:
   minReadySeconds: 10
   selector:
     matchLabels:
-      {{ include "bruit.label" . }}
+      {{ include "bruit.selector" . }}
   template:
     metadata:
-      labels:
-        {{ include "bruit.label" . }}
-      annotations:
-        # Most settings need a restart.
-        checksum/settings: {{ toJson .Values.settings | sha256sum | quote }}
-        kubectl.kubernetes.io/default-container: bruit
-        {{- with .Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      {{- /* Most settings need a restart, which the checksum causes. */}}
+      {{- $annotations := dict "checksum/settings" (toJson .Values.settings | sha256sum) "kubectl.kubernetes.io/default-container" "bruit" }}
+      {{- $annotations = mergeOverwrite $annotations (.Values.podAnnotations | default dict) }}
+      {{- include "bruit.metadata" (dict "top" . "isPod" true "labels" .Values.podLabels "annotations" $annotations) | nindent 6 }}
     spec:
-      automountServiceAccountToken: false
+      {{- with include "bruit.serviceAccount" . }}
+      serviceAccountName: {{ . | quote }}
+      {{- end }}
+      automountServiceAccountToken: {{ (.Values.serviceAccount).automount | default false }}
       enableServiceLinks: false
       # After preStop, the hand-over takes up to -stop-timeout (30 s), and a leave 11 s more.
       terminationGracePeriodSeconds: 50
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        seccompProfile: {type: RuntimeDefault}
+        {{- toYaml $podSecurity | nindent 8 }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets:
         {{- range . }}
@@ -71,6 +71,10 @@ spec:
       {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.affinity }}
+      affinity:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- if .Values.tolerations }}
@@ -87,7 +91,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:
-              {{ include "bruit.label" . }}
+              {{ include "bruit.selector" . }}
       {{- end }}
       initContainers:
         - name: prepare
@@ -101,21 +105,24 @@ spec:
               # say that there are no seeds, and cache that for 30 s.
               [ -e /data/state.db ] || sleep 3
               {{- if $hasHostPath }}
-              # The kubelet creates a hostPath for root, and ignores fsGroup.
-              chown 65532:65532 /data
+              # The kubelet creates a hostPath for root, and ignores fsGroup. The last pod may have had another user.
+              {{- $user := dig "runAsUser" (dig "runAsUser" 65532 $podSecurity) $security }}
+              {{- $group := dig "runAsGroup" (dig "runAsGroup" 65532 $podSecurity) $security }}
+              chown -Rh {{ int64 $user }}:{{ int64 $group }} /data
               chmod 700 /data
               {{- end }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             {{- if $hasHostPath }}
+            {{- with omit $security "runAsNonRoot" "runAsUser" "capabilities" }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
             runAsNonRoot: false
             runAsUser: 0
             capabilities: {drop: [ALL], add: [CHOWN, DAC_OVERRIDE, FOWNER]}
             {{- else }}
-            capabilities: {drop: [ALL]}
+            {{- toYaml $security | nindent 12 }}
             {{- end }}
           {{- if $hasHostPath }}
           env:
@@ -143,7 +150,7 @@ spec:
             {{- end }}
             - -tag=node=$(NODE_NAME)
             - -advertise=[$(POD_IP)]:7946
-            - -retry-join={{ .Release.Name }}
+            - -retry-join={{ $name }}
             - -config-dir=/etc/bruit-settings
             - -config-dir=/etc/bruit
             - -require-encryption
@@ -167,6 +174,9 @@ spec:
             {{- end }}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: gossip-tcp, containerPort: 7946, protocol: TCP}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
@@ -198,9 +208,7 @@ spec:
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            {{- toYaml $security | nindent 12 }}
           volumeMounts:
             - {name: settings, mountPath: /etc/bruit-settings, readOnly: true}
             - {name: config, mountPath: /etc/bruit, readOnly: true}
@@ -212,9 +220,12 @@ spec:
             {{- include "bruit.tlsMounts" . | trim | nindent 12 }}
             {{- end }}
             - {{ $dataMount }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - name: settings
-          configMap: {name: {{ .Release.Name | quote }}}
+          configMap: {name: {{ $name | quote }}}
         - name: config
           secret: {secretName: {{ include "bruit.keySecret" . | quote }}}
         - name: tokens
@@ -234,6 +245,9 @@ spec:
         {{- else if $isDaemonSet }}
         - name: data
           emptyDir: {}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   {{- if not $isDaemonSet }}
   volumeClaimTemplates:

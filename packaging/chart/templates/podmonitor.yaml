@@ -2,16 +2,12 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name | quote }}
-  labels:
-    {{ include "bruit.label" . }}
-    {{- with .Values.prometheus.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  name: {{ include "bruit.fullname" . | quote }}
+  {{- include "bruit.metadata" (dict "top" . "labels" .Values.prometheus.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
-      {{ include "bruit.label" . }}
+      {{ include "bruit.selector" . }}
   podMetricsEndpoints:
     - port: http
       interval: {{ .Values.prometheus.interval | quote }}

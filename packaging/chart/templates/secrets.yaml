@@ -1,6 +1,7 @@
 {{- /*
 Hooks are no part of a release. So no upgrade, rollback or uninstall touches a secret, and the operator may edit it.
 */}}
+{{- $hook := dict "helm.sh/hook" "pre-install,pre-upgrade" }}
 {{- $names := compact (list (include "bruit.keySecret" .) (include "bruit.tokenSecret" .) .Values.secrets.certificate .Values.tls.secret) }}
 {{- if ne (len $names) (len (uniq $names)) }}
 {{- fail (printf "secrets.key, secrets.tokens, secrets.certificate and tls.secret must name different secrets, not %v" $names) }}
@@ -12,10 +13,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ include "bruit.keySecret" . | quote }}
-  labels:
-    {{ include "bruit.label" . }}
-  annotations:
-    helm.sh/hook: pre-install,pre-upgrade
+  {{- include "bruit.metadata" (dict "top" . "annotations" $hook) | nindent 2 }}
 stringData:
   key.json: {{ dict "encrypt_key" (randBytes 32) | toJson | quote }}
 {{- end }}
@@ -26,10 +24,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ include "bruit.tokenSecret" . | quote }}
-  labels:
-    {{ include "bruit.label" . }}
-  annotations:
-    helm.sh/hook: pre-install,pre-upgrade
+  {{- include "bruit.metadata" (dict "top" . "annotations" $hook) | nindent 2 }}
 stringData:
   tokens: {{ printf "read %s\nwrite %s\n" $read (randAlphaNum 40) | quote }}
   {{ .Values.prometheus.tokenKey | quote }}: {{ $read | quote }}

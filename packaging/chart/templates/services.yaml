@@ -10,20 +10,20 @@
   # Kubernetes takes most of a minute to notice a dead node, and sends questions there meanwhile.
   trafficDistribution: PreferSameNode
   {{- end }}
-{{- end -}}
+{{- end }}
 
+{{- $name := include "bruit.fullname" . -}}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name | quote }}
-  labels:
-    {{ include "bruit.label" . }}
+  name: {{ $name | quote }}
+  {{- include "bruit.metadata" (dict "top" .) | nindent 2 }}
 spec:
   # The name resolves to the addresses of all pods, which are the seeds.
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    {{ include "bruit.label" . }}
+    {{ include "bruit.selector" . }}
   ports:
     - {name: gossip-tcp, port: 7946, protocol: TCP}
     - {name: gossip-udp, port: 7946, protocol: UDP}
@@ -32,18 +32,17 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-http
-  labels:
-    {{ include "bruit.label" . }}
+  name: {{ $name }}-http
+  {{- include "bruit.metadata" (dict "top" .) | nindent 2 }}
 spec:
   {{- if eq .Values.kind "DaemonSet" }}
   # A service belongs to the agent that registered it, so a pod must always reach the same one.
   internalTrafficPolicy: Local
   {{- else }}
-  # A service belongs to the agent that registered it: register at one agent, such as {{ .Release.Name }}-0.{{ .Release.Name }}:8500.
+  # A service belongs to the agent that registered it: register at one agent, such as {{ $name }}-0.{{ $name }}:8500.
   {{- end }}
   selector:
-    {{ include "bruit.label" . }}
+    {{ include "bruit.selector" . }}
   ports:
     {{- include "bruit.httpPorts" . }}
 {{- if eq .Values.kind "DaemonSet" }}
@@ -52,13 +51,12 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-any
-  labels:
-    {{ include "bruit.label" . }}
+  name: {{ $name }}-any
+  {{- include "bruit.metadata" (dict "top" .) | nindent 2 }}
 spec:
   {{- include "bruit.preferOwnNode" . }}
   selector:
-    {{ include "bruit.label" . }}
+    {{ include "bruit.selector" . }}
   ports:
     {{- include "bruit.httpPorts" . }}
 {{- end }}
@@ -67,13 +65,12 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-dns
-  labels:
-    {{ include "bruit.label" . }}
+  name: {{ $name }}-dns
+  {{- include "bruit.metadata" (dict "top" .) | nindent 2 }}
 spec:
   {{- include "bruit.preferOwnNode" . }}
   selector:
-    {{ include "bruit.label" . }}
+    {{ include "bruit.selector" . }}
   ports:
     - {name: dns-tcp, port: 53, targetPort: dns-tcp, protocol: TCP}
     - {name: dns-udp, port: 53, targetPort: dns-udp, protocol: UDP}

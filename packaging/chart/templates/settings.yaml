@@ -17,9 +17,8 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name | quote }}
-  labels:
-    {{ include "bruit.label" . }}
+  name: {{ include "bruit.fullname" . | quote }}
+  {{- include "bruit.metadata" (dict "top" .) | nindent 2 }}
 data:
   settings.json: |
     {{- toPrettyJson .Values.settings | nindent 4 }}

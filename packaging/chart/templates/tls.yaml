@@ -34,7 +34,7 @@
 {{- define "bruit.tlsVolumes" }}
 {{- $tls := .Values.tls }}
 - name: tls-settings
-  configMap: {name: {{ .Release.Name }}-tls}
+  configMap: {name: {{ include "bruit.fullname" . }}-tls}
 {{- with $tls.authorities }}
 - name: tls-authorities
   configMap: {name: {{ . | quote }}}
@@ -58,7 +58,9 @@
       csi.cert-manager.io/issuer-group: {{ $tls.issuer.group | quote }}
       csi.cert-manager.io/dns-names: {{ include "bruit.tlsHost" . | default "${POD_NAME}" }}.{{ $tls.domain }}
       csi.cert-manager.io/key-usages: digital signature,server auth,client auth
-      csi.cert-manager.io/fs-group: "65532"
+      {{- with (include "bruit.value" (list . "podSecurityContext") | fromYaml).fsGroup }}
+      csi.cert-manager.io/fs-group: {{ int64 . | quote }}
+      {{- end }}
 {{- end }}
 {{- end }}
 
@@ -90,9 +92,7 @@
     requests: {cpu: 1m, memory: 4Mi}
     limits: {memory: 32Mi}
   securityContext:
-    allowPrivilegeEscalation: false
-    readOnlyRootFilesystem: true
-    capabilities: {drop: [ALL]}
+    {{- include "bruit.value" (list . "securityContext") | nindent 4 }}
   volumeMounts:
     - {name: tls-secret, mountPath: /all, readOnly: true}
     - {name: tls, mountPath: /own}
@@ -114,9 +114,8 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}-tls
-  labels:
-    {{ include "bruit.label" . }}
+  name: {{ include "bruit.fullname" . }}-tls
+  {{- include "bruit.metadata" (dict "top" .) | nindent 2 }}
 data:
   {{- $name := printf "%s.%s" (include "bruit.tlsHost" . | default "{name}") $tls.domain }}
   tls.json: {{ dict "tls_mode" $tls.mode "tls_name" $name | toJson | quote }}
