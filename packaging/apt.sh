@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # Gets Debian's packages without installing them. apt uses the system's mirrors and keys, but keeps its state in
-# $prefix/apt, so this needs no root. The caller sets $prefix.
+# $prefix/apt, so this needs no root. The caller sets $prefix. Also finds the package of a file, for its licence.
 
 private_apt() {
     apt-get -qq -o Dir::Etc::SourceList="${prefix:?}/apt/sources.list" -o Dir::Etc::SourceParts="$prefix/apt/parts" \
@@ -24,3 +24,12 @@ copy_loader_headers() {
     cp -R "$(pkg-config --variable=includedir libcurl)/curl" \
         "$(pkg-config --variable=includedir libmicrohttpd)/microhttpd.h" "$1"
 }
+
+# package_of PATH: the installed package that has the file. dpkg knows a file either below /usr or not.
+package_of() {
+    path=$(realpath "$1")
+    { dpkg -S "$path" || dpkg -S "${path#/usr}"; } 2>/dev/null | cut -d: -f1 | grep . ||
+        { echo "$1 is of no Debian package, so its licence is unknown" >&2; return 1; }
+}
+
+source_of() { dpkg-query -W -f '${Package} from the Debian source package ${source:Package} ${source:Version}\n' "$1"; }

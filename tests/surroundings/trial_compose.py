@@ -1,5 +1,6 @@
 """The image under Docker: the manual's commands, the Compose file through restarts, and Compose files for Consul."""
 import json
+import shlex
 
 from client import HEALTHY, KEY_COUNT, allow_failures, asking, by_dns, by_http, expect_keys, put_keys
 from lab import Host, Lab, say
@@ -11,12 +12,31 @@ AGENTS = ("agent1", "agent2", "agent3")
 SERVER = "-server -bootstrap-expect=1"
 # As public Compose files have them. Consul's image has the user 100, and Docker makes a missing folder for root.
 CONSUL_SERVICES: dict[str, dict[str, object]] = {
-    "none": {},
+    "none": {"healthcheck": {"test": ["CMD", "curl", "-f", "http://localhost:8500/v1/status/leader"],
+                             "interval": "2s", "retries": 100}},
     "agent": {"command": "agent " + SERVER, "volumes": ["/srv/of-consul:/consul/data"]},
     "program": {"command": "consul agent " + SERVER, "volumes": ["/srv/missing:/consul/data"]},
-    "flags": {"command": SERVER},
+    "flags": {"command": SERVER, "depends_on": {"none": {"condition": "service_healthy"}}},
     "shell": {"command": ["sh", "-c", "exec consul agent " + SERVER]},
 }
+HEALTH_CHECKS = (
+    "curl -f http://localhost:8500/v1/status/leader",
+    "/usr/bin/curl -sf http://127.0.0.1:8500/v1/status/leader | grep -q :",
+    'test "$(curl -s localhost:8500/v1/catalog/nodes | jq length)" = 1',
+    "wget -qO- http://localhost:8500/v1/status/leader",
+    "wget --no-verbose --tries=1 --spider http://localhost:8500/v1/status/leader",
+    "wget -q -T 30 -O /dev/null http://localhost:8500/v1/status/leader",
+    "wget -qT30 --header 'X-Consul-Token: a b' -O- http://localhost:8500/v1/status/leader",
+    "/usr/bin/wget --quiet --timeout=30 --spider http://localhost:8500/v1/status/leader",
+    "nc -z localhost 8500",
+    "timeout 30 nc -w 30 -vz 127.0.0.1 8500",
+    "nc localhost 8500 </dev/null",
+    "nc localhost 8500 -e test -z ''",
+    "netstat -ltn | grep -q :8500",
+    "pgrep -x consul",
+    "pidof consul",
+    "consul members | grep alive",
+)
 # The manual's lines follow these.
 WRAPPED_IMAGE = """FROM {image}
 COPY server /
@@ -69,6 +89,16 @@ def try_restarts(host: Host) -> None:
     say(f"all {KEY_COUNT} keys are at each agent")
 
 
+def try_health_checks(host: Host, image: str) -> None:
+    host.run(f"docker run -d --name no-agent {image} sleep 3600")
+    for check in map(shlex.quote, HEALTH_CHECKS):
+        host.run(f"docker compose exec -T none /bin/sh -c {check}\n! docker exec no-agent /bin/sh -c {check}")
+    host.run("docker exec -d no-agent nc -ll -p 80 -e sleep 3600\n"
+             "docker exec no-agent wget -T 1 -O- http://127.0.0.1/ || echo code $?      # prints code 124\n"
+             "docker rm -f no-agent")
+    say(f"{len(HEALTH_CHECKS)} kinds of health checks pass with an agent, and fail without one")
+
+
 def try_consuls_files(host: Host) -> None:
     host.run(only_block(PAGE, "In the place of Consul's image"), "/share/new")
     image = host.run("docker images bruit-consul --format '{{.Repository}}:{{.Tag}}'")
@@ -80,6 +110,7 @@ def try_consuls_files(host: Host) -> None:
     default = inline_code(PAGE, "consul agent -dev")
     host.run(f"docker compose exec -T none xargs -0 -a /proc/1/cmdline | grep '{default}$'")
     host.expect("stat -c %u /srv/of-consul/bruit /srv/missing/bruit | xargs", "100 65532")
+    try_health_checks(host, image)
     host.run("docker compose down")
     say(f"{len(services)} kinds of Compose files for Consul run, also on a volume of its user")
 
