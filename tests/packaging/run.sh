@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tries the results of packaging/build as a user would.
 #
-#   tests/packaging/run.sh unit|debian|static|static_container|container
+#   tests/packaging/run.sh unit|debian|static|static_container|container|wheel
 #
 # All but `unit` need root. They install only into a temporary folder, and agents run in network and PID namespaces of
 # their own.
@@ -27,7 +27,7 @@ isolated() { unshare --net --pid --kill-child --mount-proc sh "$top/tests/packag
 test_unit() {
     need systemd-analyze
     sed 's,=/usr/bin/bruit,=/bin/true,' "$top/packaging/systemd/bruit.service" >bruit.service
-    if systemd-analyze verify --man=no --recursive-errors=no ./bruit.service 2>&1 | grep .; then fail "invalid unit"; fi
+    if systemd-analyze verify --man=no --recursive-errors=no ./bruit* 2>&1 | grep .; then fail "invalid unit"; fi
     grep -qx RestartKillSignal=SIGTERM bruit.service || fail "a restart would leave the cluster"
     grep -qx 'RestartSec=[12]s' bruit.service || fail "a restart would spin, or miss the 4 s of -service-grace"
     systemd-analyze security --offline=yes --threshold=17 ./bruit.service
@@ -90,6 +90,29 @@ use_empty_root() {
     [ "$(static_bruit kv get color)" = red ] || fail "the write did not survive the crash"
 }
 
+test_wheel() {
+    python3 -m venv venv
+    PATH=$PWD/venv/bin pip install --quiet --only-binary=:all: "$top"/build/packages/bruit-"$version"-*manylinux*.whl
+    for package in libuv1 libjansson4; do
+        grep -q 'Permission is hereby granted' venv/lib/*/*/bruit-*.dist-info/licenses/$package ||
+            fail "no licence of $package"
+        grep -qx "License-File: $package" venv/lib/*/*/bruit-*.dist-info/METADATA || fail "METADATA lacks $package"
+    done
+    isolated use_wheel
+    echo "the wheel installs without a compiler, and brings its libraries and their licences"
+}
+
+use_wheel() {
+    for name in libuv.so.1 libjansson.so.4; do mount --bind /dev/null "/usr/lib/$(cc -print-multiarch)/$name"; done
+    venv/bin/bruit agent -bind=127.0.0.1 -data-dir=data >agent.log &
+    await venv/bin/bruit info
+    venv/bin/python -c 'import bruit
+with bruit.BlockingMember("python", bind="127.0.0.1:0", join=["127.0.0.1:7946"]) as member:
+    member.kv.put("color", "red", ack=2)'
+    [ "$(venv/bin/bruit kv get color)" = red ] || fail "the agent lacks the key of the member"
+    venv/bin/bruit sim --help >sim.log || fail "the simulator does not start"
+}
+
 # shellcheck source=tests/packaging/containers.sh
 . "$top/tests/packaging/containers.sh"
 
@@ -104,7 +127,7 @@ case ${1:-} in
     "$2"
     exit ;;
 unit) ;;
-debian | static | static_container | container)
+debian | static | static_container | container | wheel)
     unshare --net --pid --fork true || { echo "needs root"; exit 77; } ;;
 *) sed -n '2,7s/^# \{0,1\}//p' "$0"; exit 1 ;;
 esac

@@ -88,6 +88,9 @@ part_packages() {
     if step "build container" packaging/build container; then
         step "container image" sh tests/packaging/run.sh container
     fi
+    if step "build wheel" packaging/build wheel; then
+        step "wheel" sh tests/packaging/run.sh wheel
+    fi
 }
 
 part_surroundings() {
