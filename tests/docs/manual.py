@@ -20,6 +20,7 @@ TRIAL_SECTIONS = {
     "production": sections_of("production.md", "Start the cluster", "Give a team a token", "Back up", "Alerts",
                               "Change the tokens", "After a host is stolen"),
     "wrapper": sections_of("processes.md", "Under systemd"),
+    "backups": sections_of("production.md", "Back up"),
     "chart": sections_of("kubernetes.md", "As a dependency"),
     "tarball": sections_of("install.md", "The static program"),
     "compose": sections_of("install.md", "Container", "Compose", "In the place of Consul's image") |

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Tries the results of packaging/build as a user would.
 #
-#   tests/packaging/run.sh unit|debian|static|static_container|container|wheel
+#   tests/packaging/run.sh unit|backups|debian|static|static_container|container|wheel
 #
 # All but `unit` need root. They install only into a temporary folder, and agents run in network and PID namespaces of
 # their own.
@@ -27,6 +27,8 @@ isolated() { unshare --net --pid --kill-child --mount-proc sh "$top/tests/packag
 test_unit() {
     need systemd-analyze
     sed 's,=/usr/bin/bruit,=/bin/true,' "$top/packaging/systemd/bruit.service" >bruit.service
+    sed 's,=/usr/libexec/[^ ]*,=/bin/true,' "$top/packaging/systemd/bruit-backup.service" >bruit-backup.service
+    cp "$top/packaging/systemd/bruit-backup.timer" .
     if systemd-analyze verify --man=no --recursive-errors=no ./bruit* 2>&1 | grep .; then fail "invalid unit"; fi
     grep -qx RestartKillSignal=SIGTERM bruit.service || fail "a restart would leave the cluster"
     grep -qx 'RestartSec=[12]s' bruit.service || fail "a restart would spin, or miss the 4 s of -service-grace"
@@ -115,6 +117,8 @@ with bruit.BlockingMember("python", bind="127.0.0.1:0", join=["127.0.0.1:7946"])
 
 # shellcheck source=tests/packaging/containers.sh
 . "$top/tests/packaging/containers.sh"
+# shellcheck source=tests/packaging/backups.sh
+. "$top/tests/packaging/backups.sh"
 
 case ${1:-} in
 --inside)
@@ -127,7 +131,7 @@ case ${1:-} in
     "$2"
     exit ;;
 unit) ;;
-debian | static | static_container | container | wheel)
+backups | debian | static | static_container | container | wheel)
     unshare --net --pid --fork true || { echo "needs root"; exit 77; } ;;
 *) sed -n '2,7s/^# \{0,1\}//p' "$0"; exit 1 ;;
 esac

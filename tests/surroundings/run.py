@@ -12,6 +12,7 @@ sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in (".", "docs", "release")]
 
 import chart_values  # noqa: E402
+import trial_backups  # noqa: E402
 import trial_certificates  # noqa: E402
 import trial_chart  # noqa: E402
 import trial_compose  # noqa: E402
@@ -28,7 +29,7 @@ from support import RELEASES, program_of  # noqa: E402
 
 TRIALS = {"systemd": trial_systemd.run, "tarball": trial_systemd.run_tarball, "compose": trial_compose.run,
           "kubernetes": trial_kubernetes.run, "certificates": trial_certificates.run,
-          "production": trial_production.run, "chart": trial_chart.run,
+          "production": trial_production.run, "backups": trial_backups.run, "chart": trial_chart.run,
           "wrapper": trial_wrapper.run}
 FOLDER = ROOT / "build/surroundings"
 CANNOT_RUN = 77

@@ -102,7 +102,8 @@ def wrap_package(clone: Path, release: Release) -> None:
     shutil.copytree(clone / "packaging/systemd", debian, dirs_exist_ok=True)
     (debian / "tmp/usr/bin").mkdir(parents=True)
     shutil.copy(release.build / "bruit", debian / "tmp/usr/bin")
-    (debian / "bruit.install").write_text("usr/bin\ndebian/agent.json etc/bruit\n")
+    paths = (debian / "bruit.install").read_text().splitlines(keepends=True)
+    (debian / "bruit.install").write_text("".join(line for line in paths if not line.startswith("usr/share/")))
     (debian / "bruit.docs").unlink()
     (debian / "bruit.links").unlink()
     (debian / "changelog").write_text(f"bruit ({release.version}) unstable; urgency=medium\n\n  * Test.\n\n"

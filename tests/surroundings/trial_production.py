@@ -214,7 +214,7 @@ def run(lab: Lab) -> None:
     follow(hosts, section_blocks(PAGE, "Give a team a token"))
     try_strangers(hosts[1])
     follow(hosts, section_blocks(PAGE, "Back up"))
-    hosts[0].run("""bruit kv delete shop/colour; bruit restore bruit.backup
+    hosts[0].run("""bruit kv delete shop/colour; bruit restore /var/lib/bruit-backups/latest.backup
 bruit kv get shop/colour      # prints green""", HOME)
     *blocks, settings = section_blocks(PAGE, "Alerts")
     follow(hosts, blocks)

@@ -230,4 +230,5 @@ def run_tarball(lab: Lab) -> None:
                 systemctl reload bruit
                 systemctl restart bruit""")
     host.expect("bruit wait -synced >/dev/null; bruit kv get colour", "green")
+    host.run(only_block("operating/production.md", "Back up") + "test -s /var/lib/bruit-backups/latest.backup")
     say("the static program runs under its unit, and keeps a key over a restart")

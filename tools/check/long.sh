@@ -91,12 +91,13 @@ part_packages() {
     if step "build wheel" packaging/build wheel; then
         step "wheel" sh tests/packaging/run.sh wheel
     fi
+    step "rotation of backups" sh tests/packaging/run.sh backups
 }
 
 part_surroundings() {
     step "kubernetes manifests" python3 tests/surroundings/run.py manifests
     sh tools/needs surroundings
-    for trial in systemd wrapper production tarball compose chart kubernetes certificates; do
+    for trial in systemd wrapper production backups tarball compose chart kubernetes certificates; do
         step "real surroundings: $trial" python3 tests/surroundings/run.py $trial
     done
 }
