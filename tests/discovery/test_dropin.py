@@ -167,6 +167,16 @@ box$ grep -q next runs && grep -v next runs | diff before - && grep -c deploy ru
 """)
 
 
+@discovery()
+def test_a_reload_runs_a_watch_again_whose_handler_has_failed(lab: Any) -> None:
+    Site(lab, lab.binaries["ours"]).play("""
+box$ echo 'exit 3' > handler.sh
+box& consul agent -dev -hcl='watches = [{type = "key", key = "k", args = ["sh", "handler.sh"]}]' > log
+box$ grep -q 'exit status 3' log && echo 'touch done' > handler.sh && consul reload > /dev/null
+box$ test -e done
+""")
+
+
 @discovery(long=True)
 def test_a_lone_client_names_no_leader_until_it_has_reached_a_seed(lab: Any) -> None:
     """The agents that answer alone start last, so the 30 s of the others are over by then."""

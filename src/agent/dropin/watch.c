@@ -2,7 +2,7 @@
  * Consul's watches. After a change, each watch reads its route of the HTTP API within the process, and gives a new
  * result to its handler. A watch runs one handler at a time; the changes of that time become one more run.
  *
- * Every watch runs once at the start, when the agent is synced. A reload runs only those that are new or changed.
+ * Every watch runs once at the start, when the agent is synced. A reload runs only new, changed and failed ones.
  * Consul runs all, and so gives an old event to its handler again.
  */
 #include "agent/dropin/feature.h"
@@ -29,6 +29,7 @@ struct consul_watch {
     struct handler_run *run; /* or NULL */
     struct br_watch_memory memory;
     bool is_failing;
+    bool has_handler_failed; /* in its last run */
 };
 
 struct handler_run {
@@ -82,8 +83,10 @@ static void end_run(struct handler_run *run)
     free(run);
 }
 
-static void log_handler_failure(const struct handler_run *run, const char *cause, struct bruit_bytes output)
+static void note_handler_failure(const struct handler_run *run, const char *cause, struct bruit_bytes output)
 {
+    if (run->watch != NULL)
+        run->watch->has_handler_failed = true;
     BR_LOG(run->agent, ERROR, "The handler of the watch in %s failed: %s%s",
            br_schema_text(run->definition, "place"), cause, BR_ESCAPED(output));
 }
@@ -97,14 +100,14 @@ static void on_watch_script_done(struct br_process *process)
         (void)snprintf(cause, sizeof cause, process->signal != 0 ? "signal %d: " : "exit status %d: ",
                        process->signal != 0 ? process->signal : process->exit_status);
     if (process->error != 0 || process->signal != 0 || process->exit_status != 0)
-        log_handler_failure(process->context, cause, br_blob_bytes(&process->output));
+        note_handler_failure(process->context, cause, br_blob_bytes(&process->output));
     end_run(process->context);
 }
 
 static void on_watch_request_done(void *run, enum br_runner_status status, struct bruit_bytes output)
 {
     if (status != BR_RUNNER_PASSING)
-        log_handler_failure(run, "", output);
+        note_handler_failure(run, "", output);
     end_run(run);
 }
 
@@ -185,9 +188,11 @@ static bool take_result(struct br_agent *agent, struct consul_watch *watch, unsi
     struct br_watch_memory memory = watch->memory;
     if (strcmp(br_schema_text(watch->definition, "type"), "event") == 0) /* the list of events sets no mark */
         watch->mark.index = br_consul_next_index(watch->mark.index);
-    if (br_watch_take_answer(watch->definition, &memory, status == 404 ? br_bytes(NULL, 0) : body, &input) &&
-        !start_handler(agent, watch, input))
-        return false;
+    if (br_watch_take_answer(watch->definition, &memory, status == 404 ? br_bytes(NULL, 0) : body, &input)) {
+        watch->has_handler_failed = false;
+        if (!start_handler(agent, watch, input))
+            return false;
+    }
     watch->memory = memory;
     return true;
 }
@@ -284,7 +289,9 @@ static void continue_watch(struct watching *watching, struct consul_watch *watch
 {
     for (size_t i = 0; i < json_array_size(watching->definitions); i++) {
         struct consul_watch *old = &watching->watches[i];
-        if (old->definition == NULL || !is_same_watch(old->definition, watch->definition))
+        /* An operator mends a script, and reloads. Only an event must not come twice. */
+        bool is_retried = old->has_handler_failed && strcmp(br_schema_text(old->definition, "type"), "event") != 0;
+        if (old->definition == NULL || is_retried || !is_same_watch(old->definition, watch->definition))
             continue;
         old->definition = watch->definition;
         *watch = *old;
