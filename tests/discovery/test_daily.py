@@ -23,7 +23,7 @@ def bruit(node: Node, command: str, *words: str) -> tuple[int, str]:
 @discovery()
 def test_wait_counts_the_passing_instances_of_all_members(lab: Any) -> None:
     alpha, beta = cluster(lab, 2)
-    same(bruit(alpha, "wait", "-service=web", "-passing=0"), (0, "there is no service 'web'."))
+    same(bruit(alpha, "wait", "-service=web", "-passing=0"), (0, "no instance of 'web' is listed."))
     waiting = begin(alpha, "wait", "-service=WEB", "-passing=2")
     beta.register("web", Check={"TTL": "1h"})
     alpha.register("web")
@@ -36,6 +36,7 @@ def test_wait_counts_the_passing_instances_of_all_members(lab: Any) -> None:
     same(outcome(waiting), (0, "WEB has 2 of 2 instances passing."))
     same(bruit(alpha, "wait", "-service=web", "-members=2"),
          (0, "2 members are alive; web has 2 of 2 instances passing."))
+    same(bruit(alpha, "wait", "-service=db", "-service=web", "-timeout=0s")[0], 1)
     for words in ["-passing=3"], ["-service="]:
         same(bruit(alpha, "wait", *words), (1, "The name of the service is missing: write -service=NAME"))
 

@@ -47,7 +47,8 @@
 
 struct options {
     bool converged, synced;
-    const char *node, *service, *status;
+    const char *node, *status;
+    struct br_values services;
     int64_t members, passing; /* -1: not given */
     bruit_time timeout;
 };
@@ -62,8 +63,8 @@ static const struct br_flag flags[] = {
      "Wait until this member has the status."},
     {"passing", BR_FLAG_INT, offsetof(struct options, passing), "count", "-1",
      "For -service: at least this many instances pass all their checks; with 0, none does. Default: 1."},
-    {"service", BR_FLAG_TEXT, offsetof(struct options, service), "name", NULL,
-     "Wait until this service has passing instances."},
+    {"service", BR_FLAG_LIST, offsetof(struct options, services), "name", NULL,
+     "Wait until this service has passing instances, on any members; may be repeated."},
     {"status", BR_FLAG_TEXT, offsetof(struct options, status), "alive|leaving|left|failed|absent", "alive",
      "The status that -members and -node wait for; absent means not in the list. Default: alive."},
     {"synced", BR_FLAG_SWITCH, offsetof(struct options, synced), NULL, NULL,
@@ -143,7 +144,7 @@ static void await_change(struct waiter *w)
     bool is_connected = w->cli->session.state != BR_SESSION_CLOSED;
     struct pollfd ready[] = {{.fd = is_connected ? w->streams[0].fd : -1, .events = POLLIN},
                              {.fd = is_connected ? w->streams[1].fd : -1, .events = POLLIN}};
-    bruit_time interval = w->options->service != NULL ? SERVICE_INTERVAL : CHECK_INTERVAL;
+    bruit_time interval = w->options->services.count > 0 ? SERVICE_INTERVAL : CHECK_INTERVAL;
     bruit_time due = br_time_min(w->deadline, br_clock_now() + (is_connected ? interval : CONNECT_INTERVAL));
     if (poll(ready, STREAM_COUNT, br_clock_poll_timeout(due)) <= 0)
         return;
@@ -194,9 +195,8 @@ static bool check_node_status(struct waiter *w)
 }
 
 /* The condition of -service. Names of services match in any case, as they do in DNS. */
-static bool check_service(struct waiter *w)
+static bool check_service(struct waiter *w, const char *name)
 {
-    const char *name = w->options->service;
     uint64_t wanted = w->options->passing == -1 ? 1 : (uint64_t)w->options->passing, passing = 0, failing = 0;
     struct br_reply reply;
     int error = br_session_request(&w->cli->session, "service-list", NULL, &reply);
@@ -215,7 +215,7 @@ static bool check_service(struct waiter *w)
         failing += br_reply_uint(services.items[i], "Warning") + br_reply_uint(services.items[i], "Critical");
     }
     if (passing + failing == 0)
-        br_blob_printf(&w->seen, "; there is no service '%s'", name);
+        br_blob_printf(&w->seen, "; no instance of '%s' is listed", name);
     else
         br_blob_printf(&w->seen, "; %s has %" PRIu64 " of %" PRIu64 " instances passing", name, passing,
                        passing + failing);
@@ -355,9 +355,11 @@ static bool check_converged(struct waiter *w)
 /* Stops at the first condition that is not met: a ping is useful only when the right members are there. */
 static bool check_conditions(struct waiter *w)
 {
-    return (w->options->members == -1 || check_member_count(w)) &&
-           (w->options->node == NULL || check_node_status(w)) && (!w->options->synced || check_synced(w)) &&
-           (w->options->service == NULL || check_service(w)) && (!w->options->converged || check_converged(w));
+    bool is_met = (w->options->members == -1 || check_member_count(w)) &&
+                  (w->options->node == NULL || check_node_status(w)) && (!w->options->synced || check_synced(w));
+    for (size_t i = 0; i < w->options->services.count && is_met; i++)
+        is_met = check_service(w, w->options->services.items[i]);
+    return is_met && (!w->options->converged || check_converged(w));
 }
 
 /* ------------------------------------------------------------------ the command */
@@ -408,11 +410,14 @@ static int check_until_deadline(struct waiter *w)
 static int wait_for_cluster(struct br_cli *cli)
 {
     const struct options *options = cli->options;
-    if (options->service == NULL ? options->passing != -1 : options->service[0] == 0)
+    bool lacks_name = options->services.count == 0 && options->passing != -1;
+    for (size_t i = 0; i < options->services.count; i++)
+        lacks_name |= options->services.items[i][0] == 0;
+    if (lacks_name)
         return br_cli_error(cli, "The name of the service is missing: write -service=NAME");
     if (options->passing < -1)
         return br_cli_error(cli, "Invalid number of instances: write -passing=0 or more");
-    if (options->members == -1 && options->node == NULL && options->service == NULL && !options->converged &&
+    if (options->members == -1 && options->node == NULL && options->services.count == 0 && !options->converged &&
         !options->synced)
         return br_cli_usage_error(
             cli, "What to wait for must be specified: -members, -node, -service, -synced or -converged.");
