@@ -138,6 +138,8 @@ def test_a_snapshot_that_ends_early_does_not_look_whole(lab: Any) -> None:
 def test_snapshots_are_restored_one_at_a_time_and_up_to_the_size_of_the_store(lab: Any) -> None:
     node = Node(lab, flags=["-kv-memory=1MiB"])
     whole, slow = ask(node, "GET").read(), connect(node)
+    slow.request("GET", "/v1/status/leader")    # a new connection might be read after a later request
+    slow.getresponse().read()
     slow.request("PUT", "/v1/snapshot", whole[:9], {"Content-Length": "100"})
     node.get("status/leader")   # the agent has taken the upload when it answers a later request
     same(ask(node, "PUT", whole).status, 429)

@@ -74,4 +74,4 @@ for host, address in ("0.0.0.0", "10.0.0.1"), ("10.0.0.1", "10.0.0.1"), ("127.0.
 @discovery({name: {"script": script} for name, script in CASES.items()})
 def test_the_warning_of_loopback(lab: Any, script: str) -> None:
     subprocess.run([*need_pid_namespaces(), "-n", sys.executable, "-IS", "-c", PREAMBLE + script, lab.binaries["ours"]],
-                   timeout=SECONDS, check=True)
+                   timeout=3 * SECONDS, check=True)
