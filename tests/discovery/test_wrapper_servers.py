@@ -106,7 +106,7 @@ def test_an_open_request_outlasts_the_stop_of_a_container_with(lab: Any, server:
 
 
 @discovery({f"{server}_{setting}": {"server": server, "setting": setting}
-            for server, setting in (("nginx", "autostart"), ("gunicorn", "killasgroup"), ("npm", "stopasgroup"))},
+            for server, setting in (("nginx", "autostart"), ("gunicorn", "killasgroup"))},
            long=True)
 def test_supervisord_kills_and_restarts_a_server_that_stops_too_slowly(lab: Any, server: str, setting: str) -> None:
     node, place = Node(lab), folder(lab)

@@ -23,6 +23,7 @@ while True:
 # Like the shell behind `npm start`, it dies of a signal, and passes none on.
 LAUNCHER = (sys.executable, "-IS", "-c", "import resource, subprocess, sys\n"
             "resource.setrlimit(resource.RLIMIT_CORE, (0, 0)); subprocess.run(sys.argv[1:])")
+AS_UNIT = ("sh", "-c", 'SYSTEMD_EXEC_PID=$$ exec "$@"', "sh")
 
 
 def wrap_listener(lab: Any, node: Node, *words: str, prefix: tuple[str, ...] = ()) -> Any:
@@ -92,7 +93,7 @@ def test_ctrl_z_reaches_neither_the_wrapper_nor_its_command(lab: Any) -> None:
 
 @discovery({"serves": {"is_stopped": False}, "hangs_in_its_shutdown": {"is_stopped": True}})
 def test_a_killed_wrapper_leaves_no_server_behind_a_launcher_that(lab: Any, is_stopped: bool) -> None:
-    wrapper = wrap_listener(lab, Node(lab), "-drain=0s", "--", *LAUNCHER, prefix=("setsid",))
+    wrapper = wrap_listener(lab, Node(lab), "-drain=0s", "--", *LAUNCHER, prefix=("setsid", *AS_UNIT))
     if is_stopped:
         os.killpg(wrapper.pid, signal.SIGTERM)
         same(int(next_line(wrapper.stdout)), signal.SIGTERM)
@@ -115,11 +116,21 @@ def test_the_first_process_waits_for_the_server_behind_a_launcher(lab: Any, numb
 
 
 @discovery()
-def test_a_stop_does_not_wait_for_what_a_command_leaves_on_purpose(lab: Any) -> None:
-    script = 'trap "exit 7" TERM; exec 3<&0; "$@" <&3 & wait'
-    wrapper = wrap_listener(lab, Node(lab), "-drain=0s", "--", "sh", "-c", script, "sh")
+def test_a_killed_wrapper_lets_a_launcher_tell_its_server_in_another_session(lab: Any) -> None:
+    script = 'exec 3<&0; trap "kill \\$!" TERM; setsid "$@" <&3 & wait'
+    wrapper = wrap_listener(lab, Node(lab), "--", "sh", "-c", script, "sh")
+    wrapper.kill()
+    same(int(next_line(wrapper.stdout)), signal.SIGTERM)
+    wrapper.stdin.close()
+
+
+@discovery({"under_systemd": {"prefix": AS_UNIT, "trap": "exit 7", "code": 7},
+            "elsewhere": {"prefix": (), "trap": "-", "code": -signal.SIGTERM}})
+def test_a_stop_does_not_wait_for_a_helper(lab: Any, prefix: tuple[str, ...], trap: str, code: int) -> None:
+    script = f'trap "{trap}" TERM; exec 3<&0; "$@" <&3 & wait'
+    wrapper = wrap_listener(lab, Node(lab), "-drain=0s", "--", "sh", "-c", script, "sh", prefix=prefix)
     wrapper.terminate()
-    same((wrapper.wait(SECONDS), int(next_line(wrapper.stdout))), (7, signal.SIGTERM))
+    same((wrapper.wait(SECONDS), int(next_line(wrapper.stdout))), (code, signal.SIGTERM))
     wrapper.stdin.close()
     same(next_line(wrapper.stdout), "finished")
 

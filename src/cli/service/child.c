@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/select.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -30,9 +31,12 @@
 /* `timeout` and others signal a process and then its group. The same stop within this time is no second one. */
 #define ECHO_TIME (100 * BRUIT_MILLISECOND)
 
+/* Enough for a launcher such as runuser to pass SIGTERM on, and over before a supervisor starts the next server. */
+#define GUARD_GRACE_MS 200
+
 /* The handler wakes br_child_wait() through this pipe. */
 static int signal_pipe[2];
-static int lifeline[2];      /* see end_with_parent() */
+static int guard_fd = -1;    /* see start_guard() */
 static atomic_int recipient; /* for kill(): 0, then the command, and after its end what it has left */
 static atomic_int stop_count, stop_signal;
 static atomic_bool has_seen_ctrl_c;
@@ -134,18 +138,18 @@ int br_child_early_stop(void)
 }
 
 /*
- * A SIGKILL of the wrapper is meant for the server, which would keep its port. PR_SET_PDEATHSIG reaches no workers, and
- * Linux forgets it when a process changes its user. So the wrapper holds both ends of an unused pipe, the `lifeline`.
- * Whichever end its death closes first, the kernel kills the owner of the other end: the command's process group.
+ * After `kill -9` of the wrapper the command gets SIGTERM, so that a launcher can end a server in another session.
  *
- * FreeBSD can signal only the command, which needs SIGTERM to end its workers. macOS has no remedy.
+ * Linux forgets PR_SET_PDEATHSIG when a process gains rights or changes its user. So the wrapper holds both ends of an
+ * unused pipe, the `lifeline`. Whichever end its death closes first, the kernel signals the owner of the other one.
  */
-static void end_with_parent(pid_t parent)
+static void end_with_parent(pid_t parent, const int lifeline[2])
 {
+    (void)lifeline;
 #if defined(__linux__)
     for (int i = 0; i < 2; i++) {
-        (void)fcntl(lifeline[i], F_SETOWN, -getpid());
-        (void)fcntl(lifeline[i], F_SETSIG, SIGKILL);
+        (void)fcntl(lifeline[i], F_SETOWN, getpid());
+        (void)fcntl(lifeline[i], F_SETSIG, SIGTERM);
         (void)fcntl(lifeline[i], F_SETFL, O_ASYNC);
     }
 #elif defined(__FreeBSD__)
@@ -155,14 +159,39 @@ static void end_with_parent(pid_t parent)
         _exit(1);
 }
 
+/*
+ * A server that hangs would outlive that SIGTERM, and keep its port. So a guard process kills the command's group if
+ * the wrapper dies without a word. It is no child of ours, because scripts find the command as the only one.
+ */
+static void start_guard(pid_t group)
+{
+    int ends[2];
+    if (getpid() == 1 || !open_pipe(ends, 0)) /* the end of PID 1 kills all processes */
+        return;
+    pid_t middle = fork();
+    if (middle == 0 && setsid() > 0 && fork() == 0) {
+        for (int fd = 0; fd <= ends[1] || fd < FD_SETSIZE; fd++)
+            if (fd != ends[0])
+                (void)close(fd);
+        if (read(ends[0], &(char){0}, 1) == 0 && poll(NULL, 0, GUARD_GRACE_MS) == 0)
+            (void)kill(-group, SIGKILL);
+    }
+    if (middle == 0)
+        _exit(0);
+    if (middle > 0)
+        (void)waitpid(middle, NULL, 0);
+    (void)close(ends[0]);
+    guard_fd = ends[1];
+}
+
 /* Runs in the new process. If the command cannot start, `report` gets the errno. */
-_Noreturn static void become_command(char *const *argv, pid_t parent, int report)
+_Noreturn static void become_command(char *const *argv, pid_t parent, int report, const int lifeline[2])
 {
     for (int number = 1; number < NSIG; number++)
         if (sigismember(&caught_set, number) == 1)
             (void)signal(number, sigismember(&ignored_set, number) == 1 ? SIG_IGN : SIG_DFL);
     (void)setsid();
-    end_with_parent(parent);
+    end_with_parent(parent, lifeline);
     br_unit_inherit(parent);
     (void)sigprocmask(SIG_SETMASK, &original_mask, NULL);
     (void)execvp(argv[0], argv);
@@ -216,18 +245,15 @@ static void *take_signals(void *unused)
 
 int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MAX])
 {
-    int report[2], error = 0;
+    int report[2], lifeline[2], error = 0;
     pid_t parent = getpid();
     BR_ASSERT(argv[0] != NULL);
     BR_ASSERT(sigismember(&caught_set, SIGCHLD) == 1);
     if (!open_pipe(signal_pipe, O_NONBLOCK) || !open_pipe(report, 0) || !open_pipe(lifeline, 0))
         return refuse_start(argv[0], errno, why);
-#if defined(__linux__)
-    (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* or we could not wait for a server whose launcher has ended */
-#endif
     *child = (struct br_child){.pid = fork()};
     if (child->pid == 0)
-        become_command(argv, parent, report[1]);
+        become_command(argv, parent, report[1], lifeline);
     if (child->pid < 0)
         error = errno;
     (void)close(report[1]);
@@ -240,6 +266,10 @@ int br_child_start(struct br_child *child, char *const *argv, char why[BR_WHY_MA
     }
     if (has_failed)
         return refuse_start(argv[0], error, why);
+    start_guard(child->pid);
+#if defined(__linux__)
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* or we could not wait for a server whose launcher has ended */
+#endif
     atomic_store(&recipient, child->pid);
     pthread_t thread;
     if (pthread_create(&thread, NULL, take_signals, NULL) != 0) /* a call that a signal breaks is repeated */
@@ -285,15 +315,15 @@ void br_child_finish(const struct br_child *child)
 {
     BR_ASSERT(child->has_ended);
     pid_t rest = atomic_load(&recipient);
-    /* A command that has handled its stop leaves processes on purpose, and only the end of PID 1 would kill these. */
-    bool may_hide_server = has_died_of_stop(child) || (getpid() == 1 && atomic_load(&stop_count) > 0);
-    if (may_hide_server && waitpid(rest, NULL, WNOHANG) >= 0) {
+    /* Only in these two places does our end kill the server behind a launcher. Elsewhere a wait would gain nothing. */
+    bool ends_rest = getpid() == 1 || (br_unit_is_main_process() && has_died_of_stop(child));
+    if (ends_rest && atomic_load(&stop_count) > 0 && waitpid(rest, NULL, WNOHANG) >= 0) {
         br_note("the command has ended; waiting for the processes that it has started");
         while (waitpid(rest, NULL, 0) > 0 || errno == EINTR)
             continue;
     }
-    for (int i = 0; i < 2; i++) /* the workers of a crashed server may finish their requests */
-        (void)fcntl(lifeline[i], F_SETFL, 0);
+    ssize_t size = write(guard_fd, "", 1); /* the workers of a crashed server may finish their requests */
+    (void)size;                            /* there is no guard */
 }
 
 int br_child_stop_count(void)

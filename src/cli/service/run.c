@@ -66,7 +66,7 @@ static const struct br_flag flags[] = {
     {"no-wait", BR_FLAG_SWITCH, offsetof(struct options, skips_port), NULL, NULL,
      "Do not wait until the port accepts: for UDP, or a port that is mapped."},
     {"stop-signal", BR_FLAG_LIST, offsetof(struct options, stop_signals), "name", NULL,
-     "A further signal that drains first, such as QUIT for nginx; may be repeated."},
+     "A further signal that drains first, such as QUIT if your supervisor sends that; may be repeated."},
 };
 
 enum phase { STARTING, SERVING, DRAINING, STOPPING };
@@ -394,6 +394,8 @@ static void report_end(struct wrapper *w)
     char how[BR_WHY_MAX];
     if (br_child_stop_count() > 0) /* a second signal may have ended the command before we saw the first */
         w->phase = STOPPING;
+    else if (w->child.status == 0 && w->loopback.port != 0)
+        br_note("the command has ended. A server must stay in the foreground, as nginx -g 'daemon off;' does");
     bool is_connected = w->cli->session.state == BR_SESSION_OPEN;
     if (w->is_removed || (!is_connected && (!w->was_accepted || connect_to_agent(w) != 0)))
         return;

@@ -27,6 +27,11 @@ static int number_in(const char *variable)
     return text == NULL ? 0 : br_pid_parse(text);
 }
 
+bool br_unit_is_main_process(void)
+{
+    return number_in("SYSTEMD_EXEC_PID") == getpid();
+}
+
 void br_unit_inherit(pid_t wrapper)
 {
     static const char *const variables[] = {"LISTEN_PID", "WATCHDOG_PID", "SYSTEMD_EXEC_PID"};

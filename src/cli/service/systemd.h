@@ -7,7 +7,11 @@
 #ifndef BR_CLI_SERVICE_SYSTEMD_H
 #define BR_CLI_SERVICE_SYSTEMD_H
 
+#include <stdbool.h>
 #include <sys/types.h>
+
+/* Has systemd started this very process? It tells since version 248. */
+bool br_unit_is_main_process(void);
 
 /* In the new process: takes the place of `wrapper` in $LISTEN_PID and the like. */
 void br_unit_inherit(pid_t wrapper);
