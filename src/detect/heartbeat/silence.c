@@ -1,6 +1,7 @@
 /* The heartbeat detector; see silence.h. */
 #include "detect/heartbeat/silence.h"
 
+#include "base/array.h"
 #include "base/check.h"
 #include "base/time.h"
 
@@ -209,21 +210,17 @@ static uint32_t find_grave(const struct br_heartbeat *hb, uint64_t id)
 /* The index for a new grave: a free one, or the oldest grave's. BR_TABLE_NONE without memory. */
 static uint32_t new_grave(struct br_heartbeat *hb)
 {
-    if (hb->grave_count < hb->grave_capacity)
-        return hb->grave_count++;
     if (hb->grave_count == BR_GRAVES_MAX) {
         uint32_t oldest = hb->grave_next;
         hb->grave_next = (oldest + 1) % BR_GRAVES_MAX;
         br_table_remove(&hb->grave_by_id, hb->graves[oldest].id, oldest);
         return oldest;
     }
-    uint32_t wanted = hb->grave_capacity == 0 ? 16 : hb->grave_capacity * 2;
-    struct br_grave *graves = br_alloc_resize(&hb->core->alloc, hb->graves,
-                                              hb->grave_capacity * sizeof *graves, wanted * sizeof *graves);
+    struct br_grave *graves =
+        br_array_reserve(&hb->core->alloc, hb->graves, &hb->grave_capacity, hb->grave_count + 1, sizeof *graves);
     if (graves == NULL)
         return BR_TABLE_NONE;
     hb->graves = graves;
-    hb->grave_capacity = wanted;
     return hb->grave_count++;
 }
 
