@@ -54,7 +54,7 @@ static int queue_send(struct bruit_engine *engine, struct br_ring *sends, const 
     struct br_buf *copy = br_buf_new(&engine->core.alloc, message);
     if (copy == NULL)
         return BRUIT_ENOMEM;
-    *(struct br_user_send *)br_ring_push(sends) = (struct br_user_send){*to, copy, 0};
+    *(struct br_user_send *)br_ring_push(sends) = (struct br_user_send){.to = *to, .message = copy};
     return 0;
 }
 

@@ -173,7 +173,8 @@ struct bruit_host {
 struct br_user_send {
     struct bruit_addr to;
     struct br_buf *message;
-    uint64_t name_id; /* as in struct br_send */
+    uint64_t name_id;      /* as in struct br_send */
+    size_t addressee_size; /* `message` begins with a name of so many bytes */
 };
 
 struct br_queued_event {
@@ -418,9 +419,12 @@ void br_hearsay_pass_suspicion_on(struct bruit_engine *engine, const struct br_s
 
 /* ---- output.c ---- */
 
-/* Sends a copy of a message, which begins with its type byte, in a datagram of its own. Without room it is dropped. */
+/*
+ * Sends a copy of a message, which begins with its type byte, in a datagram of its own. Without room it is dropped.
+ * News of a live member needs an `addressee`: another cluster may have the address by now, and would merge with ours.
+ */
 void br_engine_send_raw(struct bruit_engine *engine, const struct bruit_addr *to, uint64_t name_id,
-                        struct bruit_bytes message);
+                        struct bruit_bytes addressee, struct bruit_bytes message);
 /* The other member that advertises this address and has not left, or 0. It looks at all members. */
 uint32_t br_engine_member_at(const struct bruit_engine *engine, const struct bruit_addr *addr);
 

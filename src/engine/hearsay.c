@@ -21,7 +21,6 @@
  */
 #include "base/check.h"
 #include "codec/addr.h"
-#include "codec/compound.h"
 #include "codec/heartbeat.h"
 #include "engine/engine.h"
 
@@ -66,7 +65,7 @@ void br_hearsay_ask_to_refute(struct bruit_engine *engine, struct bruit_bytes na
     br_writer_init(&w, buffer, sizeof buffer);
     br_suspect_encode(&w, &(struct br_suspect){incarnation, name, core->config.name, cause});
     BR_ASSERT(!w.failed);
-    br_engine_send_raw(engine, to, 0, br_writer_bytes(&w));
+    br_engine_send_raw(engine, to, 0, br_bytes(NULL, 0), br_writer_bytes(&w));
 }
 
 static void write_held_alive(const struct br_core *core, uint32_t slot, struct br_writer *w)
@@ -95,12 +94,12 @@ void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_su
     const struct br_core *core = &engine->core;
     const struct br_view *view = &core->view;
     uint32_t slot = br_view_find_text(view, suspect->node);
-    uint8_t buffer[BR_COMPOUND_HEAD(1) + CORRECTION_SIZE_MAX + BR_ADDRESSEE_SIZE];
+    uint8_t buffer[CORRECTION_SIZE_MAX];
     struct br_writer w;
     BR_ASSERT(engine->packet_from != NULL);
     if (slot == 0)
         return;
-    br_writer_init(&w, buffer + BR_COMPOUND_HEAD(1), CORRECTION_SIZE_MAX);
+    br_writer_init(&w, buffer, sizeof buffer);
     if (view->state[slot] == BRUIT_LEFT && view->incarnation[slot] == suspect->incarnation)
         br_dead_encode(&w, &(struct br_dead){.incarnation = suspect->incarnation,
                                              .node = suspect->node,
@@ -113,12 +112,9 @@ void br_hearsay_answer_suspicion(struct bruit_engine *engine, const struct br_su
     BR_ASSERT(!w.failed);
     /* A suspicion does not name its sender. At an address that nobody advertises, only the accuser can be meant. */
     uint32_t sender = br_engine_member_at(engine, engine->packet_from);
-    size_t end = BR_COMPOUND_HEAD(1) + br_writer_size(&w);
-    /* If we were paused, a member of another cluster may have that address by now, and our alive would merge both. */
-    br_compound_write_head(buffer, &(uint16_t){(uint16_t)br_writer_size(&w)}, 1);
-    br_compound_write_addressee(buffer + end, sender != 0 ? br_core_name(core, sender) : suspect->from);
+    bool is_live = sender != 0 && br_view_is_live(view, sender); /* a failed member's address may have a new holder */
     br_engine_send_raw(engine, engine->packet_from, sender != 0 ? 0 : br_heartbeat_id(suspect->from),
-                       br_bytes(buffer, end + BR_ADDRESSEE_SIZE));
+                       is_live ? br_core_name(core, sender) : suspect->from, br_writer_bytes(&w));
 }
 
 /*

@@ -365,16 +365,19 @@ uint32_t br_engine_member_at(const struct bruit_engine *engine, const struct bru
 }
 
 void br_engine_send_raw(struct bruit_engine *engine, const struct bruit_addr *to, uint64_t name_id,
-                        struct bruit_bytes message)
+                        struct bruit_bytes addressee, struct bruit_bytes message)
 {
-    struct br_buf *copy = br_buf_new(&engine->core.alloc, message);
+    struct br_buf *copy = br_buf_space(&engine->core.alloc, addressee.size + message.size);
     struct br_user_send *send = copy == NULL ? NULL : br_ring_push(&engine->raw_sends);
     if (send == NULL) {
         br_core_drop(&engine->core, BRUIT_DROP_ANSWERS_FULL);
         br_buf_drop(&engine->core.alloc, copy);
         return;
     }
-    *send = (struct br_user_send){br_addr_unmapped(to), copy, name_id};
+    if (addressee.size > 0)
+        memcpy(copy->data, addressee.data, addressee.size);
+    memcpy(copy->data + addressee.size, message.data, message.size);
+    *send = (struct br_user_send){br_addr_unmapped(to), copy, name_id, addressee.size};
 }
 
 static size_t next_raw(struct bruit_engine *engine, uint8_t *buffer, size_t capacity, struct bruit_datagram *out)
@@ -383,10 +386,12 @@ static size_t next_raw(struct bruit_engine *engine, uint8_t *buffer, size_t capa
     struct br_user_send *answer;
     while (size == 0 && (answer = br_ring_front(&engine->raw_sends)) != NULL) {
         struct br_packet_builder builder;
-        struct br_send send = {.kind = BR_SEND_HEARTBEAT, .to = answer->to, .name_id = answer->name_id};
+        struct br_send send = {.kind = BR_SEND_USER, .to = answer->to, .name_id = answer->name_id};
         br_packet_begin(&builder, &engine->wire, &engine->scratch, buffer, capacity, false);
-        if (br_packet_add(&builder, br_buf_bytes(answer->message)) == 0)
-            size = finish_packet(engine, &builder, &send, out);
+        struct bruit_bytes name = br_bytes(answer->message->data, answer->addressee_size);
+        if (br_packet_add(&builder, br_bytes(name.data + name.size, answer->message->size - name.size)) == 0)
+            br_packet_address(&builder, name);
+        size = finish_packet(engine, &builder, &send, out);
         br_digest_spend(&engine->digest, size);
         br_buf_drop(&engine->core.alloc, answer->message);
         br_ring_pop(&engine->raw_sends);

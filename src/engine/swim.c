@@ -410,7 +410,8 @@ static void say_goodbye_directly(struct bruit_engine *engine, const struct br_de
             br_watch_is_absent(&engine->watch, slot))
             continue;
         struct bruit_addr to = br_core_addr(core, slot);
-        br_engine_send_raw(engine, &to, br_heartbeat_id(br_core_name(core, slot)), br_writer_bytes(&w));
+        br_engine_send_raw(engine, &to, br_heartbeat_id(br_core_name(core, slot)), br_bytes(NULL, 0),
+                           br_writer_bytes(&w));
     }
 }
 

@@ -179,5 +179,7 @@ void br_heartbeat_answer_send(struct br_heartbeat_exchange *x)
     if (!x->is_wanting && !x->is_news)
         return;
     br_write_u8_at(&x->answer, 2, (uint8_t)answer_kind(x)); /* which depends on what is in it */
-    br_engine_send_raw(engine, engine->packet_from, x->sender, br_writer_bytes(&x->answer));
+    uint32_t slot = br_digest_find(&engine->digest, x->sender);
+    br_engine_send_raw(engine, engine->packet_from, x->sender,
+                       slot != 0 ? br_core_name(&engine->core, slot) : br_bytes(NULL, 0), br_writer_bytes(&x->answer));
 }
