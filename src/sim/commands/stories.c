@@ -23,7 +23,7 @@
 #define SAMPLE_RUNS_MIN 200
 
 struct options {
-    uint64_t nodes, steps, seeds, every, jobs, show;
+    uint64_t nodes, steps, seeds, every, skip, jobs, show;
     bruit_time time_max;
     const char *without, *into;
     bool tls, keep_going;
@@ -39,6 +39,8 @@ static const struct br_flag flags[] = {
      "Run each story with so many seeds. Default: 1."},
     {"every", BR_FLAG_POSITIVE, offsetof(struct options, every), "N", NULL,
      "Take a sample: one of each N stories."},
+    {"skip", BR_FLAG_COUNT, offsetof(struct options, skip), "N", NULL,
+     "Leave out the first N stories, to go on after a run that has ended early."},
     {"tls", BR_FLAG_SWITCH, offsetof(struct options, tls), NULL, NULL,
      "With TLS, a renewal, and one member more, which is revoked."},
     {"without", BR_FLAG_TEXT, offsetof(struct options, without), "CHECK,...", NULL,
@@ -120,7 +122,7 @@ static size_t text_of_run(struct shelf *shelf, uint64_t run, char text[BR_SWARM_
 {
     const struct options *options = shelf->options;
     uint64_t sample = run / 2 / options->seeds;
-    bool exists = turn_to(shelf, 1 + sample * options->every + sample % options->every);
+    bool exists = turn_to(shelf, 1 + options->skip + sample * options->every + sample % options->every);
     BR_ASSERT(exists);
     uint64_t seed = first_seed(shelf) + run / 2 % options->seeds;
     return br_swarm_story_text(&shelf->story, seed, does_run_watch(run), options->tls, text);
@@ -258,6 +260,11 @@ static int run_stories(struct shelf *shelf)
     const struct options *options = shelf->options;
     bruit_time began = br_swarm_real_time();
     uint64_t stories = count_stories(*shelf); /* which may take seconds */
+    if (options->skip >= stories) {
+        (void)br_tool_fail(COMMAND, "--skip leaves no story: there are %" PRIu64 ".", stories);
+        return BR_OUTCOME_REFUSED;
+    }
+    stories -= options->skip;
     if (stories < options->every) {
         (void)br_tool_fail(COMMAND, "there are fewer stories than --every: lower it.");
         return BR_OUTCOME_REFUSED;
