@@ -4,8 +4,11 @@
 #include "engine/engine.h"
 #include "module/host.h"
 
-/* A member that others found unreachable asks for a longer window for this long. */
-#define PATIENCE_TIME (3600 * BRUIT_SECOND)
+/*
+ * A member that others found unreachable asks for a longer window for this long. With the default window that must end
+ * within the 60 s after which the contract's times hold again.
+ */
+#define PATIENCE_TIME(c) (((c).watch == BRUIT_WATCH_ON && (c).watch_window == 0 ? 45 : 3600) * BRUIT_SECOND)
 
 /* ---- acts ---- */
 
@@ -145,7 +148,7 @@ void br_engine_watch_refuted(struct bruit_engine *engine, uint8_t cause)
         br_process_set_own(core, br_life_with_patience(br_core_own_life(core), patience + 1));
         BR_TRACE(&core->tracer, patience, .window = longer);
     }
-    engine->patient_until = br_time_add(core->now, PATIENCE_TIME);
+    engine->patient_until = br_time_add(core->now, PATIENCE_TIME(core->config));
 }
 
 void br_engine_watch_tick(struct bruit_engine *engine)
