@@ -294,7 +294,7 @@ static int note_file(struct br_sqlite *store)
     return SQLITE_OK;
 }
 
-/* Each system builds SQLite with defaults of its own, so the store sets all that it relies on. None changes the file. */
+/* Each system builds SQLite with defaults of its own, so the store sets all that it relies on. */
 static int configure_connection(struct br_sqlite *store)
 {
     static const char pragmas[] =
