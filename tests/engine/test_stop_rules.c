@@ -1,10 +1,12 @@
 /* How long the engine waits in a stop, and what it reports. The test decides what n0's one module says. */
+#include "codec/life.h"
 #include "member/cause.h"
 #include "support/peer.h"
 #include "support/puppet.h"
 
 #include <bruit/module.h>
 #include <bruit/seeds.h>
+#include <bruit/status.h>
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -418,6 +420,47 @@ static void test_a_silent_member_that_cannot_be_dialled_for_lack_of_memory_may_s
     }
 }
 
+/* H36. Without has_unreached, a store would not log the deletes on its disk (invariant 8). */
+static void test_a_member_of_which_only_serf_has_told_is_out_of_reach_and_is_waited_for(void **state)
+{
+    (void)state;
+    w->nodes[0].config.watch = BRUIT_WATCH_ON;
+    start();
+    said.is_waiting = false;
+    peer->vsn[BR_VSN_PMAX] = BR_VERSION_0_4;
+    meet("a", 1);
+    stop(BRUIT_STOP_RESTART, 2 * S);
+    assert_true(asked.has_unreached);
+    world_run(w, 2 * S - 1);
+    assert_null(world_last_event(w, 0, BRUIT_EVENT_STOP_DONE));
+}
+
+/* The log leaves out user events from before spread_until, so a later time would hide some (invariant 8). */
+static void test_a_minority_counts_the_silence_of_the_others_from_when_it_knew_of_the_partition(void **state)
+{
+    static const struct bruit_module *modules[2] = {&bruit_status_module};
+    (void)state;
+    modules[1] = w->config.modules[0];
+    peer_free(peer);
+    world_free(w);
+    w = world_new(2); /* with probes and gossip */
+    w->config.modules = modules;
+    w->config.module_count = 2;
+    w->config.watch = BRUIT_WATCH_ON;
+    world_cluster(w, 5);
+    engine = w->nodes[0].engine;
+    peer = peer_new(w, 0, "p", 1); /* for tear_down() */
+    world_run(w, 60 * S);
+    world_partition(w, 1, true);
+    for (bruit_time end = w->now + 10 * S; !bruit_is_cut_off(engine); world_run(w, 10 * MS))
+        assert_true(w->now < end);
+    bruit_time known_at = w->now;
+    assert_int_equal(bruit_member_alive_count(engine), 5);
+    world_run(w, 30 * S);
+    stop(BRUIT_STOP_RESTART, S);
+    assert_in_range(asked.spread_until, known_at - 70 * S, known_at - 60 * S);
+}
+
 /* ---- messages that the engine holds ---- */
 
 static void test_a_stop_waits_up_to_a_second_for_a_long_message_that_nobody_confirms(void **state)
@@ -497,6 +540,8 @@ int main(void)
         TEST(test_a_silent_member_that_cannot_be_dialled_for_lack_of_memory_may_stay),
         TEST(test_a_stop_waits_up_to_a_second_for_a_long_message_that_nobody_confirms),
         TEST(test_the_engine_answers_for_the_links_of_a_module_without_the_hook),
+        TEST(test_a_member_of_which_only_serf_has_told_is_out_of_reach_and_is_waited_for),
+        TEST(test_a_minority_counts_the_silence_of_the_others_from_when_it_knew_of_the_partition),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

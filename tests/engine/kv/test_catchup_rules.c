@@ -359,6 +359,23 @@ static void test_nobody_founds_a_cluster_beside_a_peer_with_a_source_or_more_mem
     assert_true(world_wait(w, is_synced, 200 * MS) && !stat_now().has_given_up);
 }
 
+/* Otherwise its first sync would go on while it serves, and could delete values that others write for it (E23). */
+static void test_the_only_store_gives_up_early_beside_a_silent_seed(void **state)
+{
+    (void)state;
+    options.sync_interval = 1000 * S;
+    start_alone();
+    w->config.module_count = 0;
+    assert_int_equal(world_start(w, world_add(w)), 0);
+    struct bruit_join_target seeds[] = {{.addr = w->nodes[1].addr}, {.addr = world_addr(9, 9, 7946)}};
+    uint32_t request;
+    expect_join();
+    assert_int_equal(bruit_join(engine, seeds, 2, 0, &request, w->now), 0);
+    world_settle(w, 0);
+    assert_true(world_wait(w, is_synced, GIVE_UP / 2));
+    assert_true(stat_now().has_given_up);
+}
+
 /* ---- the program ---- */
 
 static void test_a_join_that_has_ended_makes_only_a_member_with_company_wait(void **state)
@@ -504,6 +521,7 @@ int main(void)
         TEST(test_a_disk_that_nobody_answers_vouches_only_for_a_prefix_with_keys),
         TEST(test_only_a_ping_without_paths_is_answered_with_the_number_of_members),
         TEST(test_a_store_that_has_forgotten_actors_hears_a_peer_that_is_held_back_and_in_doubt),
+        TEST(test_the_only_store_gives_up_early_beside_a_silent_seed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

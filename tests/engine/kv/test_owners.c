@@ -622,6 +622,31 @@ static void test_a_delete_waits_for_a_minute_after_a_partition(void **state)
     world_free(w);
 }
 
+/* E16. No member changes when this wait begins or ends, so the store must notice both by itself. */
+static void test_a_delete_waits_for_a_minute_after_a_wait_for_a_join(void **state)
+{
+    (void)state;
+    struct bruit_kv_write how = {.struct_size = sizeof how, .lifetime = BRUIT_KV_OWNED};
+    struct world *w = kv_world(1);
+    w->config.watch = BRUIT_WATCH_ON;
+    w->has_disks = w->config.has_store = true;
+    kv_start(w, world_add(w));
+    assert_int_equal(kv_put_how(w, 0, "job", "x", &how, NULL), 0);
+    world_run(w, S);
+    world_kill(w, 0);
+    kv_restart(w, 0, 0);
+    shorten_memory(w, 0);
+    world_run(w, 290 * S);
+    assert_int_equal(bruit_kv_expect_join(w->nodes[0].engine, true, w->now), 0);
+    world_settle(w, 0);
+    world_run(w, (30 + 59) * S);
+    assert_true(bruit_kv_is_synced(w->nodes[0].engine));
+    assert_int_equal(kv_stat(w, 0).keys, 1);
+    world_run(w, 60 * S);
+    assert_int_equal(kv_stat(w, 0).keys, 0);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -649,6 +674,7 @@ int main(void)
         cmocka_unit_test(test_a_restart_shows_no_hidden_value_again),
         cmocka_unit_test(test_a_minority_hides_a_value_and_deletes_it_neither_by_time_nor_by_force_leave),
         cmocka_unit_test(test_a_delete_waits_for_a_minute_after_a_partition),
+        cmocka_unit_test(test_a_delete_waits_for_a_minute_after_a_wait_for_a_join),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
