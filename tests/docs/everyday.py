@@ -158,3 +158,10 @@ consul kv put colour green
 consul kv delete colour
 {inline_code(FROM_CONSUL, "bruit restore -missing")}
 consul kv get colour      # prints green""")
+
+
+@follows("upgrade.md", "Which release a member runs")
+def show_releases(network: Network) -> None:
+    host = network.new_host()
+    start_as_consul(host, "server = true")
+    host.run(inline_code("operating/upgrade.md", "bruit members -detailed") + "      # prints Release: 0.5")
