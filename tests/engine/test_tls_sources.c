@@ -67,7 +67,7 @@ static void test_a_heartbeat_answer_to_a_second_address_is_read(void **state)
 static void expect_an_answer_to(struct bruit_bytes message)
 {
     w->passes = catch_from_n1;
-    br_engine_send_raw(w->nodes[1].engine, &w->nodes[0].addr, 0, message);
+    br_engine_send_raw(w->nodes[1].engine, &w->nodes[0].addr, 0, br_bytes(NULL, 0), message);
     world_settle(w, 1);
     assert_int_equal(pass_from_second_address(), 1);
 }
