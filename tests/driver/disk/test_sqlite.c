@@ -682,17 +682,18 @@ static void test_other_defaults_of_sqlite_change_nothing(void **state)
 {
     static char value[60000];
     char path[128];
-    int (*extend)(void (*)(void)), (*cancel)(void (*)(void));
+    int (*extend)(void (*)(void));
+    void (*reset)(void);
     int64_t mapped;
     (void)state;
     struct br_sqlite *first = open_store(), *store; /* the first one keeps the library loaded */
     functions = *first;
     *(void **)&extend = dlsym(first->handle, "sqlite3_auto_extension");
-    *(void **)&cancel = dlsym(first->handle, "sqlite3_cancel_auto_extension");
+    *(void **)&reset = dlsym(first->handle, "sqlite3_reset_auto_extension");
     assert_int_equal(extend((void (*)(void))set_other_defaults), SQLITE_OK);
     (void)snprintf(path, sizeof path, "%s/second", folder);
     assert_int_equal(br_sqlite_open(&store, path, words, why), 0);
-    assert_int_equal(cancel((void (*)(void))set_other_defaults), 1);
+    reset();
     for (int i = 0; i < 150; i++) {
         memset(value, 'a' + i % 26, sizeof value - 1);
         struct bruit_store_op op = put("kv", "key", value);
