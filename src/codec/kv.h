@@ -238,6 +238,8 @@ enum br_kv_extension {
     BR_KV_FULL,      /* two bytes: the limit at which the named member refuses writes, and the hops left */
     BR_KV_CLOCK,     /* a byte, 1 if an answer is wanted; the wall time in seconds */
     BR_KV_RELAY,     /* a ping or its answer by way of a third member: the hop, the answer's flags, a name */
+    BR_KV_FLOOD,     /* a number; a byte, 1 if more follows; the name of a member without a link; writes with keys */
+    BR_KV_FLOOD_RECEIPT, /* that number; a byte, 1 if the disk is behind */
 };
 
 struct br_kv_position {

@@ -14,6 +14,7 @@ static const struct br_life trait_bits[] = {
     [BRUIT_TRAIT_MORE_TRAITS] = {.more = BR_MORE_RELEASE_0_4},
     [BRUIT_TRAIT_DISK] = {.more = BR_MORE_DISK},
     [BRUIT_TRAIT_FILTERING] = {.more = BR_MORE_FILTERING},
+    [BRUIT_TRAIT_FLOODS] = {.more = BR_MORE_FLOODS},
 };
 
 #define TRAIT_COUNT (sizeof trait_bits / sizeof trait_bits[0])

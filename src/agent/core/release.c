@@ -11,7 +11,7 @@ const char *br_release_of(const struct bruit_engine *engine, struct bruit_bytes 
         enum bruit_trait trait;
         const char *release;
     } newest_first[] = {
-        {BRUIT_TRAIT_FILTERING, "0.5+"},
+        {BRUIT_TRAIT_FLOODS, "0.5+"},
         {BRUIT_TRAIT_MORE_TRAITS, "0.4+"},
         {BRUIT_TRAIT_LINKS, "0.3+"},
     };

@@ -36,6 +36,7 @@
 #include "module/kv/disk.h"
 #include "module/kv/disks.h"
 #include "module/kv/expiry.h"
+#include "module/kv/flood.h"
 #include "module/kv/fork.h"
 #include "module/kv/handover.h"
 #include "module/kv/owned.h"
@@ -64,6 +65,8 @@ struct br_kv {
     struct br_kv_requests requests;
     struct br_kv_gossip gossip;
     struct br_kv_log log;
+    struct br_kv_paces paces;
+    struct br_kv_flood flood;
     struct br_kv_feeds feeds;
     struct br_kv_sync sync;
     struct br_kv_silence silence;

@@ -327,10 +327,15 @@ static bool is_repairing(const struct br_kv *kv)
     return kv->sync.state != BR_KV_SYNC_IDLE && kv->sync.state != BR_KV_SYNC_DIGEST;
 }
 
+static bool awaits_batches(const struct br_kv *kv)
+{
+    return kv->flood.ahead != 0 || br_kv_feeds_are_behind(kv);
+}
+
 static bool is_behind(const struct br_kv *kv)
 {
     bool lacks_keys = br_kv_now(kv) < kv->health.keys_until && kv->store.live_keys < kv->health.expected_keys;
-    return lacks_keys || is_repairing(kv) || count_expected(kv) > 0 || br_kv_feeds_are_behind(kv) ||
+    return lacks_keys || is_repairing(kv) || count_expected(kv) > 0 || awaits_batches(kv) ||
            br_kv_sync_has_meetings(kv);
 }
 
@@ -355,7 +360,7 @@ bool br_kv_is_catching_up(const struct bruit_engine *engine)
     if ((br_kv_sync_has_meetings(kv) || kv->sync.rest_first != 0) && kv->sync.failures == 0)
         return true;
     return (!is_compared && br_kv_health_full_peer(kv) == 0) || is_compared_peer_ahead(kv) ||
-           count_expected(kv) > 0 || br_kv_feeds_are_behind(kv);
+           count_expected(kv) > 0 || awaits_batches(kv);
 }
 
 bool br_kv_is_cut_off(const struct bruit_engine *engine)

@@ -9,7 +9,7 @@
  *   requests     missing acknowledgements, and the timeout of a request
  *   alarms       values that expire or have been hidden for long; tombstones to remove
  *   owned        the next walk over the owned values
- *   bursts       pulls, offers, and the expiry of the log
+ *   load         batches of a flood, pulls, offers, and the expiry of the log
  *   silence      pings after a sign of a short cut; a digest to our successor after the last change
  *   watchers     repeats the event of a change that has found no memory
  *   backlog      ends old broadcasts
@@ -87,6 +87,7 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
     br_kv_catchup_on_member(kv, node, changes);
     if (changes & (BRUIT_CHANGE_SUSPECTED | BRUIT_CHANGE_FAILED) && br_host_has_module(kv->host, node))
         br_kv_owned_on_separation(kv);
+    br_kv_flood_on_members(kv);
     br_kv_sync_member(kv, node, changes);
     br_kv_health_on_member(kv, node, changes);
     if (changes & BRUIT_CHANGE_JOINED)
@@ -96,6 +97,7 @@ static void kv_on_member(void *self, bruit_node node, uint32_t changes)
 static void kv_on_process(void *self, bruit_node node)
 {
     br_kv_owned_on_members(self);
+    br_kv_flood_on_members(self);
     br_kv_handover_on_process(self, node);
 }
 
@@ -168,13 +170,14 @@ static bruit_time kv_deadline(const void *self)
     next = br_time_min(next, br_time_min(br_kv_health_deadline(kv), br_kv_catchup_deadline(kv)));
     next = br_time_min(next, br_time_min(br_kv_owned_deadline(kv), br_kv_silence_deadline(kv)));
     next = br_time_min(next, br_time_min(kv->notify_at, kv->disk.restart_due_at));
+    next = br_time_min(next, br_kv_flood_deadline(kv));
     return next <= br_kv_now(kv) ? 0 : next;
 }
 
 /* Buffers would otherwise keep the size of the largest burst so far. */
 static void release_burst_memory(struct br_kv *kv)
 {
-    if (kv->feeds.count > 0 || kv->sync.state != BR_KV_SYNC_IDLE)
+    if (kv->feeds.count > 0 || kv->flood.targets != NULL || kv->sync.state != BR_KV_SYNC_IDLE)
         return;
     br_ring_trim(&kv->waits.ring, RING_ITEMS_KEPT);
     if (kv->store.has_index && br_time_since(kv->sync.differed_at, br_kv_now(kv)) >= INDEX_KEPT)
@@ -211,6 +214,7 @@ static void kv_on_time(void *self)
     br_kv_silence_tick(kv);
     br_kv_log_expire(kv);
     br_kv_expire_broadcasts(kv);
+    br_kv_flood_tick(kv);
     br_kv_feeds_tick(kv);
     br_kv_health_review_room(kv);
     br_kv_health_warn_of_filling(kv);
@@ -349,6 +353,7 @@ static int kv_init(void *self, struct bruit_host *host)
     br_host_set_on_silence(host, br_kv_on_silence);
     br_host_set_on_force_leave(host, br_kv_owned_on_force_leave);
     br_kv_catchup_init(kv);
+    br_kv_flood_init(kv);
     br_kv_log_init(kv);
     open_store(kv);
     kv->seen = bruit_host_resize(host, NULL, 0, 16 * BR_KV_SIBLINGS_MAX);
@@ -362,6 +367,8 @@ static int kv_init(void *self, struct bruit_host *host)
     int status = kv->seen == NULL ? BRUIT_ENOMEM : bruit_host_hooks(host, &hooks);
     if (status == 0)
         status = br_host_set_trait(host, BRUIT_TRAIT_FILTERING, true);
+    if (status == 0)
+        status = br_host_set_trait(host, BRUIT_TRAIT_FLOODS, true);
     return status != 0 ? status : br_host_set_trait(host, BRUIT_TRAIT_DISK, bruit_host_config(host)->has_store);
 }
 
@@ -374,6 +381,7 @@ static void kv_fini(void *self)
     br_kv_handover_fini(kv);
     br_kv_sync_fini(kv);
     br_kv_catchup_fini(kv);
+    br_kv_flood_fini(kv);
     br_kv_feeds_fini(kv);
     br_kv_log_fini(kv);
     br_kv_waits_fini(kv);

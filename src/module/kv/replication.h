@@ -4,8 +4,11 @@
  *     replication/message.c     peers, sending, and dispatching what arrives
  *     replication/link.c        large messages travel on links where the peer has them
  *     replication/gossip.c      single writes: broadcast, or announced and fetched; acknowledgements
- *     replication/log.c         bursts: keeps the writes of the last seconds, and answers pulls with batches
- *     replication/feed.c        bursts: detects and offers ours, and pulls those of others
+ *     replication/publish.c     chooses the way of our write by the load
+ *     replication/flood.c       under load: batches of all writers along a spanning tree (flood.h)
+ *     replication/spanning_tree.c  under load: the shape of that tree
+ *     replication/feed.c        under load, beside older releases: offers our bursts, and pulls those of others
+ *     replication/log.c         under load: keeps the writes of the last seconds for both
  *     replication/schedule.c    comparison with a peer: when, and with which one
  *     replication/search.c      comparison with a peer: finds one that answers
  *     replication/silence.c     repairs soon after a cut that has failed nobody (silence.h)
@@ -191,9 +194,14 @@ void br_kv_on_ack(struct br_kv *kv, struct br_reader *r);
 /* A receiver asks for larger answers only while they arrive within this time, so slow links do not time out. */
 #define BR_KV_QUICK (300 * BRUIT_MILLISECOND)
 
+/* A write from the log may be this old, which lengthens its ttl at the receiver by as much. */
+#define BR_KV_LOG_RETENTION (4 * BRUIT_SECOND)
+
 struct br_kv_log {
     struct br_ring segments; /* the oldest first */
     size_t size;             /* their memory */
+    uint64_t first;          /* the *position* of the oldest one; positions count segments from 1 */
+    uint64_t sent;           /* a flood has passed those before this position, so they take no more writes */
 };
 
 void br_kv_log_init(struct br_kv *kv);
@@ -201,31 +209,48 @@ void br_kv_log_fini(struct br_kv *kv);
 void br_kv_log_verify(const struct br_kv *kv);
 /* Copies an exposed write into the log. Returns false without memory or without a peer. */
 bool br_kv_log_append(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes item);
+/* The same for a flood. `source` has sent the write, or is ourselves. `following`: the bytes behind it in its batch. */
+bool br_kv_log_queue(struct br_kv *kv, bruit_node source, struct bruit_bytes item, size_t following);
+uint64_t br_kv_log_end(const struct br_kv *kv);
+/* Returns where the batch for `to` ends that begins at `position`. With size 0 it skips what `to` does not need. */
+uint64_t br_kv_log_measure(struct br_kv *kv, bruit_node to, uint64_t position, size_t size_wanted, size_t *size);
+void br_kv_log_copy(const struct br_kv *kv, bruit_node to, uint64_t position, uint64_t end, struct br_writer *w);
 bruit_time br_kv_log_deadline(const struct br_kv *kv);
 void br_kv_log_expire(struct br_kv *kv);
 void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r);
 
-/* ---- feed.c ---- */
+/* ---- publish.c ---- */
 
-/* Measures whether our writes come faster than gossip should carry them. */
+/* Measures whether writes come faster than gossip should carry them. */
 struct br_kv_pace {
     bruit_time busy_until;
     bool is_burst;
 };
 
+struct br_kv_paces {
+    struct br_kv_pace small, large; /* separate, so that a burst of large values does not delay small ones */
+    struct br_kv_pace shared;       /* the small writes of all members */
+};
+
+/* Sends our exposed write to the others. */
+void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
+/* Counts a new write of any member. Returns whether gossip has no room for it. */
+bool br_kv_count_load(struct br_kv *kv, struct bruit_bytes item);
+
+/* ---- feed.c ---- */
+
 struct br_kv_feeds {
     struct br_kv_feed *items; /* owned; one for each actor with a current burst */
     uint32_t count;
     uint32_t capacity;
-    bruit_time due_at;              /* no feed has a timer before this */
-    struct br_kv_pace small, large; /* separate, so that a burst of large values does not delay small ones */
+    bruit_time due_at; /* no feed has a timer before this */
 };
 
 void br_kv_feeds_fini(struct br_kv *kv);
 void br_kv_feeds_tick(struct br_kv *kv);
 void br_kv_feeds_verify(const struct br_kv *kv);
-/* Sends our exposed write to the others: by gossip, or as part of a burst. */
-void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
+/* Offers our write, which is in the log. Returns false at the limit of feeds or without memory. */
+bool br_kv_feed_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item);
 /* Tells all peers that they can pull the writes up to `dot` from us. */
 void br_kv_broadcast_offer(struct br_kv *kv, struct br_kv_dot dot);
 /* Are we pulling the writes of this actor? And does any feed know of writes that we lack? */

@@ -23,6 +23,8 @@ void br_kv_silence_init(struct br_kv *kv);
 void br_kv_silence_on_publish(struct br_kv *kv, struct br_kv_dot dot);
 /* A peer has shown that it has this write of any actor, and with `has_earlier` those before it. */
 void br_kv_silence_on_echo(struct br_kv *kv, struct br_kv_dot dot, bool has_earlier);
+/* A new write of a peer has come. */
+void br_kv_silence_on_news(struct br_kv *kv);
 /* A local write or a peer's write has changed a key. */
 void br_kv_silence_on_change(struct br_kv *kv);
 void br_kv_silence_on_pong(struct br_kv *kv, bruit_node from);

@@ -168,6 +168,7 @@ size_t br_kv_verify(const struct br_kv *kv)
     verify_kv_handover(kv);
     br_kv_owned_verify(kv);
     br_kv_requests_verify(kv);
+    br_kv_flood_verify(kv);
     br_kv_feeds_verify(kv);
     br_kv_log_verify(kv);
     return (size_t)kv->store.keys.used + kv->store.context.actor_count +

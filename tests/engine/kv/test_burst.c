@@ -217,12 +217,15 @@ static void test_outdated_and_silent_mirrors_do_no_harm(void **state)
     world_free(w);
 }
 
-/* Each write fills a datagram, and comes just too slowly to count as a burst. */
+/* Each write fills a datagram, and comes just too slowly to count as a burst. An older member rules floods out. */
 static void test_a_backlog_of_gossip_ends_within_ten_seconds(void **state)
 {
     (void)state;
     struct world *w = kv_cluster_with(12, 12, NULL, false);
     const struct bruit_host *host = br_kv_of(w->nodes[0].engine)->host;
+    kv_start(w, world_add(w));
+    assert_int_equal(br_host_set_trait(br_kv_of(w->nodes[w->count - 1].engine)->host, BRUIT_TRAIT_FLOODS, false), 0);
+    world_run(w, 2 * S);
     for (uint32_t i = 0; i < 500; i++) {
         kv_put_many(w, 0, i, 1, 1000);
         world_run(w, 6 * MS);

@@ -1,6 +1,6 @@
 /*
- * Bursts (docs/internals/decisions/0012-bursts.md). Gossip sends each write several times, and only as fast as its
- * rounds go. So a fast writer gossips only an *offer*. Members that hear it pull batches from the writer's log (log.c),
+ * Bursts where no flood is possible, as beside release 0.4 (docs/internals/decisions/0012-bursts.md). A fast writer
+ * gossips only an *offer*. Members that hear it pull batches from the writer's log (log.c),
  * append them to their own logs, and offer them in turn. A member asks for the next batch when it has merged the last
  * one and its disk keeps up: that is the back-pressure.
  *
@@ -22,11 +22,6 @@
 #include "module/kv/core.h"
 
 #define MS BRUIT_MILLISECOND
-
-/* Gossip carries 32 small writes at once and 200 a second, or 4 large ones at once and 25 a second. */
-#define PACE_WINDOW (160 * MS)
-#define SMALL_COST (5 * MS)
-#define LARGE_COST (40 * MS)
 
 /* The delay that each hop adds to a steady flow. Without a link, each batch costs a connection. */
 #define POLL_INTERVAL (20 * MS)
@@ -176,37 +171,16 @@ static void plan_offer(struct br_kv *kv, struct br_kv_feed *feed, uint64_t count
     kv->feeds.due_at = br_time_min(kv->feeds.due_at, feed->offer_at);
 }
 
-/* A leaky bucket. A burst begins when it overflows, and lasts until it is empty. */
-static bool count_write(struct br_kv_pace *pace, bruit_time cost, bruit_time now)
+bool br_kv_feed_write(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
 {
-    bruit_time level = br_time_since(now, pace->busy_until);
-    pace->is_burst = level + cost > PACE_WINDOW || (pace->is_burst && level > 0);
-    pace->busy_until = br_time_add(now, br_time_min(level + cost, PACE_WINDOW));
-    return pace->is_burst;
-}
-
-void br_kv_publish(struct br_kv *kv, struct br_kv_dot dot, struct br_buf *item)
-{
-    BR_ASSERT(br_kv_is_exposed(kv, dot));
-    struct bruit_bytes bytes = br_kv_item_bytes(item);
-    /* Announced values are all fetched at once. On a slow line, several of this size would time out together. */
-    bool is_huge = br_kv_item_is_huge(bytes);
-    bool is_burst = is_huge || (br_kv_fits_datagram(kv, bytes)
-                                    ? count_write(&kv->feeds.small, SMALL_COST, br_kv_now(kv))
-                                    : count_write(&kv->feeds.large, LARGE_COST, br_kv_now(kv)));
-    bool is_logged = br_kv_log_append(kv, dot, bytes); /* gossiped writes too, so that batches have no gaps */
-    if (!is_logged && br_kv_next_peer(kv, 0) == 0)
-        return;
-    br_kv_silence_on_publish(kv, dot);
-    struct br_kv_feed *feed = is_burst && is_logged ? open_feed(kv, dot.actor) : NULL;
-    if (feed == NULL) {
-        br_kv_gossip_write(kv, dot, item);
-        return;
-    }
+    struct br_kv_feed *feed = open_feed(kv, dot.actor);
+    if (feed == NULL)
+        return false;
     br_buf_drop(kv->alloc, feed->last_item);
-    feed->last_item = is_huge ? NULL : br_buf_hold(item);
+    feed->last_item = br_kv_item_is_huge(br_kv_item_bytes(item)) ? NULL : br_buf_hold(item);
     enter_state(kv, feed, IDLE, IDLE_TIME);
     plan_offer(kv, feed, dot.counter);
+    return true;
 }
 
 /* ------------------------------------------------------------------ pulling */
@@ -360,7 +334,7 @@ static void on_source_drained(struct br_kv *kv, struct br_kv_feed *feed)
     if (has_spare(feed) && (idle >= LINGER || br_time_since(feed->spare_at, now) >= SOURCE_LAG_MAX)) {
         set_source(kv, feed, feed->spare);
         continue_feed(kv, feed);
-    } else if (idle >= LINGER) {
+    } else if (idle >= LINGER || (br_kv_can_flood(kv) && !has_spare(feed))) { /* more would come as a flood */
         stop_following(kv, feed);
     } else {
         enter_state(kv, feed, WAITING, POLL_INTERVAL + idle / 2);

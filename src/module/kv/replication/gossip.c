@@ -4,7 +4,7 @@
  * requests it from the announcing member, receives it over a stream, and announces it in turn.
  *
  * Comparisons repair losses (sync.c). A gap in the writes of one actor triggers a comparison. Bursts take another
- * way (feed.c).
+ * way (publish.c).
  *
  *     write      ack item [name, when ack is not 0]     name: the member that gets the acknowledgement
  *     announce   key dot size name                      name: the member to ask
@@ -238,8 +238,11 @@ void br_kv_on_write(struct br_kv *kv, struct br_reader *r, struct bruit_bytes me
         br_kv_sync_gap(kv, 0, write.dot);
     if (tell.ack != 0)
         ack_when_durable(kv, from, tell.ack, write.dot, status);
-    if (status != 0 || !merged.is_news || (is_in_burst && tell.ack != 0))
+    bool comes_in_batch = tell.ack != 0 && (is_in_burst || br_kv_flood_has_actor(kv, write.dot.actor));
+    if (status != 0 || !merged.is_news || comes_in_batch)
         return;
+    (void)br_kv_count_load(kv, plain); /* it decides the way of our own writes */
+    br_kv_silence_on_news(kv);
     if (tell.ack == 0)
         broadcast_write(kv, write.dot.counter, identity, message); /* the bytes as they came; best effort */
     else if (br_kv_fits_datagram(kv, plain))

@@ -3,8 +3,8 @@
  * a link is up, both sides use it for all that does not fit into a datagram; otherwise each such message takes a
  * stream. Small messages stay datagrams, so that acknowledgements do not wait behind a batch.
  *
- * We want a link only until it is up, or has failed. The engine then closes it when it has been idle for a while, and
- * every question is repeated anyway, so the module keeps no state about links.
+ * We want such a link only until it is up, or has failed. The engine then closes it when it has been idle for a while,
+ * and every question is repeated anyway. Only a flood keeps its links.
  */
 #include "module/kv/core.h"
 
@@ -25,15 +25,16 @@ bool br_kv_holds_question(struct br_kv *kv, bruit_node peer, bruit_time asked_at
     return true;
 }
 
-static void on_kv_link_up(void *self, bruit_node node)
+static void on_kv_link_change(void *self, bruit_node node)
 {
-    bruit_host_link_close(((struct br_kv *)self)->host, node);
+    if (!br_kv_flood_on_link(self, node))
+        bruit_host_link_close(((struct br_kv *)self)->host, node);
 }
 
 static void on_kv_link_down(void *self, bruit_node node, int error)
 {
     (void)error;
-    bruit_host_link_close(((struct br_kv *)self)->host, node);
+    on_kv_link_change(self, node);
 }
 
 static void on_kv_link_message(void *self, bruit_node from, struct bruit_bytes message)
@@ -49,6 +50,6 @@ void br_kv_link_hooks(struct bruit_hooks *hooks)
 {
     hooks->link_message_max = BRUIT_STREAM_MESSAGE_MAX;
     hooks->on_link_message = on_kv_link_message;
-    hooks->on_link_up = on_kv_link_up;
+    hooks->on_link_up = on_kv_link_change;
     hooks->on_link_down = on_kv_link_down;
 }

@@ -1,13 +1,11 @@
 /*
- * The log: the encoded writes of the last seconds, ours and those that we have pulled. Peers pull batches from it at
- * their own speed (feed.c). It keeps no state about them, so a slow peer delays nobody. A peer that falls out of the
- * log sees a gap and repairs it with a comparison.
+ * The log: the encoded writes of the last seconds, ours and those that have come in batches. Floods (flood.c) and
+ * feeds (feed.c) serve each peer from it at that peer's speed, so a slow one delays nobody. A peer that falls out of
+ * the log sees a gap and repairs it with a comparison.
  */
 #include "base/check.h"
 #include "module/kv/core.h"
 
-/* A write from the log may be this old, which lengthens its ttl at the receiver by as much. */
-#define RETENTION (4 * BRUIT_SECOND)
 #define LOG_SIZE_MAX 8388608
 /* The log borrows all beyond this from the room that the store has left, so their peaks do not add up. */
 #define LOG_SIZE_OWN 3145728
@@ -19,12 +17,17 @@
 /* Half of the default changes_max, so that one batch does not cause a gap for watchers. */
 #define BATCH_WRITES_MAX 2048
 
-/* Writes of one actor, by ascending counter. Each has a header, so that batches are cut without decoding. */
+/*
+ * For a feed: writes of one actor, by ascending counter. Each has a header, so that batches are cut without decoding.
+ * For a flood: writes of any actors that have come from one member. They have no headers, and are sent together.
+ */
 struct segment {
     uint8_t *data; /* owned */
     size_t size;
     size_t capacity;
-    struct br_kv_dot last;
+    struct br_kv_dot last; /* for a feed */
+    bruit_node source;     /* for a flood; else 0 */
+    uint32_t count;
     bruit_time opened_at;
 };
 #define HEADER_SIZE 12 /* u64 counter, u32 size */
@@ -32,6 +35,7 @@ struct segment {
 void br_kv_log_init(struct br_kv *kv)
 {
     br_ring_init(&kv->log.segments, kv->alloc, sizeof(struct segment), SEGMENTS_MAX);
+    kv->log.first = 1;
 }
 
 static void drop_oldest(struct br_kv *kv)
@@ -41,6 +45,7 @@ static void drop_oldest(struct br_kv *kv)
     kv->log.size -= oldest->capacity;
     br_alloc_free(kv->alloc, oldest->data, oldest->capacity);
     (void)br_ring_pop(&kv->log.segments);
+    kv->log.first++;
 }
 
 void br_kv_log_fini(struct br_kv *kv)
@@ -55,7 +60,7 @@ bruit_time br_kv_log_deadline(const struct br_kv *kv)
     if (br_ring_count(&kv->log.segments) == 0)
         return BRUIT_NEVER;
     const struct segment *oldest = br_ring_front(&kv->log.segments);
-    return br_time_add(oldest->opened_at, RETENTION);
+    return br_time_add(oldest->opened_at, BR_KV_LOG_RETENTION);
 }
 
 void br_kv_log_expire(struct br_kv *kv)
@@ -76,20 +81,20 @@ static bool is_log_full(const struct br_kv *kv)
            br_ring_is_full(&kv->log.segments) || !br_alloc_has_room(kv->alloc, 4 * size);
 }
 
-static struct segment *segment_for(struct br_kv *kv, struct br_kv_dot dot, size_t size)
+static struct segment *segment_for(struct br_kv *kv, bruit_node source, struct br_kv_dot dot, size_t size)
 {
     struct br_ring *segments = &kv->log.segments;
     uint32_t count = br_ring_count(segments);
     struct segment *segment = count == 0 ? NULL : br_ring_at(segments, count - 1);
-    if (segment != NULL && segment->last.actor == dot.actor && segment->last.counter < dot.counter &&
-        segment->size + size <= SEGMENT_SIZE &&
-        br_time_since(segment->opened_at, br_kv_now(kv)) < SEGMENT_TIME)
+    if (segment != NULL && segment->source == source && segment->last.actor == dot.actor &&
+        (source != 0 ? kv->log.sent < br_kv_log_end(kv) : segment->last.counter < dot.counter) &&
+        segment->size + size <= SEGMENT_SIZE && br_time_since(segment->opened_at, br_kv_now(kv)) < SEGMENT_TIME)
         return segment;
     while (br_ring_count(segments) > 0 && is_log_full(kv))
         drop_oldest(kv);
     segment = br_kv_next_peer(kv, 0) == 0 ? NULL : br_ring_push(segments);
     if (segment != NULL)
-        *segment = (struct segment){.last.actor = dot.actor, .opened_at = br_kv_now(kv)};
+        *segment = (struct segment){.last.actor = dot.actor, .source = source, .opened_at = br_kv_now(kv)};
     return segment;
 }
 
@@ -114,7 +119,7 @@ bool br_kv_log_append(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes
 {
     struct br_writer w;
     size_t size = HEADER_SIZE + item.size;
-    struct segment *segment = segment_for(kv, dot, size);
+    struct segment *segment = segment_for(kv, 0, dot, size);
     if (segment == NULL || !grow_segment(kv, segment, size))
         return false;
     br_writer_init(&w, segment->data + segment->size, segment->capacity - segment->size);
@@ -124,6 +129,19 @@ bool br_kv_log_append(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes
     BR_ASSERT(!w.failed);
     segment->size += size;
     segment->last = dot;
+    return true;
+}
+
+bool br_kv_log_queue(struct br_kv *kv, bruit_node source, struct bruit_bytes item, size_t following)
+{
+    BR_ASSERT(source != 0);
+    struct segment *segment = segment_for(kv, source, (struct br_kv_dot){0}, item.size);
+    bool takes_all = segment != NULL && segment->size == 0 && item.size + following <= SEGMENT_SIZE;
+    if (segment == NULL || !grow_segment(kv, segment, item.size + (takes_all ? following : 0)))
+        return false;
+    memcpy(segment->data + segment->size, item.data, item.size);
+    segment->size += item.size;
+    segment->count++;
     return true;
 }
 
@@ -200,13 +218,57 @@ void br_kv_on_pull(struct br_kv *kv, bruit_node from, struct br_reader *r)
         br_kv_budget_take(&kv->budget, br_writer_size(&batch.w));
 }
 
+/* ------------------------------------------------------------------ batches of a flood */
+
+uint64_t br_kv_log_end(const struct br_kv *kv)
+{
+    return kv->log.first + br_ring_count(&kv->log.segments);
+}
+
+/* The segment at this position if `to` needs it, else NULL. A huge value has a segment to itself. */
+static const struct segment *queued_for(const struct br_kv *kv, bruit_node to, uint64_t position)
+{
+    BR_ASSERT(position >= kv->log.first);
+    const struct segment *segment = br_ring_at(&kv->log.segments, (uint32_t)(position - kv->log.first));
+    bool is_needed = segment->source != 0 && segment->source != to && segment->size > 0 &&
+                     br_kv_item_suits(kv, br_bytes(segment->data, segment->size), to);
+    return is_needed ? segment : NULL;
+}
+
+uint64_t br_kv_log_measure(struct br_kv *kv, bruit_node to, uint64_t position, size_t size_wanted, size_t *size)
+{
+    uint32_t count = 0;
+    *size = 0;
+    size_wanted = allowed_size(kv, size_wanted);
+    for (position = position < kv->log.first ? kv->log.first : position; position < br_kv_log_end(kv); position++) {
+        const struct segment *segment = queued_for(kv, to, position);
+        if (segment == NULL)
+            continue;
+        if (*size >= size_wanted || (count > 0 && count + segment->count > BATCH_WRITES_MAX))
+            break;
+        *size += segment->size;
+        count += segment->count;
+    }
+    kv->log.sent = position > kv->log.sent ? position : kv->log.sent;
+    return position;
+}
+
+void br_kv_log_copy(const struct br_kv *kv, bruit_node to, uint64_t position, uint64_t end, struct br_writer *w)
+{
+    for (; position < end; position++) {
+        const struct segment *segment = queued_for(kv, to, position);
+        if (segment != NULL)
+            br_write_bytes(w, br_bytes(segment->data, segment->size));
+    }
+}
+
 void br_kv_log_verify(const struct br_kv *kv)
 {
     size_t size = 0;
     for (uint32_t i = 0; i < br_ring_count(&kv->log.segments); i++) {
         const struct segment *segment = br_ring_at(&kv->log.segments, i);
         BR_ASSERT(segment->size <= segment->capacity);
-        BR_ASSERT((segment->size == 0) == (segment->last.counter == 0));
+        BR_ASSERT((segment->size == 0) == (segment->last.counter == 0 && segment->count == 0));
         BR_ASSERT(segment->capacity <= SEGMENT_SIZE || segment->capacity == segment->size);
         size += segment->capacity;
     }

@@ -80,6 +80,15 @@ void br_kv_silence_on_echo(struct br_kv *kv, struct br_kv_dot dot, bool has_earl
     plan_look(kv);
 }
 
+/* We are in no partition, so it is congestion that keeps our writes from coming back. Offers would add to it. */
+void br_kv_silence_on_news(struct br_kv *kv)
+{
+    if (kv->silence.rounds > 0) /* we have pinged in vain, so this is the end of a partition */
+        return;
+    kv->silence.unheard = kv->silence.overdue = 0;
+    plan_look(kv);
+}
+
 void br_kv_on_silence(void *self, bruit_node node)
 {
     struct br_kv *kv = self;

@@ -1,0 +1,63 @@
+/* Under load, the writes of all members travel in batches along a spanning tree. replication/flood.c has the rules. */
+#ifndef BR_MODULE_KV_FLOOD_H
+#define BR_MODULE_KV_FLOOD_H
+
+#include "base/table.h"
+#include "codec/kv.h"
+
+#include <bruit/module.h>
+
+struct br_kv;
+
+/* ---- spanning_tree.c ---- */
+
+/* A parent and two children. */
+#define BR_KV_TREE_DEGREE 3
+
+/* Do all peers take floods, and is there any? Cost: a pass over the members. */
+bool br_kv_tree_spans_all(const struct br_kv *kv);
+/* Writes the neighbours of `node`, with 0 for one that it lacks. Returns false without memory. Cost: the same. */
+bool br_kv_tree_neighbours(struct br_kv *kv, bruit_node node, bruit_node out[BR_KV_TREE_DEGREE]);
+
+/* ---- flood.c ---- */
+
+struct br_kv_flood {
+    struct br_kv_target *targets; /* owned; NULL while we neither write into a flood nor pass one on */
+    uint32_t target_count;
+    struct br_kv_dot *passed; /* owned; for each actor, the newest write that we have queued */
+    uint32_t passed_capacity;
+    struct br_table passed_by_actor;
+    uint64_t last_actor; /* of the last write that has come */
+
+    bruit_node stranded, stranded_by; /* a member, and the neighbour that cannot link to it; or 0 */
+    bruit_node ahead;                 /* this neighbour has more for us; or 0 */
+    bruit_time ahead_until;           /* when we give up on that, and compare with it */
+
+    bool is_possible;     /* br_kv_tree_spans_all(), as of the last choice of targets */
+    bruit_time choose_at; /* until when that choice holds */
+    bruit_time sent_at;   /* the last round of batches */
+    bruit_time due_at;    /* the next one */
+    bruit_time end_at;
+};
+
+void br_kv_flood_init(struct br_kv *kv);
+void br_kv_flood_fini(struct br_kv *kv);
+void br_kv_flood_verify(const struct br_kv *kv);
+
+/* False beside older releases and members without links, and during a stop. Feeds then carry the bursts. */
+bool br_kv_can_flood(struct br_kv *kv);
+/* Queues our exposed write. Returns false without memory. */
+bool br_kv_flood_write(struct br_kv *kv, struct br_kv_dot dot, struct bruit_bytes item);
+/* Has the present flood carried a write of this actor? */
+bool br_kv_flood_has_actor(const struct br_kv *kv, uint64_t actor);
+
+void br_kv_on_flood(struct br_kv *kv, bruit_node from, struct br_reader *r);
+void br_kv_on_flood_receipt(struct br_kv *kv, bruit_node from, struct br_reader *r);
+/* The link with `node` has come up or ended. Returns whether the flood wants it. */
+bool br_kv_flood_on_link(struct br_kv *kv, bruit_node node);
+/* A member has come, gone or restarted. */
+void br_kv_flood_on_members(struct br_kv *kv);
+bruit_time br_kv_flood_deadline(const struct br_kv *kv);
+void br_kv_flood_tick(struct br_kv *kv);
+
+#endif
