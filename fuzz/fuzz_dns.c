@@ -8,6 +8,7 @@
  */
 #include "fuzz.h"
 
+#include "agent/catalog/addresses.h"
 #include "agent/dns/answer.h"
 #include "base/check.h"
 
@@ -35,11 +36,11 @@ static void add_instance(struct br_catalog *catalog, const char *name, const str
     struct br_catalog_service *service = &services[catalog->service_count - 1];
     instances[count] = (struct br_catalog_instance){
         .node = node,
-        .service = {.name = name, .address = address, .port = count, .tags = tags, .tag_count = count % 3},
-        .last_health = count % 2 == 0 ? BRUIT_HEALTH_PASSING
-                                      : (enum bruit_health)(service->instance_count < 5 ? 0 : count % 3),
-        .health = service->instance_count < 5 ? BRUIT_HEALTH_PASSING : (enum bruit_health)(count % 3),
+        .service = {.id = name, .name = name, .address = address, .port = count, .tags = tags, .tag_count = count % 3},
+        .last_health = (uint8_t)(count % 2 == 0 || service->instance_count < 5 ? 0 : count % 3),
+        .health = (uint8_t)(service->instance_count < 5 ? 0 : count % 3),
     };
+    BR_ASSERT(br_addresses_add(catalog, &instances[count]));
     service->instances[service->instance_count++] = &instances[count++];
 }
 
@@ -49,8 +50,13 @@ static const struct br_catalog *sample_catalog(void)
     static struct br_catalog_service *services[20];
     static struct br_catalog catalog = {.self = &odd, .nodes = nodes, .node_count = 2, .services = services};
     static char addresses[MANY][20];
+    static struct br_catalog_instance own[2];
     if (catalog.service_count > 0)
         return &catalog;
+    for (size_t i = 0; i < 2; i++) {
+        own[i] = (struct br_catalog_instance){.node = nodes[i], .service = {.id = "", .name = ""}};
+        BR_ASSERT(br_addresses_add_node(&catalog, &own[i], &nodes[i]->addr));
+    }
     add_instance(&catalog, "db", &beta, member_text);
     add_instance(&catalog, "inner", &beta, "many.service.consul");
     add_instance(&catalog, "loop", &beta, "db.service.consul");

@@ -4,6 +4,7 @@
  */
 #include "agent/catalog/catalog.h"
 
+#include "agent/catalog/addresses.h"
 #include "agent/catalog/sorted.h"
 #include "base/check.h"
 #include "base/siphash.h"
@@ -117,12 +118,22 @@ static struct br_catalog_instance *copy_instance(const struct br_catalog_node *n
     return instance;
 }
 
+/* NULL is fine. */
+static void discard_instance(struct br_catalog *catalog, struct br_catalog_instance *instance)
+{
+    if (instance == NULL)
+        return;
+    br_addresses_remove(catalog, instance);
+    free(instance->memo);
+    free(instance);
+}
+
 static void derive_instance_health(struct br_catalog_instance *instance)
 {
     const struct bruit_service *service = &instance->service;
-    instance->health = br_checks_health(service->checks, service->check_count, instance->node->health);
+    instance->health = (uint8_t)br_checks_health(service->checks, service->check_count, instance->node->health);
     instance->last_health =
-        br_checks_health(service->checks, service->check_count, instance->node->last_health);
+        (uint8_t)br_checks_health(service->checks, service->check_count, instance->node->last_health);
 }
 
 /* The encoded definition of an instance, or its encoded checks. */
@@ -173,8 +184,7 @@ static void remove_instance(struct br_catalog *catalog, struct br_catalog_node *
     touch_results(catalog, node, service, CHANGED_ALL);
     if (service->instance_count == 0 && catalog->vanished != NULL)
         br_vanished_add(catalog->vanished, instance->service.name);
-    free(instance->memo);
-    free(instance);
+    discard_instance(catalog, instance);
     if (service->instance_count > 0)
         return;
     br_sorted_remove(catalog->services, &catalog->service_count, service_index);
@@ -231,16 +241,19 @@ static bool update_instance(struct br_catalog *catalog, struct br_catalog_node *
     if (fresh == NULL)
         return false;
     unsigned changes = compare_instances(old, fresh);
-    if (changes == 0 ||
-        (old == NULL && !br_sorted_insert(&node->instances, &node->instance_count, index, fresh))) {
+    if (changes == 0 || !br_addresses_add(catalog, fresh)) {
         free(fresh);
         return changes == 0;
+    }
+    if (old == NULL && !br_sorted_insert(&node->instances, &node->instance_count, index, fresh)) {
+        discard_instance(catalog, fresh);
+        return false;
     }
     struct br_catalog_service *service = list_instance(catalog, fresh);
     if (service == NULL) {
         BR_ASSERT(old == NULL); /* replacing needs no memory */
         br_sorted_remove(node->instances, &node->instance_count, index);
-        free(fresh);
+        discard_instance(catalog, fresh);
         return false;
     }
     node->instances[index] = fresh;
@@ -249,8 +262,7 @@ static bool update_instance(struct br_catalog *catalog, struct br_catalog_node *
     fresh->create_index = old == NULL ? catalog->index : old->create_index;
     fresh->modify_index = old == NULL || changes & CHANGED_DEFINITION ? catalog->index : old->modify_index;
     touch_results(catalog, node, service, changes);
-    free(old != NULL ? old->memo : NULL);
-    free(old);
+    discard_instance(catalog, old);
     return true;
 }
 
@@ -283,7 +295,7 @@ static void remove_node(struct br_catalog *catalog, size_t index)
     if (catalog->self == node)
         catalog->self = NULL;
     free(node->instances);
-    free(node->own);
+    discard_instance(catalog, node->own);
     free(node);
 }
 
@@ -333,14 +345,18 @@ static bool update_node(struct br_catalog *catalog, struct br_catalog_node *node
     struct br_catalog_instance *own = copy_node_record(node, record, presence != BRUIT_PRESENT);
     if (own == NULL)
         return false;
-    node->addr = br_addr_unmapped(&member->addr);
-    br_addr_format_ip(&node->addr, address);
+    struct bruit_addr addr = br_addr_unmapped(&member->addr);
+    node->addr.port = addr.port; /* no result shows it */
+    br_addr_format_ip(&addr, address);
     unsigned changes =
         compare_instances(node->own, own) | (strcmp(address, node->address) != 0 ? CHANGED_DEFINITION : 0);
     changes |= is_out_of_reach != node->is_out_of_reach ? CHANGED_CHECKS : 0;
-    free(changes == 0 ? own : node->own);
-    if (changes == 0)
-        return true;
+    if (changes == 0 || !br_addresses_add_node(catalog, own, &addr)) {
+        free(own);
+        return changes == 0;
+    }
+    discard_instance(catalog, node->own);
+    node->addr = addr;
     (void)snprintf(node->address, sizeof node->address, "%.45s", address);
     node->own = own;
     node->is_failed = presence != BRUIT_PRESENT;
@@ -454,6 +470,7 @@ void br_catalog_fini(struct br_catalog *catalog)
     while (catalog->node_count > 0)
         remove_node(catalog, catalog->node_count - 1);
     BR_ASSERT(catalog->service_count == 0);
+    br_addresses_fini(catalog);
     free(catalog->nodes);
     free(catalog->services);
 }

@@ -37,8 +37,9 @@ struct br_catalog_memo {
 struct br_catalog_instance {
     const struct br_catalog_node *node;
     struct bruit_service service;  /* with its own checks only */
-    enum bruit_health health;      /* the worst of its checks and its node's */
-    enum bruit_health last_health; /* the same, if a node that is out of reach counts as alive */
+    uint8_t health;                /* enum bruit_health: the worst of its checks and its node's */
+    uint8_t last_health;           /* the same, if a node that is out of reach counts as alive */
+    uint32_t address_hash;         /* private: addresses.c */
     uint64_t create_index;
     uint64_t modify_index; /* of the definition */
     uint64_t checks_index; /* of the definition and its own checks */
@@ -92,6 +93,7 @@ struct br_catalog {
     uint64_t checks_index;   /* health/state/STATE */
     uint64_t absent_index;   /* any result about a service or node that does not exist */
     struct br_vanished *vanished; /* borrowed; hears of each service that loses its last instance. May be NULL */
+    struct br_address_shard *addresses; /* private: addresses.c */
 };
 
 /* These ignore case, and return NULL for an unknown name. Cost: a binary search. */

@@ -6,6 +6,7 @@
  */
 #include "agent/dns/records.h"
 
+#include "agent/catalog/addresses.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "codec/addr.h"
@@ -589,21 +590,17 @@ static enum br_dns_rcode answer_apex(struct br_dns_reply *reply)
     return BR_DNS_NOERROR;
 }
 
-/* A node's name is better than a service's. Cost: linear in the catalogue. */
+/* A node's name is better than a service's. */
 static bool find_name_of_address(const struct br_dns_reply *reply, const struct bruit_addr *addr,
                                  struct br_dns_name *out)
 {
     const struct br_catalog *catalog = reply->request->catalog;
-    for (size_t i = 0; i < catalog->node_count; i++)
-        if (br_addr_same_host(&catalog->nodes[i]->addr, addr))
-            return make_node_name(reply, catalog->nodes[i], out);
-    for (size_t i = 0; i < catalog->service_count; i++) {
-        const struct br_catalog_service *service = catalog->services[i];
-        for (size_t k = 0; k < service->instance_count; k++) {
-            struct bruit_addr own = instance_address(service->instances[k]);
-            if (br_addr_same_host(&own, addr) && make_name(reply, service->name, "service", out))
-                return true;
-        }
+    const struct br_catalog_instance *holder;
+    for (size_t position = 0; (holder = br_addresses_next(catalog, addr, &position)) != NULL;) {
+        if (holder->service.id[0] == 0)
+            return make_node_name(reply, holder->node, out);
+        if (make_name(reply, br_catalog_find_service(catalog, holder->service.name)->name, "service", out))
+            return true;
     }
     return false;
 }
