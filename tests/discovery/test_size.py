@@ -1,9 +1,13 @@
 """An agent with a large catalogue: no reader holds its loop. The tests compare CPU times and orders, not the clock."""
+import json
+import signal
+import socket
+import struct
 import time
 from typing import Any
 
 from dns_client import resolve
-from harness import Node, discovery, same
+from harness import Node, Pending, discovery, same
 
 COUNT = 2000
 
@@ -44,3 +48,62 @@ def test_size_a_reverse_lookup_costs_as_much_as_another(lab: Any) -> None:
     same(names(), [])
     rounds = [(cost("db.service.consul", "A"), cost("1.2.0.192.in-addr.arpa", "PTR")) for _ in range(9)]
     assert sum(reverse < 3 * forward for forward, reverse in rounds) > 4, rounds
+
+
+def begin(node: Node, path: str) -> Pending:
+    pending = node.send("GET", path)
+    node.get("status/leader")   # the agent has taken the query when it answers a later request
+    return pending
+
+
+def critical(rows: list[Any]) -> list[str]:
+    return [check["CheckID"] for row in rows for check in row["Checks"] if check["Status"] == "critical"]
+
+
+@discovery()
+def test_size_a_large_answer_lets_others_pass_and_shows_one_state(lab: Any) -> None:
+    node = large_node(lab)
+    path = "health/service/web?pretty"
+    node.get("catalog/nodes")
+    before = cpu_seconds(node)
+    first = begin(node, path)
+    resolve(node, "alpha.node.consul")
+    waited = cpu_seconds(node) - before
+    node.put("agent/check/fail/service:i1998")
+    node.put("agent/service/deregister/i1999")
+    node.put("agent/maintenance?enable=true")
+    second = begin(node, path)      # must see these writes, so it cannot share the first answer
+    old, new = first.answer(), second.answer()
+    assert waited < (cpu_seconds(node) - before) / 4, waited
+    same((len(old.json), critical(old.json)), (COUNT, []))
+    same(critical(new.json), ["_node_maintenance"] * (COUNT - 1) + ["service:i1998"])
+    assert new.index > old.index
+    assert old.text == json.dumps(old.json, indent=4) + "\n"
+
+
+@discovery()
+def test_size_blocking_queries_outlive_other_clients_of_a_large_answer(lab: Any) -> None:
+    node = large_node(lab)
+    path = "health/state/any?filter=ServiceID!=i0000"
+    watch = node.watch(path)
+    uncached = begin(node, f"{path}&stale&index={watch.index}")
+    node.put("agent/check/fail/service:i0000")
+    same(node.get(f"{path}&index={watch.index}&wait=1ms").index, watch.index)
+    assert not watch.is_answered() and not uncached.is_answered()
+    node.put("agent/check/fail/service:i0001")
+    changed = node.get(f"{path}&index={watch.index}&wait=1ms")
+    assert changed.index > watch.index
+    assert watch.answer().body == uncached.answer().body == changed.body
+
+    leavers = [begin(node, f"{path}&copy={i}") for i in range(7)]      # more than are rendered at once
+    stayers = [begin(node, f"{path}&copy={i}") for i in (0, 3, 6)]
+    for leaver in leavers:
+        leaver.connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        leaver.connection.close()
+    assert all(stayer.answer().body == changed.body for stayer in stayers)
+
+    unfinished = [begin(node, f"health/service/web?pretty&copy={i}") for i in range(6)]
+    node.put("agent/service/deregister/i1999")
+    same(node.stop(signal.SIGINT), 0)
+    for pending in unfinished:
+        pending.connection.close()

@@ -5,6 +5,7 @@
 #include "agent/catalog/catalog.h"
 
 #include "agent/catalog/addresses.h"
+#include "agent/catalog/snapshot.h"
 #include "agent/catalog/sorted.h"
 #include "base/check.h"
 #include "base/siphash.h"
@@ -124,8 +125,7 @@ static void discard_instance(struct br_catalog *catalog, struct br_catalog_insta
     if (instance == NULL)
         return;
     br_addresses_remove(catalog, instance);
-    free(instance->memo);
-    free(instance);
+    br_catalog_retire(catalog, instance, NULL);
 }
 
 static void derive_instance_health(struct br_catalog_instance *instance)
@@ -296,7 +296,7 @@ static void remove_node(struct br_catalog *catalog, size_t index)
         catalog->self = NULL;
     free(node->instances);
     discard_instance(catalog, node->own);
-    free(node);
+    br_catalog_retire(catalog, NULL, node);
 }
 
 /* Copies the node's own record, which may be NULL, with serfHealth in front of its checks. */
@@ -355,6 +355,7 @@ static bool update_node(struct br_catalog *catalog, struct br_catalog_node *node
         free(own);
         return changes == 0;
     }
+    br_catalog_preserve_node(catalog, node);
     discard_instance(catalog, node->own);
     node->addr = addr;
     (void)snprintf(node->address, sizeof node->address, "%.45s", address);
@@ -462,10 +463,13 @@ void br_catalog_init(struct br_catalog *catalog, const char *datacenter, uint64_
     *catalog = (struct br_catalog){.datacenter = datacenter, .index = first_index};
     catalog->nodes_index = catalog->services_index = catalog->checks_index = catalog->absent_index =
         first_index;
+    br_list_init(&catalog->snapshots);
+    br_list_init(&catalog->retired);
 }
 
 void br_catalog_fini(struct br_catalog *catalog)
 {
+    BR_ASSERT(catalog->index == 0 || br_list_is_empty(&catalog->snapshots));
     catalog->vanished = NULL;
     while (catalog->node_count > 0)
         remove_node(catalog, catalog->node_count - 1);

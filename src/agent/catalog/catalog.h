@@ -2,8 +2,8 @@
  * The catalogue: all nodes, services and checks of the cluster, arranged for reading by HTTP, DNS and metrics.
  *
  * It is a copy of what the status and service modules know. Readers use the structs directly, and change nothing.
- * Pointers are valid until the next update, so keep none across a return to the loop or a write. Texts are never NULL,
- * and come from other members: escape them.
+ * Pointers are valid until the next update, so keep none across a return to the loop or a write, except with
+ * snapshot.h. Texts are never NULL, and come from other members: escape them.
  *
  * An *index* identifies the state of one result, for blocking queries. All come from one counter that starts at the
  * wall clock, so they are never 0, and do not repeat after a restart.
@@ -12,6 +12,7 @@
 #define BR_AGENT_CATALOG_CATALOG_H
 
 #include "agent/catalog/vanished.h"
+#include "base/list.h"
 #include "codec/kv.h"
 
 #include <bruit/service.h>
@@ -65,7 +66,8 @@ struct br_catalog_node {
     uint64_t checks_index;           /* of `checks` */
     uint64_t catalog_index;          /* catalog/node/NAME */
     uint64_t health_index;           /* health/node/NAME */
-    struct br_catalog_instance *own; /* private: holds `meta` and `checks` */
+    struct br_catalog_instance *own; /* holds `meta` and `checks`; its ID is empty */
+    const struct br_catalog_node *earlier; /* private: valid only for snapshots from before the last change */
 };
 
 /* The instances whose names differ at most in case. There is at least one. */
@@ -94,6 +96,7 @@ struct br_catalog {
     uint64_t absent_index;   /* any result about a service or node that does not exist */
     struct br_vanished *vanished; /* borrowed; hears of each service that loses its last instance. May be NULL */
     struct br_address_shard *addresses; /* private: addresses.c */
+    struct br_list snapshots, retired;  /* private: snapshot.c; the oldest first */
 };
 
 /* These ignore case, and return NULL for an unknown name. Cost: a binary search. */

@@ -1,6 +1,14 @@
-/* The endpoints below /v1/catalog and /v1/health: views of the catalogue. */
+/*
+ * The endpoints below /v1/catalog and /v1/health: views of the catalogue.
+ *
+ * A view is rendered in steps from a snapshot. `begin` copies the pointers to its *items*, and is the only part that
+ * may read the catalogue itself. `visit` then takes one item at a time, and writes it or selects rows from it. `end`
+ * follows the last item. Last, the selected rows are written.
+ */
 #include "agent/consul/consul.h"
 
+#include "agent/catalog/snapshot.h"
+#include "agent/catalog/sorted.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
 #include "agent/http/local.h"
@@ -10,21 +18,41 @@
 
 #define MEMOIZED_ROWS_MIN 256
 
+/* A step ends after so many items and rows, or so many bytes. It then has taken up to half a millisecond. */
+#define STEP_COUNT_MAX 128
+#define STEP_SIZE_MAX 32768
+
 /* A view that is being rendered. */
 struct view {
-    struct br_http_request *request;
-    const struct br_catalog *catalog;
+    struct br_http_request *request; /* of this step */
+    struct br_catalog_snapshot snapshot;
+    const char *doubt; /* why the catalogue may lack a service, or NULL */
     const struct br_field *schema;
     struct br_filter *filter;
+    struct br_blob items; /* pointers to instances; a node's `own` is the node, and NULL is a mark for `visit` */
+    struct br_blob rows;  /* of struct ranked_row, for views that are an array */
+    size_t visited_count, written_count;
+    unsigned pass_count; /* over the items */
+    bool has_ended;
     bool only_passing;
-    bool is_last_known;  /* of new rows */
-    struct br_blob rows; /* of struct ranked_row, for views that are an array */
+    bool is_last_known; /* of new rows */
+    bool has_found;     /* a healthy instance; in views without rows, any instance */
+    struct {
+        const char *name;
+        const char **tags; /* sorted; the array is owned */
+        size_t tag_count;
+        bool is_wanted;
+    } service; /* the one that catalog/services is visiting */
 };
 
+#define NO_CHECK UINT16_MAX
+
 struct ranked_row {
-    struct br_row row;
+    const struct br_catalog_instance *item;
     bruit_time distance;
-    size_t position;
+    uint32_t position;
+    uint16_t check;
+    bool is_last_known;
 };
 
 /* ------------------------------------------------------------------ selecting rows */
@@ -55,43 +83,41 @@ static bool has_wanted_tags(const struct view *view, const struct bruit_service 
     return true;
 }
 
-static struct br_row node_row(const struct view *view, const struct br_catalog_node *node)
+/* The row points to a node, so it must not outlive the step. */
+static struct br_row make_row(const struct view *view, const struct br_catalog_instance *item, uint16_t check,
+                              bool is_last_known)
 {
-    return (struct br_row){
-        .datacenter = view->catalog->datacenter, .node = node, .is_last_known = view->is_last_known};
-}
-
-static struct br_row instance_row(const struct view *view, const struct br_catalog_instance *instance)
-{
-    struct br_row row = node_row(view, instance->node);
-    row.instance = instance;
-    row.service = &instance->service;
+    struct br_row row = {.datacenter = view->snapshot.catalog->datacenter,
+                         .node = br_catalog_node_in(&view->snapshot, item),
+                         .is_last_known = is_last_known};
+    if (item != row.node->own) {
+        row.instance = item;
+        row.service = &item->service;
+    }
+    if (check != NO_CHECK)
+        row.check = row.service != NULL ? &row.service->checks[check] : br_row_node_check(&row, check);
     return row;
 }
 
-static void offer_row(struct view *view, struct br_row row)
+static void add_items(struct view *view, struct br_catalog_instance *const *items, size_t count)
 {
-    struct ranked_row ranked = {.row = row, .position = view->rows.size};
-    if (is_row_wanted(view, &row))
-        br_blob_add(&view->rows, br_bytes(&ranked, sizeof ranked));
+    br_blob_add(&view->items, br_bytes(items, count * sizeof(void *)));
 }
 
-/* Offers the checks of the row's service, or of its node if it has no service. */
-static void offer_checks(struct view *view, struct br_row row, const char *state)
+static void add_mark(struct view *view)
 {
-    size_t count = row.service != NULL ? row.service->check_count : row.node->check_count;
-    for (size_t i = 0; i < count; i++) {
-        row.check = row.service != NULL ? &row.service->checks[i] : br_row_node_check(&row, i);
-        if (strcmp(state, "any") == 0 || strcmp(state, bruit_health_text(row.check->health)) == 0)
-            offer_row(view, row);
-    }
+    add_items(view, (struct br_catalog_instance *[]){NULL}, 1);
 }
 
-static void offer_all_checks(struct view *view, const struct br_catalog_node *node, const char *state)
+/* Returns whether the row is wanted. */
+static bool offer_row(struct view *view, const struct br_catalog_instance *item, uint16_t check)
 {
-    offer_checks(view, node_row(view, node), state);
-    for (size_t i = 0; i < node->instance_count; i++)
-        offer_checks(view, instance_row(view, node->instances[i]), state);
+    struct br_row row = make_row(view, item, check, view->is_last_known);
+    struct ranked_row ranked = {item, 0, (uint32_t)(view->rows.size / sizeof ranked), check, view->is_last_known};
+    if (!is_row_wanted(view, &row))
+        return false;
+    br_blob_add(&view->rows, br_bytes(&ranked, sizeof ranked));
+    return true;
 }
 
 static int compare_rows(const void *left, const void *right)
@@ -112,7 +138,11 @@ static void sort_by_distance(const struct br_http_request *request, struct ranke
     near = strcmp(near, "_agent") == 0 ? request->agent->options.name : near;
     bool has_origin = bruit_coord_get(request->agent->engine, br_bytes_string(near), &origin) == 0;
     for (size_t i = 0; i < count; i++) {
-        const char *name = rows[i].row.node->name;
+        const char *name = rows[i].item->node->name;
+        if (i > 0 && rows[i].item->node == rows[i - 1].item->node) {
+            rows[i].distance = rows[i - 1].distance;
+            continue;
+        }
         bool is_known =
             has_origin && bruit_coord_get(request->agent->engine, br_bytes_string(name), &other) == 0;
         if (strcmp(name, near) != 0)
@@ -153,101 +183,107 @@ static void write_memoized_row(struct br_json *json, const struct br_field *sche
 static void refuse_denial(struct view *view)
 {
     unsigned variant = view->request->route->variant;
-    const char *doubt = view->catalog->is_too_small ? BR_GATE_TOO_SMALL : view->catalog->why_shut_out;
-    if (doubt != NULL && variant != BR_VIEW_NODES && variant != BR_VIEW_EMPTY)
-        br_http_fail(view->request, 500, "No instance is known, but %s", doubt);
+    if (view->doubt != NULL && variant != BR_VIEW_NODES && variant != BR_VIEW_EMPTY)
+        br_http_fail(view->request, 500, "No instance is known, but %s", view->doubt);
 }
 
-static void write_rows(struct view *view)
+static void end_selection(struct view *view)
 {
-    struct br_json *json = &view->request->json;
-    struct ranked_row *rows = (void *)view->rows.data;
-    size_t count = view->rows.size / sizeof *rows;
-    BR_ASSERT(json->depth == 0);
-    sort_by_distance(view->request, rows, count);
-    br_json_array(json, NULL);
-    for (size_t i = 0; i < count; i++) {
-        const struct br_row *row = &rows[i].row;
-        if (count >= MEMOIZED_ROWS_MIN && row->instance != NULL && row->check == NULL && !row->is_last_known)
-            write_memoized_row(json, view->schema, row);
-        else
-            br_row_write(json, NULL, view->schema, row);
-    }
-    json->out.failed |= view->rows.failed;
-    br_blob_release(&view->rows);
-    if (count == 0)
+    BR_ASSERT(view->request->json.depth == 0);
+    sort_by_distance(view->request, (void *)view->rows.data, view->rows.size / sizeof(struct ranked_row));
+    br_json_array(&view->request->json, NULL);
+    if (view->rows.size == 0)
+        refuse_denial(view);
+}
+
+static void write_row(struct view *view, const struct ranked_row *ranked)
+{
+    struct br_row row = make_row(view, ranked->item, ranked->check, ranked->is_last_known);
+    bool is_large = view->rows.size >= MEMOIZED_ROWS_MIN * sizeof *ranked;
+    if (is_large && row.instance != NULL && row.check == NULL && !row.is_last_known)
+        write_memoized_row(&view->request->json, view->schema, &row);
+    else
+        br_row_write(&view->request->json, NULL, view->schema, &row);
+}
+
+/* Of a view without rows. */
+static void end_listing(struct view *view)
+{
+    if (!view->has_found)
         refuse_denial(view);
 }
 
 /* ------------------------------------------------------------------ the views */
 
-static int compare_tags(const void *left, const void *right)
+/* A mark ends each service. */
+static void begin_services(struct view *view, const struct br_catalog *catalog)
 {
-    return strcmp(*(const char *const *)left, *(const char *const *)right);
+    br_json_object(&view->request->json, NULL);
+    for (size_t i = 0; i < catalog->service_count; i++) {
+        add_items(view, catalog->services[i]->instances, catalog->services[i]->instance_count);
+        add_mark(view);
+    }
 }
 
-/* Writes a service with the different tags of its wanted instances, and returns whether it has any. */
-static bool write_service_tags(struct view *view, const struct br_catalog_service *service)
+static int order_tag(const void *key, const void *tag)
+{
+    return strcmp(key, tag);
+}
+
+static void collect_tags(struct view *view, const struct br_catalog_instance *item)
+{
+    struct br_row row = make_row(view, item, NO_CHECK, false);
+    if (view->service.name == NULL)
+        view->service.name = item->service.name;
+    if (!is_row_wanted(view, &row))
+        return;
+    view->service.is_wanted = view->has_found = true;
+    for (size_t i = 0, place; i < item->service.tag_count; i++) {
+        const char *tag = item->service.tags[i];
+        if (br_sorted_find(view->service.tags, view->service.tag_count, order_tag, tag, &place) == NULL &&
+            !br_sorted_insert(&view->service.tags, &view->service.tag_count, place, (void *)tag))
+            view->request->json.out.failed = true;
+    }
+}
+
+/* Writes each service that has wanted instances, with their different tags. */
+static void visit_tags(struct view *view, const struct br_catalog_instance *item)
 {
     struct br_json *json = &view->request->json;
-    struct br_blob pointers = BR_BLOB_EMPTY;
-    bool is_wanted = false;
-    for (size_t i = 0; i < service->instance_count; i++) {
-        struct br_row row = instance_row(view, service->instances[i]);
-        if (!is_row_wanted(view, &row))
-            continue;
-        is_wanted = true;
-        br_blob_add(&pointers, br_bytes(row.service->tags, row.service->tag_count * sizeof(char *)));
+    if (item != NULL) {
+        collect_tags(view, item);
+        return;
     }
-    if (!is_wanted)
-        return false;
-    const char **tags = (void *)pointers.data;
-    size_t count = pointers.size / sizeof *tags;
-    if (count > 1)
-        qsort(tags, count, sizeof *tags, compare_tags);
-    br_json_array(json, service->name);
-    for (size_t i = 0; i < count; i++)
-        if (i == 0 || strcmp(tags[i - 1], tags[i]) != 0)
-            br_json_string(json, NULL, tags[i]);
-    br_json_close(json);
-    json->out.failed |= pointers.failed;
-    br_blob_release(&pointers);
-    return true;
+    if (view->service.is_wanted) {
+        br_json_array(json, view->service.name);
+        for (size_t i = 0; i < view->service.tag_count; i++)
+            br_json_string(json, NULL, view->service.tags[i]);
+        br_json_close(json);
+    }
+    free((void *)view->service.tags);
+    memset(&view->service, 0, sizeof view->service);
 }
 
-static void write_services(struct view *view)
+static void begin_service(struct view *view, const struct br_catalog *catalog)
 {
-    bool has_any = false;
-    br_json_object(&view->request->json, NULL);
-    for (size_t i = 0; i < view->catalog->service_count; i++)
-        has_any |= write_service_tags(view, view->catalog->services[i]);
-    if (!has_any)
-        refuse_denial(view);
+    const struct br_catalog_service *service = br_catalog_find_service(catalog, view->request->rest);
+    if (service != NULL)
+        add_items(view, service->instances, service->instance_count);
 }
 
-/* Returns whether one of the rows is healthy. */
-static bool offer_instances(struct view *view)
+static void begin_instances(struct view *view, const struct br_catalog *catalog)
 {
-    const struct br_catalog_service *service = br_catalog_find_service(view->catalog, view->request->rest);
-    bool has_healthy = false;
-    view->rows.size = 0;
     const char *peer = br_http_param(view->request, "peer"); /* names another cluster */
-    for (size_t i = 0; service != NULL && (peer == NULL || *peer == 0) && i < service->instance_count; i++) {
-        const struct br_catalog_instance *instance = service->instances[i];
-        enum bruit_health health = view->is_last_known ? instance->last_health : instance->health;
-        size_t size = view->rows.size;
-        if ((!view->only_passing || health == BRUIT_HEALTH_PASSING) &&
-            has_wanted_tags(view, &instance->service))
-            offer_row(view, instance_row(view, instance));
-        has_healthy |= view->rows.size > size && health != BRUIT_HEALTH_CRITICAL;
-    }
-    return has_healthy;
+    if (peer == NULL || *peer == 0)
+        begin_service(view, catalog);
 }
 
-static void write_instances(struct view *view)
+static void visit_instance(struct view *view, const struct br_catalog_instance *item)
 {
-    (void)offer_instances(view); /* definitions do not depend on health */
-    write_rows(view);
+    enum bruit_health health = br_catalog_health_in(&view->snapshot, item, view->is_last_known);
+    if ((!view->only_passing || health == BRUIT_HEALTH_PASSING) && has_wanted_tags(view, &item->service) &&
+        offer_row(view, item, NO_CHECK))
+        view->has_found |= health != BRUIT_HEALTH_CRITICAL;
 }
 
 static bool is_stale_read(const struct view *view)
@@ -260,7 +296,6 @@ static bool allows_last_known(struct view *view, const char *service)
 {
     if (is_stale_read(view))
         return true;
-    br_blob_release(&view->rows);
     br_http_fail(
         view->request, 500,
         "No cluster leader: this agent is cut off from all healthy instances of %s; ?stale gives their last "
@@ -269,25 +304,33 @@ static bool allows_last_known(struct view *view, const char *service)
     return false;
 }
 
-static void write_health_of_instances(struct view *view)
+static void begin_health(struct view *view, const struct br_catalog *catalog)
 {
-    if (!br_consul_read_flag(view->request, "passing", &view->only_passing))
-        return;
-    if (!offer_instances(view)) {
-        view->is_last_known = true;
-        view->is_last_known = offer_instances(view);
-        if (!view->is_last_known)
-            (void)offer_instances(view); /* none is healthy either way */
-    }
-    if (!view->is_last_known || allows_last_known(view, view->request->rest))
-        write_rows(view);
+    if (br_consul_read_flag(view->request, "passing", &view->only_passing))
+        begin_instances(view, catalog);
 }
 
-static void write_nodes(struct view *view)
+/* Without a healthy row, a second pass tries the last known state. If that has none either, a third undoes it. */
+static void end_health(struct view *view)
 {
-    for (size_t i = 0; i < view->catalog->node_count; i++)
-        offer_row(view, node_row(view, view->catalog->nodes[i]));
-    write_rows(view);
+    if (!view->has_found && ++view->pass_count < 3) {
+        view->is_last_known = !view->is_last_known;
+        view->rows.size = view->visited_count = 0;
+        view->has_ended = false;
+    } else if (!view->is_last_known || allows_last_known(view, view->request->rest)) {
+        end_selection(view);
+    }
+}
+
+static void begin_nodes(struct view *view, const struct br_catalog *catalog)
+{
+    for (size_t i = 0; i < catalog->node_count; i++)
+        add_items(view, &catalog->nodes[i]->own, 1);
+}
+
+static void visit_node(struct view *view, const struct br_catalog_instance *item)
+{
+    (void)offer_row(view, item, NO_CHECK); /* no node is an answer too */
 }
 
 static const struct br_catalog_node *find_node(const struct br_catalog *catalog, const char *name_or_id)
@@ -296,36 +339,32 @@ static const struct br_catalog_node *find_node(const struct br_catalog *catalog,
     return node != NULL ? node : br_catalog_find_node_by_id(catalog, name_or_id);
 }
 
-static void write_node(struct view *view)
+static void begin_node(struct view *view, const struct br_catalog *catalog)
 {
-    const struct br_catalog_node *node = find_node(view->catalog, view->request->rest);
+    const struct br_catalog_node *node = find_node(catalog, view->request->rest);
     struct br_json *json = &view->request->json;
-    struct br_row row = node_row(view, node);
-    bool is_map = view->request->route->variant == BR_VIEW_NODE, has_any = false;
+    bool is_map = view->request->route->variant == BR_VIEW_NODE;
+    if (node == NULL || node == catalog->self)
+        view->doubt = NULL;
     if (node == NULL) {
         br_blob_text(&json->out, is_map ? "null" : "{\"Node\":null,\"Services\":null}");
         return;
     }
+    struct br_row row = make_row(view, node->own, NO_CHECK, false);
     br_json_object(json, NULL);
     br_row_write(json, "Node", br_schema_node, &row);
     (is_map ? br_json_object : br_json_array)(json, "Services");
-    for (size_t i = 0; i < node->instance_count; i++) {
-        row = instance_row(view, node->instances[i]);
-        if (!br_filter_matches(view->filter, &row))
-            continue;
-        br_row_write(json, is_map ? row.service->id : NULL, view->schema, &row);
-        has_any = true;
-    }
-    if (!has_any && node != view->catalog->self)
-        refuse_denial(view);
+    add_items(view, node->instances, node->instance_count);
 }
 
-static void write_service_checks(struct view *view)
+static void visit_node_service(struct view *view, const struct br_catalog_instance *item)
 {
-    const struct br_catalog_service *service = br_catalog_find_service(view->catalog, view->request->rest);
-    for (size_t i = 0; service != NULL && i < service->instance_count; i++)
-        offer_checks(view, instance_row(view, service->instances[i]), "any");
-    write_rows(view);
+    struct br_row row = make_row(view, item, NO_CHECK, false);
+    bool is_map = view->request->route->variant == BR_VIEW_NODE;
+    if (!br_filter_matches(view->filter, &row))
+        return;
+    br_row_write(&view->request->json, is_map ? item->service.id : NULL, view->schema, &row);
+    view->has_found = true;
 }
 
 /* A service of this node that has no healthy instance only because of a cut, or NULL. */
@@ -337,45 +376,67 @@ static const char *find_cut_service(const struct br_catalog *catalog, const stru
     return NULL;
 }
 
-static void write_node_checks(struct view *view)
+/* Two marks enclose a node that is shown in its last known state. */
+static void add_node_checks(struct view *view, const struct br_catalog_node *node, bool is_last_known)
 {
-    const struct br_catalog_node *node = find_node(view->catalog, view->request->rest);
-    view->is_last_known = node != NULL && is_stale_read(view) && find_cut_service(view->catalog, node) != NULL;
+    if (is_last_known)
+        add_mark(view);
+    add_items(view, &node->own, 1);
+    add_items(view, node->instances, node->instance_count);
+    if (is_last_known)
+        add_mark(view);
+}
+
+static void visit_checks(struct view *view, const struct br_catalog_instance *item)
+{
+    const char *state = view->request->route->variant == BR_VIEW_HEALTH_STATE ? view->request->rest : "any";
+    if (item == NULL) {
+        view->is_last_known = !view->is_last_known;
+        return;
+    }
+    for (uint16_t i = 0; i < item->service.check_count; i++)
+        if (strcmp(state, "any") == 0 ||
+            strcmp(state, bruit_health_text(make_row(view, item, i, view->is_last_known).check->health)) == 0)
+            (void)offer_row(view, item, i); /* end_selection() counts them */
+}
+
+static void begin_node_checks(struct view *view, const struct br_catalog *catalog)
+{
+    const struct br_catalog_node *node = find_node(catalog, view->request->rest);
     if (node != NULL)
-        offer_all_checks(view, node, "any");
-    write_rows(view);
+        add_node_checks(view, node, is_stale_read(view) && find_cut_service(catalog, node) != NULL);
 }
 
 /* Some load balancers take their healthy instances from the states "any" and "passing". */
-static void write_checks_in_state(struct view *view)
+static void begin_state(struct view *view, const struct br_catalog *catalog)
 {
     const char *state = view->request->rest;
     bool heeds_cut = strcmp(state, "any") == 0 || strcmp(state, "passing") == 0 || is_stale_read(view);
-    for (size_t i = 0; i < view->catalog->node_count; i++) {
-        const char *service = heeds_cut ? find_cut_service(view->catalog, view->catalog->nodes[i]) : NULL;
-        view->is_last_known = service != NULL;
+    for (size_t i = 0; i < catalog->node_count; i++) {
+        const char *service = heeds_cut ? find_cut_service(catalog, catalog->nodes[i]) : NULL;
         if (service != NULL && !allows_last_known(view, service))
             return;
-        offer_all_checks(view, view->catalog->nodes[i], state);
+        add_node_checks(view, catalog->nodes[i], service != NULL);
     }
-    write_rows(view);
 }
 
 static const struct {
-    void (*write)(struct view *view);
+    void (*begin)(struct view *view, const struct br_catalog *catalog);
+    void (*visit)(struct view *view, const struct br_catalog_instance *item);
+    void (*end)(struct view *view);
     const struct br_field *schema; /* of the rows that ?filter sees */
     const char *argument;          /* what the end of the path names */
 } views[] = {
-    [BR_VIEW_SERVICES] = {write_services, br_schema_catalog_entry, NULL},
-    [BR_VIEW_SERVICE] = {write_instances, br_schema_catalog_entry, "service name"},
-    [BR_VIEW_NODES] = {write_nodes, br_schema_node, NULL},
-    [BR_VIEW_NODE] = {write_node, br_schema_service, "node name"},
-    [BR_VIEW_NODE_SERVICES] = {write_node, br_schema_service, "node name"},
-    [BR_VIEW_HEALTH_SERVICE] = {write_health_of_instances, br_schema_health_entry, "service name"},
-    [BR_VIEW_HEALTH_CHECKS] = {write_service_checks, br_schema_check, "service name"},
-    [BR_VIEW_HEALTH_NODE] = {write_node_checks, br_schema_check, "node name"},
-    [BR_VIEW_HEALTH_STATE] = {write_checks_in_state, br_schema_check, "check state"},
-    [BR_VIEW_EMPTY] = {write_rows, br_schema_health_entry, NULL},
+    [BR_VIEW_SERVICES] = {begin_services, visit_tags, end_listing, br_schema_catalog_entry, NULL},
+    [BR_VIEW_SERVICE] = {begin_instances, visit_instance, end_selection, br_schema_catalog_entry, "service name"},
+    [BR_VIEW_NODES] = {begin_nodes, visit_node, end_selection, br_schema_node, NULL},
+    [BR_VIEW_NODE] = {begin_node, visit_node_service, end_listing, br_schema_service, "node name"},
+    [BR_VIEW_NODE_SERVICES] = {begin_node, visit_node_service, end_listing, br_schema_service, "node name"},
+    [BR_VIEW_HEALTH_SERVICE] = {begin_health, visit_instance, end_health, br_schema_health_entry, "service name"},
+    [BR_VIEW_HEALTH_CHECKS] = {begin_service, visit_checks, end_selection, br_schema_check, "service name"},
+    [BR_VIEW_HEALTH_NODE] = {begin_node_checks, visit_checks, end_selection, br_schema_check, "node name"},
+    [BR_VIEW_HEALTH_STATE] = {begin_state, visit_checks, end_selection, br_schema_check, "check state"},
+    [BR_VIEW_EMPTY] = {NULL, NULL, end_selection, br_schema_health_entry, NULL},
 };
 
 static uint64_t index_of_view(const struct br_catalog *catalog, unsigned view, const char *name)
@@ -410,18 +471,69 @@ static void update_view_mark(const struct br_http_request *request, struct br_so
     BR_ASSERT(mark->index > 0);
 }
 
-static void render_view(struct br_http_request *request, struct br_source_mark *mark)
+/* Returns NULL without memory. The request may have an error afterwards. */
+static struct view *open_view(struct br_http_request *request)
 {
     const struct br_consul *consul = request->state;
-    struct view view = {.request = request,
-                        .catalog = consul->get_catalog(request->agent),
-                        .schema = views[request->route->variant].schema};
-    (void)mark;
-    if (!br_consul_begin_filter(request, view.schema, &view.filter))
-        return;
-    views[request->route->variant].write(&view);
-    BR_ASSERT(view.rows.data == NULL);
-    br_consul_end_filter(request, view.filter);
+    const struct br_catalog *catalog = consul->get_catalog(request->agent);
+    struct view *view = malloc(sizeof *view);
+    if (view == NULL)
+        return NULL;
+    *view = (struct view){.request = request,
+                          .doubt = catalog->is_too_small ? BR_GATE_TOO_SMALL : catalog->why_shut_out,
+                          .schema = views[request->route->variant].schema};
+    br_catalog_open_snapshot(catalog, &view->snapshot);
+    if (br_consul_begin_filter(request, view->schema, &view->filter) && views[request->route->variant].begin != NULL)
+        views[request->route->variant].begin(view, catalog);
+    return view;
+}
+
+static void free_view(void *work)
+{
+    struct view *view = work;
+    br_catalog_close_snapshot(&view->snapshot);
+    br_filter_free(view->filter);
+    br_blob_release(&view->items);
+    br_blob_release(&view->rows);
+    free((void *)view->service.tags);
+    free(view);
+}
+
+/* Visits one item, or writes one row. Returns false if nothing is left. */
+static bool advance_view(struct view *view)
+{
+    const struct br_catalog_instance *const *items = (void *)view->items.data;
+    const struct ranked_row *rows = (void *)view->rows.data;
+    unsigned variant = view->request->route->variant;
+    if (view->visited_count < view->items.size / sizeof(void *)) {
+        views[variant].visit(view, items[view->visited_count++]);
+    } else if (!view->has_ended) {
+        view->has_ended = true;
+        views[variant].end(view);
+    } else if (view->written_count < view->rows.size / sizeof *rows) {
+        write_row(view, &rows[view->written_count++]);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+static bool step_view(struct br_http_request *request, void **work)
+{
+    struct view *view = *work = *work != NULL ? *work : open_view(request);
+    size_t size_max = request->json.out.size + STEP_SIZE_MAX;
+    if (view == NULL || view->snapshot.is_lost) {
+        request->json.out.failed = true;
+        return true;
+    }
+    view->request = request;
+    for (unsigned count = 1; request->status == 200 && advance_view(view); count++)
+        if (request->status == 200 && (count >= STEP_COUNT_MAX || request->json.out.size >= size_max))
+            return false;
+    request->json.out.failed |= view->items.failed || view->rows.failed;
+    br_consul_end_filter(request, view->filter);
+    view->filter = NULL;
+    return true;
 }
 
 /* The server has let such a path pass while the agent was not synced. A watch of the agent follows no redirect. */
@@ -432,7 +544,7 @@ static bool is_misspelt(const struct br_http_request *request)
 
 void br_consul_get_view(struct br_http_request *request)
 {
-    static const struct br_source source = {update_view_mark, render_view};
+    static const struct br_source source = {.update_mark = update_view_mark, .step = step_view, .free_work = free_view};
     BR_ASSERT(request->route->variant <= BR_VIEW_EMPTY);
     const char *argument = views[request->route->variant].argument;
     if (argument != NULL && request->rest[0] == 0) {

@@ -253,7 +253,7 @@ void br_consul_get_datacenter_coordinates(struct br_http_request *request)
 
 void br_consul_get_coordinates(struct br_http_request *request)
 {
-    static const struct br_source source = {update_coordinates_mark, render_coordinates};
+    static const struct br_source source = {.update_mark = update_coordinates_mark, .render = render_coordinates};
     if (br_gate_http(request))
         br_consul_query(request, &source);
 }

@@ -32,6 +32,7 @@ struct br_consul {
     const struct br_catalog *(*get_catalog)(struct br_agent *agent);
     struct br_local *(*get_local)(struct br_agent *agent);
     void (*sweep_at)(struct br_agent *agent, bruit_time time); /* requests a sweep at `time` or earlier */
+    void (*sweep_soon)(struct br_agent *agent);
     struct br_results *results;                                /* query.c; NULL before the first query */
     struct br_list hash_queries;                               /* local.c: blocking agent/service/ID */
     struct br_list local_writes;                               /* local.c: waiting for the disk */
@@ -79,6 +80,12 @@ struct br_source_mark {
 struct br_source {
     void (*update_mark)(const struct br_http_request *request, struct br_source_mark *mark);
     void (*render)(struct br_http_request *request, struct br_source_mark *mark);
+    /*
+     * In the place of `render`: appends a small part of the answer, and returns true after the last part or an error.
+     * `*work` is NULL in the first step, whose state all later steps show. Each may get another of its requests.
+     */
+    bool (*step)(struct br_http_request *request, void **work);
+    void (*free_work)(void *work);
 };
 
 /* An index above `previous` that no earlier life of the agent has given. */

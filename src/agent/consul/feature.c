@@ -33,11 +33,17 @@ static void on_delete_timer(uv_timer_t *timer)
     br_agent_kick(timer->data);
 }
 
+static void sweep_after_rest(struct br_agent *agent)
+{
+    struct consul_feature *feature = br_feature_state(agent, &br_feature_consul);
+    br_agent_ensure_timer(agent, &feature->sweep_timer, on_sweep_timer,
+                          br_time_since(uv_hrtime(), feature->rest_until));
+}
+
 static void schedule_sweep(struct br_agent *agent, struct consul_feature *feature)
 {
     if (br_consul_note_change(&feature->consul))
-        br_agent_ensure_timer(agent, &feature->sweep_timer, on_sweep_timer,
-                              br_time_since(uv_hrtime(), feature->rest_until));
+        sweep_after_rest(agent);
 }
 
 static void on_expiry_timer(uv_timer_t *timer)
@@ -86,6 +92,7 @@ static int open_consul(struct br_agent *agent)
     feature->consul.get_catalog = br_agent_catalog;
     feature->consul.get_local = br_agent_local;
     feature->consul.sweep_at = schedule_expiry;
+    feature->consul.sweep_soon = sweep_after_rest;
     feature->next_expiry = BRUIT_NEVER;
     br_list_init(&feature->consul.hash_queries);
     br_list_init(&feature->consul.local_writes);

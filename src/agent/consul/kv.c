@@ -248,7 +248,7 @@ static bool is_known_absent(const struct br_http_request *request)
 
 void br_consul_get_kv(struct br_http_request *request)
 {
-    static const struct br_source source = {update_kv_mark, render_kv};
+    static const struct br_source source = {.update_mark = update_kv_mark, .render = render_kv};
     const char *after = is_listing(request) ? br_http_param(request, "bruit-after") : NULL;
     if (!check_key(request, is_listing(request), BRUIT_KV_KEY_MAX) ||
         (!has_answer_here(request) && !br_gate_http(request)))

@@ -7,9 +7,17 @@
  *
  * A result is *watched* while suspended requests refer to it, and *idle* otherwise. Idle results are the cache.
  * Dropping one is safe: its successor starts with the source's index, which at worst repeats an answer.
+ *
+ * A result that needs more than one slice is *queued*, and the sweeps render it. Nobody gets its old answer meanwhile.
+ * Each suspended request is in one of three lists:
+ *
+ *     waiters      have the last answer, and get the next one that differs
+ *     readers      get the answer that is being rendered; if they turn out to have it, they become waiters
+ *     latecomers   came after a change which that answer lacks, perhaps their own write; they read the next one
  */
 #include "agent/consul/consul.h"
 
+#include "agent/consul/draft.h"
 #include "agent/core/gate.h"
 #include "agent/http/local.h"
 #include "base/siphash.h"
@@ -25,8 +33,12 @@
 /* Bytes of keys and answers. The newest result stays even if it is larger. */
 #define IDLE_SIZE_MAX ((size_t)4 << 20)
 
-/* One sweep ends after this time, so that the agent keeps answering probes. */
-#define SWEEP_TIME_MAX (10 * BRUIT_MILLISECOND)
+/* One sweep ends after this time, and one slice of a result, so that the agent keeps answering DNS and probes. */
+#define SWEEP_TIME_MAX (5 * BRUIT_MILLISECOND)
+#define SLICE_TIME (2 * BRUIT_MILLISECOND)
+
+/* So many results at the head of the queue take turns. Each holds an unfinished body, so the others must wait. */
+#define DRAFTS_MAX 4
 
 /* Distances and the duration of a cut have no index, so a request renders an older result that shows them again. */
 #define DRIFT_LIFETIME BRUIT_SECOND
@@ -34,13 +46,16 @@
 struct result {
     struct result *next; /* in its bucket */
     struct br_list link; /* in `watched` or `idle` */
-    struct br_list waiters;
+    struct br_list queue_link;
+    struct br_list waiters, readers, latecomers;
+    struct br_draft draft;
+    bool is_outdated; /* `mark` and the facts for the headers are those of a draft, and not of `answer` */
     size_t user_count; /* requests whose `context` this is, and the one being handled */
     const struct br_source *source;
     struct br_source_mark mark;
     struct br_http_answer *answer; /* or NULL */
     uint64_t index;                /* 0 before the first answer and for an error */
-    bruit_time rendered_at;
+    bruit_time rendered_at, contact_age;
     bool knew_leader; /* what the headers of `answer` say */
     bool was_shut_out; /* so `answer` does not deny a key or service */
     uint64_t body_hash;
@@ -52,6 +67,8 @@ struct br_results {
     uint8_t hash_key[16];
     struct br_list watched, idle; /* the least recently used first */
     size_t watched_count, unswept_count, idle_count, idle_size;
+    struct br_list queue;
+    size_t queued_count, turn_count;
     struct result *buckets[BUCKET_COUNT];
 };
 
@@ -92,6 +109,7 @@ static struct br_results *create_results(void)
     (void)bruit_entropy_os(NULL, results->hash_key, sizeof results->hash_key); /* any key works */
     br_list_init(&results->watched);
     br_list_init(&results->idle);
+    br_list_init(&results->queue);
     return results;
 }
 
@@ -106,6 +124,9 @@ static struct result *acquire_result(struct br_results *results, const struct br
         result->key = key;
         key = BR_BLOB_EMPTY;
         br_list_init(&result->waiters);
+        br_list_init(&result->readers);
+        br_list_init(&result->latecomers);
+        br_list_init(&result->queue_link);
     } else if (result != NULL && result->user_count == 0) {
         unlink_idle_result(results, result);
     }
@@ -117,6 +138,26 @@ static struct result *acquire_result(struct br_results *results, const struct br
     return result;
 }
 
+static bool is_queued(const struct result *result)
+{
+    return !br_list_is_empty(&result->queue_link);
+}
+
+static void enqueue_result(struct br_results *results, struct result *result)
+{
+    BR_ASSERT(!is_queued(result));
+    br_list_push_back(&results->queue, &result->queue_link);
+    if (++results->queued_count > DRAFTS_MAX)
+        br_draft_discard(&result->draft);
+}
+
+static void dequeue_result(struct br_results *results, struct result *result)
+{
+    results->queued_count -= is_queued(result);
+    br_list_remove(&result->queue_link);
+    br_draft_discard(&result->draft);
+}
+
 static void release_result(struct br_http_request *request)
 {
     struct br_results *results = ((struct br_consul *)request->state)->results;
@@ -124,6 +165,7 @@ static void release_result(struct br_http_request *request)
     if (--result->user_count > 0)
         return;
     BR_ASSERT(br_list_is_empty(&result->waiters));
+    dequeue_result(results, result);
     br_list_remove(&result->link);
     br_list_push_back(&results->idle, &result->link);
     results->watched_count--;
@@ -169,12 +211,14 @@ static bool knows_leader(const struct br_agent *agent)
            !br_kv_is_too_small(agent->engine) && br_gate_why_shut_out(agent) == NULL;
 }
 
-static void add_contact_headers(struct br_http_request *request)
+static bruit_time contact_age(struct br_agent *agent)
 {
-    bruit_time age =
-        br_time_since(bruit_service_cut_since(request->agent->engine), br_agent_now(request->agent));
-    br_http_add_header(request, "X-Consul-KnownLeader", "%s",
-                       knows_leader(request->agent) ? "true" : "false");
+    return br_time_since(bruit_service_cut_since(agent->engine), br_agent_now(agent));
+}
+
+static void add_contact_headers(struct br_http_request *request, bool has_leader, bruit_time age)
+{
+    br_http_add_header(request, "X-Consul-KnownLeader", "%s", has_leader ? "true" : "false");
     br_http_add_header(request, "X-Consul-LastContact", "%" PRIu64,
                        (age + BRUIT_MILLISECOND - 1) / BRUIT_MILLISECOND);
 }
@@ -193,27 +237,23 @@ static void add_index_headers(struct br_http_request *request, uint64_t index)
 void br_consul_add_read_headers(struct br_http_request *request, uint64_t index)
 {
     add_index_headers(request, index);
-    add_contact_headers(request);
+    add_contact_headers(request, knows_leader(request->agent), contact_age(request->agent));
 }
 
-/* Renders the result anew, with the parameters of any of its requests. */
-static void render_result(const struct br_results *results, struct result *result,
-                          struct br_http_request *request)
+/* Makes the body that the draft has left in the request the answer of the result. */
+static void keep_answer(struct result *result, struct br_http_request *request)
 {
-    result->source->render(request, &result->mark);
     br_http_limit_answer(request);
-    uint64_t hash = br_siphash13(results->hash_key, br_blob_bytes(&request->json.out)) + request->status;
+    uint64_t hash = result->draft.hash + request->status;
     if (request->status != 200 && request->status != 404)
         result->index = 0;
     else if (hash != result->body_hash || result->index == 0 || result->mark.is_signal)
         result->index = result->mark.index;
     if (result->index != 0)
         add_index_headers(request, result->index);
-    if (result->index != 0 || !knows_leader(request->agent))
-        add_contact_headers(request);
-    result->knew_leader = knows_leader(request->agent);
-    result->was_shut_out = br_gate_why_shut_out(request->agent) != NULL;
-    result->rendered_at = uv_hrtime();
+    if (result->index != 0 || !result->knew_leader)
+        add_contact_headers(request, result->knew_leader, result->contact_age);
+    result->is_outdated = false;
     result->body_hash = hash;
     result->body_size = request->json.out.size;
     br_http_answer_release(result->answer);
@@ -229,19 +269,76 @@ static void watch_expiry(const struct br_http_request *request)
         ((const struct br_consul *)request->state)->sweep_at(request->agent, result->mark.expires_at);
 }
 
-/* Brings the result of a request up to date. If it has changed, all its waiters get the new answer. */
-static void refresh_result(const struct br_results *results, struct br_http_request *request,
-                           bool must_render)
+static bool is_current_index(const struct result *result, uint64_t index)
+{
+    return result->index != 0 && (index == result->index || index == result->mark.index);
+}
+
+static void finish_query(struct br_http_request *request)
+{
+    answer_from_result(request);
+    br_http_finish(request);
+}
+
+static void deliver_answer(struct result *result, bool has_changed)
+{
+    BR_LIST_EACH_SAFE(link, &result->waiters)
+    {
+        struct br_http_request *waiter = BR_LIST_OF(link, struct br_http_request, link);
+        if (has_changed || waiter->is_overdue)
+            finish_query(waiter);
+    }
+    while (!br_list_is_empty(&result->readers)) {
+        struct br_http_request *reader = BR_LIST_OF(result->readers.next, struct br_http_request, link);
+        const char *text = br_http_param(reader, "index");
+        uint64_t index = 0;
+        if (!reader->is_overdue && text != NULL && br_consul_parse_number(text, &index) &&
+            is_current_index(result, index))
+            br_list_push_back(&result->waiters, br_list_pop_front(&result->readers));
+        else
+            finish_query(reader);
+    }
+}
+
+/* The headers must describe the state that the body shows, although a partition may begin or end before it is sent. */
+static void begin_draft(const struct br_results *results, struct result *result, struct br_agent *agent)
+{
+    result->draft = (struct br_draft){.source = result->source, .hash_key = results->hash_key};
+    result->is_outdated = true;
+    result->knew_leader = knows_leader(agent);
+    result->contact_age = contact_age(agent);
+    result->was_shut_out = br_gate_why_shut_out(agent) != NULL;
+    result->rendered_at = uv_hrtime();
+    while (!br_list_is_empty(&result->latecomers))
+        br_list_push_back(&result->readers, br_list_pop_front(&result->latecomers));
+}
+
+/* Renders with the parameters of any request of the result. Returns true if it has delivered the answer. */
+static bool render_slice(const struct br_results *results, struct br_http_request *request)
 {
     struct result *result = request->context;
-    uint64_t old_mark = result->mark.index, old_index = result->index;
+    uint64_t old_index = result->index;
+    if (result->draft.work == NULL)
+        begin_draft(results, result, request->agent);
+    if (!br_draft_advance(&result->draft, request, &result->mark, uv_hrtime() + SLICE_TIME))
+        return false;
+    keep_answer(result, request);
+    deliver_answer(result, result->index != old_index);
+    return true;
+}
+
+/* Brings the result of a request up to date, or leaves it queued. */
+static void refresh_result(struct br_consul *consul, struct br_http_request *request, bool must_render)
+{
+    struct result *result = request->context;
+    uint64_t old_mark = result->mark.index;
+    if (is_queued(result))
+        return;
     result->source->update_mark(request, &result->mark);
-    if (must_render || result->mark.index != old_mark || result->index == 0)
-        render_result(results, result, request);
-    while (result->index != old_index && !br_list_is_empty(&result->waiters)) {
-        struct br_http_request *waiter = BR_LIST_OF(result->waiters.next, struct br_http_request, link);
-        answer_from_result(waiter);
-        br_http_finish(waiter);
+    if ((must_render || result->is_outdated || result->mark.index != old_mark || result->index == 0) &&
+        !render_slice(consul->results, request)) {
+        enqueue_result(consul->results, result);
+        consul->sweep_soon(request->agent);
     }
     watch_expiry(request);
 }
@@ -257,9 +354,24 @@ static bool has_drifted(const struct result *result, const struct br_http_reques
 static void on_wait_over(struct br_http_request *request)
 {
     if (has_drifted(request->context, request))
-        refresh_result(((struct br_consul *)request->state)->results, request, true);
-    if (!br_list_is_empty(&request->link)) /* else the result has changed, and it has its answer */
+        refresh_result(request->state, request, true);
+    /* With the old answer, a client whose wait is shorter than the rendering would never see a change. */
+    request->is_overdue = is_queued(request->context);
+    if (!request->is_overdue && !br_list_is_empty(&request->link)) /* else it has the changed answer */
         answer_from_result(request);
+}
+
+/* Where a new request must wait, or NULL if the result has its answer. */
+static struct br_list *choose_list(struct result *result, const struct br_http_request *request, uint64_t index)
+{
+    struct br_source_mark mark = result->mark;
+    if (!is_queued(result))
+        return is_current_index(result, index) ? &result->waiters : NULL;
+    if (index != 0 && index == result->index)
+        return &result->waiters;
+    result->source->update_mark(request, &mark);
+    bool is_late = mark.index != result->mark.index || has_drifted(result, request);
+    return is_late ? &result->latecomers : &result->readers;
 }
 
 static bool read_query_params(struct br_http_request *request, uint64_t *index, bruit_time *wait)
@@ -279,12 +391,13 @@ static bool read_query_params(struct br_http_request *request, uint64_t *index, 
 static void answer_local_query(struct br_http_request *request, const struct br_source *source)
 {
     struct br_source_mark *mark = request->context;
+    struct br_draft draft = {.source = source, .hash_key = (const uint8_t[16]){0}};
     uint64_t index = mark->index;
     source->update_mark(request, mark);
     if (mark->index == index)
         request->status = 304;
-    else
-        source->render(request, mark);
+    else /* without a deadline it finishes */
+        (void)br_draft_advance(&draft, request, mark, BRUIT_NEVER);
 }
 
 void br_consul_query(struct br_http_request *request, const struct br_source *source)
@@ -307,10 +420,11 @@ void br_consul_query(struct br_http_request *request, const struct br_source *so
     }
     result->source = source;
     request->context = result;
-    refresh_result(consul->results, request, has_drifted(result, request));
-    if (result->index != 0 && (index == result->index || index == result->mark.index)) {
+    refresh_result(consul, request, has_drifted(result, request));
+    struct br_list *list = choose_list(result, request, index);
+    if (list != NULL) {
         request->on_close = release_result;
-        br_http_suspend(request, &result->waiters, wait, on_wait_over);
+        br_http_suspend(request, list, wait, on_wait_over);
         watch_expiry(request);
     } else {
         answer_from_result(request);
@@ -326,18 +440,50 @@ bool br_consul_note_change(struct br_consul *consul)
     return consul->results->unswept_count > 0;
 }
 
+/* NULL if all its clients have gone or have their answers. */
+static struct br_http_request *any_request(struct result *result)
+{
+    struct br_list *lists[] = {&result->waiters, &result->readers, &result->latecomers};
+    for (size_t i = 0; i < 3; i++)
+        if (!br_list_is_empty(lists[i]))
+            return BR_LIST_OF(lists[i]->next, struct br_http_request, link);
+    return NULL;
+}
+
+/* Gives a slice to the queued result whose turn it is. */
+static void serve_queue(struct br_results *results)
+{
+    struct br_list *link = results->queue.next;
+    size_t count = results->queued_count < DRAFTS_MAX ? results->queued_count : DRAFTS_MAX;
+    for (size_t place = results->turn_count++ % count; place > 0; place--)
+        link = link->next;
+    struct result *result = BR_LIST_OF(link, struct result, queue_link);
+    struct br_http_request *request = any_request(result);
+    if (request != NULL && result->draft.work == NULL)
+        result->source->update_mark(request, &result->mark);
+    if (request != NULL && !render_slice(results, request))
+        return;
+    dequeue_result(results, result);
+    if (!br_list_is_empty(&result->latecomers))
+        enqueue_result(results, result);
+    else if (!br_list_is_empty(&result->waiters)) /* the sweeps have passed over it, and it may have changed again */
+        results->unswept_count = results->watched_count;
+}
+
 bool br_consul_sweep(struct br_consul *consul)
 {
     struct br_results *results = consul->results;
     uint64_t deadline = uv_hrtime() + SWEEP_TIME_MAX;
     BR_ASSERT(results != NULL);
+    if (results->queued_count > 0)
+        serve_queue(results);
     for (; results->unswept_count > 0 && results->watched_count > 0; results->unswept_count--) {
         if (uv_hrtime() > deadline)
             return true;
         struct result *result = BR_LIST_OF(br_list_pop_front(&results->watched), struct result, link);
         br_list_push_back(&results->watched, &result->link);
         if (!br_list_is_empty(&result->waiters))
-            refresh_result(results, BR_LIST_OF(result->waiters.next, struct br_http_request, link), false);
+            refresh_result(consul, any_request(result), false);
     }
-    return false;
+    return results->queued_count > 0;
 }

@@ -477,7 +477,8 @@ static void on_request_timeout(uv_timer_t *timer)
     struct br_http_connection *connection = timer->data;
     BR_ASSERT(connection->state == BR_HTTP_WAITING);
     connection->on_timeout(&connection->request);
-    br_http_finish(&connection->request);
+    if (!connection->request.is_overdue)
+        br_http_finish(&connection->request);
 }
 
 void br_http_suspend(struct br_http_request *request, struct br_list *list, bruit_time timeout,

@@ -51,6 +51,7 @@ struct br_http {
     size_t connections_max, surplus_count, surplus_max;
     bool is_deferring; /* the listeners accept a connection only once it speaks */
     size_t held;
+    struct br_http_body *spent_bodies; /* request.c: large ones that are being freed */
     /* Until then, a failed handshake of this kind is a repeat. */
     uint64_t quiet_until_ms[BR_HTTP_HANDSHAKE_FAULTS];
     struct br_uv_listener listeners[]; /* those of options.binds, then those of options.tls_binds */
@@ -147,6 +148,9 @@ bool br_http_admit_body(struct br_http_connection *connection, uint64_t size);
 
 /* admit.c: checks the rights for an admitted request again. */
 struct br_http_refusal br_http_readmit(struct br_http_connection *connection);
+
+/* request.c: frees a part of the large bodies that nobody needs any more. Returns true if some remain. */
+bool br_http_free_spent_bodies(struct br_http *http);
 
 /* request.c: hands the answer to the library. Returns BR_MHD_YES or BR_MHD_NO. */
 int br_http_queue_answer(struct br_http_connection *connection);

@@ -1,6 +1,7 @@
 /* Reads the parts of a request and builds its answer; see request.h. */
 #include "agent/http/connection.h"
 
+#include "agent/http/pretty.h"
 #include "agent/http/target.h"
 
 #include <stdlib.h>
@@ -12,6 +13,16 @@
  * megabytes in one call. So a hundred readers of a large answer would otherwise hold the loop for seconds.
  */
 #define BODY_BLOCK_SIZE ((size_t)64 * 1024)
+
+/* The kernel needs a millisecond to take back 10 MB, so the server frees only this much of a body in one turn. */
+#define FREED_SIZE_MAX ((size_t)4 << 20)
+
+/* A body that is sent in blocks. */
+struct br_http_body {
+    struct br_http *http;
+    struct br_http_body *next; /* in `spent_bodies` */
+    struct br_blob bytes;
+};
 
 struct br_http_answer {
     struct br_http *http;
@@ -77,41 +88,53 @@ void br_http_static(struct br_http_request *request, const char *content_type, s
     br_blob_release(&request->json.out);
     request->json = (struct br_json){.layout = BR_JSON_COMPACT};
     request->content_type = content_type;
+    request->is_indented = false;
     BR_HTTP_CONNECTION_OF(request)->static_body = body;
-}
-
-/* Indents compact JSON as Consul does for ?pretty. */
-static void indent_json(struct br_blob *json)
-{
-    struct br_blob out = {.failed = json->failed};
-    int indent = 0;
-    bool is_after_opener = false;
-    for (size_t at = 0, size; at < json->size; at += size) {
-        uint8_t first = json->data[at];
-        bool is_closer = first == '}' || first == ']';
-        for (size = 1; first == '"' && at + size < json->size && json->data[at + size] != '"';)
-            size += json->data[at + size] == '\\' ? 2 : 1;
-        size += first == '"';
-        if (at + size > json->size)
-            break; /* memory ran out inside a string */
-        indent -= is_closer ? 4 : 0;
-        if (is_after_opener != is_closer || (at > 0 && json->data[at - 1] == ','))
-            br_blob_printf(&out, "\n%*s", indent, "");
-        br_blob_add(&out, br_bytes(json->data + at, size));
-        br_blob_text(&out, first == ':' ? " " : "");
-        is_after_opener = first == '{' || first == '[';
-        indent += is_after_opener ? 4 : 0;
-    }
-    br_blob_text(&out, "\n");
-    br_blob_release(json);
-    *json = out;
 }
 
 /* The library asks for no more than the body has left. */
 static ssize_t read_body_block(void *body, uint64_t position, char *buffer, size_t capacity)
 {
-    memcpy(buffer, (const char *)body + position, capacity);
+    memcpy(buffer, ((const struct br_http_body *)body)->bytes.data + position, capacity);
     return (ssize_t)capacity;
+}
+
+static void on_body_spent(void *context)
+{
+    struct br_http_body *body = context;
+    struct br_http *http = body->http;
+    body->next = http->spent_bodies;
+    http->spent_bodies = body;
+    if (br_http_free_spent_bodies(http) && http->closing_handles == 0)
+        br_http_schedule(http);
+}
+
+bool br_http_free_spent_bodies(struct br_http *http)
+{
+    struct br_http_body *body = http->spent_bodies;
+    if (body != NULL && body->bytes.size > FREED_SIZE_MAX) {
+        body->bytes.size -= FREED_SIZE_MAX;
+        br_blob_trim(&body->bytes);
+    } else if (body != NULL) {
+        http->spent_bodies = body->next;
+        br_blob_release(&body->bytes);
+        free(body);
+    }
+    return http->spent_bodies != NULL;
+}
+
+/* The response owns the bytes. Returns NULL without memory. */
+static struct MHD_Response *create_block_response(struct br_http *http, struct br_blob bytes)
+{
+    struct br_http_body *body = malloc(sizeof *body);
+    if (body == NULL)
+        return NULL;
+    *body = (struct br_http_body){.http = http, .bytes = bytes};
+    struct MHD_Response *response =
+        br_mhd.create_response_from_callback(bytes.size, BODY_BLOCK_SIZE, read_body_block, body, on_body_spent);
+    if (response == NULL)
+        free(body);
+    return response;
 }
 
 /* Moves the body into a response of the library, and adds its memory to `size`. Returns NULL without memory. */
@@ -124,8 +147,8 @@ static struct MHD_Response *create_response(struct br_http_connection *connectio
                                                     connection, NULL);
     br_json_close_all(&request->json);
     bool is_json = strcmp(request->content_type, BR_HTTP_JSON) == 0;
-    if (is_json && body->size > 0 && br_http_param(request, "pretty") != NULL)
-        indent_json(body);
+    if (is_json && body->size > 0 && !request->is_indented && br_http_param(request, "pretty") != NULL)
+        br_pretty_finish(&(struct br_pretty){.indent = 0}, body);
     if (body->failed || connection->headers.failed)
         return NULL;
     if (is_json && body->size == 0 && connection->static_body.size == 0)
@@ -137,8 +160,7 @@ static struct MHD_Response *create_response(struct br_http_connection *connectio
     *size += body->size;
     struct MHD_Response *response =
         body->size > 2 * BODY_BLOCK_SIZE
-            ? br_mhd.create_response_from_callback(body->size, BODY_BLOCK_SIZE, read_body_block, body->data,
-                                                   free)
+            ? create_block_response(connection->http, *body)
             : br_mhd.create_response_from_buffer(body->size, body->data, BR_MHD_RESPMEM_MUST_FREE);
     if (response != NULL)
         *body = BR_BLOB_EMPTY;

@@ -67,10 +67,12 @@ struct br_http_request {
     unsigned status;          /* 200 at first */
     const char *content_type; /* a constant; application/json at first */
     struct br_json json; /* the server closes open levels and applies ?pretty; other text goes to json.out */
+    bool is_indented;    /* the feature has applied ?pretty itself */
 
     /* For suspended requests and streams. */
     struct br_list link; /* in the feature's list, until the request is finished or its client has gone */
     void *context;       /* the feature's */
+    bool is_overdue;     /* `on_timeout` sets this if it has no answer yet; the feature then finishes the request */
     /* Optional. Called once before the request is freed, at the latest in the agent's stop. */
     br_http_fn *on_close;
     br_http_fn *on_drained; /* optional: the library has taken all that a stream has sent */

@@ -69,6 +69,8 @@ static void run_library(struct br_http *http)
         defer_silent_clients(http);
     if (br_http_shed_surplus(http))
         plain_ms = 0;
+    if (br_http_free_spent_bodies(http))
+        plain_ms = 0;
     if (secure_ms == 0 && http->greeting_count > 0 && ++http->quiet_turns > QUIET_TURNS_MAX)
         secure_ms = 1;
     unsigned long long delay_ms = plain_ms < secure_ms ? plain_ms : secure_ms;
@@ -286,6 +288,8 @@ static void on_server_handle_closed(uv_handle_t *handle)
     }
     stop_daemon(&http->plain);
     stop_daemon(&http->secure);
+    while (br_http_free_spent_bodies(http))
+        continue;
     br_tls_release(http->options.tls);
     BR_ASSERT(http->stats.connections == 0);
     BR_ASSERT(http->held == 0);
