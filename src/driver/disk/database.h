@@ -32,7 +32,9 @@ struct br_sqlite {
     sqlite3_stmt *find, *put, *del, *append, *begin, *commit, *reseal;
     size_t log_size, log_ops; /* what the log holds; the operations only since the start */
     size_t record_size_max;   /* of the largest record that was read or written */
+    size_t replaced_count;    /* records of the table that the current fold has found there */
     bool is_scattered;        /* the keys of the last fold were spread over the table */
+    bool is_filling;          /* and most of them were new */
     bool is_in_use;           /* it was opened without an error */
     bool is_sealed;           /* false for a file of 0.3 or earlier, until its seal is written */
     bool is_unproven;         /* at the start: a file without a seal lay beside a write-ahead log */

@@ -21,6 +21,12 @@
  */
 #define SCATTERED_FOLD_FACTOR 3
 #define LOG_OPS_MAX 32768
+/*
+ * A newcomer gets the keys in the order of their hashes, so what it writes grows with the square of its store, divided
+ * by the size of the log. A fold of this log needs 16 MiB, of the 24 that an agent in a container keeps in reserve.
+ */
+#define FILLING_LOG_SIZE_MAX (12u << 20)
+#define FILLING_LOG_OPS_MAX 49152
 /* A batch of so many bytes, with values this large on average, fills its pages itself. It skips the log. */
 #define DIRECT_SIZE_MIN 65536
 #define DIRECT_VALUE_MIN 1024
@@ -208,6 +214,7 @@ static int unseal_record(struct br_sqlite *store, const struct bruit_store_op *o
         code = store->step(store->find);
     if (code == SQLITE_ROW)
         seal->state_total -= br_seal_weight(store->column_int(store->find, 0));
+    store->replaced_count += code == SQLITE_ROW;
     int last = store->reset(store->find);
     return code == SQLITE_ROW || code == SQLITE_DONE ? last : code;
 }
@@ -251,6 +258,7 @@ static int write_to_table(struct br_sqlite *store, const struct bruit_store_op *
 static int fold_log(struct br_sqlite *store, const struct bruit_store_op *ops, size_t count)
 {
     struct log_content log = {0};
+    store->replaced_count = 0;
     int code = read_log(store, &log, ops, count);
     if (code == SQLITE_OK && log.total != store->seal.log_total)
         code = SQLITE_CORRUPT; /* the file was changed under us, and a new seal must not cover that */
@@ -258,6 +266,8 @@ static int fold_log(struct br_sqlite *store, const struct bruit_store_op *ops, s
         code = write_to_table(store, log.merged.ops, log.merged.count, log.total != 0);
     store->is_scattered = log.rows.size >= LOG_SIZE_MAX / 2 &&
                           store->wal.commit_size > SCATTERED_FOLD_FACTOR * (uint64_t)log.rows.size;
+    /* A long log is scattered by the factor only once the table is long too, so filling lasts while keys are new. */
+    store->is_filling = (store->is_scattered || store->is_filling) && store->replaced_count < log.merged.count / 2;
     release_log(&log);
     return code;
 }
@@ -371,8 +381,11 @@ int br_tables_write(struct br_sqlite *store, const struct bruit_store_op *ops, s
     size_t size = 0;
     for (size_t i = 0; i < count; i++)
         size += BR_BATCH_HEAD_SIZE + ops[i].space.size + ops[i].key.size + ops[i].value.size;
-    size_t log_size_max = store->is_scattered ? 2 * LOG_SIZE_MAX : LOG_SIZE_MAX;
-    bool fits_log = store->log_size + size <= log_size_max && store->log_ops + count <= LOG_OPS_MAX &&
+    size_t log_size_max = store->is_filling     ? FILLING_LOG_SIZE_MAX
+                          : store->is_scattered ? 2 * LOG_SIZE_MAX
+                                                : LOG_SIZE_MAX;
+    size_t log_ops_max = store->is_filling ? FILLING_LOG_OPS_MAX : LOG_OPS_MAX;
+    bool fits_log = store->log_size + size <= log_size_max && store->log_ops + count <= log_ops_max &&
                     store->log_size + size <= store->wal.room / LOG_SHARE_OF_ROOM;
     bool is_direct = size >= DIRECT_SIZE_MIN && size >= count * DIRECT_VALUE_MIN;
     int code = fits_log && !is_direct ? append_to_log(store, ops, count, size) : fold_log(store, ops, count);

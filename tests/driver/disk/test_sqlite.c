@@ -170,6 +170,27 @@ static void test_only_scattered_keys_get_a_longer_log(void **state)
     br_sqlite_close(store);
 }
 
+/* A newcomer gets 30 MB in the order of their hashes. Each fold rewrites the whole table, so there must be few. */
+static void test_a_newcomer_folds_its_log_rarely(void **state)
+{
+    static char keys[500][12], value[1000];
+    struct bruit_store_op ops[500];
+    unsigned folds = 0;
+    (void)state;
+    memset(value, 'v', sizeof value - 1);
+    struct br_sqlite *store = open_store();
+    for (unsigned i = 0; i < 30000; i++) {
+        (void)snprintf(keys[i % 500], sizeof keys[0], "%08x", i * 2654435761u);
+        ops[i % 500] = put("kv", keys[i % 500], value);
+        if (i % 500 < 499)
+            continue;
+        assert_int_equal(br_sqlite_write(store, ops, 500, why), 0);
+        folds += store->log_size == 0;
+    }
+    assert_in_range(folds, 3, 5);
+    br_sqlite_close(store);
+}
+
 static int expect_bytes(void *context, struct bruit_bytes space, struct bruit_bytes key,
                         struct bruit_bytes value)
 {
@@ -715,6 +736,7 @@ int main(void)
         TEST(test_the_last_operation_of_a_batch_wins),
         TEST(test_the_log_wins_over_the_table),
         cmocka_unit_test_setup_teardown(test_only_scattered_keys_get_a_longer_log, setup_in_memory, teardown),
+        cmocka_unit_test_setup_teardown(test_a_newcomer_folds_its_log_rarely, setup_in_memory, teardown),
         cmocka_unit_test_setup_teardown(test_other_defaults_of_sqlite_change_nothing, setup_in_memory, teardown),
         TEST(test_keeps_any_bytes),
         TEST(test_a_reader_may_refuse),
