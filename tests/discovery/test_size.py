@@ -3,7 +3,10 @@ import json
 import signal
 import socket
 import struct
+import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
+from itertools import pairwise
 from typing import Any
 
 from dns_client import resolve
@@ -12,10 +15,10 @@ from harness import Node, Pending, discovery, same
 COUNT = 2000
 
 
-def large_node(lab: Any) -> Node:
-    """Its instances belong to `web`, and the tags make each of them expensive to write."""
+def large_node(lab: Any, tag_count: int = 0) -> Node:
+    """Its instances belong to `web`. Tags make each of them more expensive."""
     services = [{"name": "web", "id": f"i{i:04}", "address": f"10.0.{i >> 8}.{i & 255}",
-                 "tags": [f"tag{k}" for k in range(20)], "check": {"ttl": "1h", "status": "passing"}}
+                 "tags": [f"tag{k}" for k in range(tag_count)], "check": {"ttl": "1h", "status": "passing"}}
                 for i in range(COUNT)]
     return Node(lab, dns=True, config={"services": services})
 
@@ -52,8 +55,21 @@ def test_size_a_reverse_lookup_costs_as_much_as_another(lab: Any) -> None:
 
 def begin(node: Node, path: str) -> Pending:
     pending = node.send("GET", path)
-    node.get("status/leader")   # the agent has taken the query when it answers a later request
+    for _ in range(2):      # the agent may serve the first in the same turn as the query, and before it
+        node.get("status/leader")
     return pending
+
+
+def lets_others_pass(node: Node, path: str) -> bool:
+    """No other request waits for more than a few slices, or half of the work. A stall of this process can hide that."""
+    times = [cpu_seconds(node)]
+    pending = node.send("GET", path)
+    while not pending.is_answered():
+        node.members()
+        times.append(cpu_seconds(node))
+    times.append(cpu_seconds(node))
+    pending.answer().expect(200, "i1999")
+    return max(later - earlier for earlier, later in pairwise(times)) < max(0.008, (times[-1] - times[0]) / 2)
 
 
 def critical(rows: list[Any]) -> list[str]:
@@ -65,16 +81,13 @@ def test_size_a_large_answer_lets_others_pass_and_shows_one_state(lab: Any) -> N
     node = large_node(lab)
     path = "health/service/web?pretty"
     node.get("catalog/nodes")
-    before = cpu_seconds(node)
+    assert any(lets_others_pass(node, f"health/state/any?pretty&copy={i}") for i in range(10))
     first = begin(node, path)
-    resolve(node, "alpha.node.consul")
-    waited = cpu_seconds(node) - before
     node.put("agent/check/fail/service:i1998")
     node.put("agent/service/deregister/i1999")
     node.put("agent/maintenance?enable=true")
     second = begin(node, path)      # must see these writes, so it cannot share the first answer
     old, new = first.answer(), second.answer()
-    assert waited < (cpu_seconds(node) - before) / 4, waited
     same((len(old.json), critical(old.json)), (COUNT, []))
     same(critical(new.json), ["_node_maintenance"] * (COUNT - 1) + ["service:i1998"])
     assert new.index > old.index
@@ -107,3 +120,20 @@ def test_size_blocking_queries_outlive_other_clients_of_a_large_answer(lab: Any)
     same(node.stop(signal.SIGINT), 0)
     for pending in unfinished:
         pending.connection.close()
+
+
+@discovery()
+def test_size_the_first_readers_wait_for_the_whole_catalogue_and_others_do_not(lab: Any) -> None:
+    def cold_node() -> Node:
+        node = large_node(lab, 40)
+        node.register("last", ID="i1999")
+        node.get("kv/synced").expect(404)
+        return node
+
+    assert any(lets_others_pass(cold_node(), "health/service/last") for _ in range(6))
+    node = cold_node()
+    with ThreadPoolExecutor() as pool:
+        replies = [pool.submit(resolve, node, "last.service.consul", tcp=tcp) for tcp in (False, True)]
+        listing = subprocess.check_output([node.program, "service", "list", "-rpc-addr=" + node.rpc_text], timeout=60)
+    same([reply.result().data for reply in replies], [[node.address]] * 2)
+    assert b"last" in listing and b"1999" in listing, listing

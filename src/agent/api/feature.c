@@ -122,6 +122,8 @@ static void serve_command(struct br_http_request *request)
 
 static void serve_members(struct br_http_request *request)
 {
+    if (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request))
+        return;
     struct br_agent *agent = request->agent;
     struct br_json *json = &request->json;
     const struct br_catalog *catalog = br_agent_catalog(agent);

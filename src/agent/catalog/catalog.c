@@ -11,6 +11,7 @@
 #include "base/siphash.h"
 #include "codec/addr.h"
 #include "codec/service.h"
+#include "module/service_cursor.h"
 
 #include <bruit/status.h>
 
@@ -381,12 +382,19 @@ static bool find_listed_member(const struct bruit_engine *engine, struct bruit_b
     return bruit_status_find(engine, name, out) == 0 && out->status != BRUIT_STATUS_LEFT;
 }
 
-static bool update_member(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes name)
+static int order_id(const void *id, const void *instance)
+{
+    return strcmp(id, ((const struct br_catalog_instance *)instance)->service.id);
+}
+
+/* Updates a member without its services. Sets `out` if the member is a node. Returns false without memory. */
+static bool update_bare_member(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes name,
+                               struct br_catalog_node **out)
 {
     struct bruit_status_member member;
     char text[BRUIT_NAME_MAX + 1] = "";
-    size_t index, count = 0;
-    if (name.size > BRUIT_NAME_MAX || memchr(name.data, 0, name.size) != NULL)
+    size_t index;
+    if (name.size == 0 || name.size > BRUIT_NAME_MAX || memchr(name.data, 0, name.size) != NULL)
         return true; /* as a C string, the name would pass for that of another member */
     memcpy(text, name.data, name.size);
     struct br_catalog_node *node =
@@ -405,12 +413,41 @@ static bool update_member(struct br_catalog *catalog, struct bruit_engine *engin
             remove_node(catalog, index);
         return false;
     }
-    for (; next != NULL; next = bruit_service_next(engine, name, next))
-        if (next->service->id[0] != 0 && !update_instance(catalog, node, count++, next->service))
+    *out = node;
+    return true;
+}
+
+bool br_catalog_update_part(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes name,
+                            char after[BRUIT_SERVICE_ID_MAX + 1], size_t count_max)
+{
+    struct br_catalog_node *node = NULL;
+    size_t index;
+    BR_ASSERT(count_max > 0);
+    bool is_complete = update_bare_member(catalog, engine, name, &node);
+    if (node == NULL) {
+        after[0] = 0;
+        return is_complete;
+    }
+    if (br_sorted_find(node->instances, node->instance_count, order_id, after, &index) != NULL)
+        index++;
+    const struct bruit_instance *next = br_service_first_after(engine, name, after);
+    for (after[0] = 0; next != NULL; next = bruit_service_next(engine, name, next)) {
+        if (!update_instance(catalog, node, index++, next->service))
             return false;
-    while (node->instance_count > count)
+        if (--count_max == 0) {
+            memcpy(after, next->service->id, strlen(next->service->id) + 1);
+            return true;
+        }
+    }
+    while (node->instance_count > index)
         remove_instance(catalog, node, node->instance_count - 1);
     return true;
+}
+
+static bool update_member(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes name)
+{
+    char after[BRUIT_SERVICE_ID_MAX + 1] = "";
+    return br_catalog_update_part(catalog, engine, name, after, SIZE_MAX);
 }
 
 bool br_catalog_update(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member)
@@ -425,11 +462,6 @@ bool br_catalog_update(struct br_catalog *catalog, struct bruit_engine *engine, 
     for (size_t position = 0; bruit_status_next(engine, &position, &each);)
         is_complete &= update_member(catalog, engine, each.name);
     return is_complete;
-}
-
-static int order_id(const void *id, const void *instance)
-{
-    return strcmp(id, ((const struct br_catalog_instance *)instance)->service.id);
 }
 
 bool br_catalog_update_services(struct br_catalog *catalog, struct bruit_engine *engine,

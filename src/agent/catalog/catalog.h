@@ -124,6 +124,13 @@ void br_catalog_fini(struct br_catalog *catalog);
 /* Reads one member again, or all if the name is empty. Returns false if memory ran out and something is outdated. */
 bool br_catalog_update(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes member);
 
+/*
+ * The same for at most `count_max` services of one member, behind the ID `after`. That is empty at first, and becomes
+ * the last ID that was read, or empty again at the end and after an error. Other updates may come between two calls.
+ */
+bool br_catalog_update_part(struct br_catalog *catalog, struct bruit_engine *engine, struct bruit_bytes name,
+                            char after[BRUIT_SERVICE_ID_MAX + 1], size_t count_max);
+
 /* The same for some services of one member. Each ID ends with a zero byte; without any, it reads the whole member. */
 bool br_catalog_update_services(struct br_catalog *catalog, struct bruit_engine *engine,
                                 struct bruit_bytes member, struct bruit_bytes ids);

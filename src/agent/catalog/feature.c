@@ -5,6 +5,10 @@
 #include "module/kv_hidden.h"
 #include "module/search.h"
 
+/* The first build reads so many services at a time, until the time of its slice is over. */
+#define BUILD_STEP_COUNT 128
+#define BUILD_SLICE_TIME (2 * BRUIT_MILLISECOND)
+
 struct catalog {
     struct br_catalog model; /* its index is 0 until the first use */
     struct br_catalog_watch *watches;
@@ -12,6 +16,12 @@ struct catalog {
     uv_timer_t timer;
     uint64_t reported_index;
     bool is_outdated; /* memory ran out */
+
+    /* The first build. Changes are applied meanwhile, so it only has to visit the members that it found at first. */
+    struct br_blob members; /* their names, each behind a byte with its size; empty once it is built */
+    size_t member_offset;
+    char last_id[BRUIT_SERVICE_ID_MAX + 1];
+    uv_timer_t build_timer;
 };
 
 static void report_catalog_changes(uv_timer_t *timer);
@@ -31,6 +41,8 @@ static void report_catalog_changes(uv_timer_t *timer)
 {
     struct br_agent *agent = timer->data;
     struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
+    if (catalog->members.size > 0)
+        return; /* a watch would read the catalogue; the end of the build reports */
     if (catalog->is_outdated) {
         catalog->is_outdated = false;
         update_catalog(agent, catalog, br_bytes(NULL, 0), br_bytes(NULL, 0));
@@ -40,20 +52,84 @@ static void report_catalog_changes(uv_timer_t *timer)
         watch->changed(agent);
 }
 
-const struct br_catalog *br_agent_catalog(struct br_agent *agent)
+static void begin_build(struct br_agent *agent, struct catalog *catalog)
 {
-    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
-    if (catalog->model.index == 0) {
-        uv_timeval64_t now = {0};
-        (void)uv_gettimeofday(&now);
-        br_catalog_init(
-            &catalog->model, agent->options.datacenter,
-            br_index_of_time((bruit_time)(now.tv_sec * 1000000 + now.tv_usec) * BRUIT_MICROSECOND));
-        catalog->model.vanished = &catalog->vanished;
+    struct bruit_status_member member;
+    uv_timeval64_t now = {0};
+    _Static_assert(BRUIT_NAME_MAX <= UINT8_MAX, "one byte holds the size of a name");
+    (void)uv_gettimeofday(&now);
+    br_catalog_init(&catalog->model, agent->options.datacenter,
+                    br_index_of_time((bruit_time)(now.tv_sec * 1000000 + now.tv_usec) * BRUIT_MICROSECOND));
+    catalog->model.vanished = &catalog->vanished;
+    for (size_t position = 0; agent->engine != NULL && bruit_status_next(agent->engine, &position, &member);) {
+        br_blob_add(&catalog->members, br_bytes(&(uint8_t){(uint8_t)member.name.size}, 1));
+        br_blob_add(&catalog->members, member.name);
     }
+    /* The first change says "all members". Without the list it stays, and builds the catalogue in one piece. */
+    if (catalog->members.failed)
+        br_blob_release(&catalog->members);
+    else if (agent->engine != NULL)
+        (void)bruit_service_next_change(agent->engine, &member.name);
+}
+
+static void apply_changes(struct br_agent *agent, struct catalog *catalog)
+{
     for (struct bruit_bytes member;
          agent->engine != NULL && bruit_service_next_change(agent->engine, &member);)
         update_catalog(agent, catalog, member, bruit_service_changed_ids(agent->engine));
+}
+
+/* Returns false if uv_hrtime() has passed the deadline before the catalogue was complete. */
+static bool build_catalog(struct br_agent *agent, struct catalog *catalog, bruit_time deadline)
+{
+    if (catalog->model.index == 0)
+        begin_build(agent, catalog);
+    apply_changes(agent, catalog);
+    if (catalog->members.size == 0)
+        return true;
+    while (agent->engine != NULL && catalog->member_offset < catalog->members.size) {
+        const uint8_t *entry = catalog->members.data + catalog->member_offset;
+        catalog->is_outdated |= !br_catalog_update_part(&catalog->model, agent->engine, br_bytes(entry + 1, entry[0]),
+                                                        catalog->last_id, BUILD_STEP_COUNT);
+        if (catalog->last_id[0] == 0)
+            catalog->member_offset += 1u + entry[0];
+        if (catalog->member_offset < catalog->members.size && uv_hrtime() > deadline)
+            return false;
+    }
+    br_blob_release(&catalog->members);
+    br_agent_ensure_timer(agent, &catalog->timer, report_catalog_changes, 0);
+    return true;
+}
+
+/* Without a delay, libuv would run the timer again before it has polled the sockets. */
+static void on_build_timer(uv_timer_t *timer)
+{
+    struct br_agent *agent = timer->data;
+    if (build_catalog(agent, br_feature_state(agent, &br_feature_catalog), uv_hrtime() + BUILD_SLICE_TIME))
+        br_rpc_resume_postponed(agent->rpc);
+    else
+        br_agent_start_timer(agent, timer, on_build_timer, BRUIT_MILLISECOND);
+}
+
+bool br_agent_prepare_catalog(struct br_agent *agent)
+{
+    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
+    if (catalog->model.index == 0 && !build_catalog(agent, catalog, uv_hrtime() + BUILD_SLICE_TIME))
+        br_agent_start_timer(agent, &catalog->build_timer, on_build_timer, BRUIT_MILLISECOND);
+    return catalog->members.size == 0;
+}
+
+bool br_catalog_gate_command(struct br_request *request)
+{
+    if (!br_agent_prepare_catalog(request->agent))
+        br_request_postpone(request, BRUIT_NEVER);
+    return !request->is_postponed;
+}
+
+const struct br_catalog *br_agent_catalog(struct br_agent *agent)
+{
+    struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
+    (void)build_catalog(agent, catalog, BRUIT_NEVER); /* without a deadline it finishes */
     catalog->model.is_unsynced = agent->engine != NULL && !br_agent_is_synced(agent);
     catalog->model.is_name_lost = agent->engine != NULL && br_reception_of(agent->engine) == BR_RECEPTION_NAME_LOST;
     catalog->model.is_too_small = agent->engine != NULL && br_kv_is_too_small(agent->engine);
@@ -88,7 +164,8 @@ static void on_catalog_event(struct br_agent *agent, const struct bruit_event *e
 {
     struct bruit_status_member member;
     if (event->type == BRUIT_EVENT_SERVICE_CHANGED) {
-        (void)br_agent_catalog(agent);
+        if (br_agent_prepare_catalog(agent)) /* else the next slice applies the change */
+            (void)br_agent_catalog(agent);
     } else if (bruit_status_event(event, &member) == 0) {
         struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
         if (catalog->model.index != 0)
@@ -110,6 +187,7 @@ static void free_catalog(struct br_agent *agent)
 {
     struct catalog *catalog = br_feature_state(agent, &br_feature_catalog);
     br_catalog_fini(&catalog->model);
+    br_blob_release(&catalog->members);
     br_vanished_fini(&catalog->vanished);
 }
 

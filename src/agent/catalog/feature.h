@@ -10,6 +10,15 @@ extern const struct br_feature br_feature_catalog;
 /* The catalogue with all changes up to now; never NULL. The first call builds it, and later ones cost a few loads. */
 const struct br_catalog *br_agent_catalog(struct br_agent *agent);
 
+/*
+ * Returns whether the catalogue is built, and otherwise has it built in slices. A reader that can wait asks this first,
+ * because br_agent_catalog() would build the rest in one piece.
+ */
+bool br_agent_prepare_catalog(struct br_agent *agent);
+
+/* The same for a command. After false it returns any error, and is executed again when the catalogue is built. */
+bool br_catalog_gate_command(struct br_request *request);
+
 /* As of the last br_agent_catalog(). Some of them may be back. */
 const struct br_vanished *br_agent_vanished_services(struct br_agent *agent);
 

@@ -7,6 +7,7 @@
  */
 #include "agent/consul/consul.h"
 
+#include "agent/catalog/feature.h"
 #include "agent/catalog/snapshot.h"
 #include "agent/catalog/sorted.h"
 #include "agent/core/gate.h"
@@ -552,6 +553,8 @@ void br_consul_get_view(struct br_http_request *request)
         return;
     }
     if (request->route->variant != BR_VIEW_EMPTY && !br_gate_http(request))
+        return;
+    if (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request))
         return;
     if (is_misspelt(request))
         br_http_redirect_to_clean_path(request);

@@ -1,6 +1,7 @@
 /* The endpoints that describe the agent and its cluster: self, members, status, datacenters, coordinates. */
 #include "agent/consul/consul.h"
 
+#include "agent/catalog/feature.h"
 #include "agent/config/tags.h"
 #include "agent/core/gate.h"
 #include "agent/http/feature.h"
@@ -95,6 +96,8 @@ static void write_self_stats(struct br_json *json, const struct br_agent *agent)
 
 void br_consul_get_self(struct br_http_request *request)
 {
+    if (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request))
+        return;
     const struct br_consul *consul = request->state;
     const struct br_catalog *catalog = consul->get_catalog(request->agent);
     const struct bruit_service *node = br_local_service_at(consul->get_local(request->agent), 0);

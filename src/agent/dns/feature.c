@@ -71,6 +71,11 @@ static const struct br_catalog *read_catalog(void *agent)
     return br_agent_catalog(agent);
 }
 
+static bool prepare_catalog(void *agent)
+{
+    return br_agent_prepare_catalog(agent);
+}
+
 static int listen_for_dns(struct br_agent *agent, struct dns *dns, struct bruit_addr bind)
 {
     char text[BRUIT_ADDR_TEXT_MAX];
@@ -80,6 +85,7 @@ static int listen_for_dns(struct br_agent *agent, struct dns *dns, struct bruit_
         .zone = dns->zone,
         .stats = &dns->stats,
         .catalog = read_catalog,
+        .is_ready = prepare_catalog,
         .context = agent,
     };
     (void)br_addr_format(&bind, text);

@@ -314,6 +314,8 @@ static void on_udp_readable(uv_poll_t *poll, int status, int events)
     (void)events;
     if (status < 0) /* libuv has stopped the handle; the next read clears the error */
         (void)uv_poll_start(poll, UV_READABLE, on_udp_readable);
+    if (!server->options.is_ready(server->options.context))
+        return;
     for (unsigned i = 0; i < BATCH_MAX; i++) {
         struct client client = {.addr_size = sizeof client.addr, .control_size = sizeof client.control};
         struct iovec data = {query, sizeof query};
@@ -402,6 +404,8 @@ static void on_connection_ready(uv_poll_t *poll, int status, int events)
     struct connection *connection = poll->data;
     (void)events;
     BR_ASSERT(connection->state != RECURSING);
+    if (status >= 0 && !connection->server->options.is_ready(connection->server->options.context))
+        return;
     if (status < 0 ||
         (connection->state == READING ? read_connection : write_connection)(connection) == BR_DNS_BROKEN)
         close_connection(connection);

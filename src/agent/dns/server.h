@@ -20,6 +20,7 @@ struct br_dns_server_options {
     const struct br_dns_zone *zone; /* borrowed; it may change between turns of the loop */
     struct br_dns_stats *stats;     /* borrowed */
     const struct br_catalog *(*catalog)(void *context);
+    bool (*is_ready)(void *context); /* while it is false, queries stay in the kernel, and each turn asks again */
     void *context;
 };
 

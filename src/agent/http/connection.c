@@ -17,6 +17,7 @@
 
 #include "agent/config/network.h"
 #include "agent/files/shares.h"
+#include "agent/http/local.h"
 #include "agent/http/target.h"
 #include "driver/uv/sock.h"
 
@@ -509,6 +510,14 @@ bool br_http_postpone(struct br_http_request *request, bruit_time timeout)
         return false;
     connection->was_postponed = true;
     br_http_suspend(request, &connection->http->postponed, timeout, resume_request);
+    return true;
+}
+
+bool br_http_retry_soon(struct br_http_request *request)
+{
+    if (br_http_is_local(request))
+        return false;
+    br_http_suspend(request, &BR_HTTP_CONNECTION_OF(request)->http->postponed, 5 * BRUIT_MILLISECOND, resume_request);
     return true;
 }
 

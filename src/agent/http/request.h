@@ -152,6 +152,9 @@ void br_http_suspend(struct br_http_request *request, struct br_list *list, brui
  */
 bool br_http_postpone(struct br_http_request *request, bruit_time timeout);
 
+/* The same for a wait of a few milliseconds, which the handler may repeat. Returns false for a request of local.h. */
+bool br_http_retry_soon(struct br_http_request *request);
+
 /* In a handler: answers with a stream of server-sent events, and appends the request to `list`. */
 void br_http_stream(struct br_http_request *request, struct br_list *list);
 

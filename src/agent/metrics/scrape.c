@@ -183,6 +183,8 @@ void br_serve_prometheus(struct br_http_request *request)
     struct br_prom prom = {.out = &request->json.out};
     struct br_readings readings;
     BR_ASSERT(state->totals != NULL);
+    if (!br_agent_prepare_catalog(request->agent) && br_http_retry_soon(request))
+        return;
     request->content_type = BR_PROM_CONTENT_TYPE;
     br_readings_take(&readings, request->agent);
     write_table(&prom, &readings, state->totals);

@@ -26,6 +26,8 @@ static void pack_warning(struct br_blob *out, const struct br_catalog *catalog)
 
 static const char *execute_service_list(struct br_request *request)
 {
+    if (!br_catalog_gate_command(request))
+        return BR_GATE_UNSYNCED;
     const struct br_catalog *catalog = br_agent_catalog(request->agent);
     const char *unsynced = br_gate_command(request, BR_GATE_PATIENCE);
     bool is_cut_off = bruit_service_cut_since(request->agent->engine) != BRUIT_NEVER;
@@ -113,6 +115,8 @@ static bool is_hidden_by_cut(const struct br_catalog_service *service, const str
 
 static const char *execute_service_show(struct br_request *request)
 {
+    if (!br_catalog_gate_command(request))
+        return BR_GATE_UNSYNCED;
     const struct br_catalog *catalog = br_agent_catalog(request->agent);
     const struct show_args *args = request->args;
     char name[BRUIT_SERVICE_ID_MAX + 2];

@@ -1,6 +1,8 @@
 /* Reads the records of all members, and tells the program whose have changed. core.h has the format. */
 #include "module/service/core.h"
 
+#include "module/service_cursor.h"
+
 #include <bruit/tls.h>
 
 _Static_assert(BR_KV_RESERVED_SIZE + 1 + BRUIT_NAME_MAX + BRUIT_SERVICE_ID_MAX <= BR_KV_KEY_MAX,
@@ -225,6 +227,18 @@ const struct bruit_instance *bruit_service_find(struct bruit_engine *engine, str
     (void)read_current_instance(services); /* the member's own checks count, if it has any */
     br_service_key_make(&reader->key, member, id);
     return read_current_instance(services) ? &reader->instance : NULL;
+}
+
+const struct bruit_instance *br_service_first_after(struct bruit_engine *engine, struct bruit_bytes member,
+                                                    const char *after)
+{
+    const struct br_services *services = bruit_engine_module(engine, &bruit_service_module);
+    BR_ASSERT(member.size > 0 && member.size <= BRUIT_NAME_MAX);
+    BR_ASSERT(strlen(after) <= BRUIT_SERVICE_ID_MAX);
+    (void)bruit_service_find(engine, member, after); /* sets the reader's key, also without a record */
+    if (services == NULL || services->reader == NULL)
+        return NULL;
+    return bruit_service_next(engine, member, &services->reader->instance);
 }
 
 /* ------------------------------------------------------------------ changes */

@@ -2,6 +2,7 @@
 #include "sim/world/services.h"
 
 #include "agent/catalog/catalog.h"
+#include "agent/catalog/snapshot.h"
 #include "text/blob.h"
 
 #include <malloc.h>
@@ -93,6 +94,65 @@ static void test_index_moves_exactly_when_its_result_changes(void **state)
     br_catalog_fini(&catalog);
 }
 
+/* What a snapshot shows of these instances. */
+static uint64_t hash_snapshot(const struct br_catalog_snapshot *snapshot, const struct br_blob *pointers)
+{
+    struct br_blob text = BR_BLOB_EMPTY;
+    const struct br_catalog_instance *const *items = (void *)pointers->data;
+    for (size_t i = 0; i < pointers->size / sizeof(void *); i++) {
+        const struct br_catalog_node *node = br_catalog_node_in(snapshot, items[i]);
+        br_blob_printf(&text, "%s %s %s %u %d,", node->name, node->checks[0].output, items[i]->service.id,
+                       items[i]->service.port, br_catalog_health_in(snapshot, items[i], false));
+    }
+    uint64_t hash = br_kv_hash(br_blob_bytes(&text));
+    br_blob_release(&text);
+    return hash;
+}
+
+/* Three snapshots overlap, while members fail and leave and the catalogue reads one service at a time. */
+static void test_snapshots_keep_their_state_while_parts_are_read(void **state)
+{
+    struct {
+        struct br_catalog_snapshot snapshot;
+        struct br_blob items;
+        uint64_t hash;
+    } readers[3];
+    (void)state;
+    br_catalog_init(&catalog, "dc1", 1);
+    w.on_event = NULL;
+    start_world(6, test_seed(), 20000);
+    for (size_t step = 0; step < 150; step++) {
+        disturb_world();
+        for (uint32_t node = 0; node < 6; node++) {
+            char after[BRUIT_SERVICE_ID_MAX + 1] = "";
+            do
+                assert_true(br_catalog_update_part(&catalog, engine_of(0), bruit_sim_name(w.sim, node), after, 1));
+            while (after[0] != 0);
+        }
+        uint64_t index = catalog.index;
+        update_and_compare(ALL);
+        assert_int_equal(catalog.index, index); /* the parts have missed nothing */
+        size_t i = step % 3;
+        if (step >= 3) {
+            assert_int_equal(hash_snapshot(&readers[i].snapshot, &readers[i].items), readers[i].hash);
+            br_catalog_close_snapshot(&readers[i].snapshot);
+            br_blob_release(&readers[i].items);
+        }
+        if (step >= 147)
+            continue;
+        br_catalog_open_snapshot(&catalog, &readers[i].snapshot);
+        readers[i].items = BR_BLOB_EMPTY;
+        for (size_t k = 0; k < catalog.node_count; k++) {
+            const struct br_catalog_node *node = catalog.nodes[k];
+            br_blob_add(&readers[i].items, br_bytes(&node->own, sizeof(void *)));
+            br_blob_add(&readers[i].items, br_bytes(node->instances, node->instance_count * sizeof(void *)));
+        }
+        readers[i].hash = hash_snapshot(&readers[i].snapshot, &readers[i].items);
+    }
+    assert_true(br_list_is_empty(&catalog.retired));
+    br_catalog_fini(&catalog);
+}
+
 /* Bytes of the heap in use, with the allocator's own overhead; 0 where it does not tell. */
 static size_t heap_size(void)
 {
@@ -171,6 +231,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_index_moves_exactly_when_its_result_changes),
+        TEST(test_snapshots_keep_their_state_while_parts_are_read),
         TEST(test_five_services_of_a_thousand_members_fit_into_5_mb),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
