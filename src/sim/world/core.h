@@ -151,6 +151,9 @@ struct br_sim_node {
     uint64_t bandwidth_down;
     bruit_time up_free; /* when its line is free again */
     bruit_time down_free;
+    bruit_time packet_cost; /* the share of a second that a datagram uses up; 0: no limit */
+    bruit_time up_spent;    /* until when its allowance of datagrams is used up */
+    bruit_time down_spent;
     bruit_time cpu;
     bruit_time starve_run;
     bruit_time starve_stall;
@@ -384,6 +387,8 @@ bruit_time br_sim_latency(struct br_sim_node *from, uint32_t to, const struct br
 bruit_time br_sim_depart(struct br_sim_node *node, size_t size, bool may_drop);
 /* The same for arrivals: BRUIT_NEVER when they do not fit; `now` when they are there. */
 bruit_time br_sim_pass_line(struct br_sim_node *node, size_t size, bool may_drop);
+/* Takes one datagram from an allowance of the node. False: it is used up. */
+bool br_sim_spend_packet(const struct br_sim_node *node, bruit_time *spent);
 void br_sim_send(struct br_sim_node *node, const struct bruit_datagram *datagram, const uint8_t *bytes);
 void br_sim_lose(struct br_sim_shard *shard, enum bruit_sim_loss reason);
 

@@ -189,6 +189,7 @@ int bruit_sim_clone(struct bruit_sim *sim, uint32_t index, uint32_t *clone)
         return status;
     br_sim_disk_write(node);
     struct br_sim_node *copy = br_sim_node(sim, made);
+    copy->packet_cost = node->packet_cost;
     if (node->disk != NULL && (copy->disk = malloc(sizeof *copy->disk)) != NULL) {
         *copy->disk = *node->disk;
         copy->disk->remembered = malloc(node->disk->remembered_size + 1);
@@ -287,6 +288,13 @@ void bruit_sim_set_bandwidth(struct bruit_sim *sim, uint32_t index, uint64_t up,
     struct br_sim_node *node = br_sim_node(sim, index);
     node->bandwidth_up = up;
     node->bandwidth_down = down;
+}
+
+void bruit_sim_set_packet_rate(struct bruit_sim *sim, uint32_t index, uint32_t per_second)
+{
+    struct br_sim_node *node = br_sim_node(sim, index);
+    node->packet_cost = per_second == 0 ? 0 : BRUIT_SECOND / per_second;
+    node->up_spent = node->down_spent = 0;
 }
 
 void bruit_sim_fail_memory(struct bruit_sim *sim, uint32_t index, uint32_t fraction)

@@ -280,10 +280,13 @@ static void miss(struct br_sim_node *node, struct br_sim_packet *packet)
 /* A receiver's line may be narrow: then it arrives later. False: it is not there yet, or never will be. */
 static bool has_passed_line(struct br_sim_node *node, struct br_sim_packet *packet)
 {
-    if (node->bandwidth_down == 0 || packet->has_queued || packet->from == node->index)
+    if (packet->has_queued || packet->from == node->index)
         return true;
     bool is_datagram = packet->kind == BR_SIM_DATAGRAM;
-    bruit_time at = br_sim_pass_line(node, packet->size, is_datagram);
+    bool is_allowed = !is_datagram || br_sim_spend_packet(node, &node->down_spent);
+    if (is_allowed && node->bandwidth_down == 0)
+        return true;
+    bruit_time at = is_allowed ? br_sim_pass_line(node, packet->size, is_datagram) : BRUIT_NEVER;
     if (at == BRUIT_NEVER) {
         br_sim_lose(node->shard, BRUIT_SIM_LOST_QUEUE);
         br_sim_packet_free(node->shard, packet);

@@ -156,6 +156,18 @@ bruit_time br_sim_pass_line(struct br_sim_node *node, size_t size, bool may_drop
                 may_drop);
 }
 
+#define PACKET_BURST (100 * BRUIT_MILLISECOND)
+
+bool br_sim_spend_packet(const struct br_sim_node *node, bruit_time *spent)
+{
+    if (BR_LIKELY(node->packet_cost == 0))
+        return true;
+    if (br_time_since(node->shard->now, *spent) >= PACKET_BURST)
+        return false;
+    *spent = br_time_add(br_time_max(*spent, node->shard->now), node->packet_cost);
+    return true;
+}
+
 /* ---- datagrams ---- */
 
 void br_sim_lose(struct br_sim_shard *shard, enum bruit_sim_loss reason)
@@ -272,7 +284,8 @@ void br_sim_send(struct br_sim_node *node, const struct bruit_datagram *datagram
         br_sim_lose(shard, BRUIT_SIM_LOST_FILTER);
         return;
     }
-    bruit_time leaves = br_sim_depart(node, datagram->size, true);
+    bruit_time leaves =
+        br_sim_spend_packet(node, &node->up_spent) ? br_sim_depart(node, datagram->size, true) : BRUIT_NEVER;
     if (leaves == BRUIT_NEVER || to == BRUIT_SIM_NOBODY || node->addr.size == 0) {
         br_sim_lose(shard, leaves == BRUIT_NEVER ? BRUIT_SIM_LOST_QUEUE : BRUIT_SIM_LOST_NOBODY);
         return;

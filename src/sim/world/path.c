@@ -41,7 +41,8 @@ static void add_ends(const struct br_sim_node *from, const struct br_sim_node *t
         harm->blocked |= BRUIT_SIM_ALL;
     if (from->send_error != 0)
         harm->blocked |= BRUIT_SIM_DATAGRAMS;
-    if (from->bandwidth_up != 0 || to->bandwidth_down != 0 || from->is_astray || to->is_astray)
+    if (from->bandwidth_up != 0 || to->bandwidth_down != 0 || from->packet_cost != 0 || to->packet_cost != 0 ||
+        from->is_astray || to->is_astray)
         harm->touched |= BRUIT_SIM_ALL;
     if (to->has_firewall)
         harm->touched |= BRUIT_SIM_ALL;
