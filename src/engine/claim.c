@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "codec/addr.h"
 #include "engine/engine.h"
+#include "member/large.h"
 #include "engine/veto.h"
 #include "member/cause.h"
 #include "member/transition.h"
@@ -476,6 +477,15 @@ static void note_stall(struct br_core *core, uint32_t slot, const struct br_susp
         core->view.cause[slot] |= BRUIT_CAUSE_STALLED;
 }
 
+/* A large minority keeps no rumours about the absent: see tell_absence() in watch.c. */
+static int tell_suspicion(struct bruit_engine *engine, uint32_t slot, const struct br_suspect *suspect)
+{
+    if (br_watch_is_absent(&engine->watch, slot) && br_is_mass_failure(&engine->core))
+        return 0;
+    return br_gossip_suspect(&engine->gossip, name_number(engine, slot), suspect->incarnation, suspect->from,
+                             engine->core.now);
+}
+
 static int become_suspect(struct bruit_engine *engine, uint32_t slot, const struct br_suspect *suspect)
 {
     BR_ASSERT(!is_self(engine, slot));
@@ -484,8 +494,7 @@ static int become_suspect(struct bruit_engine *engine, uint32_t slot, const stru
     struct br_core *core = &engine->core;
     int status = br_suspicion_reserve(&engine->suspicion);
     if (status == 0)
-        status = br_gossip_suspect(&engine->gossip, name_number(engine, slot), suspect->incarnation,
-                                   suspect->from, core->now);
+        status = tell_suspicion(engine, slot, suspect);
     if (status != 0)
         return status;
     BR_TRACE(&core->tracer, suspected, .node = suspect->node, .from = suspect->from,
@@ -514,8 +523,7 @@ static int confirm_suspect(struct bruit_engine *engine, uint32_t slot, const str
         status = BRUIT_ENOMEM;
     if (status == 0 && br_suspicion_confirm(&engine->suspicion, slot, suspect->from, core->now)) {
         BR_TRACE(&core->tracer, confirmed, .node = suspect->node, .from = suspect->from);
-        status = br_gossip_suspect(&engine->gossip, name_number(engine, slot), suspect->incarnation,
-                                   suspect->from, core->now);
+        status = tell_suspicion(engine, slot, suspect);
     }
     if (from != 0)
         br_roster_name_drop(core->roster, from);

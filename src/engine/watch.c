@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "engine/engine.h"
+#include "member/large.h"
 #include "module/host.h"
 
 /*
@@ -19,6 +20,10 @@ static void tell_absence(struct bruit_engine *engine)
     for (uint32_t slot = 0; (slot = br_watch_next_absence(&engine->watch, slot)) != 0;) {
         if (core->view.state[slot] == BRUIT_SUSPECT && br_suspicion_reserve(&engine->suspicion) == 0)
             br_suspicion_start(&engine->suspicion, slot, br_core_name(core, core->self), core->now);
+        /* Our whole side knows. Hundreds of these rumours would keep its gossip full, and cross a cut that heals. */
+        if (core->view.state[slot] == BRUIT_SUSPECT && br_watch_is_absent(&engine->watch, slot) &&
+            br_is_mass_failure(core))
+            br_gossip_drop(&engine->gossip, br_roster_name_of(core->roster, core->view.record[slot]));
         br_hosts_told(engine, slot, BRUIT_CHANGE_EVIDENCE);
     }
 }

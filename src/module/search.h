@@ -99,6 +99,8 @@ bruit_time br_host_seed_met_at(const struct bruit_host *host);
 void br_host_census_round(struct bruit_host *host);
 /* Pings another live member, with or without capabilities. The engine calls `on_reached` (host.h) for the ack. */
 void br_host_census_ping(struct bruit_host *host, bruit_node node);
+/* Are so many members suspects that a sample would meet many of them, shortly before their verdicts? */
+bool br_host_is_mass_failure(const struct bruit_host *host);
 /* Have all of them answered? Cost: a pass over the members. */
 bool br_host_census_is_complete(const struct bruit_host *host);
 /* These two are also for a member that has just failed. Is it known to have the module? */

@@ -6,13 +6,18 @@
 #include "base/check.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "member/large.h"
 #include "member/process.h"
+#include "member/traits.h"
 
 #include <string.h>
 
 #define RUMOURS_MIN 16
 /* Watches that have ended and were not asked for yet. Each input ends a handful at most. */
 #define DONE_MAX 65536
+
+/* The suspicions of a lost zone come for a second or two. With the usual jitter, they cause 100 rounds in each. */
+#define MASS_FAILURE_JITTER (100 * BRUIT_MILLISECOND)
 
 void br_gossip_init(struct br_gossip *g, struct br_core *core, bruit_time now)
 {
@@ -313,7 +318,9 @@ static int put_rumour(struct br_gossip *g, const struct br_rumour *news, size_t 
     }
     g->rumours[index] = *news;
     br_queue_insert_sent(&g->queue, index, (uint16_t)size, sent);
-    want_round(g, was_waiting, sent == 0 || br_gossip_is_small(g->core), BR_GOSSIP_JITTER, now);
+    bool is_one_of_many = news->kind == BR_RUMOUR_SUSPECT && br_is_mass_failure(g->core);
+    want_round(g, was_waiting, sent == 0 || br_gossip_is_small(g->core),
+               is_one_of_many ? MASS_FAILURE_JITTER : BR_GOSSIP_JITTER, now);
     g->has_news = true;
     return 0;
 }
@@ -449,7 +456,11 @@ static int put_accusation(struct br_gossip *g, enum br_rumour_kind kind, uint32_
     size_t size = accusation_size(br_roster_name_text(roster, name).size, from.size, incarnation);
     if (br_core_watches(g->core))
         size += BR_CAUSE_SIZE + (kind == BR_RUMOUR_DEAD ? (size_t)BR_LIFE_SIZE : 0);
-    return put_held(g, &news, size, false, 0, now);
+    /* Members that watch pass verdicts on as lists, with receipts (detect/watch/verdicts.c). */
+    bool is_in_lists = kind == BR_RUMOUR_DEAD && news.from != name && br_is_mass_failure(g->core) &&
+                       br_all_have_trait(g->core, BRUIT_TRAIT_LINKS, 0);
+    uint16_t sent = is_in_lists ? br_queue_all_but_a_round(transmit_limit(g), g->core->config.gossip_nodes) : 0;
+    return put_held(g, &news, size, false, sent, now);
 }
 
 int br_gossip_suspect(struct br_gossip *g, uint32_t name, uint32_t incarnation, struct bruit_bytes from,

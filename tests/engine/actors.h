@@ -21,7 +21,7 @@
 #define RARELY (3600 * S) /* between probes; without any, patience and absence would have no length */
 #define MEMBERS 8
 #define ACTORS_MAX 150
-#define NOTE_KINDS (BR_NOTE_RECEIPT + 1)
+#define NOTE_KINDS (BR_NOTE_COUNT + 1)
 #define HANGS 1 /* as the result of a dial */
 
 static struct actor {
@@ -60,6 +60,7 @@ static inline void say(const struct actor *from, struct br_note note)
     br_writer_init(&out, bytes, sizeof bytes);
     br_note_encode(&out, &note);
     br_write_bytes(&out, note.verdicts);
+    br_write_bytes(&out, note.hashes);
     peer_raw(peer, br_writer_bytes(&out));
 }
 

@@ -1,4 +1,5 @@
 /* The rules of the roll call (src/detect/watch), with the scene of test_watch_rules.c. */
+#include "codec/heartbeat.h"
 #include "engine/actors.h"
 
 static uint32_t slot_of(const struct actor *a)
@@ -51,7 +52,7 @@ static void test_above_128_members_a_sample_that_answers_spares_the_call_of_all(
     begin(128);
     provoke_call(HANGS, BRUIT_ETIMEOUT);
     play(WINDOW / 2);
-    assert_in_range(pinged(), BR_PICK_MAX, BR_PICK_MAX + 1);
+    assert_in_range(pinged(), 20, 45);
     assert_int_equal(notes_of(BR_NOTE_CALL, NULL), 0);
     assert_int_equal(engine->watch.roll.stage, BR_ROLL_CALL_MAJORITY);
 }
@@ -64,23 +65,106 @@ static void test_up_to_128_members_all_are_called(void **state)
     assert_int_equal(pinged(), 127);
 }
 
-static void test_a_sample_with_many_absent_leads_to_a_call_of_all_in_batches_of_128(void **state)
+static void test_a_sample_with_many_absent_leads_to_a_call_of_all_in_batches_of_16(void **state)
 {
     (void)state;
-    unsigned called;
     begin(ACTORS_MAX);
     silence_most(0, HANGS);
     provoke_call(HANGS, BRUIT_ETIMEOUT);
     play(4 * STEP - 10 * MS);
-    assert_int_equal(notes_of(BR_NOTE_CALL, NULL), 0);
+    (void)pinged();
     play(10 * MS);
-    assert_int_equal(notes_of(BR_NOTE_CALL, &called), 128);
+    assert_in_range(pinged(), 16, 17); /* the subject gets its own */
     play(10 * MS);
-    assert_int_equal(notes_of(BR_NOTE_CALL, &called), ACTORS_MAX - 128);
-    play(STEP - 10 * MS);
-    assert_int_equal(notes_of(BR_NOTE_CALL, NULL), 0);
-    play(2 * STEP);
+    assert_int_equal(pinged(), 16);
+    play(3 * STEP);
     assert_in_range(engine->watch.dials - BR_WATCH_DIALS_MAX / 2, 0, 1); /* the others are for examinations */
+    play(WINDOW);
+    assert_int_equal(asker->notes[BR_NOTE_CALL].flag, 1); /* which release 0.4 follows */
+    assert_int_equal(asker->counts[BR_NOTE_COUNT], 1);
+    assert_int_equal(count_absent(), ACTORS_MAX - 1);
+}
+
+/* The asker calls for a minority of two. */
+static void hear_call_of_minority(uint32_t number)
+{
+    begin(ACTORS_MAX);
+    silence_most(0, HANGS);
+    (void)pinged();
+    say(asker, (struct br_note){.kind = BR_NOTE_CALL, .flag = 1, .number = number});
+    play(STEP / 2);
+}
+
+static void hear_half_of_count(uint32_t part)
+{
+    uint8_t bytes[4];
+    struct br_writer out;
+    uint32_t hash = (uint32_t)br_heartbeat_id(bruit_text(asker->name));
+    br_writer_init(&out, bytes, sizeof bytes);
+    if (hash % 2 == part)
+        br_write_u32(&out, hash);
+    say(asker, (struct br_note){.kind = BR_NOTE_COUNT, .flag = 2, .number = part, .hashes = br_writer_bytes(&out)});
+}
+
+static void test_a_follower_checks_a_shared_count_with_16_of_the_absent(void **state)
+{
+    (void)state;
+    hear_call_of_minority(BR_CALL_SHARES);
+    hear_half_of_count(1);
+    hear_half_of_count(0);
+    play(3 * STEP);
+    assert_int_equal(count_absent(), ACTORS_MAX - 1);
+    assert_in_range(pinged(), 16, 16 + 3); /* a minority pings three of the absent each second */
+}
+
+static void test_a_follower_calls_all_if_one_of_the_absent_answers(void **state)
+{
+    (void)state;
+    hear_call_of_minority(BR_CALL_SHARES);
+    for (unsigned i = 0; i < actor_count; i++)
+        actors[i].acks = true;
+    hear_half_of_count(0);
+    hear_half_of_count(1);
+    play(3 * STEP);
+    assert_int_equal(count_absent(), 0);
+    assert_int_equal(pinged(), ACTORS_MAX);
+}
+
+static void test_a_follower_calls_all_if_a_part_of_the_count_is_lost(void **state)
+{
+    (void)state;
+    hear_call_of_minority(BR_CALL_SHARES);
+    hear_half_of_count(0);
+    play(WINDOW - STEP);
+    assert_int_equal(pinged(), 0);
+    play(STEP);
+    assert_int_equal(pinged(), ACTORS_MAX);
+}
+
+static void test_a_follower_of_release_0_4_calls_all_at_once(void **state)
+{
+    (void)state;
+    hear_call_of_minority(0);
+    assert_int_equal(pinged(), ACTORS_MAX);
+}
+
+static int decode_count(uint8_t part, uint8_t parts, size_t size)
+{
+    uint8_t body[8 + 4 * BR_COUNT_HASHES_MAX + 4] = {BR_NOTE_COUNT, 0, 0, 0, part, 1, 'a', parts};
+    struct br_note note;
+    return br_note_decode(&note, br_bytes(body, 8 + size));
+}
+
+static void test_a_count_with_impossible_parts_or_sizes_is_malformed(void **state)
+{
+    (void)state;
+    const size_t most = sizeof(uint32_t) * BR_COUNT_HASHES_MAX;
+    begin(MEMBERS);
+    assert_int_equal(decode_count(1, 2, most), 0);
+    assert_int_equal(decode_count(1, 2, most + 4), BRUIT_EFORMAT);
+    assert_int_equal(decode_count(1, 2, 3), BRUIT_EFORMAT);
+    assert_int_equal(decode_count(2, 2, 4), BRUIT_EFORMAT);
+    assert_int_equal(decode_count(0, 0, 4), BRUIT_EFORMAT);
 }
 
 static void test_a_member_that_only_accepts_a_connection_is_absent(void **state)
@@ -427,7 +511,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_above_128_members_a_sample_that_answers_spares_the_call_of_all),
         TEST(test_up_to_128_members_all_are_called),
-        TEST(test_a_sample_with_many_absent_leads_to_a_call_of_all_in_batches_of_128),
+        TEST(test_a_sample_with_many_absent_leads_to_a_call_of_all_in_batches_of_16),
+        TEST(test_a_follower_checks_a_shared_count_with_16_of_the_absent),
+        TEST(test_a_follower_calls_all_if_one_of_the_absent_answers),
+        TEST(test_a_follower_calls_all_if_a_part_of_the_count_is_lost),
+        TEST(test_a_follower_of_release_0_4_calls_all_at_once),
+        TEST(test_a_count_with_impossible_parts_or_sizes_is_malformed),
         TEST(test_a_member_that_only_accepts_a_connection_is_absent),
         TEST(test_refusals_after_closed_links_are_a_mass_crash_and_no_cut),
         TEST(test_the_crashed_do_not_count_against_a_majority),

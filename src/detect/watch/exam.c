@@ -432,8 +432,10 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
         return;
     if (exam->steps < ICMP_TRIES)
         ask_for_icmp(w, exam);
-    br_exam_ask_witnesses(w, exam);
-    br_exam_ask_relays(w, exam);
+    if (!br_exam_may_skip_step(w, exam)) {
+        br_exam_ask_witnesses(w, exam);
+        br_exam_ask_relays(w, exam);
+    }
     /*
      * A member that anybody reaches hears of the suspicion, and its refutation ends the examination in time. Each
      * watcher accuses, because one wave of gossip misses some members in a partition, which would delay the verdict.
@@ -445,6 +447,13 @@ static void step_exam(struct br_watch *w, struct br_exam *exam)
         br_exam_review_majority(w, exam);
 }
 
+/* In a mass failure, a silent member needs only one examiner: the last one before it on the ring that still runs. */
+static bool is_left_to_neighbour(const struct br_watch *w, const struct br_exam *exam)
+{
+    return exam->is_ours && br_is_mass_failure(w->core) && !(exam->evidence & BRUIT_EVIDENCE_CLOSED) &&
+           exam->slot != w->successors[0] && !br_roll_call_wants_exam(w, exam->slot);
+}
+
 bruit_time br_exams_tick(struct br_watch *w)
 {
     bruit_time next = BRUIT_NEVER;
@@ -454,7 +463,7 @@ bruit_time br_exams_tick(struct br_watch *w)
         /* Nothing but this examination remembers the close, so it outlasts a stall. */
         if (exam->evidence & BRUIT_EVIDENCE_CLOSED && br_time_since(exam->step_at, w->core->now) > w->step)
             exam->ends = br_time_add(exam->ends, w->core->now - exam->step_at);
-        if (exam->slot != 0 && exam->ends <= w->core->now)
+        if (exam->slot != 0 && (exam->ends <= w->core->now || is_left_to_neighbour(w, exam)))
             end_exam(w, exam, BR_FOUND_NO_REPORT);
         if (exam->slot != 0 && exam->step_at <= w->core->now)
             step_exam(w, exam);

@@ -127,6 +127,15 @@ static bool is_left_to_caller(const struct br_watch *w, const struct br_exam *ex
     return br_roll_call_is_deferred(w) && w->roll.caller != exam->slot;
 }
 
+bool br_exam_may_skip_step(const struct br_watch *w, const struct br_exam *exam)
+{
+    if (!br_is_mass_failure(w->core) || exam->evidence & BRUIT_EVIDENCE_CLOSED)
+        return false;
+    if (w->roll.stage != BR_ROLL_CALL_MAJORITY)
+        return is_left_to_caller(w, exam);
+    return exam->steps % 2 == 0 && w->core->now < br_exam_window_end(w, exam);
+}
+
 static bool is_in_majority(const struct br_watch *w, const struct br_exam *exam, bruit_time since)
 {
     if (br_roll_call_is_cut_off(w))
@@ -172,7 +181,9 @@ void br_exam_judge(struct br_watch *w, struct br_exam *exam)
 void br_exam_review_majority(struct br_watch *w, const struct br_exam *exam)
 {
     BR_ASSERT(exam->is_ours);
-    if (br_time_since(exam->asked_at, w->core->now) >= w->window / 4 && !exam->is_open &&
-        !have_all_reported(w, exam, br_exam_reports_due(w)))
+    bool lacks_witnesses = br_time_since(exam->asked_at, w->core->now) >= w->window / 4 &&
+                           !have_all_reported(w, exam, br_exam_reports_due(w));
+    /* In a mass failure, the call also finds the members behind the subject, whose watchers may all be lost. */
+    if (!exam->is_open && (lacks_witnesses || br_is_mass_failure(w->core)))
         br_roll_call_begin(w, false);
 }

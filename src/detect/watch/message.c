@@ -28,7 +28,7 @@ int br_note_decode(struct br_note *out, struct bruit_bytes body)
     *out = (struct br_note){.kind = br_read_u8(&r)};
     out->number = br_read_u32(&r);
     out->from = read_note_name(&r);
-    if (out->kind <= BR_NOTE_CALL)
+    if (out->kind <= BR_NOTE_CALL || out->kind == BR_NOTE_COUNT)
         out->flag = br_read_u8(&r);
     if (out->kind <= BR_NOTE_REPORT)
         out->subject = read_note_name(&r);
@@ -44,17 +44,22 @@ int br_note_decode(struct br_note *out, struct bruit_bytes body)
         while (br_verdict_read(&r, &verdict))
             continue;
     }
+    if (out->kind == BR_NOTE_COUNT) {
+        out->hashes = br_reader_rest(&r);
+        if (out->number >= out->flag || out->hashes.size % 4 != 0 || out->hashes.size / 4 > BR_COUNT_HASHES_MAX)
+            br_reader_fail(&r);
+    }
     return r.failed ? BRUIT_EFORMAT : 0;
 }
 
 void br_note_encode(struct br_writer *w, const struct br_note *note)
 {
-    BR_ASSERT(note->kind <= BR_NOTE_RECEIPT);
+    BR_ASSERT(note->kind <= BR_NOTE_COUNT);
     br_write_u8(w, BR_WATCH);
     br_write_u8(w, note->kind);
     br_write_u32(w, note->number);
     write_note_name(w, note->from);
-    if (note->kind <= BR_NOTE_CALL)
+    if (note->kind <= BR_NOTE_CALL || note->kind == BR_NOTE_COUNT)
         br_write_u8(w, note->flag);
     if (note->kind <= BR_NOTE_REPORT)
         write_note_name(w, note->subject);

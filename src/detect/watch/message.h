@@ -9,6 +9,7 @@
  *     CALL      flag:u8                                  the flag: the sender is in a minority so far
  *     VERDICTS  (incarnation:u32  life:u32  cause:u8  subject:name  accuser:name)*
  *     RECEIPT                                            `number` is that of the verdicts
+ *     COUNT     parts:u8  hash:u32*                      the present whose hash modulo `parts` is `number`
  *
  * A name is its size in one byte, and its bytes. A reader ignores further bytes, and kinds that it does not know.
  */
@@ -17,7 +18,12 @@
 
 #include "codec/memberlist.h"
 
-enum br_note_kind { BR_NOTE_ASK, BR_NOTE_REPORT, BR_NOTE_CALL, BR_NOTE_VERDICTS, BR_NOTE_RECEIPT };
+enum br_note_kind { BR_NOTE_ASK, BR_NOTE_REPORT, BR_NOTE_CALL, BR_NOTE_VERDICTS, BR_NOTE_RECEIPT, BR_NOTE_COUNT };
+
+/* In the number of a call: the caller will share its count if it ends in a minority. */
+#define BR_CALL_SHARES 1u
+/* In one part of a count. The receiver searches them for each member. */
+#define BR_COUNT_HASHES_MAX 512
 
 /* What a witness has found. */
 enum br_testimony {
@@ -33,16 +39,17 @@ struct br_note {
     struct bruit_bytes from;
     struct bruit_bytes subject;
     struct bruit_bytes verdicts; /* encoded */
+    struct bruit_bytes hashes;   /* of a count, encoded */
     struct bruit_addr addr;      /* of the subject of a report; empty from release 0.3 */
     uint32_t number;
     uint32_t silence_ms;
     uint8_t kind;
-    uint8_t flag; /* or the finding */
+    uint8_t flag; /* or the finding, or the parts */
 };
 
 /* Returns 0, or BRUIT_EFORMAT. `body` follows the type byte. */
 int br_note_decode(struct br_note *out, struct bruit_bytes body);
-/* Writes all but the verdicts, which br_verdict_write() appends. */
+/* Writes all but the verdicts and the hashes, which the caller appends. */
 void br_note_encode(struct br_writer *w, const struct br_note *note);
 
 /* False at the end, or if the reader has failed. */

@@ -4,6 +4,7 @@
 
 #include "base/time.h"
 #include "detect/watch/watch.h"
+#include "member/large.h"
 #include "member/ping.h"
 
 /* A link fails only after about this much silence. */
@@ -40,6 +41,7 @@ static inline uint32_t br_watch_slot_of(const struct br_watch *w, uint32_t seq)
     return (seq - w->seq) & ~(BR_SEQ_WATCH_FRESH | BR_SEQ_WATCH_RELAYED | BR_SEQ_WATCH_EXAM);
 }
 
+uint64_t br_watch_ring_place(const struct br_core *core, uint32_t slot);
 /* Is `slot` ahead of us on the ring before `other`, which may be nobody? */
 bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other);
 /* Drops what finds no room: every step repeats it. */
@@ -101,6 +103,8 @@ void br_exam_drop_ended_witnesses(const struct br_watch *w, struct br_exam *exam
 bruit_time br_exam_reports_due(const struct br_watch *w);
 /* The witnesses that have found at least `finding`, for at least `silence`. */
 unsigned br_exam_count_witnesses(const struct br_exam *exam, enum br_testimony finding, bruit_time silence);
+/* In a mass failure, others are not asked while the verdict is the caller's, and half as often before it is due. */
+bool br_exam_may_skip_step(const struct br_watch *w, const struct br_exam *exam);
 /* Declares the member crashed or unreachable, if the evidence suffices. */
 void br_exam_judge(struct br_watch *w, struct br_exam *exam);
 /* Calls the roll if witnesses are missing, because a verdict of silence needs a majority. */
@@ -122,7 +126,10 @@ static inline bool br_roll_call_is_deferred(const struct br_watch *w)
 }
 /* Calls the roll, unless we or another member are doing so. */
 void br_roll_call_begin(struct br_watch *w, bool is_follower);
-void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority);
+void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority, bool will_share);
+void br_roll_call_counted(struct br_watch *w, const struct br_note *note);
+/* Is this member absent from a call that has found a majority, and ours to examine? */
+bool br_roll_call_wants_exam(const struct br_watch *w, uint32_t slot);
 void br_roll_call_ack(struct br_watch *w, uint32_t slot, bool is_relayed);
 void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool was_open);
 void br_roll_call_forget(struct br_watch *w, uint32_t slot);
@@ -133,6 +140,10 @@ bool br_roll_call_has_direct_answer(const struct br_watch *w, uint32_t slot);
 bool br_roll_call_has_stream_answer(const struct br_watch *w);
 void br_roll_call_stop(struct br_watch *w);
 bruit_time br_roll_call_tick(struct br_watch *w);
+
+/* ---- roll_count.c ---- */
+
+void br_roll_count_write(const struct br_watch *w, const struct br_note *note, struct br_writer *writer, size_t room);
 
 /* ---- roll_relays.c ---- */
 

@@ -152,7 +152,7 @@ bool br_watch_takes_part(const struct br_watch *w, uint32_t slot)
 
 /* ---- the ring ---- */
 
-static uint64_t ring_place(const struct br_core *core, uint32_t slot)
+uint64_t br_watch_ring_place(const struct br_core *core, uint32_t slot)
 {
     return br_roster_name_id(core->roster, br_roster_name_of(core->roster, core->view.record[slot]));
 }
@@ -160,8 +160,8 @@ static uint64_t ring_place(const struct br_core *core, uint32_t slot)
 /* The subtractions wrap. */
 bool br_watch_is_nearer(const struct br_core *core, uint32_t slot, uint32_t other)
 {
-    uint64_t self = ring_place(core, core->self);
-    return other == 0 || ring_place(core, slot) - self < ring_place(core, other) - self;
+    uint64_t self = br_watch_ring_place(core, core->self);
+    return other == 0 || br_watch_ring_place(core, slot) - self < br_watch_ring_place(core, other) - self;
 }
 
 static void link_with(struct br_watch *w, uint32_t slot)
@@ -391,7 +391,9 @@ bool br_watch_note(struct br_watch *w, const struct br_note *note)
     if (note->kind == BR_NOTE_REPORT && subject != 0)
         br_exam_report(w, from, subject, note);
     if (note->kind == BR_NOTE_CALL)
-        br_roll_call_heard(w, from, note->flag == 1);
+        br_roll_call_heard(w, from, note->flag == 1, note->number & BR_CALL_SHARES);
+    if (note->kind == BR_NOTE_COUNT)
+        br_roll_call_counted(w, note);
     if (note->kind == BR_NOTE_RECEIPT)
         br_verdicts_received(w, from, note->number);
     if (note->kind != BR_NOTE_VERDICTS)
@@ -528,6 +530,8 @@ void br_watch_write(struct br_watch *w, const struct br_send *send, struct br_wr
     }
     if (note.kind == BR_NOTE_VERDICTS)
         br_verdicts_write(w, send->seq, writer, room);
+    else if (note.kind == BR_NOTE_COUNT)
+        br_roll_count_write(w, &note, writer, room);
     else
         br_note_encode(writer, &note);
 }

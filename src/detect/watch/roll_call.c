@@ -1,8 +1,8 @@
 /*
  * The roll call: pings all members, to learn whether we are on the larger side of a partition.
  *
- *     IDLE -> [SAMPLE ->] ALL -> MAJORITY -> IDLE     we examine the absent, with witnesses among the present
- *                             -> IDLE, cut off        we accuse nobody; after a while the absent fail
+ *     IDLE -> ALL -> MAJORITY -> IDLE     we examine the absent, with witnesses among the present
+ *                 -> IDLE, cut off        we accuse nobody; after a while the absent fail
  *
  * The answers may come from both sides of a partition that moves, so the majority may be false. That does little
  * harm, because the others check a verdict of silence against their own suspicion (engine/claim.c).
@@ -13,26 +13,18 @@
  * One member calls for the majority: whoever hears a call defers. In a minority each member calls for itself, because
  * only its own evidence can show that it is cut off. In a small cluster it does so at once, as the caller may be slow.
  * minority.c has what follows once it is cut off.
+ *
+ * A large cluster cannot afford that (roll_sample.c, roll_count.c):
+ *
+ *     IDLE -> SAMPLE -> MAJORITY                      we examine only the absent that follow us on the ring
+ *                    -> ALL -> SHARE -> cut off       one member *leads* the call, and tells the present its count
+ *     IDLE -> LISTEN -> CHECK -> cut off              they ping a few of the absent; in any doubt they go to ALL
  */
 #include "base/array.h"
 #include "base/check.h"
-#include "detect/watch/parts.h"
-#include "member/pick.h"
+#include "detect/watch/roll.h"
 #include "member/process.h"
 #include "member/reach.h"
-
-enum mark {
-    UNCALLED, /* also a member that has joined or refuted since */
-    CALLED,
-    DIALLING,
-    HELD,    /* a connection has opened, and brought no answer */
-    DIALLED, /* none opens */
-    REFUSED,
-    ENDED, /* it refuses, and our links show that this is a crash */
-    ANSWERS_BY_STREAM,
-    BRIDGED, /* it answers through a relay, so it cannot be one, nor a witness */
-    PRESENT,
-};
 
 #define ABSENT_MARK br_cause_make(BRUIT_CAUSE_NONE, BRUIT_EVIDENCE_ABSENT)
 
@@ -40,15 +32,24 @@ enum mark {
 #define PASSES_MIN 4
 /* Up to this many members, all may call at once: that costs each some 200 pings, and as many through relays. */
 #define ALL_CALL_MAX 32
-#define SAMPLE_FROM 128 /* members */
-#define SAMPLE_ABSENT_MAX (BR_PICK_MAX / 8)
+/* Fewer will do for a leader, whose sample has had four, and for those who check its count. */
+#define PASSES_AGAIN 2
 /* The acks of a batch fit into a socket's default buffer. */
 #define CALL_BATCH 128
 #define CALL_BATCH_PAUSE (10 * BRUIT_MILLISECOND)
+/* A leader's lost pings would mislead its whole side. It sends 1,600 a second, or enough for a pass in 0.64 s. */
+#define LEADER_BATCH_MIN 16
+#define LEADER_BATCHES_MAX 64
 
 static bool is_calling(const struct br_watch *w)
 {
-    return w->roll.stage == BR_ROLL_CALL_SAMPLE || w->roll.stage == BR_ROLL_CALL_ALL;
+    return w->roll.stage == BR_ROLL_CALL_SAMPLE || w->roll.stage == BR_ROLL_CALL_ALL ||
+           w->roll.stage == BR_ROLL_CALL_CHECK;
+}
+
+static bool is_leading(const struct br_watch *w)
+{
+    return w->roll.is_leader && (w->roll.stage == BR_ROLL_CALL_ALL || w->roll.stage == BR_ROLL_CALL_SHARE);
 }
 
 static enum mark mark_of(const struct br_watch *w, uint32_t slot)
@@ -65,6 +66,24 @@ static bool is_silent(const struct br_watch *w, uint32_t slot)
     if (mark_of(w, slot) != REFUSED && mark_of(w, slot) != HELD)
         return mark_of(w, slot) >= CALLED && mark_of(w, slot) <= DIALLED;
     return w->roll.stage == BR_ROLL_CALL_SAMPLE || !br_process_is_restarting(w->core, slot);
+}
+
+bool br_roll_call_is_silent(const struct br_watch *w, uint32_t slot)
+{
+    return is_silent(w, slot);
+}
+
+bool br_roll_call_includes(const struct br_watch *w, uint32_t slot)
+{
+    const struct br_view *view = &w->core->view;
+    return slot < w->roll.mark_capacity && slot != w->core->self && br_view_is_listed(view, slot) &&
+           br_view_is_live(view, slot);
+}
+
+bool br_roll_call_wants_exam(const struct br_watch *w, uint32_t slot)
+{
+    return w->roll.stage == BR_ROLL_CALL_MAJORITY && mark_of(w, slot) != PASSED_OVER &&
+           (is_silent(w, slot) || mark_of(w, slot) == ENDED);
 }
 
 void br_roll_call_stop(struct br_watch *w)
@@ -105,12 +124,6 @@ bool br_roll_call_has_stream_answer(const struct br_watch *w)
 
 /* ---- calling ---- */
 
-static bool fits_call(const void *context, uint32_t slot)
-{
-    const struct br_core *core = context;
-    return slot != core->self && br_view_is_live(&core->view, slot);
-}
-
 static void begin_passes(struct br_watch *w, enum br_roll_call_stage stage)
 {
     BR_ASSERT(w->roll.marks != NULL);
@@ -126,13 +139,52 @@ static bool may_all_call(const struct br_watch *w)
     return br_view_live_count(&w->core->view) <= ALL_CALL_MAX;
 }
 
+static void mark_all(struct br_watch *w, enum mark mark)
+{
+    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
+        if (br_roll_call_includes(w, slot))
+            w->roll.marks[slot] = (uint8_t)mark;
+}
+
 static void call_all(struct br_watch *w)
 {
-    const struct br_view *view = &w->core->view;
-    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
-        if (br_view_is_listed(view, slot) && fits_call(w->core, slot))
-            w->roll.marks[slot] = CALLED;
+    mark_all(w, CALLED);
     begin_passes(w, BR_ROLL_CALL_ALL);
+}
+
+static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
+{
+    if (w->roll.stage == BR_ROLL_CALL_ALL && !w->roll.is_follower && br_watch_takes_part(w, slot))
+        br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
+                                          .slot = slot,
+                                          .seq = is_leading(w) ? BR_CALL_SHARES : 0,
+                                          .token = br_note_token(BR_NOTE_CALL, is_minority)});
+}
+
+/* Many samples end at the same time. Each caller first tells those who have answered it, so most give way at once. */
+static void lead_call(struct br_watch *w)
+{
+    begin_passes(w, BR_ROLL_CALL_ALL);
+    w->roll.is_leader = true;
+    w->roll.passes = PASSES_MIN - PASSES_AGAIN;
+    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
+        if (w->roll.marks[slot] == PRESENT)
+            tell_call(w, slot, false);
+    mark_all(w, CALLED);
+}
+
+/* Returns false without memory. */
+static bool open_roll(struct br_watch *w, bool is_follower)
+{
+    struct br_roll_call *roll = &w->roll;
+    BR_ASSERT(roll->stage == BR_ROLL_CALL_IDLE);
+    roll->marks = br_array_reserve(&w->core->alloc, NULL, &roll->mark_capacity, w->core->view.used, 1);
+    if (roll->marks == NULL)
+        return false;
+    roll->number += roll->number == UINT32_MAX ? 2 : 1;
+    roll->is_follower = is_follower;
+    roll->is_leader = false;
+    return true;
 }
 
 void br_roll_call_begin(struct br_watch *w, bool is_follower)
@@ -143,30 +195,49 @@ void br_roll_call_begin(struct br_watch *w, bool is_follower)
     if (roll->stage != BR_ROLL_CALL_IDLE || core->now < roll->rest_until ||
         (!is_follower && (br_roll_call_is_deferred(w) || br_roll_call_is_cut_off(w))))
         return;
-    roll->marks = br_array_reserve(&core->alloc, NULL, &roll->mark_capacity, core->view.used, 1);
-    if (roll->marks == NULL)
+    if (!open_roll(w, is_follower))
         return;
-    roll->number += roll->number == UINT32_MAX ? 2 : 1;
-    roll->is_follower = is_follower;
-    if (is_follower || br_view_live_count(&core->view) <= SAMPLE_FROM) {
+    if (is_follower || !br_is_large_cluster(w->core)) {
         call_all(w);
         return;
     }
-    uint32_t slots[BR_PICK_MAX];
-    uint32_t count = br_pick(&core->view, &w->rng, BR_PICK_MAX, fits_call, core, slots);
-    for (uint32_t i = 0; i < count; i++)
-        roll->marks[slots[i]] = CALLED;
     begin_passes(w, BR_ROLL_CALL_SAMPLE);
+    br_roll_sample_draw(w);
 }
 
-void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
+/* A call of all outweighs our sample, which may have found a majority by chance. */
+static void await_count(struct br_watch *w)
+{
+    struct br_roll_call *roll = &w->roll;
+    if (roll->stage == BR_ROLL_CALL_MAJORITY && !roll->is_follower && !roll->is_leader)
+        br_roll_call_stop(w);
+    if (roll->stage != BR_ROLL_CALL_IDLE || br_roll_call_is_cut_off(w) || !open_roll(w, true))
+        return;
+    mark_all(w, AWAITED);
+    begin_passes(w, BR_ROLL_CALL_LISTEN);
+    br_watch_set_timer(w, &roll->step_at, w->window);
+}
+
+void br_roll_call_counted(struct br_watch *w, const struct br_note *note)
+{
+    BR_ASSERT(note->kind == BR_NOTE_COUNT);
+    if (is_leading(w) && is_calling(w)) /* another leader has finished first */
+        br_roll_call_stop(w);
+    await_count(w);
+    if (w->roll.stage == BR_ROLL_CALL_LISTEN && br_roll_count_take(w, note))
+        begin_passes(w, BR_ROLL_CALL_CHECK);
+}
+
+void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority, bool will_share)
 {
     BR_ASSERT(caller != w->core->self);
     struct br_roll_call *roll = &w->roll;
     const struct br_core *core = w->core;
     if (is_calling(w) && !roll->is_follower) {
         bool do_we_win = br_bytes_compare(br_core_name(core, core->self), br_core_name(core, caller)) < 0;
-        if (roll->stage == BR_ROLL_CALL_ALL && (do_we_win || is_minority))
+        /* A leader's first pass is slow, so others begin meanwhile. To give way after it would lose that time. */
+        bool is_ahead = is_leading(w) && roll->passes > PASSES_MIN - PASSES_AGAIN;
+        if (roll->stage == BR_ROLL_CALL_ALL && (do_we_win || is_ahead || is_minority))
             return;
         if (roll->stage == BR_ROLL_CALL_ALL && may_all_call(w))
             roll->is_follower = true;
@@ -176,16 +247,16 @@ void br_roll_call_heard(struct br_watch *w, uint32_t caller, bool is_minority)
     if (!br_roll_call_is_deferred(w) || core->view.state[caller] == BRUIT_ALIVE)
         roll->caller = caller;
     roll->deferred_until = br_time_add(core->now, w->window + w->window / 2);
-    if (is_minority && !br_roll_call_is_cut_off(w))
+    if (is_minority && will_share)
+        await_count(w);
+    else if (is_minority && !br_roll_call_is_cut_off(w))
         br_roll_call_begin(w, true);
 }
 
-static void tell_call(struct br_watch *w, uint32_t slot, bool is_minority)
+static uint32_t batch_size(const struct br_watch *w)
 {
-    if (w->roll.stage == BR_ROLL_CALL_ALL && !w->roll.is_follower && br_watch_takes_part(w, slot))
-        br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
-                                          .slot = slot,
-                                          .token = br_note_token(BR_NOTE_CALL, is_minority)});
+    uint32_t share = br_view_live_count(&w->core->view) / LEADER_BATCHES_MAX;
+    return !is_leading(w) || share > CALL_BATCH ? CALL_BATCH : share > LEADER_BATCH_MIN ? share : LEADER_BATCH_MIN;
 }
 
 /* Returns true at the end of the pass. A call that outlasts PASSES_MIN is in a minority, and tells the present. */
@@ -193,12 +264,12 @@ static bool ping_batch(struct br_watch *w)
 {
     BR_ASSERT(is_calling(w));
     struct br_roll_call *roll = &w->roll;
-    for (unsigned sent = 0; roll->cursor < roll->mark_capacity && sent < CALL_BATCH; roll->cursor++) {
-        if (is_silent(w, roll->cursor)) {
+    for (unsigned sent = 0; roll->cursor < roll->mark_capacity && sent < batch_size(w); roll->cursor++) {
+        if (is_silent(w, roll->cursor) && roll->marks[roll->cursor] != PASSED_OVER) {
             br_watch_ping(w, roll->cursor);
             if (roll->passes >= PASSES_MIN)
                 br_roll_relays_call(w, roll->cursor);
-            else
+            else if (!is_leading(w)) /* A leader tells only those who answer. */
                 tell_call(w, roll->cursor, false);
             sent++;
         } else if (roll->passes >= PASSES_MIN && roll->marks[roll->cursor] >= BRIDGED) {
@@ -207,6 +278,13 @@ static bool ping_batch(struct br_watch *w)
         }
     }
     return roll->cursor == roll->mark_capacity;
+}
+
+/* Pings come first, because they are cheaper. A growing sample and a leader need longer to send them all. */
+static bool may_dial(const struct br_watch *w)
+{
+    bool pings_all_at_once = w->roll.stage == BR_ROLL_CALL_ALL && !is_leading(w);
+    return is_calling(w) && w->roll.passes >= (pings_all_at_once ? 1 : PASSES_MIN - 1);
 }
 
 /* Half of the connections stay free for examinations. Refusals come quickly, so each makes room for the next. */
@@ -225,6 +303,10 @@ static void dial_silent(struct br_watch *w)
 
 void br_roll_call_ack(struct br_watch *w, uint32_t slot, bool is_relayed)
 {
+    if (w->roll.stage == BR_ROLL_CALL_CHECK && is_silent(w, slot)) /* the leader's count does not hold for us */
+        call_all(w);
+    if (is_leading(w) && is_silent(w, slot) && w->roll.passes < PASSES_MIN)
+        tell_call(w, slot, false);
     if (is_relayed && is_calling(w) && is_silent(w, slot))
         br_roll_relays_found(w);
     if (mark_of(w, slot) != UNCALLED)
@@ -240,7 +322,7 @@ void br_roll_call_dial_ended(struct br_watch *w, uint32_t slot, int error, bool 
                               : was_open                ? HELD
                               : error == BRUIT_EREFUSED ? REFUSED
                                                         : DIALLED;
-    if (is_calling(w) && w->roll.passes > 0)
+    if (may_dial(w))
         dial_silent(w);
 }
 
@@ -268,8 +350,7 @@ static enum br_standing standing_in_call(const struct br_watch *w, uint32_t slot
     bool is_old = !is_live && (br_minority_is_settled(w, slot) ||
                                (br_time_since(view->since[slot], w->core->now) >= 3 * w->window &&
                                 !br_watch_is_absent(w, slot)));
-    bool is_settled = br_process_is_restarting(w->core, slot) || mark_of(w, slot) == ENDED ||
-                      (!is_live && w->roll.stage != BR_ROLL_CALL_ALL) || is_old;
+    bool is_settled = br_process_is_restarting(w->core, slot) || mark_of(w, slot) == ENDED || is_old;
     uint8_t cause = !is_live ? view->cause[slot] : is_silent(w, slot) ? ABSENT_MARK : 0;
     enum br_standing standing = br_standing_of((enum bruit_state)view->state[slot], cause, is_settled);
     return standing == BR_OUT_OF_REACH && br_minority_is_dismissed(w, slot) ? BR_UNCOUNTED : standing;
@@ -314,7 +395,7 @@ static bruit_time longest_extra_wait(const struct br_watch *w)
 
 static void become_cut_off(struct br_watch *w, bruit_time fail_after)
 {
-    BR_ASSERT(w->roll.stage == BR_ROLL_CALL_ALL);
+    BR_ASSERT(w->roll.marks != NULL);
     struct br_roll_call *roll = &w->roll;
     if (!br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
@@ -329,7 +410,7 @@ static void become_cut_off(struct br_watch *w, bruit_time fail_after)
 
 static void become_majority(struct br_watch *w)
 {
-    BR_ASSERT(is_calling(w));
+    BR_ASSERT(w->roll.marks != NULL);
     if (br_roll_call_is_cut_off(w) && !br_watch_act(w, (struct br_watch_act){.kind = BR_WATCH_ABSENCE}))
         return;
     w->roll.fail_at = BRUIT_NEVER;
@@ -340,27 +421,64 @@ static void become_majority(struct br_watch *w)
 static bool is_call_over(const struct br_watch *w)
 {
     const struct br_roll_call *roll = &w->roll;
-    return roll->passes >= PASSES_MIN && br_time_since(roll->started, w->core->now) >= w->window &&
-           w->core->now >= roll->open_until;
+    bruit_time least = is_leading(w) ? br_time_since(PASSES_MIN * w->step, w->window) : w->window; /* less its sample */
+    return roll->passes >= PASSES_MIN + (unsigned)is_leading(w) &&
+           br_time_since(roll->started, w->core->now) >= least && w->core->now >= roll->open_until;
+}
+
+static void conclude_call(struct br_watch *w, bool is_over)
+{
+    uint32_t present, total;
+    count_roll(w, &present, &total);
+    bool is_majority = br_is_majority(present, total);
+    if (!is_majority && !is_over)
+        return;
+    if (!is_majority && is_leading(w) && w->roll.stage == BR_ROLL_CALL_ALL) {
+        w->roll.stage = BR_ROLL_CALL_SHARE;
+        return;
+    }
+    BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
+    if (!is_majority)
+        become_cut_off(w, br_minority_absence_time(w, present, total));
+    else if (w->roll.stage == BR_ROLL_CALL_CHECK) /* our view differs from the leader's */
+        call_all(w);
+    else
+        become_majority(w);
+}
+
+static void end_sample_pass(struct br_watch *w)
+{
+    enum br_sample result = br_roll_sample_judge(w);
+    if (result == BR_SAMPLE_MAJORITY) {
+        br_roll_sample_keep_own(w);
+        become_majority(w);
+    } else if (w->roll.passes >= PASSES_MIN) {
+        lead_call(w);
+    } else if (result == BR_SAMPLE_UNCLEAR) {
+        br_roll_sample_draw(w);
+    }
 }
 
 static void end_pass(struct br_watch *w)
 {
-    struct br_roll_call *roll = &w->roll;
-    uint32_t present, total;
-    explain_refusals(w);
-    count_roll(w, &present, &total);
-    bool is_sample = roll->stage == BR_ROLL_CALL_SAMPLE;
-    bool is_majority = is_sample ? total - present < SAMPLE_ABSENT_MAX : br_is_majority(present, total);
-    bool is_over = is_call_over(w);
-    if (!is_sample && (is_majority || is_over))
-        BR_TRACE(&w->core->tracer, roll_call, .present = present, .total = total);
-    if (is_majority)
-        become_majority(w);
-    else if (is_sample)
-        call_all(w);
-    else if (is_over)
-        become_cut_off(w, br_minority_absence_time(w, present, total));
+    const struct br_roll_call *roll = &w->roll;
+    if (roll->stage == BR_ROLL_CALL_SAMPLE) {
+        end_sample_pass(w);
+    } else if (roll->stage == BR_ROLL_CALL_CHECK) {
+        if (roll->passes >= PASSES_AGAIN && br_time_since(roll->started, w->core->now) >= br_watch_answer_time(w))
+            conclude_call(w, true);
+    } else if (roll->passes >= PASSES_MIN) {
+        explain_refusals(w);
+        conclude_call(w, is_call_over(w));
+    }
+}
+
+static void share_count(struct br_watch *w)
+{
+    if (br_roll_count_send(w, batch_size(w)))
+        w->roll.step_at = br_time_add(w->core->now, CALL_BATCH_PAUSE);
+    else
+        conclude_call(w, true);
 }
 
 /* The absent have been silent since the call began, so all reach their verdicts together, as one list. */
@@ -370,7 +488,7 @@ static void examine_absent(struct br_watch *w)
     struct br_roll_call *roll = &w->roll;
     for (; roll->cursor < roll->mark_capacity; roll->cursor++) {
         uint32_t slot = roll->cursor;
-        if ((!is_silent(w, slot) && mark_of(w, slot) != ENDED) || !br_watch_takes_part(w, slot))
+        if (!br_roll_call_wants_exam(w, slot) || !br_watch_takes_part(w, slot))
             continue;
         if (w->exam_count >= BR_EXAMS_MAX / 2 ||
             !br_exam_begin(w, slot, roll->started, 0, "it is absent from the roll call"))
@@ -393,13 +511,17 @@ static void step_call(struct br_watch *w)
     roll->step_at = br_time_add(w->core->now, w->step);
     if (is_calling(w) && lateness > w->step) /* we were stalled, and could hear no answer */
         roll->started = br_time_add(roll->started, lateness);
-    else if (is_calling(w) && roll->cursor == 0 && roll->passes >= PASSES_MIN)
+    else if (is_calling(w) && roll->cursor == 0 && roll->passes > 0)
         end_pass(w);
+    if (roll->stage == BR_ROLL_CALL_LISTEN) /* no count has come */
+        call_all(w);
+    if (roll->stage == BR_ROLL_CALL_SHARE)
+        share_count(w);
     if (roll->stage == BR_ROLL_CALL_MAJORITY)
         examine_absent(w);
     if (!is_calling(w))
         return;
-    if (roll->passes > 0) {
+    if (may_dial(w)) {
         roll->dial_cursor %= roll->mark_capacity;
         dial_silent(w);
     }

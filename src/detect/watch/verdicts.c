@@ -16,6 +16,7 @@
 #define RANDOM_TARGET 2
 #define VERDICT_LIFETIME_MIN BRUIT_SECOND
 #define CRASH_LIFETIME_FACTOR 3
+#define VERDICTS_A_DATAGRAM 24 /* with names of 20 bytes */
 
 struct logged_verdict {
     bruit_time expires;
@@ -60,6 +61,13 @@ static bool lacks_verdicts(const struct br_watch *w, const struct br_verdict_tar
 {
     return first_lacking(&w->log, target) < br_ring_count(&w->log.entries) &&
            br_watch_takes_part(w, target->slot);
+}
+
+/* The verdicts of a lost zone come from many examiners. They wait for the next step, unless they fill a datagram. */
+static bool is_worth_sending(const struct br_watch *w, const struct br_verdict_target *target)
+{
+    return !br_is_mass_failure(w->core) ||
+           br_ring_count(&w->log.entries) - first_lacking(&w->log, target) >= VERDICTS_A_DATAGRAM;
 }
 
 static void set_target(struct br_watch *w, unsigned index, uint32_t slot)
@@ -116,7 +124,7 @@ void br_watch_verdict_taken(struct br_watch *w, uint32_t slot, struct bruit_byte
     br_roster_name_hold(core->roster, verdict->subject);
     br_verdicts_retarget(w);
     for (unsigned i = 0; i < BR_VERDICT_TARGETS; i++)
-        log->targets[i].is_owed |= log->targets[i].tries == 0;
+        log->targets[i].is_owed |= log->targets[i].tries == 0 && is_worth_sending(w, &log->targets[i]);
     if (log->resend_at > br_time_add(core->now, w->step))
         br_watch_set_timer(w, &log->resend_at, w->step);
 }
@@ -128,8 +136,10 @@ void br_verdicts_received(struct br_watch *w, uint32_t from, uint32_t number)
     for (unsigned i = 0; i < BR_VERDICT_TARGETS; i++) {
         struct br_verdict_target *target = &log->targets[i];
         if (target->slot == from && place <= br_ring_count(&log->entries) &&
-            place > first_lacking(log, target))
-            *target = (struct br_verdict_target){.slot = from, .received = number, .is_owed = true};
+            place > first_lacking(log, target)) {
+            *target = (struct br_verdict_target){.slot = from, .received = number};
+            target->is_owed = is_worth_sending(w, target);
+        }
     }
 }
 

@@ -70,7 +70,15 @@ struct br_exam {
     bool doubts_old_word; /* we or an asker have a sign of a crash: only the ack of a later ping shows life */
 };
 
-enum br_roll_call_stage { BR_ROLL_CALL_IDLE, BR_ROLL_CALL_SAMPLE, BR_ROLL_CALL_ALL, BR_ROLL_CALL_MAJORITY };
+enum br_roll_call_stage {
+    BR_ROLL_CALL_IDLE,
+    BR_ROLL_CALL_SAMPLE,
+    BR_ROLL_CALL_ALL,
+    BR_ROLL_CALL_MAJORITY,
+    BR_ROLL_CALL_SHARE,
+    BR_ROLL_CALL_LISTEN,
+    BR_ROLL_CALL_CHECK,
+};
 
 struct br_roll_call {
     bruit_time started;
@@ -79,7 +87,7 @@ struct br_roll_call {
     bruit_time deferred_until; /* another member is calling */
     bruit_time rest_until;     /* no new call before this */
     bruit_time fail_at;        /* while we are cut off: when the absent fail; else BRUIT_NEVER */
-    uint8_t *marks; /* by slot: roll_call.c */
+    uint8_t *marks; /* by slot: roll.h */
     uint32_t mark_capacity;
     uint32_t caller; /* the member that we defer to; of several, the last one that was no suspect */
     uint32_t number;
@@ -90,6 +98,7 @@ struct br_roll_call {
     uint32_t first_relay; /* what that was when this round of turns began */
     uint8_t stage;        /* enum br_roll_call_stage */
     bool is_follower;     /* we call only to learn whether we are cut off */
+    bool is_leader;       /* we call for a side of a large cluster */
 };
 
 #define BR_VERDICT_TARGETS 3 /* both successors, and a random member */

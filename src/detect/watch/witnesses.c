@@ -35,25 +35,38 @@ static bool fits_witness(const void *context, uint32_t slot)
            br_roll_call_admits_witness(w, slot);
 }
 
+static bool fits_witness_and_has_answered(const void *context, uint32_t slot)
+{
+    const struct witness_choice *choice = context;
+    return br_roll_call_has_direct_answer(choice->watch, slot) && fits_witness(context, slot);
+}
+
+static void add_witnesses(struct br_watch *w, struct br_exam *exam, const struct br_exam *before, br_pick_fits fits)
+{
+    uint32_t slots[BR_WITNESSES], wanted = BR_WITNESSES - (uint32_t)exam->witness_count;
+    if (wanted == 0)
+        return;
+    uint32_t count = br_pick(&w->core->view, &w->rng, wanted, fits, &(struct witness_choice){w, exam}, slots);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct br_witness *earlier = find_witness(before, slots[i]);
+        exam->witnesses[exam->witness_count++] =
+            (struct br_witness){.slot = slots[i], .asked_at = earlier != NULL ? earlier->asked_at : w->core->now};
+    }
+}
+
 /* Keeps the witnesses that still report, and replaces the others. */
 static void choose_witnesses(struct br_watch *w, struct br_exam *exam)
 {
     const struct br_exam before = *exam;
-    uint32_t slots[BR_WITNESSES];
     uint8_t kept = 0;
     for (unsigned i = 0; i < exam->witness_count; i++)
         if (exam->witnesses[i].finding != BR_FOUND_NO_REPORT &&
             exam->witnesses[i].reported_at >= br_exam_reports_due(w))
             exam->witnesses[kept++] = exam->witnesses[i];
     exam->witness_count = kept;
-    uint32_t count = kept == BR_WITNESSES ? 0
-                                          : br_pick(&w->core->view, &w->rng, BR_WITNESSES - kept,
-                                                    fits_witness, &(struct witness_choice){w, exam}, slots);
-    for (uint32_t i = 0; i < count; i++) {
-        const struct br_witness *earlier = find_witness(&before, slots[i]);
-        exam->witnesses[exam->witness_count++] =
-            (struct br_witness){.slot = slots[i], .asked_at = earlier != NULL ? earlier->asked_at : w->core->now};
-    }
+    if (br_is_large_cluster(w->core) && w->roll.stage == BR_ROLL_CALL_MAJORITY) /* the uncalled may be lost */
+        add_witnesses(w, exam, &before, fits_witness_and_has_answered);
+    add_witnesses(w, exam, &before, fits_witness);
     exam->asked_at = br_time_max(w->core->now, 1);
     exam->roll = w->roll.stage == BR_ROLL_CALL_MAJORITY ? w->roll.number : 0;
 }

@@ -5,6 +5,7 @@
  */
 #include "base/check.h"
 #include "engine/engine.h"
+#include "member/large.h"
 
 /* A round pings this many members, or a fifth of a large cluster. So five rounds reach all. */
 #define CENSUS_PINGS_MIN 64
@@ -84,6 +85,11 @@ bool br_census_next(struct bruit_engine *engine, struct br_send *send)
         return true;
     }
     return false;
+}
+
+bool br_host_is_mass_failure(const struct bruit_host *host)
+{
+    return br_is_mass_failure(&host->engine->core);
 }
 
 void br_host_census_ping(struct bruit_host *host, bruit_node node)

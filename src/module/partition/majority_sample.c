@@ -17,6 +17,8 @@
 #define SAMPLED_MAX (4 * SAMPLE_SIZE)
 /* The verdicts of a lost zone arrive in many packets, which must not cause a sample each. */
 #define TALLY_INTERVAL (100 * BRUIT_MILLISECOND)
+/* In a large cluster they arrive within this time. An earlier sample would ping the lost, and settle few of them. */
+#define MASS_FAILURE_TIME (2 * BRUIT_SECOND)
 
 static bool has_acks(const struct br_status *s)
 {
@@ -48,7 +50,7 @@ void br_tally_begin(struct br_status *s, bruit_time delay)
 void br_tally_member_failed(struct br_status *s, uint32_t entry)
 {
     if (s->tally.answers_owed == 0 && is_unsettled(s, entry))
-        br_tally_begin(s, 0);
+        br_tally_begin(s, br_host_is_mass_failure(s->host) ? MASS_FAILURE_TIME : 0);
 }
 
 /*

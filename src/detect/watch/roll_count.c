@@ -1,0 +1,104 @@
+/*
+ * The count that the caller of a large minority shares, so that the others need not call everybody (roll_call.c).
+ *
+ * It lists the present by a hash of their names, because no two views need have the same members or order. The hash
+ * also assigns each member to one part. So a part says who is absent by itself, and parts may come in any order.
+ */
+#include "base/check.h"
+#include "detect/watch/roll.h"
+#include "member/pick.h"
+
+/* A follower pings so many of the absent. If it reaches a quarter of them, it notices that in 99 checks of 100. */
+#define ABSENT_CHECKED 16
+
+static uint32_t count_hash(const struct br_watch *w, uint32_t slot)
+{
+    return (uint32_t)br_watch_ring_place(w->core, slot);
+}
+
+static bool is_in_count(const struct br_watch *w, uint32_t slot)
+{
+    return slot == w->core->self || (br_roll_call_includes(w, slot) && !br_roll_call_is_silent(w, slot));
+}
+
+/* ---- the caller ---- */
+
+/* The average part fills half of a datagram, which leaves room for the largest. */
+static uint32_t parts_needed(const struct br_watch *w)
+{
+    size_t present = 0, fitting = w->core->config.packet_size_max / sizeof(uint32_t);
+    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
+        present += is_in_count(w, slot);
+    size_t parts = 1 + 2 * present / (fitting < BR_COUNT_HASHES_MAX ? fitting : BR_COUNT_HASHES_MAX);
+    return parts < UINT8_MAX ? (uint32_t)parts : UINT8_MAX;
+}
+
+bool br_roll_count_send(struct br_watch *w, uint32_t batch)
+{
+    struct br_roll_call *roll = &w->roll;
+    BR_ASSERT(roll->stage == BR_ROLL_CALL_SHARE);
+    uint32_t parts = parts_needed(w), sent = 0;
+    for (; roll->cursor < roll->mark_capacity && sent < batch; roll->cursor++) {
+        if (roll->marks[roll->cursor] < ANSWERS_BY_STREAM || !br_watch_takes_part(w, roll->cursor))
+            continue;
+        for (uint32_t part = 0; part < parts; part++, sent++)
+            br_watch_send(w, (struct br_send){.kind = BR_SEND_WATCH_NOTE,
+                                              .slot = roll->cursor,
+                                              .seq = part,
+                                              .token = br_note_token(BR_NOTE_COUNT, parts)});
+    }
+    return sent > 0;
+}
+
+/* A part that lacked a member would call it absent. So none is sent if it does not fit, or the marks are gone. */
+void br_roll_count_write(const struct br_watch *w, const struct br_note *note, struct br_writer *writer, size_t room)
+{
+    BR_ASSERT(note->number < note->flag);
+    size_t start = br_writer_size(writer);
+    br_note_encode(writer, note);
+    for (uint32_t slot = 1; slot < w->roll.mark_capacity; slot++)
+        if (is_in_count(w, slot) && count_hash(w, slot) % note->flag == note->number)
+            br_write_u32(writer, count_hash(w, slot));
+    if (w->roll.stage != BR_ROLL_CALL_SHARE || br_writer_size(writer) - start > room)
+        br_writer_fail(writer);
+}
+
+/* ---- a follower ---- */
+
+static bool has_hash(struct bruit_bytes hashes, uint32_t hash)
+{
+    struct br_reader r;
+    br_reader_init(&r, hashes);
+    while (br_reader_left(&r) >= sizeof hash)
+        if (br_read_u32(&r) == hash)
+            return true;
+    return false;
+}
+
+static bool fits_check(const void *context, uint32_t slot)
+{
+    return br_roll_call_is_silent(context, slot);
+}
+
+bool br_roll_count_take(struct br_watch *w, const struct br_note *note)
+{
+    struct br_roll_call *roll = &w->roll;
+    BR_ASSERT(roll->stage == BR_ROLL_CALL_LISTEN);
+    BR_ASSERT(note->number < note->flag);
+    bool is_complete = true;
+    for (uint32_t slot = 1; slot < roll->mark_capacity; slot++) {
+        if (roll->marks[slot] != AWAITED || !br_roll_call_includes(w, slot))
+            continue;
+        if (count_hash(w, slot) % note->flag == note->number)
+            roll->marks[slot] = has_hash(note->hashes, count_hash(w, slot)) ? PRESENT : PASSED_OVER;
+        else
+            is_complete = false;
+    }
+    if (!is_complete)
+        return false;
+    uint32_t slots[ABSENT_CHECKED];
+    uint32_t count = br_pick(&w->core->view, &w->rng, ABSENT_CHECKED, fits_check, w, slots);
+    for (uint32_t i = 0; i < count; i++)
+        roll->marks[slots[i]] = CALLED;
+    return true;
+}
