@@ -146,14 +146,14 @@ bool br_kv_flood_on_link(struct br_kv *kv, bruit_node node)
 
 /* ------------------------------------------------------------------ queueing */
 
-struct wanted_actor {
+struct passed_actor {
     const struct br_kv_dot *passed;
     uint64_t actor;
 };
 
-static bool is_wanted_actor(const void *context, uint32_t index)
+static bool is_passed_actor(const void *context, uint32_t index)
 {
-    const struct wanted_actor *wanted = context;
+    const struct passed_actor *wanted = context;
     return wanted->passed[index].actor == wanted->actor;
 }
 
@@ -164,8 +164,8 @@ static uint64_t hash_of_flood_actor(const struct br_kv *kv, uint64_t actor)
 
 static struct br_kv_dot *find_passed(const struct br_kv *kv, uint64_t actor)
 {
-    struct wanted_actor wanted = {kv->flood.passed, actor};
-    uint32_t at = br_table_find(&kv->flood.passed_by_actor, hash_of_flood_actor(kv, actor), is_wanted_actor, &wanted);
+    struct passed_actor wanted = {kv->flood.passed, actor};
+    uint32_t at = br_table_find(&kv->flood.passed_by_actor, hash_of_flood_actor(kv, actor), is_passed_actor, &wanted);
     return at == BR_TABLE_NONE ? NULL : &kv->flood.passed[at];
 }
 
@@ -237,7 +237,7 @@ static struct bruit_bytes name_of_stranded(const struct br_kv *kv)
     return br_bytes_text("");
 }
 
-static bool send_on_link(struct br_kv *kv, bruit_node to, const struct br_writer *w)
+static bool send_in_flood(struct br_kv *kv, bruit_node to, const struct br_writer *w)
 {
     if (w->failed || bruit_host_link_send(kv->host, to, br_writer_bytes(w)) != 0)
         return false;
@@ -267,7 +267,7 @@ static void send_flood_batch(struct br_kv *kv, struct br_kv_target *target)
     bool has_more = end < br_kv_log_end(kv) || (kv->flood.ahead != 0 && kv->flood.ahead != target->node);
     begin_flood_batch(kv, &w, end, has_more, name_of_stranded(kv));
     br_kv_log_copy(kv, target->node, target->position, end, &w);
-    if (!send_on_link(kv, target->node, &w))
+    if (!send_in_flood(kv, target->node, &w))
         return;
     target->awaited = end;
     br_kv_budget_take(&kv->budget, size);
@@ -396,7 +396,7 @@ void br_kv_on_flood(struct br_kv *kv, bruit_node from, struct br_reader *r)
     br_kv_begin_extension(&w, BR_KV_FLOOD_RECEIPT, br_kv_own_name(kv));
     br_kv_write_number(&w, end);
     br_write_u8(&w, br_kv_disk_is_busy(&kv->disk));
-    (void)send_on_link(kv, from, &w); /* lost: the batch comes again */
+    (void)send_in_flood(kv, from, &w); /* lost: the batch comes again */
 }
 
 /* ------------------------------------------------------------------ time */
